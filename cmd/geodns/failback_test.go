@@ -107,7 +107,7 @@ func TestFailback(t *testing.T) {
 	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
 		t.Errorf("another name: %s", errs)
 	}
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a failover target in order=lon,nyc") {
+	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a failover step in order=lon,nyc") {
 		t.Errorf("another step: %s", errs)
 	}
 }

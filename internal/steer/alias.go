@@ -3,6 +3,7 @@ package steer
 import (
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"strings"
 
 	"geodns/internal/dns/steertxt"
@@ -75,10 +76,7 @@ func (b aliasBuilder) build() {
 	r.aliases, r.perSite, r.answers, r.family[V4].present = true, perSite, 1, true
 	checks := b.checkIDs()
 	for _, n := range b.spec.CNAMEs {
-		if s := b.names.site(n.Site); s == nil {
-			b.problemAtValue(RuleSiteUnknown, "cname", n.Site, fmt.Sprintf("site %q not found", n.Site),
-				"declare "+n.Site+"._site, or correct the name", false)
-		} else {
+		if s := b.requireSite("cname", n.Site); s != nil {
 			b.addHost(n.Target, n.Site, nil, s, checks)
 		}
 	}
@@ -125,7 +123,7 @@ func (b aliasBuilder) addHost(host steertxt.Name, label string, node *item[steer
 // steeredHost returns the name that clients send to a host of the pool, or "" if it is no host name. For a
 // wildcard, it is one of the names that match.
 func (b aliasBuilder) steeredHost() string {
-	name := strings.TrimSuffix(wire.NameString(append([]byte(string(b.s.owner)), b.z.Apex()...)), ".")
+	name := strings.TrimSuffix(wire.NameString(slices.Concat(b.s.owner, b.z.Apex())), ".")
 	if parent, ok := strings.CutPrefix(name, "*."); ok {
 		name = "geodns-probe." + parent
 	}
@@ -137,9 +135,9 @@ func (b aliasBuilder) steeredHost() string {
 
 // Alias chooses the CNAME for a policy with cname= or pool=, and returns it packed. If the result is
 // nil and the stage is before LastResort, the zone's ordinary CNAME applies.
-func (c *Chooser) Alias(m *Inputs, r *Rule, t *Trace) (records []byte, res Result) {
+func (c *Chooser) Alias(in *Inputs, r *Rule, t *Trace) (records []byte, res Result) {
 	used := len(c.picks)
-	res = c.Address(m, r, V4, t)
+	res = c.Address(in, r, V4, t)
 	c.picks = c.picks[:used] // a chain of aliases must not use up the room
 	switch {
 	case res.Stage == LastResort:
@@ -159,8 +157,8 @@ func (c *Chooser) Alias(m *Inputs, r *Rule, t *Trace) (records []byte, res Resul
 
 // ordinary reports whether a client of unknown location gets the ordinary CNAME unless there is an
 // eligible default site. With check=, another site stands in for that one, as for addresses.
-func (m *Inputs) ordinary(r *Rule) bool {
-	return r.perSite && r.steps == nil && !m.NoClient && (r.def == NoSite || len(r.Spec.Check) == 0)
+func (in *Inputs) ordinary(r *Rule) bool {
+	return r.perSite && r.steps == nil && !in.NoClient && (r.def == NoSite || len(r.Spec.Check) == 0)
 }
 
 // bestOf returns the eligibility of a host, which is that of its best address.
@@ -179,13 +177,13 @@ func bestOf(addresses []member, of func(*member) Eligibility) Eligibility {
 
 // hostUp reports whether a site's host has enough live addresses in each family. A site has only one
 // cname=, so its floor applies to these. A host outside the zone has no floor.
-func (x *member) hostUp(m *Inputs, r *Rule, stage Stage) bool {
+func (x *member) hostUp(in *Inputs, r *Rule, stage Stage) bool {
 	var all, live [families]int
 	for i := range x.addresses() {
 		a := &x.alias.addresses[i]
 		f := familyOfAddr(a.addr)
 		all[f]++
-		if r.eligible(m, a, stage).counts() {
+		if r.eligible(in, a, stage).counts() {
 			live[f]++
 		}
 	}

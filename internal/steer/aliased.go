@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/decision"
+	"geodns/internal/steer/ranking"
 )
 
 // A name with ALIAS records is steered like any other. This file adds what its notes say: the node that
@@ -108,10 +109,7 @@ func (b *ruleBuilder) copiedScope() bool {
 			"add that zone to this server, or give this name its own policy", false)
 		return false
 	}
-	if b.with[z] == nil {
-		b.with[z] = b.withDeclarations(z)
-	}
-	b.names.own = b.with[z]
+	b.names.own = b.declaredIn(z)
 	return true
 }
 
@@ -149,17 +147,18 @@ func (b *ruleBuilder) readNotes() {
 func (b *ruleBuilder) nodeFor(path []steertxt.Name) *item[steertxt.Node] {
 	var nodes []*item[steertxt.Node]
 	for i := 0; i < len(path) && nodes == nil; i++ {
-		b.names.each(func(d *declared) bool { nodes = d.hosts[path[i]]; return nodes != nil })
+		if nodes = b.names.own.hosts[path[i]]; nodes == nil {
+			nodes = b.names.other().hosts[path[i]]
+		}
 	}
 	if nodes == nil {
 		return nil
 	}
 	b.spend(priceLook * len(nodes))
+	inOrder := ranking.SitesIn(b.spec.Order)
 	named := func(n *item[steertxt.Node]) bool {
 		_, weighed := b.weightOf(n.label)
-		return weighed || slices.ContainsFunc(b.spec.Order, func(step string) bool {
-			return slices.Contains(steertxt.Parts(step), n.label) || slices.Contains(steertxt.Parts(step), n.spec.Site)
-		})
+		return weighed || slices.Contains(inOrder, n.label) || n.spec.Site != "" && slices.Contains(inOrder, n.spec.Site)
 	}
 	at := slices.IndexFunc(nodes, named)
 	if at < 0 {
@@ -191,7 +190,7 @@ func (b *ruleBuilder) useTargets() {
 // aliasStep compiles a name in order= that is a node with target=, or something that the targets of an
 // alias do not give at present. A node's step has all its addresses.
 func (b *ruleBuilder) aliasStep(what string, answered bool) (s step, ok bool) {
-	s = step{name: what, site: NoSite, record: [families]int{-1, -1}}
+	s = emptyStep(what)
 	if b.alias == nil || b.names.site(what) != nil {
 		return s, false
 	}
@@ -207,7 +206,7 @@ func (b *ruleBuilder) aliasStep(what string, answered bool) (s step, ok bool) {
 	for f := range b.rule.family {
 		for i, m := range b.rule.family[f].members {
 			if b.alias.nodes[m.addr] == node {
-				part := step{name: m.name(), site: NoSite, record: [families]int{-1, -1}}
+				part := emptyStep(m.name())
 				part.record[f] = i
 				s.parts = append(s.parts, part)
 			}

@@ -86,10 +86,10 @@ func tablesAt(z *zone.Zone, owner []byte, label string, twins bool) (list []dnss
 // owner's own records come first.
 func AnswerSets(p *Program, r *Rule) (list []AnswerSet) {
 	node, ok := p.zone.Find(slices.Concat(r.Owner, p.zone.Apex()))
-	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME} {
-		if !ok || r.blocked || !r.Steers(t) {
-			continue
-		}
+	if !ok || r.blocked {
+		return nil
+	}
+	for _, t := range r.TypeList() {
 		stored, _ := node.Set(t)
 		f, isAddress := FamilyOf(t)
 		own := AnswerSet{
@@ -172,10 +172,10 @@ func (w *resorts) visit(host []byte) {
 // any. Steered hints cannot be signed ahead, since they combine the answers of several names.
 func HintlessSets(z *zone.Zone, owner []byte) (list []AnswerSet) {
 	node, ok := z.Find(slices.Concat(owner, z.Apex()))
+	if !ok {
+		return nil
+	}
 	for _, t := range [...]wire.Type{wire.TypeHTTPS, wire.TypeSVCB} {
-		if !ok {
-			break
-		}
 		stored, _ := node.Set(t)
 		var packed []byte
 		seen := map[string]bool{}

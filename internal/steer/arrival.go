@@ -23,12 +23,12 @@ const (
 )
 
 // Arrivals returns the Arrival of each target. before is the previous version of the zone, or nil.
-// m is its steering state, and has no LiveProgram if that version was not steered. For a revised
+// in is its steering state, and has no LiveProgram if that version was not steered. For a revised
 // program, only the appended targets are listed.
-func (p *Program) Arrivals(before *zone.Zone, m *Inputs) []Arrival {
+func (p *Program) Arrivals(before *zone.Zone, in *Inputs) []Arrival {
 	first := 0
 	if p.Revised() {
-		p, first = p.newPart(), len(m.Targets)
+		p, first = p.newPart(), len(in.Targets)
 	}
 	arrivals := make([]Arrival, len(p.Targets)-first)
 	// Bound the work: if the old records were not steered, no budget limited their number.
@@ -40,7 +40,7 @@ func (p *Program) Arrivals(before *zone.Zone, m *Inputs) []Arrival {
 				left--
 				had[string(a.AsSlice())] = true
 			}
-			m.recall(before, r, had)
+			in.recall(before, r, had)
 		}
 		var others []*member // the old members that remain
 		r.each(func(x *member) {
@@ -87,14 +87,14 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 
 // recall adds to had the hosts of the previous rule, which are not in the zone's records. It deletes
 // the members that were down, so that editing a check does not put them back into answers.
-func (m *Inputs) recall(z *zone.Zone, r *Rule, had map[string]bool) {
-	if m.LiveProgram == nil || m.Program == nil {
+func (in *Inputs) recall(z *zone.Zone, r *Rule, had map[string]bool) {
+	if in.LiveProgram == nil || in.Program == nil {
 		return
 	}
-	for old := m.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {
+	for old := in.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {
 		if old.filteredType == r.filteredType {
 			old.each(func(x *member) {
-				if m.Slots != nil && old.live(m, x) == Down {
+				if in.Slots != nil && old.live(in, x) == Down {
 					delete(had, x.id())
 				} else if old.aliases {
 					had[x.id()] = true

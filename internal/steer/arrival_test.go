@@ -41,7 +41,7 @@ func TestArrivals(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 		if got := after.program.Arrivals(nil, nil); slices.ContainsFunc(got, func(p steer.Arrival) bool { return p != steer.New }) {
-			t.Errorf("%s, first served: %v", tt.name, got)
+			t.Errorf("%s: without a previous version, Arrivals = %v, want only New", tt.name, got)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func bound(t *testing.T, text string, down ...string) (*steer.LiveProgram, *heal
 	t.Helper()
 	p, problems := steer.Compile(zoneOf(t, top+text), steer.Options{Rankings: noWorld(t)})
 	if p == nil {
-		t.Fatal(problems)
+		t.Fatalf("compiling the steering: %v", problems)
 	}
 	b := &steer.LiveProgram{Program: p}
 	var states []health.State
@@ -151,6 +151,6 @@ func TestUntil(t *testing.T) {
 		}
 	}
 	if _, list := b.DrainedBy(steer.IndexDrains(drains, at.Add(time.Hour))); list != nil {
-		t.Errorf("nothing turns, and still: %v", list)
+		t.Errorf("DrainedBy schedules changes at %v, want none an hour later", list)
 	}
 }

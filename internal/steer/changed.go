@@ -6,15 +6,15 @@ import (
 	"geodns/internal/base/paged"
 )
 
-// EachChanged calls f with each rule of old and b that may answer differently in the other, given the same
+// EachChanged calls f with each rule of old and lp that may answer differently in the other, given the same
 // verdicts. Either may be nil, and a rule may repeat. The rules that a revision shares cost nearly nothing.
-func EachChanged(old, b *LiveProgram, f func(*Rule)) {
-	if old == b {
+func EachChanged(old, lp *LiveProgram, f func(*Rule)) {
+	if old == lp {
 		return
 	}
-	all := old == nil || b == nil || !sameSlots(old.Slots, b.Slots) || !sameBits(old.Drained, b.Drained)
-	spill := !all && !slices.Equal(old.Spill, b.Spill)
-	for _, p := range [...]*LiveProgram{old, b} {
+	all := old == nil || lp == nil || !sameSlots(old.Slots, lp.Slots) || !sameBits(old.Drained, lp.Drained)
+	spill := !all && !slices.Equal(old.Spill, lp.Spill)
+	for _, p := range [...]*LiveProgram{old, lp} {
 		if p == nil {
 			continue
 		}
@@ -23,7 +23,7 @@ func EachChanged(old, b *LiveProgram, f func(*Rule)) {
 				f(r)
 			}
 		}
-		if all || old.Program != b.Program {
+		if all || old.Program != lp.Program {
 			p.VacantRules(func(r *Rule) bool { f(r); return true })
 		}
 	}
@@ -31,16 +31,16 @@ func EachChanged(old, b *LiveProgram, f func(*Rule)) {
 		return
 	}
 	numbered := func(i int) {
-		for _, p := range [...]*LiveProgram{old, b} {
+		for _, p := range [...]*LiveProgram{old, lp} {
 			if i < p.rules.Len() {
 				f(p.Rule(i))
 			}
 		}
 	}
-	paged.EachChanged(&old.rules, &b.rules, numbered)
-	paged.EachChanged(&old.States, &b.States, numbered)
-	paged.EachChanged(&old.Now, &b.Now, numbered)
-	paged.EachChanged(&old.Until, &b.Until, numbered)
+	paged.EachChanged(&old.rules, &lp.rules, numbered)
+	paged.EachChanged(&old.States, &lp.States, numbered)
+	paged.EachChanged(&old.Now, &lp.Now, numbered)
+	paged.EachChanged(&old.Until, &lp.Until, numbered)
 }
 
 // sameSlots reports whether the targets that two programs have in common are bound alike.

@@ -21,7 +21,7 @@ const (
 	LastResort                 // the addresses or host in empty=
 	Nothing                    // empty=none: no data
 	NoWriter                   // role=writable: no possible writer is known
-	OtherFamily                // the active failover target has only the other address family: no data
+	OtherFamily                // the active failover step has only the other address family: no data
 	Blocked                    // the failover policy failed to compile: see Rule.Problem
 	Confined                   // only=yes: the listed sites have nothing to give
 )
@@ -87,10 +87,10 @@ type Chooser struct {
 	reach   ranking.Reach // describes the order of sites for the current query
 	scores  [MaxMembers]uint64
 	sums    [MaxSites]uint64 // weight per site: see family.weigh
-	// passed[:passing] lists the sites that were skipped for this client (see shedsClient). seen
+	// skipped[:skips] lists the sites that were skipped for this client (see shedsClient). seen
 	// marks the sites and nodes already counted for an answer (see Count).
-	passed  [MaxSites + 1]SiteID
-	passing int
+	skipped [MaxSites + 1]SiteID
+	skips   int
 	seen    [seenWords]uint64
 }
 
@@ -104,58 +104,58 @@ func NewChooser() *Chooser {
 func (c *Chooser) Reset() { c.picks = c.picks[:0] }
 
 // Address chooses among a rule's A or AAAA records, or its hosts. t is nil on the query path.
-func (c *Chooser) Address(m *Inputs, r *Rule, f Family, t *Trace) Result {
-	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
+func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
+	res := Result{Site: NoSite, Unsteady: r.unsteady(in)}
 	fam := &r.family[f]
 	t.begin(r, f)
-	order, ranking := c.siteOrder(m, r, &res, t)
-	spread := r.spread != nil && m.passing(r, &res)
-	if !t.on() && !spread && c.quick(m, r, fam, order, &res) {
+	order, ranking := c.siteOrder(in, r, &res, t)
+	spread := r.spread != nil && in.mayShed(r, &res)
+	if !t.on() && !spread && c.quick(in, r, fam, order, &res) {
 		return res
 	}
 	c.ranking = ranking
-	res = c.fullChain(m, r, f, spread, order, res, t)
+	res = c.fullChain(in, r, f, spread, order, res, t)
 	c.ranking = nil // an idle worker must not keep old geolocation data in memory
 	return res
 }
 
 // fullChain is the slow path of record selection. It applies every filter and fallback.
-func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
+func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
 	// Try live records first, then fall back according to empty=.
-	if c.collect(m, r, f, pass{Normal, true, spread}, order, &res, t) ||
-		c.collect(m, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
-		c.pick(m, r, fam, &res, t)
+	if c.collect(in, r, f, pass{Normal, true, spread}, order, &res, t) ||
+		c.collect(in, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
+		c.pick(in, r, fam, &res, t)
 		return res
 	}
-	if order == nil && m.ordinary(r) && (m.revives(r) || fam.anyLive(m, r)) {
+	if order == nil && in.ordinary(r) && (in.revives(r) || fam.anyLive(in, r)) {
 		res.Stage = Normal
 		return res
 	}
 	t.note("empty", "nothing is live")
-	res.Confined = c.reach.Only && fam.anyLive(m, r)
+	res.Confined = c.reach.Only && fam.anyLive(in, r)
 	switch {
-	case !m.revives(r) && !m.Circular && res.Confined:
+	case !in.revives(r) && !in.Circular && res.Confined:
 		res.Stage = LastResort
 		if r.Spec.Empty == steertxt.EmptyNone {
 			res.Stage = Confined
 		}
 		return res
-	case !m.revives(r) && !m.Circular:
+	case !in.revives(r) && !in.Circular:
 		res.Stage, res.Scope = LastResort, 0
 		if r.Spec.Empty == steertxt.EmptyNone {
 			res.Stage = Nothing
 		}
 		return res
-	case m.hasHeld(r, int(f)) && c.collect(m, r, f, pass{Held, false, false}, order, &res, t):
-		c.pick(m, r, fam, &res, t)
+	case in.hasHeld(r, int(f)) && c.collect(in, r, f, pass{Held, false, false}, order, &res, t):
+		c.pick(in, r, fam, &res, t)
 		return res
 	}
 	// Retry, ignoring first health and then drains. Still prefer a site that meets its floor in
 	// both families.
 	for stage := AsIfLive; stage <= AsIfUndrained; stage++ {
-		if c.collect(m, r, f, pass{stage, true, false}, order, &res, t) || c.collect(m, r, f, pass{stage, false, false}, order, &res, t) {
-			c.pick(m, r, fam, &res, t)
+		if c.collect(in, r, f, pass{stage, true, false}, order, &res, t) || c.collect(in, r, f, pass{stage, false, false}, order, &res, t) {
+			c.pick(in, r, fam, &res, t)
 			return res
 		}
 	}
@@ -167,7 +167,7 @@ func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []S
 	res.Stage, res.Scope = Nothing, 0
 	if r.blocked {
 		res.Stage = Blocked
-	} else if r.neverHadWriter(m) && r.holdsFamily(&r.steps[0], f) {
+	} else if r.neverHadWriter(in) && r.holdsFamily(&r.steps[0], f) {
 		res.Stage = NoWriter
 	}
 	return res
@@ -181,26 +181,26 @@ type pass struct {
 }
 
 // collect gathers the candidates for one pass and reports whether it succeeded.
-func (c *Chooser) collect(m *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
-	c.candidates, c.passing = c.candidates[:0], 0
+func (c *Chooser) collect(in *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
+	c.candidates, c.skips = c.candidates[:0], 0
 	res.Stage, res.Site = p.stage, NoSite
 	t.stage(p.stage)
 	switch {
 	case r.steps != nil:
-		return c.inSteps(m, r, f, p, res, t)
+		return c.inSteps(in, r, f, p, res, t)
 	case order != nil:
-		return c.byPlace(m, r, f, p, order, res, t)
+		return c.byPlace(in, r, f, p, order, res, t)
 	}
-	return c.together(m, r, f, p, res, t)
+	return c.together(in, r, f, p, res, t)
 }
 
 // together collects the eligible records of all sites. Clients of unknown location get the default
 // site, if there is one.
-func (c *Chooser) together(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
-	if r.def != NoSite && !m.NoClient && c.take(m, r, f, r.def, p, res, t) {
+func (c *Chooser) together(in *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+	if r.def != NoSite && !in.NoClient && c.take(in, r, f, r.def, p, res, t) {
 		return true
 	}
-	if m.ordinary(r) {
+	if in.ordinary(r) {
 		return false
 	}
 	fam := &r.family[f]
@@ -208,27 +208,27 @@ func (c *Chooser) together(m *Inputs, r *Rule, f Family, p pass, res *Result, t 
 	p.spread = false // load shedding is applied below, across all sites
 	if p.floors && r.hasFloor() {
 		for s := range r.sites {
-			c.take(m, r, f, SiteID(s), p, res, t)
+			c.take(in, r, f, SiteID(s), p, res, t)
 		}
-		c.siteless(m, r, f, p.stage, t)
+		c.siteless(in, r, f, p.stage, t)
 		// Restore zone order, which rotation and full answers rely on.
 		slices.Sort(c.candidates)
 		res.Site = NoSite
 	} else {
 		for i := range fam.members {
-			c.candidate(m, r, f, i, p.stage, t)
+			c.candidate(in, r, f, i, p.stage, t)
 		}
 	}
 	if spread {
-		c.filterAdmitted(m, r, f, t)
+		c.filterAdmitted(in, r, f, t)
 	}
 	return len(c.candidates) > 0
 }
 
 // take adds a site's eligible records, if the site is up.
-func (c *Chooser) take(m *Inputs, r *Rule, f Family, s SiteID, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) take(in *Inputs, r *Rule, f Family, s SiteID, p pass, res *Result, t *Trace) bool {
 	if sites := r.mapping.Parts(s); sites != nil {
-		return c.takeAll(m, r, f, sites, p, res, t)
+		return c.takeAll(in, r, f, sites, p, res, t)
 	}
 	fam := &r.family[f]
 	g := &fam.bySite[s]
@@ -236,18 +236,18 @@ func (c *Chooser) take(m *Inputs, r *Rule, f Family, s SiteID, p pass, res *Resu
 		t.site(s, whyNoRecord)
 		return false
 	}
-	if p.floors && !r.up(m, s, f, p.stage, t) {
+	if p.floors && !r.up(in, s, f, p.stage, t) {
 		return false
 	}
 	had := len(c.candidates)
 	for _, i := range g.members {
-		c.candidate(m, r, f, int(i), p.stage, t)
+		c.candidate(in, r, f, int(i), p.stage, t)
 	}
 	if len(c.candidates) == had {
 		t.site(s, whyNothing)
 		return false
 	}
-	if p.spread && c.shedsClient(m, r, f, s, had, t) {
+	if p.spread && c.shedsClient(in, r, f, s, had, t) {
 		return false
 	}
 	res.Site = s
@@ -256,17 +256,17 @@ func (c *Chooser) take(m *Inputs, r *Rule, f Family, s SiteID, p pass, res *Resu
 }
 
 // siteless adds the eligible records that belong to no site.
-func (c *Chooser) siteless(m *Inputs, r *Rule, f Family, stage Stage, t *Trace) {
+func (c *Chooser) siteless(in *Inputs, r *Rule, f Family, stage Stage, t *Trace) {
 	for i := range r.family[f].members {
 		if r.family[f].members[i].site == NoSite {
-			c.candidate(m, r, f, i, stage, t)
+			c.candidate(in, r, f, i, stage, t)
 		}
 	}
 }
 
-func (c *Chooser) candidate(m *Inputs, r *Rule, f Family, i int, stage Stage, t *Trace) {
-	w := r.eligible(m, &r.family[f].members[i], stage)
-	if stage == Held && !m.wasLive(r, int(f), i) {
+func (c *Chooser) candidate(in *Inputs, r *Rule, f Family, i int, stage Stage, t *Trace) {
+	w := r.eligible(in, &r.family[f].members[i], stage)
+	if stage == Held && !in.wasLive(r, int(f), i) {
 		w = wasNotLive
 	}
 	t.member(f, i, w)
@@ -277,7 +277,7 @@ func (c *Chooser) candidate(m *Inputs, r *Rule, f Family, i int, stage Stage, t 
 
 // up reports whether a site has enough live records (floor=) in each of its address families, so
 // that A and AAAA point to the same site. It checks the queried family first.
-func (r *Rule) up(m *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool {
+func (r *Rule) up(in *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool {
 	for _, f := range [families]Family{asked, 1 - asked} {
 		fam := &r.family[f]
 		if !fam.present {
@@ -287,16 +287,16 @@ func (r *Rule) up(m *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool
 		if len(g.members) == 0 {
 			continue
 		}
-		if r.perSite && r.hasFloor() && !fam.members[g.members[0]].hostUp(m, r, stage) {
+		if r.perSite && r.hasFloor() && !fam.members[g.members[0]].hostUp(in, r, stage) {
 			t.site(s, whyFloor)
 			return false
 		}
-		if len(g.members) >= g.floor && r.untroubled(m, fam) {
+		if len(g.members) >= g.floor && r.untroubled(in, fam) {
 			continue
 		}
 		live := 0
 		for _, i := range g.members {
-			if r.eligible(m, &fam.members[i], stage).counts() {
+			if r.eligible(in, &fam.members[i], stage).counts() {
 				live++
 			}
 		}

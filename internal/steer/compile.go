@@ -82,10 +82,11 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 		return nil, nil
 	}
 	c := &compiler{
-		ledger: ledger{sign: 1}, z: z, o: o,
+		ledger: ledger{sign: 1, readers: map[input]map[string]int{}}, z: z, o: o,
 		p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{},
 		owned: map[string][]*Rule{}, targets: map[Target]uint32{}, variants: map[variant]*item[struct{}]{},
 		advised: map[string]bool{}, specs: map[string]*parsedPolicy{}, layouts: map[string]layout{},
+		withIndex: map[string]int{}, ranked: map[string]*usedRanking{},
 	}
 	if dnssec.Presigned(z) {
 		return nil, c.signedElsewhere()
@@ -179,12 +180,10 @@ func (c *compiler) firstTime(key string) bool {
 
 // found records parse problems and reports whether they are all warnings.
 func (c *compiler) found(owner, data []byte, ps []steertxt.Problem) (ok bool) {
-	ok = true
 	for _, p := range ps {
 		c.problem(p.Rule, owner, data, p.At, p.Text, p.Remedy, p.Warning)
-		ok = ok && p.Warning
 	}
-	return ok
+	return !steertxt.Failed(ps)
 }
 
 // finish builds the rule index and assigns each node, site and address its bit in LiveProgram.Drained.
@@ -321,21 +320,19 @@ func (c *compiler) steered(s *steering) (zone.Node, bool) {
 		return zone.Node{}, false
 	}
 	// A wildcard owner is looked up literally.
-	m := c.z.Lookup(&name)
-	switch m.Kind {
+	switch m := c.z.Lookup(&name); m.Kind {
 	case zone.Cut:
 		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is delegated to other name servers",
 			"steer it in the delegated zone", false)
-		return zone.Node{}, false
 	case zone.Redirected:
 		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is redirected by a DNAME",
 			"steer the target of the DNAME", false)
-		return zone.Node{}, false
 	case zone.Missing:
 		c.absent(s, owner)
-		return zone.Node{}, false
+	default:
+		return m.Node, true
 	}
-	return m.Node, true
+	return zone.Node{}, false
 }
 
 // ruleBuilder builds the rules for one _steer record.

@@ -47,7 +47,7 @@ func TestCostOfWords(t *testing.T) {
 		fmt.Fprintf(&words, " \"; subdivision=US-%c%c%d\"", 'D'+i/100, 'A'+i/10%10, i%10)
 	}
 	if without, with := quickest(t, serving(""), serving(words.String())); with > 4*without {
-		t.Errorf("an answer takes %v, and %v if the sites have many words", without, with)
+		t.Errorf("an answer takes %v, and %v if the sites have many tags; want at most 4 times as long", without, with)
 	}
 }
 

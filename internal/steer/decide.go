@@ -66,9 +66,9 @@ func (fo failover) stepHealths(since time.Time) []decision.Step {
 }
 
 // eachProbed is like Rule.eachOf, but replaces a host that is not drained by its addresses.
-func (m *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
+func (in *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
 	r.eachOf(s, func(x *member) {
-		if x.addresses() == nil || x.drained || x.commanded(m.Drained) {
+		if x.addresses() == nil || x.drained || x.commanded(in.Drained) {
 			f(x)
 			return
 		}
@@ -132,17 +132,17 @@ func (fo failover) stepHealth(s *step, floors bool, since time.Time) decision.St
 }
 
 // recordHealth returns the health of a live record, based on its probes since the given time.
-func (m *Inputs) recordHealth(x *member, since time.Time) decision.StepHealth {
-	if m.Probes == nil || m.Slots == nil {
+func (in *Inputs) recordHealth(x *member, since time.Time) decision.StepHealth {
+	if in.Probes == nil || in.Slots == nil {
 		return decision.Up
 	}
 	h := decision.Up
 	for _, local := range x.targets {
-		slot := m.Slots[local]
-		if m.Verdicts.State(slot) == health.Down {
+		slot := in.Slots[local]
+		if in.Verdicts.State(slot) == health.Down {
 			continue // the member is up without this target
 		}
-		switch began, outcome := m.Probes.Last(slot); {
+		switch began, outcome := in.Probes.Last(slot); {
 		case began.IsZero():
 			return decision.Unprobed
 		case began.Before(since):
@@ -156,9 +156,9 @@ func (m *Inputs) recordHealth(x *member, since time.Time) decision.StepHealth {
 
 // answers reports whether all of a member's targets respond, regardless of their verdicts. The
 // member may have another role or have just recovered.
-func (m *Inputs) answers(x *member) bool {
-	return m.Probes == nil || m.Slots == nil || !slices.ContainsFunc(x.targets, func(local uint32) bool {
-		_, outcome := m.Probes.Last(m.Slots[local])
+func (in *Inputs) answers(x *member) bool {
+	return in.Probes == nil || in.Slots == nil || !slices.ContainsFunc(x.targets, func(local uint32) bool {
+		_, outcome := in.Probes.Last(in.Slots[local])
 		return outcome == health.Failed
 	})
 }

@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -47,16 +48,13 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 		sites: map[string]*item[steertxt.Site]{}, nodes: map[string]*item[steertxt.Node]{}, checks: map[string]*item[steertxt.Check]{},
 		maps: map[string]*item[*ranking.Map]{},
 	}
-	var found, inMaps []raw
+	var inMaps []raw
 	for _, r := range setsWhere(z, func(rel []byte) bool { return Hidden(rel) && !inSigs(rel) || steertxt.InMaps(rel) }) {
 		if steertxt.InMaps(r.owner[:r.rel]) {
 			inMaps = append(inMaps, r)
 		} else {
-			found = append(found, r)
+			c.declare(z, d, &r, own)
 		}
-	}
-	for i := range found {
-		c.declare(z, d, &found[i], own)
 	}
 	d.index(c, own)
 	c.declareMaps(d, inMaps, own)
@@ -96,6 +94,7 @@ func (r *raw) subtree() (head []byte, label string) {
 	return head, top[1:]
 }
 
+// declare reads one RRset of a steering subtree. Of a with= zone, it reads only sites, nodes and checks.
 func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 	head, subtree := r.subtree()
 	report := func(rule string, data []byte, text, remedy string, warning bool) {
@@ -104,17 +103,16 @@ func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 			c.badDeclaration = c.badDeclaration || !warning && subtree != "_steer"
 		}
 	}
-	if subtree == "_steer" {
-		if own {
-			c.declareSteer(z, r, head, report)
-		}
+	if !own && (subtree == "_steer" || subtree == "_state") {
 		return
 	}
-	if subtree == "_state" {
-		if own {
-			c.command(d.apex, r, head)
-		}
-		if owner, ok := aliases.OwnerOf(r.owner[:r.rel], steertxt.NoteLabels); ok && own && r.typ == wire.TypeTXT {
+	switch subtree {
+	case "_steer":
+		c.declareSteer(z, r, head, report)
+		return
+	case "_state":
+		c.command(d.apex, r, head)
+		if owner, ok := aliases.OwnerOf(r.owner[:r.rel], steertxt.NoteLabels); ok && r.typ == wire.TypeTXT {
 			c.declareCopies(owner)
 		}
 		return
@@ -168,7 +166,7 @@ func (c *compiler) parsed(r *raw, data []byte, ps []steertxt.Problem, own bool) 
 		c.badDeclaration = c.badDeclaration || !ok
 		return ok
 	}
-	return !slices.ContainsFunc(ps, func(p steertxt.Problem) bool { return !p.Warning })
+	return !steertxt.Failed(ps)
 }
 
 // declareSteer collects an owner's policies, either its own or those shared through a CNAME.
@@ -244,9 +242,7 @@ func (c *compiler) shared(z *zone.Zone, r *raw) ([]byte, bool) {
 		return nil, false
 	}
 	lower := name.Bytes()
-	if to := (raw{owner: lower, rel: len(lower) - len(z.Apex())}); !Hidden(lower[:to.rel]) {
-		return nil, false
-	} else if _, subtree := to.subtree(); subtree != "_steer" {
+	if _, top := splitTop(relative(z, lower)); top != steerLabel {
 		return nil, false
 	}
 	owner, _ := r.subtree()
@@ -275,10 +271,7 @@ func (d *declared) index(c *compiler, own bool) {
 			lengths[netLength(net)] = true
 		}
 	}
-	for n := range lengths {
-		d.lengths = append(d.lengths, n)
-	}
-	slices.Sort(d.lengths)
+	d.lengths = slices.Sorted(maps.Keys(lengths))
 	slices.Reverse(d.lengths)
 	d.hosts = map[steertxt.Name][]*item[steertxt.Node]{}
 	for _, n := range sorted(d.nodes) {
@@ -313,62 +306,41 @@ func (d *declared) siteOf(a netip.Addr) *item[steertxt.Site] {
 		if a.Is4() != (n < 1000) {
 			continue
 		}
-		p, err := a.Prefix(n % 1000)
-		if err != nil {
-			continue
-		}
-		if s := d.nets[p]; s != nil {
-			return s
+		if p, err := a.Prefix(n % 1000); err == nil && d.nets[p] != nil {
+			return d.nets[p]
 		}
 	}
 	return nil
 }
 
 func sorted[T any](m map[string]*item[T]) []*item[T] {
-	labels := make([]string, 0, len(m))
-	for l := range m {
-		labels = append(labels, l)
-	}
-	slices.Sort(labels)
-	out := make([]*item[T], len(labels))
-	for i, l := range labels {
-		out[i] = m[l]
-	}
-	return out
+	return slices.SortedFunc(maps.Values(m), func(a, b *item[T]) int { return cmp.Compare(a.label, b.label) })
 }
 
 // scopeOf resolves a policy's names, first in its own zone and then in the with= zone.
 type scopeOf struct{ own, with *declared }
 
-func (s *scopeOf) each(f func(*declared) bool) {
-	if !f(s.own) && s.with != nil {
-		f(s.with)
-	}
+// other returns the declarations of the with= zone, or the own ones again if there is none.
+func (s *scopeOf) other() *declared { return cmp.Or(s.with, s.own) }
+
+func (s *scopeOf) site(label string) *item[steertxt.Site] {
+	return cmp.Or(s.own.sites[label], s.other().sites[label])
 }
 
-func (s *scopeOf) site(label string) (found *item[steertxt.Site]) {
-	s.each(func(d *declared) bool { found = d.sites[label]; return found != nil })
-	return found
+func (s *scopeOf) check(label string) *item[steertxt.Check] {
+	return cmp.Or(s.own.checks[label], s.other().checks[label])
 }
 
-func (s *scopeOf) check(label string) (found *item[steertxt.Check]) {
-	s.each(func(d *declared) bool { found = d.checks[label]; return found != nil })
-	return found
+func (s *scopeOf) node(label string) *item[steertxt.Node] {
+	return cmp.Or(s.own.nodes[label], s.other().nodes[label])
 }
 
-func (s *scopeOf) node(label string) (found *item[steertxt.Node]) {
-	s.each(func(d *declared) bool { found = d.nodes[label]; return found != nil })
-	return found
+func (s *scopeOf) siteMap(label string) *item[*ranking.Map] {
+	return cmp.Or(s.own.maps[label], s.other().maps[label])
 }
 
-func (s *scopeOf) siteMap(label string) (found *item[*ranking.Map]) {
-	s.each(func(d *declared) bool { found = d.maps[label]; return found != nil })
-	return found
-}
-
-func (s *scopeOf) nodeOf(a netip.Addr) (found *item[steertxt.Node]) {
-	s.each(func(d *declared) bool { found = d.addrs[a]; return found != nil })
-	return found
+func (s *scopeOf) nodeOf(a netip.Addr) *item[steertxt.Node] {
+	return cmp.Or(s.own.addrs[a], s.other().addrs[a])
 }
 
 // siteOf returns the site in the node's site=, or else the site whose network contains a.
@@ -376,7 +348,9 @@ func (s *scopeOf) siteOf(a netip.Addr, n *item[steertxt.Node]) (found *item[stee
 	if n != nil && n.spec.Site != "" {
 		return s.site(n.spec.Site)
 	}
-	s.each(func(d *declared) bool { found = d.siteOf(a); return found != nil })
+	if found = s.own.siteOf(a); found == nil && s.with != nil {
+		found = s.with.siteOf(a)
+	}
 	return found
 }
 
@@ -385,16 +359,14 @@ const maxSuggested = 1000
 
 // orMeant returns a remedy that suggests the declaration most like label, or else the given one.
 func orMeant[T any](label string, s *scopeOf, of func(*declared) map[string]*item[T], remedy string) string {
-	s.each(func(d *declared) bool {
-		near := ""
-		if len(of(d)) <= maxSuggested {
-			near = steertxt.Nearest(label, slices.Sorted(maps.Keys(of(d))))
+	for _, d := range [...]*declared{s.own, s.with} {
+		if d == nil || len(of(d)) > maxSuggested {
+			continue
 		}
-		if near != "" {
-			remedy = "did you mean " + near + "?"
+		if near := steertxt.Nearest(label, slices.Sorted(maps.Keys(of(d)))); near != "" {
+			return "did you mean " + near + "?"
 		}
-		return near != ""
-	})
+	}
 	return remedy
 }
 
@@ -422,11 +394,7 @@ func (b *ruleBuilder) scope() bool {
 // borrow adds the declarations of the with= zone to the scope.
 func (b *ruleBuilder) borrow() bool {
 	apex := []byte(b.spec.With)
-	z := b.s.with
-	now := b.withZone(apex)
-	if z == nil {
-		z = now
-	}
+	z := cmp.Or(b.s.with, b.withZone(apex)) // withZone also records the dependency
 	if z == nil {
 		text := "zone " + wire.NameString(apex) + " is not served here"
 		if b.o.Lenient {
@@ -435,10 +403,7 @@ func (b *ruleBuilder) borrow() bool {
 		b.problem(RuleWith, "with", text, "add that zone to this server, or declare its sites, nodes and checks in this zone", b.o.Lenient)
 		return b.o.Lenient
 	}
-	if b.with[z] == nil {
-		b.with[z] = b.withDeclarations(z)
-	}
-	b.withVersion, b.names.with = z, b.with[z]
+	b.withVersion, b.names.with = z, b.declaredIn(z)
 	return true
 }
 
@@ -449,9 +414,7 @@ func (c *compiler) withZone(apex []byte) (z *zone.Zone) {
 		if c.o.With != nil {
 			z = c.o.With(apex)
 		}
-		if i = len(c.p.with); i == 0 {
-			c.withIndex = map[string]int{}
-		}
+		i = len(c.p.with)
 		c.withIndex[string(apex)] = i
 		c.p.with, c.p.withs, c.withUses = append(c.p.with, apex), append(c.p.withs, z), append(c.withUses, 0)
 	}

@@ -10,14 +10,14 @@
 //
 // # Files
 //
-// Compiling: compile, declare, rule, probes, sitemap, mapping, ignored*, unsteered, vacant, lenient,
-// withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
+// Compiling: compile, declare, rule, probes, host, aliased, layout, sitemap, mapping, ignored*, unsteered,
+// vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
 // Choosing: program, choose, quick, eligible, pick, weights, spread, prefetch, ttl, trace, reason,
-// answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
+// ranking, answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
 //
 // State: rulestate, failoverstate, decide, shared, failback, renamed, timers, hold, ramp, drained,
-// command, meter, savedrule and typeset.
+// command, changed, meter, savedrule and typeset.
 //
 // The read-only view: view, member and draft. Packages report, advice and tables use nothing else, so a
 // new report or warning needs no change here. Package ranking orders the sites.

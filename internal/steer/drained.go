@@ -102,12 +102,7 @@ func (x DrainIndex) concerns(p *Program) bool {
 	if len(x) == 0 || has("") || has(p.origin) {
 		return len(x) > 0
 	}
-	for _, apex := range p.with {
-		if has(strings.ToLower(wire.NameString(apex))) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.with, func(apex []byte) bool { return has(strings.ToLower(wire.NameString(apex))) })
 }
 
 // eachDrained calls f for each unit that has drains.
@@ -186,14 +181,13 @@ func (p *Program) untils(turns map[uint32]int64) (list []int64) {
 	if len(turns) == 0 {
 		return nil
 	}
-	some := false
-	list = make([]int64, p.rules.Len())
 	for i, r := range p.rules.All {
-		list[i] = p.until(r, turns)
-		some = some || list[i] != 0
-	}
-	if !some {
-		return nil
+		if until := p.until(r, turns); until != 0 {
+			if list == nil {
+				list = make([]int64, p.rules.Len())
+			}
+			list[i] = until
+		}
 	}
 	return list
 }

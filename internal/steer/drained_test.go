@@ -55,6 +55,6 @@ func TestMaxDrains(t *testing.T) {
 		t.Errorf("%d commands, %d drains and %d sides obeyed, want %d, %d and 1", len(p.Commands), drains, sides, steer.MaxDrains+3, steer.MaxDrains)
 	}
 	if len(problems) != 1 || !strings.Contains(problems[0], "more than 1000 drains") {
-		t.Errorf("problems: %q", problems)
+		t.Errorf("Compile reports %q, want one problem about more than 1000 drains", problems)
 	}
 }

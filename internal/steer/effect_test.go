@@ -344,7 +344,7 @@ func TestEveryTagWorksOrWarns(t *testing.T) {
 		}
 	}
 	if t.Log(outcomes); outcomes["works"] == 0 || outcomes["warned"] == 0 {
-		t.Errorf("outcomes: %v", outcomes)
+		t.Errorf("the outcomes are %v, want some tags that work and some that give a warning", outcomes)
 	}
 }
 

@@ -26,24 +26,24 @@ func (w Eligibility) String() string {
 func (w Eligibility) counts() bool { return w == Eligible || w == Awaited }
 
 // eligible determines whether a record may be returned at the given fallback stage.
-func (r *Rule) eligible(m *Inputs, x *member, stage Stage) Eligibility {
-	if stage < AsIfUndrained && (x.drained || m.Drained != nil && x.commanded(m.Drained)) {
+func (r *Rule) eligible(in *Inputs, x *member, stage Stage) Eligibility {
+	if stage < AsIfUndrained && (x.drained || in.Drained != nil && x.commanded(in.Drained)) {
 		return Drained
 	}
 	if list := x.addresses(); list != nil {
-		return bestOf(list, func(a *member) Eligibility { return r.eligible(m, a, stage) })
+		return bestOf(list, func(a *member) Eligibility { return r.eligible(in, a, stage) })
 	}
-	if m.Slots != nil && stage < AsIfUndrained && m.Verdicts.Drains() && m.drainedByAgent(x) {
+	if in.Slots != nil && stage < AsIfUndrained && in.Verdicts.Drains() && in.drainedByAgent(x) {
 		return Drained
 	}
-	if stage >= Held && r.neverHadWriter(m) && m.Slots != nil && r.live(m, x) == Down {
+	if stage >= Held && r.neverHadWriter(in) && in.Slots != nil && r.live(in, x) == Down {
 		// Never send clients to a read-only node unless it was the last writer.
 		return Down
 	}
-	if stage >= Held || m.Slots == nil {
+	if stage >= Held || in.Slots == nil {
 		return Eligible
 	}
-	return r.live(m, x)
+	return r.live(in, x)
 }
 
 // commanded reports whether a drain command applies to the member, given LiveProgram.Drained.
@@ -52,15 +52,15 @@ func (x *member) commanded(drained []uint64) bool {
 }
 
 // untroubled reports whether all members are known to be live and undrained.
-func (r *Rule) untroubled(m *Inputs, fam *family) bool {
-	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.needsWriter == nil && m.Verdicts.Quiet())
+func (r *Rule) untroubled(in *Inputs, fam *family) bool {
+	return !fam.drained && in.Drained == nil && (!fam.probed || in.Slots == nil || r.needsWriter == nil && in.Verdicts.Quiet())
 }
 
 // live returns a member's eligibility based on health alone. Each of its checks needs enough live
 // targets.
-func (r *Rule) live(m *Inputs, x *member) Eligibility {
+func (r *Rule) live(in *Inputs, x *member) Eligibility {
 	if list := x.addresses(); list != nil {
-		return bestOf(list, func(a *member) Eligibility { return r.live(m, a) })
+		return bestOf(list, func(a *member) Eligibility { return r.live(in, a) })
 	}
 	probes, awaited := 0, false
 	if x.checks > 0 {
@@ -69,7 +69,7 @@ func (r *Rule) live(m *Inputs, x *member) Eligibility {
 	for at := 0; at < len(x.targets); at += probes {
 		sure, maybe, joining := 0, 0, 0
 		for i, local := range x.targets[at : at+probes] {
-			switch s := m.Verdicts.State(m.Slots[local]); {
+			switch s := in.Verdicts.State(in.Slots[local]); {
 			case s == health.Up:
 				sure++
 			case s == health.Unknown, s == health.Joining && x.tied && i > 0:
@@ -98,7 +98,7 @@ func (r *Rule) live(m *Inputs, x *member) Eligibility {
 
 // drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets
 // than it needs.
-func (m *Inputs) drainedByAgent(x *member) bool {
+func (in *Inputs) drainedByAgent(x *member) bool {
 	if x.checks == 0 {
 		return false
 	}
@@ -106,7 +106,7 @@ func (m *Inputs) drainedByAgent(x *member) bool {
 	for at := 0; at < len(x.targets); at += probes {
 		left := 0
 		for _, local := range x.targets[at : at+probes] {
-			if !m.Verdicts.Drained(m.Slots[local]) {
+			if !in.Verdicts.Drained(in.Slots[local]) {
 				left++
 			}
 		}
@@ -118,20 +118,20 @@ func (m *Inputs) drainedByAgent(x *member) bool {
 }
 
 // unsteady reports whether the lower TTL in ttl= applies: see health.Verdicts.Troubled.
-func (r *Rule) unsteady(m *Inputs) bool {
-	if r.Spec.TTLHigh == 0 || m.Slots == nil || m.Verdicts.Calm() {
+func (r *Rule) unsteady(in *Inputs) bool {
+	if r.Spec.TTLHigh == 0 || in.Slots == nil || in.Verdicts.Calm() {
 		return false
 	}
 	for f := range r.family {
 		for i := range r.family[f].members {
-			if m.troubled(&r.family[f].members[i]) {
+			if in.troubled(&r.family[f].members[i]) {
 				return true
 			}
 		}
 	}
 	for i := range r.hosts {
 		for j := range r.hosts[i].members {
-			if m.troubled(&r.hosts[i].members[j]) {
+			if in.troubled(&r.hosts[i].members[j]) {
 				return true
 			}
 		}
@@ -139,14 +139,14 @@ func (r *Rule) unsteady(m *Inputs) bool {
 	return false
 }
 
-func (m *Inputs) troubled(x *member) bool {
+func (in *Inputs) troubled(x *member) bool {
 	for i := range x.addresses() {
-		if m.troubled(&x.alias.addresses[i]) {
+		if in.troubled(&x.alias.addresses[i]) {
 			return true
 		}
 	}
 	for _, local := range x.targets {
-		if m.Verdicts.Troubled(m.Slots[local]) {
+		if in.Verdicts.Troubled(in.Slots[local]) {
 			return true
 		}
 	}

@@ -29,7 +29,7 @@ func FuzzEqualsOracle(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "steer")
 		if err != nil {
-			t.Fatalf("%v", err)
+			t.Fatalf("making a folder for the networks file: %v", err)
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		equalsOracle(t, dir)
@@ -106,7 +106,7 @@ func compare(t *rapid.T, m *model, c *cluster, f int, a netip.Addr) {
 	var trace steer.Trace
 	told := c.chooser.Address(&c.moment, r, steer.Family(f), &trace)
 	if again := picked(m.addrs[f], told); !slices.Equal(again, answer) || told.Stage != got.Stage || told.Site != got.Site || told.Scope != got.Scope {
-		t.Fatalf("traced: %v, %+v; else %v, %+v", again, told, answer, got)
+		t.Fatalf("with a trace, the answer is %v, %+v; want %v, %+v as without one", again, told, answer, got)
 	}
 	if got.Stage < steer.LastResort {
 		var list []netip.Addr
@@ -114,7 +114,7 @@ func compare(t *rapid.T, m *model, c *cluster, f int, a netip.Addr) {
 			list = append(list, m.addrs[f][i])
 		}
 		if !slices.Equal(list, answer) {
-			t.Fatalf("the trace tells of %v, answered is %v", list, answer)
+			t.Fatalf("the trace lists %v, but the answer is %v", list, answer)
 		}
 		if m.steer.Pick == steertxt.PickWeighted {
 			if wrong := m.unlikely(f, want.candidates, r.Chances(steer.Family(f), trace.Candidates)); wrong != "" {
@@ -256,7 +256,7 @@ func TestThinEqualsOracle(t *testing.T) {
 			c.ask(drawClient(t), rapid.Uint64().Draw(t, "draw"))
 			res := c.chooser.FilterHosts(&c.moment, r, nil)
 			if wrong := m.thinned(res, records); wrong != "" {
-				t.Fatalf("%+v: %s\n%s", res, wrong, m.text("mail"))
+				t.Fatalf("FilterHosts = %+v, which differs from the model: %s\n%s", res, wrong, m.text("mail"))
 			}
 		}
 	})

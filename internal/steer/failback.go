@@ -21,21 +21,21 @@ type Refusal struct {
 
 // Failback evaluates a command to activate the named step, or the first step that is up if no name
 // is given. It returns the FailoverState to pass to Rule.AfterCommand, or an error if the step does not exist.
-func (b *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s FailoverState, no *Refusal, err error) {
-	m := &Inputs{LiveProgram: b, Verdicts: v}
+func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s FailoverState, no *Refusal, err error) {
+	in := &Inputs{LiveProgram: lp, Verdicts: v}
 	step := 0
 	if to != "" {
 		if step = r.stepNamed(to); step < 0 {
-			return s, nil, fmt.Errorf("%s is not a failover target in order=%s", to, strings.Join(r.Order(), ","))
+			return s, nil, fmt.Errorf("%s is not a failover step in order=%s", to, strings.Join(r.Order(), ","))
 		}
-	} else if first := r.under(m).firstUp(-1); first >= 0 {
+	} else if first := r.under(in).firstUp(-1); first >= 0 {
 		step = first
 	}
 	s = FailoverState{Step: r.steps[step].name, By: ByCommand}
 	if r.needsWriter != nil {
-		no = r.under(m).refuseWriter(step)
+		no = r.under(in).refuseWriter(step)
 	} else {
-		no = r.under(m).refuseStep(step)
+		no = r.under(in).refuseStep(step)
 	}
 	if no != nil && no.Forcible && force {
 		no = nil
@@ -43,7 +43,7 @@ func (b *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force boo
 			s.By = ByForce
 		}
 	}
-	if _, link := r.under(m).published(); r.Shared() && !link.AcceptsCommands() {
+	if _, link := r.under(in).published(); r.Shared() && !link.AcceptsCommands() {
 		no = &Refusal{Text: "this server follows the zone's primary, which is reachable; run geodns failback there", AtPrimary: true}
 	}
 	return s, no, nil
@@ -58,7 +58,7 @@ func (fo failover) refuseStep(step int) *Refusal {
 	if first := fo.firstUp(-1); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
 		return &Refusal{
 			Text: fmt.Sprintf("%s is up and is preferred over %s, so failback=auto would switch back immediately; "+
-				"drain the preferred target, or set failback=manual in the zone", fo.steps[first].name, name),
+				"drain the preferred step, or set failback=manual in the zone", fo.steps[first].name, name),
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (x *past) say(verdicts string) {
 func (x *past) only(t fataler) *steer.Rule {
 	t.Helper()
 	if len(x.program.Rules()) != 1 {
-		t.Fatalf("%d rules", len(x.program.Rules()))
+		t.Fatalf("the zone has %d rules, want 1", len(x.program.Rules()))
 	}
 	return x.program.Rules()[0]
 }
@@ -159,12 +159,12 @@ func TestWriterIsDrained(t *testing.T) {
 	x.say("+--")
 	x.next(0)
 	if got, s := x.answer(t), x.side(t); got != "1 as-if-undrained" || !s.Alarm.IsZero() || s.Writers != "one" {
-		t.Errorf("the only writer is drained: %s, %+v", got, s)
+		t.Errorf("with the only writer drained: answer %s, state %+v; want 1 as-if-undrained and no alarm", got, s)
 	}
 	x.say("++-")
 	x.next(1)
 	if got, s := x.answer(t), x.side(t); got != "2" || s.Alarm.IsZero() || s.Step != "192.0.2.2" {
-		t.Errorf("both take writes, one is drained: %s, %+v", got, s)
+		t.Errorf("with two writers, one drained: answer %s, state %+v; want 2 and an alarm", got, s)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, c, false, "", "3", "command"},
 			{"-++", 1, "", false, "", "2", "command"},
 			{"-++", 1, a, false, a + " is down (true)", "2", "command"},
-			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a failover target in order=" + threeSteps, "2", "command"},
+			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a failover step in order=" + threeSteps, "2", "command"},
 			{"+-+", 1, "-", false, "", "1", ""},
 		}},
 		{"forced", "; failback=manual", "", []step{
@@ -240,8 +240,8 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, "-", false, "", "1", ""},
 		}},
 		{"by itself", "", "", []step{
-			{"+++", 1, b, false, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred target, or set failback=manual in the zone (false)", "1", ""},
-			{"+++", 1, b, true, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred target, or set failback=manual in the zone (false)", "1", ""},
+			{"+++", 1, b, false, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred step, or set failback=manual in the zone (false)", "1", ""},
+			{"+++", 1, b, true, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred step, or set failback=manual in the zone (false)", "1", ""},
 			{"+-+", 1, b, true, "", "2 as-if-live", "force"},
 			{"+++", 1, "-", false, "", "1", ""},
 		}},
@@ -279,7 +279,7 @@ func TestToldSides(t *testing.T) {
 	x.say("+++")
 	x.next(0)
 	if got := x.command(t, "192.0.2.2", false); got != "" {
-		t.Fatal(got)
+		t.Fatalf("failback to a step that is up was refused: %s", got)
 	}
 	told := x.side(t)
 	begin := func(verdicts string) *past {
@@ -303,7 +303,7 @@ func TestToldSides(t *testing.T) {
 	y.say("+++")
 	y.next(0)
 	if got := y.side(t); got.Step != "192.0.2.1" || got.By != "" {
-		t.Errorf("%+v", got)
+		t.Errorf("with all steps up, the state is %+v, want step 192.0.2.1, chosen automatically", got)
 	}
 }
 
@@ -448,7 +448,7 @@ func TestNeverBackByItself(t *testing.T) {
 				answer = ""
 			}
 			if len(answer) > 1 {
-				t.Fatalf("%s is answered", answer)
+				t.Fatalf("the answer is %s, want at most one node", answer)
 			}
 			if answer != "" && answer != answered && !commanded {
 				if answered != "" && x.isUp(answered) && role == "" {

@@ -7,13 +7,17 @@ import (
 	"geodns/internal/dns/steertxt"
 )
 
-// step is a failover target, that is, one entry of order=. It is a site, one record per address
+// step is one entry of a failover's order=. It is a site, one record per address
 // family, or several such parts.
 type step struct {
 	name   string
 	site   SiteID // NoSite unless the step is a site
 	record [families]int
 	parts  []step
+}
+
+func emptyStep(name string) step {
+	return step{name: name, site: NoSite, record: [families]int{-1, -1}}
 }
 
 // order compiles the steps of a failover.
@@ -23,7 +27,7 @@ func (b *ruleBuilder) order() {
 		return
 	}
 	for _, what := range b.spec.Order {
-		whole := step{name: what, site: NoSite, record: [families]int{-1, -1}}
+		whole := emptyStep(what)
 		names := steertxt.Parts(what)
 		for _, name := range names {
 			if s, ok := b.step(name); ok {
@@ -32,7 +36,7 @@ func (b *ruleBuilder) order() {
 		}
 		if len(names) > 1 && r.needsWriter != nil {
 			b.problemAtValue(steertxt.RuleTogether, "order", what, what+" could return two writable nodes, which role=writable rules out",
-				"separate the targets with commas", false)
+				"separate the steps with commas", false)
 		} else if len(names) == 1 {
 			r.steps = append(r.steps, whole.parts...)
 		} else if len(whole.parts) == len(names) {
@@ -47,7 +51,7 @@ func (b *ruleBuilder) order() {
 
 // step compiles one name in order=.
 func (b *ruleBuilder) step(what string) (s step, ok bool) {
-	s = step{name: what, site: NoSite, record: [families]int{-1, -1}}
+	s = emptyStep(what)
 	first, answered := b.find(what)
 	if s, ok := b.aliasStep(what, answered); ok {
 		return s, true
@@ -114,12 +118,12 @@ func (s *step) members(fam *family, f Family) (list []uint16) {
 }
 
 // inSteps selects the first step that is up, starting with the active one.
-func (c *Chooser) inSteps(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
-	if active := r.active(m); active >= 0 {
-		if c.step(m, r, f, &r.steps[active], p, res, t) {
+func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+	if active := r.active(in); active >= 0 {
+		if c.step(in, r, f, &r.steps[active], p, res, t) {
 			return true
 		}
-		if (r.Shared() || m.forced(r)) && (!r.orderPerFamily || r.holdsFamily(&r.steps[active], f)) {
+		if (r.Shared() || in.forced(r)) && (!r.orderPerFamily || r.holdsFamily(&r.steps[active], f)) {
 			// Keep a forced or shared step until a new decision is made. Otherwise clients could
 			// reach a second writer, and name servers would disagree.
 			return false
@@ -131,20 +135,20 @@ func (c *Chooser) inSteps(m *Inputs, r *Rule, f Family, p pass, res *Result, t *
 		steps = steps[:1]
 	}
 	for i := range steps {
-		if c.step(m, r, f, &r.steps[i], p, res, t) {
+		if c.step(in, r, f, &r.steps[i], p, res, t) {
 			return true
 		}
 	}
 	return false
 }
 
-// step collects a failover target's records of family f. The target is selected even if only the
+// step collects a failover step's records of family f. The step is selected even if only the
 // other address family is available, because A and AAAA must not point to different nodes.
-func (c *Chooser) step(m *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
-	if c.stepRecords(m, r, f, s, p, res, t) {
+func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
+	if c.stepRecords(in, r, f, s, p, res, t) {
 		return true
 	}
-	if r.orderPerFamily || !r.under(m).stepEligible(s, p) {
+	if r.orderPerFamily || !r.under(in).stepEligible(s, p) {
 		return false
 	}
 	if s.site != NoSite {
@@ -152,23 +156,23 @@ func (c *Chooser) step(m *Inputs, r *Rule, f Family, s *step, p pass, res *Resul
 	} else {
 		t.note(s.name, Serves)
 	}
-	if r.needsWriter == nil && m.revives(r) && r.holdsFamily(s, f) {
+	if r.needsWriter == nil && in.revives(r) && r.holdsFamily(s, f) {
 		// This address family may be unreachable only from this server, so return the records
 		// anyway.
 		t.stage(AsIfLive)
 		res.Stage = AsIfLive
-		c.stepRecords(m, r, f, s, pass{stage: AsIfLive}, res, t)
+		c.stepRecords(in, r, f, s, pass{stage: AsIfLive}, res, t)
 	}
 	return true
 }
 
-func (c *Chooser) stepRecords(m *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) stepRecords(in *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if s.site != NoSite {
-		return c.take(m, r, f, s.site, p, res, t)
+		return c.take(in, r, f, s.site, p, res, t)
 	}
 	if s.parts != nil {
 		for i := range s.parts {
-			c.stepRecords(m, r, f, &s.parts[i], p, res, t)
+			c.stepRecords(in, r, f, &s.parts[i], p, res, t)
 			slices.Sort(c.candidates) // a node may also be in one of the step's sites
 			c.candidates = slices.Compact(c.candidates)
 		}
@@ -182,12 +186,12 @@ func (c *Chooser) stepRecords(m *Inputs, r *Rule, f Family, s *step, p pass, res
 	}
 	if p.floors {
 		// A and AAAA must point to the same node.
-		if o := s.record[1-f]; o >= 0 && !r.eligible(m, &r.family[1-f].members[o], p.stage).counts() {
+		if o := s.record[1-f]; o >= 0 && !r.eligible(in, &r.family[1-f].members[o], p.stage).counts() {
 			t.note(s.name, whyOther)
 			return false
 		}
 	}
-	c.candidate(m, r, f, i, p.stage, t)
+	c.candidate(in, r, f, i, p.stage, t)
 	if len(c.candidates) == 0 {
 		return false
 	}
@@ -196,27 +200,27 @@ func (c *Chooser) stepRecords(m *Inputs, r *Rule, f Family, s *step, p pass, res
 }
 
 // active returns the step activated by a command or an earlier failure, or -1.
-func (r *Rule) active(m *Inputs) int {
-	if n := m.now(r); n != nil && int(n.Active) <= len(r.steps) {
+func (r *Rule) active(in *Inputs) int {
+	if n := in.now(r); n != nil && int(n.Active) <= len(r.steps) {
 		return int(n.Active) - 1
 	}
 	return -1
 }
 
 // forced reports whether the active step is used regardless of its verdict.
-func (m *Inputs) forced(r *Rule) bool {
-	n := m.now(r)
+func (in *Inputs) forced(r *Rule) bool {
+	n := in.now(r)
 	return n != nil && n.Forced
 }
 
 // revives reports whether down records may be returned when nothing is live.
-func (m *Inputs) revives(r *Rule) bool {
-	return m.forced(r) || r.Spec.Empty == steertxt.EmptyAll || r.Spec.Empty == steertxt.EmptyHold
+func (in *Inputs) revives(r *Rule) bool {
+	return in.forced(r) || r.Spec.Empty == steertxt.EmptyAll || r.Spec.Empty == steertxt.EmptyHold
 }
 
 // neverHadWriter reports whether the rule needs a writer but has never seen one.
-func (r *Rule) neverHadWriter(m *Inputs) bool {
-	return r.needsWriter != nil && r.steps != nil && r.active(m) < 0
+func (r *Rule) neverHadWriter(in *Inputs) bool {
+	return r.needsWriter != nil && r.steps != nil && r.active(in) < 0
 }
 
 func (r *Rule) holdsFamily(s *step, f Family) bool {

@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"slices"
 	"time"
 
 	"geodns/internal/dns/steertxt"
@@ -53,7 +54,7 @@ type failover struct {
 	in *Inputs
 }
 
-func (r *Rule) under(m *Inputs) failover { return failover{r, m} }
+func (r *Rule) under(in *Inputs) failover { return failover{r, in} }
 
 // FailsOver reports whether the rule is a failover.
 func (r *Rule) FailsOver() bool { return len(r.steps) > 0 }
@@ -161,9 +162,9 @@ func (fo failover) move(s *FailoverState, to string, at time.Time) {
 	case old < 0 && s.Since.IsZero():
 		s.Reason = ""
 	case old < 0:
-		s.Reason = "the active failover target was removed from the zone"
+		s.Reason = "the active failover step was removed from the zone"
 	case s.Role:
-		s.Reason = to + " was the only writable target"
+		s.Reason = to + " was the only writable step"
 	case fo.firstUp(old) == old:
 		s.Reason = to + " recovered"
 	default:
@@ -178,7 +179,7 @@ func (fo failover) selectStep(old int, was map[string]time.Time, at time.Time) (
 	first := fo.firstUp(-1)
 	switch {
 	case first < 0 && old < 0:
-		return max(fo.firstAt(-1, AsIfLive), 0), nil // stay on the failover target that answers already point to
+		return max(fo.firstAt(-1, AsIfLive), 0), nil // stay on the failover step that answers already point to
 	case first < 0:
 		return old, nil
 	case old < 0:
@@ -234,12 +235,12 @@ func (fo failover) writers() (names []string, first, open int, unknown bool) {
 	first = -1
 	for i := range fo.steps {
 		s := &fo.steps[i]
-		says := false
+		writable := false
 		fo.eachOf(s, func(x *member) {
 			w := fo.live(fo.in, x)
-			says, unknown = says || w == Eligible, unknown || w == Uncertain
+			writable, unknown = writable || w == Eligible, unknown || w == Uncertain
 		})
-		if says {
+		if writable {
 			names = append(names, s.name)
 		}
 		if fo.stepUp(s, false) {
@@ -295,10 +296,5 @@ func (fo failover) stepEligible(s *step, p pass) bool {
 }
 
 func (r *Rule) stepNamed(name string) int {
-	for i := range r.steps {
-		if r.steps[i].name == name {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(r.steps, func(s step) bool { return s.name == name })
 }

@@ -28,7 +28,7 @@ func (x *follows) at(t *testing.T, minute int, down ...string) (first string, ag
 	now := time.Unix(1_700_000_000, 0).Add(time.Duration(minute) * time.Minute)
 	x.lead, again = x.follow(x.program.Inherit(x.lead), now)
 	if same, _ := x.follow(x.lead, now); !slices.Equal(same, x.lead) {
-		t.Error("the same question has another answer")
+		t.Error("a second evaluation with the same verdicts changed the state")
 	}
 	x.chooser.Reset()
 	got := picked(x.addrs(t, "db", steer.V4), x.chooser.Address(&x.moment, x.rule(t, "db", typeOf(steer.V4)), steer.V4, nil))
@@ -132,7 +132,7 @@ func TestLead(t *testing.T) {
 func TestLeadAgain(t *testing.T) {
 	x := &follows{cluster: serve(t, failover(threeSteps, "; failback=10m", ""), noWorld(t))}
 	if _, again := x.at(t, 0, "192.0.2.1"); !again.IsZero() {
-		t.Errorf("nothing is waited for, but until %v", again)
+		t.Errorf("the next evaluation is due at %v, want none while no failback is pending", again)
 	}
 	for _, minute := range []int{5, 6} {
 		if _, again := x.at(t, minute); !again.Equal(time.Unix(1_700_000_000, 0).Add(15 * time.Minute)) {
@@ -193,7 +193,7 @@ func TestLeadIsTheFirst(t *testing.T) {
 					continue
 				}
 				if plain.Stage != led.Stage || plain.Site != led.Site || !slices.Equal(plain.Pick, led.Pick) {
-					t.Fatalf("family %d: %+v, but without the past %+v\n%s", f, led, plain, m.text("www"))
+					t.Fatalf("family %d: the result is %+v, want %+v as without state\n%s", f, led, plain, m.text("www"))
 				}
 			}
 			m.drawMoment(t)
@@ -291,7 +291,7 @@ func linkOf(lost bool) decision.Link {
 func TestLeadOfCopyReturns(t *testing.T) {
 	x := &follows{cluster: serve(t, failover(threeSteps, "; failback=manual; lead=self", "")+"\ndb._state TXT \"v=state1; active=192.0.2.2\"\n", noWorld(t))}
 	if !x.moment.HasDecisions() {
-		t.Error("the program does not know that it depends on its primary")
+		t.Error("HasDecisions = false for a zone with the primary's decision")
 	}
 	x.moment.Copy = true
 	const b = "192.0.2.2"

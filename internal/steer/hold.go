@@ -21,12 +21,7 @@ type LastLiveSet [3][]uint64
 const ofTargets = int(families)
 
 func (k LastLiveSet) equal(o LastLiveSet) bool {
-	for i := range k {
-		if !slices.Equal(k[i], o[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(k[:], o[:], slices.Equal)
 }
 
 // keptSet is a comparable form of LastLiveSet that stays valid across zone versions. Each string
@@ -37,12 +32,7 @@ type keptSet [3]string
 type losses [3]map[string]time.Time
 
 func (l *losses) equal(o *losses) bool {
-	for i := range l {
-		if !maps.Equal(l[i], o[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(l[:], o[:], maps.Equal)
 }
 
 // keeps reports whether the rule must track its last live records for empty=hold. Rules without
@@ -58,11 +48,11 @@ func (r *Rule) keeps() bool {
 
 // lastLive returns the records to hold: the live ones, plus those that failed recently enough to be
 // part of the same outage. held reports whether some record type has no live records.
-func (r *Rule) lastLive(m *Inputs, was *RuleState, at time.Time) (now keptSet, lost losses, held bool) {
+func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, lost losses, held bool) {
 	if !r.keeps() {
 		return now, lost, false
 	}
-	before, together := r.bits(&was.kept), r.detectionTime(m)
+	before, together := r.bits(&was.kept), r.detectionTime(in)
 	note := func(of, n int, record func(i int) (id string, live bool)) {
 		some := false
 		var all strings.Builder
@@ -90,19 +80,19 @@ func (r *Rule) lastLive(m *Inputs, was *RuleState, at time.Time) (now keptSet, l
 	for f := range r.family {
 		members := r.family[f].members
 		note(f, len(members), func(i int) (string, bool) {
-			return members[i].id(), r.eligible(m, &members[i], Normal) == Eligible
+			return members[i].id(), r.eligible(in, &members[i], Normal) == Eligible
 		})
-		held = m.holdConfined(r, &r.family[f], lost[f]) || held
+		held = in.holdConfined(r, &r.family[f], lost[f]) || held
 	}
 	note(ofTargets, len(r.hosts), func(i int) (string, bool) {
-		return string(r.hosts[i].name), r.reachable(m, &r.hosts[i], Normal) == Eligible
+		return string(r.hosts[i].name), r.reachable(in, &r.hosts[i], Normal) == Eligible
 	})
 	return now, lost, held
 }
 
 // holdConfined stops the timers in lost for the sites of each only=yes that has nothing live, so that
 // their last live records are kept. It reports whether there are any.
-func (m *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) (held bool) {
+func (in *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) (held bool) {
 	if !r.Confines() {
 		return false
 	}
@@ -111,7 +101,7 @@ func (m *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) (
 		for _, s := range sites {
 			members = append(members, fam.bySite[s].members...)
 		}
-		if slices.ContainsFunc(members, func(i uint16) bool { return r.eligible(m, &fam.members[i], Normal) == Eligible }) {
+		if slices.ContainsFunc(members, func(i uint16) bool { return r.eligible(in, &fam.members[i], Normal) == Eligible }) {
 			continue
 		}
 		for _, i := range members {
@@ -123,9 +113,9 @@ func (m *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) (
 }
 
 // detectionTime returns the longest time that the rule's checks need to detect a failure.
-func (r *Rule) detectionTime(m *Inputs) (most time.Duration) {
+func (r *Rule) detectionTime(in *Inputs) (most time.Duration) {
 	r.EachTarget(func(local uint32) {
-		c := &m.Checks[m.Targets[local].Check]
+		c := &in.Checks[in.Targets[local].Check]
 		most = max(most, time.Duration(c.Fall)*c.Every+c.Timeout)
 	})
 	return most
@@ -176,13 +166,13 @@ func bitsOf(n int, has func(i int) bool) []uint64 {
 }
 
 // wasLive reports whether record i was among the last live ones. of is its family, or ofTargets.
-func (m *Inputs) wasLive(r *Rule, of, i int) bool {
-	n := m.now(r)
+func (in *Inputs) wasLive(r *Rule, of, i int) bool {
+	n := in.now(r)
 	return n != nil && bit(n.Kept[of], uint32(i))
 }
 
 // hasHeld reports whether the rule has remembered records to return under empty=hold.
-func (m *Inputs) hasHeld(r *Rule, of int) bool {
-	n := m.now(r)
+func (in *Inputs) hasHeld(r *Rule, of int) bool {
+	n := in.now(r)
 	return n != nil && n.Kept[of] != nil
 }

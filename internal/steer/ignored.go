@@ -69,7 +69,7 @@ func (b *ruleBuilder) noteIgnored(rules []*Rule, from int) {
 			b.noEffect(tag, "here: no target has an address in this zone, so all count as live",
 				"remove the tag, or point the records to hosts in this zone")
 		}
-	} else if !probed && rules[0].steps == nil && b.spec.Empty == steertxt.EmptyHold && addresses {
+	} else if !probed && rules[0].steps == nil && b.spec.Empty == steertxt.EmptyHold {
 		b.noEffect("empty", "as hold without check=", "add check=, or remove the tag")
 	}
 	if !probed && b.spec.TTLLow != b.spec.TTLHigh {
@@ -83,8 +83,7 @@ func (b *ruleBuilder) noteIgnored(rules []*Rule, from int) {
 		b.noEffect("with", "here: the policy uses no site, node or check of that zone", "remove the tag")
 	}
 	if i := slices.IndexFunc(b.problems[from:], func(p Problem) bool { return p.ignoredTag() }); i >= 0 {
-		first := b.problems[from+i]
-		rules[0].ignored = &first
+		rules[0].ignored = new(b.problems[from+i])
 	}
 }
 
@@ -145,7 +144,7 @@ func (b aliasBuilder) warnPerSite() {
 func (b *ruleBuilder) warnFailover() {
 	b.noEffect("ramp", "with policy=failover, which moves all clients at once", "remove the tag")
 	if !b.rule.hasSiteStep() {
-		const why = "here: each target in order= is a single node or address"
+		const why = "here: each step in order= is a single node or address"
 		b.noEffect("floor", why, "remove the tag, or list sites in order=")
 		if b.spec.Pick != steertxt.PickRotate && !hasJointStep(b.rule) {
 			b.noEffect("pick", why, "remove the tag, or list sites in order=")

@@ -1,6 +1,10 @@
 package steer
 
-import "geodns/internal/base/paged"
+import (
+	"iter"
+
+	"geodns/internal/base/paged"
+)
 
 // index maps owners to rules, reusing the name hash that the zone has already computed. It uses
 // open addressing and is at most half full.
@@ -38,6 +42,15 @@ func (x *index) clone(n int) index {
 func (x *index) find(hash uint64, rel []byte) *Rule {
 	r, _ := x.search(hash, rel)
 	return r
+}
+
+// all yields the rules of an owner.
+func (x *index) all(hash uint64, rel []byte) iter.Seq[*Rule] {
+	return func(yield func(*Rule) bool) {
+		for r := x.find(hash, rel); r != nil && yield(r); {
+			r = r.next
+		}
+	}
 }
 
 // search returns an owner's first rule and its slot, or nil and the free slot for that owner.

@@ -69,9 +69,6 @@ func (l *ledger) countRule(r *Rule) {
 
 // read records that an owner's policy depends on an input.
 func (l *ledger) read(owner []byte, in input) {
-	if l.readers == nil {
-		l.readers = map[input]map[string]int{}
-	}
 	owners := l.readers[in]
 	if owners == nil {
 		owners = map[string]int{}

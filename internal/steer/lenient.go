@@ -178,7 +178,7 @@ func (p *Program) FallbackPolicies(owner []byte) (list []FallbackPolicy) {
 	if p == nil {
 		return nil
 	}
-	for r := p.index.find(p.zone.Hash(owner), owner); r != nil; r = r.next {
+	for r := range p.RulesAt(owner) {
 		if r.blocked {
 			continue
 		}

@@ -50,13 +50,13 @@ func TestLenient(t *testing.T) {
 			z := zoneOf(t, base+tt.text)
 			program, problems := steer.Compile(z, o)
 			if program == nil {
-				t.Fatalf("there is no program: %v", problems)
+				t.Fatalf("lenient compilation failed: %v", problems)
 			}
 			if slices.ContainsFunc(problems, func(p steer.Problem) bool { return !p.Warning }) {
-				t.Errorf("there are problems that are no warnings: %v", problems)
+				t.Errorf("lenient compilation reports %v, want only warnings", problems)
 			}
 			if clean := tt.name == "good"; clean != (len(problems) == 0) {
-				t.Errorf("problems: %v", problems)
+				t.Errorf("Compile reports %v, want problems for all but the good zone", problems)
 			}
 			x := &cluster{z, program, steer.NewChooser(), *program.AllUp()}
 			got, stage := x.answered(t, "www")

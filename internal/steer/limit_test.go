@@ -70,6 +70,6 @@ func TestArrivalsAreBounded(t *testing.T) {
 	}
 	c := serve(t, top+"c._check TXT \"v=check1;type=tcp;port=1\"\n"+numbered(6, "n# MX 1 n#\nn# A 192.0.2.1#\nn#._steer TXT \"v=steer1;type=MX;check=c\"\n"), nil)
 	if got := c.program.Arrivals(zoneOf(t, before), &steer.Inputs{}); got[0] != steer.Served || !slices.Contains(got, steer.New) {
-		t.Errorf("arrivals: %v", got)
+		t.Errorf("Arrivals = %v, want Served first, and some New", got)
 	}
 }

@@ -122,9 +122,9 @@ func (b mapBuilder) join(joints [][]SiteID) {
 }
 
 // takeAll adds the eligible records of those sites in a step that are up.
-func (c *Chooser) takeAll(m *Inputs, r *Rule, f Family, sites []SiteID, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) takeAll(in *Inputs, r *Rule, f Family, sites []SiteID, p pass, res *Result, t *Trace) bool {
 	for _, s := range sites {
-		c.take(m, r, f, s, p, res, t)
+		c.take(in, r, f, s, p, res, t)
 	}
 	slices.Sort(c.candidates) // restore zone order, which rotation relies on
 	res.Site = NoSite
@@ -136,9 +136,9 @@ func (c *Chooser) takeAll(m *Inputs, r *Rule, f Family, sites []SiteID, p pass, 
 func (r *Rule) Confines() bool { return r.mapping != nil && r.mapping.Confines }
 
 // anyLive reports whether some client can get a live record of the family.
-func (f *family) anyLive(m *Inputs, r *Rule) bool {
+func (f *family) anyLive(in *Inputs, r *Rule) bool {
 	for i := range f.members {
-		if r.eligible(m, &f.members[i], Normal) == Eligible {
+		if r.eligible(in, &f.members[i], Normal) == Eligible {
 			return true
 		}
 	}

@@ -106,7 +106,7 @@ www._steer TXT "v=steer1; policy=nearest; map=m"
 	for order, want := range map[string]bool{"four+six": false, "four,six": true} {
 		_, problems := steer.Compile(zoneOf(t, zone+`m._map TXT "v=map1; order=`+order+"\"\n"), steer.Options{Advise: advice.Check})
 		if slices.ContainsFunc(problems, func(p steer.Problem) bool { return p.Rule == steer.RuleOneFamily }) != want {
-			t.Errorf("order=%s: %v", order, problems)
+			t.Errorf("order=%s: Compile reports %v, want a warning about one family: %t", order, problems, want)
 		}
 	}
 }
@@ -154,7 +154,7 @@ www._steer TXT "v=steer1; policy=nearest; map=m"
 	p, _ := steer.Compile(z, steer.Options{Rankings: noWorld(t), Lenient: true})
 	c := &cluster{z, p, steer.NewChooser(), *p.AllUp()}
 	if got := c.answer(t, "10.1.0.1"); got != "normal [192.0.2.33]" {
-		t.Error(got)
+		t.Errorf("with an unknown selector in the map, the answer is %q, want normal [192.0.2.33]", got)
 	}
 }
 
@@ -169,7 +169,7 @@ m._map TXT "v=map1; order=iad"
 	p, _ := steer.Compile(z, o)
 	o.Advise = advice.Check
 	if _, problems := steer.Compile(z, o); problems != nil { // asn=1 is for the other zone's check to report
-		t.Fatal(problems)
+		t.Fatalf("checking a zone that uses another's map gives %v, want no problems", problems)
 	}
 	c := &cluster{z, p, steer.NewChooser(), *p.AllUp()}
 	want := func(last string, clients ...string) {
@@ -200,7 +200,7 @@ www._steer TXT "v=steer1; policy=nearest; map=m; check=web; empty=hold"
 		states, _ = c.follow(c.program.Inherit(states), at)
 	}
 	if got := c.answer(t, "10.1.0.1"); got != "held [192.0.2.17]" || !states[0].Stored() {
-		t.Errorf("%s; stored: %t", got, states[0].Stored())
+		t.Errorf("the answer is %s, stored %t; want held [192.0.2.17], stored", got, states[0].Stored())
 	}
 }
 
@@ -254,7 +254,7 @@ func TestEmptyForUnlocatedAlias(t *testing.T) {
 	ordinary := c.alias(t, "c")
 	c.drain(func(string, bool) bool { return true })
 	if got := c.alias(t, "c"); ordinary != "normal" || got != "sorry.test." {
-		t.Errorf("%s, then %s", ordinary, got)
+		t.Errorf("the CNAME gives %s and then %s, want normal and then sorry.test.", ordinary, got)
 	}
 }
 
@@ -323,7 +323,7 @@ www._steer TXT "v=steer1"
 		set, until := c.program.DrainedBy(steer.IndexDrains(health.Drains{{Name: tt.name, Owner: tt.owner, From: now, Until: now.Add(time.Minute)}}, now))
 		c.moment.Drained = set
 		if got := c.answer(t, "10.1.0.1"); got != "normal ["+tt.want+"]" {
-			t.Errorf("%s for %s: %s", tt.name, tt.owner, got)
+			t.Errorf("draining %s for %s gives %s, want normal [%s]", tt.name, tt.owner, got, tt.want)
 		}
 		if ends := until[c.rule(t, "www", wire.TypeA).Number] != 0; ends != (tt.owner == "www.example.") {
 			t.Errorf("%s for %s: the TTL of www is capped: %t", tt.name, tt.owner, ends)
@@ -363,7 +363,7 @@ func BenchmarkLargeMap(b *testing.B) {
 			for b.Loop() {
 				var problems []steer.Problem
 				if p, problems = steer.Compile(z, steer.Options{Rankings: rankings(table)}); p == nil {
-					b.Fatal(problems)
+					b.Fatalf("compiling the steering: %v", problems)
 				}
 			}
 			b.ReportMetric((cpuTime()-began).Seconds()/float64(b.N), "CPU-s/op")

@@ -39,14 +39,14 @@ type Member struct {
 }
 
 // Members returns the rule's records of a type, in RRset order. It returns nil for other types.
-func (m *Inputs) Members(r *Rule, t wire.Type) []Member {
+func (in *Inputs) Members(r *Rule, t wire.Type) []Member {
 	if !r.Steers(t) {
 		return nil
 	}
 	if f, ok := familyFor(r, t); ok {
 		list := make([]Member, len(r.family[f].members))
 		for i := range list {
-			list[i] = m.Member(r, f, i)
+			list[i] = in.Member(r, f, i)
 		}
 		return list
 	}
@@ -55,15 +55,15 @@ func (m *Inputs) Members(r *Rule, t wire.Type) []Member {
 		h := &r.hosts[i]
 		list[i] = Member{
 			Host: wire.NameString(h.name), SiteIndex: -1, SiteID: NoSite, Unit: noUnit, Own: noUnit, Priority: h.priority, Foreign: h.foreign,
-			in: m, rule: r, host: h, index: i, family: ofTargets,
+			in: in, rule: r, host: h, index: i, family: ofTargets,
 		}
 	}
 	return list
 }
 
 // Member returns record i of a rule's addresses of one family, or of its hosts in family V4.
-func (m *Inputs) Member(r *Rule, f Family, i int) Member {
-	view := m.view(r, &r.family[f].members[i])
+func (in *Inputs) Member(r *Rule, f Family, i int) Member {
+	view := in.view(r, &r.family[f].members[i])
 	view.index, view.family = i, int(f)
 	if weights := r.family[f].weights; weights != nil {
 		view.Weight = weights[i]
@@ -71,25 +71,25 @@ func (m *Inputs) Member(r *Rule, f Family, i int) Member {
 	return view
 }
 
-func (m *Inputs) view(r *Rule, x *member) Member {
+func (in *Inputs) view(r *Rule, x *member) Member {
 	view := Member{
-		Addr: x.addr, Node: m.node(x), SiteIndex: -1, SiteID: x.site, Unit: x.unit, Own: x.own,
-		Targets: x.targets, Checks: int(x.checks), Need: int(x.need), in: m, rule: r, member: x, index: -1,
+		Addr: x.addr, Node: in.node(x), SiteIndex: -1, SiteID: x.site, Unit: x.unit, Own: x.own,
+		Targets: x.targets, Checks: int(x.checks), Need: int(x.need), in: in, rule: r, member: x, index: -1,
 	}
 	if x.alias != nil {
 		view.Host = x.alias.name
 	}
 	if x.siteUnit != noUnit {
-		view.SiteIndex = int(x.siteUnit) - len(m.Nodes)
-		view.Site = &m.Sites[view.SiteIndex]
+		view.SiteIndex = int(x.siteUnit) - len(in.Nodes)
+		view.Site = &in.Sites[view.SiteIndex]
 	}
 	return view
 }
 
 // AllMembers returns the rule's records of all types, and the addresses of their hosts.
-func (m *Inputs) AllMembers(r *Rule) (list []Member) {
+func (in *Inputs) AllMembers(r *Rule) (list []Member) {
 	for _, t := range r.TypeList() {
-		for _, x := range m.Members(r, t) {
+		for _, x := range in.Members(r, t) {
 			list = append(append(list, x), x.Addresses()...)
 		}
 	}

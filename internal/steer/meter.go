@@ -1,6 +1,10 @@
 package steer
 
-import "sync/atomic"
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+)
 
 // Unit identifies a site or node across all zones that use it.
 type Unit struct {
@@ -123,11 +127,7 @@ func (m *Meters) cell(u Unit) Cell {
 
 // Forget drops the counters of sites and nodes that are no longer used.
 func (m *Meters) Forget(used func(Unit) bool) {
-	for u := range m.units {
-		if !used(u) {
-			delete(m.units, u)
-		}
-	}
+	maps.DeleteFunc(m.units, func(u Unit, _ Cell) bool { return !used(u) })
 }
 
 // add counts one answer. Lanes are numbered from 1.
@@ -192,41 +192,38 @@ func (p *Program) UnitAt(unit uint32) Unit {
 
 // Metered calls f for each site or node whose answers are counted, passing its limits and its total
 // count.
-func (b *LiveProgram) Metered(f func(u Unit, limits Limits, answers uint64)) {
-	for unit, c := range b.Cells {
+func (lp *LiveProgram) Metered(f func(u Unit, limits Limits, answers uint64)) {
+	for unit, c := range lp.Cells {
 		if c.cells == nil {
 			continue
 		}
 		var limits Limits
-		if unit < len(b.Nodes) {
-			limits = Limits{b.Nodes[unit].Capacity, b.Nodes[unit].FleetCapacity}
+		if unit < len(lp.Nodes) {
+			limits = Limits{lp.Nodes[unit].Capacity, lp.Nodes[unit].FleetCapacity}
 		} else {
-			s := &b.Sites[unit-len(b.Nodes)]
+			s := &lp.Sites[unit-len(lp.Nodes)]
 			limits = Limits{s.Capacity, s.FleetCapacity}
 		}
-		f(b.UnitAt(uint32(unit)), limits, c.Total())
+		f(lp.UnitAt(uint32(unit)), limits, c.Total())
 	}
 }
 
 // Spilled returns LiveProgram.Spill for the given client shares (0 to Whole), or nil if none of the
 // program's sites and nodes is shedding load.
-func (b *LiveProgram) Spilled(shares map[Unit]uint32) (spill []uint32) {
+func (lp *LiveProgram) Spilled(shares map[Unit]uint32) (spill []uint32) {
 	if len(shares) == 0 {
 		return nil
 	}
-	for unit, c := range b.Cells {
+	for unit, c := range lp.Cells {
 		if c.cells == nil {
 			continue
 		}
-		share, ok := shares[b.UnitAt(uint32(unit))]
+		share, ok := shares[lp.UnitAt(uint32(unit))]
 		if !ok || share >= Whole {
 			continue
 		}
 		if spill == nil {
-			spill = make([]uint32, len(b.Cells))
-			for i := range spill {
-				spill[i] = Whole
-			}
+			spill = slices.Repeat([]uint32{Whole}, len(lp.Cells))
 		}
 		spill[unit] = share
 	}

@@ -2,7 +2,6 @@ package steer
 
 import (
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
@@ -11,8 +10,8 @@ import (
 
 // FilterHosts filters an MX or SRV set. It omits records whose target has no live address, and applies
 // answers= to each priority. Choosing between priorities is left to the client.
-func (c *Chooser) FilterHosts(m *Inputs, r *Rule, t *Trace) Result {
-	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
+func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
+	res := Result{Site: NoSite, Unsteady: r.unsteady(in)}
 	t.begin(r, V4)
 	for stage := Normal; stage <= AsIfUndrained; stage++ {
 		if stage == BelowFloor {
@@ -23,15 +22,15 @@ func (c *Chooser) FilterHosts(m *Inputs, r *Rule, t *Trace) Result {
 			res.Stage = Nothing
 			return res
 		}
-		if stage == Held && !m.hasHeld(r, ofTargets) {
+		if stage == Held && !in.hasHeld(r, ofTargets) {
 			continue
 		}
 		res.Stage = stage
 		t.stage(stage)
 		c.candidates = c.candidates[:0]
 		for i := range r.hosts {
-			w := r.reachable(m, &r.hosts[i], stage)
-			if stage == Held && !m.wasLive(r, ofTargets, i) {
+			w := r.reachable(in, &r.hosts[i], stage)
+			if stage == Held && !in.wasLive(r, ofTargets, i) {
 				w = wasNotLive
 			}
 			t.member(V4, i, w)
@@ -44,7 +43,7 @@ func (c *Chooser) FilterHosts(m *Inputs, r *Rule, t *Trace) Result {
 		}
 	}
 	t.candidates(c.candidates)
-	c.byPriority(m, r)
+	c.byPriority(in, r)
 	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
 		copy(res.Pick, c.candidates)
 	}
@@ -54,13 +53,13 @@ func (c *Chooser) FilterHosts(m *Inputs, r *Rule, t *Trace) Result {
 
 // reachable returns a target's eligibility. A target is eligible if any of its addresses is, or if
 // it has none in this zone.
-func (r *Rule) reachable(m *Inputs, h *host, stage Stage) Eligibility {
+func (r *Rule) reachable(in *Inputs, h *host, stage Stage) Eligibility {
 	if h.foreign {
 		return Eligible
 	}
 	why := Down
 	for i := range h.members {
-		w := r.eligible(m, &h.members[i], stage)
+		w := r.eligible(in, &h.members[i], stage)
 		if w == Eligible {
 			return Eligible
 		}
@@ -73,7 +72,7 @@ func (r *Rule) reachable(m *Inputs, h *host, stage Stage) Eligibility {
 
 // byPriority limits each priority to the number of records in answers=, using weighted random
 // selection.
-func (c *Chooser) byPriority(m *Inputs, r *Rule) {
+func (c *Chooser) byPriority(in *Inputs, r *Rule) {
 	if r.answers == 0 {
 		return
 	}
@@ -87,7 +86,7 @@ func (c *Chooser) byPriority(m *Inputs, r *Rule) {
 		all[at] = uint16(scores[at])
 	}
 	kept := 0
-	draw := m.Draw
+	draw := in.Draw
 	for at := 0; at < len(all); {
 		end := at
 		for ; end < len(all) && r.hosts[all[end]].priority == r.hosts[all[at]].priority; end++ {
@@ -109,13 +108,14 @@ func (c *Chooser) byPriority(m *Inputs, r *Rule) {
 
 // buildHosts builds the rule for MX or SRV.
 func (b *ruleBuilder) buildHosts(t wire.Type) {
+	name := wire.TypeString(t)
 	s, ok := b.node.Set(t)
 	if !ok {
-		b.vacant("type", "the name has no "+typeName(t)+" records", "add the records, or remove "+typeName(t)+" from type=")
+		b.vacant("type", "the name has no "+name+" records", "add the records, or remove "+name+" from type=")
 		return
 	}
 	if b.spec.Policy.Sequence() != steertxt.Together {
-		b.problem(steertxt.RuleTogether, "policy", typeName(t)+" records can only be filtered by health, not chosen by site",
+		b.problem(steertxt.RuleTogether, "policy", name+" records can only be filtered by health, not chosen by site",
 			"omit policy=", false)
 		return
 	}
@@ -134,15 +134,9 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 		}
 		r.hosts = append(r.hosts, h)
 	}
-	if !b.affordable() {
-		return
+	if b.affordable() && b.withinLimit(len(r.hosts), MaxMembers, "records") {
+		b.add()
 	}
-	if len(r.hosts) > MaxMembers {
-		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d records (limit %d)", len(r.hosts), MaxMembers),
-			"split the records across several names", false)
-		return
-	}
-	b.add()
 }
 
 // host compiles the target of an MX or SRV record.
@@ -154,11 +148,4 @@ func (b *ruleBuilder) host(target []byte, checks []int) host {
 	}
 	h.foreign = len(h.members) == 0
 	return h
-}
-
-func typeName(t wire.Type) string {
-	if t == wire.TypeSRV {
-		return "SRV"
-	}
-	return "MX"
 }

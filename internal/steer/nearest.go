@@ -71,9 +71,6 @@ func (b *ruleBuilder) ranking() *usedRanking {
 	k := b.ranked[string(key)]
 	if k == nil {
 		k = new(usedRanking)
-		if b.ranked == nil {
-			b.ranked = map[string]*usedRanking{}
-		}
 		b.ranked[string(key)] = k
 	}
 	if !b.count(&k.uses) {
@@ -120,23 +117,23 @@ func (b *ruleBuilder) rankedSites() (sites []ranking.Site, overrides []ranking.O
 
 // siteOrder returns the sites in order of preference for the client, and the Ranking used. It also
 // sets res.Scope. The order is nil if location does not apply or is unknown.
-func (c *Chooser) siteOrder(m *Inputs, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
+func (c *Chooser) siteOrder(in *Inputs, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
 	c.reach = ranking.Reach{}
-	if r.ranking == nil || m.NoClient {
+	if r.ranking == nil || in.NoClient {
 		return nil, nil
 	}
 	c.beyond, k = nil, r.ranking.Load()
-	if order, c.reach, res.Scope = k.Order(&m.Client, &c.scratch); (order == nil || c.reach.Unplaced) && m.Resolver != nil {
-		order = c.unlocated(m, k, order, res)
+	if order, c.reach, res.Scope = k.Order(&in.Client, &c.scratch); (order == nil || c.reach.Unplaced) && in.Resolver != nil {
+		order = c.unlocated(in, k, order, res)
 	}
 	t.ranked(order, res.Scope)
 	return order, k
 }
 
 // byPlace selects the highest-ranked site that is up.
-func (c *Chooser) byPlace(m *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
+func (c *Chooser) byPlace(in *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	for _, s := range order {
-		if c.take(m, r, f, s, p, res, t) {
+		if c.take(in, r, f, s, p, res, t) {
 			return true
 		}
 	}
@@ -144,48 +141,48 @@ func (c *Chooser) byPlace(m *Inputs, r *Rule, f Family, p pass, order []SiteID, 
 	if c.reach.Partial {
 		// None of the nearest sites is available, so rank the rest for this client.
 		if c.beyond == nil {
-			c.beyond = c.allSites(m, c.ranking, res)
+			c.beyond = c.allSites(in, c.ranking, res)
 		}
 		t.ranked(c.beyond, res.Scope)
 		for _, s := range c.beyond[near:] {
-			if c.take(m, r, f, s, p, res, t) {
+			if c.take(in, r, f, s, p, res, t) {
 				return true
 			}
 		}
 	}
-	if c.overflow(m, r, f, p, res, t) {
+	if c.overflow(in, r, f, p, res, t) {
 		return true
 	}
 	if !c.reach.Only {
-		c.siteless(m, r, f, p.stage, t)
+		c.siteless(in, r, f, p.stage, t)
 	}
 	return len(c.candidates) > 0
 }
 
 // Located returns the address whose location decided a result.
-func (m *Inputs) Located(res *Result) *Client {
+func (in *Inputs) Located(res *Result) *Client {
 	if res.ByResolver {
-		return m.Resolver
+		return in.Resolver
 	}
-	return &m.Client
+	return &in.Client
 }
 
 // unlocated returns the order of sites for a client subnet that k cannot place: the resolver's, or
 // else the given one. It narrows res.Scope so that subnets that follow the resolver never share a
 // scope with others.
-func (c *Chooser) unlocated(m *Inputs, k *Ranking, order []SiteID, res *Result) []SiteID {
-	use, scope := ranking.UseResolver(k.Places, &m.Client)
+func (c *Chooser) unlocated(in *Inputs, k *Ranking, order []SiteID, res *Result) []SiteID {
+	use, scope := ranking.UseResolver(k.Places, &in.Client)
 	res.ByResolver, res.Scope = use, max(res.Scope, scope)
 	if use {
-		order, c.reach, _ = k.Order(m.Resolver, &c.scratch)
+		order, c.reach, _ = k.Order(in.Resolver, &c.scratch)
 	}
 	return order
 }
 
 // allSites ranks all sites for a client whose nearest ones are not enough, and narrows res.Scope
 // to match.
-func (c *Chooser) allSites(m *Inputs, k *Ranking, res *Result) []SiteID {
-	order, _, scope := k.FullOrder(m.Located(res), &c.scratch)
+func (c *Chooser) allSites(in *Inputs, k *Ranking, res *Result) []SiteID {
+	order, _, scope := k.FullOrder(in.Located(res), &c.scratch)
 	if !res.ByResolver {
 		res.Scope = max(res.Scope, scope)
 	}

@@ -137,7 +137,7 @@ func testNearest(t *testing.T, table *geo.Table, client func(*rand.Rand) netip.A
 			a := client(random)
 			prefix, key := n.check(t, random, a)
 			if old, ok := seen[prefix]; ok && old != key {
-				t.Fatalf("%v is %s, and %s", prefix, old, key)
+				t.Fatalf("the scope %v has two answers: %s and %s", prefix, old, key)
 			}
 			seen[prefix] = key
 			if key != "[]" {
@@ -294,7 +294,7 @@ func TestWordsBeforeDistance(t *testing.T) {
 			t.Errorf("%s, %s: %q, not %q: %s", tt.policy, tt.client, got, tt.site, tt.why)
 		}
 		if n := len(picked(c.addrs(t, "www", steer.V4), res)); tt.site == "" && n != 7 {
-			t.Errorf("%s, %s: %d of 7 records for who has no place", tt.policy, tt.client, n)
+			t.Errorf("%s, %s: a client of unknown location gets %d records, want all 7", tt.policy, tt.client, n)
 		}
 	}
 }
@@ -306,7 +306,7 @@ func TestDefaultDown(t *testing.T) {
 	c.ask(netip.MustParseAddr("12.0.0.1"), 5)
 	res := c.chooser.Address(&c.moment, c.rule(t, "www", wire.TypeA), steer.V4, nil)
 	if got := picked(c.addrs(t, "www", steer.V4), res); len(got) != 5 || res.Stage != steer.Normal || res.Site != steer.NoSite {
-		t.Errorf("%v, %v", got, res.Stage)
+		t.Errorf("with the default site down, the answer is %v at stage %v, want 5 addresses of several sites at stage normal", got, res.Stage)
 	}
 }
 

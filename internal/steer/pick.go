@@ -33,31 +33,31 @@ func below(draw uint64, n uint64) uint64 {
 }
 
 // pick orders the candidates and keeps as many as answers= allows.
-func (c *Chooser) pick(m *Inputs, r *Rule, fam *family, res *Result, t *Trace) {
+func (c *Chooser) pick(in *Inputs, r *Rule, fam *family, res *Result, t *Trace) {
 	t.candidates(c.candidates)
 	n := len(c.candidates)
 	c.among = c.candidates
 	if n == 0 {
-		res.Stage, res.Scope = OtherFamily, 0 // the failover target has only the other address family; see Chooser.step
+		res.Stage, res.Scope = OtherFamily, 0 // the failover step has only the other address family; see Chooser.step
 		return
 	}
 	k := n
 	if r.answers > 0 {
 		k = min(n, r.answers)
 	}
-	if r.pick == steertxt.PickSticky && !m.NoClient && len(fam.members) > 1 {
+	if r.pick == steertxt.PickSticky && !in.NoClient && len(fam.members) > 1 {
 		// Narrow the scope even with one candidate left. If the scope depended on health, resolvers
 		// would reuse this answer for other networks.
-		res.Scope = max(res.Scope, StickyScope(&m.Client))
+		res.Scope = max(res.Scope, StickyScope(&in.Client))
 	}
-	draw := m.Draw
+	draw := in.Draw
 	switch {
 	case n <= 1:
 	case r.pick == steertxt.PickWeighted:
 		weights := c.scores[:n]
 		k = weighted(c.candidates, weights, k, fam.weigh(c.candidates, weights, c.sums[:]), draw)
-	case r.pick == steertxt.PickSticky && !m.NoClient:
-		c.sticky(m, fam, c.candidates, k)
+	case r.pick == steertxt.PickSticky && !in.NoClient:
+		c.sticky(in, fam, c.candidates, k)
 	default:
 		start := int(below(mix(draw), uint64(n)))
 		if n == len(fam.members) && k == n {
@@ -105,8 +105,8 @@ func (c *Chooser) copyPicks(list []uint16) []uint16 {
 // sticky moves the k records that score highest for the client's network to the front (rendezvous
 // hashing, Thaler and Ravishankar 1998). When a record is removed, only its clients move, each to
 // its next choice.
-func (c *Chooser) sticky(m *Inputs, fam *family, left []uint16, k int) {
-	network := mix(stickyNetwork(&m.Client))
+func (c *Chooser) sticky(in *Inputs, fam *family, left []uint16, k int) {
+	network := mix(stickyNetwork(&in.Client))
 	scores := c.scores[:len(left)]
 	for at, i := range left {
 		scores[at] = mix(network ^ fam.keys[i])

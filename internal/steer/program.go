@@ -334,7 +334,7 @@ func (r *Rule) Steers(t wire.Type) bool {
 }
 
 // DrainedByCommand reports whether a site, node or address is drained by an operator command.
-func (b *LiveProgram) DrainedByCommand(unit uint32) bool { return bit(b.Drained, unit) }
+func (lp *LiveProgram) DrainedByCommand(unit uint32) bool { return bit(lp.Drained, unit) }
 
 // node returns a member's declared node, or nil.
 func (p *Program) node(x *member) *Node {

@@ -5,13 +5,13 @@ import "geodns/internal/dns/steertxt"
 // quick is the fast path for when nothing is down or drained. The candidates are precomputed, and a
 // rotation is a subslice of them. It either gives the same result as the full chain or returns
 // false without side effects.
-func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Result) bool {
-	if !r.untroubled(m, &r.family[V4]) || !r.untroubled(m, &r.family[V6]) || r.perSite && r.hasFloor() {
+func (c *Chooser) quick(in *Inputs, r *Rule, fam *family, order []SiteID, res *Result) bool {
+	if !r.untroubled(in, &r.family[V4]) || !r.untroubled(in, &r.family[V6]) || r.perSite && r.hasFloor() {
 		return false
 	}
 	list, sums, site := fam.twice, fam.sums, NoSite
 	if order != nil || r.steps != nil {
-		if site = r.firstWhole(m, fam, order); site == NoSite {
+		if site = r.firstWhole(in, fam, order); site == NoSite {
 			return false
 		}
 		list, sums = fam.bySite[site].twice, fam.bySite[site].sums
@@ -32,22 +32,22 @@ func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Re
 	}
 	switch {
 	case r.pick == steertxt.PickWeighted && n > 1:
-		res.Pick = c.draw(m, fam, list[:n], sums, k)
+		res.Pick = c.draw(in, fam, list[:n], sums, k)
 		res.Site = site
 		return true
-	case r.pick == steertxt.PickSticky && !m.NoClient:
+	case r.pick == steertxt.PickSticky && !in.NoClient:
 		if len(fam.members) > 1 {
-			res.Scope = max(res.Scope, StickyScope(&m.Client))
+			res.Scope = max(res.Scope, StickyScope(&in.Client))
 		}
 		res.Pick = c.copyPicks(list[:n])
-		c.sticky(m, fam, res.Pick, k)
+		c.sticky(in, fam, res.Pick, k)
 		res.Pick = res.Pick[:min(k, len(res.Pick))]
 		res.Site = site
 		return true
 	}
 	start := 0
 	if n > 1 {
-		start = int(below(mix(m.Draw), uint64(n)))
+		start = int(below(mix(in.Draw), uint64(n)))
 	}
 	res.Site = site
 	if n == len(fam.members) && k == n && n > 1 {
@@ -60,13 +60,13 @@ func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Re
 
 // firstWhole returns the first site with enough records in fam to satisfy floor=. It returns NoSite
 // if there is none or the slow path is needed.
-func (r *Rule) firstWhole(m *Inputs, fam *family, order []SiteID) SiteID {
+func (r *Rule) firstWhole(in *Inputs, fam *family, order []SiteID) SiteID {
 	for _, s := range order {
 		if g := &fam.bySite[s]; len(g.members) > 0 && g.whole {
 			return s
 		}
 	}
-	if r.active(m) >= 0 || r.needsWriter != nil {
+	if r.active(in) >= 0 || r.needsWriter != nil {
 		return NoSite
 	}
 	for i := range r.steps {
@@ -75,7 +75,7 @@ func (r *Rule) firstWhole(m *Inputs, fam *family, order []SiteID) SiteID {
 			continue
 		}
 		if s == NoSite || len(fam.bySite[s].members) == 0 || !fam.bySite[s].whole {
-			return NoSite // the failover target may have only the other address family
+			return NoSite // the failover step may have only the other address family
 		}
 		return s
 	}

@@ -21,8 +21,8 @@ type Ramp struct {
 	end     int64 // when the first ramp ends, in Unix milliseconds
 }
 
-func (b *LiveProgram) ramp(r *Rule) *Ramp {
-	if n := b.now(r); n != nil {
+func (lp *LiveProgram) ramp(r *Rule) *Ramp {
+	if n := lp.now(r); n != nil {
 		return n.Ramp
 	}
 	return nil
@@ -61,18 +61,17 @@ type rampBuilder struct {
 }
 
 // ramp returns the ramps in progress, or nil.
-func (k *rampBuilder) ramp(m *Inputs) *Ramp {
+func (k *rampBuilder) ramp(in *Inputs) *Ramp {
 	r := k.r
 	p := &Ramp{sites: make([]uint32, len(r.sites))}
-	some := false
 	for s := range r.sites {
 		p.sites[s] = Whole
 		if r.ranking == nil || !r.hasRecordsAt(SiteID(s)) {
 			continue
 		}
-		share, end := k.advance("site "+m.SiteName(r, SiteID(s)), r.siteUp(m, SiteID(s)), m.siteJoins(r, SiteID(s)), true)
+		share, end := k.advance("site "+in.SiteName(r, SiteID(s)), r.siteUp(in, SiteID(s)), r.anyAt(SiteID(s), in.joins), true)
 		p.sites[s] = share
-		some = p.note(share, end) || some
+		p.note(share, end)
 	}
 	for f := range r.family {
 		members := r.family[f].members
@@ -81,25 +80,22 @@ func (k *rampBuilder) ramp(m *Inputs) *Ramp {
 			x := &members[i]
 			// A record that recovers with its site is covered by the site's ramp.
 			alone := x.site == NoSite || p.sites[x.site] == Whole
-			share, end := k.advance(m.rampName(r, x), r.eligible(m, x, Normal) == Eligible, m.joins(x), alone)
+			share, end := k.advance(in.rampName(r, x), r.eligible(in, x, Normal) == Eligible, in.joins(x), alone)
 			p.members[f][i] = share
-			some = p.note(share, end) || some
+			p.note(share, end)
 		}
 	}
-	if !some {
+	if p.end == 0 {
 		return nil
 	}
 	return p
 }
 
-func (p *Ramp) note(share uint32, end time.Time) bool {
-	if share == Whole {
-		return false
-	}
-	if ms := end.UnixMilli(); p.end == 0 || ms < p.end {
+// note records the end of a ramp, if it is in progress and ends first.
+func (p *Ramp) note(share uint32, end time.Time) {
+	if ms := end.UnixMilli(); share != Whole && (p.end == 0 || ms < p.end) {
 		p.end = ms
 	}
-	return true
 }
 
 // advance updates the ramp of a site or record. joins is true if it is new and awaiting its first
@@ -132,33 +128,31 @@ func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint3
 }
 
 // rampName identifies a member in the stored state. Several members may have the same host.
-func (b *LiveProgram) rampName(r *Rule, x *member) string {
+func (lp *LiveProgram) rampName(r *Rule, x *member) string {
 	switch {
 	case r.perSite:
-		return "cname " + b.SiteName(r, x.site)
+		return "cname " + lp.SiteName(r, x.site)
 	case r.aliases:
-		return "node " + b.node(x).Name
+		return "node " + lp.node(x).Name
 	}
 	return x.name()
 }
 
 // joins reports whether a member awaits its first verdict.
-func (m *Inputs) joins(x *member) bool {
+func (in *Inputs) joins(x *member) bool {
 	for _, local := range x.targets {
-		if m.Slots != nil && m.Verdicts.State(m.Slots[local]) == health.Joining {
+		if in.Slots != nil && in.Verdicts.State(in.Slots[local]) == health.Joining {
 			return true
 		}
 	}
-	return slices.ContainsFunc(x.addresses(), func(a member) bool { return m.joins(&a) })
+	return slices.ContainsFunc(x.addresses(), func(a member) bool { return in.joins(&a) })
 }
 
-// siteJoins reports whether any member of a site awaits its first verdict.
-func (m *Inputs) siteJoins(r *Rule, s SiteID) bool {
-	for f := range r.family {
-		for _, i := range r.family[f].bySite[s].members {
-			if m.joins(&r.family[f].members[i]) {
-				return true
-			}
+// anyAt reports whether f holds for a record at a site, in either family.
+func (r *Rule) anyAt(s SiteID, f func(*member) bool) bool {
+	for i := range r.family {
+		if fam := &r.family[i]; slices.ContainsFunc(fam.bySite[s].members, func(j uint16) bool { return f(&fam.members[j]) }) {
+			return true
 		}
 	}
 	return false
@@ -187,18 +181,8 @@ func rampStepOf(since, ramp time.Duration) (k, n int64) {
 }
 
 // siteUp reports whether a site meets its floors and has a live record.
-func (r *Rule) siteUp(m *Inputs, s SiteID) bool {
-	if !r.up(m, s, V4, Normal, nil) {
-		return false
-	}
-	for f := range r.family {
-		for _, i := range r.family[f].bySite[s].members {
-			if r.eligible(m, &r.family[f].members[i], Normal) == Eligible {
-				return true
-			}
-		}
-	}
-	return false
+func (r *Rule) siteUp(in *Inputs, s SiteID) bool {
+	return r.up(in, s, V4, Normal, nil) && r.anyAt(s, func(x *member) bool { return r.eligible(in, x, Normal) == Eligible })
 }
 
 // Ramping is a site or record that is being ramped up.
@@ -211,27 +195,27 @@ type Ramping struct {
 }
 
 // Ramping returns the ramps in progress, for display.
-func (b *LiveProgram) Ramping() (list []Ramping) {
-	for number, now := range b.Now.All {
+func (lp *LiveProgram) Ramping() (list []Ramping) {
+	for number, now := range lp.Now.All {
 		if now == nil || now.Ramp == nil {
 			continue
 		}
-		r := b.rules.At(number)
+		r := lp.rules.At(number)
 		add := func(share uint32, site, address, name string) {
 			if share < Whole {
 				list = append(list, Ramping{
-					r, site, address, float64(share) / Whole, b.States.At(number).away[name].since.Add(r.Spec.Ramp),
+					r, site, address, float64(share) / Whole, lp.States.At(number).away[name].since.Add(r.Spec.Ramp),
 				})
 			}
 		}
 		for s, share := range now.Ramp.sites {
-			name := b.SiteName(r, SiteID(s))
+			name := lp.SiteName(r, SiteID(s))
 			add(share, name, "", "site "+name)
 		}
 		for f := range now.Ramp.members {
 			for i, share := range now.Ramp.members[f] {
 				x := &r.family[f].members[i]
-				add(share, "", x.name(), b.rampName(r, x))
+				add(share, "", x.name(), lp.rampName(r, x))
 			}
 		}
 	}

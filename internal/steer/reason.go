@@ -13,9 +13,9 @@ const maxListed = 4
 
 // AppendReason describes the last choice for the query log, as key=value pairs that are each followed
 // by a space. It allocates only if b is too small.
-func (c *Chooser) AppendReason(b []byte, m *Inputs, r *Rule, t wire.Type, res *Result) []byte {
+func (c *Chooser) AppendReason(b []byte, in *Inputs, r *Rule, t wire.Type, res *Result) []byte {
 	f, located := familyFor(r, t)
-	x := reason{m: m, r: r, f: f, res: res}
+	x := reason{in: in, r: r, f: f, res: res}
 	if located {
 		b = x.appendSites(b)
 	}
@@ -29,10 +29,10 @@ func (c *Chooser) AppendReason(b []byte, m *Inputs, r *Rule, t wire.Type, res *R
 	var order []SiteID
 	if located && r.ranking != nil {
 		var how ranking.Reach
-		switch order, how, _ = r.ranking.Load().Order(m.Located(res), &c.scratch); {
+		switch order, how, _ = r.ranking.Load().Order(in.Located(res), &c.scratch); {
 		case order == nil || how.Unplaced:
 			b = append(b, "located=no "...)
-		case m.Resolver != nil && !res.ByResolver:
+		case in.Resolver != nil && !res.ByResolver:
 			b = append(b, "located=subnet "...)
 		default:
 			b = append(b, "located=source "...)
@@ -53,7 +53,7 @@ func appendPair(b []byte, key, value string) []byte {
 
 // reason explains a result after the fact, so that choosing costs nothing extra while the log is off.
 type reason struct {
-	m      *Inputs
+	in     *Inputs
 	r      *Rule
 	f      Family
 	res    *Result
@@ -86,20 +86,20 @@ func (x *reason) picked(yield func(int) bool) {
 }
 
 func (x *reason) appendSites(b []byte) []byte {
-	if name := x.m.SiteName(x.r, x.res.Site); name != "" && x.res.Stage < LastResort {
+	if name := x.in.SiteName(x.r, x.res.Site); name != "" && x.res.Stage < LastResort {
 		return appendPair(b, "site=", name)
 	}
 	var seen [maxListed]SiteID
 	for i := range x.picked {
 		if s := x.r.family[x.f].members[i].site; s != NoSite && x.listed < maxListed && !slices.Contains(seen[:x.listed], s) {
 			seen[x.listed] = s
-			b = append(x.item(b, "site=", x.m.SiteName(x.r, s)), ' ')
+			b = append(x.item(b, "site=", x.in.SiteName(x.r, s)), ' ')
 		}
 	}
 	return b
 }
 
-// appendSkipped lists the sites or failover targets that come before the chosen one.
+// appendSkipped lists the sites or failover steps that come before the chosen one.
 func (x *reason) appendSkipped(b []byte, order []SiteID) []byte {
 	r := x.r
 	x.listed = 0
@@ -121,7 +121,7 @@ func (x *reason) appendSkipped(b []byte, order []SiteID) []byte {
 			break
 		}
 		for _, s := range sites[:min(len(sites), maxListed-x.listed)] {
-			b = appendPair(x.item(b, "skipped=", x.m.SiteName(r, s)), ":", x.whyNotSite(s))
+			b = appendPair(x.item(b, "skipped=", x.in.SiteName(r, s)), ":", x.whyNotSite(s))
 		}
 	}
 	return b
@@ -156,7 +156,7 @@ func (x *reason) chose(s *step) bool {
 	return false
 }
 
-// whyNot returns why a failover target was skipped. The first part speaks for a target of several.
+// whyNot returns why a failover step was skipped. The first part speaks for a step of several.
 func (x *reason) whyNot(s *step) string {
 	switch {
 	case s.parts != nil:
@@ -181,9 +181,9 @@ func (x *reason) whyNotSite(s SiteID) string {
 	switch why := x.whyNone(x.f, x.r.family[x.f].bySite[s].members); {
 	case why != "":
 		return why
-	case !x.r.up(x.m, s, x.f, Normal, nil):
+	case !x.r.up(x.in, s, x.f, Normal, nil):
 		return "below-floor"
-	case x.r.spread == nil || x.r.active(x.m) >= 0:
+	case x.r.spread == nil || x.r.active(x.in) >= 0:
 		return "standby"
 	}
 	return "full"
@@ -193,7 +193,7 @@ func (x *reason) whyNotSite(s SiteID) string {
 func (x *reason) whyNone(f Family, members []uint16) string {
 	why := "no-record"
 	for _, i := range members {
-		switch w := x.r.eligible(x.m, &x.r.family[f].members[i], Normal); {
+		switch w := x.r.eligible(x.in, &x.r.family[f].members[i], Normal); {
 		case w == Eligible:
 			return ""
 		case w != Drained:

@@ -63,7 +63,7 @@ func (p *Program) Revise(z *zone.Zone, changed []wire.RR, o Options) (*Program, 
 	c.generation++
 	n.zone, n.generation, n.revision = z, c.generation, &Revision{}
 	c.p, c.o, c.reshaped = &n, o, false
-	defer c.rest()
+	defer c.release()
 	warnings := c.replace(p, owners)
 	if c.exhausted() || c.failed || c.irregular || c.reshaped {
 		return nil, nil
@@ -109,11 +109,11 @@ func (c *compiler) retain() {
 		}
 	}
 	c.p.compiler = c
-	c.rest()
+	c.release()
 }
 
-// rest releases the memory that the next revision does not need.
-func (c *compiler) rest() {
+// release frees the memory that the next revision does not need.
+func (c *compiler) release() {
 	c.z, c.p, c.steers, c.rules, c.owned, c.problems = nil, nil, nil, nil, nil, nil
 	c.o.With, c.o.Last, c.layouts = nil, nil, nil
 	if len(c.specs) > keptSpecs {
@@ -127,9 +127,7 @@ func (c *compiler) replace(old *Program, owners map[string]bool) (warnings []Pro
 	v := c.p.revision
 	add := func(owner []byte) {
 		owners[string(owner)] = true
-		for r := old.index.find(old.zone.Hash(owner), owner); r != nil; r = r.next {
-			v.Old = append(v.Old, r)
-		}
+		v.Old = slices.AppendSeq(v.Old, old.RulesAt(owner))
 		c.compileOwner(owner)
 	}
 	c.z, c.owned = c.p.zone, map[string][]*Rule{}
@@ -181,7 +179,7 @@ func (c *compiler) splice() {
 	p.index = p.index.clone(size)
 	for _, r := range v.Old {
 		p.index.remove(c.z.Hash(r.Owner), r.Owner)
-		p.eachOwnUnit(r, func(unit uint32) { c.freeUnits = append(c.freeUnits, unit) })
+		r.each(func(x *member) { c.freeUnits = append(c.freeUnits, x.own) })
 		if r.Number < size {
 			numbers = append(numbers, r.Number)
 		}
@@ -198,12 +196,6 @@ func (c *compiler) splice() {
 		c.countRule(r)
 	}
 	c.sign = 1
-}
-
-// eachOwnUnit calls f with the LiveProgram.Drained index of each record. These indexes are not
-// shared with other rules.
-func (p *Program) eachOwnUnit(r *Rule, f func(unit uint32)) {
-	r.each(func(m *member) { f(m.own) })
 }
 
 // UsedTargets iterates over the local slots and targets that have not been retired by Revise.
@@ -227,40 +219,40 @@ func (p *Program) newPart() *Program {
 
 // Continue carries runtime state over from old to a revised program. New rules inherit their state
 // from states and must then be evaluated with Rule.Next. It returns the inherited states.
-func (b *LiveProgram) Continue(old *LiveProgram, states []*RuleState, drains DrainIndex) (inherited []*RuleState) {
-	next, v := *old, b.revision
-	next.Program, next.Slots = b.Program, b.Slots
-	*b = next
+func (lp *LiveProgram) Continue(old *LiveProgram, states []*RuleState, drains DrainIndex) (inherited []*RuleState) {
+	next, v := *old, lp.revision
+	next.Program, next.Slots = lp.Program, lp.Slots
+	*lp = next
 	if len(v.Old)+len(v.New) == 0 {
 		return nil
 	}
-	b.continueDrains(drains)
-	if b.States.Len() == 0 {
+	lp.continueDrains(drains)
+	if lp.States.Len() == 0 {
 		return nil
 	}
 	// A revision never adds the zone's first ramp, so the previously served records are known.
-	inherited = b.newPart().inherit(states, true)
-	b.States = b.States.Clone(b.rules.Len())
+	inherited = lp.newPart().inherit(states, true)
+	lp.States = lp.States.Clone(lp.rules.Len())
 	for i, r := range v.New {
-		b.States.Set(r.Number, inherited[i])
+		lp.States.Set(r.Number, inherited[i])
 	}
-	if b.Now.Len() > 0 {
-		b.Now = b.Now.Clone(b.rules.Len())
+	if lp.Now.Len() > 0 {
+		lp.Now = lp.Now.Clone(lp.rules.Len())
 		for _, r := range v.New {
-			b.Now.Set(r.Number, nil)
+			lp.Now.Set(r.Number, nil)
 		}
 	}
 	return inherited
 }
 
 // continueDrains updates Drained and Until for the revision's rules.
-func (b *LiveProgram) continueDrains(drains DrainIndex) {
-	set, until := b.newPart().DrainedBy(drains)
-	if b.Drained != nil {
-		merged := make([]uint64, (b.units+63)/64)
-		copy(merged, b.Drained)
-		for _, r := range b.revision.Old {
-			b.eachOwnUnit(r, func(unit uint32) { merged[unit/64] &^= 1 << (unit % 64) })
+func (lp *LiveProgram) continueDrains(drains DrainIndex) {
+	set, until := lp.newPart().DrainedBy(drains)
+	if lp.Drained != nil {
+		merged := make([]uint64, (lp.units+63)/64)
+		copy(merged, lp.Drained)
+		for _, r := range lp.revision.Old {
+			r.each(func(x *member) { merged[x.own/64] &^= 1 << (x.own % 64) })
 		}
 		for i := range set {
 			merged[i] |= set[i]
@@ -269,15 +261,15 @@ func (b *LiveProgram) continueDrains(drains DrainIndex) {
 			set = merged
 		}
 	}
-	b.Drained = set
-	if until == nil && b.Until.Len() == 0 {
+	lp.Drained = set
+	if until == nil && lp.Until.Len() == 0 {
 		return
 	}
-	b.Until = b.Until.Clone(b.rules.Len())
-	for i, r := range b.revision.New {
-		b.Until.Set(r.Number, 0)
+	lp.Until = lp.Until.Clone(lp.rules.Len())
+	for i, r := range lp.revision.New {
+		lp.Until.Set(r.Number, 0)
 		if until != nil {
-			b.Until.Set(r.Number, until[i])
+			lp.Until.Set(r.Number, until[i])
 		}
 	}
 }

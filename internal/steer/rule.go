@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/netip"
+	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -63,13 +64,11 @@ func (c *compiler) target(t Target) uint32 {
 // writerChecks reports, for each of the policy's checks, whether it has role=writable. It returns
 // nil if none does.
 func (b *ruleBuilder) writerChecks() (list []bool) {
-	some := false
 	for _, label := range b.spec.Check {
 		k := b.names.check(label)
 		list = append(list, k != nil && k.spec.Role == steertxt.RoleWritable)
-		some = some || list[len(list)-1]
 	}
-	if !some {
+	if !slices.Contains(list, true) {
 		return nil
 	}
 	return list
@@ -141,14 +140,13 @@ func (f *family) add(m member) {
 	}
 }
 
-// tooManySites records an error and returns true if the rule exceeds MaxSites.
-func (b *ruleBuilder) tooManySites() bool {
-	if len(b.rule.sites) <= MaxSites {
-		return false
+// withinLimit reports whether the name has at most limit of something, and otherwise records an error.
+func (b *ruleBuilder) withinLimit(n, limit int, what string) bool {
+	if n > limit {
+		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d %s (limit %d)", n, what, limit),
+			"split the records across several names", false)
 	}
-	b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d sites (limit %d)", len(b.rule.sites), MaxSites),
-		"split the records across several names", false)
-	return true
+	return n <= limit
 }
 
 // affordable reports whether the rule fits within MaxTargets and the zone's budget.
@@ -168,27 +166,19 @@ func (b *ruleBuilder) addresses(v4, v6 bool) {
 	}
 	r := b.begin()
 	checks := b.checkIDs()
-	for f, t := range [families]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		if t == wire.TypeA && !v4 || t == wire.TypeAAAA && !v6 {
-			continue
-		}
-		if !b.family(&r.family[f], t, checks) {
-			return
-		}
+	if v4 && !b.family(&r.family[V4], wire.TypeA, checks) || v6 && !b.family(&r.family[V6], wire.TypeAAAA, checks) {
+		return
 	}
 	b.useTargets()
-	if !r.family[V4].present && !r.family[V6].present && b.alias != nil {
+	switch {
+	case r.family[V4].present || r.family[V6].present:
+		b.complete()
+	case b.alias != nil:
 		b.order() // only to report mistakes
-		return
+	case b.vacant("type", "the name has no A or AAAA records to choose from",
+		"add address records, set type= to steer other types, or remove this record"):
+		b.keepLastResort()
 	}
-	if !r.family[V4].present && !r.family[V6].present {
-		if b.vacant("type", "the name has no A or AAAA records to choose from",
-			"add address records, set type= to steer other types, or remove this record") {
-			b.keepLastResort()
-		}
-		return
-	}
-	b.complete()
 }
 
 // complete compiles the rest of a rule that has its members, and adds it.
@@ -196,9 +186,9 @@ func (b *ruleBuilder) complete() {
 	if !b.affordable() {
 		return
 	}
-	b.named()
+	b.addNamedSites()
 	b.order()
-	if b.tooManySites() {
+	if !b.withinLimit(len(b.rule.sites), MaxSites, "sites") {
 		return
 	}
 	b.group()
@@ -220,12 +210,7 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 		a, _ := netip.AddrFromSlice(data)
 		f.add(b.member(a, checks, nil))
 	}
-	if len(f.members) > MaxMembers {
-		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d %s records (limit %d)", len(f.members), wire.TypeString(t), MaxMembers),
-			"split the records across several names", false)
-		return false
-	}
-	return true
+	return b.withinLimit(len(f.members), MaxMembers, wire.TypeString(t)+" records")
 }
 
 // group partitions the records by site and computes each site's minimum of live records (floor=).
@@ -287,14 +272,21 @@ func floorOf(f steertxt.Floor, n int) int {
 	return max(1, f.Count)
 }
 
-// named validates the sites that the policy refers to and adds them to the rule.
-func (b *ruleBuilder) named() {
+// requireSite returns the site that a tag names, or records an error and returns nil.
+func (b *ruleBuilder) requireSite(tag, label string) *item[steertxt.Site] {
+	s := b.names.site(label)
+	if s == nil {
+		b.problemAtValue(RuleSiteUnknown, tag, label, fmt.Sprintf("site %q not found", label),
+			"declare "+label+"._site, or correct the name", false)
+	}
+	return s
+}
+
+// addNamedSites validates the sites that the policy refers to and adds them to the rule.
+func (b *ruleBuilder) addNamedSites() {
 	r := b.rule
 	if label := b.spec.Default; label != "" {
-		if s := b.names.site(label); s == nil {
-			b.problemAtValue(RuleSiteUnknown, "default", label, fmt.Sprintf("site %q not found", label),
-				"declare "+label+"._site, or correct the name", false)
-		} else {
+		if s := b.requireSite("default", label); s != nil {
 			r.def = b.localSite(s)
 		}
 	}
@@ -303,10 +295,7 @@ func (b *ruleBuilder) named() {
 			b.problemAtValue(steertxt.RuleTogether, "country", "", "country= requires policy=nearest", "set policy=nearest", false)
 			break
 		}
-		if s := b.names.site(o.Site); s == nil {
-			b.problemAtValue(RuleSiteUnknown, "country", o.Site, fmt.Sprintf("site %q not found", o.Site),
-				"declare "+o.Site+"._site, or correct the name", false)
-		} else {
+		if s := b.requireSite("country", o.Site); s != nil {
 			b.localSite(s)
 		}
 	}
@@ -360,10 +349,7 @@ func (b *ruleBuilder) enter(f, i int) {
 func (b *ruleBuilder) last() {
 	r := b.rule
 	for _, a := range b.spec.EmptyAddrs {
-		f := V4
-		if a.Is6() {
-			f = V6
-		}
+		f := familyOfAddr(a)
 		r.lastResort[f] = wire.AppendRecord(r.lastResort[f], a.AsSlice())
 	}
 	if b.spec.Empty == steertxt.EmptyHost && r.aliases {

@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -91,9 +92,9 @@ func (n *QueryState) Equal(o *QueryState) bool {
 	return n.Active == o.Active && n.Forced == o.Forced && n.Kept.equal(o.Kept) && n.Ramp.equal(o.Ramp)
 }
 
-func (b *LiveProgram) now(r *Rule) *QueryState {
-	if r.Number < b.Now.Len() {
-		return b.Now.At(r.Number)
+func (lp *LiveProgram) now(r *Rule) *QueryState {
+	if r.Number < lp.Now.Len() {
+		return lp.Now.At(r.Number)
 	}
 	return nil
 }
@@ -113,25 +114,22 @@ func (p *Program) Remembers() bool { return slices.ContainsFunc(p.Rules(), (*Rul
 // A step stays active until it is down; failback= controls when an earlier step takes over. While
 // no step is up, the last active one is kept (empty=hold). With role=writable, the only writable
 // step is active; if there are none or several, the last active one is kept.
-func (r *Rule) Next(m *Inputs, was *RuleState, at time.Time) (next *RuleState, now *QueryState, again time.Time) {
+func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, now *QueryState, again time.Time) {
 	if r.blocked || !r.Remembers() {
 		return was, nil, again // keep the state until the policy compiles again
 	}
-	var before RuleState
-	if was != nil {
-		before = *was
-	}
+	before := *cmp.Or(was, &RuleState{})
 	next = &RuleState{types: r.Types(), owner: r.Owner}
 	now = &QueryState{}
-	next.kept, next.lost, next.held = r.lastLive(m, &before, at)
+	next.kept, next.lost, next.held = r.lastLive(in, &before, at)
 	if r.FailsOver() {
-		next.failoverMemory, next.up, again = r.under(m).nextFailoverState(&before, at)
+		next.failoverMemory, next.up, again = r.under(in).nextFailoverState(&before, at)
 	}
 	if r.ramped() {
-		look := rampBuilder{r: r, at: at, seenBefore: before.seenBefore, was: before.away, next: map[string]rampState{}}
-		now.Ramp = look.ramp(m)
-		next.away, next.seenBefore = look.next, true
-		again = sooner(again, look.again)
+		ramps := rampBuilder{r: r, at: at, seenBefore: before.seenBefore, was: before.away, next: map[string]rampState{}}
+		now.Ramp = ramps.ramp(in)
+		next.away, next.seenBefore = ramps.next, true
+		again = sooner(again, ramps.again)
 	}
 	if r.former {
 		next.former = FallbackPolicy{r.Spec.String(), r.with}
@@ -189,10 +187,7 @@ func (p *Program) inherit(was []*RuleState, seenBefore bool) []*RuleState {
 		}
 		states[i] = r.findState(of[string(r.Owner)])
 		if r.ramped() && seenBefore && (states[i] == nil || !states[i].seenBefore) {
-			x := RuleState{types: r.Types(), owner: r.Owner}
-			if states[i] != nil {
-				x = *states[i]
-			}
+			x := *cmp.Or(states[i], &RuleState{types: r.Types(), owner: r.Owner})
 			x.seenBefore, states[i] = true, &x
 		}
 	}
@@ -230,34 +225,31 @@ func (r *Rule) AfterCommand(was *RuleState, s FailoverState) *RuleState {
 	return &RuleState{types: r.Types(), owner: r.Owner, failoverMemory: failoverMemory{FailoverState: s, waits: was.Waits()}}
 }
 
-// SimulateOutage updates b as if the verdicts had changed from v to lost. Ramps are left unchanged.
-func (b *LiveProgram) SimulateOutage(v, lost *health.Verdicts, at time.Time) {
-	m, after := &Inputs{LiveProgram: b, Verdicts: v}, &Inputs{LiveProgram: b, Verdicts: lost}
-	next := make([]*QueryState, b.rules.Len())
-	for i, r := range b.rules.All {
+// SimulateOutage updates lp as if the verdicts had changed from v to lost. Ramps are left unchanged.
+func (lp *LiveProgram) SimulateOutage(v, lost *health.Verdicts, at time.Time) {
+	in, after := &Inputs{LiveProgram: lp, Verdicts: v}, &Inputs{LiveProgram: lp, Verdicts: lost}
+	next := make([]*QueryState, lp.rules.Len())
+	for i, r := range lp.rules.All {
 		state := &RuleState{}
-		step := r.active(m)
+		step := r.active(in)
 		if r.FailsOver() {
 			if step < 0 {
-				step = r.under(m).firstUp(-1)
+				step = r.under(in).firstUp(-1)
 			}
 			if step >= 0 {
 				state.Step = r.steps[step].name
 			}
-			if s := b.ActiveStep(r); s.Step != "" {
+			if s := lp.ActiveStep(r); s.Step != "" {
 				state.FailoverState = s
 			}
 		}
-		state, _, _ = r.Next(m, state, at)
+		state, _, _ = r.Next(in, state, at)
 		_, now, _ := r.Next(after, state, at)
-		if ramp := b.ramp(r); ramp != nil || now != nil && now.Ramp != nil {
-			n := QueryState{}
-			if now != nil {
-				n = *now
-			}
+		if ramp := lp.ramp(r); ramp != nil || now != nil && now.Ramp != nil {
+			n := *cmp.Or(now, &QueryState{})
 			n.Ramp, now = ramp, &n
 		}
 		next[i] = now
 	}
-	b.Now = paged.Of(next)
+	lp.Now = paged.Of(next)
 }

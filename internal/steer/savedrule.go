@@ -21,8 +21,7 @@ type SavedRule struct {
 	At []byte `json:",omitempty"`
 	// Up holds the recovery time of each preferred failover step, for failback=DURATION.
 	Up map[string]time.Time `json:",omitempty"`
-	// Gone is set if all failover steps were down. Found is when the first of them recovered (see
-	// Rule.await).
+	// Gone is set if all failover steps were down. Found is when the first of them recovered.
 	Gone  bool      `json:",omitempty"`
 	Found time.Time `json:",omitzero"`
 	// Removed is when the failover was removed from the zone: see Dormant.
@@ -170,7 +169,7 @@ func (all *Remembered) Recall() map[string][]*RuleState {
 // zone.
 func steeringOf(z *zone.Zone) (list []wire.RR) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
-		rel := owner[:len(owner)-len(z.Apex())]
+		rel := relative(z, owner)
 		for data := range wire.Records(s.Records) {
 			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) && !inSigs(rel) {
 				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})

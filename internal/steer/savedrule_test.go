@@ -13,6 +13,6 @@ func TestRememberedAgain(t *testing.T) {
 		Rule: []byte("\x01\x03www"), Held: [3][]byte{{192, 0, 2, 1}, {}, {}}, Away: []string{"site lon"},
 	}}}}
 	if again := steer.Remember(all.Recall()); !reflect.DeepEqual(again, all) {
-		t.Errorf("stored was %+v, and is %+v", all, again)
+		t.Errorf("the state %+v is %+v after Recall and Remember", all, again)
 	}
 }

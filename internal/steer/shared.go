@@ -159,9 +159,9 @@ func (r *Rule) Merged(was *RuleState, reported FailoverState, at time.Time) (*Ru
 
 // Yielded returns a failover's state after a secondary has dropped its decision in favour of the
 // primary's.
-func (b *LiveProgram) Yielded(r *Rule, at time.Time) *RuleState {
-	x := *b.States.At(r.Number)
-	if published, _ := r.under(&Inputs{LiveProgram: b}).published(); published.Step != "" {
+func (lp *LiveProgram) Yielded(r *Rule, at time.Time) *RuleState {
+	x := *lp.States.At(r.Number)
+	if published, _ := r.under(&Inputs{LiveProgram: lp}).published(); published.Step != "" {
 		x.adopt(published.decision(), &published, at)
 	}
 	x.Ahead = false

@@ -85,7 +85,7 @@ func readSignatures(p *Program, changed []wire.RR) *Signatures {
 	}
 	for key := range SignedOwners(p, changed) {
 		owner := []byte(key)
-		for r := p.index.find(p.zone.Hash(owner), owner); r != nil; r = r.next {
+		for r := range p.RulesAt(owner) {
 			s.rules.Set(r.Number, readRule(p, r))
 		}
 		var list []*SignedSet
@@ -261,7 +261,7 @@ func (s *SignedSet) Alias(r *Rule, res *Result) Signature {
 
 // Fit makes the last result of Chooser.Address or Chooser.FilterHosts one that has a signature, and returns
 // that. The first record stays, and the others are picked from its group.
-func (s *SignedSet) Fit(c *Chooser, m *Inputs, r *Rule, f Family, res *Result, t *Trace) Signature {
+func (s *SignedSet) Fit(c *Chooser, in *Inputs, r *Rule, f Family, res *Result, t *Trace) Signature {
 	if sig := s.Sign(res.Pick); sig.Head != nil {
 		return sig
 	}
@@ -287,9 +287,9 @@ func (s *SignedSet) Fit(c *Chooser, m *Inputs, r *Rule, f Family, res *Result, t
 		if sum == 0 && fam.weights[first] > 0 {
 			k = 0
 		}
-		k = weighted(rest, weights, k, sum, mix(m.Draw))
-	case r.pick == steertxt.PickSticky && !m.NoClient:
-		c.sticky(m, fam, rest, k)
+		k = weighted(rest, weights, k, sum, mix(in.Draw))
+	case r.pick == steertxt.PickSticky && !in.NoClient:
+		c.sticky(in, fam, rest, k)
 	}
 	res.Pick, res.First = c.copyPicks(list[:1+k]), 0
 	t.picked(res.Pick, nil)

@@ -58,7 +58,7 @@ type spreadMember struct {
 // numbers.
 func (c *compiler) spread(r *Rule) {
 	if r.steps != nil || r.Kind() == Targets || r.Traits().OnlySites && r.Spec.Ramp == 0 {
-		// A failover sends all clients to one target, so it never sheds load. Neither does a plain
+		// A failover sends all clients to one step, so it never sheds load. Neither does a plain
 		// cname=, whose hosts need not be at the sites that it names.
 		return
 	}
@@ -121,11 +121,7 @@ func (c *compiler) spreadMembers(r *Rule, fam *family, s *spread, cell func(uint
 
 // agents reports whether a rule has an agent check.
 func (c *compiler) agents(r *Rule) (found bool) {
-	r.each(func(x *member) {
-		for _, local := range x.targets {
-			found = found || c.p.Checks[c.p.Targets[local].Check].Type == steertxt.CheckAgent
-		}
-	})
+	r.EachTarget(func(local uint32) { found = found || c.p.Checks[c.p.Targets[local].Check].Type == steertxt.CheckAgent })
 	return found
 }
 
@@ -137,23 +133,23 @@ func placeKey(kind, zone, name string) uint64 {
 }
 
 // spreads reports whether overload, a ramp or an agent's weight may currently limit a site or node.
-func (m *Inputs) spreads(r *Rule) bool {
-	return m.Spill != nil || m.ramp(r) != nil ||
-		r.spread.agents && m.Slots != nil && m.Verdicts.Shared()
+func (in *Inputs) spreads(r *Rule) bool {
+	return in.Spill != nil || in.ramp(r) != nil ||
+		r.spread.agents && in.Slots != nil && in.Verdicts.Shared()
 }
 
-// passing reports whether load shedding may apply to this client. It narrows the scope to the
+// mayShed reports whether load shedding may apply to this client. It narrows the scope to the
 // client's network even if no load is being shed, because the scope must not depend on load.
-func (m *Inputs) passing(r *Rule, res *Result) bool {
-	if m.NoClient {
+func (in *Inputs) mayShed(r *Rule, res *Result) bool {
+	if in.NoClient {
 		return false
 	}
-	res.Scope = max(res.Scope, StickyScope(&m.Client))
-	return m.spreads(r)
+	res.Scope = max(res.Scope, StickyScope(&in.Client))
+	return in.spreads(r)
 }
 
 // Spreads reports whether a rule may currently shed clients.
-func (m *Inputs) Spreads(r *Rule) bool { return r.spread != nil && !m.NoClient && m.spreads(r) }
+func (in *Inputs) Spreads(r *Rule) bool { return r.spread != nil && !in.NoClient && in.spreads(r) }
 
 // part holds the factors that limit the share of a site or node, each from 0 to Whole.
 type part struct{ spill, ramp, agent uint32 }
@@ -164,38 +160,38 @@ func (p part) share() uint32 {
 	return uint32(uint64(p.spill) * uint64(p.ramp) / Whole * uint64(p.agent) / Whole)
 }
 
-func (m *Inputs) sitePart(r *Rule, s SiteID) part {
+func (in *Inputs) sitePart(r *Rule, s SiteID) part {
 	p := fullShare
-	if x := &r.spread.sites[s]; m.Spill != nil && x.cell != noCell {
-		p.spill = m.Spill[x.unit]
+	if x := &r.spread.sites[s]; in.Spill != nil && x.cell != noCell {
+		p.spill = in.Spill[x.unit]
 	}
-	if ramp := m.ramp(r); ramp != nil {
+	if ramp := in.ramp(r); ramp != nil {
 		p.ramp = ramp.sites[s]
 	}
 	return p
 }
 
-func (m *Inputs) memberPart(r *Rule, f Family, i int) part {
+func (in *Inputs) memberPart(r *Rule, f Family, i int) part {
 	p := fullShare
-	if x := &r.spread.members[f][i]; m.Spill != nil && x.node != noCell {
-		p.spill = m.Spill[x.unit]
+	if x := &r.spread.members[f][i]; in.Spill != nil && x.node != noCell {
+		p.spill = in.Spill[x.unit]
 	}
-	if ramp := m.ramp(r); ramp != nil {
+	if ramp := in.ramp(r); ramp != nil {
 		p.ramp = ramp.members[f][i]
 	}
-	if r.spread.agents && m.Slots != nil && m.Verdicts.Shared() {
-		p.agent = m.agentShare(&r.family[f].members[i])
+	if r.spread.agents && in.Slots != nil && in.Verdicts.Shared() {
+		p.agent = in.agentShare(&r.family[f].members[i])
 	}
 	return p
 }
 
 // agentShare returns the lowest share that a member's checks report. A check that probes several
 // real servers uses their mean.
-func (m *Inputs) agentShare(x *member) uint32 {
+func (in *Inputs) agentShare(x *member) uint32 {
 	if list := x.addresses(); list != nil {
 		sum := uint32(0)
 		for i := range list {
-			sum += m.agentShare(&list[i])
+			sum += in.agentShare(&list[i])
 		}
 		return sum / uint32(len(list))
 	}
@@ -207,35 +203,35 @@ func (m *Inputs) agentShare(x *member) uint32 {
 	for at := 0; at < len(x.targets); at += probes {
 		sum := uint32(0)
 		for _, local := range x.targets[at : at+probes] {
-			sum += uint32(m.Verdicts.Share(m.Slots[local]))
+			sum += uint32(in.Verdicts.Share(in.Slots[local]))
 		}
 		least = min(least, sum*Whole/(100*uint32(probes)))
 	}
 	return least
 }
 
-// takes reports whether a client network falls within the share of a site or node.
-func takes(share uint32, network, key uint64) bool {
+// admits reports whether a client network falls within the share of a site or node.
+func admits(share uint32, network, key uint64) bool {
 	return share >= Whole || uint32(mix(network^key)>>48) < share
 }
 
 // admitNetwork hashes the client's network for load-shedding decisions.
-func (m *Inputs) admitNetwork() uint64 { return mix(stickyNetwork(&m.Client) ^ admitSalt) }
+func (in *Inputs) admitNetwork() uint64 { return mix(stickyNetwork(&in.Client) ^ admitSalt) }
 
 // shedsClient reports whether a site diverts this client elsewhere. If not, it filters
 // c.candidates[had:] to the records that accept the client.
-func (c *Chooser) shedsClient(m *Inputs, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
-	network := m.admitNetwork()
-	p := m.sitePart(r, s)
-	if !takes(p.share(), network, r.spread.sites[s].key) {
+func (c *Chooser) shedsClient(in *Inputs, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
+	network := in.admitNetwork()
+	p := in.sitePart(r, s)
+	if !admits(p.share(), network, r.spread.sites[s].key) {
 		t.passedSite(s, p)
-		c.pass(s, had)
+		c.skipSite(s, had)
 		return true
 	}
 	kept := had
 	for _, i := range c.candidates[had:] {
-		p := m.memberPart(r, f, int(i))
-		if takes(p.share(), network, r.spread.members[f][i].key) {
+		p := in.memberPart(r, f, int(i))
+		if admits(p.share(), network, r.spread.members[f][i].key) {
 			c.candidates[kept] = i
 			kept++
 		} else {
@@ -244,58 +240,58 @@ func (c *Chooser) shedsClient(m *Inputs, r *Rule, f Family, s SiteID, had int, t
 	}
 	if kept == had {
 		t.site(s, whyNodes)
-		c.pass(s, had)
+		c.skipSite(s, had)
 		return true
 	}
 	c.candidates = c.candidates[:kept]
 	return false
 }
 
-// pass records that a live site was skipped for this client, and drops its candidates.
-func (c *Chooser) pass(s SiteID, had int) {
+// skipSite records that a live site was skipped for this client, and drops its candidates.
+func (c *Chooser) skipSite(s SiteID, had int) {
 	c.candidates = c.candidates[:had]
-	c.passed[c.passing] = s
-	c.passing++
+	c.skipped[c.skips] = s
+	c.skips++
 }
 
 // overflow chooses a site when every live site has diverted the client. It hashes the client's
 // network, weighted by capacity. Sites that are ramping up are a last resort.
-func (c *Chooser) overflow(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
-	if c.passing == 0 {
+func (c *Chooser) overflow(in *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+	if c.skips == 0 {
 		return false
 	}
-	network := mix(stickyNetwork(&m.Client) ^ overflowSalt)
+	network := mix(stickyNetwork(&in.Client) ^ overflowSalt)
 	best, most := NoSite, -1.0
-	for _, s := range c.passed[:c.passing] {
-		if m.sitePart(r, s).ramp < Whole {
+	for _, s := range c.skipped[:c.skips] {
+		if in.sitePart(r, s).ramp < Whole {
 			continue
 		}
-		if score := overflowScore(network, r.spread.sites[s].key, m.room(r, s)); score > most {
+		if score := overflowScore(network, r.spread.sites[s].key, in.room(r, s)); score > most {
 			best, most = s, score
 		}
 	}
 	if best == NoSite {
-		best = c.passed[0]
+		best = c.skipped[0]
 	}
 	t.note(Overflow, whyOverflow)
 	p.spread = false
-	if !c.take(m, r, f, best, p, res, t) {
+	if !c.take(in, r, f, best, p, res, t) {
 		return false
 	}
-	c.chooseOverflow(m, r, f, network)
+	c.chooseOverflow(in, r, f, network)
 	return true
 }
 
 // room returns a site's configured capacity, or else the total capacity of its live nodes. 0 means
 // unlimited.
-func (m *Inputs) room(r *Rule, s SiteID) (sum float64) {
+func (in *Inputs) room(r *Rule, s SiteID) (sum float64) {
 	if own := r.spread.sites[s].capacity; own > 0 {
 		return own
 	}
 	for f := range r.family {
 		// Use the same family for every query, so that A and AAAA point to the same site.
 		for _, i := range r.family[f].bySite[s].members {
-			if r.eligible(m, &r.family[f].members[i], Normal) != Eligible {
+			if r.eligible(in, &r.family[f].members[i], Normal) != Eligible {
 				continue
 			}
 			x := &r.spread.members[f][i]
@@ -323,11 +319,11 @@ func overflowScore(network, key uint64, capacity float64) float64 {
 
 // chooseOverflow chooses among the candidates when none admits the client. It prefers those that are not
 // ramping up, and keeps as many as answers= allows, weighted by capacity.
-func (c *Chooser) chooseOverflow(m *Inputs, r *Rule, f Family, network uint64) {
+func (c *Chooser) chooseOverflow(in *Inputs, r *Rule, f Family, network uint64) {
 	kept := 0
 	for _, i := range c.candidates {
 		s := r.family[f].members[i].site
-		if m.memberPart(r, f, int(i)).ramp == Whole && (s == NoSite || m.sitePart(r, s).ramp == Whole) {
+		if in.memberPart(r, f, int(i)).ramp == Whole && (s == NoSite || in.sitePart(r, s).ramp == Whole) {
 			c.candidates[kept] = i
 			kept++
 		}
@@ -352,17 +348,17 @@ func (c *Chooser) chooseOverflow(m *Inputs, r *Rule, f Family, network uint64) {
 
 // filterAdmitted filters the candidates of all sites to those that admit the client. If none does, it
 // falls back to chooseOverflow.
-func (c *Chooser) filterAdmitted(m *Inputs, r *Rule, f Family, t *Trace) {
-	network := m.admitNetwork()
+func (c *Chooser) filterAdmitted(in *Inputs, r *Rule, f Family, t *Trace) {
+	network := in.admitNetwork()
 	kept := 0
 	for _, i := range c.candidates {
 		if s := r.family[f].members[i].site; s != NoSite {
-			if p := m.sitePart(r, s); !takes(p.share(), network, r.spread.sites[s].key) {
+			if p := in.sitePart(r, s); !admits(p.share(), network, r.spread.sites[s].key) {
 				t.passedMember(f, int(i), p)
 				continue
 			}
 		}
-		if p := m.memberPart(r, f, int(i)); !takes(p.share(), network, r.spread.members[f][i].key) {
+		if p := in.memberPart(r, f, int(i)); !admits(p.share(), network, r.spread.members[f][i].key) {
 			t.passedMember(f, int(i), p)
 			continue
 		}
@@ -374,35 +370,35 @@ func (c *Chooser) filterAdmitted(m *Inputs, r *Rule, f Family, t *Trace) {
 		return
 	}
 	t.note(Overflow, whyOverflow)
-	c.chooseOverflow(m, r, f, mix(stickyNetwork(&m.Client)^overflowSalt))
+	c.chooseOverflow(in, r, f, mix(stickyNetwork(&in.Client)^overflowSalt))
 }
 
 // Count increments the load counter of each site and node in an answer, once each. lane is the
 // worker's shard (see Meters), and source is the query's source address.
-func (c *Chooser) Count(b *LiveProgram, lane int, source *Client, r *Rule, f Family, res *Result) {
-	if b.Cells == nil || res.Stage >= LastResort || len(r.spread.units) == 0 {
+func (c *Chooser) Count(lp *LiveProgram, lane int, source *Client, r *Rule, f Family, res *Result) {
+	if lp.Cells == nil || res.Stage >= LastResort || len(r.spread.units) == 0 {
 		return
 	}
 	members, from := r.spread.members[f], asker(source)
 	if res.Pick == nil {
 		for i := range members {
-			c.counted(b, lane, from, r, &members[i])
+			c.countMember(lp, lane, from, r, &members[i])
 		}
 	} else {
 		for _, i := range res.Pick {
-			c.counted(b, lane, from, r, &members[i])
+			c.countMember(lp, lane, from, r, &members[i])
 		}
 	}
 	clear(c.seen[:(len(r.spread.units)+63)/64])
 }
 
-func (c *Chooser) counted(b *LiveProgram, lane int, from uint64, r *Rule, x *spreadMember) {
+func (c *Chooser) countMember(lp *LiveProgram, lane int, from uint64, r *Rule, x *spreadMember) {
 	for _, cell := range [...]uint16{x.node, x.site} {
 		if cell == noCell || c.seen[cell/64]>>(cell%64)&1 != 0 {
 			continue
 		}
 		c.seen[cell/64] |= 1 << (cell % 64)
-		b.Cells[r.spread.units[cell]].add(lane, from)
+		lp.Cells[r.spread.units[cell]].add(lane, from)
 	}
 }
 

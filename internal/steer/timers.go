@@ -27,9 +27,9 @@ func (p *Program) MayMiss(absence time.Duration) bool {
 }
 
 // Timers returns the state of the zone's failback delays and ramps.
-func (b *LiveProgram) Timers() (list []SavedRule) {
-	for i, state := range b.States.All {
-		if m, some := state.memory(); some && b.Rule(i).timed() {
+func (lp *LiveProgram) Timers() (list []SavedRule) {
+	for i, state := range lp.States.All {
+		if m, some := state.memory(); some && lp.Rule(i).timed() {
 			list = append(list, m)
 		}
 	}
@@ -38,15 +38,15 @@ func (b *LiveProgram) Timers() (list []SavedRule) {
 
 // CaughtUp merges another server's Timers and returns the new states by rule number. It only ever
 // delays a return, so a server that has missed the outage too changes nothing.
-func (b *LiveProgram) CaughtUp(timers []SavedRule, at time.Time) map[int]*RuleState {
+func (lp *LiveProgram) CaughtUp(timers []SavedRule, at time.Time) map[int]*RuleState {
 	var theirs []*RuleState
 	for i := range timers {
 		theirs = append(theirs, timers[i].state())
 	}
 	next := map[int]*RuleState{}
-	for i, other := range b.Inherit(theirs) {
-		if r := b.Rule(i); other != nil && r.timed() && b.States.At(i) != nil {
-			x := *b.States.At(i)
+	for i, other := range lp.Inherit(theirs) {
+		if r := lp.Rule(i); other != nil && r.timed() && lp.States.At(i) != nil {
+			x := *lp.States.At(i)
 			r.delayFailback(&x, other, at)
 			delayRamps(&x, other, at)
 			next[i] = &x
@@ -70,7 +70,7 @@ func (r *Rule) delayFailback(x, other *RuleState, at time.Time) {
 	}
 	x.up, x.Back = up, time.Time{}
 	if step != own {
-		reason := cmp.Or(other.Reason, "a preferred target was down")
+		reason := cmp.Or(other.Reason, "a preferred step was down")
 		x.Step, x.Since, x.By, x.Reason = r.steps[step].name, sooner(other.Since, at), "", reason+", as reported by another name server"
 	}
 }

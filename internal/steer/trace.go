@@ -46,7 +46,7 @@ type TraceStep struct {
 // Overflow is the value of TraceStep.What when every live site and node has diverted the client.
 const Overflow = "overflow"
 
-// Serves is the value of TraceStep.Why when the active failover target has no live record of the
+// Serves is the value of TraceStep.Why when the active failover step has no live record of the
 // queried address family.
 const Serves = "is active but has no live record of this address family"
 

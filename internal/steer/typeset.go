@@ -18,14 +18,15 @@ const (
 	HasCNAME
 )
 
-var typeNames = [...]string{"A", "AAAA", "MX", "SRV", "CNAME"}
+// steeredTypes lists the record types in the order of their bits.
+var steeredTypes = [...]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME}
 
 // String formats the set as in type=, such as "A,AAAA".
 func (t TypeSet) String() string {
 	var names []string
-	for i, name := range typeNames {
+	for i, typ := range steeredTypes {
 		if t>>i&1 != 0 {
-			names = append(names, name)
+			names = append(names, wire.TypeString(typ))
 		}
 	}
 	return strings.Join(names, ",")
@@ -43,19 +44,10 @@ func (t TypeSet) Addresses() (list []wire.Type) {
 
 // Types returns the types that the rule steers.
 func (r *Rule) Types() (t TypeSet) {
-	if r.Steers(wire.TypeA) {
-		t |= HasA
-	}
-	if r.family[V6].present {
-		t |= HasAAAA
-	}
-	switch {
-	case r.aliases:
-		t |= HasCNAME
-	case r.hosts != nil && r.filteredType == wire.TypeSRV:
-		t |= HasSRV
-	case r.hosts != nil:
-		t |= HasMX
+	for i, typ := range steeredTypes {
+		if r.Steers(typ) {
+			t |= 1 << i
+		}
 	}
 	return t
 }

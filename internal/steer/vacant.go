@@ -8,6 +8,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/ranking"
 )
 
 // Tools split one change into several updates, so a policy may be vacant: its records are gone, or not
@@ -77,9 +78,7 @@ func (b *ruleBuilder) awaits(what string) bool {
 		return false
 	}
 	answered := func(name string) bool { _, ok := b.find(name); return ok }
-	return b.o.Dynamic || b.o.Lenient && slices.ContainsFunc(b.spec.Order, func(step string) bool {
-		return slices.ContainsFunc(steertxt.Parts(step), answered)
-	})
+	return b.o.Dynamic || b.o.Lenient && slices.ContainsFunc(ranking.SitesIn(b.spec.Order), answered)
 }
 
 // Vacancies returns a warning for each policy that has no records to choose from.
@@ -114,15 +113,10 @@ func (p *Program) VacantRules(yield func(*Rule) bool) {
 
 // VacantAt yields the policies of VacantRules for an owner, which is relative to the apex.
 func (p *Program) VacantAt(owner []byte) iter.Seq[*Rule] {
-	return func(yield func(*Rule) bool) {
-		if !p.HasVacant() {
-			return
-		}
-		r := p.vacant.find(p.zone.Hash(owner), owner)
-		for r != nil && yield(r) {
-			r = r.next
-		}
+	if !p.HasVacant() {
+		return func(func(*Rule) bool) {}
 	}
+	return p.vacant.all(p.zone.Hash(owner), owner)
 }
 
 // VacantSet returns an RRset without records that has the TTL of a vacant policy's answers.

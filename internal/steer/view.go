@@ -19,18 +19,12 @@ func (p *Program) AllUp() *Inputs { return &Inputs{LiveProgram: &LiveProgram{Pro
 
 // RulesAt yields the rules of an owner, which is relative to the apex.
 func (p *Program) RulesAt(owner []byte) iter.Seq[*Rule] {
-	return func(yield func(*Rule) bool) {
-		r := p.index.find(p.zone.Hash(owner), owner)
-		for r != nil && yield(r) {
-			r = r.next
-		}
-	}
+	return p.index.all(p.zone.Hash(owner), owner)
 }
 
 // TypeList returns the types that the rule steers.
 func (r *Rule) TypeList() []wire.Type {
-	all := []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME}
-	return slices.DeleteFunc(all, func(t wire.Type) bool { return !r.Steers(t) })
+	return slices.DeleteFunc(slices.Clone(steeredTypes[:]), func(t wire.Type) bool { return !r.Steers(t) })
 }
 
 // Maps returns the full names of the maps in use, such as "world._map.example.".
@@ -38,11 +32,11 @@ func (p *Program) Maps() []string { return p.maps }
 
 // Candidates returns the indexes of the live members that a client with the given complete order of
 // sites can get, ignoring spill and ramps. only is as in ranking.Reach. The rule must not be of MX or SRV.
-func (c *Chooser) Candidates(m *Inputs, r *Rule, f Family, order []SiteID, only bool) []uint16 {
+func (c *Chooser) Candidates(in *Inputs, r *Rule, f Family, order []SiteID, only bool) []uint16 {
 	var res Result
 	c.reach = ranking.Reach{Only: only}
 	for _, p := range [...]pass{{stage: Normal, floors: true}, {stage: BelowFloor}} {
-		if c.collect(m, r, f, p, order, &res, nil) {
+		if c.collect(in, r, f, p, order, &res, nil) {
 			return c.candidates
 		}
 	}
@@ -50,12 +44,12 @@ func (c *Chooser) Candidates(m *Inputs, r *Rule, f Family, order []SiteID, only 
 }
 
 // CandidatesAt is like Candidates for a client at p that no net= matches.
-func (c *Chooser) CandidatesAt(m *Inputs, r *Rule, f Family, p *place.Place) []uint16 {
+func (c *Chooser) CandidatesAt(in *Inputs, r *Rule, f Family, p *place.Place) []uint16 {
 	if r.ranking == nil {
-		return c.Candidates(m, r, f, nil, false)
+		return c.Candidates(in, r, f, nil, false)
 	}
 	order, how := r.ranking.Load().OrderAt(p, &c.scratch)
-	return c.Candidates(m, r, f, order, how.Only)
+	return c.Candidates(in, r, f, order, how.Only)
 }
 
 // Sample records one steered A or AAAA answer.
@@ -82,13 +76,13 @@ func (p *Program) SiteAt(a netip.Addr) int {
 
 // Floor returns how many of a site's records in family f are live, how many exist, and how many
 // floor= requires.
-func (m *Inputs) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
+func (in *Inputs) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
 	if !r.family[f].present || int(s) >= len(r.family[f].bySite) {
 		return 0, 0, 0
 	}
 	g := &r.family[f].bySite[s]
 	for _, i := range g.members {
-		if r.eligible(m, &r.family[f].members[i], Normal) == Eligible {
+		if r.eligible(in, &r.family[f].members[i], Normal) == Eligible {
 			live++
 		}
 	}
@@ -161,7 +155,7 @@ func (r *Rule) describeSteps(steps []step, f Family) (list []Step) {
 	return list
 }
 
-// Traits lists what a policy's text does not tell at a glance.
+// Traits lists properties of a policy that follow from several of its tags.
 type Traits struct {
 	// Writer is set if only the writable node is returned (role=writable).
 	Writer bool
@@ -186,14 +180,14 @@ func (r *Rule) Traits() Traits {
 }
 
 // ActiveIndex returns the step activated by a failure or command, or -1.
-func (m *Inputs) ActiveIndex(r *Rule) int { return r.active(m) }
+func (in *Inputs) ActiveIndex(r *Rule) int { return r.active(in) }
 
 // ActiveStep returns a failover's active step, or the zero FailoverState if the failover has no state.
-func (b *LiveProgram) ActiveStep(r *Rule) FailoverState {
-	if r.Number >= b.States.Len() {
+func (lp *LiveProgram) ActiveStep(r *Rule) FailoverState {
+	if r.Number >= lp.States.Len() {
 		return FailoverState{}
 	}
-	return b.States.At(r.Number).Serves()
+	return lp.States.At(r.Number).Serves()
 }
 
 // Ranks reports whether sites are ordered by client location.

@@ -177,8 +177,8 @@ const maxRedraws = 8
 
 // draw selects up to k entries by weight, using precomputed cumulative weights. It redraws
 // duplicates, which preserves the proportions of the other entries.
-func (c *Chooser) draw(m *Inputs, fam *family, list []uint16, sums []uint64, k int) []uint16 {
-	sum, state := sums[len(sums)-1], m.Draw
+func (c *Chooser) draw(in *Inputs, fam *family, list []uint16, sums []uint64, k int) []uint16 {
+	sum, state := sums[len(sums)-1], in.Draw
 	var picks []uint16
 	if k*redrawRatio <= len(list) && sum > 0 {
 		picks = c.reservePicks(k)[:0]

@@ -125,7 +125,7 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	}
 	for i := range problems {
 		if problems[i].Text == "" || problems[i].Remedy == "" || problems[i].Rule == "" || problems[i].At < 0 {
-			t.Fatalf("%+v lacks something\n%s", problems[i], text)
+			t.Fatalf("the problem %+v lacks its text, remedy, rule or position\n%s", problems[i], text)
 		}
 	}
 	if p == nil {
@@ -158,7 +158,7 @@ func (c *cluster) wellFormed(t *rapid.T, r *steer.Rule, text string) {
 		}
 		s, ok := n.Set(typ)
 		if !ok {
-			t.Fatalf("a policy for the type %d, of which there is nothing\n%s", typ, text)
+			t.Fatalf("a rule steers type %d, but the name has no such records\n%s", typ, text)
 		}
 		c.ask(a, rapid.Uint64().Draw(t, "draw"))
 		var trace *steer.Trace
@@ -183,7 +183,7 @@ func (c *cluster) wellFormed(t *rapid.T, r *steer.Rule, text string) {
 			bad = bad || int(x) >= count || slices.Contains(res.Pick[:i], x)
 		}
 		if bad {
-			t.Fatalf("%+v of %d records of type %d for %v\n%s", res, count, typ, a, text)
+			t.Fatalf("invalid result %+v for %d records of type %d and client %v\n%s", res, count, typ, a, text)
 		}
 	}
 }

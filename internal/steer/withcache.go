@@ -19,6 +19,14 @@ type withKey struct {
 	lenient bool
 }
 
+// declaredIn is like withDeclarations, but gives all policies of the zone the same copy.
+func (c *compiler) declaredIn(z *zone.Zone) *declared {
+	if c.with[z] == nil {
+		c.with[z] = c.withDeclarations(z)
+	}
+	return c.with[z]
+}
+
 // withDeclarations returns the declarations of a with= zone. They are a copy, because compiling counts their uses.
 func (c *compiler) withDeclarations(z *zone.Zone) *declared {
 	l := c.o.WithCache

@@ -75,10 +75,10 @@ func (ch *chain) spread() []Step {
 			s.Note += "; " + x.Why
 		case x.Passed && x.Member >= 0 && x.Family == ch.f && !slices.Contains(ch.choice.Candidates, uint16(x.Member)):
 			it := itemOf(&ch.members[x.Member])
-			it.Why, it.Takes = x.Why, takes(x)
+			it.Why, it.Takes = x.Why, new(float64(x.Share))
 			s.Out = append(s.Out, it)
 		case x.Passed && x.Site != steer.NoSite && x.Site != ch.choice.Result.Site:
-			it := Item{Name: ch.m.SiteName(ch.r, x.Site), Why: x.Why, Takes: takes(x)}
+			it := Item{Name: ch.m.SiteName(ch.r, x.Site), Why: x.Why, Takes: new(float64(x.Share))}
 			s.Out = append(s.Out, it)
 		}
 	}
@@ -86,11 +86,6 @@ func (ch *chain) spread() []Step {
 		s.In = append(s.In, itemOf(&ch.members[i]))
 	}
 	return []Step{s}
-}
-
-func takes(x *steer.TraceStep) *float64 {
-	share := float64(x.Share)
-	return &share
 }
 
 // targets explains the selection of MX or SRV records.
@@ -223,7 +218,7 @@ func (ch *chain) picked() []Step {
 	case steer.Confined:
 		return []Step{newStep("answers", confinedWhy)}
 	case steer.OtherFamily:
-		return []Step{newStep("answers", "A and AAAA share the active failover target, which has no live "+ch.typ()+" record: no data")}
+		return []Step{newStep("answers", "A and AAAA share the active failover step, which has no live "+ch.typ()+" record: no data")}
 	}
 	candidates, taken := ch.choice.Candidates, ch.choice.Picked
 	answers := newStep("answers", "no limit: answers= is not set")
@@ -264,7 +259,7 @@ func (ch *chain) picked() []Step {
 	return []Step{pick, answers, order}
 }
 
-const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover target is not writable"
+const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover step is not writable"
 
 const confinedWhy = "returning SERVFAIL because the client's map record has only=yes, and its sites have no record to return"
 
@@ -284,7 +279,7 @@ func (ch *chain) nothingWhy() string {
 	if ch.r.Spec.Empty == steertxt.EmptyNone {
 		return "no record is live, so the answer is empty (empty=none)"
 	}
-	return "no failover target has a record, so the answer is empty"
+	return "no failover step has a record, so the answer is empty"
 }
 
 // pick returns the step that lists the candidates and their probabilities.

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -22,9 +23,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 	}
 	e.rank(c, &out)
 	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure}
-	if c.Type == wire.TypeAAAA {
-		ch.f = steer.V6
-	}
+	ch.f, _ = steer.FamilyOf(c.Type)
 	ch.only = out.Map != nil && out.Map.Only
 	if r.Kind() == steer.Targets {
 		out.Steps = ch.targets()
@@ -60,14 +59,9 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 		if k.Measured {
 			km := math.Round(10*k.Route.Straight) / 10 // round to 0.1 km; coordinates are no more precise
 			one.Km, one.RouteKm = &km, new(math.Round(10*k.Route.Km)/10)
-			one.Via, one.Home = k.Route.Via, k.Route.Home
+			one.By, one.Via, one.Home = cmp.Or(k.Word, "distance"), k.Route.Via, k.Route.Home
 		}
-		if one.By == "" {
-			one.By = "distance"
-			if !k.Measured {
-				one.By = "nothing"
-			}
-		}
+		one.By = cmp.Or(one.By, "nothing")
 		out.Ranking = append(out.Ranking, one)
 	}
 	out.RankingWhy = "by client location: matching sites first, then the nearest"

@@ -34,7 +34,7 @@ func Explain(w *world.World, table func() *geo.Table, asked *Query, draw uint64)
 	} else if table != nil {
 		e.table = table()
 	}
-	return e.report()
+	return e.report(), nil
 }
 
 type explainer struct {
@@ -61,11 +61,8 @@ func (e *explainer) ask() error {
 	if e.msg, err = e.asked.message(); err != nil {
 		return fmt.Errorf("internal error: cannot encode the query: %w", err)
 	}
-	if err := e.resolve(false); err != nil {
+	if err := e.resolve(false); err != nil || !e.answer.Truncated {
 		return err
-	}
-	if !e.answer.Truncated {
-		return nil
 	}
 	if err := e.resolve(true); err != nil {
 		return err
@@ -94,7 +91,7 @@ func (e *explainer) resolve(tcp bool) error {
 	return err
 }
 
-func (e *explainer) report() (*Report, error) {
+func (e *explainer) report() *Report {
 	r := &Report{
 		Question: e.asked.strings(),
 		Draw:     fmt.Sprintf("%#016x", e.draw),
@@ -124,7 +121,7 @@ func (e *explainer) report() (*Report, error) {
 	}
 	r.Scope = e.scope()
 	r.nameStandIns(e.standIns)
-	return r, nil
+	return r
 }
 
 // health returns the text for Report.Health.

@@ -69,7 +69,7 @@ func serve(t *testing.T, text string, table *geo.Table, s situation) *world.Worl
 		return nil
 	}, func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Error(f)
+			t.Errorf("parsing the zone: %v", f)
 		}
 	})
 	if err != nil {
@@ -79,7 +79,7 @@ func serve(t *testing.T, text string, table *geo.Table, s situation) *world.Worl
 	p, problems := steer.Compile(z, steer.Options{Lenient: s.copy, Rankings: steer.NewRankings(func() *geo.Table { return table })})
 	if len(problems) > 0 && p == nil {
 		for i := range problems {
-			t.Error(&problems[i])
+			t.Errorf("compiling the steering: %v", &problems[i])
 		}
 		t.FailNow()
 	}
@@ -358,7 +358,7 @@ func TestTruncated(t *testing.T) {
 	}
 	r := ask(t, serve(t, text.String(), nil, situation{}), nil, "www.big.example A 192.0.2.1")
 	if !r.Answer.Truncated || len(r.Answer.Answer) != 200 || r.Answer.Octets < 200*16 || r.Client.Place != nil || r.Zone.Steered {
-		t.Errorf("%t %d %d %v %v", r.Answer.Truncated, len(r.Answer.Answer), r.Answer.Octets, r.Client.Place, r.Zone)
+		t.Errorf("truncated %t, %d records, %d bytes, place %v, zone %v; want all 200 over TCP, without place or steering", r.Answer.Truncated, len(r.Answer.Answer), r.Answer.Octets, r.Client.Place, r.Zone)
 	}
 	var out strings.Builder
 	if err := r.Text(&out, false); err != nil {
@@ -426,7 +426,7 @@ func TestParse(t *testing.T) {
 	for _, tt := range good {
 		a, err := Parse("A.Example", "a", tt.client, tt.ecs)
 		if err != nil || a.Client != netip.MustParseAddr(tt.wantClient) || a.ECS.String() != tt.wantECS || wire.NameString(a.Name) != "A.Example." {
-			t.Errorf("%v: %+v, %v", tt, a, err)
+			t.Errorf("Parse(%q, %q) = %+v, %v; want client %s and subnet %s", tt.client, tt.ecs, a, err, tt.wantClient, tt.wantECS)
 		}
 	}
 	for text, want := range map[string]uint64{"0x0123456789abcdef": 0x0123456789abcdef, "7": 7, "0xffffffffffffffff": 1<<64 - 1} {
@@ -435,6 +435,6 @@ func TestParse(t *testing.T) {
 		}
 	}
 	if _, err := ParseDraw("1<<64"); err == nil {
-		t.Error("a draw that is none")
+		t.Error("ParseDraw accepted 1<<64, want an error")
 	}
 }

@@ -3,14 +3,15 @@ package explain
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -105,18 +106,12 @@ func (a *Query) message() ([]byte, error) {
 	m.Question = []dns.Question{{Name: ".", Qtype: a.Type, Qclass: wire.ClassIN}}
 	m.SetEdns0(payload, false)
 	if a.ECS.IsValid() {
-		e := &dns.EDNS0_SUBNET{
-			Code: dns.EDNS0SUBNET, Family: wire.FamilyIPv4, SourceNetmask: uint8(a.ECS.Bits()), Address: net.IP(a.ECS.Addr().AsSlice()),
-		}
-		if a.ECS.Addr().Is6() {
-			e.Family = wire.FamilyIPv6
-		}
-		m.IsEdns0().Option = append(m.IsEdns0().Option, e)
+		m.IsEdns0().Option = []dns.EDNS0{dnsclient.Subnet(a.ECS)}
 	}
 	msg, err := m.Pack()
 	if err != nil {
 		return nil, err
 	}
 	// Splice in the wire-form name to avoid parsing it again.
-	return append(append(append([]byte(nil), msg[:wire.HeaderLen]...), a.Name...), msg[wire.HeaderLen+1:]...), nil
+	return slices.Concat(msg[:wire.HeaderLen], a.Name, msg[wire.HeaderLen+1:]), nil
 }

@@ -119,7 +119,7 @@ type Choice struct {
 	Stage string `json:"stage"`
 	// Site is the chosen site, or empty if there are several or none.
 	Site string `json:"site"`
-	// Active is the active failover target. It is null for other policies, or if none has been
+	// Active is the active failover step. It is null for other policies, or if none has been
 	// chosen yet.
 	Active *Active `json:"active"`
 	// Map is the record of the policy's map that applies to this client, or null.
@@ -140,7 +140,7 @@ type Choice struct {
 	Scope Scope `json:"scope"`
 }
 
-// Active describes a failover's active target: when and why it was chosen, and what would cause a
+// Active describes a failover's active step: when and why it was chosen, and what would cause a
 // switch.
 type Active struct {
 	Step  string    `json:"step"`

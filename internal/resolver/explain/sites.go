@@ -29,7 +29,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 	if st == steer.BelowFloor {
 		what := "no site is up"
 		if ch.r.Shared() && ch.m.ActiveIndex(ch.r) >= 0 {
-			what = "the active target is not up"
+			what = "the active step is not up"
 		}
 		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"
 	}
@@ -90,7 +90,7 @@ func (ch *chain) inOrder(s *Step, st steer.Stage) {
 	}
 }
 
-// tried is a site or failover target with its trace entry, which is nil if it was not considered.
+// tried is a site or failover step with its trace entry, which is nil if it was not considered.
 type tried struct {
 	Item
 	*steer.TraceStep
@@ -121,7 +121,7 @@ func (s *Step) addCandidates(list []tried, exclusive bool) bool {
 	return winner != ""
 }
 
-// failover lists the failover targets, starting with the active one, and marks the first that is
+// failover lists the failover steps, starting with the active one, and marks the first that is
 // up.
 func (ch *chain) failover(s *Step, st steer.Stage) {
 	names := ch.r.Order()
@@ -148,7 +148,7 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		}
 	}
 	if active := ch.m.ActiveIndex(ch.r); active >= 0 {
-		s.Note += "; the active target is " + names[active]
+		s.Note += "; the active step is " + names[active]
 		if ch.m.ActiveStep(ch.r).By == steer.ByForce {
 			s.Note += " (forced)"
 		}

@@ -46,19 +46,19 @@ www._steer TXT "v=steer1"
 	}
 	s, scope := spread()
 	if len(s.In) != 2 || len(s.Out) != 0 || !strings.Contains(s.Note, "no site or node is over capacity") {
-		t.Errorf("nothing is full: %+v", s)
+		t.Errorf("with nothing full, the spread step is %+v, want both records kept", s)
 	}
 	if scope.Length != 24 || !strings.Contains(scope.Why, "one network at a time") {
-		t.Errorf("the scope is %+v", scope)
+		t.Errorf("the scope is %+v, want /24, because networks are diverted one at a time", scope)
 	}
 	shares(0.001, 1)
 	s, _ = spread()
 	if len(s.In) != 1 || len(s.Out) != 1 || s.Out[0].Name != "192.0.2.1" || *s.Out[0].Takes != 1 || s.Out[0].Why != "spills 99 %: skipped for this client" {
-		t.Errorf("one is full: %+v", s)
+		t.Errorf("with one node full, the spread step is %+v, want 192.0.2.1 skipped at 99 %%", s)
 	}
 	shares(0.001, 0.001)
 	s, _ = spread()
 	if len(s.In) != 2 || !strings.Contains(s.Note, "using one anyway") {
-		t.Errorf("all are full: %+v", s)
+		t.Errorf("with all nodes full, the spread step is %+v, want both records kept anyway", s)
 	}
 }

@@ -21,10 +21,11 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	} else if r.Source == "test" {
 		asked = "answered from files"
 	}
-	root := branch{
-		text: fmt.Sprintf("%s %s asked by %s%s, %s", r.Question.Name, r.Question.Type,
-			r.Question.Client, ecsSuffix(r.Question.ECS), asked), style: bold,
+	client := r.Question.Client
+	if r.Question.ECS != "" {
+		client += " for " + r.Question.ECS
 	}
+	root := branch{text: fmt.Sprintf("%s %s asked by %s, %s", r.Question.Name, r.Question.Type, client, asked), style: bold}
 	root.add(r.zoneBranch())
 	root.add(r.clientBranch())
 	root.add(branch{key: "why", text: r.Why, children: r.pathBranches()})
@@ -34,19 +35,12 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	for i := range r.Choices {
 		root.add(r.Choices[i].branch(r.Draw))
 	}
-	root.add(branch{key: "scope", text: scopeText(&r.Scope)})
+	root.add(branch{key: "scope", text: cmp.Or(r.Scope.Prefix, "/"+strconv.Itoa(r.Scope.Length)) + ": " + r.Scope.Why})
 	root.add(r.Answer.branch())
 	p := painter{on: colour}
 	p.tree(&root, "")
 	_, err := io.WriteString(w, p.out.String())
 	return err
-}
-
-func ecsSuffix(ecs string) string {
-	if ecs == "" {
-		return ""
-	}
-	return " for " + ecs
 }
 
 func (r *Report) zoneBranch() branch {
@@ -84,12 +78,7 @@ func (r *Report) clientBranch() branch {
 		}
 		return b
 	}
-	where := []string{}
-	for _, s := range []string{cmp.Or(p.Subdivision, p.Country), p.City, p.Continent} {
-		if s != "" {
-			where = append(where, s)
-		}
-	}
+	where := slices.DeleteFunc([]string{cmp.Or(p.Subdivision, p.Country), p.City, p.Continent}, func(s string) bool { return s == "" })
 	if p.At != nil {
 		where = append(where, fmt.Sprintf("at %.2f,%.2f", p.At[0], p.At[1]))
 	}
@@ -161,11 +150,8 @@ func (c *Choice) branch(draw string) branch {
 		b.add(branch{key: "map", text: text})
 	}
 	ranking := branch{key: "ranking", text: c.RankingWhy}
-	for i, k := range c.Ranking {
-		if i == maxListed {
-			ranking.add(more(len(c.Ranking) - i))
-			break
-		}
+	ranking.addList(len(c.Ranking), func(i int) branch {
+		k := &c.Ranking[i]
 		how := []string{}
 		if k.By != "distance" && k.By != "nothing" {
 			how = append(how, k.By)
@@ -173,10 +159,8 @@ func (c *Choice) branch(draw string) branch {
 		if k.Km != nil {
 			how = append(how, k.distance())
 		}
-		ranking.add(branch{
-			key: fmt.Sprintf("%d %s", cmp.Or(k.Step, i+1), k.Site), text: cmp.Or(strings.Join(how, ", "), "location unknown"),
-		})
-	}
+		return branch{key: fmt.Sprintf("%d %s", cmp.Or(k.Step, i+1), k.Site), text: cmp.Or(strings.Join(how, ", "), "location unknown")}
+	})
 	b.add(ranking)
 	if c.VotesAll > 0 {
 		votes := branch{key: "votes", text: "one for each site with a name server"}
@@ -232,13 +216,9 @@ func (s *Step) branch() branch {
 }
 
 func items(b *branch, list []Item, mark, style string) {
-	for i := range list {
-		if i == maxListed {
-			b.add(more(len(list) - i))
-			return
-		}
-		b.add(branch{mark: mark, markStyle: style, key: cmp.Or(list[i].Name, "(no site)"), text: list[i].text()})
-	}
+	b.addList(len(list), func(i int) branch {
+		return branch{mark: mark, markStyle: style, key: cmp.Or(list[i].Name, "(no site)"), text: list[i].text()}
+	})
 }
 
 func (it *Item) text() string {
@@ -261,16 +241,14 @@ func (it *Item) text() string {
 	return strings.Join(parts, ", ")
 }
 
-func more(n int) branch {
-	return branch{text: fmt.Sprintf("and %d more: use -o json for the full list", n)}
-}
-
-func scopeText(s *Scope) string {
-	text := fmt.Sprintf("/%d: %s", s.Length, s.Why)
-	if s.Prefix != "" {
-		text = s.Prefix + ": " + s.Why
+// addList adds a child for each of n items, up to maxListed.
+func (b *branch) addList(n int, item func(i int) branch) {
+	for i := range min(n, maxListed) {
+		b.add(item(i))
 	}
-	return text
+	if n > maxListed {
+		b.add(branch{text: fmt.Sprintf("and %d more: use -o json for the full list", n-maxListed)})
+	}
 }
 
 func (a *Answer) branch() branch {
@@ -296,14 +274,10 @@ func (a *Answer) branch() branch {
 			continue
 		}
 		section := branch{text: s.name}
-		for i := range s.list {
-			if i == maxListed {
-				section.add(more(len(s.list) - i))
-				break
-			}
+		section.addList(len(s.list), func(i int) branch {
 			rr := &s.list[i]
-			section.add(branch{key: rr.Name, text: fmt.Sprintf("%d %s %s", rr.TTL, rr.Type, rr.Data)})
-		}
+			return branch{key: rr.Name, text: fmt.Sprintf("%d %s %s", rr.TTL, rr.Type, rr.Data)}
+		})
 		b.add(section)
 	}
 	return b

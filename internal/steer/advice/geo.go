@@ -22,7 +22,6 @@ type survey struct {
 	*policy
 	order  *steer.Ranking
 	routes []*route.Site // nil for a site that has no coordinates or no records
-	names  []string
 }
 
 // detour describes a country where many users are sent to a distant site.
@@ -46,8 +45,7 @@ func (b *policy) adviseCountries() {
 		return
 	}
 	s.routes = slices.Clone(s.order.Routes)
-	for id, site := range b.sites {
-		s.names = append(s.names, site.Name)
+	for id := range b.sites {
 		if !b.hasRecordsAt(steer.SiteID(id)) {
 			s.routes[id] = nil
 		}
@@ -69,7 +67,7 @@ func (b *policy) adviseCountries() {
 func (s *survey) examine(c country.Country) detour {
 	p := s.order.Net.PlaceOf(c)
 	chosen, class := s.order.Best(&p, s.hasRecordsAt)
-	if chosen == steer.NoSite || class == ranking.ByOverride || s.adviseShared(c.Code, s.names[chosen]) ||
+	if chosen == steer.NoSite || class == ranking.ByOverride || s.adviseShared(c.Code, s.sites[chosen].Name) ||
 		class == ranking.ByCountry || s.routes[chosen] == nil {
 		return detour{}
 	}
@@ -78,7 +76,7 @@ func (s *survey) examine(c country.Country) detour {
 	if !byTag && !s.undivided()[c.Code] {
 		return detour{}
 	}
-	return detour{c, share * c.Users, s.names[chosen], s.names[better], byTag}
+	return detour{c, share * c.Users, s.sites[chosen].Name, s.sites[better].Name, byTag}
 }
 
 // adviseShared warns if a country has several sites but all its clients share one location. It
@@ -88,7 +86,7 @@ func (s *survey) adviseShared(code, chosen string) bool {
 	claims := 0
 	for id, to := range s.routes {
 		if to != nil && to.Country() == code {
-			names = append(names, s.names[id])
+			names = append(names, s.sites[id].Name)
 			if slices.Contains(s.order.Sites[id].Countries, code) {
 				claims++
 			}

@@ -24,16 +24,8 @@ var dependentTags = [...]dependentTag{
 		func(r *steer.Rule) bool { return r.Spec.Policy.Sequence() == steertxt.ByPlace && r.Map() == nil },
 		"policy=nearest", "set policy=nearest, or remove the tag",
 	},
-	{
-		[]string{"capacity"},
-		func(r *steer.Rule) bool { return r.Spreads() },
-		"policy=nearest or policy=all for A or AAAA records", "remove the tag",
-	},
-	{
-		[]string{"fleet-capacity"},
-		func(r *steer.Rule) bool { return r.Spreads() },
-		"policy=nearest or policy=all for A or AAAA records", "remove the tag",
-	},
+	{[]string{"capacity"}, (*steer.Rule).Spreads, spreadingPolicy, "remove the tag"},
+	{[]string{"fleet-capacity"}, (*steer.Rule).Spreads, spreadingPolicy, "remove the tag"},
 	{[]string{"weight"}, func(r *steer.Rule) bool {
 		several := !r.FailsOver() || r.Traits().SiteStep || r.Traits().JointStep
 		return r.Spec.Pick == steertxt.PickWeighted && r.Kind() != steer.Targets && len(r.Spec.CNAMEs) == 0 && several
@@ -48,7 +40,10 @@ var dependentTags = [...]dependentTag{
 	{[]string{"check-path"}, nil, "a check that it applies to", overrideRemedy},
 }
 
-const overrideRemedy = "correct the name of the check, or remove the tag"
+const (
+	spreadingPolicy = "policy=nearest or policy=all for A or AAAA records"
+	overrideRemedy  = "correct the name of the check, or remove the tag"
+)
 
 // IdleDeclarations finds tags of sites and nodes that have no effect in any zone. Zones share
 // declarations through with=, so one program cannot tell. The zero value is ready to use.

@@ -21,10 +21,10 @@ func (b *policy) adviseTTL() {
 		return
 	}
 	node := b.node()
+	if !node.Valid() {
+		return
+	}
 	for _, t := range b.TypeList() {
-		if !node.Valid() {
-			break
-		}
 		if s, ok := node.Set(t); ok && s.TTL > steer.MaxTTL {
 			first, _, _ := wire.NextRecord(s.Records)
 			b.draft.Warn(steer.RuleTTL, slices.Concat(b.Owner, b.draft.Zone().Apex()), first, 0,
@@ -97,7 +97,7 @@ func (b *policy) adviseFamilies() {
 		some := slices.ContainsFunc(steps[f], func(s steer.Step) bool { return !s.Empty })
 		for i, s := range steps[f] {
 			if some && s.Empty && !steps[1-f][i].Empty {
-				const format = "failover target %q has no %s record, but other targets do: while it is active, %[2]s queries return no data"
+				const format = "failover step %q has no %s record, but other steps do: while it is active, %[2]s queries return no data"
 				b.Warn(steer.RuleOneFamily, "order", s.Name, fmt.Sprintf(format, s.Name, name),
 					"add the missing record, use a dual-stack node, or steer A and AAAA separately with type=")
 			}

@@ -1,5 +1,5 @@
-// Package decision owns the rules by which name servers agree on the active failover target (called
-// a step in the code) when a policy has failback=manual or role=writable. See docs/failover.md.
+// Package decision owns the rules by which name servers agree on the active step of a failover
+// when a policy has failback=manual or role=writable. See docs/failover.md.
 //
 // Invariant: given two decisions, every server keeps the same one. The package does no I/O and
 // never reads the clock.
@@ -7,20 +7,20 @@ package decision
 
 import "cmp"
 
-// Decision records which failover target is active. The zero value means that none has been chosen
+// Decision records which failover step is active. The zero value means that none has been chosen
 // yet.
 type Decision struct {
 	// Commands counts the operator commands so far. Turns counts the automatic failovers since the
 	// last command.
 	Commands, Turns uint64
 	Step            string
-	// Forced is true if an operator chose a target that was not up. Automatic failover is suspended
-	// until that target has come up.
+	// Forced is true if an operator chose a step that was not up. Automatic failover is suspended
+	// until that step has come up.
 	Forced bool
 }
 
 // Outranks reports whether d takes precedence over o, comparing Commands and then Turns. Ties occur
-// when two servers decide independently during a partition, and are broken by target name so that
+// when two servers decide independently during a partition, and are broken by step name so that
 // all servers agree.
 func (d Decision) Outranks(o Decision) bool {
 	return cmp.Or(cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns), cmp.Compare(d.Step, o.Step)) > 0
@@ -41,7 +41,7 @@ func (d Decision) Merge(o Decision) Decision {
 	case o.Outranks(d):
 		return o
 	case !d.Outranks(o):
-		d.Forced = d.Forced && o.Forced // cleared once either server has seen the target come up
+		d.Forced = d.Forced && o.Forced // cleared once either server has seen the step come up
 	}
 	return d
 }
@@ -73,7 +73,7 @@ const (
 // AcceptsCommands reports whether a server in this link state accepts operator commands.
 func (l Link) AcceptsCommands() bool { return l != Connected && l != Connecting }
 
-// StepHealth is the health of a failover target as seen by this server.
+// StepHealth is the health of a failover step as seen by this server.
 type StepHealth uint8
 
 // StepHealth values.
@@ -84,7 +84,7 @@ const (
 	// Idle means that the database responds but is not writable.
 	Idle
 	// Stale means that the health state may be out of date. It applies to a standby that is up but
-	// has not been probed since the active target went down. It also applies to an active target
+	// has not been probed since the active step went down. It also applies to an active step
 	// that is marked down but is passing probes again, or has not been probed since another server
 	// chose it.
 	Stale
@@ -93,22 +93,22 @@ const (
 	Up
 )
 
-// Step is the name and health of one failover target.
+// Step is the name and health of one failover step.
 type Step struct {
 	Name   string
 	Health StepHealth
 }
 
-// Inputs holds the state from which a server chooses the active failover target.
+// Inputs holds the state from which a server chooses the active failover step.
 type Inputs struct {
-	Steps []Step // failover targets in order of preference
+	Steps []Step // failover steps in order of preference
 	Link  Link
 	// LeadSelf is true if the policy has lead=self, and Writer is true if it uses role=writable.
 	LeadSelf, Writer bool
 	// Waited means that the wait for the first probe results has timed out.
 	Waited bool
-	// Returning is true for a short time after all targets were down. It prevents failover to a
-	// standby that merely recovered a little sooner than the active target.
+	// Returning is true for a short time after all steps were down. It prevents failover to a
+	// standby that merely recovered a little sooner than the active step.
 	Returning bool
 }
 
@@ -117,7 +117,7 @@ func (o *Inputs) Leads() bool {
 	return o.Link == Primary || o.Link == Unpublished || o.Link == Lost && (o.LeadSelf || o.Writer)
 }
 
-// Gone reports whether all failover targets are known to be down or failing.
+// Gone reports whether all failover steps are known to be down or failing.
 func (o *Inputs) Gone() bool {
 	for i := range o.Steps {
 		if s := o.Steps[i].Health; s != Down && s != Failing {
@@ -127,7 +127,7 @@ func (o *Inputs) Gone() bool {
 	return true
 }
 
-// Next re-evaluates d against the current inputs. It keeps the active target unless there is a
+// Next re-evaluates d against the current inputs. It keeps the active step unless there is a
 // reason to switch.
 func (d Decision) Next(o *Inputs) Decision {
 	serves := o.health(d.Step)
@@ -159,7 +159,7 @@ func (d Decision) Move(step string, l Link) Decision {
 	return Decision{Commands: d.Commands, Turns: d.Turns, Step: step}
 }
 
-// health returns the health of a failover target, or Down if the target was removed from the zone.
+// health returns the health of a failover step, or Down if the step was removed from the zone.
 func (o *Inputs) health(step string) StepHealth {
 	for i := range o.Steps {
 		if o.Steps[i].Name == step {
@@ -169,8 +169,8 @@ func (o *Inputs) health(step string) StepHealth {
 	return Down
 }
 
-// first returns the first failover target that is up. It returns "" if there is none, or if the
-// health of a preferred target is still unknown.
+// first returns the first failover step that is up. It returns "" if there is none, or if the
+// health of a preferred step is still unknown.
 func (o *Inputs) first() string {
 	for i := range o.Steps {
 		switch o.Steps[i].Health {
@@ -187,7 +187,7 @@ func (o *Inputs) first() string {
 	return ""
 }
 
-// writer returns the only writable failover target. It returns "" if there is not exactly one, or
+// writer returns the only writable failover step. It returns "" if there is not exactly one, or
 // if probe results are pending.
 func (o *Inputs) writer() string {
 	one := ""

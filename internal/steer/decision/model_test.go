@@ -95,7 +95,7 @@ func TestUnreduced(t *testing.T) {
 		m.faults = 1
 		states, trace := m.search(exhaust(t, m))
 		if t.Logf("unreduced, 1 fault, 1 command: %d states", states); trace != "" || states >= maxStates {
-			t.Error(cmp.Or(trace, "too many states"))
+			t.Errorf("searching the unreduced model: %s", cmp.Or(trace, "too many states"))
 		}
 	})
 }
@@ -112,7 +112,7 @@ func exhaust(t *testing.T, m *model) *explorer {
 	small := *m
 	for small.faults = range int8(5) {
 		if states, trace := small.search(nil); trace != "" {
-			t.Fatal(trace)
+			t.Fatalf("the model breaks an invariant:\n%s", trace)
 		} else if states >= maxStates {
 			break
 		}

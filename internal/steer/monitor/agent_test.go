@@ -29,18 +29,18 @@ func TestAgent(t *testing.T) {
 			t.Errorf("%s: drained %t with a share of %d, want %t and %d", what, v.Drained(1), v.Share(1), drained, share)
 		}
 		if v.Drained(0) || v.Drained(2) || v.Share(0) != health.WholeShare || v.Share(2) != health.WholeShare {
-			t.Errorf("%s: somebody else's slot has it", what)
+			t.Errorf("%s: an agent's request changed the slot of another target", what)
 		}
 	}
 	wants("nothing said", false, 100)
 	say(agent, probe.Result{OK: true, Weight: 30})
 	wants("30 %", false, 30)
 	if !m.sharesChanged || len(m.dirty) != 0 {
-		t.Error("another percentage has to wait for the sweep")
+		t.Error("a new weight was lost or published at once, want it to wait for the sweep")
 	}
 	m.publishShares()
 	if m.sharesChanged || len(m.dirty) != 1 {
-		t.Error("the sweep does not publish it")
+		t.Error("the sweep did not publish the new weight")
 	}
 	<-m.dirty
 	say(agent, probe.Result{Weight: -1})
@@ -70,11 +70,11 @@ func TestAgentsDrainOutlivesEdit(t *testing.T) {
 		b.serve()
 		sleep(10 * time.Second)
 		if !b.m.Verdicts().Drained(before[0]) {
-			t.Fatal("it is not drained")
+			t.Fatal("the agent's drain is not in the verdicts")
 		}
 		edited := b.m.Bind(program(t, agent+"2s", addr(1)), func() []steer.Arrival { return []steer.Arrival{steer.Served} })
 		if !b.m.Verdicts().Drained(edited[0]) {
-			t.Error("after an edit of the check it gets clients")
+			t.Error("editing the check cancelled the agent's drain")
 		}
 	})
 }

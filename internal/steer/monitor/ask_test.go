@@ -31,7 +31,7 @@ func TestAskDuringProbe(t *testing.T) {
 		sleep(time.Second)
 		list := b.publications()
 		if last := list[len(list)-1].at; last.Before(asked.Add(200 * time.Millisecond)) {
-			t.Errorf("last published %s after it was asked, before a probe of since then can have ended", last.Sub(asked))
+			t.Errorf("the last publication came %s after Ask, want one after the new probe's 200ms", last.Sub(asked))
 		}
 	})
 }

@@ -49,7 +49,7 @@ func hold(t *testing.T) *holding {
 	h.m = options{
 		Options: Options{Changed: func() {}, MaxInFlight: 10, Log: slog.New(slog.DiscardHandler)},
 		Probe: func(context.Context, Key, *steertxt.Check) probe.Result {
-			t.Error("a check that holds was probed without")
+			t.Error("a check with hold=yes called Probe, want Hold")
 			return probe.Result{}
 		},
 		Hold: func(_ context.Context, _ Key, _ *steertxt.Check, died func(string)) (Held, probe.Result) {
@@ -86,7 +86,7 @@ func TestHeldDeath(t *testing.T) {
 		lines := h.all()
 		n := len(lines)
 		if n < 3 || !lines[n-2].closed.Load() || lines[n-1].closed.Load() {
-			t.Fatalf("%d connections, the last ones wrongly open or closed", n)
+			t.Fatalf("%d connections, want at least 3, with the last one open and the previous one closed", n)
 		}
 		h.dead.Store(true)
 		lines[n-1].died("reset")
@@ -129,7 +129,7 @@ func TestHeldClosedAtOnce(t *testing.T) {
 			t.Errorf("%d connections in a minute with every=5s", n)
 		}
 		if got := h.m.Verdicts().State(h.slot); got != health.Up {
-			t.Errorf("it answers, and is %s", got)
+			t.Errorf("a target that responds is %s, want up", got)
 		}
 	})
 }

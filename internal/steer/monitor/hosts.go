@@ -12,6 +12,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
+	"geodns/internal/steer"
 )
 
 const (
@@ -39,10 +40,7 @@ func (k Key) host() string {
 
 // Node returns the target's host or address, as steer.Target.Name does.
 func (k Key) Node() string {
-	if host := k.host(); host != "" {
-		return host
-	}
-	return k.Addr.String()
+	return steer.Target{Addr: k.Addr, Host: k.host()}.Name()
 }
 
 // hostProbe probes one host with one check. Only the target's probe in flight uses it.

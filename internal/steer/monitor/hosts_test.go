@@ -182,7 +182,7 @@ func TestHostsShareARateLimit(t *testing.T) {
 			probes[k.Addr] += n
 		}
 		if n := probes[addr(0)]; n < 200 || n > 402 || len(probes) != maxHostAddrs { // one second, and the burst of another
-			t.Errorf("probes: %v", probes)
+			t.Errorf("probes by address = %v, want 8 addresses, and 200 to 402 probes of the first", probes)
 		}
 	})
 }

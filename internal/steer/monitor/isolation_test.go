@@ -101,7 +101,7 @@ func uplinkCut(t *testing.T, reloaded bool) {
 		}
 		slots := b.m.Bind(p, nil)
 		if late := b.serve(); late != 0 {
-			t.Fatalf("%d late", late)
+			t.Fatalf("%d targets had no first result at startup, want 0", late)
 		}
 		if reloaded {
 			b.m.SetAnchors(late.Anchors)
@@ -112,7 +112,7 @@ func uplinkCut(t *testing.T, reloaded bool) {
 		}
 		sleep(10 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() || len(i.Anchors) != 2 || !i.Anchors[0].Last.OK {
-			t.Fatalf("before the cut: %+v", i)
+			t.Fatalf("before the cut, Isolation = %+v, want no isolation and two anchors, the first up", i)
 		}
 		before := len(b.publications())
 
@@ -121,10 +121,10 @@ func uplinkCut(t *testing.T, reloaded bool) {
 		sleep(5 * time.Second)
 		i := b.m.Isolation()
 		if i.Since.IsZero() || i.Until.Sub(i.Since) != health.HoldFor || i.Held != 2 {
-			t.Fatalf("five seconds after the cut: %+v", i)
+			t.Fatalf("five seconds after the cut, Isolation = %+v, want 2 verdicts deferred for HoldFor", i)
 		}
 		if list, _ := b.m.Targets(0); !list[0].Held || list[0].Judged.State != health.Up || list[0].Judged.Fails < 3 {
-			t.Errorf("held: %+v", list[0])
+			t.Errorf("during isolation, the target is %+v, want it up and deferred after 3 failures", list[0])
 		}
 		b.set(true, near)
 		sleep(5 * time.Second)
@@ -137,7 +137,7 @@ func uplinkCut(t *testing.T, reloaded bool) {
 		b.silence(false, append(anchorAddrs, far)...)
 		sleep(2 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() || i.Held != 0 {
-			t.Errorf("after the cut: %+v", i)
+			t.Errorf("after the network returned, Isolation = %+v, want it ended", i)
 		}
 		b.want(slots[2], health.Up, "it has not failed three times since")
 		sleep(5 * time.Second)
@@ -190,7 +190,7 @@ func TestSiteLoss(t *testing.T) {
 					}
 				}
 				if i := b.m.Isolation(); !i.Since.IsZero() || i.Held != 0 {
-					t.Errorf("isolated: %+v", i)
+					t.Errorf("Isolation = %+v, want none", i)
 				}
 			})
 		})
@@ -231,11 +231,11 @@ func TestAskedAhead(t *testing.T) {
 		}
 		sleep(495 * time.Millisecond)
 		if x := one(); x.Judged.State != health.Up || x.Held {
-			t.Errorf("before the third probe ends: %+v", x)
+			t.Errorf("before the third probe ends, the target is %+v, want up and not deferred", x)
 		}
 		sleep(5 * time.Millisecond)
 		if x := one(); x.Judged.State != health.Down {
-			t.Errorf("the moment the third probe has failed: %+v", x)
+			t.Errorf("after the third failure, the target is %+v, want down at once", x)
 		}
 	})
 }
@@ -257,7 +257,7 @@ func TestSilentAnchors(t *testing.T) {
 		}
 		b.want(slots[1], health.Up, "it answers")
 		if i := b.m.Isolation(); !i.Since.IsZero() {
-			t.Errorf("isolated: %+v", i)
+			t.Errorf("Isolation = %+v, want none", i)
 		}
 	})
 }
@@ -274,12 +274,12 @@ func TestUnderWayAtTheEnd(t *testing.T) {
 		b.silence(true, append(anchorAddrs, addr(1))...)
 		sleep(30 * time.Second)
 		if b.m.Isolation().Since.IsZero() {
-			t.Fatal("not isolated")
+			t.Fatal("the server is cut off, but no isolation is reported")
 		}
 		b.silence(false, append(anchorAddrs, addr(1))...)
 		sleep(30 * time.Second)
 		if !b.m.Isolation().Since.IsZero() {
-			t.Fatal("still isolated")
+			t.Fatal("the isolation has not ended")
 		}
 		b.steady(before, slot, health.Up)
 	})
@@ -298,7 +298,7 @@ func TestTenMinutes(t *testing.T) {
 		sleep(10 * time.Second)
 		since := b.m.Isolation().Since
 		if since.IsZero() {
-			t.Fatal("not isolated")
+			t.Fatal("the server is cut off, but no isolation is reported")
 		}
 		sleep(time.Until(since.Add(health.HoldFor - time.Second)))
 		b.steady(before, slots[0], health.Up)
@@ -306,12 +306,12 @@ func TestTenMinutes(t *testing.T) {
 		b.want(slots[0], health.Down, "after ten minutes")
 		b.want(slots[1], health.Down, "after ten minutes")
 		if i := b.m.Isolation(); !i.Since.Equal(since) || i.Held != 0 {
-			t.Errorf("after ten minutes: %+v", i)
+			t.Errorf("after ten minutes, Isolation = %+v, want the same start and nothing deferred", i)
 		}
 		b.silence(false, anchorAddrs...)
 		sleep(3 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() {
-			t.Errorf("an anchor answers: %+v", i)
+			t.Errorf("after an anchor responded, Isolation = %+v, want it ended", i)
 		}
 		b.want(slots[0], health.Down, "it is silent still")
 	})
@@ -326,7 +326,7 @@ func TestIsolatedStart(t *testing.T) {
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		began := time.Now()
 		if late := b.serve(); late != 0 || time.Since(began) > anchorTimeout+500*time.Millisecond {
-			t.Errorf("%d late after %v", late, time.Since(began))
+			t.Errorf("startup lacked %d results after %v, want all within the time of an anchor's probe", late, time.Since(began))
 		}
 		b.want(slot, health.Unknown, "nothing is known of it")
 		sleep(time.Minute)
@@ -345,7 +345,7 @@ func TestDeadAtStart(t *testing.T) {
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		began := time.Now()
 		if late := b.serve(); late != 0 || time.Since(began) > 2*anchorRTT {
-			t.Errorf("%d late after %v", late, time.Since(began))
+			t.Errorf("startup lacked %d results after %v, want all within the time of an anchor's probe", late, time.Since(began))
 		}
 		b.want(slot, health.Down, "it was dead at the start")
 	})
@@ -364,13 +364,13 @@ func TestNothingCanBeAsked(t *testing.T) {
 		sleep(5 * time.Minute)
 		b.steady(before, slot, health.Up)
 		if i := b.m.Isolation(); i.Since.IsZero() {
-			t.Error("not isolated")
+			t.Error("the server is cut off, but no isolation is reported")
 		}
 		b.unaskable(false, append(anchorAddrs, addr(1))...)
 		sleep(10 * time.Second)
 		b.steady(before, slot, health.Up)
 		if i := b.m.Isolation(); !i.Since.IsZero() {
-			t.Errorf("isolated: %+v", i)
+			t.Errorf("Isolation = %+v, want none", i)
 		}
 	})
 }
@@ -482,6 +482,6 @@ func TestVicinity(t *testing.T) {
 	m.Unbind(again)
 	check("two alone", v.holds, "192.0.2.7", "198.51.100.9", "172.16.0.1")
 	if m.Unbind(second); len(v.nets)+len(m.bindings) != 0 {
-		t.Errorf("left: %+v", v)
+		t.Errorf("after Unbind, bindings or networks remain: %+v", v)
 	}
 }

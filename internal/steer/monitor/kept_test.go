@@ -39,10 +39,10 @@ func TestRecall(t *testing.T) {
 		m.Restore([]SavedVerdict{{Key: tt.key, Target: health.Target{State: tt.state, Seen: now.Add(-tt.age), Damping: 2}}})
 		to := &target{key: key, rule: health.Rule{Every: 10 * time.Second}}
 		if known, met := m.recall(to, now); known != tt.known || met != tt.met {
-			t.Errorf("%s: known %t, met %t", tt.name, known, met)
+			t.Errorf("%s: recall = %t, %t; want %t, %t", tt.name, known, met, tt.known, tt.met)
 		}
 		if tt.known && (to.judged.State != tt.state || to.judged.Damping != 2) {
-			t.Errorf("%s: %+v", tt.name, to.judged)
+			t.Errorf("%s: the restored verdict is %+v, want state %v and damping 2", tt.name, to.judged, tt.state)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestReturn(t *testing.T) {
 		b.m.Unbind(slots)
 		sleep(time.Minute)
 		if len(b.m.kept)+len(b.m.leaving) > 0 {
-			t.Error("verdicts are kept for ever")
+			t.Error("the verdicts of removed targets did not expire")
 		}
 	})
 }
@@ -159,11 +159,11 @@ func TestRecallAfterLong(t *testing.T) {
 				}
 				slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 				if late := b.serve(); late > 0 {
-					t.Error("the first answer waited in vain")
+					t.Error("startup timed out waiting for the first results")
 				}
 				b.want(slot, tt.served, "when answers begin")
 				if !b.m.Verdicts().Troubled(slot) {
-					t.Error("clients may keep an answer for long although the node turned lately")
+					t.Error("Troubled = false after a recent change of health, want a short TTL")
 				}
 				sleep(10 * time.Second)
 				b.want(slot, tt.later, "after ten seconds")

@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
@@ -95,7 +96,7 @@ type Monitor struct {
 	o        Options
 	schedule *probe.Schedule
 	commands *probe.Schedule // exec checks, with lower concurrency
-	dirty    chan struct{}
+	dirty    due.Signal
 
 	mu       sync.Mutex
 	registry *health.Registry[Key]
@@ -174,7 +175,7 @@ type target struct {
 // New returns a Monitor with no targets.
 func New(o Options) *Monitor {
 	m := &Monitor{
-		o: o, schedule: probe.NewSchedule(o.MaxInFlight), dirty: make(chan struct{}, 1),
+		o: o, schedule: probe.NewSchedule(o.MaxInFlight), dirty: due.NewSignal(),
 		registry: health.NewRegistry[Key](), first: make(chan struct{}), stats: newStats(), named: map[nameKey]uint32{},
 		kept: map[Key]health.Target{}, leaving: map[Key]time.Time{},
 		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes),
@@ -337,12 +338,7 @@ func (m *Monitor) endWait(t *target) (joined bool) {
 }
 
 // change signals Run to publish the verdicts. It never blocks.
-func (m *Monitor) change() {
-	select {
-	case m.dirty <- struct{}{}:
-	default:
-	}
-}
+func (m *Monitor) change() { m.dirty.Wake() }
 
 // Verdicts returns the current verdicts.
 func (m *Monitor) Verdicts() *health.Verdicts {

@@ -114,7 +114,7 @@ func program(t *testing.T, check string, addrs ...netip.Addr) *steer.Program {
 	c, problems := steertxt.ParseCheck([]byte(check), steertxt.Origin{Apex: []byte("\x07example\x00")})
 	for _, p := range problems {
 		if !p.Warning {
-			t.Fatal(problems)
+			t.Fatalf("parsing the check: %v", problems)
 		}
 	}
 	p := &steer.Program{Checks: []steer.Check{{Name: "web", Zone: "example.", Check: c}}}
@@ -154,7 +154,7 @@ func TestBurst(t *testing.T) {
 		}
 		sleep(10 * time.Second)
 		if v := b.m.Verdicts(); !v.Quiet() {
-			t.Fatal("some are down that answer")
+			t.Fatal("some targets are down although all respond")
 		}
 		before := len(b.publications())
 		b.set(true, addrs...)
@@ -171,7 +171,7 @@ func TestBurst(t *testing.T) {
 		for _, s := range slots {
 			b.want(s, health.Down, "all are dead")
 			if list[len(list)-1].v.State(s) != health.Down {
-				t.Fatal("a verdict that turned is not published")
+				t.Fatal("the last publication lacks a change to down")
 			}
 		}
 		// All 1,000 nodes change state within fall × every, which limits the number of
@@ -180,7 +180,7 @@ func TestBurst(t *testing.T) {
 			t.Errorf("%d publications, want %d at most", len(list), most)
 		}
 		if s := b.m.Stats(); s.Down != n || s.Up != n || s.Publications != uint64(before+len(list)) {
-			t.Errorf("counted: %+v", s)
+			t.Errorf("Stats = %+v, want %d changes each way, and every publication counted", s, n)
 		}
 	})
 }
@@ -214,16 +214,16 @@ func TestDamping(t *testing.T) {
 		}
 		list, counts := b.m.Targets(0)
 		if counts.Damped != 1 || list[0].SuccessesNeeded != 32 || !list[0].Troubled {
-			t.Errorf("damped: %+v %+v", counts, list[0])
+			t.Errorf("a flapping target gives %+v and %+v, want it damped, troubled and in need of 32 successes", counts, list[0])
 		}
 		sleep(11 * time.Minute)
 		if _, counts := b.m.Targets(0); counts.Damped != 0 {
-			t.Error("after ten steady minutes it is still damped")
+			t.Error("the target is still damped after ten stable minutes")
 		}
 		// The end of the damping window triggers a publication.
 		list2 := b.publications()
 		if last := list2[len(list2)-1].v; last.Troubled(slot) {
-			t.Error("the last publication says that it is troubled")
+			t.Error("the target is still troubled in the last publication")
 		}
 	})
 }
@@ -239,7 +239,7 @@ func TestJoining(t *testing.T) {
 		b.mu.Unlock()
 		b.m.Bind(program(t, webCheck, live), nil)
 		if late := b.serve(); late != 0 {
-			t.Fatalf("%d late", late)
+			t.Fatalf("%d targets had no first result at startup, want 0", late)
 		}
 		slots := b.m.Bind(program(t, webCheck, live, silent, cut), func() []steer.Arrival { return []steer.Arrival{steer.Served, steer.Joins, steer.Joins} })
 		b.want(slots[0], health.Up, "it was there before")
@@ -253,7 +253,7 @@ func TestJoining(t *testing.T) {
 		b.want(slots[1], health.Down, "its first result was bad")
 		b.want(slots[2], health.Unknown, "nothing is known of it")
 		if p := b.publications(); p[len(p)-1].v.State(slots[2]) != health.Unknown {
-			t.Error("that it counts as live is not published")
+			t.Error("the target's change to unknown was not published")
 		}
 		if _, c := b.m.Targets(0); c.Joining != 0 {
 			t.Errorf("%d joining, want 0", c.Joining)
@@ -298,14 +298,14 @@ func TestExpire(t *testing.T) {
 		b.want(slots[1], health.Down, "was down, and not heard of for long")
 		list, c := b.m.Targets(0)
 		if c.Stale != 1 || !list[0].Judged.Stale || list[0].Addr != down || !list[0].Last.Local {
-			t.Errorf("stale: %+v %+v", c, list)
+			t.Errorf("Targets = %+v %+v, want the dead target first, stale after local failures", c, list)
 		}
 		if p := b.publications(); p[len(p)-1].v.State(slots[0]) != health.Unknown {
-			t.Error("that it is unknown is not published")
+			t.Error("the target's change to unknown was not published")
 		}
 		s := b.m.Stats()
 		if s.Unknown != 1 || len(s.Types) != 1 || s.Types[0].Type != "tcp" || s.Types[0].Local == 0 || s.Types[0].OK == 0 || s.Types[0].Failed == 0 {
-			t.Errorf("counted: %+v", s)
+			t.Errorf("Stats = %+v, want passed, failed and local results, all of type tcp", s)
 		}
 		sum := uint64(0)
 		for _, n := range s.Types[0].Durations {
@@ -338,16 +338,16 @@ func TestShared(t *testing.T) {
 		before := b.count(k)
 		sleep(10 * time.Second)
 		if b.count(k) < before+9 {
-			t.Error("it is no longer probed, though a zone names it")
+			t.Error("probing stopped, although a zone still uses the target")
 		}
 		b.m.Unbind(second)
 		before = b.count(k)
 		sleep(10 * time.Second)
 		if n := b.count(k); n != before {
-			t.Errorf("probed %d times though nothing names it", n-before)
+			t.Errorf("%d probes of a target that no zone uses, want 0", n-before)
 		}
 		if list, c := b.m.Targets(0); len(list) != 0 || c != (Counts{}) {
-			t.Errorf("left: %v %+v", list, c)
+			t.Errorf("with no zone bound, Targets = %v %+v, want none", list, c)
 		}
 		// The slot is reused for a new target, whose state is unknown.
 		b.mu.Lock()
@@ -386,13 +386,13 @@ func TestRefused(t *testing.T) {
 					otherSlot = b.m.Bind(other, nil)[0]
 				}
 				if late := b.serve(); late != 0 {
-					t.Errorf("%d late: what is not probed is waited for", late)
+					t.Errorf("startup waited for %d targets that are not probed", late)
 				}
 				b.want(ownSlot, health.Down, "its own, and dead")
 				b.want(otherSlot, health.Unknown, "not probed")
 				list, c := b.m.Targets(0)
 				if c.Refused != 1 || c.Down != 1 || len(list) != 2 || list[1].Why != "not its own" || !list[1].Next.IsZero() {
-					t.Errorf("%+v %+v", c, list)
+					t.Errorf("Targets = %+v %+v, want one down, and one refused and not scheduled", c, list)
 				}
 			})
 		})
@@ -424,7 +424,7 @@ func TestTargets(t *testing.T) {
 		}
 		for i := range list {
 			if next := time.Until(list[i].Next); list[i].Name != "web" || list[i].Zone != "example." || next <= 0 || next > time.Second || list[i].LastAt.IsZero() {
-				t.Errorf("%+v", list[i])
+				t.Errorf("Targets has %+v, want check web of example., probed before and due within a second", list[i])
 			}
 		}
 		if b.m.Counts() != c {
@@ -469,15 +469,15 @@ func TestOwnAddress(t *testing.T) {
 			return list[0], counts
 		}
 		if x, _ := state(); x.Judged.State != health.Down {
-			t.Fatalf("a dead node: %+v", x)
+			t.Fatalf("a dead node is %+v, want down", x)
 		}
 		own.Store(true)
 		if x, c := state(); x.Judged.State != health.Unknown || x.Why != "own" || c.Refused != c.Targets || !slices.Contains(b.m.Unprobed(), a) {
-			t.Fatalf("an address of this machine: %+v, %+v", x, c)
+			t.Fatalf("an address of this machine gives %+v, %+v; want it refused and unknown", x, c)
 		}
 		own.Store(false)
 		if x, c := state(); x.Judged.State != health.Down || x.Why != "" || c.Refused != 0 || len(b.m.Unprobed()) > 0 {
-			t.Fatalf("an address that was this machine's: %+v, %+v", x, c)
+			t.Fatalf("an address that has left this machine gives %+v, %+v; want it probed and down", x, c)
 		}
 	})
 }

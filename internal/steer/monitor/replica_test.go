@@ -168,7 +168,7 @@ func TestRestartedWhileIsolated(t *testing.T) {
 			b.serve()
 			sleep(10 * time.Second)
 			if i := b.m.Isolation(); i.Since.IsZero() == cut {
-				t.Errorf("cut off: %t; %+v", cut, i)
+				t.Errorf("with the server cut off (%t), Isolation disagrees: %+v", cut, i)
 			}
 		})
 	}

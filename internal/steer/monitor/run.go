@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 )
 
@@ -30,10 +31,8 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-m.dirty:
 			m.stats.publications.Add(1)
 			m.o.Changed()
-			select {
-			case <-ctx.Done():
+			if !due.Sleep(ctx, quiet) {
 				return
-			case <-time.After(quiet):
 			}
 		}
 	}

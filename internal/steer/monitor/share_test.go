@@ -78,7 +78,7 @@ func checked(t *testing.T, apex, check string, addrs ...netip.Addr) *steer.Progr
 	}
 	p, problems := steer.Compile(parseZone(t, text), steer.Options{Rankings: steer.NewRankings(func() *place.Table { return nil })})
 	if p == nil {
-		t.Fatal(problems)
+		t.Fatalf("compiling the steering: %v", problems)
 	}
 	return p
 }
@@ -91,7 +91,7 @@ func parseZone(t *testing.T, text string) *zone.Zone {
 			return p
 		}
 		return nil
-	}, func(f zonefile.Finding) { t.Error(f) })
+	}, func(f zonefile.Finding) { t.Errorf("parsing the zone: %v", f) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestStallLeavesAnchorsUsable(t *testing.T) {
 		sleep(time.Minute)
 		b.want(slot, health.Up, "nothing responds")
 		if b.m.Isolation().Since.IsZero() {
-			t.Error("not isolated")
+			t.Error("the server is cut off, but no isolation is reported")
 		}
 	})
 }

@@ -75,7 +75,7 @@ func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 		b.tell(slot, health.Unknown)
 		b.wantVote(slot, health.Down, health.Down, "hearing nobody")
 		if _, total := b.m.Disputes(5); total > 0 {
-			t.Error("the dispute goes on")
+			t.Error("Disputes still lists the target, want none")
 		}
 	})
 }

@@ -34,7 +34,7 @@ func TestFinding(t *testing.T) {
 		owners[owner] = []byte(string(rr.Owner))
 		datas[owner+wire.TypeString(rr.Type)] = []byte(string(rr.Data))
 		return nil
-	}, func(f zonefile.Finding) { t.Error(f) })
+	}, func(f zonefile.Finding) { t.Errorf("parsing the zone: %v", f) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,6 +67,6 @@ func TestFinding(t *testing.T) {
 	}
 	var none *Places
 	if f := none.Finding(&steer.Problem{Owner: []byte{0}}); none.Knows([]byte{0}) || f.Pos.Line != 1 {
-		t.Errorf("of no places: %+v", f)
+		t.Errorf("a nil Places gives %+v, want line 1 and no known owner", f)
 	}
 }

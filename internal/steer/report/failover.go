@@ -45,23 +45,23 @@ func SwitchCondition(r *steer.Rule, s *steer.FailoverState) string {
 	return trigger(r, s)
 }
 
-// trigger describes when this server switches the failover target automatically.
+// trigger describes when this server switches the failover step automatically.
 func trigger(r *steer.Rule, s *steer.FailoverState) string {
 	switch {
 	case s.Role:
-		return "switches when another target is the only writable one"
+		return "switches when another step is the only writable one"
 	case s.By == steer.ByForce:
 		return "stays until " + s.Step + " recovers or you run geodns failback"
 	case s.Held:
-		return "switches when another target is up, unless " + s.Step + " recovers first"
+		return "switches when another step is up, unless " + s.Step + " recovers first"
 	case r.Shared():
 		return "switches when " + s.Step + " fails or you run geodns failback"
 	case s.First:
 		return "switches when " + s.Step + " fails"
 	case r.Spec.Failback.Mode == steertxt.FailbackAfter:
-		return "switches when " + s.Step + " fails or a preferred target has been up for " + FailbackName(r)
+		return "switches when " + s.Step + " fails or a preferred step has been up for " + FailbackName(r)
 	}
-	return "switches when " + s.Step + " fails or a preferred target is up"
+	return "switches when " + s.Step + " fails or a preferred step is up"
 }
 
 // Why describes who chose the active step, and why.

@@ -41,10 +41,10 @@ func TestJudge(t *testing.T) {
 		}
 	}
 	if got := Judge(State{}, 100, 200, 10); got.Share != 0.475 || !got.Spills() {
-		t.Errorf("the first judgement: %+v", got)
+		t.Errorf("Judge at twice the capacity = %+v, want share 0.475", got)
 	}
 	if got := Judge(State{}, 100, 50, 10); got.Share != 1 || got.Spills() {
-		t.Errorf("the first judgement of what is not full: %+v", got)
+		t.Errorf("Judge at half the capacity = %+v, want share 1", got)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestLoadStep(t *testing.T) {
 	mean, changes = c.run(60, 500)
 	c.wants("after", mean, []float64{490, 0, 0}, []float64{510, 0, 0})
 	if changes > 0 || c.states[0].Spills() || c.states[1].Spills() {
-		t.Errorf("after: %d changes, %+v", changes, c.states)
+		t.Errorf("after the overload: %d changes and states %+v, want no change and no spill", changes, c.states)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestAllFull(t *testing.T) {
 	mean, changes := c.run(90, 900)
 	c.wants("after", mean, []float64{880, 0, 0}, []float64{920, 0, 0})
 	if changes > 0 {
-		t.Errorf("%d changes after", changes)
+		t.Errorf("the shares changed %d more times, want 0", changes)
 	}
 }
 
