@@ -91,11 +91,6 @@ func (l Drains) Without(some Drains) Drains {
 	return slices.DeleteFunc(slices.Clone(l), func(d Drain) bool { return slices.Contains(some, d) })
 }
 
-// Covers reports whether a site or node is drained at the given time.
-func (l Drains) Covers(zone, name string, at time.Time) bool {
-	return slices.ContainsFunc(l, func(d Drain) bool { return d.Active(at) && d.Covers(zone, name) })
-}
-
 // Next returns the next time any drain starts or ends, or zero if none does.
 func (l Drains) Next(after time.Time) (next time.Time) {
 	for i := range l {

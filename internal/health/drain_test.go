@@ -30,7 +30,8 @@ func TestDrains(t *testing.T) {
 		{"a.example.", "sin", 20, false},
 	}
 	for _, tt := range tests {
-		if got := list.Covers(tt.zone, tt.name, at(tt.minute)); got != tt.want {
+		covers := func(d Drain) bool { return d.Active(at(tt.minute)) && d.Covers(tt.zone, tt.name) }
+		if got := slices.ContainsFunc(list, covers); got != tt.want {
 			t.Errorf("%s of %s after %d minutes: drained %t, want %t", tt.name, tt.zone, tt.minute, got, tt.want)
 		}
 	}
