@@ -55,7 +55,7 @@ func BenchmarkContent(b *testing.B) {
 			_, err := s.Content(apex, Current, func(*wire.RR) error { n++; return nil })
 			must(b, err)
 			if n != many {
-				b.Fatalf("%d records", n)
+				b.Fatalf("read %d records, want %d", n, many)
 			}
 		}
 		b.ReportMetric(residentFile(b), "mapped-MiB")

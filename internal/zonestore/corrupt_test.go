@@ -96,7 +96,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	must(t, os.WriteFile(path+serialsSuffix, in.serials, fileMode))
 	s, err := open(path, log.logger(), 0)
 	if err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: cannot open the store: %v", what, err)
 	}
 	defer mustClose(t, s)
 	for apex, serial := range in.newest {
@@ -128,14 +128,14 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	}
 	states, err := s.Entries()
 	must(t, err)
-	told := log.String()
-	if cmp.Diff(sampleStates(), states, compare) != "" && !strings.Contains(told, "lost: reissue the commands") {
-		t.Fatalf("%s: the commands are %v, and nothing is logged: %s", what, states, told)
+	reported := log.String()
+	if cmp.Diff(sampleStates(), states, compare) != "" && !strings.Contains(reported, "lost: reissue the commands") {
+		t.Fatalf("%s: the commands are %v, and nothing is logged: %s", what, states, reported)
 	}
 	aside, err := filepath.Glob(path + ".corrupt-*")
 	must(t, err)
-	if len(aside) != strings.Count(told, "store corruption detected") && len(file) > 0 || lost > 0 && told == "" {
-		t.Fatalf("%s: %d zones are lost, %v is kept, logged: %s", what, lost, aside, told)
+	if len(aside) != strings.Count(reported, "store corruption detected") && len(file) > 0 || lost > 0 && reported == "" {
+		t.Fatalf("%s: %d zones are lost, %v is kept, logged: %s", what, lost, aside, reported)
 	}
 	if len(aside) > 0 {
 		if kept, err := os.ReadFile(aside[0]); err != nil || !bytes.Equal(kept, file) {
@@ -278,7 +278,7 @@ func TestEmptyFile(t *testing.T) {
 	holds(t, s, nil, nil)
 	mustClose(t, s)
 	if names, err := filepath.Glob(path + "*"); err != nil || len(names) != 2 || !strings.Contains(log.String(), "level=WARN") {
-		t.Errorf("%v, %v, %s", names, err, log.String())
+		t.Errorf("opening an empty file left the files %v (error %v), want two and a warning in the log: %s", names, err, log.String())
 	}
 }
 
@@ -299,7 +299,7 @@ func TestCutShortInUse(t *testing.T) {
 		t.Error("a file that has been cut short takes commands")
 	}
 	if s.ReadOnly() == nil {
-		t.Error("it counts as one that can be written to")
+		t.Error("ReadOnly = nil for a broken store, want an error")
 	}
 	must(t, s.Close())
 	s = mustOpen(t, path, &log)
@@ -385,7 +385,7 @@ func TestManyFreePages(t *testing.T) {
 		must(t, err)
 		// Pages missing from the freelist only waste space.
 		if err := verify(f, info.Size()); isDamage(err) != (tt.name != "fewer than were written") {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: verify = %v, want damage unless pages are only missing from the freelist", tt.name, err)
 		}
 		_, err = f.WriteAt(tt.old, tt.at)
 		must(t, err)

@@ -225,7 +225,7 @@ func TestNoSpace(t *testing.T) {
 	text, err := io.ReadAll(out)
 	must(t, err)
 	if err := c.Wait(); err != nil || !strings.Contains(string(text), "failed: cannot write "+path) {
-		t.Errorf("%v: %s%s", err, text, errs)
+		t.Errorf("the child ended with %v, want it to report a failed write: %s%s", err, text, errs)
 	}
 	s := mustOpen(t, path, &log)
 	defer s.Close()

@@ -31,7 +31,7 @@ func TestForgetWhileWriting(t *testing.T) {
 	s = mustOpen(t, path, &log)
 	mustClose(t, s)
 	if text := log.String(); strings.Contains(text, "store-corrupted") {
-		t.Errorf("%.600s", text)
+		t.Errorf("the store is corrupt after Forget during writes: %.600s", text)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestForgetOnFullDisk(t *testing.T) {
 	s = mustOpen(t, path, &log)
 	mustClose(t, s)
 	if text := log.String(); strings.Contains(text, "store-corrupted") {
-		t.Errorf("%.600s", text)
+		t.Errorf("the store is corrupt after Forget on a full disk: %.600s", text)
 	}
 }
 

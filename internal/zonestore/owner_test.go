@@ -84,7 +84,7 @@ func TestPipeAsSerials(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	must(t, unix.Mkfifo(path+serialsSuffix, 0o600))
 	if _, err := Open(path, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "db.serials is not a regular file") {
-		t.Errorf("error %v", err)
+		t.Errorf("Open beside a named pipe = %v, want an error that db.serials is not a regular file", err)
 	}
 }
 

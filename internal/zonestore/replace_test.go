@@ -44,7 +44,7 @@ func TestReplaceStates(t *testing.T) {
 		many = append(many, named(i, "x"))
 	}
 	if err := s.ReplaceEntries(many, nil); err == nil || !strings.Contains(err.Error(), "limit 10000") {
-		t.Errorf("too many: %v", err)
+		t.Errorf("ReplaceEntries with too many = %v, want an error that names the limit", err)
 	}
 	holds("n0002.z n0004.d")
 }

@@ -137,7 +137,7 @@ func TestRestart(t *testing.T) {
 	}
 	names, err := filepath.Glob(filepath.Join(filepath.Dir(path), "*"))
 	if err != nil || len(names) != 2 { // the second file is the serials file
-		t.Errorf("there are %v, %v", names, err)
+		t.Errorf("the directory has %v (error %v), want only the store and its serials", names, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file is %v, %v", info, err)
@@ -350,11 +350,11 @@ func TestLayouts(t *testing.T) {
 		must(t, err)
 		_, err = open(path, log.logger(), 0)
 		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.7)") {
-			t.Errorf("error %v", err)
+			t.Errorf("opening format 2.0 returned %v, want an error that it is too new", err)
 		}
 		after, err := os.ReadFile(path)
 		if err != nil || !bytes.Equal(before, after) || log.Len() > 0 {
-			t.Errorf("it was not left as it is: %v, %s", err, log.String())
+			t.Errorf("the refused file was changed, or something was logged: %v, %s", err, log.String())
 		}
 	})
 	// A file written by 0.1.0 can be opened and can store zones.
@@ -375,7 +375,7 @@ func TestLayouts(t *testing.T) {
 		}
 		writeRaw(t, path, func(tx *bolt.Tx) error {
 			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.7" {
-				t.Errorf("%q, %v", text, err)
+				t.Errorf("the stored layout is %q (error %v), want 1.7", text, err)
 			}
 			return nil
 		})
@@ -413,13 +413,13 @@ func TestLayouts(t *testing.T) {
 		writeRaw(t, path, func(tx *bolt.Tx) error {
 			states, err := readEntries(tx)
 			if err != nil || len(states) != 4 || string(states[0].newer) != "newer field" {
-				t.Errorf("%+v, %v", states, err)
+				t.Errorf("readEntries = %+v, %v; want 4 entries, the first with the newer release's field", states, err)
 			}
 			if journal, err := get(tx, "journals", "a.example."); err != nil || string(journal) != "newer bucket" {
-				t.Errorf("%q, %v", journal, err)
+				t.Errorf("the newer release's bucket holds %q (error %v), want it unchanged", journal, err)
 			}
 			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.7" {
-				t.Errorf("%q, %v", text, err)
+				t.Errorf("the stored layout is %q (error %v), want 1.7", text, err)
 			}
 			return nil
 		})
@@ -568,7 +568,7 @@ func FuzzDecode(f *testing.F) {
 			must(t, err)
 			got, err := decodeVerdicts(again)
 			if d := cmp.Diff(all, got, compare); err != nil || d != "" {
-				t.Errorf("%v, %s", err, d)
+				t.Errorf("encoding and decoding changed the verdicts (error %v): %s", err, d)
 			}
 		} else if !isDamage(err) {
 			t.Error(err)
@@ -576,7 +576,7 @@ func FuzzDecode(f *testing.F) {
 		if all, err := decodeEntries(payload); err == nil {
 			got, err := decodeEntries(encodeEntries(all))
 			if d := cmp.Diff(all, got, cmp.AllowUnexported(Entry{})); err != nil || d != "" {
-				t.Errorf("%v, %s", err, d)
+				t.Errorf("encoding and decoding changed the entries (error %v): %s", err, d)
 			}
 		} else if !isDamage(err) {
 			t.Error(err)

@@ -43,7 +43,7 @@ func TestFitVerdicts(t *testing.T) {
 			t.Errorf("%s: a shorter check is left out", tt.name)
 		}
 		if err := s.SetVerdicts(fit, []byte("memory")); err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: SetVerdicts refused what FitVerdicts chose: %v", tt.name, err)
 		}
 	}
 	one, err := encodeVerdicts(verdicts(1, func(int) string { return "" }))

@@ -195,7 +195,7 @@ func TestKilledWhileChangingZones(t *testing.T) {
 	}
 	t.Logf("%d zones looked at, %d times something was staged", seen, staged)
 	if seen == 0 || log.Len() > 0 {
-		t.Errorf("%d zones looked at, logged: %s", seen, log.String())
+		t.Errorf("checked %d zones after the crashes, want some and an empty log: %s", seen, log.String())
 	}
 }
 
@@ -228,7 +228,7 @@ func checkZone(t *testing.T, s *Store, i int, z *ZoneInfo) {
 		for i := range list {
 			k := key(&list[i])
 			if have[k] == add {
-				t.Errorf("a record goes that isn't there, or comes that is: %v", list[i])
+				t.Errorf("a change removes a missing record, or adds an existing one: %v", list[i])
 			}
 			if have[k] = add; !add {
 				delete(have, k)
@@ -377,11 +377,11 @@ func TestFullDisk(t *testing.T) {
 	// Ignore the log lines about failing to write the serials file.
 	lines = slices.DeleteFunc(lines, func(l string) bool { return strings.HasPrefix(l, "time=") })
 	if err != nil || len(lines) != 3 || lines[2] != "works again\n" {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the child ended with %v, want two failed writes and a recovery: %s", err, out)
 	}
 	for i, what := range []string{"contents", "changes"} {
 		if !strings.HasPrefix(lines[i], what+": true cannot write ") || !strings.Contains(lines[i], "disk full: ") || !strings.Contains(lines[i], "free some space") {
-			t.Errorf("%s", lines[i])
+			t.Errorf("the child printed %q, want a full disk and its remedy for the %s", lines[i], what)
 		}
 	}
 }

@@ -238,7 +238,7 @@ func FuzzDecodeZones(f *testing.F) {
 		if h, err := decodeHead(payload); err == nil {
 			again, err := decodeHead(encodeHead(h))
 			if err != nil || fmt.Sprint(h) != fmt.Sprint(again) {
-				t.Errorf("%v, %v: %v", h, again, err)
+				t.Errorf("encoding and decoding changed the head from %v to %v (error %v)", h, again, err)
 			}
 		} else if !isDamage(err) {
 			t.Error(err)

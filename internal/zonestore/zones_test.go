@@ -29,7 +29,7 @@ func TestContentRoundTrip(t *testing.T) {
 		s = reopen(t, s, path)
 		c, got := contentOf(t, s, apex, Current)
 		if !slices.EqualFunc(want, got, equalRR) {
-			t.Fatalf("%d records are others", n)
+			t.Fatalf("a snapshot of %d records differs when it is read back", n)
 		}
 		if d := cmp.Diff(Content{Version: v, Source: Hash{1, 2}, Records: n, Octets: c.Octets}, c); d != "" || c.Octets < int64(n)*4 {
 			t.Errorf("%s, %d octets", d, c.Octets)
@@ -117,19 +117,19 @@ func TestAppendRefused(t *testing.T) {
 		expect(t, tt.name, s.Append(apex, tt.changes...), tt.kind, tt.want)
 	}
 	if got := serials(t, s, apex, 5); len(got) != 1 {
-		t.Errorf("kept: %v", got)
+		t.Errorf("the journal has the serials %v after refused changes, want only 5", got)
 	}
 	must(t, s.Append(apex))
 	must(t, s.Append(apex, step(apex, 5, 1), step(apex, 6, half-2)))
 	expect(t, "too far", s.Append(apex, step(apex, 4+half, 1)), ErrFull, "needs compaction")
 	due, err := s.NeedsCompaction(apex)
 	if err != nil || !due {
-		t.Errorf("due: %v, %v", due, err)
+		t.Errorf("NeedsCompaction = %v, %v; want true", due, err)
 	}
 	must(t, s.Compact(apex, small(apex, 4+half)))
 	must(t, s.Append(apex, step(apex, 4+half, half-1)))
 	if z, err := s.Zone(apex); err != nil || z.Newest.Serial-z.Oldest >= half || z.Changes != 1 {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Zone = %+v, %v; want one change, spanning less than half of the serials", z, err)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestLargeChange(t *testing.T) {
 	must(t, s.Journal(apex, 1, func(c *Change) error { got = append(got, c); return nil }))
 	if len(got) != 2 || got[0].Version != large.Version || got[0].Source != large.Source || got[0].From != 1 ||
 		!slices.EqualFunc(got[0].Del, large.Del, equalRR) || !slices.EqualFunc(got[0].Add, large.Add, equalRR) {
-		t.Errorf("the change is another")
+		t.Error("the large change differs when it is read back")
 	}
 	// For a zone without a snapshot, a change that exceeds the journal limit is stored without its
 	// records.
@@ -166,9 +166,9 @@ func TestLargeChange(t *testing.T) {
 	}
 	must(t, s.Append(only, wide))
 	must(t, s.Append(only, step(only, 3, 1)))
-	expect(t, "without records", s.Journal(only, 2, func(*Change) error { t.Error("a change of a cut chain"); return nil }), ErrNotFound, "example.com.")
+	expect(t, "without records", s.Journal(only, 2, func(*Change) error { t.Error("Journal returned a change whose records were discarded"); return nil }), ErrNotFound, "example.com.")
 	if got := serials(t, s, only, 3); !slices.Equal(got, []uint32{3, 4}) {
-		t.Errorf("behind it: %v", got)
+		t.Errorf("the journal after the discarded change has the serials %v, want 3 and 4", got)
 	}
 	list, err := s.History(only, 10)
 	if err != nil || len(list) != 2 || !list[1].Cut || list[1].Add != 200_002 || list[0].Cut {
@@ -200,7 +200,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("after compacting: %+v, %v", z, err)
 	}
 	if got := serials(t, s, apex, 42); len(got) != 61 || got[60] != 102 {
-		t.Errorf("from 42: %v", got)
+		t.Errorf("the journal from 42 has the serials %v, want 42 to 102", got)
 	}
 	expect(t, "cut off", s.Journal(apex, 41, ignoreChange), ErrNotFound, "example.org.")
 	expect(t, "not there yet", s.Journal(apex, 103, ignoreChange), ErrNotFound, "example.org.")
@@ -210,7 +210,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("%d changes behind %d, %v", changes, c.Serial, err)
 	}
 	if list, err := s.History(apex, 5); err != nil || len(list) != 5 || list[4].Serial != 98 {
-		t.Errorf("%+v, %v", list, err)
+		t.Errorf("History(5) = %+v, %v; want five versions back to 98", list, err)
 	}
 	if list, err := s.History(apex, 1000); err != nil || len(list) != 60 || list[59].Whole {
 		t.Errorf("history that was cut off ends with %+v, %v", list[len(list)-1], err)
@@ -223,10 +223,10 @@ func TestLimits(t *testing.T) {
 	must(t, s.Append(apex, step(apex, 102, 1)))
 	s = reopen(t, s, path)
 	if after, err := s.Zone(apex); err != nil || after.Octets > z.Octets/2 || after.Changes < 25 || after.Newest.Serial != 103 {
-		t.Errorf("%+v, %v", after, err)
+		t.Errorf("Zone under lower limits = %+v, %v; want serial 103, at most half the size and at least 25 changes", after, err)
 	}
 	if got := serials(t, s, apex, 103); len(got) != 1 {
-		t.Errorf("from the newest: %v", got)
+		t.Errorf("the journal from 103 has the serials %v, want only 103", got)
 	}
 	expect(t, "no such serial", s.Compact(apex, small(apex, 7)), ErrNotFound, "example.org.")
 }
@@ -283,10 +283,10 @@ func TestReadWhileChanged(t *testing.T) {
 		t.Errorf("%d records, changes %v", len(got), changes)
 	}
 	if there, _ := generationsIn(t, s); len(there) != 0 {
-		t.Errorf("left: %v", there)
+		t.Errorf("the generations %v are left after the reads, want none", there)
 	}
 	if list, err := s.Zones(); err != nil || len(list) != 0 {
-		t.Errorf("%v, %v", list, err)
+		t.Errorf("Zones = %v, %v; want none", list, err)
 	}
 }
 
@@ -310,10 +310,10 @@ func TestChangedWhileWritten(t *testing.T) {
 	z, err := s.Zone(apex)
 	must(t, err)
 	if z.Newest.Serial != 4 || z.Current.Serial != 2 || z.Seed.Serial != 10 || z.Changes != 3 {
-		t.Errorf("%+v", z)
+		t.Errorf("Zone = %+v, want serial 4, the snapshot at 2, the seed at 10 and 3 changes", z)
 	}
 	if got := serials(t, s, apex, 1); !slices.Equal(got, []uint32{1, 2, 3, 4}) {
-		t.Errorf("%v", got)
+		t.Errorf("the journal has the serials %v, want 1 to 4", got)
 	}
 	tidy(t, s)
 }
@@ -331,19 +331,19 @@ func TestBegin(t *testing.T) {
 	s = reopen(t, s, path)
 	z, err := s.Zone(apex)
 	if err != nil || z.Newest.Serial != 6 || z.Source != (Hash{2}) || z.Changes != 1 || z.Current != nil || z.Due {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Zone = %+v, %v; want serial 6 from source 2, one change and no snapshot", z, err)
 	}
 	_, err = s.Load(apex, ignoreRecord, ignoreChange)
 	expect(t, "loading", err, ErrNotFound, "example.org.")
 	list, err := s.History(apex, 10)
 	if err != nil || len(list) != 2 || !list[1].Whole || list[1].By != "example.org.zone" || list[0].From != 5 {
-		t.Errorf("%+v, %v", list, err)
+		t.Errorf("History = %+v, %v; want the file's version and a change from 5", list, err)
 	}
 	// A different serial restarts history.
 	v.Serial = 100
 	must(t, s.Begin(apex, v, Hash{3}))
 	if got := serials(t, s, apex, 100); len(got) != 1 {
-		t.Errorf("%v", got)
+		t.Errorf("the journal after Begin has the serials %v, want only 100", got)
 	}
 	expect(t, "what led to another", s.Journal(apex, 5, ignoreChange), ErrNotFound, "")
 	// Storing a snapshot restarts history, and Begin keeps that snapshot.
@@ -352,11 +352,11 @@ func TestBegin(t *testing.T) {
 	v.Serial = 101
 	must(t, s.Begin(apex, v, Hash{4}))
 	if z, err = s.Zone(apex); err != nil || z.Current == nil || z.Changes != 1 || z.Source != (Hash{4}) {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Zone after Begin at the same serial = %+v, %v; want source 4, and the snapshot and change kept", z, err)
 	}
 	must(t, s.Append(apex, step(apex, 101, 1)))
 	if got := serials(t, s, apex, 100); !slices.Equal(got, []uint32{100, 101, 102}) {
-		t.Errorf("%v", got)
+		t.Errorf("the journal has the serials %v, want 100 to 102", got)
 	}
 	tidy(t, s)
 }
@@ -388,7 +388,7 @@ func TestLoadZone(t *testing.T) {
 	}
 	at, c, err := s.ContentZone(apex, Current)
 	if err != nil || at.Serial() != 32 || c.Serial != 32 {
-		t.Errorf("%v, %v", c, err)
+		t.Errorf("ContentZone = %v, %v; want serial 32", c, err)
 	}
 	must(t, s.Append(apex, &Change{From: 51, Version: Version{Serial: 52}, Del: []wire.RR{soaOf(apex, 51), hostOf(apex, 9999)}, Add: []wire.RR{soaOf(apex, 52)}}))
 	_, err = s.LoadZone(apex)
@@ -433,7 +433,7 @@ func TestAppendTogether(t *testing.T) {
 	}
 	group.Wait()
 	if n := transactions() - before; n > writers*each {
-		t.Errorf("%d transactions", n)
+		t.Errorf("the writes took %d transactions, want at most %d", n, writers*each)
 	}
 	s = reopen(t, s, path)
 	for w := range writers {
@@ -450,7 +450,7 @@ func TestTimers(t *testing.T) {
 	s, path := openTemp(t)
 	a, b := name("a.example."), name("b.example.")
 	if _, ok, err := s.Timers(a); ok || err != nil {
-		t.Errorf("%v, %v", ok, err)
+		t.Errorf("Timers in a new store = %v, %v; want none", ok, err)
 	}
 	first := Timers{Serial: 7, Refreshed: day, Refresh: day.Add(time.Hour), Expire: day.Add(time.Hour * 24), Primary: "192.0.2.53:53", Key: "a.", NeedsAXFR: true}
 	must(t, s.PutTimers(a, Timers{Serial: 6, Primary: "x"}))
@@ -459,10 +459,10 @@ func TestTimers(t *testing.T) {
 	want := func(s *Store) {
 		t.Helper()
 		if got, ok, err := s.Timers(a); err != nil || !ok || got != first {
-			t.Errorf("%v, %v, %v", got, ok, err)
+			t.Errorf("Timers(a) = %v, %v, %v; want %v", got, ok, err, first)
 		}
 		if got, ok, err := s.Timers(b); err != nil || !ok || got != (Timers{}) {
-			t.Errorf("%v, %v, %v", got, ok, err)
+			t.Errorf("Timers(b) = %v, %v, %v; want stored zero timers", got, ok, err)
 		}
 	}
 	want(s)
@@ -475,11 +475,11 @@ func TestTimers(t *testing.T) {
 	must(t, s.PutTimers(b, Timers{Serial: 1}))
 	must(t, s.Forget(b))
 	if _, ok, err := s.Timers(b); ok || err != nil {
-		t.Errorf("forgotten: %v, %v", ok, err)
+		t.Errorf("Timers after Forget = %v, %v; want none", ok, err)
 	}
 	old := encodeTimers(Timers{Serial: 7, Primary: "x"}) // the format before Key was added
 	if got, err := decodeTimers(old[sealSize : len(old)-2]); err != nil || got != (Timers{Serial: 7, Primary: "x"}) {
-		t.Errorf("%+v %v", got, err)
+		t.Errorf("decoding the older format gave %+v, %v; want serial 7 from x", got, err)
 	}
 	expect(t, "a long name", s.PutTimers(a, Timers{Primary: strings.Repeat("x", maxField+1)}), nil, "the limit is 1024")
 	must(t, s.Close())
@@ -505,10 +505,10 @@ func TestTotal(t *testing.T) {
 	}
 	z, err := s.Zone(apex)
 	if err != nil || z.Changes >= 900 || z.Changes < 50 || z.Newest.Serial != n {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Zone in a full store = %+v, %v; want 50 to 899 changes up to serial %d", z, err, n)
 	}
 	if got := serials(t, s, apex, z.Oldest); len(got) != z.Changes+1 {
-		t.Errorf("%d changes", len(got))
+		t.Errorf("the journal has %d serials, want %d", len(got), z.Changes+1)
 	}
 	must(t, s.PutContent(other, Current, Version{Serial: 1}, Hash{}, largeZone(other, 1, 200_000)))
 	for i := range 300 {
@@ -517,7 +517,7 @@ func TestTotal(t *testing.T) {
 	err = s.PutContent(other, Current, Version{Serial: 2}, Hash{}, largeZone(other, 2, 6_000_000))
 	expect(t, "too large", err, ErrFull, "its limit of 48 MiB")
 	if c, list := contentOf(t, s, other, Current); c.Serial != 1 || len(list) != 200_000 {
-		t.Errorf("%+v", c)
+		t.Errorf("the snapshot is %+v after the refused write, want serial 1 with 200,000 records", c)
 	}
 	tidy(t, s)
 	must(t, s.PutContent(other, Current, Version{Serial: 3}, Hash{}, largeZone(other, 3, 210_000)))

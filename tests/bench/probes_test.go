@@ -56,7 +56,7 @@ func measureProbes(b *testing.B, check string) {
 		reply, _, err := (&dns.Client{Timeout: 5 * time.Second}).Exchange(new(dns.Msg).SetQuestion("ns1.example.com.", dns.TypeA), fmt.Sprintf("127.0.0.1:%d", port))
 		if err != nil || len(reply.Answer) != 1 {
 			_ = cmd.Process.Kill()
-			b.Fatalf("%v %v", reply, err)
+			b.Fatalf("the query during the probes got %v, %v; want one address", reply, err)
 		}
 		before, begin := cpuTime(b, cmd.Process.Pid), time.Now()
 		time.Sleep(probedFor)

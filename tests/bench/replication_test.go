@@ -238,7 +238,7 @@ func (r *replica) update(zone, host int) {
 	m.SetTsig("k.", dns.HmacSHA256, 300, time.Now().Unix())
 	client := &dns.Client{Timeout: startLimit, TsigSecret: map[string]string{"k.": replicaSecret}}
 	if reply, _, err := client.Exchange(m, r.conn.RemoteAddr().String()); err != nil || reply.Rcode != dns.RcodeSuccess {
-		r.b.Fatal(reply, err)
+		r.b.Fatalf("the update got %v, %v; want NOERROR", reply, err)
 	}
 }
 

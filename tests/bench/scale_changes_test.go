@@ -114,7 +114,7 @@ func (x changeTarget) update(zone int, owner, address string, add bool) {
 	m.SetTsig("farm.", dns.HmacSHA256, 300, time.Now().Unix())
 	client := &dns.Client{Timeout: startLimit, TsigSecret: map[string]string{"farm.": changeSecret}}
 	if reply, _, err := client.Exchange(m, x.at); err != nil || reply.Rcode != dns.RcodeSuccess {
-		x.Errorf("%v %v", reply, err)
+		x.Errorf("the update got %v, %v; want NOERROR", reply, err)
 	}
 }
 

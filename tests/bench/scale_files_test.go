@@ -167,7 +167,7 @@ func (s server) checkOut(b *testing.B, files int) {
 	git := func(args ...string) {
 		options := []string{"-C", zones, "-c", "user.name=bench", "-c", "user.email=bench@example.com", "-c", "gc.auto=0"}
 		if out, err := exec.Command("git", slices.Concat(options, args)...).CombinedOutput(); err != nil {
-			b.Errorf("%v\n%s", err, out)
+			b.Errorf("git failed: %v\n%s", err, out)
 		}
 	}
 	git("init")

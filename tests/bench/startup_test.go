@@ -35,7 +35,7 @@ var geodns = server{"geodns", func(b *testing.B, dir, zones string, port int) *e
 		build := exec.Command("go", "build", "-o", bin, "geodns/cmd/geodns")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
-			b.Fatalf("%v\n%s", err, out)
+			b.Fatalf("cannot build geodns: %v\n%s", err, out)
 		}
 	}
 	write(b, filepath.Join(dir, "geodns.yaml"), fmt.Sprintf("listen: [\"127.0.0.1:%d\"]\nzones: %s\nstore: \"\"\ncontrol: \"\"\nhttp: \"\"\n", port, zones))
@@ -136,7 +136,7 @@ func awaitAnswer(b *testing.B, cmd *exec.Cmd, port int, name string) {
 		}
 	}
 	_ = cmd.Process.Kill()
-	b.Fatal("no answer")
+	b.Fatal("the server did not answer in time after its start")
 }
 
 func residentKiB(b *testing.B, pid int) int { return statusKiB(b, pid, "VmRSS:") }

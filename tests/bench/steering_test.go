@@ -140,5 +140,5 @@ func awaitSteered(b *testing.B, cmd *exec.Cmd, port int) {
 		return
 	}
 	_ = cmd.Process.Kill()
-	b.Fatal("no answer")
+	b.Fatal("the server did not answer in time after its start")
 }

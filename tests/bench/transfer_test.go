@@ -156,7 +156,7 @@ func (s server) serve(b *testing.B, zones string, port int, name string) (stop f
 		}
 		if time.Now().After(end) {
 			_ = cmd.Process.Kill()
-			b.Fatal("no answer")
+			b.Fatal("the server did not answer in time after its start")
 		}
 	}
 	return func() {

@@ -51,7 +51,7 @@ func start(t testing.TB, store *zonestore.Store) *server {
 func startWith(t testing.TB, o publish.Options) *server {
 	s, live := &server{t: t, queries: map[uint16]int{}}, world.NewCurrent()
 	s.keeper = conditions.New(live, conditions.Options{Health: s})
-	o.Health, o.Failed = s, func(_ []byte, what publish.Trouble, err error) { t.Errorf("%s: %v", what, err) }
+	o.Health, o.Failed = s, func(_ []byte, what publish.Trouble, err error) { t.Errorf("publishing reported the failure %q: %v", what, err) }
 	s.Publisher = publish.New(s.keeper, o)
 	s.follower = New(Options{
 		Zones: s.Aliases, World: live, Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
@@ -124,10 +124,10 @@ func change(t testing.TB, origin, text string) publish.Change {
 	_, _ = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
 		b.Add(rr)
 		return nil
-	}, func(f zonefile.Finding) { t.Fatal(f) })
+	}, func(f zonefile.Finding) { t.Fatalf("cannot parse the zone file: %v", f) })
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return publish.Change{Apex: z.Apex(), Zone: z, File: uint64(len(text))}
 }

@@ -80,7 +80,7 @@ func TestRemovedWhileBlocked(t *testing.T) {
 		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
 		must(m.Off(example, true))
 		if sum, warnings := m.Summary(); sum != nil {
-			t.Errorf("%+v %v", sum, warnings)
+			t.Errorf("Summary after off --force of a removed zone = %+v, %v; want none", sum, warnings)
 		}
 	})
 }

@@ -74,13 +74,13 @@ func TestStoredCopies(t *testing.T) {
 		other := Copy{Zone: example, Files: must(generate(example, 13, nil)).files()}
 		store(other, false, 0)
 		if signer.HasKeysOf(m.serving(example)) {
-			t.Error("it claims a key that it lacks")
+			t.Error("HasKeysOf = true after a copy of another key, want false")
 		}
 		store(current, false, 1)
 		store(other, true, 2)
 		store(current, true, 1)
 		if !signer.HasKeysOf(m.serving(example)) {
-			t.Error("it lacks the key")
+			t.Error("HasKeysOf = false after a copy of the zone's key, want true")
 		}
 	})
 }

@@ -63,7 +63,7 @@ func TestDamagedKeyDirectory(t *testing.T) {
 				files := m.keyFiles("*")
 				m.start()
 				if keepsLastVersion(t, n, tt.problem); !slices.Equal(files, m.keyFiles("*")) {
-					t.Errorf("%v became %v", files, m.keyFiles("*"))
+					t.Errorf("the start changed the key files from %v to %v, want no change", files, m.keyFiles("*"))
 				}
 				must(m.Import(control.ImportRequest{Files: backup}))
 				recovers(t, n)
@@ -115,7 +115,7 @@ func TestStartingOverWithoutTheKey(t *testing.T) {
 		n.locked(func() { n.ds = nil })
 		n.pass(2 * day)
 		if s := must(m.Off(example, true)); s.State != control.KeysOff || len(s.Problems) > 0 || m.serving(example).Signed() {
-			t.Errorf("%+v", s)
+			t.Errorf("status after off --force = %+v, want an unsigned zone without problems", s)
 		}
 		n.registry = true
 		m.reload(on)
@@ -140,7 +140,7 @@ func TestLostDisk(t *testing.T) {
 			m.zoneFiles[example] = strings.NewReplacer(" 1 3600", " 99 3600", "198.51.100.1", "198.51.100.2").Replace(exampleFile)
 			m.start()
 			if n.pass(2 * time.Hour); m.serving(example) != nil || len(m.keyFiles("*")) > 0 {
-				t.Errorf("%+v", m.status(example))
+				t.Errorf("status after the loss of the disk = %+v, want no zone served and no new key", m.status(example))
 			}
 			contains(t, m.problems(), sign, "geodns dnssec import")
 			n.locked(func() { clear(n.silent) })
@@ -194,7 +194,7 @@ func TestUnsignedFileBeforeTheSetting(t *testing.T) {
 		n.delegate(m.serving(example))
 		n.observe()
 		if s := must(m.Import(control.ImportRequest{Files: files})); len(s.Problems) > 0 || !strings.Contains(s.Todo, "dnssec: on") {
-			t.Errorf("%+v", s)
+			t.Errorf("status after the import = %+v, want no problems, and the advice to set dnssec: on", s)
 		}
 		m.zoneFiles[example] = exampleFile
 		keepsLastVersion(t, n)
@@ -275,7 +275,7 @@ func TestRemovedZone(t *testing.T) {
 		contains(t, m.problems(), "the zone is not served, but its parent has a DS")
 		must(m.Off(example, true))
 		if list := m.Signings(); len(list) > 0 || m.HasDS(apexOf(example)) {
-			t.Errorf("%+v", list)
+			t.Errorf("Signings after off --force = %+v, want none, and no DS", list)
 		}
 	})
 }
@@ -360,7 +360,7 @@ func TestTwoPrimaries(t *testing.T) {
 		n.pass(5 * day)
 		contains(t, m.problems(), "answers with other keys", "second primary")
 		if s := m.status(example); len(s.DS) > 0 || len(n.ds) > 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("status beside a second primary = %+v, want no DS offered or set", s)
 		}
 	})
 }
@@ -374,7 +374,7 @@ func TestUncheckedServers(t *testing.T) {
 		n.pass(2 * day)
 		contains(t, m.problems(), "add it to probe-allow", "geodns dnssec confirm example.org")
 		if !slices.Equal(n.asked, []string{"192.0.2.53"}) {
-			t.Errorf("asked %v", n.asked)
+			t.Errorf("queries went to %v, want only 192.0.2.53", n.asked)
 		}
 		n.locked(func() { n.silent["192.0.2.3"], n.stalled = true, false })
 		m.reload(on + "transfer: {notify: [\"192.0.2.3:53\"]}\n")
@@ -407,7 +407,7 @@ func TestParentServedHere(t *testing.T) {
 			t.Helper()
 			n.pass(day)
 			if s := m.status(child); s.State != want || len(s.DS) != records || !slices.Equal(s.DS, s.ParentDS) && want != control.KeysOff {
-				t.Errorf("%+v", s)
+				t.Errorf("the child's status = %+v, want %s with %d DS records that the parent has too", s, want, records)
 			}
 		}
 		follows(control.KeysSecure, 1)
@@ -472,13 +472,13 @@ func TestOverdueSignatures(t *testing.T) {
 		m.copy(n.secondary)
 		s := m.status(example)
 		if s.State != control.KeysElsewhere || s.Overdue || time.Until(s.Expires) < 8*day {
-			t.Errorf("%+v", s)
+			t.Errorf("status of a new copy = %+v, want it signed elsewhere and valid for 8 days", s)
 		}
 		time.Sleep(time.Until(s.Expires) - 6*day)
 		contains(t, m.problems(), "were not renewed, and expire in 6d", "check the primary")
 		time.Sleep(7 * day)
 		if s = m.status(example); !s.Bogus {
-			t.Errorf("%+v", s)
+			t.Errorf("status after the signatures expired = %+v, want bogus", s)
 		}
 	})
 }

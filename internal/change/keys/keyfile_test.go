@@ -54,7 +54,7 @@ func TestFilesAsPeopleCopyThem(t *testing.T) {
 			files[i].Text = edit(files[i].Text)
 		}
 		if got, err := parsePairs(files); err != nil || len(got) != 1 || got[0].public != p.public || got[0].zone != example {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: parsePairs did not return the original key (error %v)", name, err)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestParentOverSockets(t *testing.T) {
 		why string
 	}{"truncated.": {ds: 1}, "none.": {}, "forwarded.": {why: "forwards"}, "failing.": {why: "SERVFAIL"}, "referral.": {why: "does not offer recursion"}} {
 		if p := ob.parent(context.Background(), name); len(p.ds) != want.ds || p.known != (want.why == "") || !strings.Contains(p.why, want.why) {
-			t.Errorf("%s: %+v", name, p)
+			t.Errorf("parent(%s) = %+v, want %+v", name, p, want)
 		}
 	}
 	conf := filepath.Join(t.TempDir(), "resolv.conf")

@@ -25,7 +25,7 @@ func staysSecure(t *testing.T, n *internet) {
 		t.Errorf("the zone was insecure at %v", n.insecure)
 	}
 	if s := n.primary.status(example); s.State != control.KeysSecure || len(s.Problems) > 0 || !slices.Equal(s.DS, s.ParentDS) {
-		t.Errorf("%+v", s)
+		t.Errorf("status = %+v, want secure without problems, and our DS at the parent", s)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestAYearWithTwoRollOvers(t *testing.T) {
 		}
 		staysSecure(t, n)
 		if files, retired := m.keyFiles("K*"), m.keyFiles("retired/K*"); len(files) != 3 || len(retired) != 4 {
-			t.Errorf("%v, %v", files, retired)
+			t.Errorf("two roll-overs left the files %v and the retired files %v, want 3 and 4", files, retired)
 		}
 
 		m.reload(off)
@@ -121,7 +121,7 @@ func TestWaitsCountFromTheLastNameServer(t *testing.T) {
 			t.Helper()
 			n.pass(day)
 			if s := m.status(example); s.State != p || !s.Until.IsZero() {
-				t.Errorf("%+v", s)
+				t.Errorf("status while a name server lags = %+v, want %s with no wait running", s, p)
 			}
 			contains(t, m.problems(), "ns2.example.net. (192.0.2.2)", why)
 			contains(t, errorOf(m.Confirm(example)), "own check")
@@ -156,7 +156,7 @@ func TestSlowRegistrar(t *testing.T) {
 			n.locked(func() { n.ds = ds })
 			n.pass(4 * day)
 			if s := m.status(example); s.State != control.KeysRollDS || len(s.Problems) > 0 {
-				t.Errorf("%+v", s)
+				t.Errorf("status while the registrar lags = %+v, want roll-ds without problems", s)
 			}
 		}
 		n.locked(func() { n.ds = []dns.RR{fresh} })
@@ -199,7 +199,7 @@ func TestPromotedSecondary(t *testing.T) {
 			m.start()
 			m.copy(n.secondary)
 			if s := must(m.Import(control.ImportRequest{Files: backup})); s.State != control.KeysStandby || len(s.Problems) > 0 {
-				t.Errorf("%+v", s)
+				t.Errorf("status after an import on a secondary = %+v, want standby without problems", s)
 			}
 			contains(t, errorOf(m.Roll(example)), "secondary zone")
 			n.pass(5 * day)
@@ -283,7 +283,7 @@ func TestWrongClock(t *testing.T) {
 			n.reach(control.KeysSecure)
 			n.pass(2 * day)
 			if staysSecure(t, n); n.bogus != "" {
-				t.Error(n.bogus)
+				t.Errorf("the validator rejected the zone: %s", n.bogus)
 			}
 		})
 	}
@@ -297,7 +297,7 @@ func bindZone(t *testing.T, algorithm string, signArgs ...string) (files []contr
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
+			t.Fatalf("command %v failed: %v\n%s", args, err, out)
 		}
 	}
 	text := exampleFile
@@ -372,7 +372,7 @@ func TestMoveFromBIND(t *testing.T) {
 				n.reach(control.KeysSecure)
 				n.pass(day)
 				if staysSecure(t, n); len(keysOf(n.secondary)) != 1 {
-					t.Errorf("%+v", m.status(example))
+					t.Errorf("status after the move = %+v, want one key on the secondary", m.status(example))
 				}
 			})
 		})

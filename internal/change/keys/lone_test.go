@@ -24,7 +24,7 @@ func TestLoneKeysByTheirDS(t *testing.T) {
 		contains(t, errorOf(m.Import(control.ImportRequest{Zone: example, Files: files[:2]})), "roles of several keys")
 		must(m.Import(control.ImportRequest{Zone: example, Files: files}))
 		if m.restart(); !slices.Equal(keysOf(m.serving(example)), []public{entry.public}) {
-			t.Errorf("%+v", m.status(example))
+			t.Errorf("status after the import and a restart = %+v, want only the key that the DS names", m.status(example))
 		}
 	})
 }

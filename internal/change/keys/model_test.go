@@ -95,7 +95,7 @@ func simulate(t *testing.T, f func(*testing.T, *internet)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newInternet(t)
 		if f(t, n); n.bogus != "" {
-			t.Error(n.bogus)
+			t.Errorf("the validator rejected the zone: %s", n.bogus)
 		}
 	})
 }

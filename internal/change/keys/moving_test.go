@@ -50,7 +50,7 @@ func TestKeysOfBINDsDirectory(t *testing.T) {
 		m := n.newMachine(on)
 		m.restore(backupOf(entryFiles, dataFiles, retiringFiles, deleted), "*")
 		if size, err := OpenFiles(filepath.Join(m.home, "keys")).GroupSize(example); size != dnssec.MaxGroup || err != nil {
-			t.Errorf("check finds %d, %v", size, err)
+			t.Errorf("GroupSize = %d, %v; want %d", size, err, dnssec.MaxGroup)
 		}
 		m.start()
 		if got := keysOf(m.serving(example)); !sameSet(got, []public{entry, data, retiring}) {
@@ -134,7 +134,7 @@ func TestAlgorithmRollOver(t *testing.T) {
 		}
 		contains(t, phases, "[roll-algorithm roll-publish roll-ds roll-sign secure]")
 		if staysSecure(t, n); len(keysOf(n.secondary)) != 1 || len(dnssec.Inspect(n.secondary).Signatures) != 1 {
-			t.Errorf("%+v", m.status(example))
+			t.Errorf("status after the roll-over = %+v, want one key that has made all signatures", m.status(example))
 		}
 		contains(t, m.status(example).Keys, "ecdsap256sha256")
 	})
@@ -176,7 +176,7 @@ func TestMoveWithoutThePrivateKey(t *testing.T) {
 			m.restart()
 			n.pass(3 * day)
 			if s := m.status(example); s.State != phase || !strings.Contains(s.WaitsFor, text) || len(s.Problems) > 0 {
-				t.Fatalf("%+v", s)
+				t.Fatalf("status after three days = %+v, want %s waiting for %q without problems", s, phase, text)
 			}
 		}
 		waits(control.KeysMoveDS, "the parent to publish our DS")
@@ -193,7 +193,7 @@ func TestMoveWithoutThePrivateKey(t *testing.T) {
 		waits(control.KeysMoveNS, "only our DS")
 		n.locked(func() { n.ds = n.ds[1:] })
 		if recovers(t, n); !slices.Equal(keysOf(m.serving(example)), []public{ours}) {
-			t.Errorf("%+v", m.status(example))
+			t.Errorf("status after the move = %+v, want only our key", m.status(example))
 		}
 	})
 }

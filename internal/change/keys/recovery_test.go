@@ -30,7 +30,7 @@ func TestAskingDelaysNothing(t *testing.T) {
 			t.Errorf("before the answers: %+v", m.Brief())
 		}
 		if s := m.Brief()[0]; s.State != control.KeysChecking || len(s.Problems) > 0 || s.WaitsFor == "" {
-			t.Errorf("%+v", s)
+			t.Errorf("status before the answers = %+v, want checking, with a reason and without problems", s)
 		}
 		close(n.held)
 		if synctest.Wait(); !dnssec.Managed(m.serving(example)) {
@@ -69,7 +69,7 @@ func TestNobodyAnswers(t *testing.T) {
 			m.start()
 			m.restart()
 			if n.pass(day); !dnssec.Managed(m.serving(example)) || n.secondary != valid {
-				t.Fatalf("%+v", m.status(example))
+				t.Fatalf("status while nobody answers = %+v, want the zone signed here and the secondary's copy unchanged", m.status(example))
 			}
 			contains(t, m.problems(), "transfers to 192.0.2.2 are withheld", "geodns dnssec confirm example.org")
 			contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", false), "withheld")
@@ -77,7 +77,7 @@ func TestNobodyAnswers(t *testing.T) {
 				must(m.Confirm(example))
 				if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil ||
 					strings.Contains(m.problems(), "withheld") {
-					t.Errorf("%v: %s", err, m.problems())
+					t.Errorf("MayTransfer after confirm = %v with the problems %q, want the transfer", err, m.problems())
 				}
 				return
 			}
@@ -122,7 +122,7 @@ func TestConfirmDoesNotOverruleTheDS(t *testing.T) {
 			t.Error("a key was made")
 		}
 		if s := must(m.ConfirmKeys(example, true)); !s.Bogus || m.serving(example) == nil {
-			t.Errorf("%+v", s)
+			t.Errorf("status after confirm --force = %+v, want the zone served and reported as bogus", s)
 		}
 		if m.restart(); m.serving(example) == nil {
 			t.Errorf("a restart undid the confirmation: %+v", m.status(example))
@@ -155,7 +155,7 @@ func TestCrashBetweenTwoFiles(t *testing.T) {
 			m.start()
 			n.reach(control.KeysSecure)
 			if m.restart(); m.problems() != "" || !slices.Equal(keysOf(m.serving(example)), []public{p.public}) {
-				t.Errorf("%+v", m.status(example))
+				t.Errorf("status after a restart = %+v, want the key from before the crash and no problems", m.status(example))
 			}
 		})
 	}
@@ -196,7 +196,7 @@ func TestParentAndChildInAnyOrder(t *testing.T) {
 				}
 			}
 			if n.pass(day); m.status(child).State != control.KeysSecure || !slices.Equal(m.status(child).DS, ds) {
-				t.Errorf("%+v", m.status(child))
+				t.Errorf("the child's status after a day = %+v, want secure with the DS %v", m.status(child), ds)
 			}
 		})
 	}
@@ -213,7 +213,7 @@ func TestDSCountsOnAllOfTheParentsServers(t *testing.T) {
 			n.stalled = true
 			n.pass(day)
 			if s := m.status(child); s.State != want || !s.Until.IsZero() {
-				t.Errorf("%+v", s)
+				t.Errorf("the child's status while a parent server lags = %+v, want %s with no wait running", s, want)
 			}
 			contains(t, m.status(child).Todo, "ns2.example.net. (192.0.2.2) answers other DS records")
 			n.stalled = false
@@ -236,7 +236,7 @@ func TestParentSaysWhoServesTheChild(t *testing.T) {
 		m.zoneFiles[example] += "kid NS ns2.example.net.\n"
 		m.start()
 		if n.pass(day); len(m.status(child).DS) > 0 {
-			t.Errorf("%+v", m.status(child))
+			t.Errorf("the child's status = %+v, want no DS while a server in the parent's NS records lacks the keys", m.status(child))
 		}
 		contains(t, m.status(child).Todo, "ns2.example.net. (192.0.2.2) does not have the new keys")
 	})
@@ -249,7 +249,7 @@ func TestStateFormats(t *testing.T) {
 		m := n.secure()
 		stored := func() string { return string(must(os.ReadFile(m.keyFiles("*.json")[0]))) }
 		if contains(t, stored(), `"format": 1`); strings.Contains(stored(), "doubt") {
-			t.Error(stored())
+			t.Errorf("the state file of a secure zone has a doubt, which format 1 lacks:\n%s", stored())
 		}
 		must(m.RollAlgorithm(example, "ed25519"))
 		contains(t, stored(), `"format": 2`)

@@ -149,7 +149,7 @@ func playDisasters(t *testing.T, n *internet, seed uint64) {
 		m.load()
 		n.pass(time.Hour)
 		if got := fmt.Sprint(records(n.secondary, "www."+example, 1)); !strings.Contains(got, mark) || n.bogus != "" {
-			t.Fatalf("%s: %+v", cmp.Or(n.bogus, "the secondary does not follow"), m.status(example))
+			t.Fatalf("an hour after the last edit: %s; status %+v", cmp.Or(n.bogus, "the secondary does not follow"), m.status(example))
 		}
 	}
 	n.reach(control.KeysSecure)

@@ -172,7 +172,7 @@ func TestOnlyASignerBeginsAMove(t *testing.T) {
 		files := []control.KeyFile{{Name: "dig", Text: theirs.record(example).String()}}
 		contains(t, errorOf(m.Import(control.ImportRequest{OtherSigner: true, Files: files})), "not a signer")
 		if got := m.keyFiles("*"); len(got) > 0 {
-			t.Errorf("it made %q", got)
+			t.Errorf("the refused import left the key files %q, want none", got)
 		}
 	})
 }

@@ -38,14 +38,14 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	}
 	all, err := s.Load()
 	if err != nil || len(all.Drains) != 1 || all.Drains[0] != (health.Drain{Name: "lon", From: begin}) || len(all.Spill) != 1 || all.Spill[0].Share != 0.5 || all.Spill[0].Name != "lon" {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("Load = %+v, %v; want a drain of lon and its share of 0.5", all, err)
 	}
 	if list := all.Zones["a.example."]; len(list) != 1 || string(list[0].Rule) != db || len(list[0].Away) != 1 ||
 		list[0].Side != (steer.FailoverState{Step: "nyc", Since: begin, Back: begin.Add(time.Hour), By: "command", Reason: "test", Commands: 1}) {
-		t.Errorf("%+v", list)
+		t.Errorf("the loaded rules are %+v, want db on nyc by one command", list)
 	}
 	if was := s.commands; s.Save(all) != nil || len(was) != 2 || &was[0] != &s.commands[0] {
-		t.Error("what was stored is stored again")
+		t.Error("Save of unchanged commands failed or wrote them again")
 	}
 	s.commands = nil
 	if err := s.Save(all); err != nil {
@@ -72,13 +72,13 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	}
 	again, err := s.Load()
 	if err != nil || len(again.Drains) != 1 || len(again.Zones["b.example."]) != maxStoredFailovers+3 || again.Zones["b.example."][maxStoredFailovers+2].Side.Step != "nyc" {
-		t.Errorf("%d sides of %d, %v", len(again.Zones["b.example."]), maxStoredFailovers+3, err)
+		t.Errorf("Load returned %d of %d failovers and the error %v; want all of them unchanged, and the drain", len(again.Zones["b.example."]), maxStoredFailovers+3, err)
 	}
 	if err := s.Save(conditions.SavedState{}); err != nil {
 		t.Fatal(err)
 	}
 	if states, err := s.DB.Entries(); err != nil || len(states) != 1 {
-		t.Errorf("nothing is known, and stored is %v, %v", states, err)
+		t.Errorf("Entries after saving an empty state = %v, %v; want only the entry of an unknown kind", states, err)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestSidesTakeTurns(t *testing.T) {
 		got[st.Zone]++
 	}
 	if want := map[string]int{"a.example.": maxStoredFailovers - 43, "b.example.": 3, "c.example.": 40}; fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("sides by zone: %v, want %v", got, want)
+		t.Errorf("stored failovers by zone: %v, want %v", got, want)
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *server) load(files ...string) {
 	}
 	for i, c := range s.Check(changes) {
 		if err := Failure(c.Problems); err != nil {
-			s.t.Fatalf("%v", err)
+			s.t.Fatalf("Check refused the file: %v", err)
 		}
 		changes[i].Steering = c.Steering
 	}
@@ -62,11 +62,11 @@ func (s *server) editTo(origin, text string) error {
 		file, _, _ = WithSerial(file, cur.Serial())
 		c := zone.Diff(bare, file)
 		if err := alias.Release(cur, c); err != nil {
-			s.t.Fatalf("%v", err)
+			s.t.Fatalf("alias.Release failed: %v", err)
 		}
 		next, whole, err := Advance(cur, c)
 		if err != nil {
-			s.t.Fatalf("%v", err)
+			s.t.Fatalf("Advance failed: %v", err)
 		}
 		return []Version{{Zone: next, Changes: whole}}
 	})
@@ -152,8 +152,8 @@ func TestAliasWithoutAddresses(t *testing.T) {
 		s.resolves("lb.cloud.example.", "198.51.100.1")
 		s.expect("a.test.", "www", "198.51.100.1")
 		s.resolves("lb.cloud.example.")
-		if got := s.recordsAt("a.test.", "www"); got != want || s.told != nil || len(s.Aliases.Problems()) > 0 {
-			t.Errorf("empty=%s: got %q, failures %v, problems %v", empty, got, s.told, s.Aliases.Problems())
+		if got := s.recordsAt("a.test.", "www"); got != want || s.reported != nil || len(s.Aliases.Problems()) > 0 {
+			t.Errorf("empty=%s: got %q, failures %v, problems %v", empty, got, s.reported, s.Aliases.Problems())
 		}
 	}
 }
@@ -225,7 +225,7 @@ func TestAliasLimitsAddresses(t *testing.T) {
 	s.load("a.test.", "$GENERATE 1-100 big A 192.0.2.$\nsmall A 203.0.113.1\nsmall AAAA 2001:db8::1\nwww ALIAS big\nwww ALIAS small\n")
 	got := s.recordsAt("a.test.", "www")
 	if strings.Count(got, " A ") != alias.MaxAddresses || !strings.Contains(got, "203.0.113.1") || !strings.Contains(got, "2001:db8::1") {
-		t.Error(got)
+		t.Errorf("www has %s, want %d A records and both addresses of the small target", got, alias.MaxAddresses)
 	}
 }
 
@@ -289,7 +289,7 @@ func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
 	}
 	s.resolves("lb.cloud.example.", "198.51.100.2")
 	if got := s.recordsAt("a.test.", "www"); !strings.HasSuffix(got, "198.51.100.2") {
-		t.Error(got)
+		t.Errorf("www has %s after the look-up, want 198.51.100.2", got)
 	}
 	role.apexes[string(z.Apex())] = true
 	s.State.Refresh()

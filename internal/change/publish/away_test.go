@@ -19,7 +19,7 @@ func failoverRemovedWhileStopped(t *testing.T) {
 	s.turn("192.0.2.1")
 	s.turn()
 	if f.sides(s) == "" {
-		t.Fatal("no side is stored")
+		t.Fatal("no active step is stored, want that of the failover")
 	}
 	s = newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", "db A 192.0.2.1\ndb A 192.0.2.2\n"))
@@ -37,7 +37,7 @@ func TestSideStoredLater(t *testing.T) {
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
 	s.turn("192.0.2.1")
 	if s.Save(); s.Unstored() != "no space left on device" {
-		t.Errorf("%q", s.Unstored())
+		t.Errorf("Unstored = %q after a failed save, want the store's error", s.Unstored())
 	}
 	f.full = false
 	if got := f.sides(s); got != "a.example. db A 192.0.2.2" || s.Unstored() != "" {
@@ -113,7 +113,7 @@ func TestRampWhileAway(t *testing.T) {
 			s.turn("192.0.2.1")
 			s.turn()
 			if n := len(s.Ramping()); n != 1 {
-				t.Fatal("not ramping", n)
+				t.Fatalf("Ramping lists %d ramps after the recovery, want 1", n)
 			}
 			switch how {
 			case "expired":

@@ -15,12 +15,12 @@ func TestKeptWaitsForVersionBeingServed(t *testing.T) {
 		s.o.Gone = func([]byte) { // called right after the swap
 			go func() { s.Storage.WaitStored(z.Apex()); kept.Store(true) }()
 			if synctest.Wait(); kept.Load() {
-				t.Error("Kept returned before the version was queued")
+				t.Error("WaitStored returned before the version was queued")
 			}
 		}
 		s.Publish([]Change{{Apex: z.Apex(), Zone: z}, {Apex: []byte("\x01b\x00")}})
 		if synctest.Wait(); !kept.Load() {
-			t.Error("Kept did not return")
+			t.Error("WaitStored did not return after the version was published")
 		}
 	})
 }

@@ -40,7 +40,7 @@ func TestDrainsOfTheSameTime(t *testing.T) {
 	s.put(zoneOf(t, "a.example.", text+"get A 192.0.2.9\n"))
 	s.want("a.example.", "get", "192.0.2.1", "192.0.2.9", "198.51.100.1")
 	if len(*errs) > 0 {
-		t.Error(*errs)
+		t.Errorf("publishing reported %v, want no failures", *errs)
 	}
 }
 

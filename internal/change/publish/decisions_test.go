@@ -66,7 +66,7 @@ func (p *pair) command(o conditions.FailbackOrder) {
 	p.t.Helper()
 	o.Name = "db.a.example"
 	if out, err := p.primary.Failback(o); err != nil || out.Refused {
-		p.t.Fatalf("%+v, %v", out, err)
+		p.t.Fatalf("Failback = %+v, %v; want it accepted", out, err)
 	}
 }
 

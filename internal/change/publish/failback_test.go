@@ -65,10 +65,10 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	before.put(z)
 	before.turn("192.0.2.1")
 	before.turn()
-	told := activeSteps(before)
+	reported := activeSteps(before)
 	const text = "a.example. db A 192.0.2.2"
-	if got := f.sides(before); got != text || told[0].Plain || told[0].Since.IsZero() {
-		t.Fatalf("%s, %+v", got, told)
+	if got := f.sides(before); got != text || reported[0].Plain || reported[0].Since.IsZero() {
+		t.Fatalf("the stored steps are %q and the active ones %+v, want %q with a time", got, reported, text)
 	}
 
 	s := newServerOf(t, f)
@@ -77,8 +77,8 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	}
 	s.put(z)
 	s.want("a.example.", "db", "192.0.2.2")
-	if got := activeSteps(s); len(got) != 1 || !got[0].Since.Equal(told[0].Since) {
-		t.Errorf("%+v, want it since %v", got, told[0].Since)
+	if got := activeSteps(s); len(got) != 1 || !got[0].Since.Equal(reported[0].Since) {
+		t.Errorf("%+v, want it since %v", got, reported[0].Since)
 	}
 	s.Publish([]Change{{Apex: z.Apex(), Vacant: true}})
 	if got := f.sides(s); got != text {
@@ -90,7 +90,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.1")
 	s.Publish([]Change{{Apex: z.Apex()}})
 	if got := f.sides(s); got != "a.example. db A 192.0.2.1" || len(activeSteps(s)) > 0 {
-		t.Errorf("of a zone that is gone: %s, served %v", got, activeSteps(s))
+		t.Errorf("the removed zone has the stored steps %q and the active ones %v, want only 192.0.2.1 stored", got, activeSteps(s))
 	}
 	s.ForgetSteps(z.Apex())
 	if got := f.sides(s); got != "" {
@@ -131,12 +131,12 @@ func TestActiveSidesAreFollowed(t *testing.T) {
 	}
 	s.want("a.example.", "db", "192.0.2.2")
 	if !s.turned() {
-		t.Error("nobody heard of it")
+		t.Error("the failover switched, but no change was signalled")
 	}
 	s.turned()
 	s.ApplyVerdicts()
 	if s.turned() {
-		t.Error("somebody heard of what did not change")
+		t.Error("a change was signalled, although the verdicts are the same")
 	}
 }
 
@@ -208,12 +208,12 @@ db._steer TXT "v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8:
 	}
 	s.want("a.example.", "db", "192.0.2.2")
 	if out, err := s.Failback(conditions.FailbackOrder{Name: "db.a.example", Reason: "both"}); err != nil || len(out.Failovers) != 2 {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("Failback = %+v, %v; want two failovers", out, err)
 	}
 	s.want("a.example.", "db", "192.0.2.1")
 	for _, x := range activeSteps(s) {
 		if !x.First || x.By != steer.ByCommand || x.Reason != "both" || time.Since(x.Since) > time.Minute {
-			t.Errorf("%+v", x)
+			t.Errorf("the active step is %+v, want the first one, set just now by the command", x)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestCopiesFollowEachFamily(t *testing.T) {
 		s.State.All()
 	}
 	if now := s.served("a.example.").Zone.Serial(); now != serial {
-		t.Errorf("serial %d became %d, though nothing turned", serial, now)
+		t.Errorf("the serial went from %d to %d, although no failover switched", serial, now)
 	}
 }
 
@@ -92,12 +92,12 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 		}
 		s.Install(zoneOf(t, "a.example.", families), nil, zonestore.FromTransfer, "", nil)
 		before := answers()
-		var told []steer.Problem
-		s.Install(zoneOf(t, "a.example.", strings.Replace(families, right, wrong, 1)), nil, zonestore.FromTransfer, "", func(p []steer.Problem) { told = p })
+		var reported []steer.Problem
+		s.Install(zoneOf(t, "a.example.", strings.Replace(families, right, wrong, 1)), nil, zonestore.FromTransfer, "", func(p []steer.Problem) { reported = p })
 		if after := answers(); after != before {
 			t.Errorf("%s: answered from%s, and before from%s", wrong, after, before)
-			for i := range told {
-				t.Log(told[i].Error())
+			for i := range reported {
+				t.Log(reported[i].Error())
 			}
 		}
 	}

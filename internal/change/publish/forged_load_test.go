@@ -40,7 +40,7 @@ func TestOneHostFillsNoSite(t *testing.T) {
 		s.JudgeLoads(now)
 		list := s.Loads()
 		if len(list) != 1 || list[0].Name != "lon" {
-			t.Fatal(fmt.Sprint(list))
+			t.Fatalf("Loads = %s, want only lon", fmt.Sprint(list))
 		}
 		return list[0].Spill
 	}
@@ -52,7 +52,7 @@ func TestOneHostFillsNoSite(t *testing.T) {
 		}
 		return host
 	}); spill > 0 {
-		t.Errorf("one host asks thrice as often as all others, who fill half of lon: that spills %.0f %% of its clients", 100*spill)
+		t.Errorf("half-full lon spills %.0f %% of its clients because of one busy host, want none", 100*spill)
 	}
 	if spill := load(many); spill < 0.4 {
 		t.Errorf("many networks ask: lon spills %.0f %% of its clients, want half", 100*spill)

@@ -56,7 +56,7 @@ func TestFormersOutliveRestarts(t *testing.T) {
 			s = start(append(now, [2]string{"infra.", infra}, [2]string{"a.example.", records + good})...)
 			s.Save()
 			if m := f.known; len(m.Zones)+len(m.Lent) > 0 {
-				t.Errorf("all is well again, but this is remembered: %+v", m)
+				t.Errorf("the stored state after the repair is %+v, want none", m)
 			}
 		})
 	}

@@ -64,7 +64,7 @@ func TestLeadIsRenamed(t *testing.T) {
 	named := zoneOf(t, "a.example.", two)
 	p, _ := s.Programs.Compile(named, nil)
 	if got := string(s.ToPublish(p)[0].Data); !strings.Contains(got, "active=two;") {
-		t.Errorf("copies are told that %s serves, want two", got)
+		t.Errorf("ToPublish = %q, want active=two", got)
 	}
 	s.put(named)
 	s.want("a.example.", "db", "192.0.2.2")

@@ -42,15 +42,15 @@ func zoneOf(t fataler, origin, text string) *zone.Zone {
 		return nil
 	}, func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Fatalf("%s\n%s", f, text)
+			t.Fatalf("cannot parse the zone file: %s\n%s", f, text)
 		}
 	})
 	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("cannot parse the zone file: %v\n%s", err, text)
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatalf("%v\n%s", problems, text)
+		t.Fatalf("cannot build the zone: %v\n%s", problems, text)
 	}
 	return z
 }
@@ -111,7 +111,7 @@ func keysOf(p *steer.Program) (keys []target) {
 func (w *watch) Unbind(slots []uint32) {
 	w.live.Load().Zones.Each(func(s *world.Served) bool {
 		if len(slots) > 0 && s.Steering != nil && len(s.Steering.Slots) > 0 && &s.Steering.Slots[0] == &slots[0] {
-			w.t.Fatalf("slots of %s are given back while it is answered by them", wire.NameString(s.Apex()))
+			w.t.Fatalf("the health slots of %s were released while it is served with them", wire.NameString(s.Apex()))
 		}
 		return true
 	})
@@ -139,7 +139,7 @@ type server struct {
 	*conditions.Keeper
 	live  *world.Current
 	watch *watch
-	told  []string
+	reported  []string
 }
 
 func newServer(t fataler) *server { return newServerOf(t, nil) }
@@ -150,15 +150,15 @@ func newServerOf(t fataler, store conditions.Store) *server {
 	s.watch = newWatch(t, s.live)
 	table, err := geo.Load(geo.Options{})
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("cannot load the geography: %v", err)
 	}
 	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
 	if err := s.Keeper.Start(); err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("cannot restore the stored state: %v", err)
 	}
 	s.Publisher = New(s.Keeper, Options{
 		Rankings: steer.NewRankings(func() *geo.Table { return table }), Health: s.watch,
-		Failed: func(apex []byte, _ Trouble, _ error) { s.told = append(s.told, wire.NameString(apex)) },
+		Failed: func(apex []byte, _ Trouble, _ error) { s.reported = append(s.reported, wire.NameString(apex)) },
 	})
 	return s
 }
@@ -184,7 +184,7 @@ func (s *server) put(zones ...*zone.Zone) {
 		p, problems := s.Programs.Compile(z, fresh)
 		for i := range problems {
 			if !problems[i].Warning {
-				s.t.Fatalf("%s: %s", wire.NameString(z.Apex()), problems[i].Error())
+				s.t.Fatalf("cannot compile the steering of %s: %s", wire.NameString(z.Apex()), problems[i].Error())
 			}
 		}
 		changes = append(changes, Change{Apex: z.Apex(), Zone: z, Steering: p})
@@ -200,7 +200,7 @@ func (s *server) served(origin string) *world.Served {
 		apex = append(append(apex, byte(len(label))), label...)
 	}
 	if !name.Set(append(apex, 0)) {
-		s.t.Fatalf("%s is no name", origin)
+		s.t.Fatalf("%s is not a valid name", origin)
 	}
 	return s.live.Load().Zones.Get(name.Bytes())
 }
@@ -263,7 +263,7 @@ func TestRebind(t *testing.T) {
 	}
 	s.Publish([]Change{{Apex: s.served("example.").Apex()}})
 	if n := s.served("example."); n != nil {
-		t.Error("a zone that went is served")
+		t.Error("the zone is still served after its removal")
 	}
 	if _, ok := s.watch.registry.Slot(target{netip.MustParseAddr("192.0.2.1"), "x"}); ok {
 		t.Error("a target that nothing names has a slot")
@@ -291,8 +291,8 @@ func TestDependents(t *testing.T) {
 	}
 	s.put(zoneOf(t, "infra.", "nyc._site TXT \"v=site1; net=192.0.2.128/25; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"))
 	s.want("shop.", "www", "192.0.2.129")
-	if !slices.Equal(s.told, []string{"shop."}) {
-		t.Errorf("told of %v, want shop.", s.told)
+	if !slices.Equal(s.reported, []string{"shop."}) {
+		t.Errorf("failures were reported for %v, want shop.", s.reported)
 	}
 }
 
@@ -325,14 +325,14 @@ func TestDependentCopies(t *testing.T) {
 			s = newServer(t) // zones that share a lock would deadlock in the nested install
 		}
 		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
-		told := false
+		reported := false
 		// At this point, shop's steering has been compiled without the other zone.
 		install(s, shop, func() {
-			told = true
+			reported = true
 			install(s, infra, func() {})
 		})
-		if s.want("shop.", "www", "192.0.2.1"); !told {
-			t.Error("nobody was told that the other one was missing")
+		if s.want("shop.", "www", "192.0.2.1"); !reported {
+			t.Error("the missing with= zone was not reported")
 		}
 	})
 }
@@ -371,7 +371,7 @@ func TestDrainsStay(t *testing.T) {
 		synctest.Wait()
 		s.want("example.", "www", "192.0.2.1")
 		if s.live.Load().Clock != 0 {
-			t.Error("nothing is to come, and the clock goes on")
+			t.Error("World.Clock is set although no change is scheduled, want 0")
 		}
 		// The old World is unchanged.
 		if before.Zones.Get(z.Apex()).Steering.Drained == nil || before.Clock == 0 {
@@ -410,7 +410,7 @@ func TestCountdown(t *testing.T) {
 			}
 			if !at.Before(end) {
 				if got != 300 {
-					t.Fatalf("after all, the TTL is %d", got)
+					t.Fatalf("the TTL is %d after the drain has ended, want 300", got)
 				}
 			} else {
 				// Assume that the answer is sent at the last possible moment.
@@ -447,7 +447,7 @@ alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.
 `),
 			zoneOf(t, "b.", "www A 192.0.2.1\nwww._steer TXT v=steer1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\n"),
 		)
-		told := func(zone, name string, in time.Duration) map[string]string {
+		reported := func(zone, name string, in time.Duration) map[string]string {
 			t.Helper()
 			before := s.live.Load()
 			out := map[string]string{}
@@ -473,19 +473,19 @@ alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.
 				t.Errorf("%s: %v, want %v", what, got, want)
 			}
 		}
-		check("lon of one zone", told("example.", "lon", 0), lon)
+		check("lon of one zone", reported("example.", "lon", 0), lon)
 		all := maps.Clone(lon)
 		all["www.b. A"] = "1/1 to 0/1 as-if-undrained true"
-		check("lon of all zones", told("", "lon", 0), all)
-		check("later", told("", "lon", time.Hour), all)
+		check("lon of all zones", reported("", "lon", 0), all)
+		check("later", reported("", "lon", time.Hour), all)
 		// While New York is drained for an hour, London is the only site left.
 		if _, err := s.Drain(conditions.DrainOrder{Name: "nyc", For: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
-		if got := told("example.", "lon", 0)["www.example. A"]; got != "1/2 to 0/2 as-if-undrained true" {
+		if got := reported("example.", "lon", 0)["www.example. A"]; got != "1/2 to 0/2 as-if-undrained true" {
 			t.Errorf("while the other site is drained: %s", got)
 		}
-		if got := told("example.", "lon", time.Hour)["www.example. A"]; got != "2/2 to 1/2 normal false" {
+		if got := reported("example.", "lon", time.Hour)["www.example. A"]; got != "2/2 to 1/2 normal false" {
 			t.Errorf("after the other drain: %s", got)
 		}
 	})
@@ -508,7 +508,7 @@ func TestPlaces(t *testing.T) {
 	}
 	census := report.CensusOf(b, b.Rule(0), s.World().Verdicts, steer.NewChooser())
 	if len(census) != 1 || census[0].Live != 1 || len(census[0].Sites) != 2 || census[0].Sites[0].Name != "lon" {
-		t.Errorf("%+v", census)
+		t.Errorf("CensusOf = %+v, want one live record and two sites, lon first", census)
 	}
 }
 

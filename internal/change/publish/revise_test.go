@@ -44,7 +44,7 @@ func toggled(t testing.TB, z *zone.Zone, text string) []Version {
 		}
 		*list = append(*list, wire.RR{Owner: slices.Clone(rr.Owner), Type: rr.Type, TTL: rr.TTL, Data: slices.Clone(rr.Data)})
 		return nil
-	}, func(f zonefile.Finding) { t.Fatal(f) })
+	}, func(f zonefile.Finding) { t.Fatalf("cannot parse the records: %v", f) })
 	next, changes, err := Advance(z, &c)
 	if err != nil {
 		return nil

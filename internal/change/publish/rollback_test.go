@@ -26,12 +26,12 @@ func version(t *testing.T, serial, refresh byte, state string, addresses ...byte
 	}
 	for i := range list {
 		if p := b.Add(&list[i]); p != nil {
-			t.Fatal(p)
+			t.Fatalf("cannot add the record: %v", p)
 		}
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }
@@ -65,7 +65,7 @@ func TestRollback(t *testing.T) {
 	} {
 		next, changes, err := Rollback(tt.cur, zone.Diff(tt.cur, tt.old))
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Rollback failed: %v", name, err)
 			continue
 		}
 		if tt.want == nil {
@@ -75,7 +75,7 @@ func TestRollback(t *testing.T) {
 			continue
 		}
 		if next == nil || !zone.Diff(next, tt.want).Empty() {
-			t.Errorf("%s: %v", name, changes)
+			t.Errorf("%s: Rollback made the changes %v, which do not lead to the wanted zone", name, changes)
 			continue
 		}
 		again, err := tt.cur.Apply(changes)

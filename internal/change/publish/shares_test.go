@@ -56,7 +56,7 @@ func TestShares(t *testing.T) {
 	before := s.live.Load()
 	step("as it should be, in a new version", 950, "lon 95.0/100 true 0.525", true)
 	if s.live.Load() != before {
-		t.Error("the same shares are published anew")
+		t.Error("unchanged shares made a new World")
 	}
 	version(strings.ReplaceAll(fileSites, "capacity=900", "capacity=1000"), "")
 	step("more capacity", 950, "lon 95.0/1000 true 0.287", true)
@@ -99,7 +99,7 @@ func TestRampIsKept(t *testing.T) {
 		ramping("a new version", "get.a.example. lon 0.01;")
 		b, w := s.served("a.example.").Steering, s.live.Load()
 		if ttl := b.TTL(b.Rules()[0], 86400, false, w.Clock); ttl > 3600 || ttl < 3500 {
-			t.Errorf("a TTL of %d", ttl)
+			t.Errorf("the TTL during the ramp is %d, want 3500 to 3600", ttl)
 		}
 		s.drained("lon")
 		ramping("drained again", "")
@@ -110,7 +110,7 @@ func TestRampIsKept(t *testing.T) {
 		before := s.live.Load()
 		time.Sleep(time.Minute)
 		if s.live.Load() != before {
-			t.Error("nothing is ramped up, and yet something is published each second")
+			t.Error("the World was replaced although no ramp is in progress")
 		}
 	})
 }

@@ -149,7 +149,7 @@ func (s *signingServer) expect(signed bool, letters string) *zone.Zone {
 		}
 	}
 	if r := zonemd.Verify(z); (r.Status == zonemd.OK) != s.settings.Sealed {
-		s.t.Fatal(r.Text)
+		s.t.Fatalf("verifying the ZONEMD gave %q; want a valid one: %t", r.Text, s.settings.Sealed)
 	}
 	if stored, err := s.store.LoadZone(example); err != nil || !zone.Diff(stored, z).Empty() {
 		s.t.Fatalf("the store does not have serial %d: %v", z.Serial(), err)
@@ -313,7 +313,7 @@ func TestSigningGates(t *testing.T) {
 				t.Fatal(err)
 			}
 			if s.expect(true, "ab"); s.Signer.Status(example).Err != nil {
-				t.Error(s.Signer.Status(example).Err)
+				t.Errorf("the signer reports %v after the repair, want no error", s.Signer.Status(example).Err)
 			}
 		})
 	}
@@ -345,7 +345,7 @@ func TestNoKeysNoVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, &dnssec.Keys{}, hostsNamed("a"))
 		if served := s.conditions.World().Zones.Get(example); served == nil || served.Zone != nil {
-			t.Fatalf("the zone is %v", served)
+			t.Fatalf("the zone without usable keys is served as %v, want SERVFAIL", served)
 		}
 		s.setKeys(testKeys(1), nil)
 		time.Sleep(2 * retryInterval)

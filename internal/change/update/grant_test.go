@@ -33,7 +33,7 @@ func patterns(t *testing.T, texts ...string) (list []Pattern) {
 	for _, text := range texts {
 		p, err := ParsePattern(text, nameOf(t, "example."), parseName)
 		if err != nil {
-			t.Fatalf("%s: %v", text, err)
+			t.Fatalf("ParsePattern(%q) failed: %v", text, err)
 		}
 		list = append(list, p)
 	}
@@ -61,7 +61,7 @@ func TestPatterns(t *testing.T) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%s means %v, want %v", pattern, got, want)
+			t.Errorf("pattern %s matches %v, want %v", pattern, got, want)
 		}
 	}
 	for _, bad := range []string{"a.example.net.", "*.net.", "notexample.", "", "a..b"} {
@@ -162,7 +162,7 @@ func TestGrants(t *testing.T) {
 		{no, []string{"+ n.farm.example. 60 A 192.0.2.1", "+ n.example. 60 A 192.0.2.1"}},
 	} {
 		if _, _, err := Do(z, requestOf(t, test.ops...), farm); rcodeOf(t, err) != test.want {
-			t.Errorf("%v: %v", test.ops, err)
+			t.Errorf("Do(%q) = %v, want RCODE %d", test.ops, err, test.want)
 		}
 	}
 }

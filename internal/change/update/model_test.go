@@ -275,7 +275,7 @@ func TestEqualsModel(t *testing.T) {
 			drawn := genRequest(z).Draw(t, "request")
 			req, err := Parse(messageOf(drawn.Zone, drawn.Prerequisites, drawn.Updates))
 			if err != nil {
-				t.Fatalf("%v", err)
+				t.Fatalf("cannot parse the generated update: %v", err)
 			}
 			next, want := m.update(req)
 			if want != wire.RcodeNoError {

@@ -135,7 +135,7 @@ func TestParse(t *testing.T) {
 		},
 	}
 	if !bytes.Equal(req.Zone, want.Zone) {
-		t.Errorf("zone %q", req.Zone)
+		t.Errorf("Parse returned the zone %q, want %q", req.Zone, want.Zone)
 	}
 	for i, list := range [][2][]Record{{req.Prerequisites, want.Prerequisites}, {req.Updates, want.Updates}} {
 		if len(list[0]) != len(list[1]) {
@@ -192,7 +192,7 @@ func TestParseRefuses(t *testing.T) {
 				t.Fatalf("RCODE %d, want %d: %v", got, test.rcode, err)
 			}
 			if (req == nil) != (err != nil) {
-				t.Fatalf("%v with %v", req, err)
+				t.Fatalf("Parse = %v, %v; want either a request or an error", req, err)
 			}
 		})
 	}
@@ -228,7 +228,7 @@ func TestParseBounded(t *testing.T) {
 		size += len(req.Updates[i].Data)
 	}
 	if size != 4+(n-1)*2*len(long) {
-		t.Errorf("%d octets of data", size)
+		t.Errorf("the parsed records have %d octets of data, want %d", size, 4+(n-1)*2*len(long))
 	}
 }
 
@@ -257,13 +257,13 @@ func FuzzParse(f *testing.F) {
 		for _, list := range [...][]Record{req.Prerequisites, req.Updates} {
 			for i := range list {
 				if rr := &list[i]; wire.NameLen(rr.Name) != len(rr.Name) {
-					t.Fatalf("owner %x", rr.Name)
+					t.Fatalf("Parse accepted the invalid owner %x", rr.Name)
 				}
 			}
 		}
 		again, err := Parse(messageOf(req.Zone, req.Prerequisites, req.Updates))
 		if err != nil || len(again.Updates) != len(req.Updates) {
-			t.Fatalf("what was read can't be written: %v", err)
+			t.Fatalf("the parsed update changed when it was written and parsed again (error %v)", err)
 		}
 		if _, _, err := Do(z, req, all); err != nil {
 			rcodeOf(t, err)

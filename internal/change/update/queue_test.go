@@ -153,7 +153,7 @@ func TestTogether(t *testing.T) {
 		start := time.Now()
 		a.check(t, "first 0", "second 0", "again 6", "nothing 0", "stranger 5", "third 0", "late 3")
 		if took := time.Since(start); took != 10*time.Millisecond {
-			t.Errorf("it took %v, two rounds are 10 ms", took)
+			t.Errorf("the updates took %v, want 10 ms for two batches", took)
 		}
 		a.checkFailed(t)
 		var sizes []int
@@ -172,7 +172,7 @@ func TestTogether(t *testing.T) {
 			t.Errorf("versions %v by %v", sizes, by)
 		}
 		if z := s.cur; inUse(z, nameOf(t, "n1.example."), wire.TypeANY) || !inUse(z, nameOf(t, "n3.example."), wire.TypeA) {
-			t.Errorf("%q", textsOf(z))
+			t.Errorf("the zone has %q after the batch, want n3 and no n1", textsOf(z))
 		}
 	})
 }
@@ -193,7 +193,7 @@ func TestStoreFails(t *testing.T) {
 		a.check(t, "ok 0", "before 3", "nothing 0", "lost 2", "refused because of it 2", "nothing because of it 2", "lost too 2")
 		a.checkFailed(t, "example. 4 disk full")
 		if s.cur.Serial() != 2 {
-			t.Errorf("serial %d", s.cur.Serial())
+			t.Errorf("the serial is %d after the failed write, want 2", s.cur.Serial())
 		}
 		a.submit(t, u, "next", all, "! n2.example.", "+ n2.example. 60 A 192.0.2.1")
 		a.check(t, "next 0")
@@ -232,7 +232,7 @@ func TestInvalidSteering(t *testing.T) {
 		a.check(t, want...)
 		a.checkFailed(t)
 		if got := s.cur.Serial(); got != 1+101-4 {
-			t.Errorf("serial %d", got)
+			t.Errorf("the serial is %d, want 98: one step for each accepted update", got)
 		}
 		if s.tried > 60 {
 			t.Errorf("%d edits for 100 updates of which three are refused", s.tried)
@@ -274,7 +274,7 @@ func TestBusy(t *testing.T) {
 				a.submit(t, u, "busy", all)
 			}
 			if want := []string{"busy 2", "busy 2", "busy 2"}; !slices.Equal(results(), want) {
-				t.Fatal("those beyond the bound are not turned away")
+				t.Fatal("the three updates beyond MaxWaiting did not all get SERVFAIL")
 			}
 			a.checkFailed(t, "example. 1 more than 4096 updat")
 		}
@@ -283,7 +283,7 @@ func TestBusy(t *testing.T) {
 		fill("+ n2.example. 60 A 192.0.2.1")
 		time.Sleep(7 * time.Millisecond) // the queued updates are being stored
 		if list := a.results(); !slices.Equal(list, []string{"first 0"}) {
-			t.Errorf("%q", list)
+			t.Errorf("%q were answered during the write, want only the first", list)
 		}
 		fill("+ n3.example. 60 A 192.0.2.1")
 		a.wg.Wait()
@@ -291,7 +291,7 @@ func TestBusy(t *testing.T) {
 			t.Errorf("%d were answered, and then %q", waited, list)
 		}
 		if s.cur.Serial() != 4 {
-			t.Errorf("serial %d", s.cur.Serial())
+			t.Errorf("the serial is %d once the queue is empty, want 4", s.cur.Serial())
 		}
 		a.submit(t, u, "after", all)
 		a.check(t, "after 0")
@@ -359,7 +359,7 @@ func TestZonesApart(t *testing.T) {
 			u.Submit([]byte{1, byte(i), 0}, requestOf(t, "+ n.example. 60 A 192.0.2.1"), "", all, func(rcode wire.Rcode, err error) {
 				defer wg.Done()
 				if err != nil {
-					t.Error(rcode, err)
+					t.Errorf("the update failed with RCODE %d: %v", rcode, err)
 				}
 			})
 		}

@@ -27,7 +27,7 @@ func TestRelayChecksResponse(t *testing.T) {
 	} {
 		got, err := NewRelay(nil).Pass(relayed(), 0x1234, func(_ context.Context, msg []byte) ([]byte, error) { return c.edit(bytes.Clone(msg)), nil })
 		if (err == nil) != c.ok || c.ok && !bytes.HasPrefix(got, relayed()[:2]) {
-			t.Errorf("%s: % x, %v", name, got, err)
+			t.Errorf("%s: Pass = % x, %v; want a response with the client's ID: %t", name, got, err, c.ok)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestRelayOnlyOnce(t *testing.T) {
 		var pass func(context.Context, []byte) ([]byte, error)
 		pass = func(_ context.Context, msg []byte) ([]byte, error) {
 			if hops++; hops > 2 {
-				t.Fatal("the update goes round")
+				t.Fatal("the update was relayed more than twice")
 			}
 			return NewRelay(nil).Pass(msg, original, pass)
 		}
@@ -62,7 +62,7 @@ func TestRelayToHangingPrimary(t *testing.T) {
 					return nil, ctx.Err()
 				})
 				if err == nil || time.Since(start) != relayTimeout {
-					t.Errorf("%v after %v", err, time.Since(start))
+					t.Errorf("Pass to a silent primary returned %v after %v, want an error after %v", err, time.Since(start), relayTimeout)
 				}
 			})
 		}

@@ -38,7 +38,7 @@ func testReplays(t *testing.T) {
 	}
 	all.Wait()
 	if n := done.Load(); n != 1 {
-		t.Errorf("done %d times", n)
+		t.Errorf("concurrent copies of an update were applied %d times, want once", n)
 	}
 	once("b", now, wire.RcodeServFail)
 	if got, _ := once("b", now, wire.RcodeNoError); got != wire.RcodeServFail {
@@ -67,7 +67,7 @@ func TestReplaysBounded(t *testing.T) {
 		}
 	}
 	if k := r.of("k."); len(k.seen) != maxSeen || take("k.", 1) {
-		t.Errorf("%d are remembered, and a forgotten one was done again", len(k.seen))
+		t.Errorf("the cache has %d signatures; want %d, and an evicted update refused", len(k.seen), maxSeen)
 	}
 	if !take("other.", 1) {
 		t.Error("an update of another key was refused")

@@ -31,7 +31,7 @@ func nameOf(t fataler, text string) []byte {
 	buf := make([]byte, 256)
 	n, err := dns.PackDomainName(text, buf, 0, nil, false)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("cannot pack the name %s: %v", text, err)
 	}
 	return wire.AppendLower(nil, buf[:n])
 }
@@ -41,12 +41,12 @@ func recordOf(t fataler, text string) Record {
 	t.Helper()
 	rr, err := dns.NewRR(text)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("cannot parse the record %s: %v", text, err)
 	}
 	buf := make([]byte, 70000)
 	end, err := dns.PackRR(rr, buf, 0, nil, false)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("cannot pack the record %s: %v", text, err)
 	}
 	n := wire.NameLen(buf)
 	h := rr.Header()
@@ -65,12 +65,12 @@ func zoneOf(t fataler, lines ...string) *zone.Zone {
 	for _, l := range slices.Concat([]string{fmt.Sprintf(soaFormat, 1)}, base, lines) {
 		r := recordOf(t, l)
 		if p := b.Add(&wire.RR{Owner: r.Name, Type: r.Type, TTL: r.TTL, Data: r.Data}); p != nil {
-			t.Fatalf("%s: %v", l, p)
+			t.Fatalf("cannot add the record %s: %v", l, p)
 		}
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatalf("%v", problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }
@@ -160,7 +160,7 @@ func requestOf(t fataler, ops ...string) *Request {
 	}
 	req, err := Parse(messageOf(nameOf(t, "example."), sections[0], sections[1]))
 	if err != nil {
-		t.Fatalf("%v: %v", ops, err)
+		t.Fatalf("cannot parse the update %v: %v", ops, err)
 	}
 	return req
 }
@@ -193,7 +193,7 @@ func done(t fataler, z *zone.Zone, req *Request, grants Grants) (*zone.Zone, *zo
 	before := textsOf(z)
 	next, changes, err := Do(z, req, grants)
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("the update was refused: %v", err)
 	}
 	if changes.Empty() != (next == z) {
 		t.Fatalf("a new version without changes, or changes without one: %v", changes)
@@ -225,7 +225,7 @@ func checkChanges(t fataler, c *zone.Changeset) {
 		for i := range list {
 			text := fmt.Sprintf("%s %d %d %x", wire.NameString(list[i].Owner), list[i].TTL, list[i].Type, list[i].Data)
 			if seen[text] {
-				t.Fatalf("%s goes and comes, or does so twice", text)
+				t.Fatalf("the changes list %s twice, want once", text)
 			}
 			seen[text] = true
 		}

@@ -54,12 +54,12 @@ func zoneWith(t *testing.T, lines []string) *zone.Zone {
 	for _, l := range lines {
 		r := recordOf(t, l)
 		if p := b.Add(&wire.RR{Owner: r.Name, Type: r.Type, TTL: r.TTL, Data: r.Data}); p != nil {
-			t.Fatalf("%s: %v", l, p)
+			t.Fatalf("cannot add the record %s: %v", l, p)
 		}
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }
@@ -224,10 +224,10 @@ func TestSigned(t *testing.T) {
 		"+ a.example. 90 RRSIG TXT 8 1 300 20300101000000 20200101000000 1 example. AQ=="), all)
 	z, changes := done(t, z, requestOf(t, "+ a.example. 90 RRSIG TXT 8 1 300 20300101000000 20200101000000 1 example. Ag=="), all)
 	if len(changes.Del) != 1 || len(changes.Add) != 2 {
-		t.Errorf("%v", changes)
+		t.Errorf("adding an RRSIG made the changes %v, want only that record and the SOA", changes)
 	}
 	if z, _ = done(t, z, requestOf(t, "- a.example. RRSIG"), all); z.Records() != 3 {
-		t.Errorf("%q", textsOf(z))
+		t.Errorf("deleting the RRSIGs left %q, want 3 records", textsOf(z))
 	}
 }
 
@@ -287,10 +287,10 @@ func TestMany(t *testing.T) {
 	}
 	z, changes := done(t, zoneOf(t), requestOf(t, ops...), all)
 	if z.Serial() != 2 || z.Records() != 1000+3 || len(changes.Add) != 1001 {
-		t.Fatalf("serial %d, %d records, %d come", z.Serial(), z.Records(), len(changes.Add))
+		t.Fatalf("the update gave serial %d with %d records, %d of them added; want 2, 1003 and 1001", z.Serial(), z.Records(), len(changes.Add))
 	}
 	if got := textsOf(z); !slices.Equal(got, textsOf(zoneWith(t, slices.Concat(want, base, []string{fmt.Sprintf(soaFormat, 2)})))) {
-		t.Fatalf("%q", got)
+		t.Fatalf("the zone has %q after the update, want the base records and %q", got, want)
 	}
 	ops = ops[:0]
 	for i := range 2000 {
@@ -298,7 +298,7 @@ func TestMany(t *testing.T) {
 	}
 	ops = slices.Concat(ops, ops) // the second copies already exist
 	if z, _ = done(t, z, requestOf(t, ops...), all); z.Records() != 3000+3 {
-		t.Fatalf("%d records", z.Records())
+		t.Fatalf("adding each record twice gave %d records, want 3003", z.Records())
 	}
 	ops = ops[:2000]
 	for i := range ops {
@@ -315,6 +315,6 @@ func TestMany(t *testing.T) {
 	ops = slices.DeleteFunc(ops, func(s string) bool { return s[0] == '=' })
 	z, changes = done(t, z, requestOf(t, ops...), all)
 	if z.Records() != 2000+3 || len(changes.Del) != 1001 || len(changes.Add) != 1 {
-		t.Fatalf("%d records, %d go, %d come", z.Records(), len(changes.Del), len(changes.Add))
+		t.Fatalf("the update left %d records, removed %d and added %d; want 2003, 1001 and 1", z.Records(), len(changes.Del), len(changes.Add))
 	}
 }

@@ -74,7 +74,7 @@ func TestIncludesAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := replaceFile(path, xxhash.Sum64String(text+"included\n"), []byte("new\n")); err == nil || !strings.Contains(err.Error(), "$INCLUDE") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("replacing a file that starts with %q returned %v, want an error about $INCLUDE", text, err)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func records(t rapid.TB, text string) (list []wire.RR) {
 		return nil
 	}, func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Fatalf("%s\n%s", f, text)
+			t.Fatalf("cannot parse the zone file: %s\n%s", f, text)
 		}
 	})
 	if err != nil {
@@ -57,7 +57,7 @@ func zoneOf(t rapid.TB, text string) *zone.Zone {
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }

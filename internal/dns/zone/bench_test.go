@@ -61,7 +61,7 @@ func BenchmarkLookup(b *testing.B) {
 			for b.Loop() {
 				m := z.Lookup(&names[i&(len(names)-1)])
 				if (m.Kind == Exact) != hit {
-					b.Fatal("wrong answer")
+					b.Fatalf("Lookup returned kind %d; want an exact match: %t", m.Kind, hit)
 				}
 				i++
 			}

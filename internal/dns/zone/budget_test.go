@@ -49,7 +49,7 @@ func TestReadersAllocateNothing(t *testing.T) {
 			t.Errorf("%s: %v allocations", wire.NameString([]byte(asked)), allocs)
 		}
 		if found == 0 {
-			t.Errorf("%s: nothing was looked at", wire.NameString([]byte(asked)))
+			t.Errorf("the look-ups of %s found nothing, so the measurement is void", wire.NameString([]byte(asked)))
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestApplyBudget(t *testing.T) {
 		}
 	}
 	if z.Serial() != changes+2 {
-		t.Errorf("serial %d", z.Serial())
+		t.Errorf("the serial is %d after the changes, want %d", z.Serial(), changes+2)
 	}
 }
 

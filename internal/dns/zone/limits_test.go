@@ -97,12 +97,12 @@ func TestCompileIntoPages(t *testing.T) {
 		for i := range 40_000 {
 			r := rr(string(appendHost(nil, i, apex)), wire.TypeA, 60, address(i))
 			if p := b.Add(&r); p != nil {
-				t.Fatal(p)
+				t.Fatalf("cannot add the record: %v", p)
 			}
 		}
 		z, problems := b.Finish()
 		if len(problems) > 0 {
-			t.Fatal(problems)
+			t.Fatalf("cannot build the zone: %v", problems)
 		}
 		audit(t, z)
 		if z.Names() != 40_001 || z.Records() != 40_002 || len(z.chunks) < 2 || z.index.pages == nil {
@@ -220,7 +220,7 @@ func TestBounds(t *testing.T) {
 			must(t, err)
 			compare(t, z, m, []string{at})
 			if _, err := z.Apply(&Changeset{Add: []wire.RR{test.last}}); err == nil {
-				t.Error("Apply takes one more")
+				t.Error("Apply accepted a record beyond the limit")
 			}
 
 			b := NewBuilder()
@@ -240,7 +240,7 @@ func TestBounds(t *testing.T) {
 				}
 			}
 			if z, problems := b.Finish(); z == nil {
-				t.Fatal(problems)
+				t.Fatalf("cannot build the zone: %v", problems)
 			} else {
 				compare(t, z, m, []string{at})
 			}
@@ -269,7 +269,7 @@ func TestLongSetOfDuplicates(t *testing.T) {
 				must(t, m.add(&r, true))
 			}
 			if p := b.Add(&r); p != nil && p != duplicate {
-				t.Fatal(p)
+				t.Fatalf("cannot add the record: %v", p)
 			} else if p == duplicate {
 				warnings++
 			}
@@ -281,10 +281,10 @@ func TestLongSetOfDuplicates(t *testing.T) {
 		}
 		z, problems := b.Finish()
 		if z == nil {
-			t.Fatal(problems)
+			t.Fatalf("cannot build the zone: %v", problems)
 		}
 		if n := warnings + len(problems); n != 199_000 {
-			t.Errorf("%d of 199000 duplicates were told", n)
+			t.Errorf("%d of 199000 duplicates were reported", n)
 		}
 		compare(t, z, m, []string{at})
 	}
@@ -366,7 +366,7 @@ func TestBuilderPastTags(t *testing.T) {
 		for i := from; i < to; i++ {
 			r := rr(string(appendHost(nil, i, apex)), wire.TypeA, 60, address(i))
 			if p := b.Add(&r); p != nil {
-				t.Fatal(p)
+				t.Fatalf("cannot add the record: %v", p)
 			}
 		}
 	}
@@ -380,7 +380,7 @@ func TestBuilderPastTags(t *testing.T) {
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	if got := dump(z); got != dump(hostsAt(NewBuilder(), apex, 200)) {
 		t.Errorf("the zone is\n%s", got)
@@ -453,7 +453,7 @@ func TestForksStayBounded(t *testing.T) {
 	}
 	audit(t, z)
 	if z.Bytes() > 4*first {
-		t.Errorf("from %d to %d octets", first, z.Bytes())
+		t.Errorf("the changes grew the zone from %d to %d octets, want at most four times as many", first, z.Bytes())
 	}
 }
 
@@ -475,7 +475,7 @@ func TestHostileOrderIsLinear(t *testing.T) {
 		for k := range owners {
 			r.Owner, r.Data = owners[(k*7+i)%names], []byte(address(i))
 			if p := b.Add(&r); p != nil {
-				t.Fatal(p)
+				t.Fatalf("cannot add the record: %v", p)
 			}
 		}
 	}
@@ -486,18 +486,18 @@ func TestHostileOrderIsLinear(t *testing.T) {
 	b.flush()
 	first := b.arena.total
 	if problems := b.merge(); len(problems) > 0 {
-		t.Fatal(problems)
+		t.Fatalf("merging the deferred records failed: %v", problems)
 	}
 	if second, most := b.arena.total-first, names*(each*6+32); second > most {
 		t.Errorf("the merge wrote %d octets, more than %d", second, most)
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	audit(t, z)
 	if z.Records() != names*each+2 {
-		t.Errorf("%d records", z.Records())
+		t.Errorf("the zone has %d records, want %d", z.Records(), names*each+2)
 	}
 }
 

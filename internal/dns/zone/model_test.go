@@ -360,7 +360,7 @@ func compareLookup(t rapid.TB, z *Zone, m *model, exists map[string]bool, name s
 	t.Helper()
 	var n wire.Name
 	if !n.Set([]byte(name)) {
-		t.Fatalf("%q is no name", name)
+		t.Fatalf("%q is not a valid name", name)
 	}
 	kind, node := m.lookup(exists, name)
 	got := z.Lookup(&n)
@@ -437,7 +437,7 @@ func audit(t rapid.TB, z *Zone) {
 		return true
 	})
 	if n := (Node{z.at(tombstone)}).b[0]; n != 0xff {
-		t.Fatalf("slots whose node is gone lead to a name of %d octets", n)
+		t.Fatalf("a tombstone points to a name of %d octets, want 255, which matches no name", n)
 	}
 	if names != z.Names() || z.index.used < z.index.names || z.index.used >= z.index.slots {
 		t.Fatalf("%d names, but the index says %d (%d of %d slots used)", names, z.Names(), z.index.used, z.index.slots)

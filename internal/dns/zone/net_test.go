@@ -37,7 +37,7 @@ func TestNet(t *testing.T) {
 		first, last := versions[0], versions[len(versions)-1]
 		c := net.Undo()
 		if len(versions) == 1 && !c.Empty() {
-			t.Fatalf("no change is undone by %v", c)
+			t.Fatalf("Undo without any change = %v, want nothing", c)
 		}
 		back, err := last.Apply(c)
 		if err != nil {
@@ -60,6 +60,6 @@ func TestNetForgets(t *testing.T) {
 	net.Add(&Changeset{Del: []wire.RR{old}, Add: []wire.RR{www}})
 	net.Add(&Changeset{Del: []wire.RR{www}, Add: []wire.RR{old}})
 	if c := net.Undo(); !c.Empty() {
-		t.Errorf("%v", c)
+		t.Errorf("Undo of two changes that cancel out = %v, want nothing", c)
 	}
 }

@@ -195,10 +195,10 @@ func TestBuilderRefuses(t *testing.T) {
 			complained = complained || !p.Warning
 		}
 		if complained == allFine {
-			t.Fatalf("the Builder complained: %t; the model is content: %t (%v)", complained, allFine, problems)
+			t.Fatalf("the Builder reported a problem: %t, but the model accepts all records: %t (%v)", complained, allFine, problems)
 		}
 		if (z != nil) != keptFine {
-			t.Fatalf("a zone: %t; the model is content with what was taken: %t (%v)", z != nil, keptFine, problems)
+			t.Fatalf("Finish returned a zone: %t, but the model accepts the kept records: %t (%v)", z != nil, keptFine, problems)
 		}
 		if z != nil {
 			compare(t, z, kept, nil)
@@ -352,7 +352,7 @@ func TestDiff(t *testing.T) {
 		}
 		compare(t, z, n, nil)
 		if d := Diff(z, to); !d.Empty() {
-			t.Fatalf("what was made differs by %v", d)
+			t.Fatalf("applying the Diff leaves the difference %v, want none", d)
 		}
 		if del, add := differing(m, n), differing(n, m); len(c.Del) != del || len(c.Add) != add {
 			t.Fatalf("Diff has %d and %d records to go and to come, it takes %d and %d", len(c.Del), len(c.Add), del, add)

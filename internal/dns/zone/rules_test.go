@@ -57,7 +57,7 @@ func TestRules(t *testing.T) {
 		}
 		z := compile(t, NewBuilder(), basics(apex))
 		if _, err := z.Apply(&Changeset{Del: basics(apex)[missing : missing+1]}); err == nil {
-			t.Errorf("Apply takes away record %d", missing)
+			t.Errorf("Apply removed required apex record %d, want an error", missing)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func TestLongSetForgets(t *testing.T) {
 	}
 	for i := range 100 {
 		if p := d.add(record(i), true); p != nil {
-			t.Fatal(p)
+			t.Fatalf("cannot add the record: %v", p)
 		}
 	}
 	if d.sets[0].seen == nil {
@@ -99,14 +99,14 @@ func TestLongSetForgets(t *testing.T) {
 	}
 	for i := range 100 {
 		if p := d.add(record(i), true); p != duplicate {
-			t.Fatalf("record %d twice: %v", i, p)
+			t.Fatalf("adding record %d again returned %v, want a duplicate", i, p)
 		}
 		if i%2 == 0 {
 			if !d.del(record(i)) || d.del(record(i)) {
-				t.Fatalf("record %d cannot go, or twice", i)
+				t.Fatalf("deleting record %d twice did not succeed exactly the first time", i)
 			}
 			if p := d.add(record(i), true); p != nil {
-				t.Fatalf("record %d cannot come again: %v", i, p)
+				t.Fatalf("cannot add record %d again after its deletion: %v", i, p)
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func TestEarlyRecords(t *testing.T) {
 	for i := range MaxEarly {
 		r := rr(string(appendHost(nil, i, apex)), wire.TypeA, 60, address(i))
 		if p := b.Add(&r); p != nil || b.Apex() != nil {
-			t.Fatal(p)
+			t.Fatalf("Add before the SOA returned %v, want no problem and no apex yet", p)
 		}
 	}
 	r := rr(apex, wire.TypeA, 60, address(1))
@@ -131,11 +131,11 @@ func TestEarlyRecords(t *testing.T) {
 	}
 	for _, r := range basics(apex) {
 		if p := b.Add(&r); p != nil {
-			t.Fatal(p)
+			t.Fatalf("cannot add the record: %v", p)
 		}
 	}
 	if z, problems := b.Finish(); z == nil || z.Records() != MaxEarly+2 {
-		t.Fatal(problems)
+		t.Fatalf("Finish reported %v, want a zone with all early records", problems)
 	}
 
 	b.Reset(0)
@@ -154,11 +154,11 @@ func TestRefusedAside(t *testing.T) {
 	add := func(r wire.RR) *Problem { return b.Add(&r) }
 	for _, r := range append(basics(apex), rr(a, wire.TypeA, 60, address(1)), rr(apex, wire.TypeA, 60, address(1))) {
 		if p := add(r); p != nil {
-			t.Fatal(p)
+			t.Fatalf("cannot add the record: %v", p)
 		}
 	}
 	if p := add(rr(a, wire.TypeCNAME, 60, apex)); p != cnameConflict {
-		t.Errorf("a CNAME: %v", p)
+		t.Errorf("adding a CNAME beside an address returned %v, want a conflict", p)
 	}
 	if p := add(rr(a, wire.TypeTXT, 60, strings.Repeat("x", 65_534))); p != setTooLong {
 		t.Errorf("a record of 65534 octets: %v", p)
@@ -168,6 +168,6 @@ func TestRefusedAside(t *testing.T) {
 	}
 	z, problems := b.Finish()
 	if z == nil || len(problems) > 0 || z.Records() != 5 {
-		t.Fatal(problems)
+		t.Fatalf("Finish reported %v, want no problems and 5 records", problems)
 	}
 }

@@ -85,7 +85,7 @@ func TestAskedAfterCommand(t *testing.T) {
 			t.Fatalf("asked %d times when the first step went down", w.asked)
 		}
 		if out, err := w.Failback(FailbackOrder{Name: "db.a.example", To: "192.0.2.3"}); err != nil || out.Refused {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("Failback = %+v, %v; want it accepted", out, err)
 		}
 		w.serves(t, "on command", "192.0.2.3")
 		w.answer()
@@ -106,7 +106,7 @@ func TestDrainedIsNotGone(t *testing.T) {
 		w.states[1], w.states[2] = health.Down, health.Down
 		w.ApplyVerdicts()
 		if out, err := w.Drain(DrainOrder{Name: "192.0.2.1", Force: true}); err != nil || out.Refused {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("Drain = %+v, %v; want it accepted", out, err)
 		}
 		w.serves(t, "with all others down", "192.0.2.1")
 		sleep(time.Minute)
@@ -123,7 +123,7 @@ func TestCommandsAreCounted(t *testing.T) {
 		w := wait(t)
 		for i, to := range []string{"192.0.2.2", "192.0.2.3", "192.0.2.1"} {
 			if out, err := w.Failback(FailbackOrder{Name: "db.a.example", To: to}); err != nil || out.Refused {
-				t.Fatalf("%+v, %v", out, err)
+				t.Fatalf("Failback = %+v, %v; want a switch to %s", out, err, to)
 			}
 			if s := activeSteps(w)[0]; s.Step != to || s.Commands != uint64(i+1) || s.Turns != 0 {
 				t.Errorf("after %d commands: %+v", i+1, s.FailoverState)

@@ -48,7 +48,7 @@ func TestDueTimesAreLetGo(t *testing.T) {
 		serve("b.example.", 24)
 	}
 	if n := k.due.Len(); n != 2 {
-		t.Errorf("%d times are waited for, of two failovers", n)
+		t.Errorf("%d updates are scheduled for two failovers, want 2", n)
 	}
 }
 

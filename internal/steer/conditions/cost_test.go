@@ -67,7 +67,7 @@ func programOf(tb testing.TB, origin, text string) *steer.Program {
 	}
 	z, problems := build.Finish()
 	if z == nil {
-		tb.Fatal(problems)
+		tb.Fatalf("cannot build the zone: %v", problems)
 	}
 	p, found := steer.Compile(z, steer.Options{})
 	if p == nil {

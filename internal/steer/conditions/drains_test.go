@@ -101,7 +101,7 @@ func TestSpan(t *testing.T) {
 		begin := clock()
 		out, err := b.Drain(DrainOrder{Name: "LON", Zone: "A.example", At: begin.Add(10 * time.Minute), For: time.Hour, Reason: "new switch"})
 		if err != nil || out.Refused || out.Unstored != "" || len(out.Places) != 1 {
-			t.Fatalf("%+v %v", out, err)
+			t.Fatalf("Drain = %+v, %v; want a stored drain of one site", out, err)
 		}
 		want := health.Drain{Zone: "a.example.", Name: "lon", From: begin.Add(10 * time.Minute), Until: begin.Add(70 * time.Minute), Reason: "new switch"}
 		if out.Drains[0] != want || s.known.Drains[0] != want {
@@ -109,27 +109,27 @@ func TestSpan(t *testing.T) {
 		}
 		sleep(10*time.Minute - time.Second)
 		if b.drained("a.example.", "lon") {
-			t.Error("it is drained too early")
+			t.Error("lon is drained a second before the drain starts")
 		}
 		if left := b.World().Clock - clock().UnixMilli(); left < 1000 || left > 1100 {
 			t.Errorf("answers count down from %d ms later", left)
 		}
 		sleep(time.Second)
 		if !b.drained("a.example.", "lon") || b.drained("b.example.", "lon") {
-			t.Error("it is not drained in time, or in another zone")
+			t.Error("at the drain's start, lon is not drained in a.example, or also in b.example")
 		}
 		sleep(time.Hour - time.Second)
 		if len(b.list()) != 1 || !b.drained("a.example.", "lon") {
-			t.Error("it has ended too early")
+			t.Error("the drain has ended a second early")
 		}
 		sleep(time.Second)
 		if b.Save(); len(b.list()) != 0 || b.drained("a.example.", "lon") || len(s.known.Drains) != 0 {
-			t.Errorf("it has not ended: %v, stored %v", b.list(), s.known.Drains)
+			t.Errorf("after the drain's end, %v are listed and %v stored; want none, and lon in service", b.list(), s.known.Drains)
 		}
 		before := b.World()
 		sleep(10 * time.Hour)
 		if b.World() != before {
-			t.Error("nothing is to come, and still something is done")
+			t.Error("the World was replaced although no drain is scheduled")
 		}
 		for _, text := range []string{"drain set", "drain started", "drain ended", `reason="new switch"`} {
 			if strings.Count(b.log.String(), text) != 1+strings.Count(text, "reason")*2 {
@@ -154,15 +154,15 @@ func TestClockSetBack(t *testing.T) {
 		b.enforce(n)
 		b.mu.Unlock()
 		if !b.drained("a.example.", "lon") {
-			t.Error("it does not begin by the clock")
+			t.Error("the drain did not start when the wall clock reached its time")
 		}
 		b.ApplyVerdicts()
 		if b.drained("a.example.", "lon") {
-			t.Error("it is in force before its time")
+			t.Error("the drain is in force before its start")
 		}
 		sleep(7 * 24 * time.Hour)
 		if !b.drained("a.example.", "lon") {
-			t.Error("it does not begin again")
+			t.Error("the drain did not start again when its time came")
 		}
 	})
 }
@@ -176,19 +176,19 @@ func TestRefused(t *testing.T) {
 		for _, o := range []DrainOrder{{Name: "nyc"}, {Name: "nyc", Force: true, DryRun: true}, {Name: "lon", DryRun: true}} {
 			out, err := b.Drain(o)
 			if err != nil || out.Refused != (o.Name == "nyc" && !o.Force) || len(out.Effects) == 0 {
-				t.Errorf("%+v: %+v %v", o, out, err)
+				t.Errorf("Drain(%+v) = %+v, %v; want effects, and a refusal only for nyc without Force", o, out, err)
 			}
 			if len(b.list()) != 0 || b.World() != before || s.saves != 0 {
 				t.Errorf("%+v changed something: %v", o, b.list())
 			}
 		}
 		if out, err := b.Drain(DrainOrder{Name: "nyc", Force: true}); err != nil || out.Refused || !b.drained("a.example.", "nyc") {
-			t.Errorf("forced: %+v %v", out, err)
+			t.Errorf("Drain with Force = %+v, %v; want nyc drained", out, err)
 		}
 		// A drain without an end time stays active.
 		sleep(1000 * time.Hour)
 		if !b.drained("a.example.", "nyc") {
-			t.Error("it ended")
+			t.Error("a drain without a duration ended within 1,000 hours")
 		}
 	})
 }
@@ -209,11 +209,11 @@ func TestUndrain(t *testing.T) {
 			t.Errorf("dry run: %+v %v", out, err)
 		}
 		if out, err := b.Undrain("B.example", "Lon", false); err != nil || len(out.Drains) != 1 || b.drained("b.example.", "lon") || !b.drained("a.example.", "lon") {
-			t.Errorf("one zone's: %+v %v", out, err)
+			t.Errorf("Undrain in b.example = %+v, %v; want only that zone's drain cancelled", out, err)
 		}
 		drain(DrainOrder{Name: "lon", For: time.Hour}) // also drain it in all zones
 		if out, err := b.Undrain("a.example.", "lon", false); err != nil || len(out.Drains) != 1 || len(out.Others) != 1 || !b.drained("a.example.", "lon") {
-			t.Errorf("%+v %v", out, err)
+			t.Errorf("Undrain in a.example = %+v, %v; want one drain cancelled, and that for all zones kept", out, err)
 		}
 		for _, tt := range []struct{ zone, name, want string }{
 			{"a.example.", "lon", "lon is drained in all zones; omit --zone to cancel the drain"},
@@ -228,7 +228,7 @@ func TestUndrain(t *testing.T) {
 		// A drain can be cancelled after its zone is removed.
 		b.vanish()
 		if out, err := b.Undrain("", "lon", false); err != nil || len(out.Drains) != 1 || len(s.known.Drains) != 0 {
-			t.Errorf("of a zone that has gone: %+v %v", out, err)
+			t.Errorf("Undrain after the zone's removal = %+v, %v; want the drain cancelled and none stored", out, err)
 		}
 	})
 }
@@ -258,10 +258,10 @@ func TestErrors(t *testing.T) {
 		}
 		b.vanish()
 		if _, err := b.Drain(DrainOrder{Name: "lon"}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses") {
-			t.Errorf("without any: %v", err)
+			t.Errorf("Drain without zones = %v, want an error that no policy uses sites", err)
 		}
 		if len(b.list()) != 0 || b.Unstored() != "no store is available" {
-			t.Errorf("%v %s", b.list(), b.Unstored())
+			t.Errorf("invalid commands left the drains %v and Unstored = %q, want none and a missing store", b.list(), b.Unstored())
 		}
 	})
 }
@@ -277,29 +277,29 @@ func TestStore(t *testing.T) {
 		}}}
 		b := start(t, &s)
 		if len(b.list()) != 2 || b.Unstored() != "" || !b.drained("a.example.", "lon") || b.drained("a.example.", "web1") {
-			t.Errorf("%v %s", b.list(), b.Unstored())
+			t.Errorf("the start restored %v with Unstored = %q, want two drains and only lon drained", b.list(), b.Unstored())
 		}
 		s.fails = errors.New("the disk is full")
 		if out, err := b.Drain(DrainOrder{Name: "nyc", Force: true}); err != nil || out.Unstored != "the disk is full" || !b.drained("a.example.", "nyc") {
-			t.Errorf("%+v %v", out, err)
+			t.Errorf("Drain on a full disk = %+v, %v; want it in force, with the store's error", out, err)
 		}
 		if out, err := b.Undrain("", "nyc", false); err != nil || out.Unstored != "the disk is full" {
-			t.Errorf("%+v %v", out, err)
+			t.Errorf("Undrain on a full disk = %+v, %v; want success, with the store's error", out, err)
 		}
 		if strings.Count(b.log.String(), "event=conditions-store-failed") != 1 {
-			t.Errorf("told, but not once: %s", b.log)
+			t.Errorf("want the store's failure logged once, got: %s", b.log)
 		}
 		sleep(time.Hour)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") {
-			t.Error("what is not stored is not in force")
+			t.Error("after an hour on a full disk, lon is still drained or web1 is not")
 		}
 		s.fails = nil
 		if out, err := b.Undrain("", "web1", false); err != nil || out.Unstored != "" || len(s.known.Drains) != 0 {
-			t.Errorf("%+v %v %v", out, err, s.known.Drains)
+			t.Errorf("Undrain on a repaired disk = %+v, %v, and %v are stored; want none", out, err, s.known.Drains)
 		}
 		broken := start(t, &store{fails: errors.New("corrupt")})
 		if len(broken.list()) != 0 || broken.Unstored() != "corrupt" || !strings.Contains(broken.log.String(), "so nothing is drained: corrupt") {
-			t.Errorf("%v %s %s", broken.list(), broken.Unstored(), broken.log)
+			t.Errorf("a corrupt store gave the drains %v and Unstored = %q, want none and the cause in the log: %s", broken.list(), broken.Unstored(), broken.log)
 		}
 	})
 }
@@ -324,22 +324,22 @@ func TestForeign(t *testing.T) {
 			t.Errorf("ours %+v, stored %+v, theirs %+v", b.list(), s.known.Drains, b.foreign())
 		}
 		if _, err := b.Undrain("", "lon", false); err == nil || !strings.Contains(err.Error(), "primary") {
-			t.Errorf("taking back what is theirs: %v", err)
+			t.Errorf("Undrain of a transferred drain = %v, want a referral to the primary", err)
 		}
 		before := b.World()
 		if b.SetForeign("a.example.", slices.Clone(theirs)); b.World() != before {
-			t.Error("the same again was put into force anew")
+			t.Error("SetForeign with the same drains made a new World")
 		}
 		sleep(time.Hour)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") || len(b.foreign()) != 0 {
 			t.Errorf("after its time: %+v, theirs %+v", b.Places(), b.foreign())
 		}
 		if _, err := b.Undrain("", "lon", false); err == nil || strings.Contains(err.Error(), "primary") {
-			t.Errorf("taking back what is over: %v", err)
+			t.Errorf("Undrain of an ended drain = %v, want an error without a referral to the primary", err)
 		}
 		b.SetForeign("a.example.", nil)
 		if len(b.foreign()) != 0 || b.drained("a.example.", "lon") {
-			t.Errorf("taken back: %+v", b.foreign())
+			t.Errorf("SetForeign(nil) left %+v, want no drains and lon in service", b.foreign())
 		}
 	})
 }
@@ -353,7 +353,7 @@ func TestIsolated(t *testing.T) {
 		drain := func(o DrainOrder, isolated bool) {
 			t.Helper()
 			if out, err := b.Drain(o); err != nil || out.Drains[0].Isolated != isolated {
-				t.Errorf("%+v %v", out, err)
+				t.Errorf("Drain = %+v, %v; want Isolated to be %t", out, err, isolated)
 			}
 		}
 		drain(DrainOrder{Name: "web1", For: time.Hour}, false)

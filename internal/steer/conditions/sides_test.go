@@ -67,7 +67,7 @@ func TestTold(t *testing.T) {
 				bad = !strings.Contains(lines[j], step.want[j])
 			}
 			if bad {
-				t.Errorf("%d: told %q, want %q", i, lines, step.want)
+				t.Errorf("step %d logged %q, want %q", i, lines, step.want)
 			}
 		}
 	})

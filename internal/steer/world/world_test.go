@@ -169,7 +169,7 @@ func TestTableOfMany(t *testing.T) {
 		old, oldZones, table = table, maps.Clone(zones), next
 	}
 	if old == table {
-		t.Fatal("nothing changed")
+		t.Fatal("With returned the same table, want a copy")
 	}
 }
 
@@ -193,7 +193,7 @@ func compiled(t testing.TB, apex string) *zone.Zone {
 	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeNS, TTL: 60, Data: []byte{0}})
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }
@@ -271,7 +271,7 @@ func BenchmarkChange(b *testing.B) {
 		i++
 	}
 	if table.Len() != 100_000 {
-		b.Fatalf("%d zones", table.Len())
+		b.Fatalf("the table has %d zones, want 100,000", table.Len())
 	}
 }
 
@@ -285,7 +285,7 @@ func BenchmarkFind(b *testing.B) {
 	i := 0
 	for b.Loop() {
 		if s, _ := table.Find(&names[i&(len(names)-1)], false); s == nil {
-			b.Fatal("no zone")
+			b.Fatal("Find missed a zone that is in the table")
 		}
 		i++
 	}
