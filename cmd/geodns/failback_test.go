@@ -75,7 +75,7 @@ func TestFailback(t *testing.T) {
 	}
 	restart()
 	serves("nyc", "")
-	if !strings.Contains(s.log.String(), "active failover target restored") {
+	if !strings.Contains(s.log.String(), "active failover step restored") {
 		t.Errorf("the log:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"

@@ -87,7 +87,7 @@ func TestCopyOfRemovedZone(t *testing.T) {
 	states, _ := store.Entries()
 	for _, st := range states { // 31 days pass
 		st.From = st.From.Add(-31 * 24 * time.Hour)
-		if err := store.PutEntry(st); err != nil {
+		if err := store.ReplaceEntries([]zonestore.Entry{st}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -108,7 +108,7 @@ func (l *library) file(text string) {
 	if program == nil && len(problems) > 0 {
 		l.t.Fatal(problems)
 	}
-	l.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program, File: source, By: "a.example.zone"}})
+	l.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program, FileHash: source, By: "a.example.zone"}})
 	l.Storage.Flush()
 }
 

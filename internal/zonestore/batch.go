@@ -105,26 +105,22 @@ func (s *Store) run(list []*request) []uint64 {
 
 // transact executes requests in one transaction.
 func (s *Store) transact(list []*request) (dead []uint64, err error) {
-	var notes []byte
-	var zoneDelta int
+	b := &batch{s: s, heads: map[string]*head{}}
 	err = s.write(func(tx *bolt.Tx) error {
-		b := &batch{s: s, tx: tx, heads: map[string]*head{}}
+		b.tx = tx
 		for _, r := range list {
 			r.err = r.do(b)
 			if b.err != nil {
 				return b.err
 			}
 		}
-		dead = b.dead
-		err := b.finish()
-		notes, zoneDelta = b.notes, b.zoneDelta
-		return err
+		return b.finish()
 	})
 	if err == nil {
-		s.serials.makeRoom(zoneDelta)
-		s.appendSerials(notes)
+		s.serials.makeRoom(b.zoneDelta)
+		s.appendSerials(b.notes)
 	}
-	return dead, err
+	return b.dead, err
 }
 
 // batch is a transaction that several requests share.
@@ -170,11 +166,9 @@ func (b *batch) put(bucket string, key, blob []byte) {
 	if b.err != nil {
 		return
 	}
-	in := b.tx.Bucket([]byte(bucket))
-	if in == nil {
-		if in, b.err = b.tx.CreateBucket([]byte(bucket)); b.err != nil {
-			return
-		}
+	var in *bolt.Bucket
+	if in, b.err = b.tx.CreateBucketIfNotExists([]byte(bucket)); b.err != nil {
+		return
 	}
 	if bucket == bucketContents || bucket == bucketChanges {
 		// Most keys are inserted in ascending order.
@@ -195,7 +189,9 @@ func (b *batch) finish() error {
 		if !b.hasZone([]byte(apex)) {
 			b.zoneDelta++
 		}
-		b.s.members.apply(apex, h)
+		if m, ok := b.s.members.Load(apex); ok {
+			h.member = m.(Member)
+		}
 		blob := append(make([]byte, sealSize), encodeHead(h)...)
 		b.put(bucketZones, []byte(apex), blob)
 		if h.known {
@@ -255,11 +251,7 @@ func (s *Store) hold(apex []byte) (*head, error) {
 	// reader is counted.
 	s.gens.mu.Lock()
 	defer s.gens.mu.Unlock()
-	var h *head
-	err := s.look(func(tx *bolt.Tx) (err error) {
-		h, err = readHead(tx, apex)
-		return err
-	})
+	h, err := s.head(apex)
 	if err != nil {
 		return nil, s.cannotRead(apex, err)
 	}

@@ -2,9 +2,10 @@ package zonestore
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -14,8 +15,7 @@ import (
 const sealSize = 4
 
 func seal(bucket, key string, payload []byte) []byte {
-	blob := binary.LittleEndian.AppendUint32(make([]byte, 0, sealSize+len(payload)), checksum(bucket, key, payload))
-	return append(blob, payload...)
+	return sealed(bucket, key, slices.Concat(make([]byte, sealSize), payload))
 }
 
 // unseal verifies a blob's checksum and returns its payload without copying. A nil blob is reported
@@ -46,24 +46,10 @@ func checksum(bucket, key string, payload []byte) uint32 {
 
 // keyText formats a key for messages, using hexadecimal for binary keys.
 func keyText(key string) string {
-	for i := range len(key) {
-		if key[i] < ' ' || key[i] > '~' {
-			return fmt.Sprintf("%x", key)
-		}
+	if strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return fmt.Sprintf("%x", key)
 	}
 	return key
-}
-
-// damage is an error that describes how a file is corrupt.
-type damage struct{ what string }
-
-func (d damage) Error() string { return d.what }
-
-func damagef(format string, args ...any) error { return damage{fmt.Sprintf(format, args...)} }
-
-func isDamage(err error) bool {
-	var d damage
-	return errors.As(err, &d)
 }
 
 // Strings and entries are length-prefixed. Numbers are varints. Times are microseconds since the
@@ -103,15 +89,18 @@ func (d *decoder) uvarint() uint64 {
 	return v
 }
 
-// count reads the number of entries that follow. Each takes at least one octet.
-func (d *decoder) count() int {
+// atMost reads a number that must not exceed a limit.
+func (d *decoder) atMost(limit uint64) uint64 {
 	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
+	if n > limit {
 		d.fail()
 		return 0
 	}
-	return int(n)
+	return n
 }
+
+// count reads the number of entries that follow. Each takes at least one octet, as the number does.
+func (d *decoder) count() int { return int(d.atMost(uint64(max(0, len(d.rest)-1)))) }
 
 func (d *decoder) octet() byte {
 	if len(d.rest) == 0 {
@@ -123,9 +112,8 @@ func (d *decoder) octet() byte {
 	return b
 }
 
-// octets reads a length-prefixed slice without copying.
-func (d *decoder) octets() []byte {
-	n := d.uvarint()
+// take reads n octets without copying.
+func (d *decoder) take(n uint64) []byte {
 	if n > uint64(len(d.rest)) {
 		d.fail()
 		return nil
@@ -135,17 +123,8 @@ func (d *decoder) octets() []byte {
 	return b
 }
 
-// octets8 reads a slice with a one-byte length prefix.
-func (d *decoder) octets8() []byte {
-	n := int(d.octet())
-	if n > len(d.rest) {
-		d.fail()
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
+// octets reads a length-prefixed slice without copying.
+func (d *decoder) octets() []byte { return d.take(d.uvarint()) }
 
 func (d *decoder) text() string { return string(d.octets()) }
 
@@ -165,9 +144,6 @@ func (d *decoder) time() time.Time {
 // entry returns a decoder for the next entry, so that trailing fields from a newer release can be
 // skipped.
 func (d *decoder) entry() *decoder {
-	e := &decoder{rest: d.octets()}
-	if d.err != nil {
-		e.fail()
-	}
-	return e
+	rest := d.octets()
+	return &decoder{rest, d.err}
 }

@@ -79,18 +79,15 @@ func (b *batch) replace(h *head, kind Kind, c stored) {
 }
 
 // lookup returns a zone's head, or an empty head if it is missing or corrupt.
-func (s *Store) lookup(apex []byte) (h head, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		found, err := readHead(tx, apex)
-		switch {
-		case err == nil:
-			h = *found
-		case isDamage(err), errors.Is(err, ErrNotFound):
-			err = nil
-		}
-		return err
-	})
-	return h, err
+func (s *Store) lookup(apex []byte) (head, error) {
+	h, err := s.head(apex)
+	switch {
+	case err == nil:
+		return *h, nil
+	case isDamage(err), errors.Is(err, ErrNotFound):
+		return head{}, nil
+	}
+	return head{}, fmt.Errorf("cannot read %s: %w", s.path, err)
 }
 
 // snapshotWriter writes a zone's records under a new generation, which stays invisible to readers
@@ -228,9 +225,13 @@ func (s *Store) read(apex []byte, c *stored, rec func(*wire.RR) error) (Content,
 	var rr wire.RR
 	records := 0
 	for i := range c.blobs {
-		var err error
-		if buf, err = s.blob(apex, bucketContents, contentKey(c.gen, i), buf[:0]); err != nil {
-			return Content{}, err
+		err := s.look(func(tx *bolt.Tx) error {
+			payload, err := get(tx, bucketContents, string(contentKey(c.gen, i)))
+			buf = append(buf[:0], payload...) // a copy, so that slow readers don't block writers
+			return err
+		})
+		if err != nil {
+			return Content{}, s.cannotRead(apex, err)
 		}
 		for u.reset(buf); len(u.rest) > 0; records++ {
 			if _, err := u.next(&rr); err != nil {
@@ -245,19 +246,6 @@ func (s *Store) read(apex []byte, c *stored, rec func(*wire.RR) error) (Content,
 		return Content{}, s.cannotRead(apex, damagef("incomplete zone snapshot: found %d of %d records", records, c.Records))
 	}
 	return c.Content, nil
-}
-
-// blob appends a copy of a blob's payload to a buffer, so that slow readers don't block writers.
-func (s *Store) blob(apex []byte, bucket string, key, to []byte) ([]byte, error) {
-	err := s.look(func(tx *bolt.Tx) error {
-		payload, err := get(tx, bucket, string(key))
-		to = append(to, payload...)
-		return err
-	})
-	if err != nil {
-		return nil, s.cannotRead(apex, err)
-	}
-	return to, nil
 }
 
 // cannotRead wraps a read error with the zone name and the store's path.

@@ -6,7 +6,7 @@
 //
 //	meta      layout, zones        the layout version; the number of zones
 //	verdicts  all                  every verdict
-//	verdicts  memory               steering memory, such as the active failover targets
+//	verdicts  memory               steering memory, such as the active failover steps
 //	amendments snapshot, offset    changes to the two entries above (see AmendVerdicts)
 //	state     all                  every active command
 //	zones     apex                 references to the zone's data (see head)

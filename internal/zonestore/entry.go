@@ -30,7 +30,7 @@ func (k Key) Compare(o Key) int {
 // check for expiry.
 type Entry struct {
 	Key
-	// Value is the command's argument, such as the failover target to activate.
+	// Value is the command's argument, such as the failover step to activate.
 	Value string
 	// From and Until are when the command takes effect and expires, with microsecond precision. A
 	// zero From means immediately, and a zero Until means never.
@@ -58,9 +58,6 @@ func (s *Store) Entries() (all []Entry, err error) {
 	return all, err
 }
 
-// PutEntry stores a command, replacing any with the same key.
-func (s *Store) PutEntry(state Entry) error { return s.ReplaceEntries([]Entry{state}, nil) }
-
 // ReplaceEntries atomically deletes the commands in forget and stores those in keep, replacing any
 // with the same keys.
 func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
@@ -81,8 +78,8 @@ func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
 		}
 		all = slices.DeleteFunc(all, func(s Entry) bool { return forgotten[s.Key] })
 		for _, state := range keep {
-			state.newer = nil // only readStates may set fields from newer releases
-			i, found := find(all, state.Key)
+			state.newer = nil // only decodeEntries may set fields from newer releases
+			i, found := slices.BinarySearchFunc(all, state.Key, Entry.Compare)
 			if found {
 				all[i] = state
 			} else {
@@ -100,10 +97,6 @@ func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
 		s.appendSerials(note)
 	}
 	return err
-}
-
-func find(all []Entry, k Key) (int, bool) {
-	return slices.BinarySearchFunc(all, k, func(s Entry, k Key) int { return s.Compare(k) })
 }
 
 func (s *Entry) check() error {

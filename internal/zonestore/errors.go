@@ -26,9 +26,6 @@ var (
 	ErrCorrupt = errors.New("the store is corrupt")
 )
 
-// Is reports whether target is ErrCorrupt.
-func (d damage) Is(target error) bool { return target == ErrCorrupt }
-
 // fault wraps a sentinel error with a more specific message.
 type fault struct {
 	kind error
@@ -41,6 +38,11 @@ func (f *fault) Is(target error) bool { return errors.Is(f.kind, target) }
 func faultf(kind error, format string, args ...any) error {
 	return &fault{kind, fmt.Sprintf(format, args...)}
 }
+
+// damagef returns an error that describes how a file is corrupt.
+func damagef(format string, args ...any) error { return faultf(ErrCorrupt, format, args...) }
+
+func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) }
 
 // cannotWrite adds the cause and a remedy to the error of a failed transaction.
 func (s *Store) cannotWrite(err error) error {

@@ -95,13 +95,20 @@ type head struct {
 func (h *head) has(k Kind) bool { return h.contents[k].gen != 0 }
 
 // generations returns the generations that the head references.
-func (h *head) generations() (list []uint64) {
-	for _, gen := range []uint64{h.contents[Current].gen, h.contents[Seed].gen, h.journal} {
-		if gen != 0 {
-			list = append(list, gen)
-		}
+func (h *head) generations() []uint64 {
+	return slices.DeleteFunc([]uint64{h.contents[Current].gen, h.contents[Seed].gen, h.journal}, func(gen uint64) bool { return gen == 0 })
+}
+
+// advance counts a change that was appended to the journal.
+func (h *head) advance(e *entry) {
+	h.next++
+	h.tail, h.source = e.Version, e.Source
+	h.octets += e.size
+	if h.has(Current) {
+		h.behind += e.size
+	} else {
+		h.replay = h.next
 	}
-	return list
 }
 
 // resetHistory restarts history at v and returns the obsolete generations.
@@ -125,28 +132,13 @@ func (d *decoder) version() Version {
 	return Version{Serial: d.number32(), At: d.time(), Origin: Origin(d.text()), By: d.text(), Note: d.text()}
 }
 
-func (d *decoder) number32() uint32 {
-	n := d.uvarint()
-	if n > 1<<32-1 {
-		d.fail()
-	}
-	return uint32(n)
-}
+func (d *decoder) number32() uint32 { return uint32(d.atMost(1<<32 - 1)) }
 
 // size decodes a byte count or an entry count.
-func (d *decoder) size() int64 {
-	n := d.uvarint()
-	if n > 1<<62 {
-		d.fail()
-		return 0
-	}
-	return int64(n)
-}
+func (d *decoder) size() int64 { return int64(d.atMost(1 << 62)) }
 
 func (d *decoder) hash() (h Hash) {
-	for i := range h {
-		h[i] = d.octet()
-	}
+	copy(h[:], d.take(uint64(len(h))))
 	return h
 }
 
@@ -244,6 +236,15 @@ func readHead(tx *bolt.Tx, apex []byte) (*head, error) {
 		}
 	}
 	return nil, ErrNotFound
+}
+
+// head is like readHead, in a transaction of its own.
+func (s *Store) head(apex []byte) (h *head, err error) {
+	err = s.look(func(tx *bolt.Tx) (err error) {
+		h, err = readHead(tx, apex)
+		return err
+	})
+	return h, err
 }
 
 func openHead(apex string, blob []byte) (*head, error) {

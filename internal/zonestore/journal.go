@@ -77,16 +77,8 @@ func (b *batch) append(apex []byte, list []*packed) error {
 			h.journal, h.first, h.oldest, h.octets = b.s.newGeneration(), h.next, p.From, 0
 		}
 		b.putChange(h.journal, h.next, p)
-		h.next++
-		h.octets += p.size
-		if h.has(Current) {
-			h.behind += p.size
-		} else {
-			h.replay = h.next
-		}
+		h.advance(&p.entry)
 	}
-	last := list[len(list)-1]
-	h.tail, h.source = last.Version, last.Source
 	b.trim(&h, l)
 	b.setHead(apex, &h)
 	return nil
@@ -102,15 +94,11 @@ func (s *Store) Begin(apex []byte, v Version, source Hash) error {
 		if err != nil {
 			return err
 		}
-		if h.has(Seed) {
-			b.replace(&h, Seed, stored{})
-		}
+		b.replace(&h, Seed, stored{})
 		if h.known && h.tail.Serial == v.Serial && !h.lost {
 			h.source = source
 		} else {
-			if h.has(Current) {
-				b.replace(&h, Current, stored{})
-			}
+			b.replace(&h, Current, stored{})
 			b.dead = append(b.dead, h.resetHistory(v, source, journal)...)
 		}
 		b.setHead(apex, &h)
@@ -268,24 +256,24 @@ func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change)
 }
 
 // changes calls f for change n and all later changes. Change n must start at the given serial.
-func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Change) error) error {
-	r := changeReader{s: s, apex: apex, h: h, n: n}
+func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Change) error) (err error) {
 	if h.octets >= largeRead {
 		defer s.releasePages()
 	}
-	for r.n < h.next {
-		next, err := r.next()
-		if err != nil {
-			return err
+	for ahead := []*packed(nil); n < h.next; n, ahead = n+1, ahead[1:] {
+		if len(ahead) == 0 {
+			if ahead, err = s.readAhead(apex, h, n); err != nil {
+				return s.cannotRead(apex, err)
+			}
 		}
-		e := &next.entry
+		e := &ahead[0].entry
 		if e.From != from {
 			return s.cannotRead(apex, damagef("journal entry starts at serial %d, expected %d", e.From, from))
 		}
 		if e.Cut {
 			return s.cannotRead(apex, ErrNotFound)
 		}
-		c, err := unpack(apex, e, next.blobs)
+		c, err := unpack(apex, e, ahead[0].blobs)
 		if err != nil {
 			return s.cannotRead(apex, err)
 		}
@@ -300,55 +288,27 @@ func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Cha
 	return nil
 }
 
-// readAhead is the number of journal bytes read per transaction.
-const readAhead = blobSize
-
-// changeReader reads changes in order, using short transactions.
-type changeReader struct {
-	s     *Store
-	apex  []byte
-	h     *head
-	n     uint64 // number of the next change
-	ahead []*packed
-}
-
-func (r *changeReader) next() (*packed, error) {
-	if len(r.ahead) == 0 {
-		if err := r.fill(); err != nil {
-			return nil, err
-		}
-	}
-	f := r.ahead[0]
-	r.ahead = r.ahead[1:]
-	r.n++
-	return f, nil
-}
-
-// fill reads the next changes, about readAhead bytes, in one transaction.
-func (r *changeReader) fill() error {
-	err := r.s.look(func(tx *bolt.Tx) error {
-		if gone, err := r.gone(tx); gone || err != nil {
+// readAhead reads about blobSize bytes of changes from number n on, in one short transaction.
+func (s *Store) readAhead(apex []byte, h *head, n uint64) (list []*packed, err error) {
+	err = s.look(func(tx *bolt.Tx) error {
+		if gone, err := trimmed(tx, apex, h.journal, n); gone || err != nil {
 			return errors.Join(err, ErrNotFound)
 		}
-		size := int64(0)
-		for n := r.n; n < r.h.next && size < readAhead; n++ {
+		for size := int64(0); n < h.next && size < blobSize; n++ {
 			// Copy the blobs out of the transaction, so that slow readers don't block writers.
-			p, err := assemble(r.h.journal, n, func(key string) ([]byte, error) {
+			p, err := assemble(h.journal, n, func(key string) ([]byte, error) {
 				payload, err := get(tx, bucketChanges, key)
 				return bytes.Clone(payload), err
 			})
 			if err != nil {
 				return err
 			}
-			r.ahead = append(r.ahead, p)
+			list = append(list, p)
 			size += p.size
 		}
 		return nil
 	})
-	if err != nil {
-		return r.s.cannotRead(r.apex, err)
-	}
-	return nil
+	return list, err
 }
 
 // assemble reads a change and its records, calling read for each blob.
@@ -366,13 +326,13 @@ func assemble(journal, n uint64, read func(key string) ([]byte, error)) (*packed
 	return p, err
 }
 
-// gone reports whether the next change was trimmed after the zone's head was read.
-func (r *changeReader) gone(tx *bolt.Tx) (bool, error) {
-	h, err := readHead(tx, r.apex)
+// trimmed reports whether change n was dropped after the zone's head was read.
+func trimmed(tx *bolt.Tx, apex []byte, journal, n uint64) (bool, error) {
+	h, err := readHead(tx, apex)
 	if errors.Is(err, ErrNotFound) {
 		return false, nil
 	}
-	return err == nil && h.journal == r.h.journal && r.n < h.first, err
+	return err == nil && h.journal == journal && n < h.first, err
 }
 
 // History returns summaries of a zone's last n versions, newest first.
@@ -386,8 +346,7 @@ func (s *Store) History(apex []byte, n int) (list []Summary, err error) {
 		for i := h.next; i > h.first && len(list) < n; i-- {
 			e, err := readEntry(tx, h.journal, i-1)
 			if err != nil {
-				// Stop here if the change was trimmed concurrently.
-				if gone, _ := (&changeReader{s: s, apex: apex, h: h, n: i - 1}).gone(tx); gone {
+				if gone, _ := trimmed(tx, apex, h.journal, i-1); gone {
 					return nil
 				}
 				return err

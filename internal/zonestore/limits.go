@@ -84,14 +84,11 @@ func (s *Store) limits(h *head) bounds {
 // costly. Append starts to fail if the backlog grows to several times this threshold.
 func (s *Store) NeedsCompaction(apex []byte) (bool, error) {
 	h, err := s.lookup(apex)
-	if err != nil || !h.has(Current) {
-		return false, err
-	}
-	l := s.limits(&h)
-	return s.due(&h, l), nil
+	return s.due(&h), err
 }
 
-func (s *Store) due(h *head, l bounds) bool {
+func (s *Store) due(h *head) bool {
+	l := s.limits(h)
 	return h.has(Current) && (h.behind > min(max(4<<20, h.contents[Current].Octets), l.octets/2) ||
 		h.next-h.replay > max(20_000, l.changes/2) || h.tail.Serial-h.contents[Current].Serial >= 1<<30)
 }

@@ -12,6 +12,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"geodns/internal/base/osfile"
 )
 
 const (
@@ -84,7 +86,7 @@ func isUnwritable(err error) bool {
 func openReadOnly(path string, log *slog.Logger, wait time.Duration, why error) (*Store, error) {
 	s := newStore(path, log)
 	s.readOnly = why
-	if err := s.load(wait); err != nil {
+	if err := s.load(os.O_RDONLY, wait); err != nil {
 		s.abandon()
 		return nil, fmt.Errorf("%w; opening it read-only also failed: %w", why, err)
 	}
@@ -110,7 +112,7 @@ var errRebuilt = fmt.Errorf("%w by a rebuilt one", errReopen)
 // store from the recoverable data and returns errReopen.
 func existing(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	s := newStore(path, log)
-	err := s.load(wait)
+	err := s.load(os.O_RDWR, wait)
 	if err == nil {
 		return s, nil
 	}
@@ -123,13 +125,13 @@ func existing(path string, log *slog.Logger, wait time.Duration) (*Store, error)
 
 // load opens and fully verifies an existing file. After an error, the file stays locked until
 // abandon is called.
-func (s *Store) load(wait time.Duration) error {
+func (s *Store) load(access int, wait time.Duration) error {
 	all, err := readSerials(s.path + serialsSuffix)
 	if err != nil {
 		return err
 	}
 	err = s.open(s.path, func() (*os.File, error) {
-		f, err := openLocked(s.path, s.access(), wait)
+		f, err := openLocked(s.path, access, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -321,12 +323,7 @@ func recoveryStatus(payload []byte) string {
 
 // syncDir flushes the directory that contains path to disk.
 func syncDir(path string) error {
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	if err := d.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) {
+	if err := osfile.SyncDir(filepath.Dir(path)); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) {
 		return err
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/needs"
 )
 
 // Regression: the service could not open a store that root had created or rebuilt.
@@ -16,7 +18,7 @@ func TestRootCreatesFilesForTheService(t *testing.T) {
 	const service = 65534
 	dir := t.TempDir()
 	if os.Geteuid() != 0 || os.Chown(dir, service, service) != nil {
-		t.Skip("needs root")
+		needs.Unmet(t, "root, to create files of another user")
 	}
 	path := filepath.Join(dir, "db")
 	for _, how := range []string{"created", "rebuilt in root's directory"} {
@@ -58,7 +60,7 @@ func TestPlantedLinks(t *testing.T) {
 func TestRootFollowsOnlyItsOwnLinks(t *testing.T) {
 	dir, victim, log := t.TempDir(), filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler)
 	if os.Geteuid() != 0 || os.Chown(dir, 65534, 65534) != nil {
-		t.Skip("needs root")
+		needs.Unmet(t, "root, to create files of another user")
 	}
 	open := func(path string) error {
 		s, err := Open(path, log)

@@ -141,7 +141,7 @@ func (u *unpacker) next(rr *wire.RR) (flags byte, err error) {
 
 func (u *unpacker) nextOwner() error {
 	head, tail := int(u.octet()), int(u.octet())
-	middle := u.octets8()
+	middle := u.take(uint64(u.octet()))
 	before := u.owner[:len(u.owner)-len(u.apex)]
 	if u.err != nil {
 		return u.err

@@ -185,14 +185,7 @@ func (w *salvageIndex) head(apex string) (newest *head, sure bool) {
 		if c == nil || c.From != newest.tail.Serial {
 			break
 		}
-		newest.next++
-		newest.tail, newest.source = c.Version, c.Source
-		newest.octets += c.size
-		if newest.has(Current) {
-			newest.behind += c.size
-		} else {
-			newest.replay = newest.next
-		}
+		newest.advance(&c.entry)
 	}
 	return newest, known && (newest.tail.Serial == n.serial || wire.NewerSerial(newest.tail.Serial, n.serial))
 }
@@ -231,11 +224,9 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 		// Changes that precede a gap in the journal are unusable.
 		for n := h.next; n > h.first; n-- {
 			if w.change(h, n-1) == nil {
-				h.first, h.begin = n, Version{}
+				h.first, h.begin, h.oldest = n, Version{}, h.tail.Serial
 				if n < h.next {
 					h.oldest = w.change(h, n).From
-				} else {
-					h.oldest = h.tail.Serial
 				}
 				break
 			}

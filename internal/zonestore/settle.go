@@ -25,9 +25,6 @@ func (s *Store) finishOpen() {
 		s.gens.last = max(s.gens.last, last)
 		return nil
 	})
-	if s.readOnly != nil {
-		return
-	}
 	markRunning(s.file, true)
 	if err == nil && older {
 		err = s.update(upgrade)

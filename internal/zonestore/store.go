@@ -66,7 +66,7 @@ type Store struct {
 	staging    sync.Mutex                // held by appendStaged, whose calls would overwrite each other's blobs
 	gens       generations
 	timers     waitingTimers
-	members    members
+	members    sync.Map // the Member from SetMembers for each head that is written, by apex
 	serials    serialFile
 	logged     sync.Map // names of zones that were logged as corrupt
 }
@@ -97,14 +97,6 @@ func (s *Store) unlinked() error {
 		s.log.Error("store file was deleted or replaced; refusing updates", "event", "store-deleted", "file", s.path, "error", errUnlinked)
 	}
 	return errUnlinked
-}
-
-// access returns the access mode to pass to os.OpenFile.
-func (s *Store) access() int {
-	if s.readOnly != nil {
-		return os.O_RDONLY
-	}
-	return os.O_RDWR
 }
 
 // BeginShutdown signals that this process is shutting down, so that another process opening the
@@ -270,15 +262,9 @@ func check(tx *bolt.Tx, all map[string]serialEntry) error {
 	if err := checkLayout(tx); err != nil {
 		return err
 	}
-	payload, err := get(tx, bucketVerdicts, keyAll)
-	if err == nil {
-		_, err = decodeVerdicts(payload)
-	}
+	_, err := readVerdicts(tx)
 	if err == nil {
 		_, err = readMemory(tx)
-	}
-	if err == nil {
-		_, _, err = readAmendments(tx)
 	}
 	if err == nil {
 		_, err = readEntries(tx)
@@ -353,7 +339,7 @@ func checkLayout(tx *bolt.Tx) error {
 			"file format %d.%d is too new (this release supports %s); upgrade geodns, or set \"store\" to another path in geodns.yaml",
 			major, minor, layout())
 	}
-	for _, name := range zoneBuckets() {
+	for _, name := range zoneBuckets {
 		if minor >= 1 && tx.Bucket([]byte(name)) == nil {
 			return damagef("bucket %s is missing", name)
 		}
@@ -361,10 +347,8 @@ func checkLayout(tx *bolt.Tx) error {
 	return nil
 }
 
-// zoneBuckets returns the buckets added in layout 1.1.
-func zoneBuckets() []string {
-	return []string{bucketZones, bucketContents, bucketChanges, bucketTimers}
-}
+// zoneBuckets lists the buckets added in layout 1.1.
+var zoneBuckets = []string{bucketZones, bucketContents, bucketChanges, bucketTimers}
 
 // upgrade brings a new file, or one with an older minor version, to the current layout.
 func upgrade(tx *bolt.Tx) error {
@@ -373,7 +357,7 @@ func upgrade(tx *bolt.Tx) error {
 			return err
 		}
 	}
-	for _, name := range zoneBuckets() {
+	for _, name := range zoneBuckets {
 		if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
 			return err
 		}

@@ -201,7 +201,7 @@ func TestModel(t *testing.T) {
 			"": func(*rapid.T) {
 				var want []Entry
 				for _, state := range states {
-					i, _ := find(want, state.Key)
+					i, _ := slices.BinarySearchFunc(want, state.Key, Entry.Compare)
 					want = append(want[:i], append([]Entry{state}, want[i:]...)...)
 				}
 				holds(t, s, verdicts, want)
@@ -583,3 +583,6 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// PutEntry stores one command.
+func (s *Store) PutEntry(e Entry) error { return s.ReplaceEntries([]Entry{e}, nil) }

@@ -111,15 +111,10 @@ func (s *Store) Timers(apex []byte) (t Timers, ok bool, err error) {
 		return t.truncated(), true, nil
 	}
 	err = s.view(func(tx *bolt.Tx) error {
-		b := tx.Bucket([]byte(bucketTimers))
-		if b == nil {
+		if b := tx.Bucket([]byte(bucketTimers)); b == nil || b.Get(apex) == nil {
 			return nil
 		}
-		blob := b.Get(apex)
-		if blob == nil {
-			return nil
-		}
-		payload, err := unseal(bucketTimers, string(apex), blob)
+		payload, err := get(tx, bucketTimers, string(apex))
 		if err == nil {
 			t, err = decodeTimers(payload)
 		}

@@ -49,18 +49,20 @@ const (
 // Verdicts returns the verdicts last passed to SetVerdicts, as changed by AmendVerdicts.
 func (s *Store) Verdicts() (all []Verdict, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
-		payload, err := get(tx, bucketVerdicts, keyAll)
-		if err == nil {
-			all, err = decodeVerdicts(payload)
-		}
-		if err != nil {
-			return err
-		}
-		later, _, err := readAmendments(tx)
-		all = amended(all, later)
+		all, err = readVerdicts(tx)
 		return err
 	})
 	return all, err
+}
+
+func readVerdicts(tx *bolt.Tx) ([]Verdict, error) {
+	payload, err := get(tx, bucketVerdicts, keyAll)
+	if err != nil {
+		return nil, err
+	}
+	all, err := decodeVerdicts(payload)
+	later, _, laterErr := readAmendments(tx)
+	return amended(all, later), cmp.Or(err, laterErr)
 }
 
 // FitVerdicts separates the verdicts that fit within the limits of SetVerdicts from those that
@@ -192,16 +194,11 @@ func decodeVerdicts(payload []byte) ([]Verdict, error) {
 }
 
 func decodeVerdict(e *decoder, checks []string) (v Verdict, err error) {
-	n := int(e.octet())
-	if n > len(e.rest) {
-		e.fail()
-		n = 0
-	}
-	addr, ok := netip.AddrFromSlice(e.rest[:n])
+	n := e.octet()
+	addr, ok := netip.AddrFromSlice(e.take(uint64(n)))
 	if e.err == nil && !ok {
 		return v, damagef("invalid health state: address is %d bytes long", n)
 	}
-	e.rest = e.rest[n:]
 	check := e.uvarint()
 	v = Verdict{Addr: addr, State: e.octet(), Since: e.time(), Seen: e.time(), Turned: e.time(), Damping: e.octet()}
 	if len(e.rest) > 0 { // since layout 1.2

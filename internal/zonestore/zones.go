@@ -36,7 +36,6 @@ type ZoneInfo struct {
 // Zones lists the stored zones in no particular order. It logs and skips those with a corrupt head.
 func (s *Store) Zones() (list []ZoneInfo, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
-		list = nil
 		return eachHead(tx, func(apex []byte, h *head, err error) error {
 			if err != nil {
 				_ = s.corruptZone(apex, err)
@@ -51,11 +50,7 @@ func (s *Store) Zones() (list []ZoneInfo, err error) {
 
 // Zone describes one stored zone, or returns ErrNotFound.
 func (s *Store) Zone(apex []byte) (ZoneInfo, error) {
-	var h *head
-	err := s.look(func(tx *bolt.Tx) (err error) {
-		h, err = readHead(tx, apex)
-		return err
-	})
+	h, err := s.head(apex)
 	if err != nil {
 		return ZoneInfo{}, s.cannotRead(apex, err)
 	}
@@ -93,7 +88,7 @@ func (s *Store) info(apex []byte, h *head) ZoneInfo {
 	z := ZoneInfo{
 		Apex: slices.Clone(apex), Newest: h.tail, Source: h.source,
 		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
-		Due: s.due(h, s.limits(h)), Removed: h.removed, Member: h.member,
+		Due: s.due(h), Removed: h.removed, Member: h.member,
 	}
 	if h.has(Current) {
 		z.Current = &h.contents[Current].Content
@@ -144,7 +139,7 @@ func (s *Store) editHeads(apexes [][]byte, edit func(*head)) error {
 // not an error.
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
-	s.members.forget(string(apex))
+	s.members.Delete(string(apex))
 	forgotten := line(string(apex), serialEntry{})
 	s.appendSerials(forgotten) // record the removal first in case of a crash; repeated below to follow any writes in flight
 	s.serials.sync()
@@ -224,7 +219,7 @@ func (s *Store) loaded(apex []byte, z *zone.Zone, err error) (*zone.Zone, error)
 	if err == nil {
 		return z, nil
 	}
-	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) {
+	if errors.Is(err, ErrNotFound) || isDamage(err) {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%s: stored zone %s is invalid: %w", s.path, wire.NameString(apex), err)

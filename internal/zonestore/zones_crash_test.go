@@ -204,7 +204,7 @@ func strandedIn(t *testing.T, path string) (n int) {
 	t.Helper()
 	s := newStore(path, (&logged{}).logger())
 	defer s.abandon()
-	if err := s.load(0); err != nil {
+	if err := s.load(os.O_RDWR, 0); err != nil {
 		// There may be no file yet.
 		return 0
 	}
@@ -370,8 +370,7 @@ func TestFullDisk(t *testing.T) {
 	// Mounting fails without permission, or if the root directory is not a mount point.
 	if errors.Is(err, unix.EPERM) || bytes.Contains(out, []byte(unix.EPERM.Error())) || bytes.Equal(bytes.TrimSpace(out), []byte(unix.EINVAL.Error())) {
 		// TestNoSpace covers similar cases with a file size limit.
-		t.Logf("NOT TESTED: no file system can be mounted here: %v, %s", err, out)
-		return
+		t.Skipf("no file system can be mounted here: %v, %s", err, out)
 	}
 	lines := slices.Collect(strings.Lines(string(out)))
 	// Ignore the log lines about failing to write the serials file.

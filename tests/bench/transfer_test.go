@@ -35,7 +35,7 @@ func BenchmarkTransfer(b *testing.B) {
 				begin := time.Now()
 				out, err := exec.Command("dig", "@127.0.0.1", "-p", fmt.Sprint(port), "+noall", "+stats", "example.com", "AXFR").CombinedOutput()
 				if took += time.Since(begin); err != nil || !strings.Contains(string(out), "records") {
-					b.Fatalf("%v\n%s", err, out)
+					b.Fatalf("the transfer failed: %v\n%s", err, out)
 				}
 			}
 			b.ReportMetric(took.Seconds()/float64(b.N), "s/axfr")
@@ -105,7 +105,7 @@ func BenchmarkUpdates(b *testing.B) {
 					m.SetTsig("farm.", dns.HmacSHA256, 300, time.Now().Unix())
 					client := &dns.Client{Timeout: 10 * time.Second, TsigSecret: map[string]string{"farm.": secret}}
 					if reply, _, err := client.Exchange(m, fmt.Sprintf("127.0.0.1:%d", port)); err != nil || reply.Rcode != dns.RcodeSuccess {
-						b.Errorf("%v %v", reply, err)
+						b.Errorf("the update got %v, %v; want NOERROR", reply, err)
 						return
 					}
 				}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/miekg/dns"
+
+	"geodns/internal/dns/dnsclient"
 )
 
 // ipv4Only has only the addresses 192.0.0.170 and 192.0.0.171, so its AAAA records reveal DNS64 (RFC 7050 2.2).
@@ -16,11 +18,11 @@ var wellKnownNAT64 = netip.MustParsePrefix("64:ff9b::/47")
 
 // withoutDNS64 removes the addresses that a resolver has made from A records (RFC 6147 5.1.7). They work
 // only behind its NAT64 gateway. The CD bit would prevent them too, but it turns validation off.
-func withoutDNS64(ctx context.Context, server string, addrs []netip.Addr) []netip.Addr {
+func withoutDNS64(ctx context.Context, server netip.AddrPort, addrs []netip.Addr) []netip.Addr {
 	addrs = slices.DeleteFunc(addrs, wellKnownNAT64.Contains)
 	if slices.ContainsFunc(addrs, netip.Addr.Is6) {
 		// A resolver for internal names may not answer this, which must not fail the look-up.
-		if response, err := exchange(ctx, new(dns.Msg).SetQuestion(ipv4Only, dns.TypeAAAA), server); err == nil {
+		if response, err := (dnsclient.Client{}).Exchange(ctx, server, new(dns.Msg).SetQuestion(ipv4Only, dns.TypeAAAA)); err == nil {
 			for _, rr := range response.Answer {
 				addrs = slices.DeleteFunc(addrs, nat64Prefix(addressOf(rr)).Contains)
 			}

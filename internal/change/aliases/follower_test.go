@@ -51,7 +51,9 @@ func start(t testing.TB, store *zonestore.Store) *server {
 func startWith(t testing.TB, o publish.Options) *server {
 	s, live := &server{t: t, queries: map[uint16]int{}}, world.NewCurrent()
 	s.keeper = conditions.New(live, conditions.Options{Health: s})
-	o.Health, o.Failed = s, func(_ []byte, what publish.Trouble, err error) { t.Errorf("publishing reported the failure %q: %v", what, err) }
+	o.Health, o.Failed = s, func(_ []byte, what publish.Trouble, err error) {
+		t.Errorf("publishing reported the failure %q: %v", what, err)
+	}
 	s.Publisher = publish.New(s.keeper, o)
 	s.follower = New(Options{
 		Zones: s.Aliases, World: live, Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
@@ -129,7 +131,7 @@ func change(t testing.TB, origin, text string) publish.Change {
 	if z == nil {
 		t.Fatalf("cannot build the zone: %v", problems)
 	}
-	return publish.Change{Apex: z.Apex(), Zone: z, File: uint64(len(text))}
+	return publish.Change{Apex: z.Apex(), Zone: z, FileHash: uint64(len(text))}
 }
 
 func (s *server) load(text string) { s.Publish([]publish.Change{change(s.t, "shop.test.", text)}) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,16 +12,11 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/change/settings"
+	"geodns/internal/dns/dnsclient"
 )
 
-const (
-	// queryTimeout limits one attempt, and queryAttempts the attempts at each resolver.
-	queryTimeout  = 2 * time.Second
-	queryAttempts = 2
-	// udpSize avoids fragmentation (RFC 9715 3.2).
-	udpSize    = 1232
-	resolvConf = "/etc/resolv.conf"
-)
+// queryAttempts limits the attempts at each resolver.
+const queryAttempts = 2
 
 // Reply is what a resolver says about the addresses of one family. Without any, the host has none.
 type Reply struct {
@@ -42,18 +36,16 @@ func Asker(s *settings.Current) func(ctx context.Context, host string, t uint16)
 // ask queries a resolver for a host's A or AAAA records. The zero address selects the system's resolvers.
 // The standard library's resolver is not used, because it hides the TTL and reads /etc/hosts.
 func ask(ctx context.Context, resolver netip.AddrPort, host string, t uint16) (r Reply, err error) {
-	servers := []string{resolver.String()}
-	if !resolver.IsValid() {
-		if servers, err = systemResolvers(resolvConf); err != nil {
-			return r, err
-		}
+	servers, err := dnsclient.Resolvers(resolver, dnsclient.ResolvConf)
+	if err != nil {
+		return r, err
 	}
-	query := new(dns.Msg).SetQuestion(host, t).SetEdns0(udpSize, false)
+	query := new(dns.Msg).SetQuestion(host, t).SetEdns0(dnsclient.UDPSize, false)
 	for range queryAttempts {
 		lost := false
 		for _, server := range servers {
 			var response *dns.Msg
-			if response, err = exchange(ctx, query, server); err != nil {
+			if response, err = (dnsclient.Client{}).Exchange(ctx, server, query); err != nil {
 				lost = true
 			} else if r, err = readReply(response, host, t); err == nil {
 				r.Addrs = withoutDNS64(ctx, server, r.Addrs)
@@ -66,43 +58,6 @@ func ask(ctx context.Context, resolver netip.AddrPort, host string, t uint16) (r
 		}
 	}
 	return Reply{}, err
-}
-
-func systemResolvers(path string) (servers []string, err error) {
-	conf, err := dns.ClientConfigFromFile(path)
-	if err != nil || len(conf.Servers) == 0 {
-		return nil, errors.New("no name server in " + path)
-	}
-	for _, server := range conf.Servers[:min(len(conf.Servers), 3)] { // as many as the C library uses
-		servers = append(servers, net.JoinHostPort(server, conf.Port))
-	}
-	return servers, nil
-}
-
-// exchange sends a query over UDP, and again over TCP if the response is truncated.
-func exchange(ctx context.Context, query *dns.Msg, server string) (*dns.Msg, error) {
-	response, err := exchangeOver(ctx, "udp", query, server)
-	if response != nil && response.Truncated {
-		response, err = exchangeOver(ctx, "tcp", query, server)
-	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Timeout() {
-		return nil, errors.New("timeout")
-	} else if ok {
-		return nil, op.Err // the rest of the text names a random port
-	}
-	return response, err
-}
-
-func exchangeOver(ctx context.Context, network string, query *dns.Msg, server string) (*dns.Msg, error) {
-	client := &dns.Client{Net: network, Timeout: queryTimeout}
-	conn, err := client.DialContext(ctx, server)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	response, _, err := client.ExchangeWithConnContext(ctx, query, conn)
-	return response, err
 }
 
 // readReply follows the CNAMEs in a response from host to its addresses.

@@ -3,10 +3,6 @@ package aliases
 import (
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -82,19 +78,6 @@ func TestTruncatedReplyIsAskedOverTCP(t *testing.T) {
 	go func() { _ = dns.ActivateAndServe(tcp, nil, handler) }()
 	if r, err := ask(t.Context(), at, "a.x.", dns.TypeA); err != nil || len(r.Addrs) != 2 {
 		t.Errorf("got %v, %v", r, err)
-	}
-}
-
-func TestSystemResolvers(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "resolv.conf")
-	if _, err := systemResolvers(path); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("without the file: %v", err)
-	}
-	if err := os.WriteFile(path, []byte("search example.\nnameserver 127.0.0.53\nnameserver ::1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := systemResolvers(path); !slices.Equal(got, []string{"127.0.0.53:53", "[::1]:53"}) {
-		t.Errorf("got %v, %v", got, err)
 	}
 }
 

@@ -203,7 +203,7 @@ func (ld *Loader) expectZones() (copies [][]byte) {
 			if publish.SourceOf(z).Modified {
 				ld.zones.Edit(z.Apex, func(x *zoneState) { x.rolledBack, x.followed = true, true })
 			}
-		case fleet.Leads && publish.SourceOf(z).File == 0: // no file has been loaded for it
+		case fleet.Leads && publish.SourceOf(z).Inherited(): // no file has been loaded for it
 		case z.Newest.At.IsZero(), rules.Lists(string(z.Apex)),
 			z.Newest.Origin == zonestore.FromCommand && z.Newest.By == primary.ByCatalog:
 		default:

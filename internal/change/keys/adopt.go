@@ -30,10 +30,9 @@ func keysOf(z *zone.Zone) (list []public) {
 }
 
 func greatestTTL(z *zone.Zone) (ttl time.Duration) {
-	z.Each(func(_ []byte, s *zone.RRset) bool {
+	for _, s := range z.Each {
 		ttl = max(ttl, seconds(s.TTL))
-		return true
-	})
+	}
 	return ttl
 }
 

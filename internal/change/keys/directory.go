@@ -88,8 +88,7 @@ func (d directory) readPairs(names ...string) ([]*pair, error) {
 
 // findPairs returns a zone's keys among the named files. A crash may have left one file of a key.
 func (d directory) findPairs(s *state, names []string) (pairs []*pair, err error) {
-	var whole []string
-	var halves []string
+	var whole, halves []string
 	for _, file := range names {
 		name, isKey := control.KeyName(file)
 		switch {

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/zone"
 )
 
@@ -20,7 +20,7 @@ type strippingResolver struct {
 	always bool
 }
 
-func (s strippingResolver) exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (s strippingResolver) exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
 	r, err := s.network.exchange(ctx, d, to, q)
 	if err == nil && (s.always || !q.CheckingDisabled) {
 		r.Answer = slices.DeleteFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG })

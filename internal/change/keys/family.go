@@ -38,15 +38,6 @@ func enclosing(w *world.World, apex []byte) (*zone.Zone, zone.Match) {
 	return s.Zone, s.Zone.Lookup(&name)
 }
 
-func setAt(z *zone.Zone, name []byte, t wire.Type) (set zone.RRset) {
-	if z.Contains(name) {
-		if node, ok := z.Find(name); ok {
-			set, _ = node.Set(t)
-		}
-	}
-	return set
-}
-
 // childFaults finds the children that resolvers reject once their parent is secure.
 type childFaults struct {
 	mu       sync.Mutex
@@ -75,7 +66,7 @@ func (f *childFaults) of(parent string, w *world.World, cfg *config.Config) []st
 			f.byParent[above] = append(f.byParent[above],
 				fmt.Sprintf("zone %s is served here but not delegated, which validating resolvers reject; add its NS records to %s",
 					name, above))
-		case m.Label == 0 && !s.Zone.Signed() && setAt(z, s.Apex(), wire.TypeDS).Records != nil:
+		case m.Label == 0 && !s.Zone.Signed() && z.Set(s.Apex(), wire.TypeDS).Records != nil:
 			f.byParent[above] = append(f.byParent[above],
 				fmt.Sprintf("zone %s has a DS but is not signed, which validating resolvers reject; remove the DS from %s", name, above))
 		}
@@ -88,7 +79,7 @@ func (f *childFaults) of(parent string, w *world.World, cfg *config.Config) []st
 }
 
 func dsRecords(z *zone.Zone, child []byte) (list []*dns.DS) {
-	for data := range wire.Records(setAt(z, child, wire.TypeDS).Records) {
+	for data := range wire.Records(z.Set(child, wire.TypeDS).Records) {
 		list = append(list, &dns.DS{
 			KeyTag: binary.BigEndian.Uint16(data), Algorithm: data[2], DigestType: data[3],
 			Digest: fmt.Sprintf("%X", data[4:]),
@@ -107,7 +98,7 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 	p := delegation{known: true, local: true}
 	var own []*dns.DS
 	if served {
-		own, p.ttl = dsRecords(z, apexOf(name)), seconds(setAt(z, apexOf(name), wire.TypeDS).TTL)
+		own, p.ttl = dsRecords(z, apexOf(name)), seconds(z.Set(apexOf(name), wire.TypeDS).TTL)
 	}
 	var mu sync.Mutex
 	others := ob.each(ctx, z, func(to netip.AddrPort) verdict {
@@ -187,7 +178,7 @@ func (k *Keeper) releaseChildren(e *entry) {
 func (s *state) droppedDS(w *world.World) []string {
 	apex := apexOf(s.Zone)
 	z, m := enclosing(w, apex)
-	if !s.HasDS || !dnssec.Managed(z) || m.Kind != zone.Cut || m.Label != 0 || setAt(z, apex, wire.TypeDS).Records != nil {
+	if !s.HasDS || !dnssec.Managed(z) || m.Kind != zone.Cut || m.Label != 0 || z.Set(apex, wire.TypeDS).Records != nil {
 		return nil
 	}
 	return []string{

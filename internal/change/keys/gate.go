@@ -107,32 +107,7 @@ func (g *gate) finish() {
 func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error {
 	g, ev, was := &e.gate, e.gate.seen, e.state
 	w := ev.newest(&was)
-	var before *zone.Zone
-	if w != nil {
-		before = w.Zone
-	} else if !last.Signed() || was.behind(last) {
-		before = was.foreign(last)
-	}
-	s, pairs, err := k.files.candidate(e.state, before)
-	if err != nil && w != nil && g.confirmed {
-		s, pairs, err = k.files.candidate(e.state, nil)
-		for _, rival := range ev.rivals(&was) {
-			s = s.dismiss(keysOf(rival.Zone))
-		}
-	} else if err == nil && w != nil && ev.rightDS(&was) {
-		s = s.keepZSK(&was, last)
-	}
-	switch {
-	case err != nil && w != nil:
-		err = fmt.Errorf("%s answers with other keys: %w; to replace those keys instead, run %s", w.from, err, was.command("confirm"))
-	case err != nil:
-	case ev.wrongDS(&s) && !g.forced:
-		err = fmt.Errorf(`the parent's DS names key %d, which is not here, so signing would break the zone; `+
-			`run geodns dnssec import with its key files, or see "A lost key" in dnssec.md`, ev.ds[0].KeyTag)
-	case was.Doubt == contradicted && w == nil && !ev.answered() && !g.confirmed:
-		err = fmt.Errorf("its keys were found to be wrong, and neither the parent nor all name servers answer now; "+
-			"once you have checked the keys with dig, run %s", was.command("confirm"))
-	}
+	s, pairs, err := g.choose(&k.files, was, w, last)
 	if err != nil {
 		return ev.refusal(&was, w, last, k.Publisher.Serving(last.Apex()), err)
 	}
@@ -160,6 +135,38 @@ func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error 
 		return noFirstKey{err}
 	}
 	return nil
+}
+
+// choose returns the state that the answers allow after was, and the keys to store for it. w is the newest rival, or nil.
+func (g *gate) choose(files *Files, was state, w *witness, last *zone.Zone) (state, []*pair, error) {
+	ev := g.seen
+	var before *zone.Zone
+	if w != nil {
+		before = w.Zone
+	} else if !last.Signed() || was.behind(last) {
+		before = was.foreign(last)
+	}
+	s, pairs, err := files.candidate(was, before)
+	if err != nil && w != nil && g.confirmed {
+		s, pairs, err = files.candidate(was, nil)
+		for _, rival := range ev.rivals(&was) {
+			s = s.dismiss(keysOf(rival.Zone))
+		}
+	} else if err == nil && w != nil && ev.rightDS(&was) {
+		s = s.keepZSK(&was, last)
+	}
+	switch {
+	case err != nil && w != nil:
+		err = fmt.Errorf("%s answers with other keys: %w; to replace those keys instead, run %s", w.from, err, was.command("confirm"))
+	case err != nil:
+	case ev.wrongDS(&s) && !g.forced:
+		err = fmt.Errorf(`the parent's DS names key %d, which is not here, so signing would break the zone; `+
+			`run geodns dnssec import with its key files, or see "A lost key" in dnssec.md`, ev.ds[0].KeyTag)
+	case was.Doubt == contradicted && w == nil && !ev.answered() && !g.confirmed:
+		err = fmt.Errorf("its keys were found to be wrong, and neither the parent nor all name servers answer now; "+
+			"once you have checked the keys with dig, run %s", was.command("confirm"))
+	}
+	return s, pairs, err
 }
 
 // keepZSK returns s with the ZSK of was still published, if last has it: caches hold its signatures.

@@ -139,9 +139,14 @@ func (k *Keeper) install(e *entry, pairs []*pair, last *zone.Zone, ev *evidence,
 			s = s.end(now)
 		}
 	}
+	return k.replace(e, s, pairs, before, ev, force)
+}
+
+// replace adopts imported keys in place of those of s, unless the parent's DS contradicts them. before may be nil.
+func (k *Keeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone, ev *evidence, force bool) error {
 	// A roll-over whose new key is lost can be abandoned until the parent has that key's DS.
 	unneeded := slices.DeleteFunc(keysOf(before), func(p public) bool { return !force && (len(ev.ds) == 0 || p.namedByAny(s.Zone, ev.ds)) })
-	adopted, err := s.adopt(pairs, before, unneeded, now)
+	adopted, err := s.adopt(pairs, before, unneeded, time.Now())
 	if ev.wrongDS(&adopted) && !force &&
 		(err == nil || !slices.ContainsFunc(pairs, func(p *pair) bool { return p.namedByAny(s.Zone, ev.ds) })) {
 		return errors.Join(err,

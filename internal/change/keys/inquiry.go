@@ -3,7 +3,6 @@ package keys
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnsclient"
 )
 
 // This file asks the gate's questions in the background.
@@ -261,9 +261,9 @@ func (k *Keeper) release(list ...*entry) {
 // unplugged is a network that only notes that it was needed.
 type unplugged struct{ needed atomic.Bool }
 
-func (u *unplugged) exchange(context.Context, *net.Dialer, netip.AddrPort, *dns.Msg) (*dns.Msg, error) {
+func (u *unplugged) exchange(context.Context, dnsclient.Client, netip.AddrPort, *dns.Msg) (*dns.Msg, error) {
 	u.needed.Store(true)
-	return nil, errTimeout
+	return nil, dnsclient.ErrTimeout
 }
 
 // Start signs the zones about which there is nobody to ask, so that they are served from the first

@@ -18,9 +18,11 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/world"
+	"geodns/tests/needs"
 )
 
 func TestBINDSignsWithOurFiles(t *testing.T) {
+	needs.Programs(t, "dnssec-signzone", "dnssec-dsfromkey")
 	t.Parallel()
 	for name, algorithm := range map[string]uint8{example: dns.ECDSAP256SHA256, "0/25.2.0.192.in-addr.arpa.": dns.ED25519, ".": dns.RSASHA256, "_a-b.example.": dns.ECDSAP384SHA384} {
 		dir, p := t.TempDir(), must(generate(name, algorithm, nil))
@@ -163,7 +165,4 @@ func TestParentOverSockets(t *testing.T) {
 			t.Errorf("parent(%s) = %+v, want %+v", name, p, want)
 		}
 	}
-	conf := filepath.Join(t.TempDir(), "resolv.conf")
-	must(0, os.WriteFile(conf, []byte("# local\nnameserver 192.0.2.53\nnameserver 2001:db8::53\noptions edns0\n"), 0o600))
-	contains(t, systemResolvers(conf), "[192.0.2.53:53 [2001:db8::53]:53]")
 }

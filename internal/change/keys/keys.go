@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -208,11 +209,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 	for _, p := range pairs {
 		e.private[p.public] = p
 	}
-	for p := range e.private {
-		if !signs(p) {
-			delete(e.private, p)
-		}
-	}
+	maps.DeleteFunc(e.private, func(p public, _ *pair) bool { return !signs(p) })
 	if !slices.Equal(s.Keys, e.state.Keys) {
 		k.files.dir.retire(&s)
 	}

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
+	"geodns/tests/needs"
 )
 
 var rollPhases = []control.KeyPhase{control.KeysRollPublish, control.KeysRollDS, control.KeysRollSign}
@@ -294,6 +295,7 @@ func TestWrongClock(t *testing.T) {
 func bindZone(t *testing.T, algorithm string, signArgs ...string) (files []control.KeyFile, signed string) {
 	dir := t.TempDir()
 	run := func(args ...string) {
+		needs.Programs(t, args[0])
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {

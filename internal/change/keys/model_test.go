@@ -23,6 +23,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/settings"
 	"geodns/internal/config"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -122,12 +123,12 @@ func records(z *zone.Zone, name string, t uint16) (list []dns.RR) {
 	return list
 }
 
-func (n *internet) exchange(ctx context.Context, _ *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (n *internet) exchange(ctx context.Context, _ dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
 	if n.held != nil {
 		select {
 		case <-n.held:
 		case <-ctx.Done():
-			return nil, errTimeout
+			return nil, dnsclient.ErrTimeout
 		}
 	}
 	n.mu.Lock()
@@ -138,7 +139,7 @@ func (n *internet) exchange(ctx context.Context, _ *net.Dialer, to netip.AddrPor
 	}
 	switch r.RecursionAvailable = at == "192.0.2.53"; {
 	case n.silent[at]:
-		return nil, errTimeout
+		return nil, dnsclient.ErrTimeout
 	case !r.RecursionAvailable && n.secondary == nil:
 		r.Rcode = dns.RcodeRefused
 	case !r.RecursionAvailable:
@@ -424,7 +425,7 @@ func (m *machine) load(names ...string) {
 	var changes []publish.Change
 	for name, text := range m.zoneFiles {
 		if (len(names) == 0 || slices.Contains(names, name)) && !m.Settings.Secondary(apexOf(name)) {
-			changes = append(changes, publish.Change{Apex: apexOf(name), Zone: parseZone(name, text), File: xxhash.Sum64String(text)})
+			changes = append(changes, publish.Change{Apex: apexOf(name), Zone: parseZone(name, text), FileHash: xxhash.Sum64String(text)})
 		}
 	}
 	m.Publisher.Check(changes)

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 
 	"geodns/internal/change"
 	"geodns/internal/change/settings"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
@@ -31,38 +30,14 @@ const (
 
 // network sends queries. Tests replace it to run on a simulated clock.
 type network interface {
-	exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error)
+	exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error)
 }
 
 type sockets struct{}
 
-func (sockets) exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	proto := "udp"
-	if _, tcp := d.LocalAddr.(*net.TCPAddr); tcp {
-		proto = "tcp"
-	}
-	c, err := d.DialContext(ctx, proto, to.String())
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	client := &dns.Client{Timeout: queryTimeout}
-	if proto == "udp" {
-		client.Timeout = resendAfter
-	}
-	for ctx.Err() == nil {
-		r, _, err := client.ExchangeWithConn(q, &dns.Conn{Conn: c})
-		if ctx.Err() == nil && (proto == "tcp" || !errors.Is(err, os.ErrDeadlineExceeded)) {
-			return r, err
-		}
-	}
-	return nil, errTimeout
+func (sockets) exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	return c.Exchange(ctx, to, q)
 }
-
-var errTimeout = errors.New("timed out")
 
 // observer asks a zone's name servers and its parent what they serve.
 type observer struct {
@@ -120,23 +95,16 @@ const (
 
 // ask sends a query, and repeats it over TCP if the response is truncated. An error code is an error.
 func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t uint16, kind target) (r *dns.Msg, err error) {
-	q := new(dns.Msg).SetQuestion(name, t).SetEdns0(1232, true)
-	d, source := &net.Dialer{}, netip.AddrPort{}
+	q := new(dns.Msg).SetQuestion(name, t).SetEdns0(dnsclient.UDPSize, true)
+	c := dnsclient.Client{Timeout: queryTimeout, Resend: resendAfter}
 	q.RecursionDesired, q.CheckingDisabled = kind == recursive || kind == unchecked, kind == unchecked
 	if !q.RecursionDesired {
-		source = netip.AddrPortFrom(ob.settings.SourceFor(to.Addr()), 0)
+		c.Source = ob.settings.SourceFor(to.Addr())
 	}
 	if kind == guarded {
-		d.Control = ob.settings.GuardFor(to).Control
+		c.Control = ob.settings.GuardFor(to).Control
 	}
-	for _, d.LocalAddr = range []net.Addr{net.UDPAddrFromAddrPort(source), net.TCPAddrFromAddrPort(source)} {
-		if r, err = ob.network.exchange(ctx, d, to, q); err != nil || !r.Truncated {
-			break
-		}
-	}
-	for errors.Unwrap(err) != nil {
-		err = errors.Unwrap(err) // the outer errors repeat the addresses
-	}
+	r, err = ob.network.exchange(ctx, c, to, q)
 	if err == nil && r.Rcode != dns.RcodeSuccess && r.Rcode != dns.RcodeNameError {
 		err = errors.New(dns.RcodeToString[r.Rcode])
 	}
@@ -146,13 +114,10 @@ func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t u
 // resolve asks the configured resolver, or else the system's.
 func (ob *observer) resolve(ctx context.Context, name string, t uint16, kind target) (r *dns.Msg, err error) {
 	configured := ob.settings.Config().DNSSEC.Resolver
-	list := []netip.AddrPort{configured.Addr}
 	if configured.Off {
 		return nil, errors.New("dnssec.resolver is off")
-	} else if !configured.Addr.IsValid() {
-		list = systemResolvers("/etc/resolv.conf")
 	}
-	err = errors.New("/etc/resolv.conf lists no resolver")
+	list, err := dnsclient.Resolvers(configured.Addr, dnsclient.ResolvConf)
 	for _, to := range list {
 		if r, err = ob.ask(ctx, to, name, t, kind); err == nil && !r.RecursionAvailable && !r.Authoritative {
 			err = errors.New("it does not offer recursion")
@@ -163,16 +128,6 @@ func (ob *observer) resolve(ctx context.Context, name string, t uint16, kind tar
 		err = fmt.Errorf("resolver %s: %w", to, err)
 	}
 	return nil, fmt.Errorf("%w; check dnssec.resolver", err)
-}
-
-func systemResolvers(path string) (list []netip.AddrPort) {
-	conf, err := dns.ClientConfigFromFile(path)
-	for i := 0; err == nil && i < min(len(conf.Servers), 3); i++ {
-		if a, err := netip.ParseAddr(conf.Servers[i]); err == nil {
-			list = append(list, netip.AddrPortFrom(a, 53))
-		}
-	}
-	return list
 }
 
 // parent returns a zone's DS records.
@@ -250,7 +205,7 @@ func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.Add
 		sources = append(sources, above)
 	}
 	for _, source := range sources {
-		for data := range wire.Records(setAt(source, z.Apex(), wire.TypeNS).Records) {
+		for data := range wire.Records(source.Set(z.Apex(), wire.TypeNS).Records) {
 			if host := wire.AppendLower(nil, data); !slices.ContainsFunc(hosts, func(h []byte) bool { return bytes.Equal(h, host) }) {
 				hosts = append(hosts, host)
 			}
@@ -296,7 +251,7 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 		sources = append([]*zone.Zone{z}, sources...)
 	}
 	for _, z := range sources {
-		for data := range wire.Records(slices.Concat(setAt(z, host, wire.TypeA).Records, setAt(z, host, wire.TypeAAAA).Records)) {
+		for data := range wire.Records(slices.Concat(z.Set(host, wire.TypeA).Records, z.Set(host, wire.TypeAAAA).Records)) {
 			if a, _ := netip.AddrFromSlice(data); !slices.Contains(addrs, a.Unmap()) {
 				addrs = append(addrs, a.Unmap())
 			}

@@ -271,10 +271,7 @@ func (s *state) wait() time.Duration {
 	case control.KeysMoveDS, control.KeysMoveNS:
 		return max(s.TTL, cmp.Or(s.DSTTL, leastDSTTL)) + margin
 	case control.KeysRollDS, control.KeysLeaving:
-		if s.DSTTL == 0 {
-			return leastDSTTL + margin
-		}
-		return s.DSTTL + margin
+		return cmp.Or(s.DSTTL, leastDSTTL) + margin
 	}
 	return 0
 }

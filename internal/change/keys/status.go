@@ -35,7 +35,7 @@ func (s *state) command(verb string, flags ...string) string {
 
 // describe returns what must happen before the next phase, and what the operator must do for that.
 func (s *state) describe(o *observation) (waits, todo string) {
-	p, confirm := &o.parent, "; if you have checked it yourself, run "+s.command("confirm")
+	p := &o.parent
 	switch s.Phase {
 	case control.KeysMoveDS, control.KeysMoveNS:
 		return s.describeMove(o)
@@ -45,26 +45,7 @@ func (s *state) describe(o *observation) (waits, todo string) {
 		}
 		return `this server to become the zone's primary, with "dnssec: on"`, cmp.Or(todo, "nothing until then")
 	case control.KeysPublishing, control.KeysRollAlgorithm, control.KeysRollPublish, control.KeysRollSign:
-		switch is := s.condition(o); {
-		case s.Phase == control.KeysPublishing && s.awaitsOldDS(p):
-			return "the parent to remove the DS of a former key",
-				"replace all DS records at the registrar with the output of " + s.command("ds")
-		case s.Waiting && (is == yes || s.Waited < s.wait()):
-			if s.Phase == control.KeysPublishing && len(s.offered()) == 0 {
-				todo = "after that, run " + s.command("ds")
-			} else if s.Phase == control.KeysRollPublish || s.Phase == control.KeysRollAlgorithm {
-				todo = "back up the new key with " + s.command("export") + " DIRECTORY, and leave the DS at the registrar as it is for now"
-			}
-			return "older answers to expire from caches", todo
-		case o.servers.why == "", o.servers.why == stillSigning:
-			return "all name servers to have the new version", ""
-		case is == unknown:
-			todo = "; remove a retired server from the NS records and transfer.notify" + confirm
-			if o.servers.remedy != "" {
-				todo = confirm
-			}
-		}
-		return "all name servers to have the new version", o.servers.String() + todo
+		return s.describePublishing(o)
 	case control.KeysAwaitingDS:
 		waits, todo = "the parent to publish the DS", "submit the DS record to the registrar, unless the parent reads CDS records"
 	case control.KeysRollDS:
@@ -86,15 +67,43 @@ func (s *state) describe(o *observation) (waits, todo string) {
 	case p.known && p.others.is == no:
 		todo = p.others.String()
 	case p.known && p.others.is == unknown:
-		todo = "the parent's name server " + p.others.String() + confirm
+		todo = "the parent's name server " + p.others.String() + s.confirmHint()
 	case p.local:
 		todo = "nothing if the parent zone is signed by this server; otherwise change the DS records in it"
 	case !p.known && p.why != "":
-		todo += "; the parent cannot be checked (" + p.why + ")" + confirm
+		todo += "; the parent cannot be checked (" + p.why + ")" + s.confirmHint()
 	case s.Phase == control.KeysRollDS && p.known && len(p.ds) == 0:
 		todo += "; if resolvers use a trust anchor instead, replace that and run " + s.command("confirm")
 	}
 	return waits, todo
+}
+
+// describePublishing is describe for the phases that wait for the name servers.
+func (s *state) describePublishing(o *observation) (waits, todo string) {
+	switch is := s.condition(o); {
+	case s.Phase == control.KeysPublishing && s.awaitsOldDS(&o.parent):
+		return "the parent to remove the DS of a former key",
+			"replace all DS records at the registrar with the output of " + s.command("ds")
+	case s.Waiting && (is == yes || s.Waited < s.wait()):
+		if s.Phase == control.KeysPublishing && len(s.offered()) == 0 {
+			todo = "after that, run " + s.command("ds")
+		} else if s.Phase == control.KeysRollPublish || s.Phase == control.KeysRollAlgorithm {
+			todo = "back up the new key with " + s.command("export") + " DIRECTORY, and leave the DS at the registrar as it is for now"
+		}
+		return "older answers to expire from caches", todo
+	case o.servers.why == "", o.servers.why == stillSigning:
+		return "all name servers to have the new version", ""
+	case is == unknown:
+		todo = "; remove a retired server from the NS records and transfer.notify" + s.confirmHint()
+		if o.servers.remedy != "" {
+			todo = s.confirmHint()
+		}
+	}
+	return "all name servers to have the new version", o.servers.String() + todo
+}
+
+func (s *state) confirmHint() string {
+	return "; if you have checked it yourself, run " + s.command("confirm")
 }
 
 // problems lists what is wrong with an active state, ending with the faults of its children. bogus is set if
@@ -196,11 +205,10 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 	if out.WaitsFor, out.Todo = s.describe(&o); out.Todo == "" && s.Doubt == unanswered {
 		out.Todo = "the keys are not confirmed yet; check dnssec.resolver or, if the zone has no other keys, run " + s.command("confirm")
 	}
+	signer := k.Publisher.Signer.Status(apex)
 	if k.World.Load().Zones.Get(apex) == nil {
 		refusal = nil // For is no longer called for a removed zone
-	}
-	signer := k.Publisher.Signer.Status(apex)
-	if k.World.Load().Zones.Get(apex) != nil && !errors.Is(signer.Err, publish.ErrPending) {
+	} else if !errors.Is(signer.Err, publish.ErrPending) {
 		refusal = cmp.Or(refusal, signer.Err)
 	}
 	if z != nil {
@@ -209,8 +217,27 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 	if out.State == control.KeysElsewhere && dnssec.Managed(z) {
 		out.SignedBy = k.Settings.PrimaryOf(apex)
 	}
+	if local && refusal != nil {
+		addRefusal(&out, s.Phase, refusal, now)
+	}
+	if out.State == control.KeysBlocked {
+		others = others[:1] // it would repeat the cause
+	}
+	for _, err := range others {
+		if err != nil {
+			out.Problems = append(out.Problems, err.Error())
+		}
+	}
+	if full {
+		addRecords(&out, &s, &o)
+	}
+	return out
+}
+
+// addRefusal adds why a local zone is not being signed.
+func addRefusal(out *control.Signing, phase control.KeyPhase, refusal error, now time.Time) {
 	switch {
-	case !local, refusal == nil, errors.Is(refusal, errMoving), errors.Is(refusal, errStandby) && s.Phase == control.KeysMoveDS:
+	case errors.Is(refusal, errMoving), errors.Is(refusal, errStandby) && phase == control.KeysMoveDS:
 	case errors.Is(refusal, errStandby):
 		out.Todo = errStandby.Error()
 	case errors.Is(refusal, publish.ErrPending):
@@ -226,17 +253,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 		}
 		out.Problems = append(out.Problems, text+refusal.Error())
 		out.State, out.WaitsFor, out.Until, out.Todo = control.KeysBlocked, "", time.Time{}, ""
-		others = others[:1] // it would repeat the cause
 	}
-	for _, err := range others {
-		if err != nil {
-			out.Problems = append(out.Problems, err.Error())
-		}
-	}
-	if full {
-		addRecords(&out, &s, &o)
-	}
-	return out
 }
 
 // addExpiry adds what follows from the signatures of the served version.

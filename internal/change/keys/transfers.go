@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 )
 
@@ -40,7 +41,7 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy b
 	theirs, v := k.observer.copyAt(name, func(t uint16) (*dns.Msg, verdict) {
 		// The address is in transfer.allow, and not from a zone's data, so probe-allow does not apply.
 		r, err := k.observer.ask(context.Background(), to, name, t, trusted)
-		silent = errors.Is(err, errTimeout)
+		silent = errors.Is(err, dnsclient.ErrTimeout)
 		return r, served(r, err)
 	})
 	if v.is != yes && !listed && k.Settings.IsMemberKey(key) {

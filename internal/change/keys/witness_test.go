@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
@@ -24,7 +24,7 @@ type fixedServers struct {
 	zones map[string]*zone.Zone
 }
 
-func (f fixedServers) exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (f fixedServers) exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
 	z, ok := f.zones[to.Addr().String()]
 	if !ok {
 		return f.network.exchange(ctx, d, to, q)

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// maxStoredFailovers limits how many active failover targets are stored as commands, to leave room for
+	// maxStoredFailovers limits how many active failover steps are stored as commands, to leave room for
 	// drains.
 	maxStoredFailovers = 5000
-	// maxStoredDefaults is the separate limit for failovers that have never left their first target.
-	// It is low because commands are written as a whole, and that target is the default anyway.
+	// maxStoredDefaults is the separate limit for failovers that have never left their first step.
+	// It is low because commands are written as a whole, and that step is the default anyway.
 	maxStoredDefaults = 100
 	// maxAmendedCommands is the number of stored commands above which a full save is required.
 	maxAmendedCommands = maxStoredFailovers + 500
 )
 
-// saveCommands replaces the stored drains, and the active failover targets of all zones or of only
+// saveCommands replaces the stored drains, and the active failover steps of all zones or of only
 // those in state.
 func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) error {
 	if s.commands == nil {
@@ -74,24 +74,24 @@ func drainStates(drains []health.Drain) (list []zonestore.Entry) {
 	return list
 }
 
-// failoverStates returns the zones' active failover targets as commands, within the limits.
+// failoverStates returns the zones' active failover steps as commands, within the limits.
 func failoverStates(zones map[string][]steer.SavedRule, maxDefaults int) []zonestore.Entry {
 	moved, defaults := map[string][]zonestore.Entry{}, map[string][]zonestore.Entry{}
 	for zone, memories := range zones {
 		seen := map[string]bool{}
 		for _, m := range slices.Backward(memories) { // in the order of restoreFailover
-			side, to := &m.Side, moved
-			if side.Step == "" || seen[string(m.Rule)] {
+			active, to := &m.Side, moved
+			if active.Step == "" || seen[string(m.Rule)] {
 				continue
 			}
-			if side.First && side.By == "" && side.Commands == 0 && side.Turns <= 1 { // the initial choice counts as a turn
+			if active.First && active.By == "" && active.Commands == 0 && active.Turns <= 1 { // the initial choice counts as a turn
 				to = defaults
 			}
 			seen[string(m.Rule)] = true
 			owner := wire.NameString(append(slices.Clone(m.Rule[1:]), zonefile.Apex(zone)...))
 			to[zone] = append(to[zone], zonestore.Entry{
 				Key:   zonestore.Key{Zone: zone, Subject: subjectRule + steer.TypeSet(m.Rule[0]).String(), Name: owner, Kind: kindActive},
-				Value: side.Step, From: side.Since, Until: side.Back, By: side.By, Reason: side.Reason,
+				Value: active.Step, From: active.Since, Until: active.Back, By: active.By, Reason: active.Reason,
 			})
 		}
 	}

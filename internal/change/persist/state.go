@@ -17,7 +17,7 @@ import (
 
 // stateStore persists drains, failover decisions and steering state. Each drain is stored as a command
 // entry (zonestore.Entry), and rule state is stored as JSON with the node health it was derived
-// from. Active failover targets are also stored as command entries, which earlier releases read and
+// from. Active failover steps are also stored as command entries, which earlier releases read and
 // which are recovered from a corrupt store, so that clients are not sent to the wrong database.
 type stateStore struct {
 	*Store
@@ -65,7 +65,7 @@ const (
 	subjectRule   = "rule " // prefix; the rule's record types are appended
 )
 
-// Load returns the stored state. If drains and active failover targets can't be read, it returns
+// Load returns the stored state. If drains and active failover steps can't be read, it returns
 // partial state and the error.
 func (s *stateStore) Load() (all conditions.SavedState, err error) {
 	all, err = readSteeringState(s.DB)
@@ -98,7 +98,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 			}
 			all.Drains = append(all.Drains, d)
 		case st.Kind == kindActive && rule:
-			s.Log.Info("active failover target restored", "event", "failover-restored", "name", st.Name, "type", types,
+			s.Log.Info("active failover step restored", "event", "failover-restored", "name", st.Name, "type", types,
 				"step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(zonefile.Apex(st.Name), zonefile.Apex(st.Zone))
 			restoreFailover(all.Zones, st.Zone, append([]byte{byte(parseTypes(types))}, owner...),
@@ -133,8 +133,8 @@ func compareStates(a, b zonestore.Entry) int { return a.Compare(b.Key) }
 
 func isKnown(st *zonestore.Entry) bool { return isDrain(st) || st.Kind == kindActive }
 
-// restoreFailover adds a rule's active failover target to its restored state.
-func restoreFailover(zones map[string][]steer.SavedRule, zone string, rule []byte, side steer.FailoverState) {
+// restoreFailover adds a rule's active failover step to its restored state.
+func restoreFailover(zones map[string][]steer.SavedRule, zone string, rule []byte, active steer.FailoverState) {
 	list := zones[zone]
 	i := len(list) - 1 // search backwards: if a rule was replaced, its saved decision follows the new rule's entry
 	for i >= 0 && !bytes.Equal(list[i].Rule, rule) {
@@ -143,27 +143,27 @@ func restoreFailover(zones map[string][]steer.SavedRule, zone string, rule []byt
 	if i < 0 {
 		i, list = len(list), append(list, steer.SavedRule{Rule: rule})
 	}
-	list[i].Side, zones[zone] = withCounters(side, list[i].Side), list
+	list[i].Side, zones[zone] = withCounters(active, list[i].Side), list
 }
 
-// withCounters combines a failover target stored as a command with the decision counters from the rule's
+// withCounters combines a failover step stored as a command with the decision counters from the rule's
 // state. If the two disagree, the command is newer: it is written first, and older releases write
 // nothing else.
-func withCounters(side, memory steer.FailoverState) steer.FailoverState {
-	side.Commands, side.Turns, side.Copy = memory.Commands, memory.Turns, memory.Copy
+func withCounters(active, memory steer.FailoverState) steer.FailoverState {
+	active.Commands, active.Turns, active.Copy = memory.Commands, memory.Turns, memory.Copy
 	switch {
-	case side.By == "primary": // only older releases write "primary" and "cut-off"
-		side.By, side.Commands, side.Turns, side.Copy = "", 0, 0, true
-	case side.By == "cut-off":
-		side.By, side.Commands, side.Turns, side.Copy = steer.ByCommand, side.Commands+1, 0, true
-	case side.Step == memory.Step:
-		side.Server, side.First = memory.Server, memory.First
-	case side.By != "":
-		side.Commands, side.Turns = side.Commands+1, 0
+	case active.By == "primary": // only older releases write "primary" and "cut-off"
+		active.By, active.Commands, active.Turns, active.Copy = "", 0, 0, true
+	case active.By == "cut-off":
+		active.By, active.Commands, active.Turns, active.Copy = steer.ByCommand, active.Commands+1, 0, true
+	case active.Step == memory.Step:
+		active.Server, active.First = memory.Server, memory.First
+	case active.By != "":
+		active.Commands, active.Turns = active.Commands+1, 0
 	case memory.Step != "":
-		side.Turns++
+		active.Turns++
 	}
-	return side
+	return active
 }
 
 // Save stores drains, failover decisions, steering state and node health.

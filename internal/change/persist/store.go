@@ -3,7 +3,7 @@
 //
 // A save appends the zones and probe targets that changed to the last snapshot. A new snapshot is
 // written by the first save, at shutdown, and when the amendments would outgrow it. Drains and
-// about 5,000 active failover targets are also stored as one list of commands, which is recovered
+// about 5,000 active failover steps are also stored as one list of commands, which is recovered
 // from a corrupt store.
 package persist
 

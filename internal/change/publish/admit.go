@@ -88,7 +88,7 @@ func (p *Publisher) situationOf(d *draft) situation {
 	}
 	// A file with a newer serial resolves a divergence, and the file that is served already changes nothing.
 	theirs, err := p.o.Secondaries.DivergenceError(d.Apex)
-	if err != nil && (d.Zone == nil || !wire.NewerSerial(d.Zone.Serial(), theirs) && p.Storage.last(d.Apex).source.File != d.File) {
+	if err != nil && (d.Zone == nil || !wire.NewerSerial(d.Zone.Serial(), theirs) && p.Storage.last(d.Apex).source.FileHash != d.FileHash) {
 		s.diverged = err
 	}
 	return s

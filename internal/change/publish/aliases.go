@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -30,8 +29,8 @@ type AliasSync struct {
 	syncing sync.Mutex // held during a pass
 
 	mu      sync.Mutex
-	zones   map[string]*expansion      // the last expansion of each local zone with aliases, by apex
-	readers map[string]map[string]bool // the apexes of the zones that have a name in Outcome.Reads
+	zones   map[string]*expansion // the last expansion of each local zone with aliases, by apex
+	readers zoneSets              // the apexes of the zones that have a name in Outcome.Reads
 	hosts   map[steertxt.Name]*outsideHost
 	pending map[string]bool  // the zones to expand again
 	failed  map[string]error // the zones whose last changes were not published
@@ -46,7 +45,7 @@ type outsideHost struct {
 
 func newAliasSync(p *Publisher) *AliasSync {
 	return &AliasSync{
-		p: p, HostsChanged: due.NewSignal(), wake: due.NewSignal(), zones: map[string]*expansion{}, readers: map[string]map[string]bool{},
+		p: p, HostsChanged: due.NewSignal(), wake: due.NewSignal(), zones: map[string]*expansion{}, readers: zoneSets{},
 		hosts: map[steertxt.Name]*outsideHost{}, pending: map[string]bool{}, failed: map[string]error{},
 	}
 }
@@ -150,10 +149,7 @@ func (a *AliasSync) track(apex string, x *expansion) {
 	delete(a.zones, apex)
 	if old != nil {
 		for name := range old.Reads {
-			delete(a.readers[name], apex)
-			if len(a.readers[name]) == 0 {
-				delete(a.readers, name)
-			}
+			a.readers.remove(name, apex)
 		}
 		defer a.dropHosts(old)
 	}
@@ -162,10 +158,7 @@ func (a *AliasSync) track(apex string, x *expansion) {
 	}
 	a.zones[apex] = x
 	for name := range x.Reads {
-		if a.readers[name] == nil {
-			a.readers[name] = map[string]bool{}
-		}
-		a.readers[name][apex] = true
+		a.readers.add(name, apex)
 	}
 	stale := a.addHosts(x)
 	for name, z := range x.seen {
@@ -257,20 +250,13 @@ func (a *AliasSync) Sync(ctx context.Context) {
 }
 
 func (a *AliasSync) sync(apex []byte) {
-	var failed error
-	err := a.p.Edit(apex, KindState, func(cur *zone.Zone) []Version {
-		x := a.expandAgain(cur)
-		if x == nil || x.Changes.Empty() {
-			return nil
+	err := a.p.generate(apex, KindState, func(cur *zone.Zone) *Version {
+		if x := a.expandAgain(cur); x != nil && !x.Changes.Empty() {
+			return &Version{Changes: x.Changes, Note: steertxt.AliasNote, aliases: x}
 		}
-		next, whole, err := Advance(cur, x.Changes)
-		failed = err
-		if err != nil {
-			return nil
-		}
-		return []Version{{Zone: next, Changes: whole, Note: steertxt.AliasNote, aliases: x}}
+		return nil
 	})
-	if err = cmp.Or(failed, err); a.noteResult(string(apex), err) {
+	if a.noteResult(string(apex), err) {
 		a.p.o.Failed(apex, AliasesOutdated, err)
 	}
 }

@@ -85,7 +85,7 @@ func (st *Storage) StoreBaseline(file *zone.Zone) error {
 // ownsBaseline reports whether the stored baseline is right because this server made it. Otherwise it must have the
 // digest in the stamp.
 func (k storedZone) ownsBaseline(s lineage.Stamp) bool {
-	return k.baseline.stored && !k.baseline.guessed && (s.Term == 0 || !k.inherited() && !s.Rewound)
+	return k.baseline.stored && !k.baseline.guessed && (s.Term == 0 || !k.source.Inherited() && !s.Rewound)
 }
 
 // baselineFor returns the records from which file is merged into cur.
@@ -131,7 +131,7 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 	}
 	dynamic := func(rr wire.RR) bool { return origins[zone.RecordKey(&rr)] != zonestore.FromFile }
 	c.Del, c.Add = slices.DeleteFunc(c.Del, dynamic), slices.DeleteFunc(c.Add, dynamic)
-	if !sameSOA(d.cur, d.zone) {
+	if !SameSOA(d.cur, d.zone) {
 		c.Add = append(c.Add, d.zone.SOA())
 	}
 	if c.Empty() {
@@ -151,7 +151,7 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 	if b.Zone, err = b.Apply(remaining(b.Zone, c)); err != nil {
 		return nil, err
 	}
-	b.rewound = d.source.File
+	b.rewound = d.source.FileHash
 	return b, nil
 }
 

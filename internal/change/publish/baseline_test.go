@@ -40,7 +40,7 @@ func TestMergeAfterPromotion(t *testing.T) {
 		p.Install(z, nil, zonestore.FromTransfer, "AXFR", nil)
 		err = cmp.Or(err, p.Storage.OfferBaseline(parse(tt.after)), p.Storage.OfferFile(parse(tt.file)))
 
-		changes := []Change{{Apex: z.Apex(), Zone: parse(edited), File: 1, Reapply: true}}
+		changes := []Change{{Apex: z.Apex(), Zone: parse(edited), FileHash: 1, Reapply: true}}
 		if kept := p.Check(changes)[0].Kept; len(kept) != tt.kept {
 			t.Errorf("baseline %s: Check warns of %q, want %d records", tt.name, zonefile.Lines(kept, 9), tt.kept)
 		}
@@ -75,7 +75,7 @@ func newMember(t *testing.T) *Publisher {
 // The primary offers the baseline that its stamp names, also before the first update.
 func TestPrimaryKeepsItsBaseline(t *testing.T) {
 	p, file := newMember(t), zoneOf(t, "example.", "app A 192.0.2.1\n")
-	p.Publish([]Change{{Apex: file.Apex(), Zone: file, File: 1}})
+	p.Publish([]Change{{Apex: file.Apex(), Zone: file, FileHash: 1}})
 	for _, k := range []Kind{KindSerial, KindFullTransfer, KindUpdate} {
 		err := p.Edit(file.Apex(), k, func(cur *zone.Zone) []Version {
 			next, changes, _ := Advance(cur, &zone.Changeset{})
@@ -90,7 +90,7 @@ func TestPrimaryKeepsItsBaseline(t *testing.T) {
 // loadApp publishes a file in which app has one address, and returns the version.
 func loadApp(t *testing.T, p *Publisher, host uint64) *zone.Zone {
 	file := zoneOf(t, "example.", fmt.Sprintf("app A 192.0.2.%d\n", host))
-	p.Publish([]Change{{Apex: file.Apex(), Zone: file, File: host}})
+	p.Publish([]Change{{Apex: file.Apex(), Zone: file, FileHash: host}})
 	return p.Serving(file.Apex())
 }
 
@@ -134,7 +134,7 @@ func TestRollbackAndPromotion(t *testing.T) {
 			t.Errorf("%s: the unchanged file adds %q, want the rollback to stay", tt.name, zonefile.Lines(c.Add, 9))
 		}
 		next := zoneOf(t, "example.", "app A 192.0.2.3\n")
-		warned := p.Check([]Change{{Apex: next.Apex(), Zone: next, File: 3}})[0].Kept
+		warned := p.Check([]Change{{Apex: next.Apex(), Zone: next, FileHash: 3}})[0].Kept
 		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != tt.bare {
 			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only without a baseline, and a warning then",
 				tt.name, zonefile.Lines(kept, 9), len(warned))

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,21 +107,12 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 		}
 	}
 	for _, apex := range list {
-		var failed error
-		err := y.p.Edit(apex, KindState, func(cur *zone.Zone) []Version {
-			c := y.changesFor(y.p.conditions.World().Zones.Get(apex))
-			if c.Empty() {
-				return nil
+		err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
+			if c := y.changesFor(y.p.conditions.World().Zones.Get(apex)); !c.Empty() {
+				return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
 			}
-			by := y.authors(c)
-			next, whole, err := Advance(cur, c)
-			failed = err
-			if err != nil {
-				return nil
-			}
-			return []Version{{Zone: next, Changes: whole, By: by, Note: "commands in force"}}
+			return nil
 		})
-		err = cmp.Or(failed, err)
 		if errors.As(err, new(SignError)) {
 			y.p.o.Failed(apex, CommandsUnsigned, err)
 		} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {

@@ -58,7 +58,7 @@ func TestUnreadableCommands(t *testing.T) {
 	if n := s.copied(); n != 1 {
 		t.Errorf("copies obey %d drains, want 1", n)
 	}
-	if _, err := s.Undrain("", "lon", false); err != nil {
+	if _, err := s.UndrainAs(conditions.Caller{}, "", "lon", false); err != nil {
 		t.Fatal(err)
 	}
 	s.State.All()

@@ -52,9 +52,10 @@ func (d *draft) choose() choice {
 		return useFile
 	}
 	stamp := lineage.Of(d.cur)
-	loadedHere, loadedElsewhere := d.File != 0 && d.kept.source.File == d.File, d.kept.inherited() && stamp.File == d.Zone.Digest()
+	loadedHere := d.FileHash != 0 && d.kept.source.FileHash == d.FileHash
+	loadedElsewhere := d.kept.source.Inherited() && stamp.File == d.Zone.Digest()
 	unchanged := !d.Reapply && (loadedHere || loadedElsewhere)
-	switch rolledBack := unchanged && (d.kept.baseline.rewound == d.File || stamp.Rewound); {
+	switch rolledBack := unchanged && (d.kept.baseline.rewound == d.FileHash || stamp.Rewound); {
 	case d.rules.Updates && (d.kept.baseline.stored || stamp.Term != 0) && !rolledBack:
 		return mergeBoth
 	case unchanged && !d.fileIsCurrent():

@@ -9,6 +9,23 @@ import (
 	"geodns/internal/steer"
 )
 
+// zoneSets holds the apexes of the zones that depend on each name. No set is empty.
+type zoneSets map[string]map[string]bool
+
+func (s zoneSets) add(name, apex string) {
+	if s[name] == nil {
+		s[name] = map[string]bool{}
+	}
+	s[name][apex] = true
+}
+
+func (s zoneSets) remove(name, apex string) {
+	delete(s[name], apex)
+	if len(s[name]) == 0 {
+		delete(s, name)
+	}
+}
+
 // withVersion returns the version of a served zone that with= resolves to, or nil. The caller must hold
 // ps.mu.
 func (ps *Programs) withVersion(apex []byte) *zone.Zone {
@@ -33,18 +50,12 @@ func (ps *Programs) lend(d *draft) *zone.Zone {
 func (ps *Programs) relink(apex []byte, old, next *steer.Program) {
 	if old != nil {
 		for _, with := range old.With() {
-			delete(ps.dependents[string(with)], string(apex))
-			if len(ps.dependents[string(with)]) == 0 {
-				delete(ps.dependents, string(with))
-			}
+			ps.dependents.remove(string(with), string(apex))
 		}
 	}
 	if next != nil {
 		for _, with := range next.With() {
-			if ps.dependents[string(with)] == nil {
-				ps.dependents[string(with)] = map[string]bool{}
-			}
-			ps.dependents[string(with)][string(apex)] = true
+			ps.dependents.add(string(with), string(apex))
 		}
 	}
 }

@@ -71,10 +71,4 @@ func (d *draft) staleDigests(z *zone.Zone) []wire.RR {
 	})
 }
 
-func digests(z *zone.Zone) (list []wire.RR) {
-	set, _ := z.ApexNode().Set(zonemd.Type)
-	for data := range wire.Records(set.Records) {
-		list = append(list, wire.RR{Owner: z.Apex(), Type: zonemd.Type, TTL: set.TTL, Data: append([]byte(nil), data...)})
-	}
-	return list
-}
+func digests(z *zone.Zone) []wire.RR { return z.Set(z.Apex(), zonemd.Type).AppendTo(nil, z.Apex()) }

@@ -21,7 +21,7 @@ func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
 	if d.err != nil || p.o.Store == nil || !d.kept.source.Modified && !d.rules.Updates {
 		return nil, d.cur
 	}
-	if before = d.cur; before == nil && d.kept.whole && d.kept.source.File != d.File {
+	if before = d.cur; before == nil && d.kept.whole && d.kept.source.FileHash != d.FileHash {
 		before = p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
 	}
 	if before == nil || d.zone == before {
@@ -29,7 +29,7 @@ func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
 	}
 	gone = Removed(before, d.zone)
 	// A member's merge baseline is a file that the former primary loaded, so it tells edits from updates.
-	if t := d.rules; d.kept.inherited() && !(t.Member && t.Updates && (d.kept.baseline.stored || d.source.Modified)) {
+	if t := d.rules; d.kept.source.Inherited() && !(t.Member && t.Updates && (d.kept.baseline.stored || d.source.Modified)) {
 		return gone, before // the zone has never been loaded from a file
 	}
 	return p.Storage.Dynamic(before, gone), before

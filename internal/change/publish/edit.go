@@ -71,6 +71,20 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	return nil
 }
 
+// generate is like Edit for one version that this server makes by itself. plan returns it without its Zone and
+// without the change of the SOA, or nil if none is needed.
+func (p *Publisher) generate(apex []byte, k Kind, plan func(cur *zone.Zone) *Version) (failed error) {
+	err := p.Edit(apex, k, func(cur *zone.Zone) []Version {
+		if v := plan(cur); v != nil {
+			if v.Zone, v.Changes, failed = Advance(cur, cmp.Or(v.Changes, &zone.Changeset{})); failed == nil {
+				return []Version{*v}
+			}
+		}
+		return nil
+	})
+	return cmp.Or(failed, err)
+}
+
 // prepareEdit expands, numbers and compiles the versions of an Edit.
 func (p *Publisher) prepareEdit(d *draft, k Kind, editions []Version) error {
 	d.fresh, d.unsealed, d.edited, d.sameAddresses = true, true, k.authored(), !k.authored()
@@ -104,6 +118,6 @@ func (p *Publisher) prepareEdit(d *draft, k Kind, editions []Version) error {
 	if err := p.Programs.compileEdited(d); err != nil {
 		return err
 	}
-	d.source = d.sourceOf(d.kept.source.File, d.edited || d.kept.source.Modified)
+	d.source = d.sourceOf(d.kept.source.FileHash, d.edited || d.kept.source.Modified)
 	return nil
 }

@@ -14,15 +14,13 @@ import (
 // A zone is inherited if it came from another primary, and has not been loaded from a file here since. Its stamp
 // names its baseline, which members fetch from each other.
 
-func (k storedZone) inherited() bool { return k.source.File == 0 }
-
 // Inherited reports whether a zone is served, and no file here has contributed to it.
 func (st *Storage) Inherited(apex []byte) bool {
 	if st.o.Store == nil || serving(st.conditions, apex) == nil {
 		return false
 	}
 	st.behind.wait(apex)
-	return st.last(apex).inherited()
+	return st.last(apex).source.Inherited()
 }
 
 // Matches reports whether file is the one that the primary loaded for z, or has the same records as z.
@@ -34,14 +32,14 @@ func Matches(z, file *zone.Zone) bool {
 func Difference(z, other *zone.Zone) *zone.Changeset {
 	c := dnssec.Diff(z, other)
 	c = &zone.Changeset{Del: Authored(z, c.Del), Add: Authored(other, c.Add)}
-	if !sameSOA(z, other) {
+	if !SameSOA(z, other) {
 		c.Del, c.Add = append(c.Del, z.SOA()), append(c.Add, other.SOA())
 	}
 	return c
 }
 
-// sameSOA compares two versions' SOA records, apart from the serial.
-func sameSOA(z, other *zone.Zone) bool {
+// SameSOA compares two versions' SOA records, apart from the serial.
+func SameSOA(z, other *zone.Zone) bool {
 	a, b := z.SOA(), other.SOA()
 	return a.TTL == b.TTL && slices.Equal(a.WithSerial(0).Data, b.WithSerial(0).Data)
 }

@@ -29,7 +29,7 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 	d := p.newDraft(Change{Apex: z.Apex()})
 	d.zone, d.fresh, d.version, d.mode, d.baseline = z, true, v, storeBestEffort, p.Storage.takeOffer(z)
 	// Mark the version as modified, so that a restart alone does not replace it with the file's contents.
-	d.source, d.parent = Source{File: from.file, Modified: true}, from.parent
+	d.source, d.parent = Source{FileHash: from.file, Modified: true}, from.parent
 	for _, c := range changes {
 		v.Serial = serialIn(c.Add)
 		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})

@@ -29,7 +29,7 @@ func (p *Publisher) rebuildUnstored(d *draft) *zone.Zone {
 	}
 	// Format 1.1 stored the two hashes combined. It could count a new failover's first decision twice:
 	// with the file, and with the change that added it.
-	if s := d.kept.source; !j.added[s.File^s.Commands^d.File^stateHash(d.Zone, generated)] {
+	if s := d.kept.source; !j.added[s.FileHash^s.Commands^d.FileHash^stateHash(d.Zone, generated)] {
 		return nil
 	}
 	z, _, err := WithSerial(d.Zone, d.kept.serial)

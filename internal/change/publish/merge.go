@@ -1,8 +1,8 @@
 package publish
 
 import (
-	"bytes"
 	"slices"
+	"strings"
 
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
@@ -69,7 +69,7 @@ func mergeByName(cur, file *zone.Zone, edit, todo *zone.Changeset) (next, baseli
 			return nil, nil, nil, err
 		}
 	}
-	slices.SortFunc(conflicts, func(a, b error) int { return bytes.Compare([]byte(a.Error()), []byte(b.Error())) })
+	slices.SortFunc(conflicts, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return next, baseline, conflicts, nil
 }
 

@@ -73,7 +73,7 @@ func (p *Publisher) usedSerials(d *draft) (s serials) {
 // followsTakeover reports whether d is the first version since a primary was lost.
 func (d *draft) followsTakeover() bool {
 	t, was := &d.rules, lineage.Of(d.cur)
-	ownHistory := was.Term == 0 && (d.kept.source.File != 0 || t.Term == 1 && !d.kept.transferred)
+	ownHistory := was.Term == 0 && (!d.kept.source.Inherited() || t.Term == 1 && !d.kept.transferred)
 	return was.Role != t.Role && t.Term != 0 && !t.Exact && !t.Strict && !ownHistory && !dnssec.Presigned(d.cur)
 }
 
@@ -89,7 +89,7 @@ func (p *Publisher) SerialAfterLoss(apex []byte, lost uint32, salvaged *zone.Zon
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
 func (p *Publisher) number(d *draft) (err error) {
-	d.source = d.sourceOf(d.File, d.source.Modified)
+	d.source = d.sourceOf(d.FileHash, d.source.Modified)
 	// If the zone was removed, we don't know which version its secondaries have.
 	back := p.Serving(d.Apex) == nil && d.kept.removed
 	if d.cur == nil && d.kept.whole && (back || d.kept.source != d.source) {
@@ -149,7 +149,7 @@ func (d *draft) numberNext(next uint32, back bool) (err error) {
 		return nil
 	}
 	if signed || d.rules.Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
-		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
+		return &SerialError{Apex: d.Apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {
 		d.diff = changes
@@ -216,11 +216,11 @@ func (d *draft) numberFirst(used serials) (err error) {
 	case d.kept.source == d.source && !d.sign.on() && d.aliases == nil:
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh, next = false, last
-	case d.rules.Strict && d.kept.source.File != d.File:
-		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: last}
+	case d.rules.Strict && d.kept.source.FileHash != d.FileHash:
+		d.staleSerial = &SerialError{Apex: d.Apex, Own: own, Served: last}
 	}
 	if dnssec.Presigned(d.zone) && next != own {
-		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: last, Signed: true}
+		d.staleSerial = &SerialError{Apex: d.Apex, Own: own, Served: last, Signed: true}
 		return nil
 	}
 	d.zone, _, err = WithSerial(d.zone, next)
@@ -252,15 +252,15 @@ func Advance(z *zone.Zone, c *zone.Changeset) (*zone.Zone, *zone.Changeset, erro
 
 // SerialError reports a file that changed without a newer serial.
 type SerialError struct {
-	Apex         []byte
-	File, Served uint32
+	Apex        []byte
+	Own, Served uint32 // the file's serial, and that in service
 	// Signed is true if the serial can't be raised because a signature covers it.
 	Signed bool
 }
 
 // Error implements error.
 func (e *SerialError) Error() string {
-	return fmt.Sprintf("the zone's content changed, but its serial %d is not newer than the current serial %d", e.File, e.Served)
+	return fmt.Sprintf("the zone's content changed, but its serial %d is not newer than the current serial %d", e.Own, e.Served)
 }
 
 // Remedy returns advice for the operator.

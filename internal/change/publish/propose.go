@@ -109,7 +109,8 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 // replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this
 // server or a former primary has accepted already, so that neither a restart nor a promotion can refuse it.
 func (p *Publisher) replacedBy(d *draft) *zone.Zone {
-	accepted := d.kept.source.File == d.File || d.cur != nil && d.kept.inherited() && lineage.Of(d.cur).File == d.Zone.Digest()
+	accepted := d.kept.source.FileHash == d.FileHash ||
+		d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.Zone.Digest()
 	switch {
 	case accepted && !d.Reapply, d.kept.removed && p.Serving(d.Apex) == nil:
 		return nil

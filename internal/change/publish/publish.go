@@ -63,9 +63,9 @@ type Change struct {
 	Zone *zone.Zone
 	// Steering is the program from Check or Compile, or nil if the zone has no steering.
 	Steering *steer.Program
-	// File is a hash of the source files, or 0 if there are none. By is the name of the first file.
-	File uint64
-	By   string
+	// FileHash covers the text of the source files, or is 0 if there are none. By is the name of the first file.
+	FileHash uint64
+	By       string
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
 	// Vacant applies when Zone is nil. If it is true, the zone exists but has no data (SERVFAIL).
@@ -109,7 +109,7 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	p.Programs = &Programs{
 		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
-		dependents: map[string]map[string]bool{}, withVersions: map[string]*zone.Zone{},
+		dependents: zoneSets{}, withVersions: map[string]*zone.Zone{},
 		charges: map[string]charge{}, charged: map[netip.AddrPort]int64{},
 	}
 	return p

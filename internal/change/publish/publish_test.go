@@ -137,9 +137,9 @@ type server struct {
 	t fataler
 	*Publisher
 	*conditions.Keeper
-	live  *world.Current
-	watch *watch
-	reported  []string
+	live     *world.Current
+	watch    *watch
+	reported []string
 }
 
 func newServer(t fataler) *server { return newServerOf(t, nil) }

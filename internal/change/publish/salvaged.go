@@ -10,9 +10,9 @@ import (
 // Salvaged is a dynamic zone that replaces a version lost to store corruption.
 type Salvaged struct {
 	Zone *zone.Zone
-	// File is its zone file, or nil if that is missing or refused. Source is the file's hash, or 0 if it is missing.
-	File   *zone.Zone
-	Source uint64
+	// File is its zone file, or nil if that is missing or refused. FileHash is 0 if it is missing.
+	File     *zone.Zone
+	FileHash uint64
 	// FromFile is true if Zone has the file's records, not those from the store.
 	FromFile bool
 	// Parent is the stored version that Zone continues. It is zero with FromFile.
@@ -38,7 +38,7 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 		return &zone.Changeset{}, &zone.Changeset{}, nil
 	}
 	merged := s.Zone
-	if b := p.survivor(s); b.stored && !b.transferred && b.rewound != s.Source {
+	if b := p.survivor(s); b.stored && !b.transferred && b.rewound != s.FileHash {
 		before, _, err := p.o.Store.ContentZone(s.Zone.Apex(), zonestore.Seed)
 		if err == nil {
 			merged, _, _, err = merge(before, s.Zone, s.File)
@@ -55,7 +55,7 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]steer.Problem)) (err error) {
 	switch b := p.survivor(s); {
 	case b.transferred:
-		s.File, s.Source = nil, 0 // the zone stays inherited, because this checkout may be stale
+		s.File, s.FileHash = nil, 0 // the zone stays inherited, because this checkout may be stale
 	case b.stored:
 	case s.File != nil:
 		err = p.Storage.StoreBaseline(s.File)
@@ -67,7 +67,7 @@ func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]
 		s.Zone, err = p.withFile(s.Zone, s.File)
 	}
 	if err == nil {
-		p.install(s.Zone, nil, zonestore.Version{Origin: zonestore.FromCommand, By: by}, basis{s.Source, s.Parent}, report)
+		p.install(s.Zone, nil, zonestore.Version{Origin: zonestore.FromCommand, By: by}, basis{s.FileHash, s.Parent}, report)
 	}
 	return err
 }

@@ -113,6 +113,12 @@ func (s *Signer) plan(d *draft) (rebased bool, err error) {
 	if !s.handles(d.Apex) {
 		return false, nil
 	}
+	s.chooseKeys(d)
+	return d.rebase()
+}
+
+// chooseKeys sets the keys or the error in d.sign. It may load d.cur from the store.
+func (s *Signer) chooseKeys(d *draft) {
 	sp, fromFile := &d.sign, d.Zone != nil
 	if fromFile && d.cur == nil && d.kept.source.Signed {
 		d.cur = s.p.Storage.loadNewest(d.Apex)
@@ -139,10 +145,14 @@ func (s *Signer) plan(d *draft) (rebased bool, err error) {
 		sp.keys = nil
 		s.Refresh(d.Apex)
 	}
+}
+
+func (d *draft) rebase() (rebased bool, err error) {
+	sp := &d.sign
 	switch {
 	case sp.on() && dnssec.Managed(d.cur):
 		sp.base = d.cur
-		if !fromFile || d.zone == d.cur {
+		if d.Zone == nil || d.zone == d.cur {
 			return false, nil
 		}
 	case sp.keys != nil && sp.prepared != nil:

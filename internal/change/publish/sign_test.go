@@ -114,7 +114,7 @@ func (s *signingServer) load(text string) {
 	s.mu.Unlock()
 	hash := fnv.New64()
 	hash.Write([]byte(text))
-	c := Change{Apex: example, Zone: zoneOf(s.t, "example.", text), File: hash.Sum64()}
+	c := Change{Apex: example, Zone: zoneOf(s.t, "example.", text), FileHash: hash.Sum64()}
 	c.Steering, _ = s.Programs.Compile(c.Zone, nil)
 	s.Publish([]Change{c})
 }

@@ -298,14 +298,8 @@ func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, la
 }
 
 // publish makes a version that changes only the serial and what signing adds.
-func (s *Signer) publish(apex []byte, r renewal, note string) (failed error) {
-	err := s.p.Edit(apex, KindSignatures, func(cur *zone.Zone) []Version {
-		v := Version{Note: note, renewal: r}
-		if v.Zone, v.Changes, failed = Advance(cur, &zone.Changeset{}); failed != nil {
-			return nil
-		}
-		return []Version{v}
-	})
+func (s *Signer) publish(apex []byte, r renewal, note string) error {
+	err := s.p.generate(apex, KindSignatures, func(*zone.Zone) *Version { return &Version{Note: note, renewal: r} })
 	if errors.Is(err, errAhead) {
 		if r.optional {
 			return errNothingToSign
@@ -315,7 +309,7 @@ func (s *Signer) publish(apex []byte, r renewal, note string) (failed error) {
 		err = SignError{wire.NameString(apex), why}
 		s.noteResult(apex, err)
 	}
-	return errors.Join(failed, err)
+	return err
 }
 
 // signLarge signs a snapshot without holding the zone's lock, and then catches up with the changes

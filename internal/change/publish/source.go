@@ -9,8 +9,8 @@ import (
 
 // Source identifies the inputs of a version. The zero value means that they are unknown.
 type Source struct {
-	// File is a hash of the zone file and its includes.
-	File uint64
+	// FileHash covers the text of the zone file and its includes. A stamp's File covers its records instead.
+	FileHash uint64
 	// Commands is a hash of the _state records.
 	Commands uint64
 	// Sealed is true if the version has a generated digest.
@@ -26,9 +26,12 @@ type Source struct {
 	Stamped bool
 }
 
+// Inherited reports whether no file on this server has contributed to the version.
+func (s Source) Inherited() bool { return s.FileHash == 0 }
+
 // sourceOf returns the inputs of a draft. file is the hash of the zone file.
-func (d *draft) sourceOf(file uint64, apart bool) Source {
-	s := Source{File: file, Commands: d.program.CommandsHash(), Sealed: d.seals(d.zone), Modified: apart, Signed: d.sign.on()}
+func (d *draft) sourceOf(file uint64, modified bool) Source {
+	s := Source{FileHash: file, Commands: d.program.CommandsHash(), Sealed: d.seals(d.zone), Modified: modified, Signed: d.sign.on()}
 	s.Stamped = d.rules.Term != 0 && !dnssec.Presigned(d.zone)
 	switch {
 	case !s.Signed:
@@ -51,7 +54,7 @@ const (
 
 // hash encodes s for the store. SourceOf decodes it.
 func (s Source) hash() (h zonestore.Hash) {
-	binary.BigEndian.PutUint64(h[:], s.File)
+	binary.BigEndian.PutUint64(h[:], s.FileHash)
 	binary.BigEndian.PutUint64(h[8:], s.Commands)
 	if s.Sealed {
 		h[16] = 1
@@ -77,7 +80,7 @@ func (s Source) hash() (h zonestore.Hash) {
 func SourceOf(z *zonestore.ZoneInfo) Source {
 	h := &z.Source
 	s := Source{
-		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0, Stamped: h[23] != 0,
+		FileHash: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0, Stamped: h[23] != 0,
 		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
 	}
 	if s.Signed = h[18] != 0; s.Signed {
@@ -90,5 +93,5 @@ func SourceOf(z *zonestore.ZoneInfo) Source {
 // replaced by a file. The origin alone is not enough, because loading a file with identical records
 // creates no version.
 func WasTransferred(z *zonestore.ZoneInfo) bool {
-	return z.Newest.Origin == zonestore.FromTransfer && SourceOf(z).File == 0
+	return z.Newest.Origin == zonestore.FromTransfer && SourceOf(z).Inherited()
 }

@@ -2,7 +2,6 @@ package publish
 
 import (
 	"cmp"
-	"errors"
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
@@ -37,7 +36,7 @@ func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 	}
 	if b := cmp.Or(d.baseline, d.rewound); b != nil {
 		s.Partial, s.Rewound = b.Digest(), b == d.rewound
-	} else if kept := d.kept.baseline; d.Zone != nil && kept.rewound == d.File && !s.Rewound {
+	} else if kept := d.kept.baseline; d.Zone != nil && kept.rewound == d.FileHash && !s.Rewound {
 		s.Partial, s.Rewound = kept.digest, true // the rollback is older than the stamp
 	}
 	if s.Partial == s.File || !d.rules.Updates {
@@ -86,16 +85,14 @@ func (p *Publisher) Unclaimed(z *zone.Zone) bool {
 }
 
 // Claim publishes the first version in the current term of a zone that is Unclaimed.
-func (p *Publisher) Claim(apex []byte) (failed error) {
+func (p *Publisher) Claim(apex []byte) error {
 	if !p.Unclaimed(p.Serving(apex)) {
 		return nil
 	}
-	err := p.Edit(apex, KindSerial, func(cur *zone.Zone) []Version {
-		v := Version{Note: "this server became the primary"}
-		if v.Zone, v.Changes, failed = Advance(cur, &zone.Changeset{}); failed != nil || !p.Unclaimed(cur) {
+	return p.generate(apex, KindSerial, func(cur *zone.Zone) *Version {
+		if !p.Unclaimed(cur) {
 			return nil
 		}
-		return []Version{v}
+		return &Version{Note: "this server became the primary"}
 	})
-	return errors.Join(failed, err)
 }

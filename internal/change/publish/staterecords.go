@@ -77,14 +77,9 @@ func label(s string) []byte { return append([]byte{byte(len(s))}, s...) }
 
 // declares reports whether z has a _site or _node record for name.
 func declares(z *zone.Zone, name string) bool {
-	for _, subtree := range [...]string{"\x05_site", "\x05_node"} {
-		if n, ok := z.Find(append(append(label(name), subtree...), z.Apex()...)); ok {
-			if _, ok := n.Set(wire.TypeTXT); ok {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{"\x05_site", "\x05_node"}, func(subtree string) bool {
+		return z.Set(slices.Concat(label(name), []byte(subtree), z.Apex()), wire.TypeTXT).Records != nil
+	})
 }
 
 // answers reports whether d drains an IP address that program can answer with.

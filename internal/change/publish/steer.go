@@ -26,7 +26,7 @@ type Programs struct {
 	rankings  *steer.Rankings
 	withCache steer.WithCache
 	// dependents maps a zone's apex to the apexes of the served zones that reference it in with=.
-	dependents map[string]map[string]bool
+	dependents zoneSets
 	// withVersions holds older zone versions that with= still resolves to, because their sites, nodes and
 	// checks are unchanged.
 	withVersions map[string]*zone.Zone
@@ -200,12 +200,11 @@ func (ps *Programs) SetRankings(r *steer.Rankings) {
 	defer ps.mu.Unlock()
 	ps.rankings = r
 	var c world.Change
-	ps.conditions.World().Zones.Each(func(s *world.Served) bool {
+	for s := range ps.conditions.World().Zones.Each {
 		if s.Steering != nil && s.Zone != nil {
 			c.Put = append(c.Put, ps.bound(s.Zone, ps.recompile(s.Zone, s.Steering.Program, nil)))
 		}
-		return true
-	})
+	}
 	ps.serve(c)
 }
 

@@ -25,116 +25,112 @@ type writeQueue struct {
 const maxWriters = 32
 
 func newWriteQueue(st *Storage) *writeQueue {
-	b := &writeQueue{st: st, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
-	b.done = sync.NewCond(&b.mu)
-	return b
+	q := &writeQueue{st: st, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
+	q.done = sync.NewCond(&q.mu)
+	return q
 }
 
 // expect marks the drafts' zones as having a pending write, so that wait blocks until done is
 // called.
-func (b *writeQueue) expect(list []*draft) (done func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (q *writeQueue) expect(list []*draft) (done func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for _, d := range list {
-		b.expected[string(d.Apex)] = true
+		q.expected[string(d.Apex)] = true
 	}
 	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		q.mu.Lock()
+		defer q.mu.Unlock()
 		for _, d := range list {
-			delete(b.expected, string(d.Apex))
+			delete(q.expected, string(d.Apex))
 		}
-		b.done.Broadcast()
+		q.done.Broadcast()
 	}
 }
 
-func (b *writeQueue) add(d *draft) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (q *writeQueue) add(d *draft) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	key := string(d.Apex)
-	if _, busy := b.drafts[key]; !busy {
-		b.waiting = append(b.waiting, key)
+	if _, busy := q.drafts[key]; !busy {
+		q.waiting = append(q.waiting, key)
 	}
-	b.drafts[key] = append(b.drafts[key], d)
-	if b.running < maxWriters {
-		b.running++
-		go b.run()
+	q.drafts[key] = append(q.drafts[key], d)
+	if q.running < maxWriters {
+		q.running++
+		go q.run()
 	}
 }
 
 // run stores versions until the queue is empty.
-func (b *writeQueue) run() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for len(b.waiting) > 0 {
-		key := b.waiting[0]
-		b.waiting = b.waiting[1:]
-		list := b.drafts[key]
-		b.drafts[key] = nil
-		b.mu.Unlock()
+func (q *writeQueue) run() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.waiting) > 0 {
+		key := q.waiting[0]
+		q.waiting = q.waiting[1:]
+		list := q.drafts[key]
+		q.drafts[key] = nil
+		q.mu.Unlock()
 		for _, d := range list {
-			if err := b.st.keep(d); err != nil {
-				b.st.o.Failed(d.Apex, StoreFailed, err)
+			if err := q.st.keep(d); err != nil {
+				q.st.o.Failed(d.Apex, StoreFailed, err)
 			}
 			if !d.announced {
 				// Announce even an unchanged zone: it may have been removed and added again, in
 				// which case monitoring of its secondaries must restart.
-				b.st.o.Served(d.zone)
+				q.st.o.Served(d.zone)
 			}
 		}
-		b.mu.Lock()
-		if len(b.drafts[key]) > 0 {
-			b.waiting = append(b.waiting, key)
+		q.mu.Lock()
+		if len(q.drafts[key]) > 0 {
+			q.waiting = append(q.waiting, key)
 			continue
 		}
-		delete(b.drafts, key)
-		b.done.Broadcast()
+		delete(q.drafts, key)
+		q.done.Broadcast()
 	}
-	b.running--
-	b.done.Broadcast()
+	q.running--
+	q.done.Broadcast()
 }
 
 // wait blocks until a zone has no pending writes.
-func (b *writeQueue) wait(apex []byte) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, busy := b.drafts[string(apex)]; busy || b.expected[string(apex)]; _, busy = b.drafts[string(apex)] {
-		b.done.Wait()
+func (q *writeQueue) wait(apex []byte) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, busy := q.drafts[string(apex)]; busy || q.expected[string(apex)]; _, busy = q.drafts[string(apex)] {
+		q.done.Wait()
 	}
 }
 
 // flush blocks until there are no pending writes.
-func (b *writeQueue) flush() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for b.running > 0 {
-		b.done.Wait()
+func (q *writeQueue) flush() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.running > 0 {
+		q.done.Wait()
 	}
 }
 
 // failedWrite returns a zone's newest version that could not be stored, or nil.
-func (b *writeQueue) failedWrite(apex []byte) *draft {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.failedWrites[string(apex)]
+func (q *writeQueue) failedWrite(apex []byte) *draft {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.failedWrites[string(apex)]
 }
 
 // recordResult marks a version for retry if its write failed, and clears the mark otherwise.
-func (b *writeQueue) recordResult(d *draft, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.failedWrites[string(d.Apex)] = d
+func (q *writeQueue) recordResult(d *draft, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.failedWrites[string(d.Apex)] = d
 	if err == nil {
-		delete(b.failedWrites, string(d.Apex))
+		delete(q.failedWrites, string(d.Apex))
 	}
 }
 
 // UnstoredCount returns the number of zones whose newest version could not be stored.
-func (st *Storage) UnstoredCount() int {
-	st.behind.mu.Lock()
-	defer st.behind.mu.Unlock()
-	return len(st.behind.failedWrites)
-}
+func (st *Storage) UnstoredCount() int { return len(st.UnstoredZones()) }
 
 // Flush waits for pending writes and retries failed ones once.
 func (st *Storage) Flush() {

@@ -49,28 +49,28 @@ func (c *Current) Concerns(apex []byte, p notify.Peer) bool {
 }
 
 // markCatalogs gives each catalog settings of its own, which keep its entries from those who may not see them.
-func (r *Zones) markCatalogs(cfg *config.Config) {
+func (zs *Zones) markCatalogs(cfg *config.Config) {
 	names := []string{cfg.Catalog.Produce}
 	for _, s := range cfg.Catalog.Consume {
 		names = append(names, s.Zone)
 	}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
-		z := new(*r.Zone([]byte(zonefile.Apex(name))))
+		z := new(*zs.Zone([]byte(zonefile.Apex(name))))
 		z.Access = new(*cmp.Or(z.Access, &world.Access{}))
 		z.Catalog, z.Access.Catalog = true, true
-		r.zones[zonefile.Apex(name)] = z
+		zs.zones[zonefile.Apex(name)] = z
 	}
 }
 
 // WithOwnPeers yields the local entries that add peers to transfer.allow, in a fixed order. The name
 // identifies the entry.
-func (r *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
+func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 	return func(yield func(string, *Zone) bool) {
-		all := map[string]*Zone{"*": r.All}
-		for apex, z := range r.below {
+		all := map[string]*Zone{"*": zs.All}
+		for apex, z := range zs.below {
 			all["*"+apex] = z
 		}
-		for apex, z := range r.zones {
+		for apex, z := range zs.zones {
 			if z.Own > 0 && z.Primaries == nil {
 				all[apex] = z
 			}

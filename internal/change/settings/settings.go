@@ -3,6 +3,7 @@
 package settings
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net"
 	"net/netip"
@@ -193,12 +194,8 @@ func tlsOf(p *config.Primary) *tls.Config {
 	if p.TLS != config.TLSOn && p.TLS != config.TLSVerify {
 		return nil
 	}
-	c := &tls.Config{
-		NextProtos: []string{"dot"}, MinVersion: tls.VersionTLS13, ServerName: p.TLSName,
+	return &tls.Config{
+		NextProtos: []string{"dot"}, MinVersion: tls.VersionTLS13, ServerName: cmp.Or(p.TLSName, p.Addr.Addr().String()),
 		InsecureSkipVerify: p.TLS == config.TLSOn,
 	}
-	if c.ServerName == "" {
-		c.ServerName = p.Addr.Addr().String()
-	}
-	return c
 }

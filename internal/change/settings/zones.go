@@ -45,21 +45,21 @@ type Zone struct {
 
 // Zone returns the settings for apex, falling back to the closest wildcard entry. It does not
 // allocate.
-func (r *Zones) Zone(apex []byte) *Zone {
-	z := r.zones[string(apex)]
+func (zs *Zones) Zone(apex []byte) *Zone {
+	z := zs.zones[string(apex)]
 	for z == nil && len(apex) > 1 {
 		apex = apex[1+int(apex[0]):]
-		z = r.below[string(apex)]
+		z = zs.below[string(apex)]
 	}
-	return cmp.Or(z, r.All)
+	return cmp.Or(z, zs.All)
 }
 
 // Secondary reports whether apex is a secondary zone.
-func (r *Zones) Secondary(apex []byte) bool { return len(r.Zone(apex).Primaries) > 0 }
+func (zs *Zones) Secondary(apex []byte) bool { return len(zs.Zone(apex).Primaries) > 0 }
 
 // Primary returns the first primary of a zone, or zero for a local zone.
-func (r *Zones) Primary(apex string) netip.AddrPort {
-	if list := r.Primaries[apex]; len(list) > 0 {
+func (zs *Zones) Primary(apex string) netip.AddrPort {
+	if list := zs.Primaries[apex]; len(list) > 0 {
 		return list[0].Addr
 	}
 	return netip.AddrPort{}
@@ -68,10 +68,10 @@ func (r *Zones) Primary(apex string) netip.AddrPort {
 // lends reports whether policies in one zone (to) may use names from another (apex). Answers reveal
 // the contents of apex, so a secondary zone may only do so if apex is shared, or if one of its
 // primaries also serves apex or is allowed to transfer it.
-func (r *Zones) lends(apex, to []byte) bool {
-	from, own := r.Primaries[string(to)], r.Primaries[string(apex)]
-	return len(from) == 0 || r.Zone(apex).Shared || slices.ContainsFunc(from, func(p config.Primary) bool {
-		allowed, strip := r.Zone(apex).Allows(p.Addr.Addr(), p.Key)
+func (zs *Zones) lends(apex, to []byte) bool {
+	from, own := zs.Primaries[string(to)], zs.Primaries[string(apex)]
+	return len(from) == 0 || zs.Zone(apex).Shared || slices.ContainsFunc(from, func(p config.Primary) bool {
+		allowed, strip := zs.Zone(apex).Allows(p.Addr.Addr(), p.Key)
 		return allowed && !strip || slices.ContainsFunc(own, func(o config.Primary) bool {
 			return o.Addr.Addr() == p.Addr.Addr() || o.Key != "" && o.Key == p.Key
 		})
@@ -79,45 +79,45 @@ func (r *Zones) lends(apex, to []byte) bool {
 }
 
 // Lists reports whether apex is in Listed.
-func (r *Zones) Lists(apex string) bool { return r.Listed[apex] }
+func (zs *Zones) Lists(apex string) bool { return zs.Listed[apex] }
 
 // Settings returns what publishing needs to know of a zone.
-func (r *Zones) Settings(apex []byte) publish.ZoneSettings {
-	z := r.Zone(apex)
+func (zs *Zones) Settings(apex []byte) publish.ZoneSettings {
+	z := zs.Zone(apex)
 	return publish.ZoneSettings{
-		Copy: r.Secondary(apex), Primary: r.Primary(string(apex)), Updates: z.Updates != nil, Strict: z.Strict, Sealed: z.Sealed,
+		Copy: zs.Secondary(apex), Primary: zs.Primary(string(apex)), Updates: z.Updates != nil, Strict: z.Strict, Sealed: z.Sealed,
 		Transferable: len(z.Allow) > 0, Access: z.Access,
 	}
 }
 
 // NewZones returns the settings in cfg, given all secondary zones.
 func NewZones(cfg *config.Config, secondaries []config.Secondary) (*Zones, error) {
-	r := &Zones{zones: map[string]*Zone{}, below: map[string]*Zone{}, Listed: map[string]bool{}, Primaries: map[string][]config.Primary{}}
+	zs := &Zones{zones: map[string]*Zone{}, below: map[string]*Zone{}, Listed: map[string]bool{}, Primaries: map[string][]config.Primary{}}
 	common := &Zone{Zone: transfer.Zone{Deciders: cfg.Transfer.Decisions}}
 	common.addPeers(config.ZoneTransfer{Allow: cfg.Transfer.Allow, Notify: cfg.Transfer.Notify, NotifyNS: cfg.Transfer.NotifyNS})
-	r.All, r.Any = common, &Zone{}
+	zs.All, zs.Any = common, &Zone{}
 	all := cfg.AllTransfers()
-	r.Any.addPeers(config.ZoneTransfer{Allow: all.Allow, Notify: all.Notify, NotifyNS: all.NotifyNS})
-	r.Shares = len(r.Any.Allow) > 0
+	zs.Any.addPeers(config.ZoneTransfer{Allow: all.Allow, Notify: all.Notify, NotifyNS: all.NotifyNS})
+	zs.Shares = len(zs.Any.Allow) > 0
 	for _, s := range cfg.Secondaries() {
-		r.Listed[zonefile.Apex(s.Zone)] = true
+		zs.Listed[zonefile.Apex(s.Zone)] = true
 	}
 	if cfg.Catalog.Produce != "" {
-		r.Listed[zonefile.Apex(cfg.Catalog.Produce)] = true
-		r.zones[zonefile.Apex(cfg.Catalog.Produce)] = r.All // exempt the generated catalog from wildcard entries
+		zs.Listed[zonefile.Apex(cfg.Catalog.Produce)] = true
+		zs.zones[zonefile.Apex(cfg.Catalog.Produce)] = zs.All // exempt the generated catalog from wildcard entries
 	}
 	for i := range cfg.ZoneList {
-		if err := r.addEntry(&cfg.ZoneList[i], common); err != nil {
+		if err := zs.addEntry(&cfg.ZoneList[i], common); err != nil {
 			return nil, err
 		}
 	}
-	r.markCatalogs(cfg)
-	r.addSecondaries(secondaries)
-	return r, nil
+	zs.markCatalogs(cfg)
+	zs.addSecondaries(secondaries)
+	return zs, nil
 }
 
 // addEntry adds an entry from the "zone" section.
-func (r *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
+func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	t := new(*common)
 	t.Shared, t.Strict, t.Sealed = z.Shared, z.Serial == config.SerialStrict, z.ZONEMD
 	t.addPeers(z.Transfer)
@@ -127,16 +127,16 @@ func (r *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	}
 	switch name, wildcard := z.Wildcard(); {
 	case !wildcard:
-		r.zones[zonefile.Apex(name)] = t
+		zs.zones[zonefile.Apex(name)] = t
 	case name == ".":
-		r.All = t
+		zs.All = t
 	default:
-		r.below[zonefile.Apex(name)] = t
+		zs.below[zonefile.Apex(name)] = t
 	}
 	if len(z.Updates) > 0 {
 		t.Granted, err = grantsOf(z, []byte(zonefile.Apex(z.Name)))
 	}
-	if !r.Listed[zonefile.Apex(z.Name)] {
+	if !zs.Listed[zonefile.Apex(z.Name)] {
 		t.Updates = t.Granted
 	}
 	return err
@@ -145,11 +145,11 @@ func (r *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 // addSecondaries overrides the settings of secondary zones, which accept neither updates nor
 // failover decisions. Consecutive zones with the same settings, such as catalog members, share one
 // Zone.
-func (r *Zones) addSecondaries(list []config.Secondary) {
+func (zs *Zones) addSecondaries(list []config.Secondary) {
 	var z, base *Zone
 	for i, s := range list {
 		apex := zonefile.Apex(s.Zone)
-		if entry := r.Zone([]byte(apex)); entry != base || !slices.Equal(s.Primaries, list[i-1].Primaries) {
+		if entry := zs.Zone([]byte(apex)); entry != base || !slices.Equal(s.Primaries, list[i-1].Primaries) {
 			base, z = entry, new(*entry)
 			z.Updates, z.Deciders, z.Primaries, z.PrimaryKeys, z.Strict, z.Sealed = nil, nil, nil, nil, false, false
 			for _, p := range s.Primaries {
@@ -157,7 +157,7 @@ func (r *Zones) addSecondaries(list []config.Secondary) {
 				z.PrimaryKeys = append(z.PrimaryKeys, p.Key)
 			}
 		}
-		r.zones[apex], r.Primaries[apex] = z, s.Primaries
+		zs.zones[apex], zs.Primaries[apex] = z, s.Primaries
 	}
 }
 
@@ -185,10 +185,10 @@ func grantsOf(z *config.Zone, apex []byte) (map[string]update.Grants, error) {
 	return all, nil
 }
 
-// With returns a copy of r that has more secondary zones.
-func (r *Zones) With(added []config.Secondary) *Zones {
-	r = new(*r)
-	r.zones, r.Primaries = maps.Clone(r.zones), maps.Clone(r.Primaries)
-	r.addSecondaries(added)
-	return r
+// With returns a copy of zs that has more secondary zones.
+func (zs *Zones) With(added []config.Secondary) *Zones {
+	zs = new(*zs)
+	zs.zones, zs.Primaries = maps.Clone(zs.zones), maps.Clone(zs.Primaries)
+	zs.addSecondaries(added)
+	return zs
 }

@@ -2,6 +2,7 @@ package update
 
 import (
 	"bytes"
+	"slices"
 
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
@@ -130,12 +131,7 @@ func (n *name) drop(rr *Record) {
 
 // holds reports whether the name has records of a matching type.
 func (n *name) holds(which func(wire.Type) bool) bool {
-	for i := range n.sets {
-		if s := &n.sets[i]; s.count > 0 && which(s.typ) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.sets, func(s rrset) bool { return s.count > 0 && which(s.typ) })
 }
 
 // changes returns the net changes. If there are any, the serial is incremented unless the update

@@ -27,11 +27,11 @@ func Parse(msg []byte) (*Request, error) {
 		return nil, err
 	}
 	req := &Request{Zone: apex}
-	k := copier{free: make([]byte, 0, len(msg)), most: len(msg) / minRecordSize}
-	if req.Prerequisites, err = k.section(&r, message.Prerequisites); err != nil {
+	c := copier{free: make([]byte, 0, len(msg)), most: len(msg) / minRecordSize}
+	if req.Prerequisites, err = c.section(&r, message.Prerequisites); err != nil {
 		return nil, malformed(err)
 	}
-	if req.Updates, err = k.section(&r, message.Updates); err != nil {
+	if req.Updates, err = c.section(&r, message.Updates); err != nil {
 		return nil, malformed(err)
 	}
 	if _, err := r.End(); err != nil {
@@ -70,10 +70,10 @@ type copier struct {
 	owner []byte // previous owner, often shared by the next record
 }
 
-func (k *copier) keep(b []byte) []byte {
-	at := len(k.free)
-	k.free = append(k.free, b...)
-	return k.free[at:len(k.free):len(k.free)]
+func (c *copier) keep(b []byte) []byte {
+	at := len(c.free)
+	c.free = append(c.free, b...)
+	return c.free[at:len(c.free):len(c.free)]
 }
 
 // minRecordSize is the size of the smallest record: a root owner and no RDATA. It bounds allocations,
@@ -81,8 +81,8 @@ func (k *copier) keep(b []byte) []byte {
 const minRecordSize = 11
 
 // section reads the prerequisites or the updates.
-func (k *copier) section(r *message.Reader, section int) ([]Record, error) {
-	list := make([]Record, 0, min(r.Left(section), k.most))
+func (c *copier) section(r *message.Reader, section int) ([]Record, error) {
+	list := make([]Record, 0, min(r.Left(section), c.most))
 	for {
 		var rec message.Record
 		more, err := r.Next(section, &rec)
@@ -97,15 +97,15 @@ func (k *copier) section(r *message.Reader, section int) ([]Record, error) {
 			if err != nil {
 				return nil, err
 			}
-			rr.Data = k.keep(data)
+			rr.Data = c.keep(data)
 		}
 		if rr.Class == wire.ClassIN && rr.TTL > wire.MaxTTL && section == message.Updates {
 			rr.TTL = 0 // RFC 2181 8
 		}
-		if string(rec.Owner) != string(k.owner) {
-			k.owner = k.keep(rec.Owner)
+		if string(rec.Owner) != string(c.owner) {
+			c.owner = c.keep(rec.Owner)
 		}
-		rr.Name = k.owner
+		rr.Name = c.owner
 		list = append(list, rr)
 	}
 }

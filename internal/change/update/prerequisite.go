@@ -10,7 +10,7 @@ import (
 
 // prerequisites checks that all prerequisites hold (RFC 2136 3.2).
 func prerequisites(z *zone.Zone, list []Record) error {
-	var w requiredSets
+	w := requiredSets{byKey: map[string]*want{}}
 	for i := range list {
 		rr := &list[i]
 		if rr.TTL != 0 {
@@ -89,9 +89,6 @@ type want struct {
 
 // want adds a prerequisite record to the expected RRset for its name and type.
 func (w *requiredSets) want(rr *Record) {
-	if w.byKey == nil {
-		w.byKey = map[string]*want{}
-	}
 	which := string(binary.BigEndian.AppendUint16(nil, rr.Type)) + string(rr.Name)
 	s := w.byKey[which]
 	if s == nil {

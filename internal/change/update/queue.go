@@ -106,11 +106,7 @@ func (u *Updater) enqueue(apex []byte, j *job) (first, ok bool) {
 
 // run processes batches until the queue is empty.
 func (u *Updater) run(q *queue) {
-	for {
-		batch := u.take(q)
-		if len(batch) == 0 {
-			return
-		}
+	for batch := u.take(q); len(batch) > 0; batch = u.take(q) {
 		u.do(q.apex, batch)
 	}
 }
@@ -143,8 +139,7 @@ func (u *Updater) take(q *queue) []*job {
 // that only the offending updates are refused.
 func (u *Updater) do(apex []byte, batch []*job) {
 	err := u.applyBatch(apex, batch)
-	var invalid *publish.SteeringError
-	steering := errors.As(err, &invalid)
+	_, steering := errors.AsType[*publish.SteeringError](err)
 	_, risky := errors.AsType[*publish.RiskError](err)
 	if (steering || risky) && len(batch) > 1 {
 		u.do(apex, batch[:len(batch)/2])
@@ -172,11 +167,10 @@ func (u *Updater) do(apex []byte, batch []*job) {
 
 // answer reports the job's result.
 func (j *job) answer() {
-	var r *Refusal
-	switch {
+	switch r, refused := errors.AsType[*Refusal](j.refusal); {
 	case j.refusal == nil:
 		j.done(wire.RcodeNoError, nil)
-	case errors.As(j.refusal, &r):
+	case refused:
 		j.done(r.Rcode, j.refusal)
 	default:
 		j.done(wire.RcodeServFail, j.refusal)

@@ -2,6 +2,7 @@ package update
 
 import (
 	"bytes"
+	"slices"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -59,12 +60,7 @@ func (s *rrset) find(data []byte) int {
 		return -1
 	}
 	s.scans++
-	for i := range s.records {
-		if wire.SameData(s.typ, s.records[i].now, data) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(s.records, func(r record) bool { return wire.SameData(s.typ, r.now, data) })
 }
 
 func (s *rrset) index() {

@@ -119,27 +119,14 @@ func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err err
 // ownersOf returns the sorted owner names and the most common RRset TTL.
 func ownersOf(z *zone.Zone, which exportFilter) (owners [][]byte, ttl uint32) {
 	ttls := map[uint32]int{}
-	var names []byte // one shared buffer avoids an allocation per name
-	var ends []int
-	var last []byte
-	z.Each(func(owner []byte, s *zone.RRset) bool {
-		same := bytes.Equal(owner, last)
+	for owner, s := range z.Each {
 		if !which.takes(z, owner, s.Type) {
-			return true
+			continue
 		}
 		ttls[s.TTL]++
-		if !same {
-			names = append(names, owner...)
-			ends = append(ends, len(names))
-			last = names[len(names)-len(owner):]
+		if len(owners) == 0 || !bytes.Equal(owner, owners[len(owners)-1]) {
+			owners = append(owners, bytes.Clone(owner))
 		}
-		return true
-	})
-	begin := 0
-	owners = make([][]byte, len(ends))
-	for i, end := range ends {
-		owners[i] = names[begin:end]
-		begin = end
 	}
 	slices.SortFunc(owners, wire.CompareNames)
 	for t, n := range ttls {
@@ -187,13 +174,10 @@ func (vs *Commands) WriteZone(name string) (out control.WriteResult, err error) 
 		more, err := vs.Files.Load(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{vs.Dir.Name(path)}, Force: true}})
 		return append(results, more...), err
 	})
-	switch {
-	case refused != nil:
-		return out, refused
-	case r.Error != "":
+	if refused == nil && r.Error != "" {
 		return out, errors.New(r.Error)
 	}
-	return out, nil
+	return out, refused
 }
 
 // fileOf returns the path of a zone's file, or an error if it is missing or broken.
@@ -224,9 +208,9 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 	}
 	changed := vs.Publisher.Edit(apex, publish.KindExport, func(cur *zone.Zone) []publish.Version {
 		var text bytes.Buffer
-		var says *zone.Zone
-		if says, err = vs.asFile(cur); err == nil {
-			out.Records, err = export(&text, says, exportFilter{})
+		var records *zone.Zone
+		if records, err = vs.asFile(cur); err == nil {
+			out.Records, err = export(&text, records, exportFilter{})
 		}
 		if err != nil {
 			return nil
@@ -238,7 +222,7 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 		if vs.Store.DB != nil && vs.Settings.Zones().Zone(apex).Updates != nil {
 			// This version is the baseline for future merges. A crash before it is stored is
 			// harmless: the file is then merged as an edit that has already been applied.
-			err = vs.Publisher.Storage.StoreBaseline(says)
+			err = vs.Publisher.Storage.StoreBaseline(records)
 		}
 		return nil
 	})
@@ -249,15 +233,11 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 func (vs *Commands) asFile(cur *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
 	sealed := vs.Settings.Zones().Zone(cur.Apex()).Sealed
-	cur.Each(func(owner []byte, s *zone.RRset) bool {
-		if (exportFilter{}).takes(cur, owner, s.Type) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
-			return true
+	for owner, s := range cur.Each {
+		if !(exportFilter{}).takes(cur, owner, s.Type) || sealed && s.Type == zonemd.Type && len(owner) == len(cur.Apex()) {
+			c.Del = s.AppendTo(c.Del, slices.Clone(owner))
 		}
-		for data := range wire.Records(s.Records) {
-			c.Del = append(c.Del, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: slices.Clone(data)})
-		}
-		return true
-	})
+	}
 	return cur.Apply(c)
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/needs"
 )
 
 // Regression: exporting to another user's file failed with a bare "operation not permitted" error
@@ -24,7 +26,7 @@ func TestExportToForeignFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Chown(path, owner, owner); err != nil {
-		t.Skip("only root can create a file of another user")
+		needs.Unmet(t, "root, to create a file of another user")
 	}
 	for mode, want := range map[os.FileMode]string{0o777: "is owned by 1234:1234", 0o755: "write access to " + dir} {
 		if err := os.Chmod(dir, mode); err != nil {

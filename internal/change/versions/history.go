@@ -129,7 +129,7 @@ func (vs *Commands) SerialWith(name string, record func(wire.RR) bool) (serial u
 }
 
 // errStopScan stops a journal scan early.
-var errStopScan = errors.New("enough")
+var errStopScan = errors.New("the scan was stopped")
 
 func isSignature(rr wire.RR) bool {
 	return rr.Type == wire.TypeNSEC || rr.Type == wire.TypeRRSIG || rr.Type == dnssec.TypeTable

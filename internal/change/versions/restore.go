@@ -68,7 +68,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	} else if err != nil {
 		res.FileError = err.Error()
 	}
-	s := publish.Salvaged{Zone: file, File: file, Source: vs.Dir.StateOf(res.Zone).Source, FromFile: res.FromFile}
+	s := publish.Salvaged{Zone: file, File: file, FileHash: vs.Dir.StateOf(res.Zone).Source, FromFile: res.FromFile}
 	salvaged, _, err := vs.Store.DB.ContentZone(apex, zonestore.Current)
 	if !res.FromFile {
 		if err != nil {
@@ -88,7 +88,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	res.Shared = len(vs.Settings.Config().Fleet.Servers) > 1
 	res.Added, res.Removed, res.OnlyInFile, res.OnlyServed = listOf(edits.Add), listOf(edits.Del), listOf(rest.Add), listOf(rest.Del)
 	if !edits.Empty() && vs.Settings.Zones().Settings(apex).Strict && !wire.NewerSerial(file.Serial(), res.Serial) {
-		stale := &publish.SerialError{Apex: apex, File: file.Serial(), Served: res.Serial}
+		stale := &publish.SerialError{Apex: apex, Own: file.Serial(), Served: res.Serial}
 		noteRefusal(&res, stale.Error()+"; "+stale.Remedy())
 	}
 	if err := vs.Publisher.Signer.Ready(s.Zone); err != nil || res.DryRun {

@@ -42,11 +42,10 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Force: o.Force, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
 		return editions
 	})
-	var steering *publish.SteeringError
 	switch {
 	case err != nil:
 		return res, err
-	case errors.As(edited, &steering):
+	case errors.As(edited, new(*publish.SteeringError)):
 		return res, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w",
 			o.Serial, res.Zone, edited)
 	case errors.As(edited, new(*publish.RiskError)):
@@ -88,7 +87,7 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 	case dnssec.Presigned(z):
 		return fmt.Errorf("cannot roll back %s: the zone is signed, so a new serial would invalidate the SOA signature; "+
 			"export the older version, sign it, and save it as %s", res.Zone, res.File)
-	case hasDigest(z) && !rules.Zone(apex).Sealed:
+	case z.Set(apex, zonemd.Type).Records != nil && !rules.Zone(apex).Sealed:
 		return fmt.Errorf("cannot roll back %s: a new serial would invalidate its ZONEMD record; "+
 			"set \"zonemd: make\" for the zone in the configuration, or export the older version and save it as %s", res.Zone, res.File)
 	case !res.Merged && rules.Zone(apex).Strict:
@@ -96,11 +95,6 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 			"export the older version, raise its serial, and save it as %s", res.Zone, res.File)
 	}
 	return nil
-}
-
-func hasDigest(z *zone.Zone) bool {
-	_, ok := z.ApexNode().Set(zonemd.Type)
-	return ok
 }
 
 // rolledBack builds the rollback version and records its changes in res. It returns nil if nothing
@@ -125,12 +119,7 @@ func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollbac
 	res.DelAll, res.AddAll = len(del), len(add)
 	res.DelDynamic = len(vs.Publisher.Storage.Dynamic(cur, del))
 	res.Del, res.Add = zonefile.Lines(del, shownLines), zonefile.Lines(add, shownLines)
-	withOld, _, err := publish.WithSerial(next, cur.Serial())
-	if err != nil {
-		return nil, nil, err
-	}
-	a, b := withOld.SOA(), cur.SOA()
-	res.SOA = a.TTL != b.TTL || string(a.Data) != string(b.Data)
+	res.SOA = !publish.SameSOA(next, cur)
 	if !res.DryRun {
 		return next, changes, nil
 	}

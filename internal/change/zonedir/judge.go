@@ -26,14 +26,16 @@ const (
 
 // Change returns the change that publishes the zone in r.
 func (r *Result) Change() publish.Change {
-	return publish.Change{Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, File: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone}
+	return publish.Change{
+		Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, FileHash: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone,
+	}
 }
 
 // Check adds to each result what p finds in it, and refuses the zones that p would not publish.
 func Check(p *publish.Publisher, list []*Result) []publish.Checked {
 	changes := make([]publish.Change, len(list))
 	for i, r := range list {
-		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source, By: r.Name, Reapply: r.Reapply}
+		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, FileHash: r.Source, By: r.Name, Reapply: r.Reapply}
 	}
 	checked := p.Check(changes)
 	for i := range checked {

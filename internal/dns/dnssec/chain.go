@@ -93,12 +93,11 @@ func (s *signing) affected(changed map[string][]wire.Type) [][]byte {
 
 // namesWhere returns the owner names that match.
 func namesWhere(z *zone.Zone, match func(name []byte) bool) (names [][]byte) {
-	z.Each(func(owner []byte, _ *zone.RRset) bool {
+	for owner := range z.Each {
 		if (len(names) == 0 || !bytes.Equal(names[len(names)-1], owner)) && match(owner) {
 			names = append(names, bytes.Clone(owner))
 		}
-		return true
-	})
+	}
 	return names
 }
 
@@ -151,7 +150,7 @@ func (s *signing) signName(owner, next []byte, changed []wire.Type) (inChain boo
 			s.tables = append(s.tables, owner)
 		case t == wire.TypeNSEC3, t == wire.TypeNSEC3PARAM,
 			t == wire.TypeRRSIG && !slices.ContainsFunc(sets, func(set zone.RRset) bool { return set.Type == it.Set.Covered() }):
-			s.step.Del = appendSet(s.step.Del, owner, &it.Set)
+			s.step.Del = it.Set.AppendTo(s.step.Del, owner)
 		}
 	}
 	return inChain

@@ -48,15 +48,7 @@ func marker(z *zone.Zone) []byte { return binary.BigEndian.AppendUint32([]byte{1
 
 func hiddenRecords(z *zone.Zone, rel string) []byte {
 	var buf [2 * wire.MaxName]byte
-	return setAt(z, append(append(buf[:0], rel...), z.Apex()...), TypeTable).Records
-}
-
-// setAt returns an RRset of z, or the zero RRset.
-func setAt(z *zone.Zone, owner []byte, t wire.Type) (s zone.RRset) {
-	if n, ok := z.Find(owner); ok {
-		s, _ = n.Set(t)
-	}
-	return s
+	return z.Set(append(append(buf[:0], rel...), z.Apex()...), TypeTable).Records
 }
 
 func relative(z *zone.Zone, name []byte) []byte { return name[:len(name)-len(z.Apex())] }
@@ -146,30 +138,21 @@ func Diff(old, next *zone.Zone) *zone.Changeset {
 // Unsign returns the changes that remove the signatures, keys and chain of z, from any signer.
 func Unsign(z *zone.Zone) *zone.Changeset {
 	c := &zone.Changeset{}
-	z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range z.Each {
 		if generated(z, relative(z, owner), s.Type) {
-			c.Del = appendSet(c.Del, bytes.Clone(owner), s)
+			c.Del = s.AppendTo(c.Del, bytes.Clone(owner))
 		}
-		return true
-	})
+	}
 	return c
 }
 
 // UnsignedRecords returns the number of records in z that are not Generated.
 func UnsignedRecords(z *zone.Zone) int {
 	n := z.Records()
-	z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range z.Each {
 		if Generated(z, owner, s.Type) {
 			n -= s.Count()
 		}
-		return true
-	})
-	return n
-}
-
-func appendSet(list []wire.RR, owner []byte, s *zone.RRset) []wire.RR {
-	for data := range wire.Records(s.Records) {
-		list = append(list, wire.RR{Owner: owner, Type: s.Type, TTL: s.TTL, Data: data})
 	}
-	return list
+	return n
 }

@@ -263,7 +263,7 @@ func signedBy(sigs *zone.RRset, keys []Key) bool {
 func (k *Keys) changes(z *zone.Zone) *zone.Changeset {
 	c, apex := &zone.Changeset{}, z.Apex()
 	set := func(owner []byte, t wire.Type, ttl uint32, want ...[]byte) {
-		have := setAt(z, owner, t)
+		have := z.Set(owner, t)
 		replace(c, owner, t, &have, ttl, want...)
 	}
 	set(slices.Concat([]byte(Label), apex), TypeTable, 0, marker(z))
@@ -274,7 +274,7 @@ func (k *Keys) changes(z *zone.Zone) *zone.Changeset {
 	var children [][]byte
 	ds, room := map[string][][]byte{}, zone.MaxRecords
 	for _, rr := range k.DS {
-		if len(rr.Owner) == len(apex) || !z.Contains(rr.Owner) || setAt(z, rr.Owner, wire.TypeNS).Records == nil {
+		if len(rr.Owner) == len(apex) || !z.Contains(rr.Owner) || z.Set(rr.Owner, wire.TypeNS).Records == nil {
 			continue
 		}
 		rel := relative(z, rr.Owner)
@@ -294,7 +294,7 @@ func (k *Keys) changes(z *zone.Zone) *zone.Changeset {
 	for rel := range wire.Records(hiddenRecords(z, childrenName)) {
 		switch owner := slices.Concat(rel, apex); {
 		case ds[string(rel)] != nil || wire.NameLen(owner) != len(owner) || !z.Contains(owner):
-		case contains(k.Keep, owner) && setAt(z, owner, wire.TypeNS).Records != nil && room >= 2+len(rel):
+		case contains(k.Keep, owner) && z.Set(owner, wire.TypeNS).Records != nil && room >= 2+len(rel):
 			children, room = append(children, rel), room-2-len(rel)
 		default:
 			set(owner, wire.TypeDS, 0)
@@ -313,7 +313,7 @@ func replace(c *zone.Changeset, owner []byte, t wire.Type, have *zone.RRset, ttl
 	if same {
 		return false
 	}
-	c.Del = appendSet(c.Del, owner, have)
+	c.Del = have.AppendTo(c.Del, owner)
 	for _, data := range want {
 		c.Add = append(c.Add, wire.RR{Owner: owner, Type: t, TTL: ttl, Data: data})
 	}

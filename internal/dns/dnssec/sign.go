@@ -85,7 +85,7 @@ func Sign(ctx context.Context, r Request) (*zone.Zone, *zone.Changeset, error) {
 	}
 	s.Changed = slices.Concat(r.Changed, keys.Del, keys.Add)
 	s.whole = r.Afresh || len(s.withdrawn) > 0 || !r.Keys.hasAlgorithms(r.Zone) ||
-		setAt(r.Zone, r.Zone.Apex(), wire.TypeNSEC).TTL != s.times.negative
+		r.Zone.Set(r.Zone.Apex(), wire.TypeNSEC).TTL != s.times.negative
 	s.step = *keys
 	s.commit()
 	for _, phase := range []func(){s.signNames, s.signTables} {
@@ -251,7 +251,7 @@ func (s *signing) signTables() {
 	done, cost := map[string]bool{}, 0
 	for _, spec := range want {
 		if spec.Deny {
-			nsec := setAt(s.Zone, spec.Owner, wire.TypeNSEC)
+			nsec := s.Zone.Set(spec.Owner, wire.TypeNSEC)
 			data, _, ok := wire.NextRecord(nsec.Records)
 			if !ok {
 				continue // the owner is not authoritative
@@ -272,7 +272,7 @@ func (s *signing) signTables() {
 				if table == nil {
 					table = s.table(&spec, key)
 				}
-				have := setAt(s.Zone, name, TypeTable)
+				have := s.Zone.Set(name, TypeTable)
 				replace(&s.step, name, TypeTable, &have, 0, table)
 			})
 		}
@@ -289,8 +289,8 @@ func (s *signing) signTables() {
 		s.tables = append(s.tables, name, Twin(name))
 	}
 	for _, name := range s.tables {
-		if have := setAt(s.Zone, name, TypeTable); !done[string(name)] && isTable(relative(s.Zone, name)) {
-			s.step.Del, done[string(name)] = appendSet(s.step.Del, name, &have), true
+		if have := s.Zone.Set(name, TypeTable); !done[string(name)] && isTable(relative(s.Zone, name)) {
+			s.step.Del, done[string(name)] = have.AppendTo(s.step.Del, name), true
 		}
 	}
 }
@@ -311,7 +311,7 @@ func (spec *TableSpec) hashes() (list [][8]byte) {
 // and its twin change places when the new algorithm takes over.
 func (s *signing) keptTable(spec *TableSpec, key *Key) []byte {
 	for _, name := range [][]byte{spec.Name, Twin(spec.Name)} {
-		data, _, _ := wire.NextRecord(setAt(s.Zone, name, TypeTable).Records)
+		data, _, _ := wire.NextRecord(s.Zone.Set(name, TypeTable).Records)
 		if t, ok := ParseTable(data); ok && t.Head.Algorithm() == key.algorithm() && s.keeps(name, t.Head) &&
 			t.Head.Covered() == spec.Type && t.Head.TTL() == spec.TTL && slices.Equal(t.Hashes, spec.hashes()) {
 			return data

@@ -29,52 +29,46 @@ func (z *Zone) Apply(c *Changeset) (*Zone, error) {
 
 // Batch applies consecutive changesets like Apply, but writes each name once, and validates only the
 // last version. It must not be used after an error or Finish.
-type Batch struct{ e edit }
+type Batch struct {
+	z      *Zone // the new version
+	drafts map[string]*edited
+	order  []*edited // the drafts, in order of creation
+}
 
 // Batch starts a new version, leaving z unchanged.
 func (z *Zone) Batch() *Batch {
-	n := *z
-	return &Batch{edit{z: &n, drafts: map[string]*edited{}}}
+	return &Batch{z: new(*z), drafts: map[string]*edited{}}
 }
 
 // Add applies the next changeset. It keeps no reference to c.
 func (b *Batch) Add(c *Changeset) error {
-	e := &b.e
-	e.z.records += len(c.Add) - len(c.Del)
+	b.z.records += len(c.Add) - len(c.Del)
 	for i := range c.Del {
-		if err := e.del(&c.Del[i]); err != nil {
+		if err := b.del(&c.Del[i]); err != nil {
 			return err
 		}
-		e.z.size -= recordSize + len(c.Del[i].Data)
+		b.z.size -= recordSize + len(c.Del[i].Data)
 	}
 	for i := range c.Add {
-		if err := e.add(&c.Add[i]); err != nil {
+		if err := b.add(&c.Add[i]); err != nil {
 			return err
 		}
-		e.z.size += recordSize + len(c.Add[i].Data)
+		b.z.size += recordSize + len(c.Add[i].Data)
 	}
 	return nil
 }
 
 // Finish returns the new version.
 func (b *Batch) Finish() (*Zone, error) {
-	e := &b.e
-	if err := e.check(); err != nil {
+	if err := b.check(); err != nil {
 		return nil, err
 	}
-	e.link()
-	if err := e.write(); err != nil {
+	b.link()
+	if err := b.write(); err != nil {
 		return nil, err
 	}
-	e.z.tidy()
-	return e.z, nil
-}
-
-// edit is a change in progress, with a draft for each name that it touches.
-type edit struct {
-	z      *Zone // the new version
-	drafts map[string]*edited
-	order  []*edited // the drafts, in order of creation
+	b.z.tidy()
+	return b.z, nil
 }
 
 type edited struct {
@@ -84,37 +78,37 @@ type edited struct {
 }
 
 // touch returns the draft for a relative name, creating it on first use.
-func (e *edit) touch(rel []byte) *edited {
-	if d := e.drafts[string(rel)]; d != nil {
+func (b *Batch) touch(rel []byte) *edited {
+	if d := b.drafts[string(rel)]; d != nil {
 		return d
 	}
 	d := &edited{}
 	d.rel = append([]byte(nil), rel...)
-	if n, _, _, ok := e.z.index.find(&e.z.arena, e.z.index.hashRel(rel), nil, rel); ok {
+	if n, _, _, ok := b.z.index.find(&b.z.arena, b.z.index.hashRel(rel), nil, rel); ok {
 		d.load(n)
 		d.old = n
 		d.visible = n.flags()&flagHidden == 0
 	}
-	e.drafts[string(rel)] = d
-	e.order = append(e.order, d)
+	b.drafts[string(rel)] = d
+	b.order = append(b.order, d)
 	return d
 }
 
-func (e *edit) owner(rr *wire.RR) (*edited, error) {
-	if !wire.HasSuffix(rr.Owner, e.z.apex) {
-		return nil, fmt.Errorf("%s is not in zone %s", wire.NameString(rr.Owner), wire.NameString(e.z.apex))
+func (b *Batch) owner(rr *wire.RR) (*edited, error) {
+	if !wire.HasSuffix(rr.Owner, b.z.apex) {
+		return nil, fmt.Errorf("%s is not in zone %s", wire.NameString(rr.Owner), wire.NameString(b.z.apex))
 	}
 	if wire.MetaType(rr.Type) {
 		return nil, fmt.Errorf("%s: type %s is only valid in queries", wire.NameString(rr.Owner), wire.TypeString(rr.Type))
 	}
-	if rr.Type == wire.TypeSOA && len(rr.Owner) != len(e.z.apex) {
+	if rr.Type == wire.TypeSOA && len(rr.Owner) != len(b.z.apex) {
 		return nil, fmt.Errorf("%s: SOA below the apex", wire.NameString(rr.Owner))
 	}
-	return e.touch(rr.Owner[:len(rr.Owner)-len(e.z.apex)]), nil
+	return b.touch(rr.Owner[:len(rr.Owner)-len(b.z.apex)]), nil
 }
 
-func (e *edit) del(rr *wire.RR) error {
-	d, err := e.owner(rr)
+func (b *Batch) del(rr *wire.RR) error {
+	d, err := b.owner(rr)
 	if err != nil {
 		return err
 	}
@@ -124,8 +118,8 @@ func (e *edit) del(rr *wire.RR) error {
 	return nil
 }
 
-func (e *edit) add(rr *wire.RR) error {
-	d, err := e.owner(rr)
+func (b *Batch) add(rr *wire.RR) error {
+	d, err := b.owner(rr)
 	if err != nil {
 		return err
 	}
@@ -140,8 +134,8 @@ func (e *edit) add(rr *wire.RR) error {
 }
 
 // check validates each changed name before anything is written.
-func (e *edit) check() error {
-	for _, d := range e.order {
+func (b *Batch) check() error {
+	for _, d := range b.order {
 		if len(d.rel) == 0 {
 			if d.find(wire.TypeSOA, 0) < 0 {
 				return noSOA
@@ -151,7 +145,7 @@ func (e *edit) check() error {
 			}
 		}
 		if p := d.conflict(); p != nil {
-			return fmt.Errorf("%s: %w", wire.NameString(append(d.rel[:len(d.rel):len(d.rel)], e.z.apex...)), p)
+			return fmt.Errorf("%s: %w", wire.NameString(append(d.rel[:len(d.rel):len(d.rel)], b.z.apex...)), p)
 		}
 	}
 	return nil
@@ -159,9 +153,9 @@ func (e *edit) check() error {
 
 // link propagates added and removed names up the tree, updating child counts and empty
 // non-terminals (RFC 4592 2.2.2).
-func (e *edit) link() {
+func (b *Batch) link() {
 	// Each changed parent is queued, because its own visibility may change too.
-	work := append([]*edited(nil), e.order...)
+	work := append([]*edited(nil), b.order...)
 	for len(work) > 0 {
 		d := work[len(work)-1]
 		work = work[:len(work)-1]
@@ -170,7 +164,7 @@ func (e *edit) link() {
 			continue
 		}
 		d.visible = now
-		parent := e.touch(d.rel[1+int(d.rel[0]):])
+		parent := b.touch(d.rel[1+int(d.rel[0]):])
 		star := d.rel[0] == 1 && d.rel[1] == '*'
 		if now {
 			parent.children++
@@ -184,11 +178,11 @@ func (e *edit) link() {
 }
 
 // write appends the changed nodes to the arena and updates the index.
-func (e *edit) write() error {
-	z := e.z
-	places := make([]uint32, len(e.order))
+func (b *Batch) write() error {
+	z := b.z
+	places := make([]uint32, len(b.order))
 	scratch := make([]byte, 0, 256)
-	for i, d := range e.order {
+	for i, d := range b.order {
 		if d.old.Valid() {
 			z.live -= d.old.size()
 			z.digest -= d.old.digest(&scratch)
@@ -203,11 +197,11 @@ func (e *edit) write() error {
 	if len(z.chunks) > maxChunks {
 		return zoneTooLarge
 	}
-	if z.index.full(len(e.order)) || uint64(z.units()) > uint64(z.index.place)+1 {
-		z.index = z.index.rebuilt(&z.arena, int(z.index.names)+len(e.order))
+	if z.index.full(len(b.order)) || uint64(z.units()) > uint64(z.index.place)+1 {
+		z.index = z.index.rebuilt(&z.arena, int(z.index.names)+len(b.order))
 	}
 	w := z.index.change(&z.arena)
-	for i, d := range e.order {
+	for i, d := range b.order {
 		switch {
 		case places[i] != 0:
 			w.put(d.rel, places[i])
@@ -218,13 +212,13 @@ func (e *edit) write() error {
 	if p := z.refresh(); p != nil {
 		return p
 	}
-	e.reorder(places)
+	b.reorder(places)
 	return nil
 }
 
 // reorder updates the sorted list of NSEC or NSEC3 owners for the changed names.
-func (e *edit) reorder(places []uint32) {
-	z := e.z
+func (b *Batch) reorder(places []uint32) {
+	z := b.z
 	nsec3, signed := chainOf(z.node)
 	if !signed || z.order == nil || !bytes.Equal(z.order.nsec3, nsec3) {
 		if signed || z.order != nil {
@@ -233,7 +227,7 @@ func (e *edit) reorder(places []uint32) {
 		return
 	}
 	r := z.changeOrder()
-	for i, d := range e.order {
+	for i, d := range b.order {
 		switch {
 		case places[i] != 0 && z.order.holds(Node{z.at(places[i])}):
 			r.put(d.rel, places[i])

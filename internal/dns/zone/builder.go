@@ -166,25 +166,11 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 	if p != nil && !p.Warning {
 		return p
 	}
-	if b.cur.mixed() {
+	if len(b.cur.sets) > 1 && b.cur.conflict() == cnameConflict {
 		b.cur.undoAdd(rr)
 		return cnameConflict
 	}
 	return p
-}
-
-func (b *Builder) place(rel []byte) (uint32, bool) {
-	_, _, pos, ok := b.index.find(&b.arena, b.index.hashRel(rel), nil, rel)
-	return pos, ok
-}
-
-// mixed reports whether the name has both a CNAME and other data.
-func (d *draft) mixed() bool {
-	if len(d.sets) < 2 {
-		return false
-	}
-	p := d.conflict()
-	return p == cnameConflict
 }
 
 // undoAdd removes the record that was just added, if it started a new RRset.
@@ -307,10 +293,8 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 	z.settle(b.places)
 	z.reorder()
 	b.arena = arena{}
-	for _, p := range problems {
-		if !p.Warning {
-			return nil, problems
-		}
+	if slices.ContainsFunc(problems, func(p *Problem) bool { return !p.Warning }) {
+		return nil, problems
 	}
 	return z, problems
 }
@@ -392,8 +376,8 @@ func (b *Builder) link() (problems []*Problem) {
 			}
 		}
 	}
-	if pos, ok := b.place(nil); ok && apex.children > 0 {
-		d.load(Node{b.arena.at(pos)})
+	if n, _, _, ok := b.index.find(&b.arena, b.index.seed, nil, nil); ok && apex.children > 0 {
+		d.load(n)
 		d.children, d.wildcard = apex.children, apex.wildcard
 		b.write(&d, b.index.seed)
 	}

@@ -106,12 +106,12 @@ func matching(n Node, s *RRset) RRset {
 // missing appends the records that are in s but not in other. If the TTLs differ, it appends all
 // records of s.
 func missing(to []wire.RR, owner []byte, s, other *RRset) []wire.RR {
-	var have map[string]bool
-	if other.TTL == s.TTL {
-		have = make(map[string]bool, other.Count())
-		for data := range wire.Records(other.Records) {
-			have[string(data)] = true
-		}
+	if other.TTL != s.TTL {
+		return s.AppendTo(to, owner)
+	}
+	have := make(map[string]bool, other.Count())
+	for data := range wire.Records(other.Records) {
+		have[string(data)] = true
 	}
 	for data := range wire.Records(s.Records) {
 		if !have[string(data)] {

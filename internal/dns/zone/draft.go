@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"geodns/internal/dns/wire"
 )
@@ -130,12 +131,8 @@ func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 				Remedy: "split the records across several names",
 			}
 		}
-		if n := len(d.sets); n < cap(d.sets) {
-			d.sets = d.sets[:n+1]
-		} else {
-			d.sets = append(d.sets, draftSet{})
-		}
-		i = len(d.sets) - 1
+		i = len(d.sets)
+		d.sets = slices.Grow(d.sets, 1)[:i+1]
 		s := &d.sets[i]
 		records := s.records[:0]
 		if !d.reuse {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"geodns/internal/dns/wire"
 )
@@ -70,10 +71,9 @@ func indexOf(places []uint32, a *arena, seed uint64, names int) index {
 func (x *index) rebuilt(a *arena, names int) index {
 	n := newIndex(x.seed, names, a.units())
 	w := writer{x: &n, a: a}
-	x.each(func(pos uint32) bool {
+	for pos := range x.each {
 		w.putNew(n.hashRel(Node{a.at(pos)}.Rel()), pos)
-		return true
-	})
+	}
 	return n
 }
 
@@ -195,14 +195,12 @@ type writer struct {
 // change returns a writer for a copy-on-write clone of x.
 func (x *index) change(a *arena) writer {
 	if x.pages == nil {
-		x.flat = cloneSlots(x.flat)
+		x.flat = slices.Clone(x.flat)
 		return writer{x: x, a: a}
 	}
 	x.pages = append([]*page(nil), x.pages...)
 	return writer{x: x, a: a, owned: make([]bool, len(x.pages))}
 }
-
-func cloneSlots(s []uint32) []uint32 { return append(make([]uint32, 0, len(s)), s...) }
 
 func (w *writer) set(i, e uint32) {
 	x := w.x
@@ -212,8 +210,7 @@ func (w *writer) set(i, e uint32) {
 	}
 	p := i / pageSize
 	if w.owned != nil && !w.owned[p] {
-		c := *x.pages[p]
-		x.pages[p] = &c
+		x.pages[p] = new(*x.pages[p])
 		w.owned[p] = true
 	}
 	x.pages[p][i%pageSize] = e

@@ -83,6 +83,16 @@ func (z *Zone) Find(name []byte) (Node, bool) {
 	return n, ok
 }
 
+// Set returns an RRset, even if it is glue or occluded, or else the zero RRset. name must be in lower case.
+func (z *Zone) Set(name []byte, t wire.Type) (s RRset) {
+	if z.Contains(name) {
+		if n, ok := z.Find(name); ok {
+			s, _ = n.Set(t)
+		}
+	}
+	return s
+}
+
 // Contains reports whether a name, in lower case, is at or below the apex.
 func (z *Zone) Contains(name []byte) bool { return wire.HasSuffix(name, z.apex) }
 

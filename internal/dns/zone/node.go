@@ -97,6 +97,14 @@ func (s *RRset) Count() int {
 	return n
 }
 
+// AppendTo appends the set's records to list. They share its memory.
+func (s RRset) AppendTo(list []wire.RR, owner []byte) []wire.RR {
+	for data := range wire.Records(s.Records) {
+		list = append(list, wire.RR{Owner: owner, Type: s.Type, TTL: s.TTL, Data: data})
+	}
+	return list
+}
+
 // Set returns the node's RRset of a type. For RRSIG see Signatures.
 func (n Node) Set(t wire.Type) (s RRset, ok bool) {
 	for b := n.sets(); ; {

@@ -19,13 +19,6 @@ type order struct {
 
 const orderChunk = 512
 
-func (o *order) denialType() wire.Type {
-	if o.nsec3 != nil {
-		return wire.TypeNSEC3
-	}
-	return wire.TypeNSEC
-}
-
 // chainOf determines which NSEC or NSEC3 chain a zone uses. Each NSEC3PARAM at the apex identifies
 // a complete chain (RFC 5155 4), and the one that sorts first is chosen. A zone without NSEC3PARAM
 // uses NSEC. Only SHA-1 is supported, and records with non-zero flags are ignored (RFC 5155 4.1.2).
@@ -49,12 +42,11 @@ func (z *Zone) reorder() {
 	}
 	o := &order{nsec3: nsec3}
 	var all []uint32
-	z.index.each(func(pos uint32) bool {
+	for pos := range z.index.each {
 		if o.holds(Node{z.at(pos)}) {
 			all = append(all, pos)
 		}
-		return true
-	})
+	}
 	sort.Slice(all, func(i, j int) bool { return compareRel(z.rel(all[i]), z.rel(all[j])) < 0 })
 	o.chunks = slices.Collect(slices.Chunk(all, orderChunk/2))
 	z.order = o
@@ -64,10 +56,11 @@ func (o *order) holds(n Node) bool {
 	if n.flags()&flagNSEC == 0 {
 		return false
 	}
-	s, ok := n.Set(o.denialType())
-	if !ok || o.nsec3 == nil {
+	if o.nsec3 == nil {
+		_, ok := n.Set(wire.TypeNSEC)
 		return ok
 	}
+	s, _ := n.Set(wire.TypeNSEC3)
 	// Two chains coexist while a signer changes the salt. An NSEC3 record belongs to this chain if
 	// its leading fields, other than the flags, match the NSEC3PARAM (RFC 5155 3.2, 4.2).
 	for data := range wire.Records(s.Records) {

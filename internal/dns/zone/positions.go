@@ -15,10 +15,9 @@ func (z *Zone) positions() positionSet {
 		}
 		s[i] = make([]uint64, len(c)/unit/64+1)
 	}
-	z.index.each(func(pos uint32) bool {
+	for pos := range z.index.each {
 		s[pos>>chunkShift][pos&chunkMask/64] |= 1 << (pos % 64)
-		return true
-	})
+	}
 	return s
 }
 

@@ -85,11 +85,11 @@ type walk struct {
 
 // visit calls f for the nodes of the current batch.
 func (w *walk) visit() bool {
-	var any byte
+	var touched byte
 	for _, pos := range w.places[:w.n] {
-		any |= w.z.at(pos)[0]
+		touched |= w.z.at(pos)[0]
 	}
-	w.owner[0] = any // keeps the compiler from removing the reads
+	w.owner[0] = touched // keeps the compiler from removing the reads
 	for _, pos := range w.places[:w.n] {
 		n := Node{w.z.at(pos)}
 		o := append(append(w.owner[:0], n.Rel()...), w.z.apex...)

@@ -187,7 +187,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				case 5:
 					_, _ = s.keeper.Drain(conditions.DrainOrder{Name: site, Force: true}) // fails if no zone has the site
 				case 6, 7:
-					_, _ = s.keeper.Undrain("", site, false) // fails if it is not drained
+					_, _ = s.keeper.UndrainAs(conditions.Caller{}, "", site, false) // fails if it is not drained
 				case 8:
 					time.Sleep(pick(r, time.Second, time.Minute))
 					synctest.Wait()

@@ -22,8 +22,8 @@ func activeStep(apex []byte, b *steer.LiveProgram, r *steer.Rule) ActiveStep {
 	return ActiveStep{wire.NameString(apex), ownerOf(apex, r), r.Types().String(), b.ActiveStep(r), r}
 }
 
-// urgency orders failovers: those with an alarm, then those whose target is not up, then those not
-// on their preferred target.
+// urgency orders failovers: those with an alarm, then those whose step is not up, then those not
+// on their preferred step.
 func urgency(s *steer.FailoverState) int {
 	switch {
 	case !s.Alarm.IsZero():
@@ -119,11 +119,7 @@ func (k *Keeper) noteTurn(t turn) bool {
 	if was == is {
 		return false
 	}
-	of := t.is
-	if of == nil {
-		of = t.was
-	}
-	owner, types := of.Of()
+	owner, types := cmp.Or(t.is, t.was).Of()
 	id := ruleID{string(t.apex), string(owner), types}
 	if before, ok := k.unlogged[id]; ok {
 		t.was = before.was
@@ -146,18 +142,14 @@ func (k *Keeper) logTurn(id ruleID, t turn) {
 	renamed := !s.Since.IsZero() && s.Since.Equal(was.Since) && s.Server == was.Server && s.Commands == was.Commands && s.Turns == was.Turns
 	undecided := s.Step == "" && s.Since.IsZero() && !s.Role // the choice waits for an ALIAS target
 	if was.Step != "" && was.Step != s.Step && !renamed && !undecided {
-		by := s.By
-		if by == "" {
-			by = "verdict"
-		}
-		attrs := append(slices.Clone(about), "from", was.Step, "to", s.Step, "by", by)
+		attrs := append(slices.Clone(about), "from", was.Step, "to", s.Step, "by", cmp.Or(s.By, "verdict"))
 		if s.Reason != "" {
 			attrs = append(attrs, "reason", s.Reason)
 		}
 		if s.Server != "" {
 			attrs = append(attrs, "server", s.Server)
 		}
-		log.With("event", "failover-moved").Warn("failover switched target", attrs...)
+		log.With("event", "failover-moved").Warn("failover switched step", attrs...)
 		if s.Server != "" && was.Server == "" && (was.Ahead || !was.Copy) {
 			k.logOverruled(wire.NameString(t.apex), name, &was, &s)
 		}
@@ -182,10 +174,10 @@ func alarmText(s *steer.FailoverState) string {
 		return what + ": queries still get the previous writer; make exactly one node writable"
 	case s.Writers == "":
 		return what +
-			" and no previous writer is known: queries get SERVFAIL, or the first failover target while its role is unknown; " +
+			" and no previous writer is known: queries get SERVFAIL, or the first failover step while its role is unknown; " +
 			"make exactly one node writable"
 	}
 	return what +
-		" and no previous writer is known: queries get the first failover target if it is writable, otherwise SERVFAIL; " +
+		" and no previous writer is known: queries get the first failover step if it is writable, otherwise SERVFAIL; " +
 		"make exactly one node writable"
 }

@@ -240,8 +240,7 @@ func (n *change) world() *world.World {
 		clear(n.put)
 		clear(n.own)
 	}
-	w := n.w
-	return &w
+	return new(n.w)
 }
 
 // While TTLs count down to a scheduled drain change or the end of a ramp, the World is refreshed
@@ -317,8 +316,8 @@ func (n *change) writable(z *steered) *steer.LiveProgram {
 	return n.put[z].Steering
 }
 
-// writablePasts returns a copy of a zone's steering whose rule state is also safe to modify.
-func (n *change) writablePasts(z *steered) *steer.LiveProgram {
+// writableStates returns a copy of a zone's steering whose rule state is also safe to modify.
+func (n *change) writableStates(z *steered) *steer.LiveProgram {
 	b := n.writable(z)
 	if !n.own[z] {
 		n.own[z] = true
@@ -352,7 +351,7 @@ func (n *change) update(z *steered, rule int) {
 		n.waits[ruleRef{z, rule}] = waits
 	}
 	if !now.Equal(before) {
-		if b = n.writablePasts(z); b.Now.Len() == 0 {
+		if b = n.writableStates(z); b.Now.Len() == 0 {
 			b.Now = b.Now.Clone(b.States.Len())
 		}
 		b.Now.Set(rule, now)
@@ -381,7 +380,7 @@ func (n *change) nextOf(
 
 // remember replaces a rule's state and records the change.
 func (n *change) remember(z *steered, rule int, state *steer.RuleState) {
-	b := n.writablePasts(z)
+	b := n.writableStates(z)
 	n.turns = append(n.turns, turn{z.apex, b.States.At(rule), state})
 	b.States.Set(rule, state)
 }

@@ -154,7 +154,7 @@ func New(h *world.Current, o Options) *Keeper {
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
 		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{}, commanded: map[string]bool{},
-		metered: map[*steered]bool{}, loads: loads{places: map[steer.Unit]*load{}},
+		lastToken: map[string]string{}, metered: map[*steered]bool{}, loads: loads{places: map[steer.Unit]*load{}},
 	}
 }
 

@@ -237,7 +237,7 @@ func (k *Keeper) Drain(o DrainOrder) (out Drained, err error) {
 		for i := range out.Drains {
 			k.o.Log.With("event", "drain-set").Info("drain set", append(o.By.logAttrs(drainAttrs(&out.Drains[i])), "force", o.Force)...)
 		}
-		k.noteCaller(d.Name, o.By)
+		k.lastToken[d.Name] = o.By.Token
 		k.commanded[d.Name] = true
 		if then != n {
 			n.setDrains(list)
@@ -271,13 +271,8 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 	return d, checkReason(o.Reason)
 }
 
-// Undrain cancels drains of a site or node, in one zone or in all: see toCancel. If owners are
+// UndrainAs cancels drains of a site or node, in one zone or in all: see toCancel. If owners are
 // given, it cancels only drains that are limited to them.
-func (k *Keeper) Undrain(zone, name string, dryRun bool, owners ...string) (Drained, error) {
-	return k.UndrainAs(Caller{}, zone, name, dryRun, owners...)
-}
-
-// UndrainAs is like Undrain, for a caller that may be an API token.
 func (k *Keeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
 	name, zone = unitName(name), absolute(zone)
 	done := k.replace(func(n *change) bool {
@@ -305,7 +300,7 @@ func (k *Keeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...
 		for i := range out.Drains {
 			k.o.Log.With("event", "drain-cancelled").Info("drain cancelled", by.logAttrs(drainAttrs(&out.Drains[i]))...)
 		}
-		k.noteCaller(name, by)
+		k.lastToken[name] = by.Token
 		return true
 	})
 	if done && k.o.Store != nil {

@@ -205,14 +205,14 @@ func TestUndrain(t *testing.T) {
 		}
 		drain(DrainOrder{Name: "lon", Zone: "a.example.", For: time.Hour})
 		drain(DrainOrder{Name: "lon", Zone: "b.example.", For: time.Hour})
-		if out, err := b.Undrain("", "lon", true); err != nil || len(out.Drains) != 2 || !b.drained("a.example.", "lon") {
+		if out, err := b.UndrainAs(Caller{}, "", "lon", true); err != nil || len(out.Drains) != 2 || !b.drained("a.example.", "lon") {
 			t.Errorf("dry run: %+v %v", out, err)
 		}
-		if out, err := b.Undrain("B.example", "Lon", false); err != nil || len(out.Drains) != 1 || b.drained("b.example.", "lon") || !b.drained("a.example.", "lon") {
+		if out, err := b.UndrainAs(Caller{}, "B.example", "Lon", false); err != nil || len(out.Drains) != 1 || b.drained("b.example.", "lon") || !b.drained("a.example.", "lon") {
 			t.Errorf("Undrain in b.example = %+v, %v; want only that zone's drain cancelled", out, err)
 		}
 		drain(DrainOrder{Name: "lon", For: time.Hour}) // also drain it in all zones
-		if out, err := b.Undrain("a.example.", "lon", false); err != nil || len(out.Drains) != 1 || len(out.Others) != 1 || !b.drained("a.example.", "lon") {
+		if out, err := b.UndrainAs(Caller{}, "a.example.", "lon", false); err != nil || len(out.Drains) != 1 || len(out.Others) != 1 || !b.drained("a.example.", "lon") {
 			t.Errorf("Undrain in a.example = %+v, %v; want one drain cancelled, and that for all zones kept", out, err)
 		}
 		for _, tt := range []struct{ zone, name, want string }{
@@ -221,13 +221,13 @@ func TestUndrain(t *testing.T) {
 			{"", "web1", "web1 is drained by drain=yes in zone a.example."},
 			{"", "lonn", "did you mean lon (a.example.), lon (b.example.)?"},
 		} {
-			if _, err := b.Undrain(tt.zone, tt.name, false); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if _, err := b.UndrainAs(Caller{}, tt.zone, tt.name, false); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("undrain %s %s: %v, want %s", tt.zone, tt.name, err, tt.want)
 			}
 		}
 		// A drain can be cancelled after its zone is removed.
 		b.vanish()
-		if out, err := b.Undrain("", "lon", false); err != nil || len(out.Drains) != 1 || len(s.known.Drains) != 0 {
+		if out, err := b.UndrainAs(Caller{}, "", "lon", false); err != nil || len(out.Drains) != 1 || len(s.known.Drains) != 0 {
 			t.Errorf("Undrain after the zone's removal = %+v, %v; want the drain cancelled and none stored", out, err)
 		}
 	})
@@ -283,7 +283,7 @@ func TestStore(t *testing.T) {
 		if out, err := b.Drain(DrainOrder{Name: "nyc", Force: true}); err != nil || out.Unstored != "the disk is full" || !b.drained("a.example.", "nyc") {
 			t.Errorf("Drain on a full disk = %+v, %v; want it in force, with the store's error", out, err)
 		}
-		if out, err := b.Undrain("", "nyc", false); err != nil || out.Unstored != "the disk is full" {
+		if out, err := b.UndrainAs(Caller{}, "", "nyc", false); err != nil || out.Unstored != "the disk is full" {
 			t.Errorf("Undrain on a full disk = %+v, %v; want success, with the store's error", out, err)
 		}
 		if strings.Count(b.log.String(), "event=conditions-store-failed") != 1 {
@@ -294,7 +294,7 @@ func TestStore(t *testing.T) {
 			t.Error("after an hour on a full disk, lon is still drained or web1 is not")
 		}
 		s.fails = nil
-		if out, err := b.Undrain("", "web1", false); err != nil || out.Unstored != "" || len(s.known.Drains) != 0 {
+		if out, err := b.UndrainAs(Caller{}, "", "web1", false); err != nil || out.Unstored != "" || len(s.known.Drains) != 0 {
 			t.Errorf("Undrain on a repaired disk = %+v, %v, and %v are stored; want none", out, err, s.known.Drains)
 		}
 		broken := start(t, &store{fails: errors.New("corrupt")})
@@ -323,7 +323,7 @@ func TestForeign(t *testing.T) {
 		if len(b.list()) != 1 || len(s.known.Drains) != 1 || len(b.foreign()) != 1 {
 			t.Errorf("ours %+v, stored %+v, theirs %+v", b.list(), s.known.Drains, b.foreign())
 		}
-		if _, err := b.Undrain("", "lon", false); err == nil || !strings.Contains(err.Error(), "primary") {
+		if _, err := b.UndrainAs(Caller{}, "", "lon", false); err == nil || !strings.Contains(err.Error(), "primary") {
 			t.Errorf("Undrain of a transferred drain = %v, want a referral to the primary", err)
 		}
 		before := b.World()
@@ -334,7 +334,7 @@ func TestForeign(t *testing.T) {
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") || len(b.foreign()) != 0 {
 			t.Errorf("after its time: %+v, theirs %+v", b.Places(), b.foreign())
 		}
-		if _, err := b.Undrain("", "lon", false); err == nil || strings.Contains(err.Error(), "primary") {
+		if _, err := b.UndrainAs(Caller{}, "", "lon", false); err == nil || strings.Contains(err.Error(), "primary") {
 			t.Errorf("Undrain of an ended drain = %v, want an error without a referral to the primary", err)
 		}
 		b.SetForeign("a.example.", nil)

@@ -178,14 +178,14 @@ type failover struct {
 func failovers(w *world.World, zoneName, name string) (found []failover, o suggestions) {
 	zoneName, name = absolute(zoneName), strings.ToLower(name)
 	full := absolute(name)
-	w.Zones.Each(func(s *world.Served) bool {
+	for s := range w.Zones.Each {
 		apex := wire.NameString(s.Apex())
 		if zoneName != "" && apex != zoneName {
-			return true
+			continue
 		}
 		o.served = true
 		if s.Steering == nil || s.Zone == nil {
-			return true
+			continue
 		}
 		for _, r := range s.Steering.Rules() {
 			owner := ownerOf(s.Apex(), r)
@@ -199,8 +199,7 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o sugge
 				o.failovers = append(o.failovers, owner)
 			}
 		}
-		return true
-	})
+	}
 	slices.SortFunc(found, func(a, b failover) int {
 		return cmp.Or(cmp.Compare(ownerOf(a.served.Apex(), a.rule), ownerOf(b.served.Apex(), b.rule)),
 			cmp.Compare(a.rule.Types(), b.rule.Types()))

@@ -27,10 +27,10 @@ type Effect struct {
 // effects returns the changes to steered names between two Worlds, sorted by zone and name.
 func effects(before, after *world.World) (list []Effect) {
 	c := steer.NewChooser()
-	after.Zones.Each(func(is *world.Served) bool {
+	for is := range after.Zones.Each {
 		was := before.Zones.Get(is.Apex())
 		if is == was || is.Steering == nil {
-			return true
+			continue
 		}
 		for _, r := range is.Steering.Rules() {
 			old, fresh := report.CensusOf(was.Steering, r, before.Verdicts, c), report.CensusOf(is.Steering, r, after.Verdicts, c)
@@ -49,13 +49,12 @@ func effects(before, after *world.World) (list []Effect) {
 				list = append(list, e)
 			}
 		}
-		return true
-	})
+	}
 	slices.SortStableFunc(list, func(a, b Effect) int { return comparePairs(a.Zone, a.Name, b.Zone, b.Name) })
 	return list
 }
 
-// stays reports whether answers still point to the previously active failover target.
+// stays reports whether answers still point to the previously active failover step.
 func (f *Failback) stays() bool {
 	return f.Same && len(f.Answers[0].After.Addresses)+len(f.Answers[0].After.Host) > 0
 }
@@ -79,15 +78,14 @@ type Place struct {
 // name.
 func (k *Keeper) NodesOf(a netip.Addr) (list []Place) {
 	w := k.served.Load()
-	w.Zones.Each(func(s *world.Served) bool {
+	for s := range w.Zones.Each {
 		if s.Steering == nil {
-			return true
+			continue
 		}
 		if c, declared := report.AddressCount(s.Steering, a, w.Verdicts); c.All > 0 {
 			list = append(list, Place{Zone: wire.NameString(s.Apex()), Name: a.String(), Node: true, Declared: declared, Count: c})
 		}
-		return true
-	})
+	}
 	slices.SortFunc(list, func(a, b Place) int { return strings.Compare(a.Zone, b.Zone) })
 	return list
 }
@@ -113,9 +111,9 @@ func (k *Keeper) Places() []Place {
 		x.Declared, x.Commanded = x.Declared || drained, x.Commanded || commanded
 		x.Live, x.Drained, x.All = x.Live+c.Live, x.Drained+c.Drained, x.All+c.All
 	}
-	w.Zones.Each(func(s *world.Served) bool {
+	for s := range w.Zones.Each {
 		if s.Steering == nil {
-			return true
+			continue
 		}
 		counts := report.UnitCounts(s.Steering, w.Verdicts)
 		for i := range s.Steering.Nodes {
@@ -128,8 +126,7 @@ func (k *Keeper) Places() []Place {
 			unit := s.Steering.SiteUnit(i)
 			add(key{false, n.Zone, n.Name}, n.Drain, s.Steering.DrainedByCommand(unit), counts[unit])
 		}
-		return true
-	})
+	}
 	slices.SortFunc(list, func(a, b Place) int { return comparePairs(a.Name, a.Zone, b.Name, b.Zone) })
 	return list
 }

@@ -2,6 +2,7 @@ package conditions
 
 import (
 	"fmt"
+	"slices"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
@@ -78,11 +79,7 @@ func (k *Keeper) Start() error {
 // the last call. k.mu is held.
 func (k *Keeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
 	s.Spill = k.spilling()
-	for _, d := range k.local {
-		if !d.Isolated {
-			s.Drains = append(s.Drains, d)
-		}
-	}
+	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated })
 	apexes, k.toSave = k.toSave, map[string]bool{}
 	return s, apexes
 }
@@ -177,16 +174,15 @@ func (k *Keeper) save(all bool) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	switch {
-	case err == nil:
+	if err == nil {
 		k.unstored = ""
-	case k.unstored == "":
+		return
+	}
+	if k.unstored == "" {
 		k.o.Log.Error("cannot save drain and failover state: changes are in effect but will be lost on restart",
 			"event", "conditions-store-failed", "error", err)
-		fallthrough
-	default:
-		k.unstored = err.Error()
 	}
+	k.unstored = err.Error()
 }
 
 // Unstored returns the reason that the state will not survive a restart, or "" if it will.

@@ -53,14 +53,6 @@ func (n *change) checkScheduled(c Caller, list health.Drains) error {
 	return nil
 }
 
-// noteCaller records who last changed the drains of a site or node. k.mu is held.
-func (k *Keeper) noteCaller(name string, c Caller) {
-	if k.lastToken == nil {
-		k.lastToken = map[string]string{}
-	}
-	k.lastToken[name] = c.Token
-}
-
 // LastToken returns the API token that made the last change to the drains of a site or node, or "".
 func (k *Keeper) LastToken(name string) string {
 	k.mu.Lock()

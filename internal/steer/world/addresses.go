@@ -16,13 +16,8 @@ func (w *World) Addresses(host []byte) (list []netip.Addr, z *Served) {
 	if z, _ = w.Zones.Find(&name, false); z == nil || z.Zone == nil {
 		return nil, nil
 	}
-	node, ok := z.Zone.Find(host)
-	if !ok {
-		return nil, z
-	}
 	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		set, _ := node.Set(t)
-		for data := range wire.Records(set.Records) {
+		for data := range wire.Records(z.Zone.Set(host, t).Records) {
 			if a, ok := netip.AddrFromSlice(data); ok {
 				list = append(list, a.Unmap())
 			}

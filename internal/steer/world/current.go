@@ -15,29 +15,29 @@ type Current struct {
 
 // NewCurrent returns a Current with an empty World.
 func NewCurrent() *Current {
-	h := &Current{}
-	h.world.Store(New())
-	return h
+	c := &Current{}
+	c.world.Store(New())
+	return c
 }
 
 // Load returns the current World.
-func (h *Current) Load() *World { return h.world.Load() }
+func (c *Current) Load() *World { return c.world.Load() }
 
 // Store replaces the World. A single writer derives each World from the previous one.
-func (h *Current) Store(w *World) {
-	h.storing.Lock()
-	defer h.storing.Unlock()
-	if h.observer != nil {
-		h.observer(w)
+func (c *Current) Store(w *World) {
+	c.storing.Lock()
+	defer c.storing.Unlock()
+	if c.observer != nil {
+		c.observer(w)
 	}
-	h.world.Store(w)
+	c.world.Store(w)
 }
 
 // Observe calls f with the current World, and makes Store call it with each later one just before that is
 // served. f must not block.
-func (h *Current) Observe(f func(*World)) {
-	h.storing.Lock()
-	defer h.storing.Unlock()
-	h.observer = f
-	f(h.Load())
+func (c *Current) Observe(f func(*World)) {
+	c.storing.Lock()
+	defer c.storing.Unlock()
+	c.observer = f
+	f(c.Load())
 }

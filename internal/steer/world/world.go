@@ -78,9 +78,8 @@ func Steered(p *steer.Program) *Served {
 // With returns a copy of s with change applied to a copy of its steering.
 func (s *Served) With(change func(*steer.LiveProgram)) *Served {
 	n := *s
-	steering := *s.Steering
-	change(&steering)
-	n.Steering = &steering
+	n.Steering = new(*s.Steering)
+	change(n.Steering)
 	return &n
 }
 
@@ -159,12 +158,9 @@ func (t *Table) Get(apex []byte) *Served {
 
 // Each calls f for every zone, in no particular order, until f returns false.
 func (t *Table) Each(f func(*Served) bool) {
-	for _, b := range t.buckets {
-		if b == nil {
-			continue
-		}
-		for i := range b.slots {
-			if z := b.slots[i].zone; z != nil && !f(z) {
+	for _, b := range &t.buckets {
+		for _, s := range b.all() {
+			if s.zone != nil && !f(s.zone) {
 				return
 			}
 		}
