@@ -224,7 +224,7 @@ func (k *Keeper) Export(name string) (files []control.KeyFile, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, one := range e.state.with(key.signs) {
-		p, err := e.load(k.files.dir, one.public)
+		p, err := e.load(&k.files, one.public)
 		if err != nil {
 			return nil, err
 		}

@@ -19,8 +19,8 @@ import (
 // In fleet.servers, signers hold copies of the primary's key files. States do not travel: a promoted server
 // finds the files, and resumes from the zone.
 
-// relistAfter is how long a key file that appears or vanishes may go unnoticed by other servers.
-const relistAfter = 10 * time.Second
+// A key file that appears or vanishes may go unnoticed by other servers for relistAfter, or longer with many zones.
+const relistAfter, relistPerZone = 10 * time.Second, 3 * time.Millisecond
 
 // Signers is the other servers that hold copies. member.Member implements it.
 type Signers interface {
@@ -72,6 +72,14 @@ func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
 		e := k.zones.byName[name]
 		return (e == nil || e.private[p] == nil) && !k.files.has(name, p)
 	})
+}
+
+// Revision returns a number that changes whenever HasKeysOf or Holdings may, for the same zones and settings.
+func (k *Keeper) Revision() uint64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.files.poll()
+	return k.files.revision
 }
 
 // held returns the keys of a zone that can be copied: on the primary those that its state signs with, and
@@ -141,13 +149,12 @@ func (k *Keeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	added := false
 	err := os.MkdirAll(string(k.files.dir), 0o700)
 	k.mu.Lock()
-	k.files.list()
+	k.files.poll()
 	for i := 0; i < len(copies) && err == nil; i++ {
 		var n int
 		n, err = k.files.storeCopy(&copies[i], keysOf(k.Publisher.Serving(apexOf(copies[i].Zone))), fromPrimary)
 		added = added || n > 0
 	}
-	k.files.list()
 	k.mu.Unlock()
 	if added && !fromPrimary {
 		k.Reconfigure()
@@ -161,7 +168,7 @@ func (f *Files) storeCopy(c *Copy, published []public, fromPrimary bool) (added 
 	if err != nil {
 		return 0, err
 	}
-	inUse := map[string]bool{}
+	inUse, names := map[string]bool{}, f.names[filePrefix(c.Zone)]
 	for _, p := range published {
 		inUse[p.fileName(c.Zone)] = true
 	}
@@ -169,22 +176,24 @@ func (f *Files) storeCopy(c *Copy, published []public, fromPrimary bool) (added 
 		if p.zone != c.Zone || p.private == nil || !fromPrimary && !slices.Contains(published, p.public) {
 			continue
 		}
-		inUse[p.fileName(c.Zone)] = true
-		if _, err := f.dir.readKey(c.Zone, p.public); err == nil {
-			continue
-		}
-		for _, file := range p.files() {
-			if err := atomicfile.Secret(f.dir.path(file.Name), atomicfile.Bytes([]byte(file.Text))); err != nil {
-				return added, err
+		name := p.fileName(c.Zone)
+		inUse[name] = true
+		if _, err := f.dir.readKey(c.Zone, p.public); err != nil {
+			for _, file := range p.files() {
+				if err := atomicfile.Secret(f.dir.path(file.Name), atomicfile.Bytes([]byte(file.Text))); err != nil {
+					return added, err
+				}
 			}
+			added++
 		}
-		added++
+		names = append(names, name+".key", name+".private")
 	}
-	for _, file := range f.names[filePrefix(c.Zone)] {
-		if name, isKey := control.KeyName(file); isKey && fromPrimary && !inUse[name] && os.MkdirAll(f.dir.path("retired"), 0o700) == nil {
-			_ = os.Rename(f.dir.path(file), f.dir.path("retired", file)) // a failure only leaves it where it is
-		}
-	}
+	slices.Sort(names)
+	f.names[filePrefix(c.Zone)] = slices.DeleteFunc(slices.Compact(names), func(file string) bool {
+		name, isKey := control.KeyName(file)
+		return isKey && fromPrimary && !inUse[name] && f.dir.retireFile(file)
+	})
+	f.revision++
 	return added, nil
 }
 
@@ -202,6 +211,7 @@ func (k *Keeper) ForgetStates() {
 		e.state, e.value, e.serial, e.seen = state{Zone: name}, nil, nil, observation{}
 		e.refusal, e.unsaved, e.lost, e.uncopied = nil, nil, nil, nil
 		clear(e.private)
+		k.files.revision++
 	}
 	k.files.list()
 }

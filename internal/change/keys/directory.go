@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
@@ -59,11 +60,11 @@ func (d directory) path(name ...string) string {
 
 // list returns the names of the key and state files, by their filePrefix.
 func (d directory) list() (map[string][]string, error) {
+	names := map[string][]string{}
 	entries, err := os.ReadDir(string(d))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot read the key directory: %w; give the server's user access to it, and run geodns reload", err)
+		return names, fmt.Errorf("cannot read the key directory: %w; give the server's user access to it, and run geodns reload", err)
 	}
-	names := map[string][]string{}
 	for _, e := range entries {
 		prefix, _, _ := strings.Cut(e.Name(), "+")
 		if _, isKey := control.KeyName(e.Name()); isKey || strings.HasSuffix(e.Name(), stateSuffix) {
@@ -71,6 +72,14 @@ func (d directory) list() (map[string][]string, error) {
 		}
 	}
 	return names, nil
+}
+
+// modified returns when a file was last added or removed, or zero if that is unknown.
+func (d directory) modified() time.Time {
+	if info, err := os.Stat(string(d)); err == nil {
+		return info.ModTime()
+	}
+	return time.Time{}
 }
 
 // readPairs reads the keys in the named files.
@@ -235,10 +244,13 @@ func (d directory) retire(s *state) {
 		if slices.ContainsFunc(s.with(key.signs), func(other key) bool { return other.fileName(s.Zone) == name }) {
 			continue // an imported key may have the tag of a retired one
 		}
-		for _, file := range []string{name + ".key", name + ".private"} {
-			if _, err := os.Lstat(d.path(file)); err == nil && os.MkdirAll(d.path("retired"), 0o700) == nil {
-				_ = os.Rename(d.path(file), d.path("retired", file))
-			}
-		}
+		d.retireFile(name + ".key")
+		d.retireFile(name + ".private")
 	}
+}
+
+// retireFile moves a file to the subdirectory "retired", and reports whether it is gone.
+func (d directory) retireFile(name string) bool {
+	_, err := os.Lstat(d.path(name))
+	return err != nil || os.MkdirAll(d.path("retired"), 0o700) == nil && os.Rename(d.path(name), d.path("retired", name)) == nil
 }

@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,11 +14,14 @@ import (
 
 // Files is a key directory and its last listing. It is not safe for concurrent use.
 type Files struct {
-	dir        directory
-	names      map[string][]string // by filePrefix
-	unreadable error
-	listed     time.Time
-	damaged    map[string]error // unusable state files, by filePrefix
+	dir            directory
+	names          map[string][]string // by filePrefix
+	unreadable     error
+	listed, polled time.Time
+	// modified is the directory's time at the last listing, or zero if a change in the same tick could hide behind it.
+	modified time.Time
+	revision uint64           // see Keeper.Revision
+	damaged  map[string]error // unusable state files, by filePrefix
 }
 
 // OpenFiles lists a key directory, which need not exist.
@@ -28,8 +32,26 @@ func OpenFiles(dir string) *Files {
 }
 
 func (f *Files) list() {
-	f.names, f.unreadable = f.dir.list()
-	f.listed = time.Now()
+	f.listed, f.polled, f.modified = time.Now(), time.Now(), f.dir.modified()
+	names, err := f.dir.list()
+	if !maps.EqualFunc(names, f.names, slices.Equal) {
+		f.revision++
+	}
+	f.names, f.unreadable = names, err
+	if err != nil || f.listed.Sub(f.modified) < 2*time.Second {
+		f.modified = time.Time{}
+	}
+}
+
+// poll lists the directory again if that is due, and it may have changed.
+func (f *Files) poll() {
+	if time.Since(f.polled) <= max(relistAfter, time.Duration(len(f.names))*relistPerZone) {
+		return
+	}
+	f.polled = time.Now()
+	if f.modified.IsZero() || !f.modified.Equal(f.dir.modified()) {
+		f.list()
+	}
 }
 
 // readStates lists the directory again, and passes each usable state to found.
@@ -50,16 +72,14 @@ func (f *Files) readStates(found func(state)) {
 
 // has reports whether a key's file was there at the last listing.
 func (f *Files) has(name string, p public) bool {
-	if time.Since(f.listed) > relistAfter {
-		f.list()
-	}
+	f.poll()
 	return slices.Contains(f.names[filePrefix(name)], p.fileName(name)+".private")
 }
 
 // candidate returns the state in which the zone would be signed with the keys that are here, and those
 // that must be stored for it. before is another signer's version, or nil. The state is not active if the
-// zone has no keys yet.
-func (f *Files) candidate(s state, before *zone.Zone) (_ state, pairs []*pair, err error) {
+// zone has no keys yet. Files that have appeared since asOf may be missed.
+func (f *Files) candidate(s state, before *zone.Zone, asOf time.Time) (_ state, pairs []*pair, err error) {
 	now := time.Now()
 	switch {
 	case before == nil && s.active():
@@ -69,7 +89,7 @@ func (f *Files) candidate(s state, before *zone.Zone) (_ state, pairs []*pair, e
 	case s.has(other):
 		return s, nil,
 			errors.New("the other signer has changed its keys; run geodns dnssec import --other-signer with its DNSKEY records again")
-	case now.Sub(f.listed) > time.Second:
+	case asOf.Sub(f.listed) > time.Second:
 		f.list()
 	}
 	prefix := filePrefix(s.Zone)

@@ -27,6 +27,9 @@ type gate struct {
 	// seen holds the last answers, or is nil before the first. asked is closed when those have taken effect.
 	seen  *evidence
 	asked chan struct{}
+	// arrived is when the zone began to wait, until its keys are first looked for. Zones that arrive together
+	// share one listing of the key directory.
+	arrived time.Time
 	// confirmed sets aside the answers of name servers, and their silence. forced sets aside the DS too.
 	confirmed, forced bool
 	// former is the serial at which the previous signer left the zone.
@@ -60,7 +63,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 	switch inService := last.Signed() && s.Doubt != contradicted; {
 	case inService && before != nil:
 		k.resetGate(e)
-		next, pairs, err := k.files.candidate(e.state, before)
+		next, pairs, err := k.files.candidate(e.state, before, time.Now())
 		if err == nil {
 			err = k.commit(e, next, pairs...)
 		}
@@ -139,16 +142,17 @@ func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error 
 
 // choose returns the state that the answers allow after was, and the keys to store for it. w is the newest rival, or nil.
 func (g *gate) choose(files *Files, was state, w *witness, last *zone.Zone) (state, []*pair, error) {
-	ev := g.seen
+	ev, asOf := g.seen, cmp.Or(g.arrived, time.Now())
+	g.arrived = time.Time{}
 	var before *zone.Zone
 	if w != nil {
 		before = w.Zone
 	} else if !last.Signed() || was.behind(last) {
 		before = was.foreign(last)
 	}
-	s, pairs, err := files.candidate(was, before)
+	s, pairs, err := files.candidate(was, before, asOf)
 	if err != nil && w != nil && g.confirmed {
-		s, pairs, err = files.candidate(was, nil)
+		s, pairs, err = files.candidate(was, nil, asOf)
 		for _, rival := range ev.rivals(&was) {
 			s = s.dismiss(keysOf(rival.Zone))
 		}
@@ -213,6 +217,7 @@ func (k *Keeper) introduce(e *entry, s state, algorithm uint8, r role) error {
 		return err
 	}
 	s.Keys = append(slices.Clone(s.Keys), key{public: p.public, Role: r})
+	s.TTL = max(s.TTL, seconds(keyTTL)) // or else the first check would store the state again
 	return k.commit(e, s.begin(time.Now()), p)
 }
 

@@ -80,14 +80,14 @@ func (k *Keeper) imported(name string, err error) (control.Signing, error) {
 
 // missedKey returns a key among pairs that would sign if the state had not been rebuilt without it, or nil: one that only
 // the parent's DS names, or the new key of a roll-over that is still published.
-func (e *entry) missedKey(dir directory, pairs []*pair, ev *evidence) *pair {
+func (e *entry) missedKey(f *Files, pairs []*pair, ev *evidence) *pair {
 	s := &e.state
 	for _, p := range pairs {
 		if p.private == nil || !p.entry() || slices.Contains(publics(s.with(key.signs)), p.public) {
 			continue
 		}
 		older := func(one key) bool {
-			own, err := e.load(dir, one.public)
+			own, err := e.load(f, one.public)
 			return err == nil && own.times["created"].Before(p.times["created"])
 		}
 		if ev.wrongDS(s) && p.namedByAny(s.Zone, ev.ds) && s.knows(p.public) ||
@@ -113,14 +113,14 @@ func (k *Keeper) install(e *entry, pairs []*pair, last *zone.Zone, ev *evidence,
 			return slices.ContainsFunc(pairs, func(p *pair) bool { return p.public == one.public && p.private != nil })
 		}
 		lost := func(one key) bool {
-			_, err := e.load(k.files.dir, one.public)
+			_, err := e.load(&k.files, one.public)
 			return err != nil && !given(one)
 		}
-		switch missed := e.missedKey(k.files.dir, pairs, ev); {
+		switch missed := e.missedKey(&k.files, pairs, ev); {
 		case s.Doubt == contradicted:
 		case missed != nil && !s.has(other):
 			for _, one := range own {
-				if p, err := e.load(k.files.dir, one.public); err == nil && !given(one) {
+				if p, err := e.load(&k.files, one.public); err == nil && !given(one) {
 					pairs = append(pairs, p)
 				}
 			}
@@ -158,7 +158,7 @@ func (k *Keeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone, ev
 		return err
 	}
 	delete(k.files.damaged, filePrefix(s.Zone))
-	k.files.listed = time.Time{}
+	k.files.listed, k.files.polled = time.Time{}, time.Time{}
 	if err = k.commit(e, adopted, pairs...); err == nil {
 		e.gate.confirmed, e.gate.forced = force, force
 	}

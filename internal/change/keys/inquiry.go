@@ -51,6 +51,8 @@ func (q *inquiries) askSoon(e *entry) {
 	if g, l := &e.gate, q.urgent; g.seen == nil && g.asked == nil {
 		if g.open {
 			l = q.routine
+		} else {
+			g.arrived = time.Now()
 		}
 		g.asked, l.queue = make(chan struct{}), append(l.queue, e)
 		q.wake.Wake()

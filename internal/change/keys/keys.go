@@ -61,6 +61,7 @@ type Keeper struct {
 	hasStore  bool
 	observer  observer
 	faults    childFaults
+	summary   atomic.Pointer[summary]
 	inquiries inquiries
 	rereading chan struct{} // a lock
 
@@ -208,6 +209,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 	e.unsaved = nil
 	for _, p := range pairs {
 		e.private[p.public] = p
+		k.files.revision++
 	}
 	maps.DeleteFunc(e.private, func(p public, _ *pair) bool { return !signs(p) })
 	if !slices.Equal(s.Keys, e.state.Keys) {
@@ -236,6 +238,7 @@ func (k *Keeper) set(e *entry, s state) {
 		return
 	}
 	e.value, e.serial, e.seen.servers = nil, nil, verdict{}
+	k.files.revision++
 	k.zones.checkSoon(e)
 	if !slices.Equal(s.offered(), was.offered()) || s.Withdrawn != was.Withdrawn || s.active() != was.active() && len(s.offered()) > 0 {
 		k.zones.refreshParents(s.Zone)
@@ -243,13 +246,14 @@ func (k *Keeper) set(e *entry, s state) {
 }
 
 // load returns the private half of one of the zone's keys.
-func (e *entry) load(dir directory, p public) (*pair, error) {
+func (e *entry) load(f *Files, p public) (*pair, error) {
 	if e.private[p] == nil {
-		found, err := dir.loadKey(e.state.Zone, p)
+		found, err := f.dir.loadKey(e.state.Zone, p)
 		if err != nil {
 			return nil, err
 		}
 		e.private[p] = found
+		f.revision++
 	}
 	return e.private[p], nil
 }
@@ -268,7 +272,7 @@ func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 		v.DNSKEY = append(v.DNSKEY, one.rdata())
 	}
 	for _, one := range s.with(key.signs) {
-		p, err := e.load(k.files.dir, one.public)
+		p, err := e.load(&k.files, one.public)
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
@@ -13,12 +14,18 @@ import (
 // restPause if the zone is secure or only waits for caches.
 const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 
+// pausePerZone lengthens the first pauses of zones in service, so that many new zones together cause at most 100
+// repeated checks a second. Their next step is over an hour away.
+const pausePerZone = 10 * time.Millisecond
+
 // roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.
 type roster struct {
 	byName map[string]*entry
 	below  map[string][]*entry // by each ancestor's name, for the DS records of a parent
 	queue  due.Queue
 	loop   due.Loop
+	// changes counts the events that outdate a summary.
+	changes atomic.Uint64
 }
 
 // entry returns a zone's entry, which it creates if necessary.
@@ -46,6 +53,7 @@ func ancestors(name string) iter.Seq[string] {
 
 func (r *roster) checkSoon(e *entry) {
 	e.pause = 0
+	r.changes.Add(1)
 	r.queue.Set(&e.item, time.Now())
 	r.loop.Wake()
 }
@@ -64,7 +72,11 @@ func (r *roster) schedule(e *entry, local bool) {
 	if e.item.Scheduled() && e.pause == 0 || len(s.with(key.signs)) == 0 && e.refusal == nil {
 		return
 	}
-	e.pause = min(max(firstPause, 2*e.pause), restPause)
+	least := firstPause
+	if e.refusal == nil && len(e.gate.withheld()) == 0 {
+		least = max(least, time.Duration(len(r.byName))*pausePerZone)
+	}
+	e.pause = min(max(least, 2*e.pause), restPause)
 	pause := min(e.pause, maxPause)
 	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
 		pause = min(e.pause, left)

@@ -179,6 +179,7 @@ func (k *Keeper) logProblems(e *entry) {
 	s := k.status(e, false)
 	if text := strings.Join(s.Problems, "; "); text != e.logged {
 		e.logged = text
+		k.zones.changes.Add(1)
 		if text != "" {
 			k.Log.Error("DNSSEC needs attention", "event", "dnssec-problem-found", "zone", s.Zone, "state", s.State, "problems", text)
 		}
@@ -188,6 +189,7 @@ func (k *Keeper) logProblems(e *entry) {
 // Reconfigure follows a reload of the configuration, and looks for new files in the key directory. It
 // returns warnings about settings that cannot be applied.
 func (k *Keeper) Reconfigure() (warnings []string) {
+	defer k.zones.changes.Add(1)
 	var changed []string
 	k.mu.Lock()
 	k.files.readStates(k.resume)

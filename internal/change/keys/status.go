@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"weak"
 
 	"github.com/miekg/dns"
 
@@ -17,6 +18,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
 )
 
 const (
@@ -341,9 +343,31 @@ func warning(s *control.Signing, problem string) string {
 	return "DNSSEC of " + s.Zone + ": " + problem
 }
 
+// summary is a result of Summary, and what it depends on.
+type summary struct {
+	sum      *control.SigningSummary
+	warnings []plain.Problem
+	zones    weak.Pointer[world.Table]
+	changes  uint64
+	stale    time.Time
+}
+
 // Summary returns the totals for the server's status, or nil if no zone is signed, and the
 // problems. They never affect readiness: signatures age equally on all name servers.
-func (k *Keeper) Summary() (sum *control.SigningSummary, warnings []plain.Problem) {
+// With many zones, a problem that comes without a new version or key state may show a minute late.
+func (k *Keeper) Summary() (*control.SigningSummary, []plain.Problem) {
+	const perZone, few = 10 * time.Millisecond, 100
+	s, zones, changes := k.summary.Load(), k.World.Load().Zones, k.zones.changes.Load()
+	if s == nil || s.zones.Value() != zones || s.changes != changes || !time.Now().Before(s.stale) {
+		lag := min(time.Duration(zones.Len()-few)*perZone, time.Minute)
+		s = &summary{zones: weak.Make(zones), changes: changes, stale: time.Now().Add(lag)}
+		s.sum, s.warnings = k.summarise()
+		k.summary.Store(s)
+	}
+	return s.sum, slices.Clone(s.warnings)
+}
+
+func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []plain.Problem) {
 	for _, s := range k.Brief() {
 		if sum == nil {
 			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}, Failing: []string{}}
