@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/miekg/dns"
 
@@ -43,17 +44,20 @@ type childFaults struct {
 	mu       sync.Mutex
 	byParent map[string][]string
 	stale    time.Time
+	// zones and cfg are what byParent was made from.
+	zones weak.Pointer[world.Table]
+	cfg   *config.Config
 }
 
 // of returns what is wrong with a zone's children. With many zones, the result may lag.
 func (f *childFaults) of(parent string, w *world.World, cfg *config.Config) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Now().Before(f.stale) {
+	if f.zones.Value() == w.Zones && f.cfg == cfg || time.Now().Before(f.stale) {
 		return f.byParent[parent]
 	}
 	const perZone, few = 100 * time.Microsecond, 100
-	f.byParent = map[string][]string{}
+	f.byParent, f.zones, f.cfg = map[string][]string{}, weak.Make(w.Zones), cfg
 	for s := range w.Zones.Each {
 		z, m := enclosing(w, s.Apex())
 		if !dnssec.Managed(z) || s.Zone == nil {

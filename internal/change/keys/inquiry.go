@@ -219,6 +219,9 @@ func (k *Keeper) reassure(e *entry) {
 		return
 	}
 	e.gate.settled = ev.complete && ev.parentKnown() && len(e.gate.withheld()) == 0
+	if e.gate.settled {
+		ev.copies = nil // they would stay in memory for good
+	}
 	if s.Doubt == unanswered && ev.answered() && !ev.wrongDS(&s) {
 		s.Doubt = ""
 		e.unsaved = k.commit(e, s)

@@ -45,12 +45,16 @@ type observer struct {
 	served   *world.Current
 	network  network
 	// held has the last version or the file of each zone that waits at the gate.
-	held *change.Notes[*zone.Zone]
+	held    *change.Notes[*zone.Zone]
+	mirrors func(to netip.AddrPort, z *zone.Zone) bool // see TrustMirrors
 }
 
 func newObserver(s *settings.Current, served *world.Current) observer {
-	return observer{s, served, sockets{}, &change.Notes[*zone.Zone]{}}
+	return observer{s, served, sockets{}, &change.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
 }
+
+// TrustMirrors saves the queries to servers that f knows to serve exactly the version z. Call it before Start.
+func (k *Keeper) TrustMirrors(f func(to netip.AddrPort, z *zone.Zone) bool) { k.observer.mirrors = f }
 
 // zone returns a zone that is served here or waits at the gate, or nil.
 func (ob *observer) zone(apex []byte) *zone.Zone {
@@ -178,6 +182,9 @@ func seconds(ttl uint32) time.Duration { return time.Duration(ttl) * time.Second
 // is not nil, they must also have that version or a newer one.
 func (ob *observer) servers(ctx context.Context, z *zone.Zone, serial *uint32) verdict {
 	return ob.each(ctx, z, func(to netip.AddrPort) verdict {
+		if ob.mirrors(to, z) {
+			return verdict{is: yes}
+		}
 		v := ob.server(ctx, z, serial, to)
 		if v.is == unknown && v.remedy == "" {
 			v.remedy = ob.memberRemedy(to)

@@ -14,9 +14,9 @@ import (
 // restPause if the zone is secure or only waits for caches.
 const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 
-// pausePerZone lengthens the first pauses of zones in service, so that many new zones together cause at most 100
+// pausePerZone lengthens the first pauses of zones in service, so that many new zones together cause about 20
 // repeated checks a second. Their next step is over an hour away.
-const pausePerZone = 10 * time.Millisecond
+const pausePerZone = 50 * time.Millisecond
 
 // roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.
 type roster struct {

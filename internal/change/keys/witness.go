@@ -87,7 +87,10 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 	var mu sync.Mutex
 	if z != nil {
 		ev.complete = unknown != ob.each(ctx, z, func(to netip.AddrPort) verdict {
-			w, v := ob.copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
+			w, v := z, verdict{is: yes}
+			if !z.Signed() || !ob.mirrors(to, z) {
+				w, v = ob.copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			ev.heard, ev.unsigned = ev.heard || v.is == yes, ev.unsigned || v.is == yes && w == nil
