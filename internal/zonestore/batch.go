@@ -16,6 +16,9 @@ import (
 // maxBatch limits the total size of the requests in one transaction, in octets.
 const maxBatch = 8 << 20
 
+// manyAdded is the number of new zones after which their pages are released. They are not read until the next start.
+const manyAdded = 256
+
 // request is one atomic change to the store.
 type request struct {
 	// do may be called more than once. It must finish all reads and checks before its first write,
@@ -119,6 +122,10 @@ func (s *Store) transact(list []*request) (dead []uint64, err error) {
 	if err == nil {
 		s.serials.makeRoom(b.zoneDelta)
 		s.appendSerials(b.notes)
+	}
+	if s.added.Add(int64(b.zoneDelta)) >= manyAdded {
+		s.added.Store(0)
+		s.releasePages()
 	}
 	return b.dead, err
 }

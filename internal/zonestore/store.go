@@ -62,6 +62,7 @@ type Store struct {
 
 	limit      atomic.Pointer[Limits] // nil for the defaults
 	commits    commits
+	added      atomic.Int64              // the zones added since pages were last released
 	committing atomic.Pointer[time.Time] // when the commit in flight began
 	staging    sync.Mutex                // held by appendStaged, whose calls would overwrite each other's blobs
 	gens       generations

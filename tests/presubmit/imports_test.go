@@ -144,7 +144,7 @@ var mayImport = map[string][]string{
 	"internal/operate/inspect":           {"change", "change/publish", "change/risk", "change/zonedir", "dns/alias", "dns/steertxt", "dns/dnssec", "dns/zone", "dns/wire", "operate/check", "operate/forecast", "operate/offline", "operate/review", "steer", "steer/world"},
 	"internal/change/standby":            {"base/due", "base/plain", "change/gitdir", "change/role", "config", "dns/lineage", "server/control", "steer/fleet"},
 	"internal/base/osfile":               nil,
-	"internal/change/keys":               {"dns/dnsclient", "base/bulk", "change", "base/atomicfile", "base/due", "base/plain", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world", "change/publish"},
+	"internal/change/keys":               {"base/osfile", "dns/dnsclient", "base/bulk", "change", "base/atomicfile", "base/due", "base/plain", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world", "change/publish"},
 	"internal/dns/alias":                 {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone"},
 	"internal/change/aliases":            {"dns/dnsclient", "base/due", "base/guard", "base/plain", "change/publish", "change/settings", "dns/alias", "dns/steertxt", "dns/wire", "dns/zone", "server/control", "steer/world", "steer/report"},
 	"internal/dns/dnssec":                {"dns/steertxt", "dns/wire", "dns/zone"},

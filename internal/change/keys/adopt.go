@@ -64,7 +64,7 @@ func requested(z *zone.Zone, p public) bool {
 func usable(pairs []*pair, now time.Time) []*pair {
 	list := slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return p.ended(now) })
 	slices.SortStableFunc(list, func(a, b *pair) int {
-		return cmp.Or(a.times["created"].Compare(b.times["created"]), cmp.Compare(a.tag(), b.tag()))
+		return cmp.Or(a.times.created.Compare(b.times.created), cmp.Compare(a.tag(), b.tag()))
 	})
 	return list
 }
@@ -163,7 +163,7 @@ func classify(all []*pair, before *zone.Zone, now time.Time) (entry, data []publ
 			}
 		case p.entry():
 			entry = append(entry, p.public)
-		case before == nil && p.times["activate"].After(now):
+		case before == nil && p.times.activate.After(now):
 		case len(data) == 0 || before != nil && signedBy(before, wire.TypeSOA, p.public):
 			data = []public{p.public}
 		}
@@ -205,7 +205,7 @@ func rollOrder(a, b, oldest public, z *zone.Zone) []public {
 // publishedByTiming includes an inactive key until it is deleted, since caches hold its signatures.
 func publishedByTiming(pairs []*pair, algorithm uint8, now time.Time) (list []public) {
 	for _, p := range pairs {
-		if !p.ended(now) || !p.past("delete", now) && p.Flags&dns.REVOKE == 0 && p.Algorithm == algorithm {
+		if !p.ended(now) || !past(p.times.delete, now) && p.Flags&dns.REVOKE == 0 && p.Algorithm == algorithm {
 			list = append(list, p.public)
 		}
 	}

@@ -70,7 +70,7 @@ func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
 	defer k.mu.Unlock()
 	return !slices.ContainsFunc(needed, func(p public) bool {
 		e := k.zones.byName[name]
-		return (e == nil || e.private[p] == nil) && !k.files.has(name, p)
+		return (e == nil || e.loaded(p) == nil) && !k.files.has(name, p)
 	})
 }
 
@@ -127,7 +127,7 @@ func (k *Keeper) CopyOf(name string) (Copy, error) {
 	for _, p := range list {
 		var found *pair
 		if e := k.zones.byName[name]; e != nil {
-			found = e.private[p]
+			found = e.loaded(p)
 		}
 		if found == nil {
 			var err error
@@ -210,7 +210,7 @@ func (k *Keeper) ForgetStates() {
 		k.resetGate(e)
 		e.state, e.value, e.serial, e.seen = state{Zone: name}, nil, nil, observation{}
 		e.refusal, e.unsaved, e.lost, e.uncopied = nil, nil, nil, nil
-		clear(e.private)
+		e.private = nil
 		k.files.revision++
 	}
 	k.files.list()

@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/osfile"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
@@ -149,17 +150,22 @@ func (d directory) readKey(zone string, p public) (*pair, error) {
 	return list[0], nil
 }
 
+// fileVersion changes when a file is replaced or edited.
+type fileVersion struct{ inode, size, modified int64 }
+
+func versionOf(info os.FileInfo) fileVersion {
+	return fileVersion{int64(osfile.ID(info).Inode), info.Size(), info.ModTime().UnixNano()}
+}
+
 // check returns an error if a restart would not find a zone's keys. It parses only the .private files
 // that are not among those known to be intact.
-func (d directory) check(s *state, known []os.FileInfo) (intact []os.FileInfo, err error) {
+func (d directory) check(s *state, known []fileVersion) (intact []fileVersion, err error) {
 	for _, one := range s.with(key.signs) {
 		path := d.path(one.fileName(s.Zone))
 		_, err := statReadable(path + ".key")
 		info, privateErr := statReadable(path + ".private")
 		err = cmp.Or(err, privateErr)
-		if err == nil && !slices.ContainsFunc(known, func(was os.FileInfo) bool {
-			return os.SameFile(was, info) && was.ModTime().Equal(info.ModTime()) && was.Size() == info.Size()
-		}) {
+		if err == nil && !slices.Contains(known, versionOf(info)) {
 			_, err = d.readKey(s.Zone, one.public)
 		}
 		switch {
@@ -172,7 +178,7 @@ func (d directory) check(s *state, known []os.FileInfo) (intact []os.FileInfo, e
 		case info.Mode()&0o007 != 0:
 			return nil, fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)
 		}
-		intact = append(intact, info)
+		intact = append(intact, versionOf(info))
 	}
 	return intact, nil
 }

@@ -88,7 +88,7 @@ func (e *entry) missedKey(f *Files, pairs []*pair, ev *evidence) *pair {
 		}
 		older := func(one key) bool {
 			own, err := e.load(f, one.public)
-			return err == nil && own.times["created"].Before(p.times["created"])
+			return err == nil && own.times.created.Before(p.times.created)
 		}
 		if ev.wrongDS(s) && p.namedByAny(s.Zone, ev.ds) && s.knows(p.public) ||
 			s.publishes(p.public) && !s.has(next) && slices.ContainsFunc(s.with(key.signsKeys), older) {

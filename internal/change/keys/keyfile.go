@@ -88,19 +88,18 @@ type pair struct {
 	public
 	zone    string
 	private crypto.Signer // may be nil if the key has ended
-	// times holds BIND's timing fields by lower-case name, such as "created".
-	times map[string]time.Time
-	ttl   time.Duration // of the DNSKEY record in its file
+	times   timing
+	ttl     time.Duration // of the DNSKEY record in its file
 }
 
-// past reports whether one of BIND's timing fields is in the past.
-func (p *pair) past(field string, now time.Time) bool {
-	return !p.times[field].IsZero() && !p.times[field].After(now)
-}
+// timing holds BIND's timing fields. A missing one is zero.
+type timing struct{ created, activate, inactive, delete time.Time }
+
+func past(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
 // ended reports whether the key must not sign any more.
 func (p *pair) ended(now time.Time) bool {
-	return p.Flags&dns.REVOKE != 0 || p.past("delete", now) || p.past("inactive", now)
+	return p.Flags&dns.REVOKE != 0 || past(p.times.delete, now) || past(p.times.inactive, now)
 }
 
 func checkAlgorithm(a uint8) error {
@@ -132,7 +131,7 @@ func generate(zone string, algorithm uint8, others []key) (*pair, error) {
 		p := public{rr.Flags, algorithm, rr.PublicKey}
 		// Some tools take tag 0 for a missing tag.
 		if p.tag() != 0 && !slices.ContainsFunc(others, func(k key) bool { return k.collides(p) }) {
-			return &pair{public: p, zone: zone, private: private.(crypto.Signer), times: map[string]time.Time{"created": time.Now()}}, nil
+			return &pair{public: p, zone: zone, private: private.(crypto.Signer), times: timing{created: time.Now()}}, nil
 		}
 	}
 }
@@ -145,7 +144,7 @@ func (p *pair) files() []control.KeyFile {
 	if p.entry() {
 		kind = "key"
 	}
-	created := p.times["created"].UTC().Format(timeLayout)
+	created := p.times.created.UTC().Format(timeLayout)
 	return []control.KeyFile{
 		{
 			Name: name + ".private", Text: rr.PrivateKeyString(p.private) +
@@ -241,15 +240,18 @@ func publicIn(rr *dns.DNSKEY) (public, string, error) {
 }
 
 // privateFields returns the fields of a .private file by lower-case name, the timing fields apart.
-func privateFields(text string) (fields map[string]string, times map[string]time.Time) {
-	fields, times = map[string]string{}, map[string]time.Time{"created": time.Unix(0, 0)}
+func privateFields(text string) (fields map[string]string, times timing) {
+	fields, times = map[string]string{}, timing{created: time.Unix(0, 0)}
+	known := map[string]*time.Time{
+		"created": &times.created, "activate": &times.activate, "inactive": &times.inactive, "delete": &times.delete,
+	}
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(line, ":")
 		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
-		if at, err := time.Parse(timeLayout, value); err == nil {
-			times[name] = at
-		} else {
+		if at, err := time.Parse(timeLayout, value); err != nil {
 			fields[name] = value
+		} else if known[name] != nil {
+			*known[name] = at
 		}
 	}
 	return fields, times

@@ -26,7 +26,7 @@ func TestBINDSignsWithOurFiles(t *testing.T) {
 	t.Parallel()
 	for name, algorithm := range map[string]uint8{example: dns.ECDSAP256SHA256, "0/25.2.0.192.in-addr.arpa.": dns.ED25519, ".": dns.RSASHA256, "_a-b.example.": dns.ECDSAP384SHA384} {
 		dir, p := t.TempDir(), must(generate(name, algorithm, nil))
-		p.times["created"] = time.Now().Add(-time.Hour)
+		p.times.created = time.Now().Add(-time.Hour)
 		must(0, directory(dir).write(&state{Zone: name}, p))
 		must(0, os.WriteFile(filepath.Join(dir, "zone"), []byte(exampleFile+"ns2.example.net A 192.0.2.2\n"), 0o600))
 		cmd := exec.Command("dnssec-signzone", "-S", "-z", "-o", name, "zone")

@@ -16,8 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -74,7 +72,7 @@ type Keeper struct {
 // entry is a zone that has keys, or should have.
 type entry struct {
 	state   state
-	private map[public]*pair
+	private []*pair
 	value   *dnssec.Keys // nil if it must be rebuilt
 	// refusal is why For gave no keys, unsaved why the state could not be stored, and lost what is
 	// wrong with the files of keys that are still in memory.
@@ -94,7 +92,7 @@ type entry struct {
 	logged string // the problems that were last logged
 
 	reading sync.Mutex    // held while the key files are checked
-	intact  []os.FileInfo // the .private files that were last found intact
+	intact  []fileVersion // the .private files that were last found intact
 }
 
 // New reads the key directory. hasStore is false if the server runs without a store.
@@ -207,11 +205,11 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 		return err
 	}
 	e.unsaved = nil
+	e.private = slices.DeleteFunc(e.private, func(p *pair) bool { return !signs(p.public) })
 	for _, p := range pairs {
-		e.private[p.public] = p
+		e.private = append(slices.DeleteFunc(e.private, func(old *pair) bool { return old.public == p.public }), p)
 		k.files.revision++
 	}
-	maps.DeleteFunc(e.private, func(p public, _ *pair) bool { return !signs(p) })
 	if !slices.Equal(s.Keys, e.state.Keys) {
 		k.files.dir.retire(&s)
 	}
@@ -245,17 +243,25 @@ func (k *Keeper) set(e *entry, s state) {
 	}
 }
 
+// loaded returns the private half of a key if it is in memory, or nil.
+func (e *entry) loaded(p public) *pair {
+	if i := slices.IndexFunc(e.private, func(one *pair) bool { return one.public == p }); i >= 0 {
+		return e.private[i]
+	}
+	return nil
+}
+
 // load returns the private half of one of the zone's keys.
 func (e *entry) load(f *Files, p public) (*pair, error) {
-	if e.private[p] == nil {
+	if e.loaded(p) == nil {
 		found, err := f.dir.loadKey(e.state.Zone, p)
 		if err != nil {
 			return nil, err
 		}
-		e.private[p] = found
+		e.private = append(e.private, found)
 		f.revision++
 	}
-	return e.private[p], nil
+	return e.loaded(p), nil
 }
 
 // build returns what the state prescribes.

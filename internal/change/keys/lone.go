@@ -46,7 +46,7 @@ func parseLone(zone, text string) (list []*pair, err error) {
 	for _, algorithm := range algorithms {
 		for _, flags := range []uint16{dns.ZONE | dns.SEP, dns.ZONE} {
 			p := &pair{public: public{flags, algorithm, base64.StdEncoding.EncodeToString(raw)}, zone: zone, private: private}
-			p.times = map[string]time.Time{"created": time.Unix(0, 0)}
+			p.times = timing{created: time.Unix(0, 0)}
 			if private == nil {
 				if p, err = parsePair(p.record(zone).String(), text); err != nil {
 					return nil, err

@@ -32,7 +32,7 @@ type roster struct {
 func (r *roster) entry(name string) *entry {
 	e := r.byName[name]
 	if e == nil {
-		e = &entry{state: state{Zone: name}, private: map[public]*pair{}, inquiring: make(chan struct{}, 1)}
+		e = &entry{state: state{Zone: name}, inquiring: make(chan struct{}, 1)}
 		e.item.Value, r.byName[name] = e, e
 		for above := range ancestors(name) {
 			r.below[above] = append(r.below[above], e)

@@ -59,7 +59,7 @@ func checkCost(signatures int) error {
 
 func (spec *TableSpec) signatures() int { return max(1, 1<<len(spec.Records)-1) }
 
-// verifyEvery is the share of new signatures that is verified, besides the first of each type.
+// verifyEvery is the share of new signatures that is verified, besides the first by each key and those of the key sets.
 const verifyEvery = 64
 
 // Sign returns the signed version of r.Zone and the changes that lead to it.
@@ -72,7 +72,7 @@ func Sign(ctx context.Context, r Request) (*zone.Zone, *zone.Changeset, error) {
 	}
 	s := &signing{
 		Request: r, ctx: ctx, data: r.Keys.dataKeys(), times: timesOf(r.Zone), withdrawn: map[uint16]bool{},
-		renew: map[string]bool{}, verified: map[wire.Type]bool{}, next: r.Zone, all: &zone.Changeset{},
+		renew: map[string]bool{}, verified: map[uint16]bool{}, next: r.Zone, all: &zone.Changeset{},
 	}
 	for _, name := range r.Renew {
 		s.renew[string(name)] = true
@@ -123,7 +123,7 @@ type signing struct {
 
 	message  []byte
 	made     int
-	verified map[wire.Type]bool
+	verified map[uint16]bool // by key tag
 }
 
 // commit ends a phase, so that the next one reads its changes.
@@ -192,8 +192,8 @@ func (s *signing) appendSignature(dst []byte, k *Key, h Head, owner []byte, reco
 	if dst, s.err = k.appendSignature(dst, m); s.err != nil {
 		return nil
 	}
-	if s.made++; s.made%verifyEvery == 0 || !s.verified[t] || isKeySet(t) {
-		s.verified[t], s.err = true, s.ctx.Err()
+	if s.made++; s.made%verifyEvery == 0 || !s.verified[h.Tag()] || isKeySet(t) {
+		s.verified[h.Tag()], s.err = true, s.ctx.Err()
 		if !k.verifies(m, dst[start:]) {
 			s.err = k.mismatch()
 		}
