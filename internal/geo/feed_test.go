@@ -65,7 +65,7 @@ func TestFeedOverDatabase(t *testing.T) {
 	expectScopes(t, table, map[string]string{"81.2.69.160": "GB 81.2.69.0/24", "89.160.20.9": "FR 89.160.20.0/24"})
 	got := Warnings(table.Describe(), time.Time{})
 	if len(got) != 2 || !strings.Contains(got[0].Message, `column "owner" is ignored`) || !strings.Contains(got[1].Message, "too wide") {
-		t.Errorf("warnings: %v", got)
+		t.Errorf("the feed has the warnings %v, want one for the unknown column and one for the wide prefix", got)
 	}
 }
 
@@ -77,11 +77,11 @@ func TestSkipBad(t *testing.T) {
 	f.must(err)
 	expectScopes(t, table, map[string]string{"1.0.0.0": "SE 1.0.0.0/23"})
 	if got := table.Describe()[0].Skipped; got.Count != 2*maxErrors+1 || got.Line != 1 {
-		t.Errorf("skipped: %+v", got)
+		t.Errorf("SkipBad skipped %+v, want %d lines, starting at line 1", got, 2*maxErrors+1)
 	}
 	f.replace("nets", []byte("prefix,contry\n1.0.0.0/24,SE\n"))
 	if _, err := Load(o); err == nil {
-		t.Error("a bad header was skipped")
+		t.Error("SkipBad accepted a bad header, want an error")
 	}
 }
 
@@ -121,7 +121,7 @@ func TestFeedLines(t *testing.T) {
 		f.must(err)
 		p := placeOf(table, "5.0.0.1")
 		if got := fmt.Sprintf("%s,%s,%s %s", p.Country, p.Subdivision, p.City, towns.BasisOf(&p)); got != tt[2] {
-			t.Errorf("%q: got %s", tt, got)
+			t.Errorf("merging %q gave %s, want %s", tt[:2], got, tt[2])
 		}
 	}
 }
@@ -150,7 +150,7 @@ func TestFeedLimits(t *testing.T) {
 		}
 		info, err := Options{}.CheckFeed(f, []byte(tt[1]))
 		if got := fmt.Sprintf("%d good, %d bad, %v", info.Networks, info.Skipped.Count, err); !strings.Contains(got, tt[2]) {
-			t.Errorf("%q: got %s", tt, got)
+			t.Errorf("checking the feed %q gave %s, want %s", tt[:2], got, tt[2])
 		}
 	}
 }
@@ -160,11 +160,11 @@ func TestStatusDuringReload(t *testing.T) {
 	var k *Keeper
 	k = NewKeeper(Options{BuiltIn: func() (World, error) {
 		if k.Warnings(time.Time{}) != nil || k.Err() != nil {
-			t.Error("problems before anything was read")
+			t.Error("a new Keeper has warnings or an error, want none before the first Reload")
 		}
 		return World{}, os.ErrInvalid
 	}})
 	if k.Reload(); k.Err() == nil {
-		t.Error("the error is lost")
+		t.Error("Err() = nil after a failed Reload, want its error")
 	}
 }

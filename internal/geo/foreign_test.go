@@ -111,7 +111,7 @@ func TestFlatLayouts(t *testing.T) {
 		want.Source = Database
 		table, err := readDatabase("f", Database, write(t, mmdbwriter.Options{}, map[string]mmdbtype.DataType{"1.0.0.0/24": record}), Options{})
 		if err != nil {
-			t.Errorf("%v: %v", record, err)
+			t.Errorf("reading a database with the record %v failed: %v", record, err)
 		} else if got := placeOf(table, "1.0.0.1"); got != want {
 			t.Errorf("%v: %+v, want %+v", record, got, want)
 		}

@@ -124,7 +124,7 @@ func TestTablesStay(t *testing.T) {
 	second, _, err := f.k.Reload()
 	f.must(err)
 	if countryAt(first, "192.0.2.1") != "US" || countryAt(first, "1.1.1.1") != "" || countryAt(second, "192.0.2.1") != "SE" || countryAt(second, "1.1.1.1") != "SE" {
-		t.Error("the first table changed")
+		t.Error("after a reload, the old table has changed or the new one lacks the new networks")
 	}
 	for i, p := range first.Places() {
 		if p != places[i] {
@@ -215,7 +215,7 @@ func TestWatchSweeps(t *testing.T) {
 func TestWatchNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	NewKeeper(Options{}).Watch(ctx, WatchOptions{}, func() { t.Error("a change is told") })
+	NewKeeper(Options{}).Watch(ctx, WatchOptions{}, func() { t.Error("Watch reported a change, although there are no files") })
 }
 
 // Loading does not block on a named pipe.
@@ -223,6 +223,6 @@ func TestPipe(t *testing.T) {
 	f := newFolder(t)
 	f.must(syscall.Mkfifo(f.path("nets"), 0o600))
 	if _, err := Load(Options{Networks: f.path("nets")}); err == nil || !strings.Contains(err.Error(), "nets: not a regular file") {
-		t.Errorf("error is %v", err)
+		t.Errorf("loading a special file gave %v, want: not a regular file", err)
 	}
 }

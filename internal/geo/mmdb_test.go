@@ -82,7 +82,7 @@ func TestLayouts(t *testing.T) {
 		info := table.Describe()
 		if len(info) != 1 || info[0].Source != Database || info[0].Built.Year() != 2026 || info[0].Networks == 0 ||
 			info[0].File != name || info[0].Type != file {
-			t.Errorf("%s is described as %+v", file, info)
+			t.Errorf("%s is described as %+v, want one database with its file name and metadata", file, info)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestEqualsReader(t *testing.T) {
 		}
 		for _, a := range []string{"2002:5102:458e::1", "2001:0:5102:458e::", "::81.2.69.142"} {
 			if at, _ := table.Find(netip.MustParseAddr(a)); at != 0 {
-				t.Errorf("%s: %s is at %+v", name, a, table.Place(at))
+				t.Errorf("%s: the unlisted address %s is at %+v, want no place", name, a, table.Place(at))
 			}
 		}
 		if err := reader.Close(); err != nil {
@@ -160,14 +160,14 @@ func TestTruncated(t *testing.T) {
 	content := read(t, database(t, "GeoLite2-City"))
 	for n := 0; n < len(content)-1; n += 1 + n/20 {
 		if _, err := readDatabase("f", Database, slices.Clone(content[:n]), Options{}); err == nil {
-			t.Errorf("%d octets of %d are taken", n, len(content))
+			t.Errorf("a database cut to %d of %d bytes was accepted, want an error", n, len(content))
 		}
 	}
 	// Simulate a partly overwritten file: new content followed by old content.
 	other := read(t, database(t, "GeoIP2-Enterprise"))
 	for _, n := range []int{len(content) / 2, len(content) * 3 / 4, len(content) - 1000} {
 		if _, err := readDatabase("f", Database, append(slices.Clone(other[:n]), content[n:]...), Options{}); err == nil {
-			t.Errorf("a mixture at %d is taken", n)
+			t.Errorf("two databases spliced at byte %d were accepted, want an error", n)
 		}
 	}
 }
@@ -238,15 +238,15 @@ func TestBuiltIn(t *testing.T) {
 		t.Errorf("it is at %+v/%d, want %+v", table.Place(at), scope, want)
 	}
 	if at, _ := table.Find(netip.MustParseAddr("1.0.1.7")); at != 0 {
-		t.Errorf("a country that is none is at %+v", table.Place(at))
+		t.Errorf("a range with an invalid country is at %+v, want no place", table.Place(at))
 	}
 	if info := table.Describe(); len(info) != 1 || info[0] != (Info{Source: BuiltIn, Type: "test", Networks: 2}) {
-		t.Errorf("it is described as %+v", info)
+		t.Errorf("Describe() = %+v, want the built-in source with 2 networks", info)
 	}
 	// With no source at all, everything is unknown.
 	table, err = Load(Options{})
 	if err != nil || table.Len() != 1 || len(table.Describe()) != 0 || table.Place(0) != (Place{}) {
-		t.Errorf("%v, %+v", err, table)
+		t.Errorf("Load without sources = %v, %+v; want an empty table", err, table)
 	}
 }
 
@@ -264,15 +264,15 @@ func TestSharedBranches(t *testing.T) {
 	count := func(bool, place.Key, uint32) error { leaves++; return nil }
 	tr := tree{content: content, nodes: nodes, record: 24, leaf: count}
 	if err := tr.walk6(); !errors.Is(err, errShared) {
-		t.Errorf("error is %v", err)
+		t.Errorf("walking a tree of shared branches gave %v, want errShared", err)
 	}
 	if leaves > maxVisitsPerNode*nodes {
-		t.Errorf("%d leaves were visited", leaves)
+		t.Errorf("the walk visited %d leaves, want at most %d", leaves, maxVisitsPerNode*nodes)
 	}
 	// As an IPv4 tree, it is also too deep.
 	tr = tree{content: content, nodes: nodes, record: 24, leaf: count}
 	if err := tr.walk4(); err == nil {
-		t.Error("a tree of 96 levels is taken for IPv4")
+		t.Error("walk4 accepted a tree of 96 levels, want an error")
 	}
 }
 
@@ -351,7 +351,7 @@ func checkCover(t *testing.T, table *Table) {
 			at, scope := table.Find(a)
 			p, err := a.Prefix(scope)
 			if err != nil || p.Addr() != a || int(at) >= table.Len() || n > 1_000_000 {
-				t.Fatalf("%v is at place %d of %d with scope %d", a, at, table.Len(), scope)
+				t.Fatalf("%v is at place %d of %d with scope %d, want a valid place and a scope that starts at the address", a, at, table.Len(), scope)
 			}
 			last := lastOf(p)
 			if end, s := table.Find(last); (end != at || s != scope) && !last.Is4In6() {

@@ -80,7 +80,7 @@ func TestNetworks(t *testing.T) {
 	} {
 		table, err := loadNetworks(t, tt.text)
 		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: loading the networks failed: %v", tt.name, err)
 			continue
 		}
 		for addr, want := range tt.want {
@@ -144,7 +144,7 @@ func TestNetworksAllErrors(t *testing.T) {
 	_, err := loadNetworks(t, "prefix,country,asn\n10.0.0.0/8,US,1\nx,usa,y\n10.0.0.0/8,US,2\n")
 	var errs Errors
 	if !errors.As(err, &errs) || strings.Count(err.Error(), "\n") != 3 {
-		t.Fatalf("error is %v", err)
+		t.Fatalf("loading the bad lines gave %v, want Errors with 4 lines", err)
 	}
 	for i, want := range []string{":3:1: ", ":3:3: ", ":3:7: ", ":4:1: "} {
 		if !strings.Contains(errs[i].Error(), want) {
@@ -206,7 +206,7 @@ func TestNetworksOverDatabase(t *testing.T) {
 	info := table.Describe()
 	if len(info) != 2 || info[0].Source != Networks || info[0].Type != "CSV" || info[0].Networks != 2 || info[0].File != name ||
 		time.Since(info[0].Built) > time.Hour || info[1].Source != Database {
-		t.Errorf("described as %+v", info)
+		t.Errorf("Describe() = %+v, want the networks file and then the database", info)
 	}
 }
 
@@ -222,12 +222,12 @@ func FuzzNetworks(f *testing.F) {
 		if err != nil {
 			var errs Errors
 			if !errors.As(err, &errs) || len(errs) == 0 || len(errs) > maxErrors {
-				t.Fatalf("error is %v", err)
+				t.Fatalf("loading gave %v, want Errors with 1 to maxErrors entries", err)
 			}
 			lines := strings.Split(bulk.Decode(text), "\n")
 			for _, e := range errs {
 				if e.Line < 1 || e.Line > len(lines) || e.Column < 1 || e.Column > len(lines[e.Line-1])+1 {
-					t.Fatalf("%v is not in the text", e)
+					t.Fatalf("the position of the error %v is outside the file", e)
 				}
 			}
 			return

@@ -38,11 +38,11 @@ func TestSpreadsheetForms(t *testing.T) {
 		places := func(text string) (list [2]Place) {
 			table, err := loadNetworks(t, text)
 			if err != nil {
-				t.Errorf("%q: %v", text, err)
+				t.Errorf("loading %q failed: %v", text, err)
 				return list
 			}
 			if w := Warnings(table.Describe(), time.Now()); len(w) > 0 {
-				t.Errorf("%q: %v", text, w)
+				t.Errorf("loading %q gave the warnings %v, want none", text, w)
 			}
 			for i, a := range [...]string{"192.0.2.1", "2001:db8::1"} {
 				n, _ := table.Find(netip.MustParseAddr(a))
@@ -52,7 +52,7 @@ func TestSpreadsheetForms(t *testing.T) {
 		}
 		want := places(clean)
 		if want[0].Country != "GB" || want[1].City != "Århus" {
-			t.Errorf("%q: %+v", clean, want)
+			t.Errorf("loading %q gave %+v, want GB and Århus", clean, want)
 		}
 		for name, form := range forms {
 			if got := places(form(clean)); got != want {
@@ -80,13 +80,13 @@ func TestDoubtfulCells(t *testing.T) {
 	} {
 		table, err := loadNetworks(t, tt[0])
 		if err != nil {
-			t.Errorf("%q: %v", tt[0], err)
+			t.Errorf("loading %q failed: %v", tt[0], err)
 			continue
 		}
 		n, _ := table.Find(netip.MustParseAddr("192.0.2.1"))
 		warned := Errors(Warnings(table.Describe(), time.Now())).Error()
 		if got := table.Place(n).Country; got != tt[1] || !strings.Contains(warned, tt[2]) || (warned == "") != (tt[2] == "") {
-			t.Errorf("%q: country %q, warnings %q", tt[0], got, warned)
+			t.Errorf("loading %q gave country %q and warnings %q, want %q and %q", tt[0], got, warned, tt[1], tt[2])
 		}
 	}
 	for text, want := range map[string]string{
@@ -101,6 +101,6 @@ func TestDoubtfulCells(t *testing.T) {
 
 func TestOddFirstRow(t *testing.T) {
 	if s, _ := NewSheet("192.0.2.0/25;DE;;\n192.0.2.128/25,DE,,\n198.51.100.0/24,FR,,\n"); s.separator != ',' {
-		t.Errorf("the separator is %c", s.separator)
+		t.Errorf("NewSheet chose the separator %c, want the comma that most rows have", s.separator)
 	}
 }

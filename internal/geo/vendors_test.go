@@ -188,7 +188,7 @@ func TestSeveralDatabases(t *testing.T) {
 		}
 	}
 	if p := loadRecords(t, asn, in("FR"), city); summary(p) != "EU FR country AS64500" || p.Source == Database || !p.Source.IsDatabase() {
-		t.Errorf("the first database with a location does not win: %+v", p)
+		t.Errorf("merging three databases gave %+v, want FR from the second and AS64500 from the first", p)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestKeeperOfSeveralDatabases(t *testing.T) {
 	f.replace("own", own("FR"))
 	f.expect(true, "city: the file is truncated", "GB", "FR")
 	if got := f.k.table.Describe(); len(got) != 2 || got[1].File != f.path("own") || got[1].Source != placeOf(f.k.table, "192.0.2.1").Source {
-		t.Errorf("sources: %+v", got)
+		t.Errorf("Describe() = %+v, want two sources, of which the second locates 192.0.2.1", got)
 	}
 	told := f.watch(WatchOptions{Settle: time.Millisecond})
 	f.replace("own", own("JP"))

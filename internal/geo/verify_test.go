@@ -92,7 +92,7 @@ func TestRefused(t *testing.T) {
 			_, err := Load(Options{Databases: []string{name}})
 			if err == nil || !strings.HasPrefix(err.Error(), name+": ") || !strings.Contains(err.Error(), want) ||
 				!strings.HasSuffix(err.Error(), remedyDownload) && !strings.HasSuffix(err.Error(), remedyLayout) {
-				t.Errorf("%s, file %d: error is %v", want, i, err)
+				t.Errorf("damaged file %d gave the error %v, want %q and a remedy", i, err, want)
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func TestRecords(t *testing.T) {
 		content := write(t, mmdbwriter.Options{}, map[string]mmdbtype.DataType{"1.0.0.0/24": tt.record, "2.0.0.0/24": countryRecord("country", "SE")})
 		table, err := readDatabase("f", Database, content, Options{})
 		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: reading the database failed: %v", tt.name, err)
 			continue
 		}
 		if n, _ := table.Find(netip.MustParseAddr("1.0.0.1")); table.Place(n) != tt.want {
@@ -96,7 +96,7 @@ func TestRecords(t *testing.T) {
 	} {
 		_, err := readDatabase("f", Database, write(t, mmdbwriter.Options{}, map[string]mmdbtype.DataType{"1.0.0.0/24": record}), Options{})
 		if err == nil || !strings.Contains(err.Error(), "unknown record layout") {
-			t.Errorf("%v: error is %v", record, err)
+			t.Errorf("reading the record %v gave %v, want: unknown record layout", record, err)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestFamilies(t *testing.T) {
 			content := write(t, mmdbwriter.Options{IPVersion: tt.version, RecordSize: size, DisableIPv4Aliasing: true}, tt.records)
 			table, err := readDatabase("f", Database, content, Options{verbatim: true})
 			if err != nil {
-				t.Errorf("%s, %d bits: %v", tt.name, size, err)
+				t.Errorf("%s: reading a database with %d-bit records failed: %v", tt.name, size, err)
 				continue
 			}
 			for addr, want := range tt.want {
@@ -148,10 +148,10 @@ func TestWatchWithoutEvents(t *testing.T) {
 	w.open()
 	w.fallBackToPolling(errors.New("no inotify"))
 	if events, errs := w.channels(); events != nil || errs != nil {
-		t.Error("there are events")
+		t.Error("the watcher still has event channels after it fell back to polling")
 	}
 	w.updateWatches()
 	if !strings.Contains(log.String(), "no inotify") || !strings.Contains(log.String(), "interval=1s") {
-		t.Errorf("log is %s", log.String())
+		t.Errorf("the fallback logged %q, want the cause and the interval", log.String())
 	}
 }

@@ -25,7 +25,7 @@ func TestYield(t *testing.T) {
 		}
 		w.leave(thread)
 		if len(w.threads) != 0 {
-			t.Errorf("%v are kept of threads that left", w.threads)
+			t.Errorf("threads %v are still tracked after they ended, want none", w.threads)
 		}
 	}()
 	<-done

@@ -24,7 +24,7 @@ func TestText(t *testing.T) {
 			}
 			for _, in := range []io.Reader{Text(strings.NewReader(saved)), iotest.OneByteReader(Text(strings.NewReader(saved)))} {
 				if got, err := io.ReadAll(in); string(got) != want || err != nil {
-					t.Errorf("%q: got %q, %v", saved, got, err)
+					t.Errorf("Text(%q) = %q, %v; want %q", saved, got, err, want)
 				}
 			}
 		}

@@ -11,7 +11,7 @@ func TestAgenda(t *testing.T) {
 	now := time.Now()
 	var a Queue
 	if a.Take(now) != nil || a.Wait(now) != MaxWait {
-		t.Fatal("the empty agenda has something")
+		t.Fatal("an empty queue returned an item, or a wait other than MaxWait")
 	}
 	items := make([]Item, 200)
 	for range 5 {
@@ -26,22 +26,22 @@ func TestAgenda(t *testing.T) {
 	}
 	for i := range items {
 		if items[i].Scheduled() != (i%3 != 0) {
-			t.Fatalf("item %d: %t", i, items[i].Scheduled())
+			t.Fatalf("item %d: Scheduled() = %t, want the opposite", i, items[i].Scheduled())
 		}
 	}
 	last, n := now, a.Len()
 	for later := now.Add(time.Second); a.Len() > 0; n-- {
 		if wait := a.Wait(now); wait > 0 && a.Take(now.Add(wait-1)) != nil {
-			t.Fatal("an item came too early")
+			t.Fatal("Take returned an item before it was due")
 		}
 		it := a.Take(later)
 		if it.At.Before(last) || it.Scheduled() {
-			t.Fatalf("%+v came behind %v", it, last)
+			t.Fatalf("Take returned %+v after an item due at %v, want a later item that is no longer scheduled", it, last)
 		}
 		last = it.At
 	}
 	if n != 0 {
-		t.Errorf("%d items are lost", n)
+		t.Errorf("Take never returned %d of the scheduled items", n)
 	}
 }
 
@@ -61,6 +61,6 @@ func TestLoop(t *testing.T) {
 		return MaxWait
 	})
 	if steps != 3 {
-		t.Errorf("%d steps", steps)
+		t.Errorf("Run called step %d times, want 3", steps)
 	}
 }

@@ -142,7 +142,7 @@ func TestAllowed(t *testing.T) {
 		}
 	}
 	if r := (*Guard)(nil).Check(netip.MustParseAddr("127.0.0.1")); r != nil {
-		t.Errorf("a nil Guard: %v", r)
+		t.Errorf("a nil Guard refused loopback (%v), want it to allow everything", r)
 	}
 }
 
@@ -161,11 +161,11 @@ func TestOwn(t *testing.T) {
 	d := net.Dialer{Control: New(nil).Control}
 	if c, err := d.Dial("tcp", l.Addr().String()); err == nil {
 		c.Close()
-		t.Error("a connection to 127.0.0.1 was made")
+		t.Error("connecting to 127.0.0.1 succeeded, want a refusal")
 	}
 	if c, err := d.Dial("tcp", "[::ffff:127.0.0.1]"+l.Addr().String()[len("127.0.0.1"):]); err == nil {
 		c.Close()
-		t.Error("a connection to ::ffff:127.0.0.1 was made")
+		t.Error("connecting to ::ffff:127.0.0.1 succeeded, want a refusal")
 	}
 	d.Control = New([]netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}).Control
 	c, err := d.Dial("tcp", l.Addr().String())

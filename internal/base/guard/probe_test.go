@@ -32,7 +32,7 @@ func TestMayProbe(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if why := New(allowed).MayProbe(netip.MustParseAddr(tt.addr), tt.own); (why == "") != tt.want {
-			t.Errorf("%s, own %t: %q", tt.addr, tt.own, why)
+			t.Errorf("MayProbe(%s, own %t) = %q, want allowed: %t", tt.addr, tt.own, why, tt.want)
 		}
 	}
 }
@@ -42,6 +42,6 @@ func TestMayProbe(t *testing.T) {
 func TestMayProbeAsksNoKernel(t *testing.T) {
 	g, a := New(nil), netip.MustParseAddr("9.9.9.9")
 	if n := testing.AllocsPerRun(100, func() { g.MayProbe(a, true) }); n > 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("MayProbe made %v allocations, want 0", n)
 	}
 }

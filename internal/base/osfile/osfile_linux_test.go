@@ -17,6 +17,6 @@ func TestUnreliable(t *testing.T) {
 		}
 	}
 	if got := Unreliable("/no/such"); got != "" {
-		t.Errorf("a file that isn't there is on %q", got)
+		t.Errorf("Unreliable of a missing path = %q, want an empty string", got)
 	}
 }

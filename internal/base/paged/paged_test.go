@@ -27,7 +27,7 @@ func TestClones(t *testing.T) {
 			all = append(all, item)
 		}
 		if !slices.Equal(l.Slice(), want[i]) || !slices.Equal(all, want[i]) {
-			t.Fatalf("version %d has wrong items", i)
+			t.Fatalf("version %d: Slice() = %v, and iterating gives %v; want %v", i, l.Slice(), all, want[i])
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestArrange(t *testing.T) {
 		{Code: "z", Zone: "x.", Text: "x"},
 	}))
 	if !slices.Equal(reasons, []string{"down; start it"}) || !slices.Equal(warnings, []string{"x", "y", "2 more", "other"}) {
-		t.Errorf("reasons %q, warnings %q", reasons, warnings)
+		t.Errorf("Lines = %q, %q; want one reason with its remedy, and the warnings x, y, 2 more, other", reasons, warnings)
 	}
 }
 
@@ -28,7 +28,7 @@ func TestArrangeCapsEachCode(t *testing.T) {
 		}
 		reasons, warnings := Lines(Arrange(append(all, Problem{Code: "one", Text: "kept"})))
 		if len(reasons) != MaxListed+1 || reasons[0] != "z00." || reasons[MaxListed] != last || len(warnings) != 1 {
-			t.Errorf("%d problems: reasons %q, warnings %q", n, reasons, warnings)
+			t.Errorf("%d problems: Lines = %q, %q; want %d reasons from z00. to %q, and one warning", n, reasons, warnings, MaxListed+1, last)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestAnycast(t *testing.T) {
 	}
 	for r := range d.Ranges() {
 		if p := r.Place; p.City != "" && (p.Lat != 34.69 || p.Lon != 135.5) {
-			t.Errorf("%+v", p)
+			t.Errorf("a city without coordinates became %+v, want it at 34.69,135.5", p)
 		}
 	}
 	var last anycast.Network

@@ -176,13 +176,13 @@ func TestFlatten(t *testing.T) {
 		out := flatten(all)
 		for i, s := range out {
 			if s.last.Less(s.first) || s.place == 0 {
-				t.Fatalf("span %+v", s)
+				t.Fatalf("flatten returned %+v, want a span with a place and first <= last", s)
 			}
 			if i == 0 {
 				continue
 			}
 			if p := out[i-1]; !p.last.Less(s.first) || p.last.Next() == s.first && p.place == s.place {
-				t.Fatalf("%+v comes after %+v", s, p)
+				t.Fatalf("flatten returned %+v after %+v, want sorted, disjoint and merged spans", s, p)
 			}
 		}
 		for n := range want {
@@ -213,7 +213,7 @@ func TestLayout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Equal(stages, []string{"writing", "verifying"}) {
-		t.Errorf("stages %v", stages)
+		t.Errorf("WriteFile reported the stages %v, want writing and verifying", stages)
 	}
 	db, err := maxminddb.Open(path)
 	if err != nil {
@@ -223,7 +223,7 @@ func TestLayout(t *testing.T) {
 	m := db.Metadata
 	if m.DatabaseType != "geodns-City" || m.Description["en"] != "what it is" || m.IPVersion != 6 ||
 		time.Unix(int64(m.BuildEpoch), 0).UTC() != time.Date(2026, 6, 25, 1, 2, 3, 0, time.UTC) {
-		t.Errorf("%+v", m)
+		t.Errorf("the written metadata is %+v, want geodns-City for IPv6, with the given description and date", m)
 	}
 	tests := map[string]string{
 		"192.0.2.77":   "map[city:map[names:map[en:San José]] continent:map[code:NA names:map[en:North America]] country:map[iso_code:US names:map[en:United States]] location:map[latitude:37.3 longitude:-121.9] registered_country:map[iso_code:US names:map[en:United States]] subdivisions:[map[iso_code:CA]] traits:map[autonomous_system_number:64500]]",
@@ -240,7 +240,7 @@ func TestLayout(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o644 {
-		t.Errorf("%v, %v: the server must be able to read it", info.Mode(), err)
+		t.Errorf("the written file has mode %v (error %v), want 0644 so that the server can read it", info.Mode(), err)
 	}
 }
 
@@ -257,7 +257,7 @@ func TestReproducible(t *testing.T) {
 		}
 	}
 	if !bytes.Equal(files[0].Bytes(), files[1].Bytes()) {
-		t.Error("two builds differ")
+		t.Error("two builds from the same sources differ, want identical files")
 	}
 }
 
@@ -294,7 +294,7 @@ func TestVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := read("192.0.2.0/24,DE\n").verify(path); err == nil {
-		t.Error("half a file is good")
+		t.Error("verify accepted a truncated file, want an error")
 	}
 	err = read("192.0.2.0/24,DE\n").WriteFile(filepath.Join(dir, "none", "x.mmdb"), "", nil)
 	if err == nil || !strings.HasSuffix(err.Error(), ": no such file or directory") {
@@ -305,10 +305,10 @@ func TestVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := read("192.0.2.0/24,DE\n").WriteFile(filepath.Join(dir, "d.mmdb"), "", nil); err == nil {
-		t.Error("a directory was replaced")
+		t.Error("WriteFile replaced a directory, want an error")
 	}
 	if names, err := os.ReadDir(dir); err != nil || len(names) != 2 {
-		t.Errorf("%v, %v", names, err)
+		t.Errorf("after the failed writes, the directory has %v (error %v); want 2 entries and no temporary file", names, err)
 	}
 }
 

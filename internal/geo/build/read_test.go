@@ -67,13 +67,13 @@ func TestDelegated(t *testing.T) {
 2001:db8:: 2001:db8:ffff:ffff:ffff:ffff:ffff:ffff EU
 `
 	if got := show(d); got != want {
-		t.Errorf("got\n%s", got)
+		t.Errorf("reading the statistics gave\n%swant\n%s", got, want)
 	}
 	if date := time.Date(2026, 6, 24, 0, 0, 0, 0, time.UTC); !d.Date.Equal(date) || !d.Files[0].Date.Equal(date) {
-		t.Errorf("date %v", d.Date)
+		t.Errorf("the data is dated %v and its file %v, want %v", d.Date, d.Files[0].Date, date)
 	}
 	if d.Files[0].Ranges != 5 || d.Len() != 5 || d.Countries() != 5 || len(d.Unplaced) != 1 || d.Unplaced["AP"] != 1 {
-		t.Errorf("%+v, %d ranges, %d countries, %v", d.Files, d.Len(), d.Countries(), d.Unplaced)
+		t.Errorf("read %+v: %d ranges, %d countries, unplaced %v; want 5, 5 and AP once", d.Files, d.Len(), d.Countries(), d.Unplaced)
 	}
 }
 
@@ -99,10 +99,10 @@ func TestTor(t *testing.T) {
 2001:db8::1:0 2001:db8::1:0 XK
 `
 		if got := show(d); got != want {
-			t.Errorf("got\n%s", got)
+			t.Errorf("reading Tor's files gave\n%swant\n%s", got, want)
 		}
 		if !d.Date.Equal(time.Date(2026, 6, 25, 4, 33, 59, 0, time.UTC)) {
-			t.Errorf("date %v", d.Date)
+			t.Errorf("the data is dated %v, want 2026-06-25 04:33:59 from the header", d.Date)
 		}
 	}
 }
@@ -132,14 +132,14 @@ func TestGeofeed(t *testing.T) {
 2001:db8:: 2001:db8:ffff:ffff:ffff:ffff:ffff:ffff FR 75C Paris
 `
 	if got := show(d); got != want {
-		t.Errorf("got\n%s", got)
+		t.Errorf("reading the geofeed gave\n%swant\n%s", got, want)
 	}
 	if d.Date.IsZero() || time.Since(d.Date) > time.Hour {
-		t.Errorf("a geofeed has no date but its file's: %v", d.Date)
+		t.Errorf("a geofeed is dated %v, want its file's modification time", d.Date)
 	}
 	d, err = Read(Options{Sources: []Source{{Tor, write(t, "geoip", tor)}, {Geofeed, write(t, "feed", geofeed)}}})
 	if err != nil || d.Date.Format(time.DateOnly) != "2026-06-25" {
-		t.Errorf("a geofeed of today makes Tor's file one of %v, %v", d.Date, err)
+		t.Errorf("Tor's file and a new geofeed are dated %v (error %v), want Tor's date 2026-06-25", d.Date, err)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestCSV(t *testing.T) {
 	}
 	plain, err := Read(Options{Sources: []Source{{CSV, write(t, "t.csv", "192.0.2.0/24,DE\n192.0.3.0/24,DE\n")}}})
 	if err != nil || show(plain) != "192.0.2.0 192.0.3.255 DE\n" {
-		t.Errorf("%v, %v", plain, err)
+		t.Errorf("Read of CSV without a header = %v, %v; want one merged range in DE", plain, err)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestBadLines(t *testing.T) {
 		}
 		d, err := Read(Options{Sources: []Source{{tt.kind, path}}, SkipBad: true})
 		if err != nil || show(d) != "203.0.113.0 203.0.113.255 SE\n" || d.Problems.Error() != want {
-			t.Errorf("%s %q, skipped: %v, %v", tt.kind, tt.line[:min(len(tt.line), 80)], d, err)
+			t.Errorf("%s %q with SkipBad: Read = %v, %v; want the good line, and the bad one among the problems", tt.kind, tt.line[:min(len(tt.line), 80)], d, err)
 		}
 	}
 }
@@ -267,11 +267,11 @@ func TestDuplicates(t *testing.T) {
 		path + ":6:1: 2001:db8::/32 is already on line 1 with a different location; remove one of the two lines"
 	_, err := Read(Options{Sources: []Source{{Geofeed, path}}})
 	if err == nil || err.Error() != want {
-		t.Errorf("got %v", err)
+		t.Errorf("reading duplicate prefixes gave the error %v, want %s", err, want)
 	}
 	d, err := Read(Options{Sources: []Source{{Geofeed, path}}, SkipBad: true})
 	if err != nil || show(d) != "192.0.2.0 192.0.2.127 FR\n192.0.2.128 192.0.2.255 DE\n2001:db8:: 2001:db8:ffff:ffff:ffff:ffff:ffff:ffff DE\n" {
-		t.Errorf("%v\n%s", err, show(d))
+		t.Errorf("skipping duplicate prefixes gave the error %v and\n%swant the first line of each prefix", err, show(d))
 	}
 }
 
@@ -281,7 +281,7 @@ func TestManyProblems(t *testing.T) {
 	_, err := Read(Options{Sources: []Source{{Geofeed, path}, {Geofeed, path}}})
 	p, ok := errors.AsType[Problems](err)
 	if !ok || p.Total != 2000 || len(p.First) != maxProblems || !strings.HasSuffix(err.Error(), "\nand 1980 more bad lines") {
-		t.Errorf("%v", err)
+		t.Errorf("reading 2000 bad lines gave %v, want the first 20 and a count of the rest", err)
 	}
 }
 
@@ -290,11 +290,11 @@ func TestProgress(t *testing.T) {
 	var last, total int64
 	_, err := Read(Options{Sources: []Source{{Tor, a}, {Delegated, b}}, Progress: func(done, all int64) {
 		if done <= last || total != 0 && all != total {
-			t.Errorf("%d of %d after %d of %d", done, all, last, total)
+			t.Errorf("progress was %d of %d after %d of %d, want it to grow towards a constant total", done, all, last, total)
 		}
 		last, total = done, all
 	}})
 	if want := int64(len(tor) + len(delegated)); err != nil || last != want || total != want {
-		t.Errorf("%d of %d, %v", last, total, err)
+		t.Errorf("the last progress was %d of %d (error %v), want %d for both", last, total, err, want)
 	}
 }

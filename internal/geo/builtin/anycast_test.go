@@ -20,7 +20,7 @@ func TestPublicResolversHaveNoCountry(t *testing.T) {
 	}
 	for _, a := range addrs {
 		if n, _ := table.Find(netip.MustParseAddr(a)); n != 0 {
-			t.Errorf("%s is in %s", a, table.Place(n).Country)
+			t.Errorf("the anycast address %s is located in %s, want no location", a, table.Place(n).Country)
 		}
 	}
 }

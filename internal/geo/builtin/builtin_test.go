@@ -47,7 +47,7 @@ func TestWorld(t *testing.T) {
 		}
 		used[r.Country] = true
 		if !last.Less(r.First) || r.Last.Less(r.First) {
-			t.Fatalf("%v comes after %v", r, last)
+			t.Fatalf("range %v follows %v, want sorted and disjoint ranges", r, last)
 		}
 		last = r.Last
 		for a, ip := range asked {
@@ -62,7 +62,7 @@ func TestWorld(t *testing.T) {
 		}
 	}
 	if n < 500_000 || six < 200_000 || len(used) < 240 {
-		t.Errorf("%d ranges, %d of IPv6, %d countries", n, six, len(used))
+		t.Errorf("the world has %d ranges, %d of them IPv6, in %d countries; want at least 500,000, 200,000 and 240", n, six, len(used))
 	}
 	for c := range used {
 		if _, ok := country.Lookup(c); !ok {
@@ -77,11 +77,11 @@ func TestAbout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if info.Source != "IPFire Location Database" || info.Licence != "CC BY-SA 4.0" || info.Date.Year() < 2026 {
-		t.Errorf("%+v", info)
+		t.Errorf("Metadata() = %+v, want IPFire's database under CC BY-SA 4.0, from 2026 or later", info)
 	}
 	w, err := World()
 	if err != nil || !w.Built.Equal(info.Date) || w.Type != info.Source {
-		t.Errorf("%+v, %v", w, err)
+		t.Errorf("World() = %+v, %v; want the date and source of Metadata", w, err)
 	}
 	made := Info{Date: time.Date(2026, 6, 25, 4, 0, 0, 0, time.UTC)}
 	for _, tt := range []struct {
@@ -96,7 +96,7 @@ func TestAbout(t *testing.T) {
 		{time.Date(2036, 1, 1, 0, 0, 0, 0, time.UTC), true},
 	} {
 		if made.Stale(tt.now) != tt.stale {
-			t.Errorf("at %v stale is not %t", tt.now, tt.stale)
+			t.Errorf("Stale(%v) = %t, want %t", tt.now, !tt.stale, tt.stale)
 		}
 	}
 }
@@ -190,7 +190,7 @@ func TestStop(t *testing.T) {
 		}
 	}
 	if n != 7 {
-		t.Errorf("%d ranges", n)
+		t.Errorf("the loop over the ranges counted %d, want 7", n)
 	}
 }
 
@@ -216,7 +216,7 @@ func FuzzDecode(f *testing.F) {
 		last := netip.Addr{}
 		for r := range w.Ranges {
 			if !last.Less(r.First) || r.Last.Less(r.First) || r.First.Is4() != r.Last.Is4() {
-				t.Fatalf("%v comes after %v", r, last)
+				t.Fatalf("decoded range %v follows %v, want sorted and disjoint ranges within one family", r, last)
 			}
 			last = r.Last
 		}
@@ -258,7 +258,7 @@ func TestDamaged(t *testing.T) {
 	}
 	for name, f := range tests {
 		if _, err := decode(f); !errors.Is(err, errCorrupt) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: decode returned %v, want errCorrupt", name, err)
 		}
 	}
 }

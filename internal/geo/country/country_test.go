@@ -21,20 +21,20 @@ func TestComplete(t *testing.T) {
 	want := append(strings.Fields(iso), "EU", "XK")
 	slices.Sort(want)
 	if len(want) != 251 {
-		t.Fatalf("the test lists %d codes", len(want))
+		t.Fatalf("the test lists %d codes, want 251", len(want))
 	}
 	var got []string
 	for c := range All() {
 		got = append(got, c.Code)
 		if c.Name == "" || !utf8.ValidString(c.Name) || ContinentName(c.Continent) == "" {
-			t.Errorf("%+v", c)
+			t.Errorf("the table has %+v, want a valid name and continent", c)
 		}
 		if c.Lat < -90 || c.Lat > 90 || c.Lon < -180 || c.Lon > 180 || c.Lat == 0 && c.Lon == 0 {
-			t.Errorf("%s is nowhere: %v %v", c.Code, c.Lat, c.Lon)
+			t.Errorf("%s is at %v,%v, want valid coordinates other than 0,0", c.Code, c.Lat, c.Lon)
 		}
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the codes are %v", got)
+		t.Errorf("All() has the codes %v, want %v", got, want)
 	}
 }
 
@@ -59,20 +59,20 @@ func TestContinentsContain(t *testing.T) {
 func TestLookup(t *testing.T) {
 	c, ok := Lookup("GB")
 	if !ok || c.Name != "United Kingdom" || c.Continent != "EU" {
-		t.Errorf("GB: %+v %t", c, ok)
+		t.Errorf("Lookup(GB) = %+v, %t; want the United Kingdom in EU", c, ok)
 	}
 	if lat, lon, ok := Centre("NZ"); !ok || lat > -34 || lat < -47 || lon < 166 || lon > 179 {
-		t.Errorf("NZ: %v %v %t", lat, lon, ok)
+		t.Errorf("Centre(NZ) = %v, %v, %t; want a point in New Zealand", lat, lon, ok)
 	}
 	for _, code := range []string{"", "gb", "UK", "ZZ", "AAA", "\xff\xff"} {
 		if c, ok := Lookup(code); ok || c != (Country{}) {
-			t.Errorf("%q: %+v", code, c)
+			t.Errorf("Lookup(%q) = %+v, want no country", code, c)
 		}
 		if _, _, ok := Centre(code); ok || Continent(code) != "" {
-			t.Errorf("%q has a centre or a continent", code)
+			t.Errorf("the invalid code %q has a centre or a continent, want neither", code)
 		}
 	}
 	if ContinentName("XX") != "" || Continent("BR") != "SA" {
-		t.Error("continents")
+		t.Errorf("ContinentName(XX) = %q and Continent(BR) = %q, want nothing and SA", ContinentName("XX"), Continent("BR"))
 	}
 }

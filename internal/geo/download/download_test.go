@@ -133,7 +133,7 @@ func TestMaxMind(t *testing.T) {
 	}
 	os.WriteFile(j.File, []byte("damaged"), 0o644)
 	if expect(t, j, "updated", db); read(j.File+".previous") != "" {
-		t.Error("a damaged file was kept")
+		t.Error("the update saved a damaged file as .previous, want no backup")
 	}
 	corrupt.Store(true)
 	j.Force = true
@@ -212,7 +212,7 @@ func TestStalledDownload(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := j.Run(ctx, &remote.Client{}, today()); !strings.Contains(fmt.Sprint(err), "timed out") {
-		t.Errorf("error is %v", err)
+		t.Errorf("downloading from a stalled server gave %v, want a timeout", err)
 	}
 }
 

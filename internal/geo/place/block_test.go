@@ -69,18 +69,18 @@ func TestEmbeddedScopes(t *testing.T) {
 			a := within(r, netip.MustParsePrefix(text))
 			class, scope := v.Find(a)
 			if want, _ := v.Find(Unwrap(a)); class != want {
-				t.Fatalf("%v is of class %d, but %v of %d", a, class, Unwrap(a), want)
+				t.Fatalf("%v has class %d, but its embedded address %v has %d; want the same", a, class, Unwrap(a), want)
 			}
 			other := within(r, netip.PrefixFrom(a, scope).Masked())
 			if c, s := v.Find(other); c != class || s != scope {
-				t.Fatalf("%v: class %d, scope %d; %v: class %d, scope %d", a, class, scope, other, c, s)
+				t.Fatalf("%v has class %d and scope %d, but %v in that scope has %d and %d; want the same", a, class, scope, other, c, s)
 			}
 		}
 	}
 	if n := testing.AllocsPerRun(10, func() { v.Find6(sixToFour, 0) }); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("Find6 made %v allocations, want 0", n)
 	}
 	if _, scope := table.View(make([]uint32, table.Len())).Find6(teredo, 0); scope != 0 {
-		t.Errorf("the only class has scope %d", scope)
+		t.Errorf("a view with one class has scope %d, want 0", scope)
 	}
 }

@@ -250,7 +250,7 @@ func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 	for _, six := range []bool{false, true} {
 		c := v.walk(six)
 		if c.start != (Key{}) {
-			t.Fatalf("the first bound is %v", c.start)
+			t.Fatalf("the first bound is %v, want address 0", c.start)
 		}
 		for last := c; ; last = c {
 			c.next()
@@ -260,7 +260,7 @@ func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 			// The list of a divided /64 begins and ends with a bound.
 			edge := six && c.start.Lo == 0 && (last.start.Lo != 0 || v.six.classes[v.six.search(c.start.Hi)]&divided != 0)
 			if c.start.Compare(last.start) <= 0 || c.class == last.class && !edge {
-				t.Fatalf("bound %v of class %d follows %v of class %d", c.start, c.class, last.start, last.class)
+				t.Fatalf("bound %v of class %d follows %v of class %d, want a higher address and another class", c.start, c.class, last.start, last.class)
 			}
 		}
 	}

@@ -13,6 +13,6 @@ func TestPlacesTakeSixteenOctets(t *testing.T) {
 	}
 	table := b.Table()
 	if size := cap(table.places) * int(unsafe.Sizeof(packed{})); size > 16*n*9/8 || len(table.cities) != 2 {
-		t.Errorf("%d places take %d octets and %d localities", n, size, len(table.cities))
+		t.Errorf("%d places take %d bytes and %d localities, want at most 18 bytes each and 2 localities", n, size, len(table.cities))
 	}
 }

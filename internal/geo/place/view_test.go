@@ -21,10 +21,10 @@ func TestFindAllocations(t *testing.T) {
 		c, _ := v.Find6(0x20010db8<<32, 2)
 		sum += a + b + c
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("the look-ups made %v allocations, want 0", n)
 	}
 	if sum != 1001*6 {
-		t.Errorf("classes sum up to %d", sum)
+		t.Errorf("the classes found add up to %d, want 6006", sum)
 	}
 }
 
@@ -33,13 +33,13 @@ func TestViewOneClass(t *testing.T) {
 	table := largeTable(10_000, 20_000)
 	v := table.View(make([]uint32, table.Len()))
 	if v.Size() > 64 {
-		t.Errorf("%d octets", v.Size())
+		t.Errorf("an empty view takes %d bytes, want at most 64", v.Size())
 	}
 	if class, scope := v.Find4(0x01020304); class != 0 || scope != 0 {
-		t.Errorf("%d/%d", class, scope)
+		t.Errorf("Find4 in an empty view = class %d, scope %d; want 0, 0", class, scope)
 	}
 	if class, scope := v.Find6(0x20010db8<<32, 5); class != 0 || scope != 0 {
-		t.Errorf("%d/%d", class, scope)
+		t.Errorf("Find6 in an empty view = class %d, scope %d; want 0, 0", class, scope)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestSizes(t *testing.T) {
 	}
 	for _, v := range []*View{v, table.ByPlace()} {
 		if cap(v.four.bounds) > len(v.four.bounds)*9/8 || cap(v.six.starts) > len(v.six.starts)*9/8 || cap(v.six.classes) > len(v.six.classes)*9/8 {
-			t.Errorf("the lists have room for %d and %d bounds, but only %d and %d", cap(v.four.bounds), cap(v.six.starts), len(v.four.bounds), len(v.six.starts))
+			t.Errorf("the lists have room for %d and %d bounds but hold %d and %d, want at most an eighth unused", cap(v.four.bounds), cap(v.six.starts), len(v.four.bounds), len(v.six.starts))
 		}
 	}
 	four, six = table.Ranges()
@@ -67,7 +67,7 @@ func TestViewWrong(t *testing.T) {
 	table := (&naive{}).table()
 	defer func() {
 		if recover() == nil {
-			t.Error("a view without classes is made")
+			t.Error("View accepted too few classes, want a panic")
 		}
 	}()
 	table.View(nil)
@@ -131,7 +131,7 @@ func TestPlaces(t *testing.T) {
 	info := Info{Source: Database, Type: "test"}
 	table := b.Table(info)
 	if got := table.Places(); !slices.Equal(got, want) {
-		t.Errorf("places are %+v", got)
+		t.Errorf("the table has the places %+v, want %+v", got, want)
 	}
 	for i := range table.Each() {
 		if i == 1 {
@@ -141,6 +141,6 @@ func TestPlaces(t *testing.T) {
 	got := table.Describe()
 	got[0].Type = "changed"
 	if got := table.Describe(); len(got) != 1 || got[0] != info {
-		t.Errorf("described as %+v", got)
+		t.Errorf("Describe() = %+v, want only %+v", got, info)
 	}
 }

@@ -36,18 +36,18 @@ func TestFind(t *testing.T) {
 		{"VE", "", "-", ""},
 	} {
 		if got := Find(tt[0], tt[1], tt[2]); got != tt[3] {
-			t.Errorf("%q: %q", tt, got)
+			t.Errorf("Find(%q) = %q, want %q", tt[:3], got, tt[3])
 		}
 	}
 }
 
 func TestPath(t *testing.T) {
 	if got := Path("GB", "WBK"); !slices.Equal(got, []string{"ENG", "WBK"}) || Known("GB", "XYZ") {
-		t.Errorf("GB-WBK has the path %q, or GB-XYZ is known", got)
+		t.Errorf("Path(GB, WBK) = %q and Known(GB, XYZ) = %t, want ENG WBK and false", got, Known("GB", "XYZ"))
 	}
 	for code, parent := range load().parents {
 		if parent != "" && !Known(code[0], parent) || len(Path(code[0], code[1])) > 3 {
-			t.Errorf("%v has the parent %q", code, parent)
+			t.Errorf("%v has the parent %q, want a known one and at most 3 levels", code, parent)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestTables(t *testing.T) {
 	n := New()
 	for a, h := range hubs {
 		if in := towns.CountryAt(towns.Point{Lat: h.lat, Lon: h.lon}); in != h.country {
-			t.Errorf("%s is in %s", h.name, in)
+			t.Errorf("the position of hub %s is in %s, want %s", h.name, in, h.country)
 		}
 		for b, km := range n.between[a] {
 			if km > 40_000 || km < 0.99*n.hubs[a].Km(n.hubs[b])-1 {
@@ -55,13 +55,13 @@ func TestSymmetric(t *testing.T) {
 	allocs := testing.AllocsPerRun(len(from)-1, func() { // plus one run to warm up
 		for b := range from {
 			if there, back := from[a].Cost(to[b]), from[b].Cost(to[a]); !(math.Abs(there-back) < 0.01) {
-				t.Fatalf("%s to %s: %f, back %f", to[a].Country(), to[b].Country(), there, back)
+				t.Fatalf("the cost from %s to %s is %f, and %f back; want the same", to[a].Country(), to[b].Country(), there, back)
 			}
 		}
 		a++
 	})
 	if allocs > 0 || len(to) < 230 {
-		t.Errorf("%v allocations, %d countries", allocs, len(to))
+		t.Errorf("routing made %v allocations for %d countries, want 0 for at least 230", allocs, len(to))
 	}
 }
 

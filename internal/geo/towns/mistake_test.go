@@ -15,7 +15,7 @@ func TestLikelyMistake(t *testing.T) {
 		"Stockholm": {59.33, 18.07}, "Mumbai": {19.07, 72.88}, "Johannesburg": {-26.2, 28.05}, "Sydney": {-33.87, 151.21}, "Tokyo": {35.68, 139.69},
 	} {
 		if text, _ := LikelyMistake(p, nil); text != "" {
-			t.Errorf("%s: %s", name, text)
+			t.Errorf("LikelyMistake(%s) = %q, want no mistake", name, text)
 		}
 		for _, wrong := range []Point{{p.Lon, p.Lat}, {math.Abs(p.Lat), math.Abs(p.Lon)}} {
 			if wrong == p || math.Abs(wrong.Lat) > 90 {
@@ -27,18 +27,18 @@ func TestLikelyMistake(t *testing.T) {
 					continue
 				}
 				if text, meant := LikelyMistake(wrong, countries); text == "" || meant != p {
-					t.Errorf("%s as %v in %v: %q, %v", name, wrong, countries, text, meant)
+					t.Errorf("LikelyMistake(%s as %v, %v) = %q, %v; want the correction %v", name, wrong, countries, text, meant, p)
 				}
 			}
 		}
 	}
 	// A site may serve another country, in which its mirror image happens to lie.
 	if text, _ := LikelyMistake(Point{35.68, 139.69}, []string{"AU"}); text != "" {
-		t.Errorf("Tokyo: %s", text)
+		t.Errorf("LikelyMistake(Tokyo, AU) = %q, want no mistake", text)
 	}
 	for name, p := range map[string]Point{"Boardman": {45.84, -119.7}, "Kansas": {37.75, -97.82}, "Weihai": {37.51, 122.12}, "Svalbard": {78.2, 15.6}, "the Atlantic": {0, 0}} {
 		if text, _ := LikelyMistake(p, []string{"DE"}); text != "" {
-			t.Errorf("%s: %s", name, text)
+			t.Errorf("LikelyMistake(%s, DE) = %q, want no mistake", name, text)
 		}
 	}
 }

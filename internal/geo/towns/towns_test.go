@@ -17,7 +17,7 @@ func TestFile(t *testing.T) {
 		}
 	}
 	if len(embedded) >= 1_200_000 || n < 120_000 {
-		t.Errorf("%d towns in %d octets", n, len(embedded))
+		t.Errorf("the file has %d towns in %d bytes, want at least 120,000 in under 1,200,000", n, len(embedded))
 	}
 }
 
@@ -48,7 +48,7 @@ func TestLocate(t *testing.T) {
 		p := place.Place{Country: tt.code, Subdivision: tt.subdivision, City: tt.city}
 		p.Lat, p.Lon, p.Located = country.Centre(tt.code)
 		if p = Locate(p); math.Hypot(p.Lat-tt.want.Lat, p.Lon-tt.want.Lon) > 0.3 || BasisOf(&p) != tt.basis {
-			t.Errorf("%v: at %v,%v by %s", tt, p.Lat, p.Lon, BasisOf(&p))
+			t.Errorf("Locate gave %v,%v by %s, want %+v", p.Lat, p.Lon, BasisOf(&p), tt)
 		}
 		if p.Lat++; Locate(p) != p || BasisOf(&p) != FromSource {
 			t.Errorf("%v: the source's own position was not kept", tt)

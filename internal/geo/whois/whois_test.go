@@ -101,7 +101,7 @@ func TestSilence(t *testing.T) {
 	f.Client.Timeout = 20 * time.Millisecond
 	f.expect(t, "5.0.1.1 5.0.2.1 5.0.3.1 5.0.4.1 5.0.5.1", "RDAP: .*timed out; whois: .*timed out")
 	if f.Client.requests != 1+2*maxFailures || f.left != 2 || f.File.changed {
-		t.Errorf("%d requests, %d left, entries %v", f.Client.requests, f.left, f.File.entries)
+		t.Errorf("with failing servers: %d requests, %d networks left, entries %v; want maxFailures requests to each, 2 left and no change", f.Client.requests, f.left, f.File.entries)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestRateLimits(t *testing.T) {
 			wide(`"country":"SE"`)(w, r)
 		}, textServer(t, "", provider))
 		if f.expect(t, "5.1.0.1 5.2.0.1", tt.want); fmt.Sprint(f.pauses) != tt.pauses {
-			t.Errorf("%+v: pauses are %v", tt, f.pauses)
+			t.Errorf("%+v: the client paused for %v, want %s", tt, f.pauses, tt.pauses)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func TestCacheAndRefresh(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := Open(name); err == nil {
-			t.Fatal("the file was opened twice")
+			t.Fatal("Open succeeded on a locked file, want an error")
 		}
 		left := f.Do(t.Context(), nil, addrs(step.clients), true)
 		f.File.Close()
@@ -170,7 +170,7 @@ func TestCacheAndRefresh(t *testing.T) {
 	for _, text := range []string{"prefix,country\n10.0.0.0/8,SE\n", header + "\nx\n", header + "\nx,,,,,,,\n"} {
 		os.WriteFile(name, []byte(text), 0o644)
 		if _, err := Open(name); err == nil {
-			t.Errorf("%q would be overwritten", text)
+			t.Errorf("Open accepted the invalid file %q, want an error", text)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func TestDoubtful(t *testing.T) {
 	f := newFixture(t, wide(`"country":"FR"`), "")
 	f.Table = b.Table()
 	if got := PoorlyLocated(f.Table, queries, []string{"US"}); !slices.Equal(got, addrs("5.0.10.0 5.0.0.0")) {
-		t.Errorf("doubtful: %v", got)
+		t.Errorf("PoorlyLocated = %v, want 5.0.10.0 and 5.0.0.0", got)
 	}
 	f.expect(t, "162.158.0.0", "Cloudflare.*geofeed")
 	// The result does not extend to neighbours that already have a location.
@@ -202,7 +202,7 @@ func TestLockIsNotCreatedThroughLink(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "whois.csv")
 	os.Symlink(name+"-victim", name+".lock")
 	if _, err := Open(name); err == nil {
-		t.Error("the link was followed")
+		t.Error("Open followed a symbolic link, want an error")
 	}
 }
 
@@ -229,7 +229,7 @@ func TestClientsYieldToDatabase(t *testing.T) {
 		named, clients = nil, nil
 		text, _ := os.ReadFile(name)
 		if s := string(text); !strings.Contains(s, "5.1.0.0/") || strings.Contains(s, "5.2.0.0/") != (subdivision == "") {
-			t.Errorf("run %d:\n%s", i, s)
+			t.Errorf("run %d left the file\n%swant 5.1.0.0, and 5.2.0.0 only while no other source has its subdivision", i, s)
 		}
 	}
 }

@@ -152,7 +152,7 @@ func TestAdviceWorks(t *testing.T) {
 		if fixed == "" {
 			t.Errorf("no %s with the remedy %q in\n%s%v", a.rule, a.remedy, a.zone, found)
 		} else if left := findingsIn(t, fixed, o); len(left) > 0 {
-			t.Errorf("after following %v\n%s%v", found, fixed, left)
+			t.Errorf("following the remedy of %v gave\n%swith the findings %v, want none", found, fixed, left)
 		}
 	}
 }

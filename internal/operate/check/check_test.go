@@ -42,7 +42,7 @@ func testCases(t *testing.T) (cases []testCase) {
 		case e.IsDir():
 			files, err := List(path, nil)
 			if err != nil || len(files) < 2 {
-				t.Fatalf("%s: %d files, %v", path, len(files), err)
+				t.Fatalf("%s has %d files (error %v), want at least 2", path, len(files), err)
 			}
 			cases = append(cases, testCase{e.Name(), files})
 		case strings.HasSuffix(path, zonedir.Suffix):
@@ -50,7 +50,7 @@ func testCases(t *testing.T) (cases []testCase) {
 		}
 	}
 	if len(cases) == 0 {
-		t.Fatal("there are no cases")
+		t.Fatal("no test cases found in testdata")
 	}
 	return cases
 }
@@ -160,7 +160,7 @@ func TestSameWordsAsServe(t *testing.T) {
 			for _, f := range served.Findings {
 				if f.Pos.Line == 1 && !strings.HasPrefix(f.Rule, "steer-") {
 					if !rules[f.Rule] {
-						t.Errorf("serve says %s", f)
+						t.Errorf("the server reports %s, but check does not", f)
 					}
 					continue
 				}
@@ -173,7 +173,7 @@ func TestSameWordsAsServe(t *testing.T) {
 				}
 			}
 			if got := report.Zones[0].Refused; got != served.Broken() {
-				t.Errorf("%s: refused %v, serve: %v", file, got, served.Broken())
+				t.Errorf("%s: refused by check: %v, by the server: %v; want the same", file, got, served.Broken())
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func TestSamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(report.Zones) < 3 || len(report.Findings) > 0 {
-		t.Errorf("%d zones, findings %v", len(report.Zones), report.Findings)
+		t.Errorf("the samples have %d zones and the findings %v, want at least 3 and none", len(report.Zones), report.Findings)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestRuleTable(t *testing.T) {
 	seen := map[string]bool{}
 	for i, r := range Rules() {
 		if r.ID == "" || r.Text == "" || r.Subject == "" || seen[r.ID] {
-			t.Errorf("rule %d: %+v", i, r)
+			t.Errorf("rule %d is %+v, want a unique ID, a subject and a text", i, r)
 		}
 		seen[r.ID] = true
 	}
@@ -237,18 +237,18 @@ func TestOptions(t *testing.T) {
 	}
 	// Both files define example.org, which adds one more error.
 	if got := count(Options{}, path, warned); got != [2]int{4, 4} {
-		t.Errorf("errors and warnings: %v", got)
+		t.Errorf("errors and warnings by default = %v, want 4 and 4", got)
 	}
 	if got := count(Options{NoWarnings: true}, path, warned); got != [2]int{4, 0} {
-		t.Errorf("without warnings: %v", got)
+		t.Errorf("errors and warnings with NoWarnings = %v, want 4 and 0", got)
 	}
 	if got := count(Options{Ignore: []string{"duplicate", "zone-twice", "cname-and-other"}}, path, warned); got != [2]int{4, 0} {
-		t.Errorf("ignored: %v", got)
+		t.Errorf("errors and warnings with Ignore = %v, want 4 and 0", got)
 	}
 	zone := write(t, "anything", "@ 300 SOA ns1 hostmaster 1 3600 600 604800 300\n@ 300 NS ns1\n@ 300 NS ns2\nns1 300 A 192.0.2.1\nns2 300 A 192.0.2.2\n")
 	r := Files([]string{zone}, Options{Origin: []byte("\x07example\x00")})
 	if got := r.Zones[0].Zone; got != "example." || len(r.Findings) > 0 {
-		t.Errorf("zone %s, findings %v", got, r.Findings)
+		t.Errorf("checked the zone %s with the findings %v, want example. and none", got, r.Findings)
 	}
 }
 
@@ -269,7 +269,7 @@ func TestUnreadable(t *testing.T) {
 		}
 	}
 	if _, err := Dir(filepath.Join(dir, "none"), Options{}); err == nil {
-		t.Error("a directory that isn't there is read")
+		t.Error("listing a missing directory succeeded, want an error")
 	}
 }
 
@@ -285,7 +285,7 @@ $GENERATE 1-1500 a$ CNAME nowhere
 `)
 	r := Files([]string{path}, Options{Now: today()})
 	if got := r.Zones[0]; got.Warnings != maxPerRule || got.Omitted != 500 {
-		t.Errorf("%+v", got)
+		t.Errorf("the summary is %+v, want maxPerRule warnings and 500 omitted", got)
 	}
 }
 

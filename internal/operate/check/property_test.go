@@ -70,12 +70,12 @@ func TestRandomZones(t *testing.T) {
 				t.Errorf("%s: serve refuses it, and there is no error; serve says %v", file, served.Findings)
 			}
 			if served.Broken() && !s.Refused || s.Refused && !served.Broken() && !rules[file+"zone-twice"] {
-				t.Errorf("%s: refused %v, serve: %v", file, s.Refused, served.Broken())
+				t.Errorf("%s: refused by check: %v, by the server: %v; want the same", file, s.Refused, served.Broken())
 			}
 			for _, f := range served.Findings {
 				early := f.Pos.Line == 1 || strings.HasPrefix(f.Message, "before the SOA, at ")
 				if early && !rules[file+f.Rule] || !early && !said[f.Pos.String()+f.Rule] {
-					t.Errorf("serve says %s [%s], check does not", f, f.Rule)
+					t.Errorf("the server reports %s [%s], but check does not", f, f.Rule)
 				}
 			}
 		}
@@ -106,7 +106,7 @@ func TestResolveAsServed(t *testing.T) {
 			name.Set(raw)
 			got, _ := c.z.resolve(raw)
 			if want := kindOf(served, &name); got != want {
-				t.Errorf("%s.example. comes to %d, served to %d", text, got, want)
+				t.Errorf("resolving %s.example. gave kind %d, want %d as in the served zone", text, got, want)
 			}
 		}
 	})

@@ -62,7 +62,7 @@ func TestReverseNames(t *testing.T) {
 		size := rapid.SampledFrom([]int{4, 16}).Draw(t, "size")
 		a, ok := netip.AddrFromSlice(rapid.SliceOfN(rapid.Byte(), size, size).Draw(t, "address"))
 		if !ok {
-			t.Fatal("no address")
+			t.Fatal("the test's bytes are not a valid address")
 		}
 		name := reverseOf(a)
 		want, err := dns.ReverseAddr(a.String())
@@ -71,12 +71,12 @@ func TestReverseNames(t *testing.T) {
 			t.Errorf("%s: %s, want %s, %v", a, text(name), want, err)
 		}
 		if back, ok := addressOf(name); !ok || back != a {
-			t.Errorf("%s is that of %s", text(name), back)
+			t.Errorf("addressOf(%s) = %s, want %s", text(name), back, a)
 		}
 	})
 	for _, odd := range []string{"\x011\x012" + inAddrArpa, "\x03256\x011\x011\x011" + inAddrArpa, "\x011" + ip6Arpa, "\x011\x03org\x00"} {
 		if a, ok := addressOf([]byte(odd)); ok {
-			t.Errorf("%s is that of %s", text([]byte(odd)), a)
+			t.Errorf("addressOf(%s) = %s, want no address", text([]byte(odd)), a)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func BenchmarkFiles(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if r := Files([]string{file}, Options{Now: today()}); len(r.Findings) > 0 {
-			b.Fatal(r.Findings)
+			b.Fatalf("the generated zone has the findings %v, want none", r.Findings)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/names, "ns/record")

@@ -159,7 +159,7 @@ func TestSteeringRules(t *testing.T) {
 		}
 	}
 	if kinds < 35 {
-		t.Errorf("only %d kinds were found", kinds)
+		t.Errorf("found %d rule IDs in the sources, want at least 35", kinds)
 	}
 }
 
@@ -188,7 +188,7 @@ func TestLooksDynamic(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := looksDynamic(name, netip.MustParseAddr(tt.addr)); got != tt.want {
-			t.Errorf("%s %s: %v", tt.addr, tt.name, got)
+			t.Errorf("looksDynamic(%s, %s) = %t, want %t", tt.name, tt.addr, got, tt.want)
 		}
 	}
 }
@@ -201,6 +201,6 @@ func TestLargeLentMap(t *testing.T) {
 	}
 	zones := map[string]string{"infra.test": lender, "example": `www._steer TXT "v=steer1; policy=nearest; map=world; with=infra.test."` + "\n"}
 	if got := rulesIn(t, zones, Options{AllZones: true}); got != "" {
-		t.Errorf("got %q", got)
+		t.Errorf("the zones break the rules %q, want none", got)
 	}
 }

@@ -109,7 +109,7 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 				return p
 			}
 			return nil
-		}, func(f zonefile.Finding) { t.Error(f) })
+		}, func(f zonefile.Finding) { t.Errorf("parsing the test zone gave %v, want no finding", f) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,7 +117,7 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 		p, problems := steer.Compile(z, steer.Options{Rankings: steer.NewRankings(func() *place.Table { return table })})
 		for i := range problems {
 			if !problems[i].Warning {
-				t.Fatal(&problems[i])
+				t.Fatalf("compiling the test zone failed: %v", &problems[i])
 			}
 		}
 		s := world.Serve(z)
@@ -205,13 +205,13 @@ func TestPlan(t *testing.T) {
 	}
 	compare(t, got, want)
 	if p.Lost != 3 || p.Unnoticed != 2 || p.Unaffected != 1 || p.NamesAll != len(want) || p.Targets == 0 {
-		t.Errorf("counted: %d lost, %d unnoticed, %d unaffected, %d names, %d targets", p.Lost, p.Unnoticed, p.Unaffected, p.NamesAll, p.Targets)
+		t.Errorf("the plan has %d lost, %d unnoticed, %d unaffected, %d names and %d targets; want 3, 2, 1, all listed names and some targets", p.Lost, p.Unnoticed, p.Unaffected, p.NamesAll, p.Targets)
 	}
 	if p.Worst.Name != "c.example. MX" || p.Worst.Total != 365.1 {
-		t.Errorf("worst: %+v", p.Worst)
+		t.Errorf("the slowest name is %+v, want c.example. MX with 365.1 seconds", p.Worst)
 	}
 	if !slices.Equal(p.Nets, []string{"192.0.2.0/24", "2001:db8:1::/48"}) || !slices.Equal(p.Zones, []string{"c.example."}) {
-		t.Errorf("%v %v", p.Nets, p.Zones)
+		t.Errorf("the plan has the networks %v in the zones %v, want both networks of lon in c.example.", p.Nets, p.Zones)
 	}
 }
 
@@ -294,7 +294,7 @@ func TestPlanSituations(t *testing.T) {
 			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s}})
 			p, err := Make(options(t, w, table))
 			if err != nil || len(p.Names) != 1 {
-				t.Fatalf("%v: %+v", err, p)
+				t.Fatalf("Make gave the error %v and %+v, want a plan with one name", err, p)
 			}
 			if got := line(&p.Names[0]); got != want {
 				t.Errorf("\n got %s\nwant %s", got, want)
@@ -310,12 +310,12 @@ func TestPlanSites(t *testing.T) {
 	o := options(t, w, geography(t))
 	p, err := Make(o)
 	if err != nil || !slices.Equal(p.Zones, []string{"c.example.", "d.example."}) || p.NamesAll != 26 {
-		t.Fatalf("%v: %v, %d names", err, p.Zones, p.NamesAll)
+		t.Fatalf("Make for all zones: error %v, zones %v, %d names; want both zones and 26 names", err, p.Zones, p.NamesAll)
 	}
 	o.Site.Zone = "d.example."
 	o.Names = []string{"Far.D.example", "far.c.example."}
 	if p, err = Make(o); err != nil || !slices.Equal(p.Zones, []string{"d.example."}) || p.NamesAll != 15 || p.Unaffected != 13 {
-		t.Fatalf("%v: %v, %d names, %d unaffected", err, p.Zones, p.NamesAll, p.Unaffected)
+		t.Fatalf("Make for one zone: error %v, zones %v, %d names, %d unaffected; want d.example., 15 and 13", err, p.Zones, p.NamesAll, p.Unaffected)
 	}
 	for _, tt := range []struct{ site, zone, name, want string }{
 		{"lno", "", "", `site "lno" not found; known sites: lon (c.example.), lon (d.example.), nyc (c.example.), nyc (d.example.)`},
@@ -334,10 +334,10 @@ func TestPlanSites(t *testing.T) {
 		}
 	}
 	if _, err := NewSite("", ""); err == nil {
-		t.Error("no site was named, and that was no error")
+		t.Error("NewSite accepted an empty name, want an error")
 	}
 	if _, err := Make(&Options{Input: Input{World: world.New(), Refused: always}, Site: Site{Name: "lon"}}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses sites") {
-		t.Errorf("nothing is served: %v", err)
+		t.Errorf("Make without zones gave %v, want an error that no policy uses sites", err)
 	}
 }
 
@@ -370,18 +370,18 @@ func TestPlanLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p.Log.Questions != 101 || p.Log.Steered != 76 || p.RateOf != "from the log" || p.PerSecond < 75 || p.PerSecond > 77 {
-		t.Errorf("%+v, %g a second %s", p.Log, p.PerSecond, p.RateOf)
+		t.Errorf("the plan has the log %+v and %g queries a second %s, want 76 of 101 steered and 76 a second from the log", p.Log, p.PerSecond, p.RateOf)
 	}
 	for i := range p.Names {
 		n := &p.Names[i]
 		if n.Name != "www.c.example." || n.Type != "A" {
 			if len(n.Moves) > 0 {
-				t.Errorf("%s %s was not asked for: %+v", n.Name, n.Type, n.Moves)
+				t.Errorf("%s %s has the moves %+v, want none because it is not in the log", n.Name, n.Type, n.Moves)
 			}
 			continue
 		}
 		if len(n.Moves) != 2 || n.Moves[0].Questions != 26 || !n.Moves[0].Moved || n.Moves[0].Countries[0] != "GB" || n.Moves[1].Moved || n.Moves[1].Questions != 25 {
-			t.Errorf("%+v", n.Moves)
+			t.Errorf("the moves are %+v, want 26 queries from GB that move and 25 that stay", n.Moves)
 		}
 	}
 	want := map[string]Load{
@@ -395,7 +395,7 @@ func TestPlanLog(t *testing.T) {
 		}
 	}
 	if len(p.Sites) != 2 {
-		t.Errorf("%d sites", len(p.Sites))
+		t.Errorf("the plan has %d sites, want 2", len(p.Sites))
 	}
 }
 
@@ -414,10 +414,10 @@ func TestPlanMany(t *testing.T) {
 	for range 2 {
 		p, err := Make(o)
 		if err != nil || len(p.Names) != MaxNames || p.NamesAll != MaxNames+100 || len(p.Sites) != 2 {
-			t.Fatalf("%v: %d names of %d, %d sites", err, len(p.Names), p.NamesAll, len(p.Sites))
+			t.Fatalf("Make: error %v, %d names of %d, %d sites; want MaxNames of MaxNames+100, and 2 sites", err, len(p.Names), p.NamesAll, len(p.Sites))
 		}
 		if sum := p.Sites[0].After + p.Sites[1].After; p.Sites[0].Site != "nyc" || sum < 99.9 || sum > 100.1 {
-			t.Errorf("%+v", p.Sites)
+			t.Errorf("the loads are %+v, want nyc first and a total of 100 %%", p.Sites)
 		}
 		if o.Log, err = querylog.ReadLog(strings.NewReader(log.String()), "log"); err != nil {
 			t.Fatal(err)
@@ -443,6 +443,6 @@ func TestPlanOfManyNames(t *testing.T) {
 		before, after = before+l.Before, after+l.After
 	}
 	if before < 99.9 || before > 100.1 || after < 99.9 || after > 100.1 {
-		t.Errorf("the sites have %.1f %% before and %.1f %% after", before, after)
+		t.Errorf("the sites have %.1f %% before and %.1f %% after, want 100 %% each time", before, after)
 	}
 }

@@ -32,14 +32,14 @@ func TestLoss(t *testing.T) {
 			return r, lost, time.Since(begin)
 		}
 		if _, lost, _ := meets(known); lost {
-			t.Error("it is lost, and there is no drill")
+			t.Error("a probe was intercepted before any drill")
 		}
 		x := &lost{
 			site: "lon", how: HowTimeout, nodes: map[string]bool{known.String(): true, elsewhere.String(): false},
 			nets: []siteNet{{netip.MustParsePrefix("192.0.2.0/24"), true}, {netip.MustParsePrefix("192.0.2.128/25"), false}},
 		}
 		if !l.begin(x) || l.begin(&lost{}) {
-			t.Fatal("there is not one drill at a time")
+			t.Fatal("begin refused the first outage, or accepted a second one")
 		}
 		for a, want := range map[netip.Addr]bool{known: true, elsewhere: false, within: true, beyond: false, far: false} {
 			r, lost, took := meets(a)
@@ -47,7 +47,7 @@ func TestLoss(t *testing.T) {
 				t.Errorf("%s: lost %t, want %t", a, lost, want)
 			}
 			if want && (r != Result{Reason: "drill: lon is lost"} || took != 2*time.Second) || !want && took != 0 {
-				t.Errorf("%s: %+v after %v", a, r, took)
+				t.Errorf("probing %s gave %+v after %v, want a timeout after 2s at the lost site and no delay elsewhere", a, r, took)
 			}
 		}
 		var r Result
@@ -58,18 +58,18 @@ func TestLoss(t *testing.T) {
 		l.finish(x)
 		<-done
 		if !r.Over || took != time.Second {
-			t.Errorf("at the end: %+v after %v", r, took)
+			t.Errorf("a probe at the end of the drill gave %+v after %v, want Over after 1s", r, took)
 		}
 		if _, lost, _ := meets(known); lost || l.Lost(known.String()) {
-			t.Error("it is lost, and the drill is over")
+			t.Error("a probe was intercepted after the drill")
 		}
 		if l.forget(); l.Touched(known.String()) {
-			t.Error("it is remembered, and was to be forgotten")
+			t.Error("Touched = true after forget, want false")
 		}
 		x.how = HowRefused
 		l.begin(x)
 		if _, lost, took := meets(known); !lost || took != 0 {
-			t.Errorf("refused: lost %t after %v", lost, took)
+			t.Errorf("with HowRefused, lost = %t after %v; want true at once", lost, took)
 		}
 		if n := x.kept.Load(); n != 4 {
 			t.Errorf("%d probes were not sent, want 4", n)
@@ -181,7 +181,7 @@ func of(t *testing.T, r *Report, name string) *Measured {
 			return &r.Names[i]
 		}
 	}
-	t.Fatalf("nothing of %s", name)
+	t.Fatalf("the report has no entry for %s", name)
 	return nil
 }
 
@@ -193,23 +193,23 @@ func TestRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		if events[0].Plan == nil || events[1].Begun == nil || events[1].Begun.Until.Sub(events[1].Begun.Since) != 5*time.Second {
-			t.Fatalf("it begins with %+v %+v", events[0], events[1])
+			t.Fatalf("the first events are %+v and %+v, want the plan and the start of a 5s drill", events[0], events[1])
 		}
 		tick := events[3].Tick
 		if tick == nil || tick.Names != 2 || tick.Gone != 2 || tick.Over || tick.PerSecond != 42 || len(tick.Answers) == 0 {
-			t.Errorf("after a second or two: %+v", tick)
+			t.Errorf("the progress during the drill is %+v, want 2 of 2 names gone, some answers and 42 queries a second", tick)
 		}
 		r := reportOf(t, events)
 		if !r.OK() || r.End != "the drill ended on schedule" || len(r.Names) != 3 || r.NamesAll != 3 || r.Targets != 1 {
-			t.Errorf("%+v", r)
+			t.Errorf("the report is %+v, want a successful drill of 3 names and 1 target that ended on schedule", r)
 		}
 		for _, name := range []string{"www", "order"} {
 			m := of(t, r, name)
 			if m.Verdict != Held || m.Promise != 650 || m.Gone == nil || *m.Gone < 500 || *m.Gone > 510 || *m.FirstOut != *m.Gone {
-				t.Errorf("%s left: %+v", name, m)
+				t.Errorf("%s: measured %+v, want a failover after 500 to 510 ms, with a deadline of 650", name, m)
 			}
 			if m.Back == nil || *m.Back < 300 || *m.Back > 310 || m.FirstBack == nil || *m.FirstBack != *m.Back {
-				t.Errorf("%s returned: %+v", name, m)
+				t.Errorf("%s: measured %+v, want a recovery after 300 to 310 ms", name, m)
 			}
 			sites := func(list []Answers) (out []string) {
 				for _, a := range list {
@@ -219,14 +219,14 @@ func TestRun(t *testing.T) {
 				return out
 			}
 			if !slices.Contains(sites(m.Before), "lon") || !slices.Equal(sites(m.During), []string{"lon", "nyc"}) || !slices.Contains(sites(m.After), "lon") {
-				t.Errorf("%s was answered: %+v", name, m)
+				t.Errorf("%s: measured %+v, want lon before and after the drill, and lon and nyc during it", name, m)
 			}
 		}
 		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no health check covers") {
-			t.Errorf("blind: %+v", m)
+			t.Errorf("measured %+v for a name without a check, want it not judged", m)
 		}
 		if _, on := th.runner.Now(); on || th.loss.Touched("192.0.2.10") {
-			t.Error("it is not over")
+			t.Error("the drill is still running, or its node is still marked, after the report")
 		}
 	})
 }
@@ -256,7 +256,7 @@ func TestRunBroken(t *testing.T) {
 				}
 				r := reportOf(t, events)
 				if m := of(t, r, "www"); m.Verdict != tt.verdict || r.Held != tt.held || r.Back != tt.back || r.OK() != (tt.held && tt.back) {
-					t.Errorf("%s, held %t, back %t: %+v", m.Verdict, r.Held, r.Back, m)
+					t.Errorf("verdict %s, held %t, back %t; want %s, %t, %t; measured %+v", m.Verdict, r.Held, r.Back, tt.verdict, tt.held, tt.back, m)
 				}
 			})
 		})
@@ -289,26 +289,26 @@ func TestRunEnds(t *testing.T) {
 				time.Sleep(after)
 				s, on := th.runner.Now()
 				if !on || s.Site != "lon" || s.Over {
-					t.Errorf("the drill that is on: %+v", s)
+					t.Errorf("the state is %+v, want a running drill of lon", s)
 				}
 				if _, err := th.play(t.Context(), Order{For: time.Minute}); err == nil || !strings.Contains(err.Error(), "a drill is already running for site lon") {
-					t.Errorf("another one: %v", err)
+					t.Errorf("starting a second drill gave %v, want: already running", err)
 				}
 				begin := time.Now()
 				tt.end(th, gone)
 				r := <-done
 				if r.End != tt.why || r.Held || of(t, r, "www").Verdict != NotJudged || !strings.Contains(of(t, r, "www").Why, "ended before") {
-					t.Errorf("%+v", r)
+					t.Errorf("the report is %+v, want the end %q and www not judged", r, tt.why)
 				}
 				if took := time.Since(begin); took > time.Second || th.loss.Lost("192.0.2.10") {
-					t.Errorf("it was put back after %v", took)
+					t.Errorf("ending the drill took %v, want the site restored within 1s", took)
 				}
 				if _, on := th.runner.Stop(""); on {
-					t.Error("it is still on")
+					t.Error("Stop found a running drill after the report")
 				}
 				_, err := th.play(t.Context(), Order{For: time.Second})
 				if closed := tt.why == "the server ends"; (err != nil) != closed {
-					t.Errorf("another one afterwards: %v", err)
+					t.Errorf("starting the next drill gave %v, want an error only after Close", err)
 				}
 			})
 		})
@@ -332,15 +332,15 @@ func TestRunDeaf(t *testing.T) {
 		}()
 		time.Sleep(3*time.Second + lookEvery)
 		if th.loss.Lost("192.0.2.10") {
-			t.Error("the site is lost for longer than it was to be")
+			t.Error("the site is still lost after the drill's time, want it restored although nobody reads the events")
 		}
 		time.Sleep(time.Minute)
 		if _, on := th.runner.Now(); on {
-			t.Error("the drill is still on")
+			t.Error("the drill is still running, want it to end although nobody reads the events")
 		}
 		close(deaf)
 		if err := <-done; err == nil {
-			t.Error("that nobody listened was no error")
+			t.Error("Run returned nil although sending an event failed, want an error")
 		}
 	})
 }
@@ -351,14 +351,14 @@ func TestRunRefused(t *testing.T) {
 		th := open(t, stageZone+soloZone)
 		events, err := th.play(t.Context(), Order{For: time.Minute})
 		if err != nil || len(events) != 1 || !events[0].Refused || events[0].Plan.Lost != 1 || th.loss.Lost("192.0.2.10") {
-			t.Errorf("the last node of a name: %v %+v", err, events)
+			t.Errorf("losing the last node of a name gave %v and %+v, want a refusal and no outage", err, events)
 		}
 		if events, err = th.play(t.Context(), Order{For: 2 * time.Second, Force: true}); err != nil {
 			t.Fatal(err)
 		}
 		r := reportOf(t, events)
 		if m := of(t, r, "solo"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no other node is live: all records are served") || m.Gone != nil || !r.OK() {
-			t.Errorf("by force: %+v, ok %t", m, r.OK())
+			t.Errorf("the forced drill measured %+v (OK %t), want success with solo not judged", m, r.OK())
 		}
 		for _, tt := range []struct {
 			o    Order
@@ -375,7 +375,7 @@ func TestRunRefused(t *testing.T) {
 		}
 		th = open(t, strings.ReplaceAll(stageZone, "; check=web", ""))
 		if _, err := th.play(t.Context(), Order{For: time.Minute}); err == nil || !strings.Contains(err.Error(), "no nodes are probed at lon") {
-			t.Errorf("nothing is checked: %v", err)
+			t.Errorf("a drill without checks gave %v, want: no nodes are probed", err)
 		}
 	})
 }

@@ -201,12 +201,12 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				list, _ := s.ledger.Offers()
 				for _, o := range want {
 					if !slices.ContainsFunc(list, func(got Offer) bool { return covers(got, o.Offer, o.at) }) {
-						t.Fatalf("seed %d, step %d: %+v is not on record", seed, step, o)
+						t.Fatalf("seed %d, step %d: the offer %+v was served, but the ledger lacks it", seed, step, o)
 					}
 				}
 				for _, o := range list {
 					if !o.Left.IsZero() && !o.Plain && !ever[o.Key] {
-						t.Fatalf("seed %d, step %d: %+v was never made", seed, step, o)
+						t.Fatalf("seed %d, step %d: the ledger has the offer %+v, which was never served", seed, step, o)
 					}
 				}
 				if fmt.Sprint(s.ledger.steered) != fmt.Sprint(was.steered) || s.ledger.rules != was.rules {
@@ -297,7 +297,7 @@ func TestGap(t *testing.T) {
 		}
 		list, since := s.ledger.Offers()
 		if !since.Equal(time.Now()) || !slices.ContainsFunc(list, func(o Offer) bool { return o.Addr.String() == "10.0.2.1" && !o.Left.IsZero() }) {
-			t.Errorf("known since %v: %+v", since, list)
+			t.Errorf("after a gap, the ledger starts at %v with %+v; want now, and 10.0.2.1 withdrawn", since, list)
 		}
 	})
 }
@@ -315,7 +315,7 @@ func TestWatchLeavesNoGap(t *testing.T) {
 			synctest.Wait()
 		}
 		if _, since := s.ledger.Offers(); !since.Equal(began) {
-			t.Errorf("known only since %v", since)
+			t.Errorf("the ledger starts at %v, want %v", since, began)
 		}
 	})
 }

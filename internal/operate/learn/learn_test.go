@@ -27,7 +27,7 @@ func TestFormats(t *testing.T) {
 	} {
 		var s Samples
 		if f, err := s.Read("a", strings.NewReader(text), "f"); err != nil || f.Bad > 0 || !slices.Equal(*s.of("a"), want) {
-			t.Errorf("%q: %+v, %v", text, f, err)
+			t.Errorf("Read(%q) = %+v, %v with the samples %v; want %v and no bad line", text, f, err, *s.of("a"), want)
 		}
 	}
 }
@@ -103,13 +103,13 @@ func FuzzRead(f *testing.F) {
 		var s Samples
 		for site, text := range map[string]string{"a": a, "b": b} {
 			if got, _ := s.Read(site, strings.NewReader(text), "f"); got.Good != len(*s.of(site)) {
-				t.Fatalf("%d good lines, %d samples", got.Good, len(*s.of(site)))
+				t.Fatalf("Read counted %d good lines and stored %d samples, want the same", got.Good, len(*s.of(site)))
 			}
 		}
 		if r, err := Learn(&s, germany(), 1); err == nil {
 			for p, o := range r.Networks {
 				if p != p.Masked() || len(o.Sites) != 2 {
-					t.Fatal(p, o)
+					t.Fatalf("learned %v with %v, want a masked prefix and 2 sites", p, o)
 				}
 			}
 		}

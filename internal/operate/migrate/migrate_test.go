@@ -86,7 +86,7 @@ func TestCases(t *testing.T) {
 				line, absent := strings.CutPrefix(strings.TrimSpace(line), "! ")
 				key, text, _ := strings.Cut(line, ": ")
 				if strings.Contains(strings.Join(strings.Fields(strings.ReplaceAll(got[key], "\"\n    \"", "")), " "), text) == absent {
-					t.Errorf("%s: contains %q: %v, in:\n%s%s", key, text, absent, got[key], got["error"])
+					t.Errorf("%s: contains %q = %v, want the opposite, in:\n%s%s", key, text, absent, got[key], got["error"])
 				}
 			}
 		})
@@ -126,7 +126,7 @@ func TestLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := gdnsd.Read(migrate.New("gdnsd", im.Source.Dir)); !strings.Contains(fmt.Sprint(err), "too large") {
-		t.Errorf("a file of 257 MiB: %v", err)
+		t.Errorf("importing a file of 257 MiB gave %v, want: too large", err)
 	}
 }
 
@@ -148,21 +148,21 @@ func TestWrite(t *testing.T) {
 		}
 		source := list(t, im.Source.Dir)
 		if _, err := im.Write(filepath.Join(im.Source.Dir, "zones", "new")); !strings.Contains(fmt.Sprint(err), "inside the source") {
-			t.Errorf("writing into the source: %v", err)
+			t.Errorf("writing into the source gave %v, want: inside the source", err)
 		}
 		if _, err := im.Write(out); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := im.Write(out); !strings.Contains(fmt.Sprint(err), "not empty") {
-			t.Errorf("writing twice: %v", err)
+			t.Errorf("writing twice gave %v, want: not empty", err)
 		}
 		if got := list(t, out); got != ". .gitignore geodns.yaml report.txt zones zones/example.net.zone zones/example.org.zone " || list(t, im.Source.Dir) != source {
-			t.Errorf("wrote %s", got)
+			t.Errorf("the import wrote %s, want the configuration, the report and two zones, and the source unchanged", got)
 		}
 		// Only the zone that would not be served is a difference.
 		differences, notes := fmt.Sprint(im.Findings(true)), fmt.Sprint(im.Findings(false))
 		if !strings.Contains(differences, filepath.Join(out, "zones", "example.net.zone:")) || strings.Contains(differences, "nowhere") || !strings.Contains(notes, "nowhere") {
-			t.Errorf("differences %s, notes %s", differences, notes)
+			t.Errorf("the report has the differences %s and the notes %s; want example.net.zone as a difference, and the host nowhere as a note", differences, notes)
 		}
 	}
 }
@@ -171,10 +171,10 @@ func TestZoneNamedLikeBackup(t *testing.T) {
 	im, err := read(t, map[string]string{"zones/site1.backup": soa})
 	out := t.TempDir()
 	if _, other := im.Write(out); err != nil || other != nil {
-		t.Fatal(err, other)
+		t.Fatalf("the import failed: reading: %v; writing: %v", err, other)
 	}
 	if report, err := offline.Check(filepath.Join(out, migrate.ConfigFile), nil, check.Options{}); err != nil || len(report.Zones) != 1 {
-		t.Errorf("%v, %+v", err, report)
+		t.Errorf("checking the output gave %v and %+v, want one zone", err, report)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := im.Write(filepath.Join(parent, "out")); err == nil || list(t, parent) != ". " {
-		t.Errorf("%v, and left %s", err, list(t, parent))
+		t.Errorf("Write returned %v and left %s, want an error and no files", err, list(t, parent))
 	}
 }
 
@@ -207,12 +207,12 @@ func fuzz(f *testing.F, config, zone string) {
 		if err == nil {
 			for name := range im.Render() {
 				if printed += name; !filepath.IsLocal(name) {
-					t.Errorf("wrote %q", name)
+					t.Errorf("the import wrote %q, want a path inside the output directory", name)
 				}
 			}
 		}
 		if printed += im.Format(math.MaxInt); strings.ContainsFunc(printed, func(c rune) bool { return c != '\n' && unicode.IsControl(c) }) {
-			t.Errorf("printed %q", printed)
+			t.Errorf("the import printed %q, want no control characters", printed)
 		}
 	})
 }
@@ -224,7 +224,7 @@ func TestZoneTwice(t *testing.T) {
 	im, err := read(t, map[string]string{"zones/example.org": soa})
 	im.Add(&migrate.Zone{Apex: []byte("\x07example\x03org\x00")})
 	if files := im.Render(); err != nil || len(files) != 3 || len(im.Findings(true)) != 1 {
-		t.Errorf("%v, %v, %v", err, files, im.Findings(true))
+		t.Errorf("adding a zone twice gave error %v, files %v, differences %v; want 3 files and 1 difference", err, files, im.Findings(true))
 	}
 }
 
@@ -254,7 +254,7 @@ func TestReportSaysEachThingOnce(t *testing.T) {
 	short, full := r.Format(2), r.Format(math.MaxInt)
 	if !strings.Contains(short, "config:1: the same (81 times; also at line 2, line 3") || strings.Contains(short, "line 81") ||
 		strings.Count(full, "the same") != 1 || !strings.Contains(full, "line 81") {
-		t.Errorf("%s%s", short, full)
+		t.Errorf("the short and full reports are\n%s%swant the text once, and line 81 only in the full one", short, full)
 	}
 }
 
@@ -273,10 +273,10 @@ func TestPowerShellFiles(t *testing.T) {
 	for _, e := range []encoding.Encoding{textunicode.UTF8BOM, utf16, textunicode.UTF16(textunicode.BigEndian, textunicode.IgnoreBOM)} {
 		im, err := read(t, map[string]string{"named.conf": save(e, options, zone), "db": save(e, soa, more)})
 		if err != nil || !maps.Equal(im.Render(), want) {
-			t.Errorf("%v: %v, %v", e, err, im.Findings(true))
+			t.Errorf("importing files in %v gave error %v and differences %v, want the same output as for UTF-8", e, err, im.Findings(true))
 		}
 	}
 	if _, err := read(t, map[string]string{"named.conf": options + save(utf16, zone)}); !strings.Contains(fmt.Sprint(err), "mixes UTF-16") {
-		t.Errorf("mixed encodings: %v", err)
+		t.Errorf("importing mixed encodings gave %v, want: mixes UTF-16", err)
 	}
 }

@@ -31,13 +31,13 @@ controls {}; zone "example" { type primary; file "z"; };`, dir, addr.Port(), add
 	must(0, named.Start())
 	t.Cleanup(func() { _ = named.Process.Kill(); _ = named.Wait() })
 	if !harness.Within(harness.Patience, 10*time.Millisecond, func() bool { return strings.Contains(output.String(), " running\n") }) {
-		t.Fatal(output)
+		t.Fatalf("named did not start; its log:\n%s", output)
 	}
 	m := new(dns.Msg).SetQuestion("www.example.", dns.TypeA).SetEdns0(1232, false)
 	m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: []byte{203, 0, 113, 0}}}
 	for _, m.RecursionDesired = range []bool{false, true} {
 		if _, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(m, addr.String()); err != nil {
-			t.Fatal(err, output)
+			t.Fatalf("querying named failed: %v; its log:\n%s", err, output)
 		}
 	}
 	must(0, named.Process.Signal(syscall.SIGTERM))
@@ -47,6 +47,6 @@ controls {}; zone "example" { type primary; file "z"; };`, dir, addr.Port(), add
 	r := NewReader(f, "tap")
 	got := strings.Join(lines(t, r), "\n")
 	if strings.Count(got, " for 203.0.113.0/24 www.example. A -> 192.0.2.1") != 2 || strings.Count(got, "\n") != 1 || r.Skipped > 0 {
-		t.Errorf("%s\n%s", got, r.Why)
+		t.Errorf("read from BIND's log:\n%s\nskipped: %q; want two entries with client subnet and answer", got, r.Why)
 	}
 }

@@ -37,7 +37,7 @@ func TestReadLog(t *testing.T) {
 			q := l.Queries[0]
 			got = fmt.Sprint(q.Client, " ", q.Name, " ", q.Type)
 		} else if !strings.Contains(got, "q.txt contains no valid queries; first error: q.txt:3: ") {
-			t.Errorf("%s: %v doesn't say where", tt.line, err)
+			t.Errorf("reading %s gave %v, want an error at q.txt:3", tt.line, err)
 		}
 		if !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %s, want %s", tt.line, got, tt.want)
@@ -49,7 +49,7 @@ func TestReadLogAsSaved(t *testing.T) {
 	const text = "192.0.2.1 a.example A\r\n?\r\n192.0.2.1 b.example A\r\n"
 	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", ""), "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"} {
 		if l, err := ReadLog(strings.NewReader(saved), "q"); err != nil || len(l.Queries) != 2 || l.Skipped != 1 || !strings.HasPrefix(l.Why, "q:2: ") {
-			t.Errorf("%q: %+v, %v", saved, l, err)
+			t.Errorf("ReadLog(%q) = %+v, %v; want 2 queries, and line 2 skipped", saved, l, err)
 		}
 	}
 }
@@ -59,25 +59,25 @@ func TestReadLogWhole(t *testing.T) {
 	text.WriteString("2026-11-20T12:00:10Z 192.0.2.1 a.example A\n?\n2026-11-20T12:00:00Z 192.0.2.2 A.example A\n192.0.2.3 b.example A\n??\n")
 	l, err := ReadLog(strings.NewReader(text.String()), "q")
 	if err != nil || l.Lines != 3 || l.Skipped != 2 || !strings.HasPrefix(l.Why, "q:2: ") || len(l.Queries) != 2 || l.Queries[0].Count != 2 {
-		t.Fatalf("%v %+v", err, l)
+		t.Fatalf("ReadLog gave error %v and %+v, want 3 lines merged into 2 queries, and 2 skipped", err, l)
 	}
 	if l.Last.Sub(l.First) != 10*time.Second || l.Rate() != .3 {
-		t.Errorf("from %v to %v, %g a second", l.First, l.Last, l.Rate())
+		t.Errorf("the log runs from %v to %v at %g queries a second, want 10s at 0.3", l.First, l.Last, l.Rate())
 	}
 	if _, err := ReadLog(strings.NewReader("# nothing\n"), "q"); err == nil || err.Error() != "q contains no queries" {
-		t.Errorf("an empty log: %v", err)
+		t.Errorf("reading an empty log gave %v, want: contains no queries", err)
 	}
 	if _, err := ReadLog(strings.NewReader(strings.Repeat("x", maxLine+1)), "q"); err == nil || !strings.Contains(err.Error(), "failed after") {
-		t.Errorf("an endless line: %v", err)
+		t.Errorf("reading an overlong line gave %v, want a read failure", err)
 	}
 	text.Reset()
 	for i := range MaxQueries + 10 {
 		fmt.Fprintf(&text, "192.0.2.1 n%d.example A\n", i)
 	}
 	if l, err = ReadLog(strings.NewReader(text.String()), "q"); err != nil || len(l.Queries) != MaxQueries || l.LeftOut != 10 {
-		t.Errorf("too many: %v, %d kept, %d left out", err, len(l.Queries), l.LeftOut)
+		t.Errorf("reading too many queries: error %v, %d kept, %d left out; want MaxQueries and 10", err, len(l.Queries), l.LeftOut)
 	}
 	if !slices.IsSortedFunc(l.Queries[:10], func(a, b Query) int { return strings.Compare(a.Name, b.Name) }) {
-		t.Error("not in the order of the log")
+		t.Errorf("the first queries are %v, want the order of the log", l.Queries[:10])
 	}
 }

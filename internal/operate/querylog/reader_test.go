@@ -100,7 +100,7 @@ var samples = []logged{
 func TestEntries(t *testing.T) {
 	data := file(samples...)
 	if !Detect(bufio.NewReader(bytes.NewReader(data))) || Detect(bufio.NewReader(strings.NewReader("192.0.2.1 www.example A\n"))) {
-		t.Error("Detect is wrong")
+		t.Error("Detect rejected dnstap, or accepted a text log")
 	}
 	got := lines(t, NewReader(bytes.NewReader(append(data, data...)), "q"))
 	want := []string{
@@ -108,7 +108,7 @@ func TestEntries(t *testing.T) {
 		"2026-11-20T12:00:01.005Z 2001:db8::/48 for 2001:db8:1::/48 www.example. A -> 192.0.2.1 site fra [policy nearest, by source address; first choice]",
 	}
 	if len(got) != 6 || got[0] != want[0] || got[4] != want[1] || !strings.Contains(got[2], ` 192.0.2.9 \027`) || strings.ContainsFunc(got[2], unicode.IsControl) {
-		t.Errorf("got\n%s", strings.Join(got, "\n"))
+		t.Errorf("read the entries\n%s\nwant 6 without control characters, including %q", strings.Join(got, "\n"), want)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestOneEntryPerQuery(t *testing.T) {
 	q, r, own := of(tap.Message_AUTH_QUERY), of(tap.Message_AUTH_RESPONSE), of(tap.Message_RESOLVER_RESPONSE)
 	for i, list := range [][]logged{{q, q, r, own, r}, {q, own, q}, {r, of(tap.Message_CLIENT_RESPONSE)}} {
 		if got := lines(t, NewReader(bytes.NewReader(file(list...)), "q")); len(got) != 2 {
-			t.Errorf("log %d: %q", i, got)
+			t.Errorf("log %d has the entries %q, want 2", i, got)
 		}
 	}
 }
@@ -137,11 +137,11 @@ func TestCutAndGrowing(t *testing.T) {
 		}
 		in.Write(data[n:])
 		if got = append(got, lines(t, r)...); fmt.Sprint(got) != want || r.Cut || r.Skipped > 0 {
-			t.Fatalf("cut at %d: %q, %+v", n, got, r.Why)
+			t.Fatalf("reading on after a cut at %d gave %q (skipped: %q), want %s", n, got, r.Why, want)
 		}
 	}
 	if whole != 2+len(samples) {
-		t.Errorf("%d cuts count as the end of a frame", whole)
+		t.Errorf("%d cuts count as the end of a frame, want %d", whole, 2+len(samples))
 	}
 }
 
@@ -150,12 +150,12 @@ func TestDamage(t *testing.T) {
 	data := stream(good, []byte("\xff\xff"), good)
 	r := NewReader(bytes.NewReader(data), "q")
 	if got := lines(t, r); len(got) != 2 || r.Why != fmt.Sprint("q: invalid entry at byte ", len(start)+4+len(good)) {
-		t.Errorf("%q, %s", got, r.Why)
+		t.Errorf("read %q with the warning %q, want 2 entries and the offset of the invalid one", got, r.Why)
 	}
 	for _, tail := range []string{strings.Repeat("\x00", 99), "text that was appended"} {
 		r = NewReader(strings.NewReader(string(stream(good))+tail), "q")
 		if got := lines(t, r); len(got) != 1 || !strings.Contains(r.Why, "damaged at byte") {
-			t.Errorf("%q, %s", got, r.Why)
+			t.Errorf("read %q with the warning %q, want 1 entry and the offset of the damage", got, r.Why)
 		}
 	}
 	if _, err := NewReader(strings.NewReader("client 192.0.2.1"), "q").Next(); err == nil || !strings.Contains(err.Error(), "not a dnstap file") {
@@ -173,7 +173,7 @@ func TestTally(t *testing.T) {
 			tally.Add(must(r.Next()))
 		}
 		if top := tally.Top(1); fmt.Sprint(top.Rows) != want || top.Queries != 12 || !top.Sampled {
-			t.Errorf("%s: %+v", by, top)
+			t.Errorf("Top by %s = %+v, want %s out of 12 sampled queries", by, top, want)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func TestTallyUnderRandomNames(t *testing.T) {
 		tally.Add(&e)
 	}
 	if top := tally.Top(1); top.Rows[0] != (Row{"a.", frequent}) || top.Undercount != 1 || top.More >= maxKeys {
-		t.Errorf("%+v", top)
+		t.Errorf("Top after a flood of names = %+v, want a. with its full count, an undercount of 1 and fewer than maxKeys rows", top)
 	}
 }
 
@@ -204,7 +204,7 @@ func FuzzReader(f *testing.F) {
 			for e, err := r.Next(); err == nil; e, err = r.Next() {
 				record := e.Record()
 				if _, err := json.Marshal(record); err != nil || strings.ContainsFunc(record.String(), unicode.IsControl) || !e.Client().IsValid() {
-					t.Fatalf("%q: %v", record.String(), err)
+					t.Fatalf("decoded %q (JSON error %v), want printable text and a valid client", record.String(), err)
 				}
 			}
 		}

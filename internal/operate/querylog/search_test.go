@@ -73,7 +73,7 @@ func TestRotatedFiles(t *testing.T) {
 	must(0, os.Chtimes(path+".gz", later, later))
 	s, got := collect(Filter{})
 	if err := s.Run(t.Context(), must(filepath.Glob(path+"*"))); err != nil || !strings.HasPrefix(got.String(), "0 1 9 "+path+".gz ends within an entry") {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("the search found %q (error %v), want 0 1 9 and a warning about the truncated file", got, err)
 	}
 
 	must(0, os.Remove(path+".gz"))
@@ -88,10 +88,10 @@ func TestRotatedFiles(t *testing.T) {
 		return found(e)
 	}
 	if err := s.Run(t.Context(), []string{path}); err != nil || got.String() != "0 1 2 " {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("the search found %q (error %v), want 0 1 2", got, err)
 	}
 	if err := s.Run(t.Context(), []string{path + "x"}); err == nil {
-		t.Error("a missing file is no error")
+		t.Error("searching a missing file succeeded, want an error")
 	}
 }
 
@@ -105,14 +105,14 @@ func TestFilesThatLogrotateMoved(t *testing.T) {
 	for _, logs := range [][]string{{path}, {path + ".1", path}} {
 		s, got := collect(Filter{})
 		if err := s.Run(t.Context(), logs); err != nil || got.String() != "0 1 2 3 4 5 6 " {
-			t.Errorf("%q: %q, %v", logs, got, err)
+			t.Errorf("searching %q found %q (error %v), want 0 to 6 in order", logs, got, err)
 		}
 	}
 	must(0, os.Remove(path))
 	must(0, os.WriteFile(path+".3.xz", []byte("unreadable"), 0o600))
 	s, got := collect(Filter{})
 	if err := s.Run(t.Context(), []string{path}); err != nil || !strings.HasPrefix(got.String(), "0 1 2 3 4 5 "+path+".3.xz is not a dnstap file") {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("the search found %q (error %v), want 0 to 5 and a warning that .3.xz is not dnstap", got, err)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestCompressors(t *testing.T) {
 	s, got := collect(Filter{})
 	err := s.Run(t.Context(), []string{path})
 	if text := got.String(); err != nil || !strings.HasPrefix(text, "0 1 2 3 4 cannot read "+path+".1.gz") || !strings.HasSuffix(text, "missing5 ") {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("the search found %q (error %v), want 0 to 4, a warning about .1.gz, and 5", got, err)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestEntriesAfterDamage(t *testing.T) {
 		s, got := collect(Filter{})
 		err := s.Stream(bytes.NewReader(slices.Concat(at(1)[:cut], at(2), at(3), at(4))), "q")
 		if err != nil || !strings.Contains(got.String(), "3 4 ") {
-			t.Errorf("cut at %d: %q, %v", cut, got, err)
+			t.Errorf("with a cut at %d, the search found %q (error %v); want 3 and 4 after it", cut, got, err)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func TestBadVersion(t *testing.T) {
 	m := new(dns.Msg).SetQuestion("a.", dns.TypeA).SetEdns0(1232, false)
 	m.Response, m.Rcode = true, dns.RcodeBadVers
 	if r := (&Entry{message: must(m.Pack())}).Record(); r.Rcode != "BADVERS" {
-		t.Errorf("got %s", r.Rcode)
+		t.Errorf("extended RCODE 16 is shown as %s, want BADVERS", r.Rcode)
 	}
 }
 
@@ -176,7 +176,7 @@ func TestFollow(t *testing.T) {
 	s, got := collect(Filter{})
 	s.Idle = func() error { steps[0](); steps = steps[1:]; return nil }
 	if err := s.Run(ctx, []string{path}); err != nil || got.String() != "0 1 2 3 4 5 6 7 8 9 " {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("following the log found %q (error %v), want 0 to 9 in order", got, err)
 	}
 }
 
@@ -199,7 +199,7 @@ func BenchmarkSearch(b *testing.B) {
 					s.Filter, s.Found = Filter{}, func(e *Entry) error { tally.Add(e); return nil }
 				}
 				if err := s.Run(b.Context(), []string{path}); err != nil || s.Read != 1e6 {
-					b.Fatal(s.Read, err)
+					b.Fatalf("the search read %d entries (error %v), want a million", s.Read, err)
 				}
 			}
 			b.ReportMetric(1e6*float64(b.N)/b.Elapsed().Seconds(), "entries/s")

@@ -35,7 +35,7 @@ func TestParseErrors(t *testing.T) {
 		}
 	}
 	if _, err := parse("f", []byte("\x7fELF\x00\x00"), []byte(apex)); err == nil || !strings.Contains(err.Error(), "binary") {
-		t.Errorf("a binary file: got %v", err)
+		t.Errorf("parsing a binary file gave %v, want: the file is binary", err)
 	}
 }
 
@@ -43,7 +43,7 @@ func TestParseSpellings(t *testing.T) {
 	read := func(text string) expectation {
 		list, err := parse("f", []byte(text), []byte(apex))
 		if err != nil || len(list) != 1 {
-			t.Fatalf("%q: %d lines, %v", text, len(list), err)
+			t.Fatalf("parsing %q gave %d lines (error %v), want 1", text, len(list), err)
 		}
 		list[0].text, list[0].line = "", 0
 		return list[0]
@@ -72,14 +72,14 @@ func FuzzParse(f *testing.F) {
 		}
 		for _, x := range list {
 			if len(x.from) == 0 || len(x.words) == 0 || x.Name == "" || x.text != plain.Text(x.text) {
-				t.Fatalf("accepted %+v", x)
+				t.Fatalf("parse accepted %+v, want clients, a name, answers and printable text", x)
 			}
 			if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\n' || r > '~' }) {
 				continue
 			}
 			again, err := parse("f", []byte(x.text), []byte(apex))
 			if x.line = 1; err != nil || len(again) != 1 || !reflect.DeepEqual(again[0], x) {
-				t.Fatalf("%+v became %+v, %v", x, again, err)
+				t.Fatalf("parsing the text of %+v again gave %+v (error %v), want the same", x, again, err)
 			}
 		}
 	})

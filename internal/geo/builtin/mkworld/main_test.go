@@ -28,10 +28,10 @@ func TestRun(t *testing.T) {
 	head := `{"date":"2026-06-25T04:33:59Z","source":"IPFire Location Database","licence":"CC BY-SA 4.0"}`
 	made, err := os.ReadFile(out)
 	if err != nil || !strings.Contains(string(made), head) {
-		t.Errorf("%q, %v", made, err)
+		t.Errorf("the output file has %q (error %v), want the header %s", made, err, head)
 	}
 	if want := out + ": 2 ranges in 2 countries, "; !strings.HasPrefix(said.String(), want) || !strings.HasSuffix(said.String(), " bytes, dated 2026-06-25\n") {
-		t.Errorf("it says %q", said.String())
+		t.Errorf("the command printed %q, want 2 ranges in 2 countries, dated 2026-06-25", said.String())
 	}
 	for want, files := range map[string][]string{
 		"specify the geoip": nil, "undated: the \"# Generated:\" date line": {good, undated},
@@ -42,6 +42,6 @@ func TestRun(t *testing.T) {
 		}
 	}
 	if now, err := os.ReadFile(out); err != nil || string(now) != string(made) {
-		t.Errorf("what was there is lost: %v", err)
+		t.Errorf("a failed run changed the output file (read error %v), want it intact", err)
 	}
 }

@@ -11,7 +11,7 @@ func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
 	if run(dir, out) == nil {
-		t.Error("missing sources are accepted")
+		t.Error("run succeeded without its source files, want an error")
 	}
 	err := os.CopyFS(dir, fstest.MapFS{
 		"supplemental/subdivisions.xml": {Data: []byte(`<d><subdivisionContainment><subgroup type="gbwls" contains="gbcrf"/>

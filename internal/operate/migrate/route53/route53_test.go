@@ -36,7 +36,7 @@ func TestDifferences(t *testing.T) {
 	got := im.Findings(true)
 	for i := range max(len(got), len(want)) {
 		if len(got) != len(want) || !strings.Contains(got[i].String(), want[i]) {
-			t.Fatalf("finding %d is wrong:\n%s", i, im.Format(100))
+			t.Fatalf("the report is\n%swant %d findings, with %q in number %d", im.Format(100), len(want), want[i], i)
 		}
 	}
 	zone, _ := os.ReadFile(filepath.Join(out, "zones", "example.org.zone"))
