@@ -184,9 +184,9 @@ func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 // stamp is the metadata used to detect changes to a file. The zero value means that no file is
 // configured.
 type stamp struct {
-	size         int64
-	mtime, ctime int64 // Unix time in nanoseconds
-	dev, inode   uint64
+	osfile.Identity
+	size  int64
+	mtime int64 // Unix time in nanoseconds
 }
 
 func stampOf(name string) stamp {
@@ -201,8 +201,7 @@ func stampOf(name string) stamp {
 }
 
 func stampOfInfo(info fs.FileInfo) stamp {
-	id := osfile.ID(info)
-	return stamp{size: info.Size(), mtime: info.ModTime().UnixNano(), dev: id.Dev, inode: id.Inode, ctime: id.Ctime}
+	return stamp{osfile.ID(info), info.Size(), info.ModTime().UnixNano()}
 }
 
 // readFile reads a file into memory. It avoids mmap, because overwriting or truncating a mapped

@@ -2,6 +2,7 @@ package geo
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -119,14 +120,14 @@ func TestTablesStay(t *testing.T) {
 	f.replace("nets", []byte("192.0.2.0/24,US\n"))
 	first, _, err := f.k.Reload()
 	f.must(err)
-	places := first.Places()
+	places := maps.Collect(first.Each())
 	f.replace("nets", []byte("prefix,country,city\n0.0.0.0/1,SE,a\n192.0.2.0/24,SE,b\n"))
 	second, _, err := f.k.Reload()
 	f.must(err)
 	if countryAt(first, "192.0.2.1") != "US" || countryAt(first, "1.1.1.1") != "" || countryAt(second, "192.0.2.1") != "SE" || countryAt(second, "1.1.1.1") != "SE" {
 		t.Error("after a reload, the old table has changed or the new one lacks the new networks")
 	}
-	for i, p := range first.Places() {
+	for i, p := range first.Each() {
 		if p != places[i] {
 			t.Errorf("place %d became %+v, was %+v", i, p, places[i])
 		}

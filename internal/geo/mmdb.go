@@ -95,20 +95,14 @@ const noRecord = math.MaxUint32
 
 // leaf adds a network to the Table. offset locates its record in the data section.
 func (d *decoder) leaf(four bool, first place.Key, offset uint32) error {
-	at := uint32(0)
-	if offset != noRecord {
-		d.networks++
-		var err error
-		if at, err = d.placeAt(offset); err != nil {
-			return err
-		}
+	if offset == noRecord {
+		d.Add(four, first, 0)
+		return nil
 	}
-	if four {
-		d.AddIPv4(uint32(first.Lo), at)
-	} else {
-		d.AddIPv6(first, at)
-	}
-	return nil
+	d.networks++
+	at, err := d.placeAt(offset)
+	d.Add(four, first, at)
+	return err
 }
 
 // placeAt returns the place number for the record at offset, caching the result.

@@ -75,7 +75,7 @@ func TestLayouts(t *testing.T) {
 		}
 		for addr, place := range want {
 			n, _ := table.Find(netip.MustParseAddr(addr))
-			if got := table.Places()[n]; got != place {
+			if got := table.Place(n); got != place {
 				t.Errorf("%s: %s is at %+v, want %+v", file, addr, got, place)
 			}
 		}

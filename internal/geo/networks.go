@@ -29,7 +29,7 @@ type networksReader struct {
 	feed    *Feed // nil when parsing geo.networks
 	out     networksFile
 	sheet   *Sheet
-	columns []column // column type of each field
+	columns []Column // column type of each field
 	// lenient ignores extra fields (RFC 8805 section 2.1.4).
 	lenient bool
 	line    int
@@ -40,26 +40,6 @@ type networksReader struct {
 	scratch  []byte
 	errs     Errors
 	examined int // positions examined for slips
-}
-
-// column identifies a CSV column.
-type column uint8
-
-const (
-	colPrefix column = iota
-	colCountry
-	colSubdivision
-	colCity
-	colLat
-	colLon
-	colASN
-	colContinent
-	colIgnored
-)
-
-// header returns the column names, indexed by column.
-func header() []string {
-	return []string{"prefix", "country", "subdivision", "city", "lat", "lon", "asn", "continent"}
 }
 
 // readNetworks parses the custom networks file. A non-nil error is always of type Errors.
@@ -99,9 +79,11 @@ func (r *networksReader) readAll(text string) (networksFile, error) {
 
 // fail records an error at an offset in the current line.
 func (r *networksReader) fail(at int, format string, args ...any) {
-	column := utf8.RuneCountInString(r.text[:at]) + 1
-	r.errs = append(r.errs, Error{File: r.name, Line: r.line, Column: column, Message: fmt.Sprintf(format, args...)})
+	r.errs = append(r.errs, Error{File: r.name, Line: r.line, Column: r.columnAt(at), Message: fmt.Sprintf(format, args...)})
 }
+
+// columnAt converts an offset in the current line to a column, counted in characters.
+func (r *networksReader) columnAt(at int) int { return utf8.RuneCountInString(r.text[:at]) + 1 }
 
 func (r *networksReader) readLine() {
 	before := len(r.errs)
@@ -132,9 +114,7 @@ func (r *networksReader) readLine() {
 
 // doubt notes a cell that may not have been read as intended.
 func (r *networksReader) doubt(at int, reason string) {
-	if r.out.unread.Count++; r.out.unread.Count == 1 {
-		r.out.unread = place.Skipped{Count: 1, Line: r.line, Column: utf8.RuneCountInString(r.text[:at]) + 1, Reason: reason}
-	}
+	r.out.unread.Add(r.line, r.columnAt(at), reason)
 }
 
 // skip discards errs[from:] and counts the line as skipped instead, if SkipBad is set.
@@ -143,31 +123,8 @@ func (r *networksReader) skip(from int) {
 		return
 	}
 	e := r.errs[from]
-	if r.out.skipped.Count == 0 {
-		r.out.skipped = place.Skipped{Line: e.Line, Column: e.Column, Reason: e.Message}
-	}
-	r.out.skipped.Count++
+	r.out.skipped.Add(e.Line, e.Column, e.Message)
 	r.errs = r.errs[:from]
-}
-
-// ColumnName returns the canonical name of a header column, as in docs/geo.md, and whether the
-// column is ignored.
-func ColumnName(text string) (name string, ignored bool) {
-	switch name = strings.NewReplacer(" ", "", "_", "", "-", "").Replace(strings.ToLower(text)); name {
-	case "ipprefix", "iprange":
-		return "prefix", false
-	case "alpha2code", "countrycode":
-		return "country", false
-	case "region", "regioncode":
-		return "subdivision", false
-	case "latitude":
-		return "lat", false
-	case "longitude":
-		return "lon", false
-	case "", "zip", "zipcode", "postal", "postalcode", "postcode", "source", "date", "asked", "doubt":
-		return name, true
-	}
-	return name, false
 }
 
 // readHeader detects the format from the first line, and reports whether that line is a header.
@@ -175,13 +132,13 @@ func (r *networksReader) readHeader() bool {
 	isPrefix := func(f Field) bool { name, _ := ColumnName(f.Text); return name == "prefix" }
 	if !slices.ContainsFunc(r.fields, isPrefix) {
 		// RFC 8805 section 2.1.1: prefix, country, region, city, postal code.
-		r.columns = []column{colPrefix, colCountry, colSubdivision, colCity, colIgnored}
+		r.columns = []Column{ColPrefix, ColCountry, ColSubdivision, ColCity, ColIgnored}
 		r.lenient = true
 		r.out.format = "geofeed (RFC 8805)"
 		return false
 	}
 	r.out.format = "CSV"
-	names := header()
+	names := ColumnNames()
 	for i, f := range r.fields {
 		name, ignored := ColumnName(f.Text)
 		n := slices.Index(names, name)
@@ -190,18 +147,18 @@ func (r *networksReader) readHeader() bool {
 		}
 		switch {
 		case ignored:
-			n, r.lenient = int(colIgnored), r.lenient || name != ""
+			n, r.lenient = int(ColIgnored), r.lenient || name != ""
 		case n < 0 && r.feed != nil:
 			r.doubt(f.At, fmt.Sprintf("the unknown column %q is ignored; valid columns are %s", clip(f.Text), strings.Join(names, ", ")))
-			n, r.lenient = int(colIgnored), true
+			n, r.lenient = int(ColIgnored), true
 		case n < 0:
 			r.fail(f.At, "unknown column %q; valid columns are %s", clip(f.Text), strings.Join(names, ", "))
-			n = int(colIgnored)
-		case slices.Contains(r.columns[:i], column(n)):
+			n = int(ColIgnored)
+		case slices.Contains(r.columns[:i], Column(n)):
 			r.fail(f.At, "duplicate column %q; list each column only once", names[n])
-			n = int(colIgnored)
+			n = int(ColIgnored)
 		}
-		r.columns = append(r.columns, column(n))
+		r.columns = append(r.columns, Column(n))
 	}
 	return true
 }
@@ -213,13 +170,13 @@ func (r *networksReader) readRow() {
 			len(r.fields), extra)
 		return
 	}
-	prefix := slices.Index(r.columns, colPrefix)
+	prefix := slices.Index(r.columns, ColPrefix)
 	if prefix >= len(r.fields) {
 		r.fail(len(r.text), "the line has no prefix; add one, such as 192.0.2.0/24")
 		return
 	}
 	mayBeHeader := r.headerHint() != ""
-	n, six, ok := r.readPrefix(r.fields[prefix])
+	p, ok := r.readPrefix(r.fields[prefix])
 	if !ok && (mayBeHeader || r.feed != nil) {
 		return // Errors in the remaining fields would only be noise.
 	}
@@ -227,50 +184,31 @@ func (r *networksReader) readRow() {
 	if !ok || !placed {
 		return
 	}
-	n.Place, n.Line = at, uint32(r.line)
-	n.Column = uint16(min(utf8.RuneCountInString(r.text[:r.fields[prefix].At])+1, math.MaxUint16))
-	if six {
+	n := place.Network{First: place.KeyOf(p.Addr()), Bits: uint8(p.Bits()), Place: at, Line: uint32(r.line)}
+	n.Column = uint16(min(r.columnAt(r.fields[prefix].At), math.MaxUint16))
+	if p.Addr().Is6() {
 		r.out.six = append(r.out.six, n)
 	} else {
 		r.out.four = append(r.out.four, n)
 	}
 }
 
-// readPrefix parses a prefix or a single address (RFC 8805 section 2.1.1.1). IPv4-mapped addresses
-// are treated as IPv4.
-func (r *networksReader) readPrefix(f Field) (n place.Network, six, ok bool) {
-	var p netip.Prefix
-	var err error
-	if strings.Contains(f.Text, "/") {
-		p, err = netip.ParsePrefix(f.Text)
-	} else {
-		var a netip.Addr
-		if a, err = netip.ParseAddr(f.Text); a.Zone() == "" {
-			p = netip.PrefixFrom(a, a.BitLen())
-		}
-	}
+// readPrefix parses a prefix, and reports whether the file may contain it.
+func (r *networksReader) readPrefix(f Field) (netip.Prefix, bool) {
+	p, err := ParsePrefix(f.Text, r.headerHint())
 	switch {
-	case err != nil || !p.IsValid():
-		r.fail(f.At, "%q is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32%s", clip(f.Text), r.headerHint())
-		return n, false, false
-	case p != p.Masked():
-		r.fail(f.At, "%s has host bits set; use %v", clip(f.Text), p.Masked())
-		return n, false, false
-	}
-	a, length := p.Addr(), p.Bits()
-	if a.Is4In6() && length >= 96 {
-		a, length = a.Unmap(), length-96
-	}
-	if r.feed != nil {
-		if !r.feed.admits(netip.PrefixFrom(a, length)) {
-			return n, false, false
+	case err != nil:
+		r.fail(f.At, "%v", err)
+	case r.feed == nil:
+		return p, true
+	case r.feed.admits(p):
+		why := r.feed.rejectReason(p)
+		if why == "" {
+			return p, true
 		}
-		if why := r.feed.rejectReason(netip.PrefixFrom(a, length)); why != "" {
-			r.fail(f.At, "%v %s", p, why)
-			return n, false, false
-		}
+		r.fail(f.At, "%v %s", p, why)
 	}
-	return place.Network{First: place.KeyOf(a), Bits: uint8(length)}, a.Is6(), true
+	return p, false
 }
 
 // headerHint returns extra advice for a first line that may be a mistyped header.
@@ -278,7 +216,7 @@ func (r *networksReader) headerHint() string {
 	if r.out.format == "CSV" || len(r.out.four)+len(r.out.six) > 0 || len(r.errs) > 0 {
 		return ""
 	}
-	return ", or a header line: " + strings.Join(header(), ",")
+	return ", or a header line: " + strings.Join(ColumnNames(), ",")
 }
 
 // distinct sorts a list, then reports and removes prefixes that conflict with an earlier line.

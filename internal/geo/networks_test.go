@@ -234,6 +234,6 @@ func FuzzNetworks(f *testing.F) {
 		}
 		table := over.Table(list.four, list.six, Info{})
 		checkCover(t, table)
-		table.Places()
+		table.Contents() // unpacks every place
 	})
 }

@@ -3,9 +3,11 @@ package geo
 import (
 	"fmt"
 	"math"
-	"strconv"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/towns"
@@ -90,7 +92,7 @@ const maxSeen = 1 << 15
 func (r *networksReader) readPlace() (n uint32, ok bool) {
 	r.scratch = r.scratch[:0]
 	for i, f := range r.fields {
-		if i < len(r.columns) && r.columns[i] != colPrefix && r.columns[i] != colIgnored {
+		if i < len(r.columns) && r.columns[i] != ColPrefix && r.columns[i] != ColIgnored {
 			r.scratch = append(r.scratch, f.Text...)
 		}
 		r.scratch = append(r.scratch, '\n') // a safe separator, since fields cannot contain newlines
@@ -131,16 +133,12 @@ type row struct {
 
 // salvage is like read, but for feeds, which the user cannot correct. It fixes common mistakes and
 // discards invalid values.
-func (r *row) salvage(c column, f *Field) {
+func (r *row) salvage(c Column, f *Field) {
 	switch {
-	case c == colCountry && strings.EqualFold(f.Text, "UK"):
+	case c == ColCountry && strings.EqualFold(f.Text, "UK"):
 		f.Text = "GB"
-	case c == colCity && !utf8.ValidString(f.Text):
-		var latin1 []rune
-		for _, b := range []byte(f.Text) {
-			latin1 = append(latin1, rune(b))
-		}
-		f.Text = string(latin1)
+	case c == ColCity && !utf8.ValidString(f.Text):
+		f.Text, _ = charmap.ISO8859_1.NewDecoder().String(f.Text) // every byte is valid
 	}
 	was, errs := *r, len(r.errs)
 	r.read(c, *f)
@@ -150,30 +148,26 @@ func (r *row) salvage(c column, f *Field) {
 }
 
 // read parses one field into r.place, or records an error.
-func (r *row) read(c column, f Field) {
+func (r *row) read(c Column, f Field) {
 	p := &r.place
 	switch c {
-	case colCountry:
+	case ColCountry:
 		p.Country = r.country(f, f.Text)
-	case colSubdivision:
+	case ColSubdivision:
 		r.subdivision(f)
-	case colCity:
+	case ColCity:
 		if !printable(f.Text) {
 			r.fail(f.At, "%q is not a valid city name: it must be UTF-8 without control characters, and at most %d bytes",
 				clip(f.Text), maxCity)
 		}
 		p.City = f.Text
-	case colLat:
-		r.lat, p.Lat = f, r.degrees(f, 90, "latitude")
-	case colLon:
-		r.lon, p.Lon = f, r.degrees(f, 180, "longitude")
-	case colASN:
-		r.asn(f)
-	case colContinent:
-		p.Continent = strings.ToUpper(f.Text)
-		if !isContinent(p.Continent) {
-			r.fail(f.At, "%q is not a continent code; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
-		}
+	case ColLat:
+		r.lat = f
+	case ColLon:
+		r.lon = f
+	}
+	if err := ParseCell(p, c, f.Text); err != nil {
+		r.fail(f.At, "%v", err)
 	}
 }
 
@@ -204,7 +198,7 @@ func (r *row) subdivision(f Field) {
 		of, part = r.place.Country, code
 	}
 	own := r.place.Country
-	if i := r.indexOf(colCountry); i >= 0 {
+	if i := slices.Index(r.columns, ColCountry); i >= 0 && i < len(r.fields) {
 		own = strings.ToUpper(r.fields[i].Text)
 	}
 	switch c, territory := country.Territory(of, part); {
@@ -220,25 +214,6 @@ func (r *row) subdivision(f Field) {
 		r.fail(f.At, "subdivision %q has no country; add the country, as in US-CA", clip(f.Text))
 	}
 	r.place.Subdivision = part
-}
-
-// indexOf returns the index of a column's field in the line, or -1.
-func (r *row) indexOf(c column) int {
-	for i := range min(len(r.fields), len(r.columns)) {
-		if r.columns[i] == c {
-			return i
-		}
-	}
-	return -1
-}
-
-// degrees reads a number between -limit and limit.
-func (r *row) degrees(f Field, limit float64, what string) float64 {
-	d, err := strconv.ParseFloat(f.Text, 64)
-	if err != nil || !(math.Abs(d) <= limit) {
-		r.fail(f.At, "%q is not a valid %s; expected degrees between -%g and %g, such as 51.51", clip(f.Text), what, limit, limit)
-	}
-	return d
 }
 
 // position checks that latitude and longitude are either both present or both absent.
@@ -263,26 +238,7 @@ func (r *row) noteSlip() {
 		return
 	}
 	r.examined++
-	text, meant := towns.LikelyMistake(towns.Point{Lat: p.Lat, Lon: p.Lon}, strings.Fields(p.Country))
-	if text == "" {
-		return
+	if text, meant := towns.LikelyMistake(towns.Point{Lat: p.Lat, Lon: p.Lon}, strings.Fields(p.Country)); text != "" {
+		r.out.slips.Add(r.line, r.columnAt(r.lat.At), fmt.Sprintf("%s; use lat %g and lon %g", text, meant.Lat, meant.Lon))
 	}
-	if r.out.slips.Count == 0 {
-		r.out.slips.Line, r.out.slips.Column = r.line, utf8.RuneCountInString(r.text[:r.lat.At])+1
-		r.out.slips.Reason = fmt.Sprintf("%s; use lat %g and lon %g", text, meant.Lat, meant.Lon)
-	}
-	r.out.slips.Count++
-}
-
-// asn parses an AS number, such as 64500 or AS64500.
-func (r *row) asn(f Field) {
-	text := f.Text
-	if len(text) > 2 && strings.EqualFold(text[:2], "AS") {
-		text = text[2:]
-	}
-	n, err := strconv.ParseUint(text, 10, 32)
-	if err != nil || n == 0 {
-		r.fail(f.At, "%q is not an AS number; expected a value such as 64500 or AS64500", clip(f.Text))
-	}
-	r.place.ASN = uint32(n)
 }

@@ -188,10 +188,7 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 	_, comment, _ := strings.Cut(cell.Text, "#")
 	_, ignored := ColumnName(s.columns[at])
 	// A comment usually has a space after its #, and nothing in it looks like the value of a column.
-	tight, shaped := comment != "" && comment[0] != ' ', false
-	for i := at + 1; i < min(len(whole), len(s.columns)); i++ {
-		shaped = shaped || whole[i].Text != "" && cellShapes[s.columns[i]] != nil
-	}
+	tight, shaped := comment != "" && comment[0] != ' ', s.hasShapedCell(whole, at)
 	switch text := s.columns[at] == "city" || ignored; {
 	case errorValue.MatchString(cell.Text):
 		doubt = Field{fmt.Sprintf("%s is a spreadsheet error and counts as an empty cell; correct or clear it", cell.Text), cell.At}
@@ -204,7 +201,7 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 			return whole, doubt
 		}
 	case len(cut) == 0:
-		if comment != "" && comment[0] >= '0' && comment[0] <= '9' && s.columns[0] != "prefix" && len(whole) > 1 && s.fits(whole, 0) {
+		if strings.IndexAny(comment, "0123456789") == 0 && s.columns[0] != "prefix" && len(whole) > 1 && s.fits(whole, 0) {
 			doubt = Field{"the line begins with #, so it is a comment; quote the value if it is a row", cell.At}
 		}
 	case text && len(whole) > len(cut) && s.fits(whole, at) && (s.separator != ',' || tight && shaped):
@@ -234,4 +231,14 @@ func (s *Sheet) fits(cells []Field, after int) bool {
 		}
 	}
 	return true
+}
+
+// hasShapedCell reports whether a cell after the given one has a value that cellShapes can judge.
+func (s *Sheet) hasShapedCell(cells []Field, after int) bool {
+	for i := after + 1; i < min(len(cells), len(s.columns)); i++ {
+		if cells[i].Text != "" && cellShapes[s.columns[i]] != nil {
+			return true
+		}
+	}
+	return false
 }

@@ -99,13 +99,7 @@ func isSubdivision(s string) bool {
 
 func isLetter(c byte) bool { return c >= 'A' && c <= 'Z' }
 
-func isContinent(s string) bool {
-	switch s {
-	case "AF", "AN", "AS", "EU", "NA", "OC", "SA":
-		return true
-	}
-	return false
-}
+func isContinent(s string) bool { return country.ContinentName(s) != "" }
 
 // printable reports whether a name is safe to display unchanged.
 func printable(s string) bool {

@@ -68,10 +68,9 @@ func (t *tree) descend(node uint32, depth uint8, first place.Key, width uint8) e
 	if err := t.descend(left, depth+1, first, width); err != nil {
 		return err
 	}
-	switch rest := width - depth - 1; {
-	case rest >= 64:
+	if rest := width - depth - 1; rest >= 64 {
 		first.Hi |= 1 << (rest - 64)
-	default:
+	} else {
 		first.Lo |= 1 << rest
 	}
 	return t.descend(right, depth+1, first, width)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/geo/place"
 )
 
 // maxAge is the database age that triggers a warning.
@@ -22,18 +23,16 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 			list = append(list, Error{File: s.File, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
 				"%s skipped; example: %s", plain.Count(bad.Count, "bad line"), bad.Reason)})
 		}
-		if cell := s.Unread; cell.Count > 0 {
-			if cell.Count > 1 {
-				cell.Reason += fmt.Sprintf(" (the first of %d such lines)", cell.Count)
+		warn := func(first place.Skipped, what string) {
+			if first.Count > 1 {
+				first.Reason += fmt.Sprintf(" (the first of %d such %s)", first.Count, what)
 			}
-			list = append(list, Error{File: s.File, Line: cell.Line, Column: cell.Column, Message: cell.Reason})
-		}
-		if slip := s.Slips; slip.Count > 0 {
-			if slip.Count > 1 {
-				slip.Reason += fmt.Sprintf(" (the first of %d such positions)", slip.Count)
+			if first.Count > 0 {
+				list = append(list, Error{File: s.File, Line: first.Line, Column: first.Column, Message: first.Reason})
 			}
-			list = append(list, Error{File: s.File, Line: slip.Line, Column: slip.Column, Message: slip.Reason})
 		}
+		warn(s.Unread, "lines")
+		warn(s.Slips, "positions")
 	}
 	return list
 }

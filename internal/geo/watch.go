@@ -1,6 +1,7 @@
 package geo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -24,26 +25,14 @@ type WatchOptions struct {
 	Log *slog.Logger
 }
 
-func (o WatchOptions) withDefaults() WatchOptions {
-	set := func(d *time.Duration, to time.Duration) {
-		if *d <= 0 {
-			*d = to
-		}
-	}
-	set(&o.Settle, 100*time.Millisecond)
-	set(&o.Sweep, time.Minute)
-	set(&o.Interval, 5*time.Second)
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	return o
-}
-
 // Watch calls onChange whenever a file has changed since the last attempt to load it, until the
 // context ends. Calls never overlap. onChange should call Reload; if a file was only half written,
 // it is called again on the next change.
 func (k *Keeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
-	o = o.withDefaults()
+	o.Settle = cmp.Or(o.Settle, 100*time.Millisecond)
+	o.Sweep = cmp.Or(o.Sweep, time.Minute)
+	o.Interval = cmp.Or(o.Interval, 5*time.Second)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	w := watcher{WatchOptions: o, files: k.files()}
 	if len(w.files) == 0 {
 		<-ctx.Done()

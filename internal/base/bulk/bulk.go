@@ -37,15 +37,25 @@ type counted struct {
 
 func (c counted) Read(b []byte) (int, error) {
 	n, err := c.in.Read(b)
-	if c.p.done += int64(n); c.p.Report != nil && c.p.done < c.p.total {
+	if c.p.done += int64(n); n > 0 && c.p.Report != nil && c.p.done < c.p.total {
 		c.p.Report(c.p.done, c.p.total)
 	}
 	return n, err
 }
 
+// Count returns a reader of in that counts what is read.
+func (p *Progress) Count(in io.Reader) io.Reader { return counted{in, p} }
+
+// Finish reports that everything has been read.
+func (p *Progress) Finish() {
+	if p.Report != nil && p.done > 0 {
+		p.Report(p.done, p.done)
+	}
+}
+
 // Plain returns the contents of in, decompressed if they are gzip, zstd, xz or bzip2, and counts what is read.
 func (p *Progress) Plain(in io.Reader) (io.Reader, error) {
-	b := bufio.NewReaderSize(counted{in, p}, 64<<10)
+	b := bufio.NewReaderSize(p.Count(in), 64<<10)
 	switch head, _ := b.Peek(4); {
 	case bytes.HasPrefix(head, []byte("\x1f\x8b")):
 		return gzip.NewReader(b)

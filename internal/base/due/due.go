@@ -24,40 +24,40 @@ func (it *Item) Scheduled() bool { return it.place > 0 }
 type Queue struct{ order order }
 
 // Set schedules or reschedules an item. The zero time removes it.
-func (a *Queue) Set(it *Item, at time.Time) {
+func (q *Queue) Set(it *Item, at time.Time) {
 	switch {
 	case at.IsZero() && it.Scheduled():
-		heap.Remove(&a.order, it.place-1)
+		heap.Remove(&q.order, it.place-1)
 	case at.IsZero():
 	case it.Scheduled():
 		it.At = at
-		heap.Fix(&a.order, it.place-1)
+		heap.Fix(&q.order, it.place-1)
 	default:
 		it.At = at
-		heap.Push(&a.order, it)
+		heap.Push(&q.order, it)
 	}
 }
 
 // Len returns the number of items.
-func (a *Queue) Len() int { return len(a.order) }
+func (q *Queue) Len() int { return len(q.order) }
 
 // Take removes and returns the earliest item that is due, or nil if none is.
-func (a *Queue) Take(now time.Time) *Item {
-	if len(a.order) == 0 || a.order[0].At.After(now) {
+func (q *Queue) Take(now time.Time) *Item {
+	if len(q.order) == 0 || q.order[0].At.After(now) {
 		return nil
 	}
-	return heap.Pop(&a.order).(*Item)
+	return heap.Pop(&q.order).(*Item)
 }
 
 // MaxWait is the maximum duration that Wait returns.
 const MaxWait = time.Hour
 
 // Wait returns the time until the next item is due, at most MaxWait.
-func (a *Queue) Wait(now time.Time) time.Duration {
-	if len(a.order) == 0 {
+func (q *Queue) Wait(now time.Time) time.Duration {
+	if len(q.order) == 0 {
 		return MaxWait
 	}
-	return min(MaxWait, max(0, a.order[0].At.Sub(now)))
+	return min(MaxWait, max(0, q.order[0].At.Sub(now)))
 }
 
 // order is a min-heap by due time.
@@ -92,12 +92,7 @@ type Loop chan struct{}
 func NewLoop() Loop { return make(Loop, 1) }
 
 // Wake interrupts Run's wait so that it checks for work again. It does not block.
-func (l Loop) Wake() {
-	select {
-	case l <- struct{}{}:
-	default:
-	}
-}
+func (l Loop) Wake() { Signal(l).Wake() }
 
 // Run calls step repeatedly until ctx is done. step does the work that is due and returns how long
 // to wait.

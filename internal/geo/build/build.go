@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
-	"strings"
 	"time"
+
+	"geodns/internal/base/bulk"
+	"geodns/internal/geo"
 )
 
 // MaxRanges is the maximum number of ranges across all sources. Each uses about 100 bytes during
@@ -29,19 +31,7 @@ const (
 )
 
 // String returns the format's name on the command line.
-func (k Kind) String() string {
-	switch k {
-	case Delegated:
-		return "delegated"
-	case Geofeed:
-		return "geofeed"
-	case Tor:
-		return "tor"
-	case CSV:
-		return "csv"
-	}
-	return fmt.Sprintf("kind %d", uint8(k))
-}
+func (k Kind) String() string { return [...]string{"delegated", "geofeed", "tor", "csv"}[k] }
 
 // Source is an input file and its format.
 type Source struct {
@@ -57,15 +47,7 @@ type Options struct {
 }
 
 // Place is the location data for a range. Unknown fields are empty.
-type Place struct {
-	Country     string  // ISO 3166-1 alpha-2, or EU or XK
-	Continent   string  // AF, AN, AS, EU, NA, OC or SA
-	Subdivision string  // ISO 3166-2 without the country
-	City        string  // for display
-	Lat, Lon    float64 // in degrees; valid only if Located is set
-	ASN         uint32  // 0 if unknown
-	Located     bool
-}
+type Place = geo.Place
 
 // Range is an inclusive address range within one family.
 type Range struct {
@@ -92,43 +74,24 @@ type FileStats struct {
 	Ranges int       // number of ranges with location data
 }
 
-// Problem is a parse error in an input line.
-type Problem struct {
-	File         string
-	Line, Column int
-	Message      string // what is wrong and how to fix it
-}
-
-// Error returns "file:line:column: message".
-func (p Problem) Error() string {
-	return fmt.Sprintf("%s:%d:%d: %s", p.File, p.Line, p.Column, p.Message)
-}
-
 // maxProblems is the maximum number of bad lines reported individually.
 const maxProblems = 20
 
 // Problems holds the first bad lines across all files, and the total count.
 type Problems struct {
-	First []Problem
+	First geo.Errors
 	Total int
 }
 
 // Error returns one line per problem.
 func (p Problems) Error() string {
-	var s strings.Builder
-	for i, one := range p.First {
-		if i > 0 {
-			s.WriteByte('\n')
-		}
-		s.WriteString(one.Error())
-	}
 	if more := p.Total - len(p.First); more > 0 {
-		fmt.Fprintf(&s, "\nand %d more bad lines", more)
+		return fmt.Sprintf("%v\nand %d more bad lines", p.First, more)
 	}
-	return s.String()
+	return p.First.Error()
 }
 
-func (p *Problems) add(one Problem) {
+func (p *Problems) add(one geo.Error) {
 	p.Total++
 	if len(p.First) < maxProblems {
 		p.First = append(p.First, one)
@@ -138,13 +101,18 @@ func (p *Problems) add(one Problem) {
 // Read reads and merges the sources. Unless SkipBad is set, bad lines cause an error of type
 // Problems.
 func Read(o Options) (*Data, error) {
-	r := &reader{data: &Data{Unplaced: map[string]int{}}, known: map[Place]uint32{}, progress: newProgress(&o)}
+	data := &Data{Unplaced: map[string]int{}, places: []Place{{}}}
+	r := &reader{data: data, known: map[Place]uint32{{}: 0}, progress: bulk.Progress{Report: o.Progress}}
+	for _, s := range o.Sources {
+		r.progress.Expect(s.Path)
+	}
 	for i, s := range o.Sources {
 		r.layer = uint32(i)
 		if err := r.file(s); err != nil {
 			return nil, err
 		}
 	}
+	r.progress.Finish()
 	if r.data.Problems.Total > 0 && !o.SkipBad {
 		return nil, r.data.Problems
 	}
@@ -179,17 +147,10 @@ func (d *Data) Len() int { return len(d.v4) + len(d.v6) }
 
 // Countries returns the number of distinct countries in the ranges.
 func (d *Data) Countries() int {
-	used := make([]bool, len(d.places))
-	for _, list := range [][]span{d.v4, d.v6} {
-		for _, s := range list {
-			used[s.place] = true
-		}
-	}
 	codes := map[string]bool{}
-	for i, p := range d.places {
-		if used[i] && p.Country != "" {
-			codes[p.Country] = true
-		}
+	for r := range d.Ranges() {
+		codes[r.Place.Country] = true
 	}
+	delete(codes, "")
 	return len(codes)
 }

@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/geo/place"
-
 	"github.com/oschwald/maxminddb-golang/v2"
 	"pgregory.net/rapid"
+
+	"geodns/internal/geo"
+	"geodns/internal/geo/place"
 )
 
 // entry is one source line in the reference implementation.
@@ -320,7 +321,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, text []byte) {
 		d, err := Read(Options{Sources: []Source{{Kind(kind % 4), write(t, "f", string(text))}}, SkipBad: true})
 		if err != nil {
-			if _, ok := err.(Problem); !ok {
+			if _, ok := err.(geo.Error); !ok {
 				t.Fatal(err)
 			}
 			return

@@ -3,6 +3,7 @@ package build
 import (
 	"cmp"
 	"container/heap"
+	"math"
 	"slices"
 
 	"geodns/internal/geo/place"
@@ -27,14 +28,14 @@ func (s *span) overrides(t *span) bool {
 // spanHeap is a heap of spans with the highest priority first.
 type spanHeap []*span
 
-func (t spanHeap) Len() int           { return len(t) }
-func (t spanHeap) Less(i, j int) bool { return t[i].overrides(t[j]) }
-func (t spanHeap) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
-func (t *spanHeap) Push(x any)        { *t = append(*t, x.(*span)) }
-func (t *spanHeap) Pop() any {
-	old := *t
+func (h spanHeap) Len() int           { return len(h) }
+func (h spanHeap) Less(i, j int) bool { return h[i].overrides(h[j]) }
+func (h spanHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *spanHeap) Push(x any)        { *h = append(*h, x.(*span)) }
+func (h *spanHeap) Pop() any {
+	old := *h
 	last := old[len(old)-1]
-	*t = old[:len(old)-1]
+	*h = old[:len(old)-1]
 	return last
 }
 
@@ -45,11 +46,13 @@ func flatten(all []span) []span {
 	f := flattener{}
 	for i := range all {
 		s := &all[i]
-		f.emitUntil(s.first)
+		if f.at != s.first {
+			f.emitThrough(s.first.Minus(place.Key{Lo: 1}))
+		}
 		f.at = s.first
 		heap.Push(&f.open, s)
 	}
-	f.drain()
+	f.emitThrough(place.Key{Hi: math.MaxUint64, Lo: math.MaxUint64})
 	return f.out
 }
 
@@ -59,32 +62,16 @@ type flattener struct {
 	out  []span
 }
 
-func (f *flattener) emitUntil(end place.Key) {
-	for len(f.open) > 0 && f.at.Less(end) {
-		s := f.open[0]
-		if s.last.Less(f.at) {
-			heap.Pop(&f.open)
-			continue
-		}
-		last := s.last
-		if !last.Less(end) {
-			last = end.Minus(place.Key{Lo: 1})
-		}
-		f.emit(last, s.place)
-	}
-}
-
-// drain emits the remaining spans. It stops if f.at wraps around to 0 after the last address.
-func (f *flattener) drain() {
+// emitThrough emits the open spans up to and including the address end.
+func (f *flattener) emitThrough(end place.Key) {
 	for len(f.open) > 0 {
-		s := f.open[0]
-		if s.last.Less(f.at) {
+		switch s := f.open[0]; {
+		case s.last.Less(f.at):
 			heap.Pop(&f.open)
-			continue
-		}
-		last := s.last
-		f.emit(last, s.place)
-		if f.at == (place.Key{}) {
+		case s.last.Less(end):
+			f.emit(s.last, s.place)
+		default:
+			f.emit(end, s.place)
 			return
 		}
 	}

@@ -2,50 +2,44 @@ package build
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"unicode/utf8"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo"
 )
 
 // maxLine is the maximum line length in bytes.
 const maxLine = 64 << 10
 
-var errLong = errors.New("the line exceeds 65,536 bytes; is this the right file?")
-
-// lines reads a file line by line in constant memory.
-type lines struct {
-	r    *bufio.Reader
-	line int // number of the last line returned, starting at 1
-}
-
-func newLines(r io.Reader) *lines { return &lines{r: bufio.NewReaderSize(r, maxLine)} }
-
-// next returns a line without its line ending, valid until the next call. The error is io.EOF at
-// the end, errLong for a skipped line, or a read error.
-func (l *lines) next() ([]byte, error) {
-	text, err := l.r.ReadSlice('\n')
-	if len(text) == 0 && err != nil {
-		return nil, err
-	}
-	l.line++
-	if errors.Is(err, bufio.ErrBufferFull) {
+// lines calls parse for each non-empty line. It reads in constant memory.
+func (r *reader) lines(in *bufio.Reader, parse func(line string)) error {
+	for r.line = 1; ; r.line++ {
+		text, err := in.ReadSlice('\n')
+		if errors.Is(err, bufio.ErrBufferFull) {
+			text = nil
+			r.bad(0, "the line exceeds 65,536 bytes; is this the right file?")
+		}
 		for errors.Is(err, bufio.ErrBufferFull) {
-			_, err = l.r.ReadSlice('\n')
+			_, err = in.ReadSlice('\n')
 		}
-		if err == nil || err == io.EOF {
-			err = errLong
+		if err != nil && err != io.EOF {
+			return fmt.Errorf("%s: cannot read file: %w", r.name, osfile.WithoutPath(err))
 		}
-		return nil, err
+		r.text = strings.TrimPrefix(strings.TrimSuffix(string(text), "\n"), "\ufeff") // the BOM of a file that was appended
+		if strings.TrimSpace(r.text) != "" {
+			parse(r.text)
+		}
+		if len(r.v4)+len(r.v6) > MaxRanges {
+			r.refuse(0, "too many ranges (the limit is %d); remove a source or merge adjacent prefixes", MaxRanges)
+		}
+		if r.fatal != nil || err != nil {
+			return r.fatal
+		}
 	}
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff")) // of a file that was appended
-	return bytes.TrimSuffix(bytes.TrimSuffix(text, []byte("\n")), []byte("\r")), nil
 }
 
 // split splits a line into fields at sep, trimming spaces and recording each field's offset.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"strconv"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/oschwald/maxminddb-golang/v2"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
 )
@@ -40,11 +40,10 @@ func (d *Data) WriteMMDB(w io.Writer, description string) error {
 	}
 	records := make([]mmdbtype.DataType, len(d.places))
 	for i, p := range d.places {
-		records[i] = record{p.mmdb(), uint32(i)}
+		records[i] = record{cityRecord(p), uint32(i)}
 	}
 	for _, s := range d.v4 {
-		if err := tree.InsertRange(net.IP(s.first.Addr(true).AsSlice()),
-			net.IP(s.last.Addr(true).AsSlice()), records[s.place]); err != nil {
+		if err := tree.InsertRange(s.first.Addr(true).AsSlice(), s.last.Addr(true).AsSlice(), records[s.place]); err != nil {
 			return err
 		}
 	}
@@ -56,8 +55,7 @@ func (d *Data) WriteMMDB(w io.Writer, description string) error {
 		if s.first.Less(lowest6) {
 			s.first = lowest6
 		}
-		if err := tree.InsertRange(net.IP(s.first.Addr(false).AsSlice()),
-			net.IP(s.last.Addr(false).AsSlice()), records[s.place]); err != nil {
+		if err := tree.InsertRange(s.first.Addr(false).AsSlice(), s.last.Addr(false).AsSlice(), records[s.place]); err != nil {
 			return err
 		}
 	}
@@ -83,8 +81,8 @@ func (keyGenerator) Key(v mmdbtype.DataType) ([]byte, error) {
 	return strconv.AppendUint(nil, uint64(r.number), 10), nil
 }
 
-// mmdb converts the place to the City layout.
-func (p *Place) mmdb() mmdbtype.Map {
+// cityRecord converts a place to the City layout.
+func cityRecord(p Place) mmdbtype.Map {
 	m := mmdbtype.Map{}
 	names := func(name string) mmdbtype.Map { return mmdbtype.Map{"en": mmdbtype.String(name)} }
 	if p.Continent != "" {
@@ -128,7 +126,7 @@ func (d *Data) WriteFile(path, description string, stage func(what string)) erro
 		return d.verify(f.Name())
 	})
 	if err != nil {
-		return fmt.Errorf("cannot write %s: %w", path, withoutPath(err))
+		return fmt.Errorf("cannot write %s: %w", path, osfile.WithoutPath(err))
 	}
 	return nil
 }

@@ -215,10 +215,10 @@ func TestBadLines(t *testing.T) {
 		{Geofeed, `192.0.2.0/24,DE,,"Berlin`, "18: unterminated quoted value; add a closing quote, or remove the line break from the cell"},
 		{Geofeed, `192.0.2.0/24,DE,,"é" x`, "18: expected a comma after the closing quote; escape embedded quotes by doubling them"},
 		{Geofeed, long, "1: the line exceeds 65,536 bytes; is this the right file?"},
-		{CSV, "192.0.2.0/24,DE,,,91,0", `19: "91" is not a valid coordinate; expected degrees from -90 to 90, such as 51.51`},
-		{CSV, "192.0.2.0/24,DE,,,1,NaN", `21: "NaN" is not a valid coordinate; expected degrees from -180 to 180, such as 51.51`},
+		{CSV, "192.0.2.0/24,DE,,,91,0", `19: "91" is not a valid latitude; expected degrees between -90 and 90, such as 51.51`},
+		{CSV, "192.0.2.0/24,DE,,,1,NaN", `21: "NaN" is not a valid longitude; expected degrees between -180 and 180, such as 51.51`},
 		{CSV, "192.0.2.0/24,DE,,,1,", "19: lat or lon is missing; specify both, or omit both to use the city, subdivision or country"},
-		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected a value such as 64500`},
+		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected a value such as 64500 or AS64500`},
 		{CSV, "192.0.2.0/24,DE,,,,,,XX", `22: "XX" is not a continent code; expected AF, AN, AS, EU, NA, OC or SA`},
 		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: the line has 9 fields, but the header has 8 columns; quote values that contain commas"},
 	}

@@ -28,17 +28,12 @@ func (r *reader) delegated(line string) {
 	case len(f) < 7:
 		r.bad(0, "expected 7 fields (registry|cc|type|start|value|date|status), found %d; is this a delegated-extended file?", len(f))
 	case f[0].Text != "" && f[0].Text[0] >= '0' && f[0].Text[0] <= '9':
-		r.version(f)
+		// The first line is version|registry|serial|records|startdate|enddate|UTCoffset.
+		if at, err := time.Parse("20060102", f[5].Text); err == nil {
+			r.date = at
+		}
 	default:
 		r.delegation(f)
-	}
-}
-
-// version reads the first line:
-// version|registry|serial|records|startdate|enddate|UTCoffset.
-func (r *reader) version(f []geo.Field) {
-	if at, err := time.Parse("20060102", f[5].Text); err == nil {
-		r.date = at
 	}
 }
 
@@ -65,37 +60,34 @@ func (r *reader) delegation(f []geo.Field) {
 		r.bad(start.At, "%q is not a valid %s address", clip(start.Text), kind.Text)
 		return
 	}
-	first, last, ok := r.extent(a, start, value)
+	last, ok := r.lastOf(a, start, value)
 	if !ok {
 		return
 	}
 	if p, ok := r.registered(code); ok {
-		r.addRegistered(first, last, a.Is4(), p)
+		r.addRegistered(place.KeyOf(a), last, a.Is4(), p)
 	}
 }
 
-// extent computes the range of a delegation. For IPv4 the value is an address count, which need not
+// lastOf computes the end of a delegation. For IPv4 the value is an address count, which need not
 // be a power of two; for IPv6 it is a prefix length.
-func (r *reader) extent(a netip.Addr, start, value geo.Field) (first, last place.Key, ok bool) {
+func (r *reader) lastOf(a netip.Addr, start, value geo.Field) (last place.Key, ok bool) {
 	n, err := strconv.ParseUint(value.Text, 10, 64)
-	first = place.KeyOf(a)
+	first := place.KeyOf(a)
 	if a.Is4() {
 		if err != nil || n == 0 || n > 1<<32 || first.Lo+n-1 > math.MaxUint32 {
 			r.bad(value.At, "%q is not a valid address count for a range starting at %s; expected 1 to %d",
 				clip(value.Text), a, 1<<32-first.Lo)
-			return first, last, false
+			return last, false
 		}
-		return first, place.Key{Lo: first.Lo + n - 1}, true
+		return place.Key{Lo: first.Lo + n - 1}, true
 	}
 	if err != nil || n == 0 || n > 128 {
 		r.bad(value.At, "%q is not a valid IPv6 prefix length; expected 1 to 128", clip(value.Text))
-		return first, last, false
+		return last, false
 	}
 	p, ok := r.prefix(geo.Field{Text: start.Text + "/" + value.Text, At: start.At})
-	if !ok {
-		return first, last, false
-	}
-	return first, place.LastOf(p), true
+	return place.LastOf(p), ok
 }
 
 // tor parses a "start,end,CC" line from Tor's files. Addresses are decimal numbers in geoip and

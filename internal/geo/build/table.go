@@ -2,10 +2,8 @@ package build
 
 import (
 	"cmp"
-	"math"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"geodns/internal/geo"
@@ -17,38 +15,17 @@ import (
 // maxCity is the maximum length of a city name, in bytes.
 const maxCity = 255
 
-// column identifies a CSV column.
-type column int
-
-// CSV columns, in the order documented in docs/geo.md.
-const (
-	colPrefix column = iota
-	colCountry
-	colSubdivision
-	colCity
-	colLat
-	colLon
-	colASN
-	colContinent
-	columns    // the number of columns
-	colIgnored // a column without location data
-)
-
-func (c column) String() string {
-	return [columns]string{"prefix", "country", "subdivision", "city", "lat", "lon", "asn", "continent"}[c]
-}
-
 // table parses CSV files and geofeeds. A file with a header line is treated as CSV.
 type table struct {
 	*reader
 	sheet   *geo.Sheet
-	strict  bool     // see geo.Sheet.Split
-	order   []column // the column of each field; nil before the first line
-	lenient bool     // ignore extra fields
+	strict  bool         // see geo.Sheet.Split
+	order   []geo.Column // the column of each field; nil before the first line
+	lenient bool         // ignore extra fields
 }
 
 func (t *table) row(line string) {
-	var buf [columns]geo.Field
+	var buf, row cells
 	split := t.sheet.Split(t.line, line, t.strict, buf[:0])
 	f := split.Cells
 	switch {
@@ -65,37 +42,32 @@ func (t *table) row(line string) {
 		return
 	}
 	if split.Doubt.Text != "" {
-		t.data.Doubts.add(Problem{t.name, t.line, t.column(split.Doubt.At), split.Doubt.Text})
+		t.data.Doubts.add(t.errorAt(split.Doubt.At, split.Doubt.Text))
 	}
-	row := row{}
 	for i, value := range f[:min(len(f), len(t.order))] {
-		if c := t.order[i]; c != colIgnored {
-			row.fields[c] = value
-		}
+		row[t.order[i]] = value
 	}
-	if p, ok := t.prefix(row.fields[colPrefix]); ok {
-		row.prefix = p
-		t.reader.row(&row)
+	var at Place
+	if p, ok := t.prefix(row[geo.ColPrefix]); ok && t.location(&at, &row) {
+		t.add(place.KeyOf(p.Addr()), place.LastOf(p), p.Addr().Is4(), at)
 	}
 }
 
 // head parses the first line and reports whether it is a header. A file without a header is a
 // geofeed.
 func (t *table) head(f []geo.Field) bool {
-	known := func(name geo.Field) (column, bool) {
+	known := func(name geo.Field) (geo.Column, bool) {
 		text, ignored := geo.ColumnName(name.Text)
-		for c := range columns {
-			if text == c.String() {
-				return c, true
-			}
+		if c := slices.Index(geo.ColumnNames(), text); c >= 0 {
+			return geo.Column(c), true
 		}
-		return colIgnored, ignored
+		return geo.ColIgnored, ignored
 	}
-	if !slices.ContainsFunc(f, func(name geo.Field) bool { c, _ := known(name); return c != colIgnored }) {
+	if !slices.ContainsFunc(f, func(name geo.Field) bool { c, _ := known(name); return c != geo.ColIgnored }) {
 		// RFC 8805 section 2.1.1: prefix, country, region, city, postal code. Trailing fields may
 		// be missing. The postal code (section 2.1.1.5) and any fields added by future versions
 		// (section 2.1.4) are ignored.
-		t.order, t.lenient = []column{colPrefix, colCountry, colSubdivision, colCity}, true
+		t.order, t.lenient = []geo.Column{geo.ColPrefix, geo.ColCountry, geo.ColSubdivision, geo.ColCity}, true
 		return false
 	}
 	for _, name := range f {
@@ -104,49 +76,61 @@ func (t *table) head(f []geo.Field) bool {
 		case !ok:
 			t.refuse(name.At, "unknown column %q; valid columns are prefix, country, subdivision, city, lat, lon, asn and continent",
 				clip(name.Text))
-		case c == colIgnored:
+		case c == geo.ColIgnored:
 			t.lenient = t.lenient || name.Text != ""
 		case slices.Contains(t.order, c):
-			t.refuse(name.At, "duplicate column %s; list each column only once", c)
+			t.refuse(name.At, "duplicate column %s; list each column only once", geo.ColumnNames()[c])
 		}
 		t.order = append(t.order, c)
 	}
-	if !slices.Contains(t.order, colPrefix) {
+	if !slices.Contains(t.order, geo.ColPrefix) {
 		t.refuse(0, "the prefix column is missing; add it to the header")
 	}
 	return true
 }
 
-// row is a line of a geofeed or CSV file.
-type row struct {
-	prefix netip.Prefix
-	fields [columns]geo.Field
-}
+// cells holds the fields of a line by column.
+type cells [geo.ColIgnored + 1]geo.Field
 
-// row validates a line's location fields and records its prefix.
-func (r *reader) row(row *row) {
-	var p Place
-	if code := row.fields[colCountry]; code.Text != "" {
-		c, ok := country.Lookup(strings.ToUpper(code.Text))
-		if !ok {
-			r.noCountry(code, code.Text)
-			return
+// location parses a line's location into p. It stops at the first error.
+func (r *reader) location(p *Place, row *cells) bool {
+	if code := row[geo.ColCountry]; code.Text != "" && !r.country(p, code, code.Text) {
+		return false
+	}
+	if !r.subdivision(p, row[geo.ColSubdivision]) || !r.city(p, row[geo.ColCity]) {
+		return false
+	}
+	for c := geo.ColLat; c <= geo.ColContinent; c++ {
+		f := row[c]
+		if f.Text == "" {
+			continue
 		}
-		p = inCountry(c)
+		if c == geo.ColLat || c == geo.ColLon {
+			if p.Located = row[geo.ColLat].Text != "" && row[geo.ColLon].Text != ""; !p.Located {
+				r.bad(f.At, "lat or lon is missing; specify both, or omit both to use the city, subdivision or country")
+				return false
+			}
+		}
+		if err := geo.ParseCell(p, c, f.Text); err != nil {
+			r.bad(f.At, "%v", err)
+			return false
+		}
 	}
-	if r.subdivision(&p, row.fields[colSubdivision]) && r.city(&p, row.fields[colCity]) &&
-		r.position(&p, row.fields[colLat], row.fields[colLon]) &&
-		r.parseASN(&p, row.fields[colASN]) && r.continent(&p, row.fields[colContinent]) {
-		r.addPrefix(row.prefix, p)
-	}
+	return true
 }
 
-func (r *reader) noCountry(f geo.Field, code string) {
+// country sets p to a country, or reports an error at f.
+func (r *reader) country(p *Place, f geo.Field, code string) bool {
+	if c, ok := country.Lookup(strings.ToUpper(code)); ok {
+		*p = inCountry(c)
+		return true
+	}
 	hint := ""
 	if strings.EqualFold(code, "UK") {
 		hint = " (the United Kingdom is GB)"
 	}
 	r.bad(f.At, "%q is not a country code%s; expected a two-letter ISO 3166-1 code, such as DE", clip(code), hint)
+	return false
 }
 
 // subdivision accepts US-CA, or just CA if the country is given.
@@ -158,13 +142,8 @@ func (r *reader) subdivision(p *Place, f geo.Field) bool {
 	if !both {
 		of, code = p.Country, of
 	}
-	if both && p.Country == "" {
-		c, ok := country.Lookup(of)
-		if !ok {
-			r.noCountry(f, of)
-			return false
-		}
-		*p = inCountry(c)
+	if both && p.Country == "" && !r.country(p, f, of) {
+		return false
 	}
 	switch c, territory := country.Territory(of, code); {
 	case territory && (p.Country == of || p.Country == c.Code):
@@ -196,71 +175,6 @@ func (r *reader) city(p *Place, f geo.Field) bool {
 	return true
 }
 
-// position parses the coordinates into p. Latitude and longitude must both be present or both
-// absent.
-func (r *reader) position(p *Place, lat, lon geo.Field) bool {
-	if lat.Text == "" && lon.Text == "" {
-		return true
-	}
-	if lat.Text == "" || lon.Text == "" {
-		there := lat
-		if there.Text == "" {
-			there = lon
-		}
-		r.bad(there.At, "lat or lon is missing; specify both, or omit both to use the city, subdivision or country")
-		return false
-	}
-	y, ok := r.degrees(lat, 90)
-	if !ok {
-		return false
-	}
-	x, ok := r.degrees(lon, 180)
-	if !ok {
-		return false
-	}
-	p.Lat, p.Lon, p.Located = y, x, true
-	return true
-}
-
-func (r *reader) degrees(f geo.Field, limit float64) (float64, bool) {
-	v, err := strconv.ParseFloat(f.Text, 64)
-	if err != nil || math.IsNaN(v) || math.Abs(v) > limit {
-		r.bad(f.At, "%q is not a valid coordinate; expected degrees from -%v to %v, such as 51.51", clip(f.Text), limit, limit)
-		return 0, false
-	}
-	return v + 0, true // adding 0 turns -0 into 0, so that equal places are encoded identically
-}
-
-func (r *reader) parseASN(p *Place, f geo.Field) bool {
-	if f.Text == "" {
-		return true
-	}
-	digits := f.Text
-	if len(digits) > 2 && strings.EqualFold(digits[:2], "AS") {
-		digits = digits[2:]
-	}
-	n, err := strconv.ParseUint(digits, 10, 32)
-	if err != nil || n == 0 {
-		r.bad(f.At, "%q is not an AS number; expected a value such as 64500", clip(f.Text))
-		return false
-	}
-	p.ASN = uint32(n)
-	return true
-}
-
-func (r *reader) continent(p *Place, f geo.Field) bool {
-	if f.Text == "" {
-		return true
-	}
-	code := strings.ToUpper(f.Text)
-	if country.ContinentName(code) == "" {
-		r.bad(f.At, "%q is not a continent code; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
-		return false
-	}
-	p.Continent = code
-	return true
-}
-
 // unique reports prefixes that the current file lists with conflicting places, and keeps only the
 // first. In a geofeed, "Duplicate prefix entries MUST be considered an error" (RFC 8805 section
 // 2.1.2). The file's spans are all[begun:].
@@ -282,9 +196,8 @@ func (r *reader) unique(all []span, begun int, four bool) []span {
 	}
 	slices.SortFunc(twice, func(a, b [2]span) int { return cmp.Compare(a[0].line, b[0].line) })
 	for _, s := range twice {
-		r.text = ""
-		r.badAt(int(s[0].line), 0, "%s is already on line %d with a different location; remove one of the two lines",
-			prefixOf(s[0], four), s[1].line)
+		r.line = int(s[0].line)
+		r.bad(0, "%s is already on line %d with a different location; remove one of the two lines", prefixOf(s[0], four), s[1].line)
 	}
 	return all[:begun+len(kept)]
 }

@@ -121,11 +121,7 @@ func Encode(w io.Writer, info Info, ranges iter.Seq[geo.Range]) error {
 			c = byte(len(known) + 1)
 			known[r.Country] = c
 		}
-		f := &families[0]
-		if r.First.Is6() {
-			f = &families[1]
-		}
-		if err := f.put(r, c); err != nil {
+		if err := families[r.First.BitLen()/128].put(r, c); err != nil {
 			return err
 		}
 	}
@@ -213,15 +209,11 @@ func decode(file []byte) (geo.World, error) {
 		return geo.World{}, errCorrupt
 	}
 	return geo.World{Type: info.Source, Built: info.Date, Ranges: func(yield func(geo.Range) bool) {
-		more := true
 		for i := range families {
-			families[i].each(func(first, last place.Key, country byte) bool {
-				if country != 0 {
-					more = yield(geo.Range{First: first.Addr(i == 0), Last: last.Addr(i == 0), Country: names[country]})
-				}
-				return more
+			used := families[i].each(func(first, last place.Key, country byte) bool {
+				return country == 0 || yield(geo.Range{First: first.Addr(i == 0), Last: last.Addr(i == 0), Country: names[country]})
 			})
-			if !more {
+			if used < 0 {
 				return
 			}
 		}

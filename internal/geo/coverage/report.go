@@ -132,7 +132,6 @@ func (r *Report) add(net *route.Network, targets []*route.Site, c country.Countr
 
 func (r *Report) addRanked(net *route.Network, targets []*route.Site, c country.Country, rank func(*place.Place) []Choice) {
 	p := net.PlaceOf(c)
-	p.Continent = c.Continent
 	order, row := rank(&p), Country{Country: c.Code, Name: c.Name, Users: c.Users}
 	var steps [2][]string
 	for _, x := range order {

@@ -190,6 +190,15 @@ func (b *Builder) AddIPv4(start, place uint32) { b.four.add(Key{Lo: uint64(start
 // AddIPv6 assigns a place to the IPv6 addresses from start onwards.
 func (b *Builder) AddIPv6(start Key, place uint32) { b.six.add(start, place) }
 
+// Add calls AddIPv4 if four is set, and otherwise AddIPv6.
+func (b *Builder) Add(four bool, start Key, place uint32) {
+	if four {
+		b.AddIPv4(uint32(start.Lo), place)
+	} else {
+		b.AddIPv6(start, place)
+	}
+}
+
 // Table returns the finished Table, with infos as its source metadata.
 func (b *Builder) Table(infos ...Info) *Table {
 	b.four.flush()

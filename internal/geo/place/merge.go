@@ -29,8 +29,9 @@ func (t *Table) Merge(upper *Table, ownPoint func(Place) bool) *Table {
 	}
 	var b builder
 	b.v.four.bounds = make([]bound4, 0, len(t.all.four.bounds)+len(upper.all.four.bounds))
-	zip(t.all.walk(false), upper.all.walk(false), func(start Key, below, above uint32) { b.add4(uint32(start.Lo), both(below, above)) })
-	zip(t.all.walk(true), upper.all.walk(true), func(start Key, below, above uint32) { b.add6(start, both(below, above)) })
+	layers := Layers{t.all, upper.all}
+	layers.each(false, func(start Key, below, above uint32) { b.add4(uint32(start.Lo), both(below, above)) })
+	layers.each(true, func(start Key, below, above uint32) { b.add6(start, both(below, above)) })
 	return g.table(b.finish(), slices.Concat(upper.infos, t.infos))
 }
 
@@ -46,25 +47,4 @@ func merged(below, above Place, ownPoint func(Place) bool) Place {
 	}
 	p.ASN = cmp.Or(above.ASN, below.ASN)
 	return p
-}
-
-// zip advances both cursors in address order. At each range boundary it calls visit with the
-// current class of each cursor.
-func zip(a, b cursor, visit func(start Key, a, b uint32)) {
-	var inA, inB uint32
-	for a.more || b.more {
-		start := a.start
-		if !a.more || b.more && b.start.Less(start) {
-			start = b.start
-		}
-		if a.more && a.start == start {
-			inA = a.class
-			a.next()
-		}
-		if b.more && b.start == start {
-			inB = b.class
-			b.next()
-		}
-		visit(start, inA, inB)
-	}
 }

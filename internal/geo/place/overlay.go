@@ -166,7 +166,7 @@ func (v *View) over(four, six []Network) *View {
 // Overlay builds a Table from a base Table and networks that override it.
 type Overlay struct {
 	*gazetteer
-	table *Table
+	base *Table
 }
 
 // Overlay returns an Overlay with t as its base.
@@ -175,10 +175,7 @@ func (t *Table) Overlay() *Overlay { return &Overlay{extend(t.places, t.cities, 
 // Table returns the base Table overlaid with the given networks, which must be sorted by
 // SortNetworks. The longest prefix wins. info describes the networks' source.
 func (o *Overlay) Table(four, six []Network, info Info) *Table {
-	return &Table{
-		all: o.table.all.over(four, six), places: fit(o.places), cities: fit(o.cities), codes: o.codes,
-		infos: append([]Info{info}, o.table.infos...),
-	}
+	return o.table(o.base.all.over(four, six), append([]Info{info}, o.base.infos...))
 }
 
 // Placed reports whether place n has a location.

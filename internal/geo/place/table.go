@@ -45,6 +45,13 @@ type Skipped struct {
 	Reason              string
 }
 
+// Add counts a line, and describes it if it is the first.
+func (s *Skipped) Add(line, column int, reason string) {
+	if s.Count++; s.Count == 1 {
+		s.Line, s.Column, s.Reason = line, column, reason
+	}
+}
+
 // Describe returns the Table's sources, highest priority first.
 func (t *Table) Describe() []Info { return slices.Clone(t.infos) }
 
@@ -80,16 +87,6 @@ func (t *Table) Len() int { return len(t.places) }
 // Place returns place n, where n must be less than Len. Place 0 is the unknown place.
 func (t *Table) Place(n uint32) Place { return t.places[n].unpack(t.cities, t.codes) }
 
-// Places returns all places, indexed by number. There may be half a million, and the result uses
-// seven times as much memory as the packed form. Use Each to avoid this cost.
-func (t *Table) Places() []Place {
-	list := make([]Place, len(t.places))
-	for i, p := range t.Each() {
-		list[i] = p
-	}
-	return list
-}
-
 // Each yields every place and its number, in ascending order.
 func (t *Table) Each() iter.Seq2[uint32, Place] {
 	return func(yield func(uint32, Place) bool) {
@@ -104,10 +101,7 @@ func (t *Table) Each() iter.Seq2[uint32, Place] {
 // Find returns an address's place number and scope. The scope is the length of the widest prefix
 // around the address that contains only this place. IPv4-mapped addresses are treated as IPv4. An
 // invalid address has the unknown place and scope 0.
-func (t *Table) Find(a netip.Addr) (place uint32, scope int) {
-	class, bits := t.all.Find(a)
-	return class, bits
-}
+func (t *Table) Find(a netip.Addr) (place uint32, scope int) { return t.all.Find(a) }
 
 // Find calls Find4 or Find6, depending on the address family. See Table.Find.
 func (v *View) Find(a netip.Addr) (class uint32, scope int) {

@@ -130,8 +130,12 @@ func TestPlaces(t *testing.T) {
 	}
 	info := Info{Source: Database, Type: "test"}
 	table := b.Table(info)
-	if got := table.Places(); !slices.Equal(got, want) {
-		t.Errorf("the table has the places %+v, want %+v", got, want)
+	var all []Place
+	for _, p := range table.Each() {
+		all = append(all, p)
+	}
+	if !slices.Equal(all, want) {
+		t.Errorf("the table has the places %+v, want %+v", all, want)
 	}
 	for i := range table.Each() {
 		if i == 1 {
