@@ -154,7 +154,9 @@ func loads(t *testing.T) func(path string) bool {
 			_, err := config.Load(path)
 			return err == nil
 		}
-		report, err := check.Dir(path, check.Options{Rankings: rankings, NoWarnings: true})
+		o := check.Options{Rankings: rankings, NoWarnings: true, AllZones: true}
+		files, err := check.List(path, &o)
+		report := check.Files(files, o)
 		return err == nil && report.Errors() == 0
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -25,33 +26,33 @@ type zoneSet struct {
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
-	t := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
+	zs := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
 	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
 		}
-		if other, taken := t.zones[string(c.z.apex)]; taken {
+		if other, taken := zs.zones[string(c.z.apex)]; taken {
 			c.atPos("zone-twice", c.z.start(), "zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
 			c.refused = true
 			continue
 		}
-		t.zones[string(c.z.apex)] = c
-		t.reverse = t.reverse || inReverse(c.z.apex)
+		zs.zones[string(c.z.apex)] = c
+		zs.reverse = zs.reverse || inReverse(c.z.apex)
 	}
-	t.steer(checks, o)
-	if len(t.zones) < 2 {
+	zs.steer(checks, o)
+	if len(zs.zones) < 2 {
 		return
 	}
 	for _, c := range checks {
-		if t.zones[string(c.z.apex)] == c {
-			t.parent(c)
-			t.targets(c)
-			t.mailNodes(c)
+		if zs.zones[string(c.z.apex)] == c {
+			zs.parent(c)
+			zs.targets(c)
+			zs.mailNodes(c)
 		}
 	}
 	for _, c := range checks {
-		if t.zones[string(c.z.apex)] == c {
-			t.addresses(c)
+		if zs.zones[string(c.z.apex)] == c {
+			zs.addresses(c)
 		}
 	}
 }
@@ -72,9 +73,9 @@ func matchingFilesFirst(checks []*checker, o *Options) []*checker {
 }
 
 // zoneOf returns the checker for the closest zone that contains name, or nil if there is none.
-func (t *zoneSet) zoneOf(name []byte) *checker {
+func (zs *zoneSet) zoneOf(name []byte) *checker {
 	for name = lowered(name); name != nil; name = wire.Parent(name) {
-		if c := t.zones[string(name)]; c != nil {
+		if c := zs.zones[string(name)]; c != nil {
 			return c
 		}
 	}
@@ -82,21 +83,17 @@ func (t *zoneSet) zoneOf(name []byte) *checker {
 }
 
 // resolve looks up a name in whichever of the checked zones contains it.
-func (t *zoneSet) resolve(name []byte) (c *checker, k kind, n zone.Node) {
-	if c = t.zoneOf(name); c != nil {
+func (zs *zoneSet) resolve(name []byte) (c *checker, k kind, n zone.Node) {
+	if c = zs.zoneOf(name); c != nil {
 		k, n = c.z.resolve(name)
 	}
 	return c, k, n
 }
 
 // parent compares a zone with the delegation in its parent zone.
-func (t *zoneSet) parent(child *checker) {
-	up := wire.Parent(child.z.apex)
-	if up == nil || child.z.catalog() {
-		return
-	}
-	p := t.zoneOf(up)
-	if p == nil {
+func (zs *zoneSet) parent(child *checker) {
+	p := zs.zoneOf(wire.Parent(child.z.apex))
+	if p == nil || child.z.catalog() {
 		return
 	}
 	k, at := p.z.resolve(child.z.apex)
@@ -109,13 +106,13 @@ func (t *zoneSet) parent(child *checker) {
 	if !bytes.Equal(p.z.nameOf(at), child.z.apex) {
 		return // the zone cut is at an ancestor of the child
 	}
-	t.sameServers(p, child, cut)
-	t.sameGlue(p, child, cut)
-	t.sameKeys(p, child, cut)
+	zs.sameServers(p, child, cut)
+	zs.sameGlue(p, child, cut)
+	zs.sameKeys(p, child, cut)
 }
 
 // sameServers compares the NS records of parent and child (RFC 1034 4.2.2).
-func (t *zoneSet) sameServers(p, child *checker, cut nameID) {
+func (zs *zoneSet) sameServers(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeNS)
 	above, below := hostsOf(p.z, cut), hostsOf(child.z, child.apexNode.id)
 	if len(below) == 0 || slices.Equal(above, below) {
@@ -135,7 +132,7 @@ func hostsOf(z *zoneData, n nameID) (hosts []string) {
 }
 
 // sameGlue compares the parent's glue with the addresses in the child.
-func (t *zoneSet) sameGlue(p, child *checker, cut nameID) {
+func (zs *zoneSet) sameGlue(p, child *checker, cut nameID) {
 	for r := range p.z.of(cut, wire.TypeNS) {
 		host := p.z.data(r)
 		above, below := p.z.addressesOf(host), child.z.addressesOf(host)
@@ -144,34 +141,28 @@ func (t *zoneSet) sameGlue(p, child *checker, cut nameID) {
 		}
 		glue := p.z.lookup(host)
 		at := cmp.Or(p.z.set(glue, wire.TypeA), p.z.set(glue, wire.TypeAAAA))
-		p.at("glue-differs", at, "the glue for "+text(p.z.owner(glue))+" is "+list(above)+", but the child zone ("+child.z.file+
-			") has "+list(below), "use the same addresses in the parent and child zones")
+		p.at("glue-differs", at, "the glue for "+text(p.z.owner(glue))+" is "+listAddresses(above)+", but the child zone ("+child.z.file+
+			") has "+listAddresses(below), "use the same addresses in the parent and child zones")
 	}
 }
 
-func list(addrs []netip.Addr) string {
+func listAddresses(addrs []netip.Addr) string {
 	if len(addrs) == 0 {
 		return "no address"
 	}
-	out := make([]string, len(addrs))
-	for i, a := range addrs {
-		out[i] = a.String()
-	}
-	return strings.Join(out, " ")
+	return strings.Trim(fmt.Sprint(addrs), "[]")
 }
 
 // sameKeys checks that at least one of a delegation's DS records matches a DNSKEY in the child zone
 // (RFC 4035 5.2).
-func (t *zoneSet) sameKeys(p, child *checker, cut nameID) {
+func (zs *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeDS)
 	if first == 0 || signedHere(child) {
 		return
 	}
 	for r := range p.z.of(cut, wire.TypeDS) {
-		for _, k := range child.apexNode.get(wire.TypeDNSKEY) {
-			if fits, known := dsMatchesKey(p.z.data(r), child.z.apex, child.z.data(k)); fits || !known {
-				return
-			}
+		if child.fitsKey(wire.TypeDS, p.z.data(r)) {
+			return
 		}
 	}
 	what := "no DNSKEY in the child zone (" + child.z.file +
@@ -198,11 +189,11 @@ func dnskey(owner, data []byte) *dns.DNSKEY {
 }
 
 // targets checks the NS, MX and SRV targets that point into another checked zone.
-func (t *zoneSet) targets(c *checker) {
+func (zs *zoneSet) targets(c *checker) {
 	for r := range c.z.all(wire.TypeNS, wire.TypeMX, wire.TypeSRV) {
 		typ := c.z.rec(r).typ
 		target := wire.Target(typ, c.z.data(r))
-		other, k, n := t.resolve(target)
+		other, k, n := zs.resolve(target)
 		if other == nil || other == c || isRoot(target) || in(target, c.z.apex) {
 			continue
 		}
@@ -221,8 +212,8 @@ func (t *zoneSet) targets(c *checker) {
 
 // addresses checks that a zone's A, AAAA and PTR records agree with the corresponding forward and
 // reverse zones.
-func (t *zoneSet) addresses(c *checker) {
-	if !t.reverse {
+func (zs *zoneSet) addresses(c *checker) {
+	if !zs.reverse {
 		return
 	}
 	seen := map[netip.Addr]bool{}
@@ -230,21 +221,21 @@ func (t *zoneSet) addresses(c *checker) {
 		switch p := c.z.rec(r); {
 		case c.z.nm(p.owner).cut:
 		case p.typ == wire.TypePTR:
-			t.forward(c, r)
+			zs.forward(c, r)
 		case !inReverse(c.z.apex):
-			if a, ok := netip.AddrFromSlice(c.z.data(r)); ok && !seen[a] && !t.mailChecked[a] {
+			if a, ok := netip.AddrFromSlice(c.z.data(r)); ok && !seen[a] && !zs.mailChecked[a] {
 				seen[a] = true
-				t.backward(c, r, a)
+				zs.backward(c, r, a)
 			}
 		}
 	}
 }
 
 // forward checks that the target of a PTR has the matching address.
-func (t *zoneSet) forward(c *checker, r recID) {
+func (zs *zoneSet) forward(c *checker, r recID) {
 	want, ok := addressOf(c.z.owner(c.z.rec(r).owner))
 	target := c.z.data(r)
-	other, k, n := t.resolve(target)
+	other, k, n := zs.resolve(target)
 	if !ok || other == nil || in(target, c.z.apex) {
 		return
 	}
@@ -262,9 +253,9 @@ func (t *zoneSet) forward(c *checker, r recID) {
 }
 
 // backward checks that an address has a PTR.
-func (t *zoneSet) backward(c *checker, r recID, a netip.Addr) {
+func (zs *zoneSet) backward(c *checker, r recID, a netip.Addr) {
 	name := reverseOf(a)
-	other, k, n := t.resolve(name)
+	other, k, n := zs.resolve(name)
 	if other == nil || other == c || !inReverse(other.z.apex) {
 		return
 	}

@@ -44,11 +44,11 @@ func (z *zoneData) standInAliases() {
 }
 
 // expandAliases checks a zone's aliases against all zones, and leaves c.zone as the server would compile it.
-func (t *zoneSet) expandAliases(c *checker) {
+func (zs *zoneSet) expandAliases(c *checker) {
 	if !aliases.Present(c.zone) {
 		return
 	}
-	outcome := aliases.Expand(c.zone, nil, aliases.Owners(c.zone), aliasSources{c, t.zones})
+	outcome := aliases.Expand(c.zone, nil, aliases.Owners(c.zone), aliasSources{c, zs.zones})
 	expanded, problems := steer.Expanded(c.zone, outcome)
 	for i := range problems {
 		if p := &problems[i]; !c.broken || !p.Warning {
@@ -59,7 +59,7 @@ func (t *zoneSet) expandAliases(c *checker) {
 	if expanded != nil {
 		c.zone = expanded
 		for _, owner := range outcome.Owners {
-			t.aliasTTL(c, []byte(owner))
+			zs.aliasTTL(c, []byte(owner))
 		}
 	}
 }

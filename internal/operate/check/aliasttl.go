@@ -18,12 +18,12 @@ const (
 )
 
 // aliasTTL warns if an expanded alias is cached far longer than what it copies.
-func (t *zoneSet) aliasTTL(c *checker, owner []byte) {
+func (zs *zoneSet) aliasTTL(c *checker, owner []byte) {
 	_, ttl := aliases.Targets(c.zone, owner)
 	if ttl <= steer.MaxTTL || c.places.Knows(slices.Concat(owner, []byte("\x06_steer"), c.z.apex)) {
 		return // steer-ttl covers a name with its own policy
 	}
-	if advised, why := t.advisedTTL(c, owner, ttl); why != "" {
+	if advised, why := zs.advisedTTL(c, owner, ttl); why != "" {
 		c.addSteeringProblem(&steer.Problem{
 			Owner: slices.Concat(owner, c.z.apex), Rule: "alias-ttl", Warning: true,
 			Text:   fmt.Sprintf("the ALIAS is cached for %d seconds, but %s: clients may use an old address for that long", ttl, why),
@@ -33,7 +33,7 @@ func (t *zoneSet) aliasTTL(c *checker, owner []byte) {
 }
 
 // advisedTTL returns a better TTL for an alias and the reason, which is empty if ttl will do.
-func (t *zoneSet) advisedTTL(c *checker, owner []byte, ttl uint32) (advised uint32, why string) {
+func (zs *zoneSet) advisedTTL(c *checker, owner []byte, ttl uint32) (advised uint32, why string) {
 	found, copies := aliases.Notes(c.zone, owner)
 	for _, copied := range copies {
 		if spec, _ := steertxt.ParseSteer([]byte(copied.Policy), steertxt.Origin{Lenient: true}); spec.TTLHigh == 0 {
@@ -48,7 +48,7 @@ func (t *zoneSet) advisedTTL(c *checker, owner []byte, ttl uint32) (advised uint
 			return steer.MaxTTL, f.Host().String() + " may move at any time"
 		}
 		for _, host := range f.Path {
-			_, _, n := t.resolve([]byte(host))
+			_, _, n := zs.resolve([]byte(host))
 			if !n.Valid() {
 				continue
 			}

@@ -39,7 +39,7 @@ type Options struct {
 	Ignore []string
 	// NoWarnings suppresses all warnings.
 	NoWarnings bool
-	// AllZones indicates that the files are the complete set of served zones. Dir sets it.
+	// AllZones indicates that the files are the complete set of served zones.
 	AllZones bool
 	// Entries is the set of entry names in the configuration's "checks" section, or nil if unknown.
 	Entries map[string]bool
@@ -135,17 +135,6 @@ func (r *Report) Warnings() (n int) {
 	return n
 }
 
-// Dir checks all zone files in a directory, like Files. It returns an error if the directory cannot
-// be read.
-func Dir(path string, o Options) (Report, error) {
-	files, err := List(path, &o)
-	if err != nil {
-		return Report{}, err
-	}
-	o.AllZones = true
-	return Files(files, o), nil
-}
-
 // List returns the zone files that the server would load from a directory, and adds them to o.Roots.
 // o may be nil.
 func List(path string, o *Options) ([]string, error) {
@@ -175,26 +164,31 @@ func Files(paths []string, o Options) Report {
 		o.Now = time.Now()
 	}
 	checks := make([]*checker, len(paths))
-	next := make(chan int)
-	var wg sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(paths)) {
-		wg.Go(func() {
-			rd := reader{builder: zone.NewBuilder()}
-			for i := range next {
-				checks[i] = rd.check(paths[i], &o)
-			}
-		})
-	}
-	for i := range paths {
-		next <- i
-	}
-	close(next)
-	wg.Wait()
+	inParallel(len(paths), func(next <-chan int) {
+		rd := reader{builder: zone.NewBuilder()}
+		for i := range next {
+			checks[i] = rd.check(paths[i], &o)
+		}
+	})
 	checkAcrossZones(checks, &o)
 	for _, c := range checks {
 		adviseSigning(c)
 	}
 	return reportOf(checks)
+}
+
+// inParallel shares the indexes below n among one worker for each CPU, and waits for the workers.
+func inParallel(n int, worker func(next <-chan int)) {
+	next := make(chan int)
+	var wg sync.WaitGroup
+	for range min(runtime.GOMAXPROCS(0), n) {
+		wg.Go(func() { worker(next) })
+	}
+	for i := range n {
+		next <- i
+	}
+	close(next)
+	wg.Wait()
 }
 
 // checker holds the state for checking one zone.
@@ -210,12 +204,12 @@ type checker struct {
 	broken   bool           // the file has errors other than steering errors
 	counts   map[string]int // findings per rule
 	found    []zonefile.Finding
-	left     int
+	omitted  int // findings beyond maxPerRule
 	took     time.Duration
 	steering steering
 	aliasUse aliasUse
-	apexNode,
-	cur node
+	apexNode node
+	cur      node // the name that is being checked
 }
 
 // check reads a file and applies the single-zone rules.
@@ -290,15 +284,9 @@ func (c *checker) addBounded(f zonefile.Finding) {
 	switch {
 	case c.ignores(&f):
 	case c.counts[f.Rule] == maxPerRule:
-		c.left++
+		c.omitted++
 	default:
 		c.counts[f.Rule]++
-		c.found = append(c.found, f)
-	}
-}
-
-func (c *checker) add(f zonefile.Finding) {
-	if !c.ignores(&f) {
 		c.found = append(c.found, f)
 	}
 }
@@ -317,7 +305,7 @@ func byPosition(a, b zonefile.Finding) int {
 func (c *checker) summary() Summary {
 	s := Summary{
 		File: c.z.file, Serial: c.serial, Records: c.stats.Records, Names: c.names,
-		Omitted: c.left, Refused: c.refused, Took: c.took, Outlives: outlives(c),
+		Omitted: c.omitted, Refused: c.refused, Took: c.took, Outlives: outlives(c),
 	}
 	if len(c.z.apex) > 0 {
 		s.Zone = wire.NameString(c.z.apex)

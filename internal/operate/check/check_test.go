@@ -181,10 +181,12 @@ func TestSameWordsAsServe(t *testing.T) {
 
 // The sample zones must produce no findings.
 func TestSamples(t *testing.T) {
-	report, err := Dir(filepath.Join("..", "..", "..", "zones"), Options{Now: today(), Rankings: builtInWorld()})
+	o := Options{Now: today(), Rankings: builtInWorld(), AllZones: true}
+	files, err := List(filepath.Join("..", "..", "..", "zones"), &o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	report := Files(files, o)
 	if len(report.Zones) < 3 || len(report.Findings) > 0 {
 		t.Errorf("the samples have %d zones and the findings %v, want at least 3 and none", len(report.Zones), report.Findings)
 	}
@@ -268,7 +270,7 @@ func TestUnreadable(t *testing.T) {
 			t.Errorf("%s: %+v, want %s", path, r, rule)
 		}
 	}
-	if _, err := Dir(filepath.Join(dir, "none"), Options{}); err == nil {
+	if _, err := List(filepath.Join(dir, "none"), nil); err == nil {
 		t.Error("listing a missing directory succeeded, want an error")
 	}
 }
@@ -305,6 +307,6 @@ func TestOrder(t *testing.T) {
 	if len(r.Findings) < len(rules) || !slices.IsSortedFunc(r.Findings, func(a, b zonefile.Finding) int {
 		return cmp.Or(strings.Compare(a.Pos.File, b.Pos.File), cmp.Compare(a.Pos.Line, b.Pos.Line), cmp.Compare(a.Pos.Column, b.Pos.Column))
 	}) {
-		t.Errorf("%d findings, or they are not sorted", len(r.Findings))
+		t.Errorf("checking all test zones gave %d findings, want at least %d, sorted by position", len(r.Findings), len(rules))
 	}
 }

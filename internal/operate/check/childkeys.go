@@ -46,7 +46,7 @@ func isDeleteRequest(t wire.Type, data []byte) bool {
 	return len(data) > at && data[at] == 0
 }
 
-// fitsKey reports whether a CDS or CDNSKEY matches a key at the apex.
+// fitsKey reports whether a DS, CDS or CDNSKEY matches a key at the apex.
 func (c *checker) fitsKey(t wire.Type, data []byte) bool {
 	for _, k := range c.apexNode.get(wire.TypeDNSKEY) {
 		if t == wire.TypeCDNSKEY {

@@ -13,32 +13,32 @@ import (
 
 // mailNodes checks the reverse DNS of a zone's mail exchangers, which may be in any checked zone.
 // Mail servers reject senders without forward-confirmed reverse DNS (RFC 1912 2.1, RFC 8601 3).
-func (t *zoneSet) mailNodes(c *checker) {
-	if !t.reverse {
+func (zs *zoneSet) mailNodes(c *checker) {
+	if !zs.reverse {
 		return
 	}
 	for r := range c.z.all(wire.TypeMX) {
 		target := wire.Target(wire.TypeMX, c.z.data(r))
-		m, k, n := t.resolve(target)
+		m, k, n := zs.resolve(target)
 		if c.z.nm(c.z.rec(r).owner).cut || isRoot(target) || !k.found() {
 			continue
 		}
 		for at := range m.z.of(m.z.find(m.z.nameOf(n)), wire.TypeA, wire.TypeAAAA) {
-			if a, ok := netip.AddrFromSlice(m.z.data(at)); ok && !t.mailChecked[a] {
-				t.confirm(m, at, a, target)
+			if a, ok := netip.AddrFromSlice(m.z.data(at)); ok && !zs.mailChecked[a] {
+				zs.confirm(m, at, a, target)
 			}
 		}
 	}
 }
 
 // confirm checks that an address has forward-confirmed reverse DNS.
-func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
+func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	reverse := reverseOf(a)
-	other, k, n := t.resolve(reverse)
+	other, k, n := zs.resolve(reverse)
 	if other == nil || !inReverse(other.z.apex) || k != missing && (!k.found() || n.HasCNAME()) {
 		return // the reverse zone is not being checked, or the name is delegated (RFC 2317)
 	}
-	t.mailChecked[a] = true
+	zs.mailChecked[a] = true
 	what := "mail from " + text(name) + " will often be rejected: its address " + a.String()
 	var first []byte
 	confirmed := false
@@ -53,7 +53,7 @@ func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 			if first == nil {
 				first = target
 			}
-			confirmed = confirmed || t.resolvesTo(target, a)
+			confirmed = confirmed || zs.resolvesTo(target, a)
 		}
 	}
 	switch {
@@ -68,9 +68,9 @@ func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 
 // resolvesTo reports whether name resolves to the address a. It also returns true if the lookup
 // leaves the checked zones, since the result is then unknown.
-func (t *zoneSet) resolvesTo(name []byte, a netip.Addr) bool {
+func (zs *zoneSet) resolvesTo(name []byte, a netip.Addr) bool {
 	for range 8 { // resolvers follow at least this many aliases
-		c, k, n := t.resolve(name)
+		c, k, n := zs.resolve(name)
 		switch {
 		case k == missing:
 			return false

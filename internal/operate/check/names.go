@@ -30,40 +30,33 @@ func labelAt(name []byte, i int) []byte {
 	return nil
 }
 
-// hasOctet reports whether any label contains octet. It skips the length octets.
-func hasOctet(name []byte, octet byte) bool {
+// anyLabel reports whether a label of name satisfies f.
+func anyLabel(name []byte, f func(label []byte) bool) bool {
 	for _, l := range labels(name) {
-		if bytes.IndexByte(l, octet) >= 0 {
+		if f(l) {
 			return true
 		}
 	}
 	return false
+}
+
+// hasOctet reports whether any label contains octet. It skips the length octets.
+func hasOctet(name []byte, octet byte) bool {
+	return anyLabel(name, func(l []byte) bool { return bytes.IndexByte(l, octet) >= 0 })
 }
 
 // isHostName reports whether name consists of letters, digits and interior hyphens (RFC 952, RFC
 // 1123 2.1).
 func isHostName(name []byte) bool {
-	for _, l := range labels(name) {
-		other := func(ch rune) bool { return ch != '-' && (ch < '0' || ch > '9') && (ch|0x20 < 'a' || ch|0x20 > 'z') }
-		if l[0] == '-' || l[len(l)-1] == '-' || bytes.ContainsFunc(l, other) {
-			return false
-		}
-	}
-	return true
+	other := func(ch rune) bool { return ch != '-' && (ch < '0' || ch > '9') && (ch|0x20 < 'a' || ch|0x20 > 'z') }
+	return !anyLabel(name, func(l []byte) bool { return l[0] == '-' || l[len(l)-1] == '-' || bytes.ContainsFunc(l, other) })
 }
 
 // exemptOwner reports whether owner is exempt from hostname rules because it belongs to Active
 // Directory's global catalog or SPF's exists: mechanism.
 func exemptOwner(owner []byte) bool {
-	if wire.EqualFold(labelAt(owner, 0), []byte("gc")) && wire.EqualFold(labelAt(owner, 1), []byte("_msdcs")) {
-		return true
-	}
-	for _, l := range labels(owner) {
-		if bytes.HasPrefix(l, []byte("_spf")) {
-			return true
-		}
-	}
-	return false
+	return same(labelAt(owner, 0), []byte("gc")) && same(labelAt(owner, 1), []byte("_msdcs")) ||
+		anyLabel(owner, func(l []byte) bool { return bytes.HasPrefix(l, []byte("_spf")) })
 }
 
 // isWildcard reports whether the first label of a name is an asterisk

@@ -2,10 +2,9 @@ package check
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"os"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -31,13 +30,17 @@ func (c *checker) read(path string) {
 		}
 	}
 	c.z.apex = origin
-	f, root, err := open(dir, path)
+	var root *os.Root
+	f, err := zonedir.Open(path)
+	if err == nil {
+		defer f.Close()
+		root, err = os.OpenRoot(dir)
+	}
 	if err != nil {
-		c.fail("unreadable", reason(err), "check the path and permissions")
+		c.fail("unreadable", osfile.WithoutPath(err).Error(), "check the path and permissions")
 		return
 	}
 	defer root.Close()
-	defer f.Close()
 	c.places = positions.In(path)
 	o := zonefile.Options{File: path, Origin: origin, MaxSize: cmp.Or(c.o.MaxSize, zonedir.DefaultMaxSize), Strings: c.places.Strings()}
 	o.FollowSOA, o.SearchAbove = c.o.Layout.Detect, c.o.Layout.Detect
@@ -53,26 +56,12 @@ func (c *checker) read(path string) {
 	case full != nil:
 		c.fail("zone-too-large", full.Error(), "split the zone into delegated subzones")
 	case err != nil:
-		c.fail("unreadable", reason(err), "make sure the file is readable and try again")
+		c.fail("unreadable", osfile.WithoutPath(err).Error(), "make sure the file is readable and try again")
 	}
 	c.refused = c.refused || c.stats.Errors > 0
 	if c.z.soa == 0 && c.stats.Apex != nil {
 		c.z.apex = c.stats.Apex // the SOA is invalid, but still names the zone
 	}
-}
-
-// open opens a zone file and its directory.
-func open(dir, path string) (*os.File, *os.Root, error) {
-	f, err := zonedir.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		_ = f.Close()
-		return nil, nil, err
-	}
-	return f, root, nil
 }
 
 // addParserFinding records a parser finding, promoting warnings about misplaced or truncated
@@ -83,7 +72,9 @@ func (c *checker) addParserFinding(f zonefile.Finding) {
 	if f.Rule == steer.RuleMisplaced || f.Rule == zonefile.RuleCut && c.places.Knows(c.z.owner(c.z.rec(recID(last)).owner)) {
 		f.Severity = zonefile.Error
 	}
-	c.add(f)
+	if !c.ignores(&f) {
+		c.found = append(c.found, f)
+	}
 }
 
 // fail records an error that applies to the whole file.
@@ -105,13 +96,4 @@ func (c *checker) problem(pos zonefile.Pos, p *zone.Problem) {
 	}
 	c.refused = c.refused || !p.Warning
 	c.addBounded(f)
-}
-
-// reason returns the error text without the path, which the finding already has.
-func reason(err error) string {
-	var p *fs.PathError
-	if errors.As(err, &p) {
-		return p.Err.Error()
-	}
-	return err.Error()
 }

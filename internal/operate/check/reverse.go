@@ -41,11 +41,11 @@ func (c *checker) reverse(n *node) {
 	}
 	if odd := reverseNameError(n.owner); odd != "" {
 		c.at("reverse-name", ptr[0], text(n.owner)+" is not a valid reverse name: "+odd,
-			"use "+unit(n.owner)+" of the address, in reverse order, and check the $ORIGIN")
+			"use "+addressParts(n.owner)+" of the address, in reverse order, and check the $ORIGIN")
 	}
 }
 
-func unit(owner []byte) string {
+func addressParts(owner []byte) string {
 	if in(owner, []byte(ip6Arpa)) {
 		return "all 32 hexadecimal digits"
 	}
@@ -54,12 +54,7 @@ func unit(owner []byte) string {
 
 // hasUnderscore reports whether any label begins with an underscore, as in DNS-SD names (RFC 6763).
 func hasUnderscore(name []byte) bool {
-	for _, l := range labels(name) {
-		if l[0] == '_' {
-			return true
-		}
-	}
-	return false
+	return anyLabel(name, func(l []byte) bool { return l[0] == '_' })
 }
 
 // reverseNameError explains why owner is not a valid reverse name. It returns "" for valid names,

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	steertext "geodns/internal/dns/steertxt"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -208,6 +210,4 @@ var rules = []Rule{
 
 // Rules returns all zone rules, grouped by subject. Packages zonefile and zone have separate rules
 // for syntax errors.
-func Rules() []Rule {
-	return append([]Rule(nil), rules[:]...)
-}
+func Rules() []Rule { return slices.Clone(rules) }

@@ -24,13 +24,13 @@ var dnsHosts = [...]string{".afraid.org.", ".buddyns.com.", ".gandi.net.", ".he.
 
 // plainSecondaries warns about name servers of a steered zone that do not steer. A resolver may ask
 // any of them, and serves the answer to all its clients.
-func (t *zoneSet) plainSecondaries(c *checker) {
+func (zs *zoneSet) plainSecondaries(c *checker) {
 	soa, _ := wire.ParseSOA(c.z.data(c.z.soa))
 	peers := &c.o.Secondaries
 	for r := range c.z.of(c.z.find(c.z.apex), wire.TypeNS) {
 		host := lowered(c.z.data(r))
 		var addrs []netip.Addr
-		if other := t.zoneOf(host); other != nil {
+		if other := zs.zoneOf(host); other != nil {
 			addrs = other.z.addressesOf(host)
 		}
 		plain, steering, why := longestMatch(peers.Plain, addrs), longestMatch(peers.Steering, addrs), ""

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"geodns/internal/dns/wire"
@@ -22,9 +23,7 @@ func (c *checker) services(n *node) {
 		c.caa(r)
 	}
 	for _, t := range []wire.Type{wire.TypeSVCB, wire.TypeHTTPS} {
-		if recs := n.get(t); recs != nil {
-			c.svcb(n, t, recs)
-		}
+		c.svcb(n, t)
 	}
 }
 
@@ -68,19 +67,13 @@ func (c *checker) caa(r recID) {
 func zonefileQuote(s string) string { return `"` + strings.ToValidUTF8(s, "?") + `"` }
 
 func hasScheme(value string, schemes ...string) bool {
-	for _, s := range schemes {
-		if len(value) > len(s) && strings.EqualFold(value[:len(s)], s) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(schemes, func(s string) bool { return len(value) > len(s) && strings.EqualFold(value[:len(s)], s) })
 }
 
 // svcb checks a name's SVCB or HTTPS records (RFC 9460).
-func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
-	name := wire.TypeString(t)
+func (c *checker) svcb(n *node, t wire.Type) {
 	alias, service := recID(0), recID(0)
-	for _, r := range recs {
+	for _, r := range n.get(t) {
 		data := c.z.data(r)
 		target, keys := wire.Service(data)
 		switch {
@@ -89,7 +82,8 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 		case data[0]|data[1] == 0: // RFC 9460 2.4.2: AliasMode
 			alias = r
 			if same(target, n.owner) {
-				c.at("svcb-loop", r, "the "+name+" alias points to itself", "point the alias to a different name (RFC 9460 2.4.2)")
+				c.at("svcb-loop", r, "the "+wire.TypeString(t)+" alias points to itself",
+					"point the alias to a different name (RFC 9460 2.4.2)")
 			} else if !isRoot(target) && !c.hasType(target, t) {
 				c.follow(r, target, svcbPointer)
 			}
@@ -105,8 +99,9 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 		}
 	}
 	if alias != 0 && service != 0 {
-		c.at("svcb-mixed", max(alias, service), name+" alias records (priority 0) and service records are mixed at "+text(n.owner)+
-			": clients may ignore either kind", "remove either the alias or the service records (RFC 9460 2.4.1)")
+		c.at("svcb-mixed", max(alias, service),
+			wire.TypeString(t)+" alias records (priority 0) and service records are mixed at "+text(n.owner)+
+				": clients may ignore either kind", "remove either the alias or the service records (RFC 9460 2.4.1)")
 	}
 }
 

@@ -2,12 +2,14 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base32"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"time"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 )
 
@@ -16,7 +18,6 @@ const expiryWarning = 3 * day // seconds
 // tally merges many records into one finding, so that expired signatures are not reported thousands
 // of times.
 type tally struct {
-	rule  string
 	count int
 	first recID
 	when  time.Time // earliest expiration or inception time
@@ -29,17 +30,10 @@ func (t *tally) add(r recID) {
 }
 
 // reportTally adds one finding for the whole tally, positioned at the first affected record.
-func (c *checker) reportTally(t *tally, format string, remedy string) {
+func (c *checker) reportTally(rule string, t tally, noun, message, remedy string) {
 	if t.count > 0 {
-		c.at(t.rule, t.first, fmt.Sprintf(format, t.count, plural(t.count)), remedy)
+		c.at(rule, t.first, plain.Count(t.count, noun)+" "+message, remedy)
 	}
-}
-
-func plural(n int) string {
-	if n == 1 {
-		return ""
-	}
-	return "s"
 }
 
 // signatures checks a pre-signed zone. It does not verify signatures cryptographically.
@@ -47,25 +41,21 @@ func (c *checker) signatures() {
 	if c.apexNode.get(wire.TypeRRSIG) == nil || c.apexNode.get(wire.TypeDNSKEY) == nil {
 		return
 	}
-	s := &signing{
-		checker: c,
-		tags:    c.keyTags(),
-		expired: tally{rule: "rrsig-expired"}, expires: tally{rule: "rrsig-expires"}, future: tally{rule: "rrsig-future"},
-		foreign: tally{rule: "rrsig-key"}, bare: tally{rule: "rrset-unsigned"}, orphan: tally{rule: "rrsig-orphan"},
-	}
+	s := &signing{checker: c, tags: c.keyTags()}
 	for i := range c.z.names {
 		c.cur.load(c.z, nameID(i+1))
 		s.name(&c.cur)
 	}
 	const remedy = "re-sign the zone"
-	c.reportTally(&s.expired, "%d signature%s expired, the earliest on "+stamp(s.expired.when)+
+	c.reportTally("rrsig-expired", s.expired, "signature", "expired, the earliest on "+stamp(s.expired.when)+
 		": validating resolvers reject the covered records", remedy)
-	c.reportTally(&s.expires, "%d signature%s will expire within three days, the earliest on "+stamp(s.expires.when), remedy+" before then")
-	c.reportTally(&s.future, "%d signature%s not valid yet; the earliest becomes valid on "+stamp(s.future.when),
+	c.reportTally("rrsig-expires", s.expires, "signature", "will expire within three days, the earliest on "+stamp(s.expires.when),
+		remedy+" before then")
+	c.reportTally("rrsig-future", s.future, "signature", "not valid yet; the earliest becomes valid on "+stamp(s.future.when),
 		"check the clock on the signing machine")
-	c.reportTally(&s.foreign, "%d signature%s generated with a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
-	c.reportTally(&s.bare, "%d unsigned RRset%s in a signed zone: records were added after signing", remedy)
-	c.reportTally(&s.orphan, "%d signature%s for RRsets that do not exist: records were removed after signing", remedy)
+	c.reportTally("rrsig-key", s.foreign, "signature", "generated with a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
+	c.reportTally("rrset-unsigned", s.unsigned, "unsigned RRset", "in a signed zone: records were added after signing", remedy)
+	c.reportTally("rrsig-orphan", s.orphan, "signature", "for RRsets that do not exist: records were removed after signing", remedy)
 	c.nsecs()
 	c.nsec3s()
 }
@@ -75,8 +65,8 @@ func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 // signing collects the findings about a zone's signatures.
 type signing struct {
 	*checker
-	tags                                            map[uint16]bool
-	expired, expires, future, foreign, bare, orphan tally
+	tags                                                map[uint16]bool
+	expired, expires, future, foreign, unsigned, orphan tally
 }
 
 // name checks the RRSIG records at n and counts its unsigned RRsets.
@@ -105,7 +95,7 @@ func (s *signing) name(n *node) {
 			continue
 		}
 		if !signed[set.typ] {
-			s.bare.add(set.recs[0])
+			s.unsigned.add(set.recs[0])
 		}
 	}
 }
@@ -124,7 +114,7 @@ func (s *signing) signature(r recID, data []byte) {
 	if ahead := int32(inception - now); ahead > 0 {
 		s.future.timed(r, s.o.Now.Add(time.Duration(ahead)*time.Second))
 	}
-	if len(data) > 18 && !s.tags[binary.BigEndian.Uint16(data[16:])] {
+	if !s.tags[binary.BigEndian.Uint16(data[16:])] {
 		s.foreign.add(r)
 	}
 }
@@ -159,9 +149,7 @@ func (c *checker) nsecs() {
 		}
 		r := z.set(n, wire.TypeNSEC)
 		if r == 0 {
-			if without == 0 {
-				without = z.nm(n).first
-			}
+			without = cmp.Or(without, z.nm(n).first)
 			continue
 		}
 		total++
@@ -182,9 +170,7 @@ func (c *checker) nsec3s() {
 	total, first := 0, nameID(0)
 	for i := range z.names {
 		if n := nameID(i + 1); z.set(n, wire.TypeNSEC3) != 0 {
-			if total++; total == 1 {
-				first = n
-			}
+			total, first = total+1, cmp.Or(first, n)
 		}
 	}
 	if total == 0 {
@@ -209,7 +195,7 @@ func nextHash(data []byte) []byte {
 	if len(rest) <= int(rest[0]) {
 		return nil
 	}
-	return base32Hex(rest[1 : 1+int(rest[0])])
+	return bytes.ToLower(base32.HexEncoding.WithPadding(base32.NoPadding).AppendEncode(nil, rest[1:1+int(rest[0])]))
 }
 
 // walk checks that an NSEC or NSEC3 chain visits all of its records before returning to the start.
@@ -269,9 +255,4 @@ func typesOf(b []byte) map[wire.Type]bool {
 		b = b[2+int(b[1]):]
 	}
 	return out
-}
-
-// base32Hex encodes b as in RFC 4648 7, in lower case and without padding.
-func base32Hex(b []byte) []byte {
-	return bytes.ToLower([]byte(base32.HexEncoding.WithPadding(base32.NoPadding).EncodeToString(b)))
 }

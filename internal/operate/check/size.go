@@ -58,11 +58,7 @@ func (c *checker) unserved(n *node, recs []recID) bool {
 // compresses reports whether names in a type's RDATA are compressed (RFC 3597 4: only RFC 1035
 // types).
 func compresses(t wire.Type) bool {
-	switch t {
-	case wire.TypeNS, wire.TypeCNAME, wire.TypePTR, wire.TypeMX:
-		return true
-	}
-	return false
+	return t == wire.TypeNS || t == wire.TypeCNAME || t == wire.TypePTR || t == wire.TypeMX
 }
 
 // compressor computes the compressed size of names (RFC 1035 4.1.4).

@@ -25,7 +25,7 @@ type sender struct {
 
 // steeredSPF warns about the mechanisms a and mx if they refer to steered records. Receivers see
 // only the steered answer, so mail from the other hosts fails the check (RFC 7208 5.3, 5.4).
-func (t *zoneSet) steeredSPF(c *checker) {
+func (zs *zoneSet) steeredSPF(c *checker) {
 	for r := range c.z.all(wire.TypeTXT) {
 		spf, _ := wire.JoinText(c.z.data(r))
 		if !isSPF(spf) {
@@ -36,7 +36,7 @@ func (t *zoneSet) steeredSPF(c *checker) {
 		senders := make([][]sender, len(terms))
 		for i, term := range terms {
 			var nets []netip.Prefix
-			senders[i], nets = t.spfTerm(strings.TrimPrefix(term, "+"), c.z.owner(c.z.rec(r).owner))
+			senders[i], nets = zs.spfTerm(strings.TrimPrefix(term, "+"), c.z.owner(c.z.rec(r).owner))
 			allowed = append(allowed, nets...)
 		}
 		for i, list := range senders {
@@ -52,7 +52,7 @@ func (t *zoneSet) steeredSPF(c *checker) {
 }
 
 // spfTerm returns the senders of an a or mx mechanism, and the networks that a term always allows.
-func (t *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always []netip.Prefix) {
+func (zs *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always []netip.Prefix) {
 	spec, _, _ := strings.Cut(term, "/")
 	mechanism, arg, named := strings.Cut(spec, ":")
 	if a, err := netip.ParseAddr(arg); err == nil && (mechanism == "ip4" || mechanism == "ip6") {
@@ -67,7 +67,7 @@ func (t *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always [
 	if mechanism != "a" && mechanism != "mx" || owner == nil || strings.Contains(arg, "%") {
 		return nil, nil
 	}
-	senders = t.senders(owner, mechanism == "mx", false, map[string]bool{})
+	senders = zs.senders(owner, mechanism == "mx", false, map[string]bool{})
 	for _, s := range senders {
 		if !s.steered && s.addr.IsValid() {
 			always = append(always, netip.PrefixFrom(s.addr, s.addr.BitLen()))
@@ -77,8 +77,8 @@ func (t *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always [
 }
 
 // senders returns the addresses of a name or, if mx is set, of its mail exchangers.
-func (t *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (list []sender) {
-	c, k, n := t.resolve(name)
+func (zs *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (list []sender) {
+	c, k, n := zs.resolve(name)
 	mechanism := map[bool]string{false: "a:", true: "mx:"}[mx] + strings.TrimSuffix(text(name), ".")
 	if seen[mechanism] || len(seen) == maxChainWalk || k == missing || isRoot(name) {
 		return nil
@@ -91,7 +91,7 @@ func (t *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (
 		targets := c.aliasTargets(n)
 		steered = steered || slices.ContainsFunc(targets, func(to []byte) bool { return !bytes.Equal(to, targets[0]) })
 		for _, to := range targets {
-			list = append(list, t.senders(to, mx, steered, seen)...)
+			list = append(list, zs.senders(to, mx, steered, seen)...)
 		}
 		return list
 	}
@@ -103,7 +103,7 @@ func (t *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (
 		for _, data := range records {
 			a, _ := netip.AddrFromSlice(data)
 			if mx {
-				list = append(list, t.senders(wire.Target(typ, data), false, varies, seen)...)
+				list = append(list, zs.senders(wire.Target(typ, data), false, varies, seen)...)
 			} else {
 				list = append(list, sender{addr: a, steered: varies})
 			}

@@ -41,14 +41,14 @@ func aliasTargets(p *steer.Program, r *steer.Rule) []steertext.CNAME {
 }
 
 // steeredAliases checks the hosts of cname= and pool= like those of ordinary CNAMEs.
-func (t *zoneSet) steeredAliases(c *checker) {
+func (zs *zoneSet) steeredAliases(c *checker) {
 	for _, r := range c.steering.program.Rules() {
 		tag := "cname"
 		if len(r.Spec.Pool) > 0 {
 			tag = "pool"
 		}
 		for _, to := range aliasTargets(c.steering.program, r) {
-			message, remedy := t.aliasDefect(c, slices.Concat(r.Owner, c.z.apex), to)
+			message, remedy := zs.aliasDefect(c, slices.Concat(r.Owner, c.z.apex), to)
 			if message == "" {
 				continue
 			}
@@ -61,9 +61,9 @@ func (t *zoneSet) steeredAliases(c *checker) {
 	}
 }
 
-func (t *zoneSet) aliasDefect(c *checker, owner []byte, to steertext.CNAME) (message, remedy string) {
+func (zs *zoneSet) aliasDefect(c *checker, owner []byte, to steertext.CNAME) (message, remedy string) {
 	target := []byte(to.Target)
-	switch other, k, n := t.resolve(target); {
+	switch other, k, n := zs.resolve(target); {
 	case looksLikeAddress(target, c.z.apex):
 		return "looks like an IP address", "use a hostname that has an A or AAAA record"
 	case k == missing:
@@ -72,15 +72,15 @@ func (t *zoneSet) aliasDefect(c *checker, owner []byte, to steertext.CNAME) (mes
 		return "has no records that clients can see", "add records to that name, or correct the tag"
 	case other == c && k == wildcard && c.repeatsApex(target):
 		return "contains the zone name twice", c.suggestDotOr(target, k, "")
-	case t.leadsTo(target, owner, map[string]bool{}):
+	case zs.leadsTo(target, owner, map[string]bool{}):
 		return "leads back to " + text(owner), "use a name outside the loop"
 	}
 	return "", ""
 }
 
 // leadsTo reports whether any chain of ordinary and steered CNAMEs leads from name to owner.
-func (t *zoneSet) leadsTo(name, owner []byte, seen map[string]bool) bool {
-	c, k, n := t.resolve(name)
+func (zs *zoneSet) leadsTo(name, owner []byte, seen map[string]bool) bool {
+	c, k, n := zs.resolve(name)
 	if !k.found() || !n.HasCNAME() {
 		return false
 	}
@@ -89,5 +89,5 @@ func (t *zoneSet) leadsTo(name, owner []byte, seen map[string]bool) bool {
 		return same(at, owner)
 	}
 	seen[string(at)] = true
-	return slices.ContainsFunc(c.aliasTargets(n), func(next []byte) bool { return t.leadsTo(next, owner, seen) })
+	return slices.ContainsFunc(c.aliasTargets(n), func(next []byte) bool { return zs.leadsTo(next, owner, seen) })
 }

@@ -3,9 +3,7 @@ package check
 import (
 	"bytes"
 	"net/netip"
-	"runtime"
 	"slices"
-	"sync"
 
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
@@ -35,46 +33,37 @@ type steering struct {
 }
 
 // steer compiles the steering records of all zones in parallel, as the server would.
-func (t *zoneSet) steer(checks []*checker, o *Options) {
+func (zs *zoneSet) steer(checks []*checker, o *Options) {
 	for _, c := range checks {
-		t.expandAliases(c)
+		zs.expandAliases(c)
 	}
-	next := make(chan *checker)
-	var wg sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(checks)) {
-		wg.Go(func() {
-			for c := range next {
-				c.compileSteering(t, o)
+	inParallel(len(checks), func(next <-chan int) {
+		for i := range next {
+			if c := checks[i]; c.zone != nil {
+				c.compileSteering(zs, o)
 			}
-		})
-	}
-	for _, c := range checks {
-		if c.zone != nil {
-			next <- c
 		}
-	}
-	close(next)
-	wg.Wait()
-	t.unused(checks)
+	})
+	zs.unused(checks)
 	if !slices.ContainsFunc(checks, func(c *checker) bool { return c.steering.hasPolicies }) {
 		return
 	}
-	t.idle(checks)
+	zs.idle(checks)
 	for _, c := range checks {
-		if t.zones[string(c.z.apex)] != c || c.broken {
+		if zs.zones[string(c.z.apex)] != c || c.broken {
 			continue
 		}
-		t.steeredSPF(c)
+		zs.steeredSPF(c)
 		if c.steering.hasPolicies {
-			t.steeredAliases(c)
-			t.plainSecondaries(c)
+			zs.steeredAliases(c)
+			zs.plainSecondaries(c)
 			olderSecondaries(c)
 		}
 	}
 }
 
 // idle warns about tags of sites and nodes that no policy in any zone uses.
-func (t *zoneSet) idle(checks []*checker) {
+func (zs *zoneSet) idle(checks []*checker) {
 	var idle advice.IdleDeclarations
 	for _, c := range checks {
 		if c.steering.program != nil {
@@ -82,7 +71,7 @@ func (t *zoneSet) idle(checks []*checker) {
 		}
 	}
 	for _, p := range idle.Problems() {
-		if c := t.zoneOf(p.Owner); c != nil && !c.steering.incomplete && !c.refused {
+		if c := zs.zoneOf(p.Owner); c != nil && !c.steering.incomplete && !c.refused {
 			p.Data = c.firstText(p.Owner)
 			c.addSteeringProblem(p)
 		}
@@ -97,11 +86,11 @@ func (c *checker) firstText(name []byte) []byte {
 	return nil
 }
 
-func (c *checker) compileSteering(t *zoneSet, o *Options) {
+func (c *checker) compileSteering(zs *zoneSet, o *Options) {
 	s := steering{incomplete: c.broken || c.aliasUse.failed}
 	program, problems := steer.Compile(c.zone, steer.Options{
 		Rankings: o.Rankings, Advise: advice.Check, Dynamic: o.Dynamic != nil && o.Dynamic(wire.NameString(c.zone.Apex())),
-		With: func(apex []byte) *zone.Zone { return t.with(c, &s, apex, o) },
+		With: func(apex []byte) *zone.Zone { return zs.with(c, &s, apex, o) },
 	})
 	for i := range problems {
 		p := &problems[i]
@@ -140,8 +129,8 @@ func (c *checker) entries(p *steer.Program, known map[string]bool) {
 }
 
 // with returns the zone that a with= tag refers to.
-func (t *zoneSet) with(c *checker, s *steering, apex []byte, o *Options) *zone.Zone {
-	other := t.zones[string(apex)]
+func (zs *zoneSet) with(c *checker, s *steering, apex []byte, o *Options) *zone.Zone {
+	other := zs.zones[string(apex)]
 	switch {
 	case other == nil && o.AllZones:
 		return nil // the compiler reports this as an error
@@ -155,7 +144,7 @@ func (t *zoneSet) with(c *checker, s *steering, apex []byte, o *Options) *zone.Z
 		return other.zone
 	}
 	// Substitute an empty zone so that compilation can continue.
-	return t.blank
+	return zs.blank
 }
 
 // blankZone returns a zone with only an SOA and an NS record.
@@ -198,11 +187,8 @@ func (c *checker) addSteeringProblem(p *steer.Problem) {
 // ownRecord returns the record that a problem refers to, or 0 if it is a hidden steering record or
 // is not found.
 func (c *checker) ownRecord(p *steer.Problem) recID {
-	if c.places.Knows(p.Owner) {
-		return 0
-	}
 	n := c.z.find(p.Owner)
-	if n == 0 {
+	if n == 0 || c.places.Knows(p.Owner) {
 		return 0
 	}
 	r := c.z.nm(n).first
@@ -241,7 +227,7 @@ func (s *steering) note(p *steer.Program) {
 // unused warns about sites, nodes and checks that no zone uses. A zone without policies is skipped
 // unless a checked zone imports from it, because it may be imported by zones that are not being
 // checked.
-func (t *zoneSet) unused(checks []*checker) {
+func (zs *zoneSet) unused(checks []*checker) {
 	imported, importedFrom := map[string]bool{}, map[string]bool{}
 	for _, c := range checks {
 		for _, name := range c.steering.imports {

@@ -115,15 +115,10 @@ func (c *checker) rejectAddress(r recID, target []byte, what string) bool {
 // hostTarget checks that a target is a valid hostname.
 func (c *checker) hostTarget(r recID, target []byte, what string) {
 	p := c.z.rec(r)
-	good := isHostName(target) && !(isRoot(target) && p.typ == wire.TypeNS)
-	switch p.typ {
-	case wire.TypeNS, wire.TypeMX, wire.TypeSRV:
-	case wire.TypePTR:
-		good = good || !inReverse(c.z.owner(p.owner))
-	default:
-		return // RFC 9460 2.3: an SVCB target need not be a hostname
-	}
-	if good {
+	// RFC 9460 2.3: an SVCB target need not be a hostname.
+	needsHost := p.typ == wire.TypeNS || p.typ == wire.TypeMX || p.typ == wire.TypeSRV ||
+		p.typ == wire.TypePTR && inReverse(c.z.owner(p.owner))
+	if !needsHost || isHostName(target) && !(isRoot(target) && p.typ == wire.TypeNS) {
 		return
 	}
 	c.at("target-name", r, "the "+what+" "+text(target)+" is not a valid hostname",
@@ -171,7 +166,7 @@ func (c *checker) alias(n *node, r recID) {
 			break
 		}
 		if same(z.nameOf(next), n.owner) {
-			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point the CNAME to a name outside the loop")
+			c.at("cname-loop", r, "the CNAME points back to itself"+afterHops(steps), "point the CNAME to a name outside the loop")
 			return
 		}
 		if steps == maxChainWalk {
@@ -191,7 +186,7 @@ func (c *checker) alias(n *node, r recID) {
 	}
 }
 
-func after(steps int) string {
+func afterHops(steps int) string {
 	if steps == 1 {
 		return ""
 	}

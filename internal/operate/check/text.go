@@ -74,12 +74,10 @@ func (c *checker) dkim(r recID, record string) {
 	if !ok && tags["v"] != "DKIM1" || key == "" && ok {
 		return // not a DKIM record, or a revoked key
 	}
-	defect := keyDefect(tags["k"], key)
-	if defect == "" {
-		return
+	if defect := keyDefect(tags["k"], key); defect != "" {
+		c.at("dkim-key", r, "the DKIM key is malformed: "+defect,
+			"republish the complete key, split into consecutive strings of at most 255 bytes")
 	}
-	c.at("dkim-key", r, "the DKIM key is malformed: "+defect,
-		"republish the complete key, split into consecutive strings of at most 255 bytes")
 }
 
 // keyDefect describes the defect in a public key. It returns "" if the key is valid or of an

@@ -10,12 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/geo/place"
+	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -61,7 +61,7 @@ type Input struct {
 	Now     time.Time
 }
 
-func (w *Input) refused(t *steer.Target) bool { return t.Host == "" && w.Refused(t.Addr, t.Own) }
+func (in *Input) refused(t *steer.Target) bool { return t.Host == "" && in.Refused(t.Addr, t.Own) }
 
 // maxNamed is the maximum number of names listed in an error.
 const maxNamed = 8
@@ -69,23 +69,18 @@ const maxNamed = 8
 // unknown returns the error for a site that no policy uses.
 func (s *Site) unknown(w *world.World) error {
 	var elsewhere, all []string
-	w.Zones.Each(func(z *world.Served) bool {
+	for z := range w.Zones.Each {
 		if z.Steering == nil {
-			return true
+			continue
 		}
-		for i := range z.Steering.Sites {
-			x := &z.Steering.Sites[i]
-			if x.Name == s.Name && !slices.Contains(elsewhere, x.Zone) {
+		for _, x := range z.Steering.Sites {
+			if x.Name == s.Name {
 				elsewhere = append(elsewhere, x.Zone)
 			}
-			if text := x.Name + " (" + x.Zone + ")"; !slices.Contains(all, text) {
-				all = append(all, text)
-			}
+			all = append(all, x.Name+" ("+x.Zone+")")
 		}
-		return true
-	})
-	slices.Sort(elsewhere)
-	slices.Sort(all)
+	}
+	elsewhere, all = forecast.Distinct(elsewhere), forecast.Distinct(all)
 	switch {
 	case len(elsewhere) > 0:
 		return fmt.Errorf("site %q not found in the steering policies for zone %s; it is declared in %s",

@@ -362,7 +362,7 @@ func TestPlanLog(t *testing.T) {
 	}
 	o := options(t, w, table)
 	var err error
-	if o.Log, err = querylog.ReadLog(strings.NewReader(text.String()), "log"); err != nil {
+	if o.Log, err = querylog.Keep(nil).ReadLog(strings.NewReader(text.String()), "log"); err != nil {
 		t.Fatal(err)
 	}
 	p, err := Make(o)
@@ -419,7 +419,7 @@ func TestPlanMany(t *testing.T) {
 		if sum := p.Sites[0].After + p.Sites[1].After; p.Sites[0].Site != "nyc" || sum < 99.9 || sum > 100.1 {
 			t.Errorf("the loads are %+v, want nyc first and a total of 100 %%", p.Sites)
 		}
-		if o.Log, err = querylog.ReadLog(strings.NewReader(log.String()), "log"); err != nil {
+		if o.Log, err = querylog.Keep(nil).ReadLog(strings.NewReader(log.String()), "log"); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -29,10 +29,10 @@ type lost struct {
 	how  FailureMode
 	// nodes records whether each target known at the start is part of the outage. Targets added
 	// later are matched against nets by longest prefix.
-	nodes map[string]bool
-	nets  []siteNet
-	over  chan struct{} // closed when the outage ends
-	kept  atomic.Uint64 // number of intercepted probes
+	nodes       map[string]bool
+	nets        []siteNet
+	over        chan struct{} // closed when the outage ends
+	intercepted atomic.Uint64 // number of probes
 }
 
 type siteNet struct {
@@ -40,7 +40,7 @@ type siteNet struct {
 	lost   bool
 }
 
-func (l *lost) holds(node string) bool {
+func (l *lost) covers(node string) bool {
 	if away, known := l.nodes[node]; known {
 		return away
 	}
@@ -57,14 +57,14 @@ func (l *lost) holds(node string) bool {
 // Lost reports whether a node can't be reached because of a drill.
 func (l *Loss) Lost(node string) bool {
 	now := l.now.Load()
-	return now != nil && now.holds(node)
+	return now != nil && now.covers(node)
 }
 
 // Touched reports whether a node's health state may still reflect a current or past drill. Such
 // states must not be persisted.
 func (l *Loss) Touched(node string) bool {
 	x := l.before.Load()
-	return x != nil && x.holds(node)
+	return x != nil && x.covers(node)
 }
 
 // Result is the simulated result of an intercepted probe.
@@ -79,10 +79,10 @@ type Result struct {
 // would, so ctx must carry the probe's timeout.
 func (l *Loss) Intercept(ctx context.Context, node string) (r Result, lost bool) {
 	now := l.now.Load()
-	if now == nil || !now.holds(node) {
+	if now == nil || !now.covers(node) {
 		return r, false
 	}
-	now.kept.Add(1)
+	now.intercepted.Add(1)
 	r.Reason = "drill: " + now.site + " is lost"
 	if now.how == HowTimeout {
 		select {

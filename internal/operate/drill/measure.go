@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
 
@@ -38,7 +36,7 @@ const (
 // watch holds the measurements for one name and type.
 type watch struct {
 	plan    *Name
-	x       *subject
+	subject *subject
 	clients []steer.Client
 	// known maps each record's RDATA to its site.
 	known  map[string]origin
@@ -61,7 +59,7 @@ type origin struct {
 
 func newWatch(n *Name) *watch {
 	w := &watch{
-		plan: n, x: n.x, known: map[string]origin{}, recent: map[string]uint64{}, draws: fewDraws,
+		plan: n, subject: n.subject, known: map[string]origin{}, recent: map[string]uint64{}, draws: fewDraws,
 		firstOut: -1, gone: -1, firstBack: -1, back: -1,
 	}
 	for i := range w.counts {
@@ -78,21 +76,15 @@ func newWatch(n *Name) *watch {
 	if len(w.clients) == 0 {
 		w.clients, w.draws = []steer.Client{{V4: true}}, manyDraws
 	}
-	records, _ := w.x.records()
-	if w.x.rule.Kind() == steer.Aliases {
-		records = nil
-		for _, m := range w.x.Before.Members(w.x.rule, wire.TypeCNAME) {
-			records = wire.AppendRecord(records, m.WireHost())
+	set := slices.Collect(wire.Records(w.subject.set().Records))
+	if w.subject.rule.Kind() == steer.Aliases {
+		set = nil
+		for _, m := range w.subject.Before.Members(w.subject.rule, wire.TypeCNAME) {
+			set = append(set, m.WireHost())
 		}
 	}
-	for i := 0; i < len(w.x.fates); i++ {
-		data, rest, ok := wire.NextRecord(records)
-		if !ok {
-			break
-		}
-		records = rest
-		f := &w.x.fates[i]
-		w.known[string(data)] = origin{w.x.siteName(f.Site), f.Noticed}
+	for i, f := range w.subject.fates[:min(len(w.subject.fates), len(set))] {
+		w.known[string(set[i])] = origin{w.subject.siteName(f.Site), f.Noticed}
 	}
 	w.leaves = n.Then == "" && n.After.Live > 0
 	return w
@@ -101,10 +93,9 @@ func newWatch(n *Name) *watch {
 // answersOf returns the counts per site in descending order.
 func answersOf(counts map[string]uint64) []Answers {
 	out := []Answers{}
-	for site, n := range counts {
-		out = append(out, Answers{site, n})
+	for _, site := range heaviest(counts) {
+		out = append(out, Answers{site, counts[site]})
 	}
-	slices.SortFunc(out, func(a, b Answers) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Site, b.Site)) })
 	return out
 }
 
@@ -121,10 +112,8 @@ type sampler struct {
 
 func newSampler(p *Plan) *sampler {
 	s := &sampler{reply: wire.NewReply(), chooser: steer.NewChooser()}
-	for i := range p.Names {
-		if len(s.watches) < MaxWatched {
-			s.watches = append(s.watches, newWatch(&p.Names[i]))
-		}
+	for i := range min(len(p.Names), MaxWatched) {
+		s.watches = append(s.watches, newWatch(&p.Names[i]))
 	}
 	return s
 }
@@ -138,89 +127,78 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 	}
 	s.last, s.lastAt = w, now
 	for _, x := range s.watches {
-		leads := false
+		atLostSite := false
 		for i := range x.draws * len(x.clients) {
-			leads = s.ask(w, x, &x.clients[i/x.draws], ph) || leads
+			atLostSite = s.ask(w, x, &x.clients[i/x.draws], ph) || atLostSite
 		}
-		x.note(leads, since, ph)
+		x.note(atLostSite, since, ph)
 		if fresh || since == 0 {
 			x.noteLive(s.live(w, x), since, ph)
 		}
 	}
 }
 
-// note updates the times at which the site left the answers and returned to them. leads is true if
+// note updates the times at which the site left the answers and returned to them. atLostSite is true if
 // the current sample included the site.
-func (x *watch) note(leads bool, since time.Duration, ph phase) {
+func (w *watch) note(atLostSite bool, since time.Duration, ph phase) {
 	switch {
-	case ph == during && leads:
-		x.gone = -1
-	case ph == during && x.gone < 0:
-		x.gone = since
-	case ph == after && leads && x.firstBack < 0:
-		x.firstBack = since
+	case ph == during && atLostSite:
+		w.gone = -1
+	case ph == during && w.gone < 0:
+		w.gone = since
+	case ph == after && atLostSite && w.firstBack < 0:
+		w.firstBack = since
 	}
 }
 
 // noteLive records when the live record count first drops and when it recovers.
-func (x *watch) noteLive(live int, since time.Duration, ph phase) {
+func (w *watch) noteLive(live int, since time.Duration, ph phase) {
 	switch {
-	case ph == during && live < x.plan.Before.Live && x.firstOut < 0:
-		x.firstOut = since
-	case ph == after && live < x.plan.Before.Live:
-		x.back = -1
-	case ph == after && x.back < 0:
-		x.back = since
+	case ph == during && live < w.plan.Before.Live && w.firstOut < 0:
+		w.firstOut = since
+	case ph == after && live < w.plan.Before.Live:
+		w.back = -1
+	case ph == after && w.back < 0:
+		w.back = since
 	}
 }
 
 // live returns a name's number of live records, according to the steering code.
 func (s *sampler) live(w *world.World, x *watch) int {
-	z := w.Zones.Get(x.x.Zone.Apex())
+	z := w.Zones.Get(x.subject.Zone.Apex())
 	if z == nil || z.Steering == nil || z.Zone == nil {
 		return 0
 	}
-	rel := x.x.rule.Owner
-	r := z.Steering.Find(z.Zone.Hash(rel), rel, x.x.typ)
+	rel := x.subject.rule.Owner
+	r := z.Steering.Find(z.Zone.Hash(rel), rel, x.subject.typ)
 	if r == nil {
 		return 0
 	}
-	for _, c := range report.CensusOf(z.Steering, r, w.Verdicts, s.chooser) {
-		if c.Type == x.x.typ {
-			return c.Live
-		}
-	}
-	return 0
+	return censusOf(steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, r, x.subject.typ, s.chooser).Live
 }
 
 // ask resolves one client's query, counts the first record and reports whether any record points to
 // the lost site.
-func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (leads bool) {
-	if !s.query.SetQuestion(x.x.owner, x.x.typ, wire.ClassIN) {
+func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (atLostSite bool) {
+	if !s.query.SetQuestion(x.subject.owner, x.subject.typ, wire.ClassIN) {
 		return false
 	}
 	s.resolver.Resolve(w, &s.query, resolver.Request{Source: *c, Draw: rand.Uint64()}, s.reply)
-	first := true
+	first := noData
 	for i := range s.reply.Answer {
-		set := &s.reply.Answer[i]
-		if set.Type != x.x.typ {
-			continue
+		if set := &s.reply.Answer[i]; set.Type == x.subject.typ {
+			each(set, func(data []byte) {
+				o := x.known[string(data)]
+				atLostSite = atLostSite || o.lost
+				if first == noData {
+					first = o.site
+				}
+			})
 		}
-		each(set, func(data []byte) {
-			o := x.known[string(data)]
-			leads = leads || o.lost
-			if first {
-				x.counts[ph][o.site]++
-				x.recent[o.site]++
-				first = false
-			}
-		})
 	}
-	if first {
-		x.counts[ph][noData]++
-		x.recent[noData]++
-	}
-	return leads
+	x.counts[ph][first]++
+	x.recent[first]++
+	return atLostSite
 }
 
 // noData is the placeholder site name under which empty answers are counted.
@@ -228,10 +206,7 @@ const noData = "no data"
 
 // each calls f with each record's data, in answer order.
 func each(set *wire.Set, f func(data []byte)) {
-	var list [][]byte
-	for data := range wire.Records(set.Records) {
-		list = append(list, data)
-	}
+	list := slices.Collect(wire.Records(set.Records))
 	if set.Pick == nil {
 		for i := range list {
 			f(list[(set.First+i)%len(list)])
@@ -274,7 +249,7 @@ func (s *sampler) progress() (names, gone, back int) {
 }
 
 // judged reports whether the name is expected to fail over within a deadline.
-func (x *watch) judged() bool { return x.leaves && x.plan.Converge.Server > 0 }
+func (w *watch) judged() bool { return w.leaves && w.plan.Converge.Server > 0 }
 
 // allRecovered reports whether every name has as many live records as before the drill.
 func (s *sampler) allRecovered() bool {
@@ -283,22 +258,22 @@ func (s *sampler) allRecovered() bool {
 
 // result summarises the measurements for one name and decides whether it failed over in time.
 // lasted is the duration of the outage.
-func (x *watch) result(lasted time.Duration) Measured {
-	n := x.plan
+func (w *watch) result(lasted time.Duration) Measured {
+	n := w.plan
 	promise := time.Duration(n.Converge.Server * float64(time.Second))
 	m := Measured{
 		Zone: n.Zone, Name: n.Name, Type: n.Type, Promise: millis(promise),
-		FirstOut: millisOf(x.firstOut), Gone: millisOf(x.gone), FirstBack: millisOf(x.firstBack), Back: millisOf(x.back),
-		Before: answersOf(x.counts[before]), During: answersOf(x.counts[during]), After: answersOf(x.counts[after]),
+		FirstOut: millisOf(w.firstOut), Gone: millisOf(w.gone), FirstBack: millisOf(w.firstBack), Back: millisOf(w.back),
+		Before: answersOf(w.counts[before]), During: answersOf(w.counts[during]), After: answersOf(w.counts[after]),
 	}
 	switch {
 	case n.Converge.Server == 0:
 		m.Verdict, m.Why = NotJudged, "no health check covers this name's records at the site"
-	case !x.leaves:
+	case !w.leaves:
 		m.Verdict, m.Why = NotJudged, "no other node is live: "+n.Then
-	case x.gone >= 0 && x.gone <= promise:
+	case w.gone >= 0 && w.gone <= promise:
 		m.Verdict = Held
-	case x.gone < 0 && lasted < promise:
+	case w.gone < 0 && lasted < promise:
 		m.Verdict, m.Why = NotJudged, "the drill ended before the failover deadline"
 	default:
 		m.Verdict = Broken
@@ -312,6 +287,5 @@ func millisOf(d time.Duration) *float64 {
 	if d < 0 {
 		return nil
 	}
-	ms := millis(d)
-	return &ms
+	return new(millis(d))
 }

@@ -35,10 +35,7 @@ type SiteShare struct {
 func (o *Outcome) String() string {
 	var parts []string
 	for _, s := range o.Sites {
-		name := s.Site
-		if name == "" {
-			name = "no site"
-		}
+		name := cmp.Or(s.Site, "no site")
 		if len(o.Sites) > 1 {
 			name = fmt.Sprintf("%s %.0f%%", name, s.Percent)
 		}
@@ -165,12 +162,9 @@ func boolToInt(yes bool) int {
 }
 
 // heaviest returns the keys by descending weight.
-func heaviest(weights map[string]float64) []string {
+func heaviest[W cmp.Ordered](weights map[string]W) []string {
 	return slices.SortedFunc(maps.Keys(weights), func(a, b string) int {
-		if order := cmp.Compare(weights[b], weights[a]); order != 0 {
-			return order
-		}
-		return cmp.Compare(a, b)
+		return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b))
 	})
 }
 

@@ -84,7 +84,7 @@ type Name struct {
 	Moves    []Move   `json:"moves"`
 	Converge Converge `json:"converge"`
 
-	x *subject
+	subject *subject
 }
 
 // Count holds the number of records available for a name.
@@ -224,19 +224,15 @@ func (p *planner) names(subjects []*subject) {
 	for i, x := range subjects {
 		list[i] = p.name(x)
 	}
-	order := make([]int, len(list))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(list[a].rank(), list[b].rank()) })
+	slices.SortStableFunc(list, func(a, b Name) int { return cmp.Compare(a.rank(), b.rank()) })
 	asks := 0 // number of names that count towards site load
-	for _, i := range order[:min(len(order), MaxNames)] {
-		if subjects[i].rule.Kind() != steer.Targets {
+	for i := range min(len(list), MaxNames) {
+		if list[i].subject.rule.Kind() != steer.Targets {
 			asks++
 		}
 	}
-	for n, i := range order {
-		x, one := subjects[i], &list[i]
+	for n := range list {
+		x, one := list[n].subject, &list[n]
 		p.count(one)
 		switch {
 		case x.rule.Kind() == steer.Targets:
@@ -298,7 +294,7 @@ func (p *planner) count(n *Name) {
 	if n.Unnoticed > 0 {
 		p.plan.Unnoticed++
 	}
-	if !n.Lost && n.Unnoticed > 0 && !slices.ContainsFunc(n.x.fates, func(f forecast.Fate) bool { return !f.Away || f.Remains }) {
+	if !n.Lost && n.Unnoticed > 0 && !slices.ContainsFunc(n.subject.fates, func(f forecast.Fate) bool { return !f.Away || f.Remains }) {
 		p.plan.Unreachable++
 	}
 	if n.Converge.Total > p.plan.Worst.Total {
@@ -308,9 +304,9 @@ func (p *planner) count(n *Name) {
 
 // name builds the forecast for one steered name, except for the per-client results in Moves.
 func (p *planner) name(x *subject) Name {
-	before, after := x.census(p.chooser)
+	before, after := censusOf(x.Before, x.rule, x.typ, p.chooser), censusOf(x.After, x.rule, x.typ, p.chooser)
 	n := Name{
-		x: x, Zone: wire.NameString(x.Zone.Apex()), Name: x.name(), Type: wire.TypeString(x.typ), Policy: x.rule.PolicyName(),
+		subject: x, Zone: wire.NameString(x.Zone.Apex()), Name: x.name(), Type: wire.TypeString(x.typ), Policy: x.rule.PolicyName(),
 		Before: countOf(&before), After: countOf(&after), Moves: []Move{},
 	}
 	n.At, n.Unnoticed = x.at()
@@ -356,8 +352,7 @@ func (x *subject) converge(name string) Converge {
 	if within == 0 {
 		return c
 	}
-	_, ttl := x.records()
-	c.Server, c.TTL = within.Seconds(), x.rule.TTL(ttl, false)
+	c.Server, c.TTL = within.Seconds(), x.rule.TTL(x.set().TTL, false)
 	c.Total = c.Server + float64(c.TTL)
 	return c
 }
@@ -401,19 +396,11 @@ type loadKey struct{ site, zone string }
 func (l loads) add(x *subject, moves []Move, weight float64) {
 	for i := range moves {
 		m := &moves[i]
-		for _, side := range [...]struct {
-			o     *Outcome
-			after bool
-		}{{&m.From, false}, {&m.To, true}} {
-			for site, share := range side.o.shares {
-				part := weight * m.Percent / 100 * share
-				one := l.at(x, site)
-				if side.after {
-					one.After += part
-				} else {
-					one.Before += part
-				}
-			}
+		for site, share := range m.From.shares {
+			l.at(x, site).Before += weight * m.Percent / 100 * share
+		}
+		for site, share := range m.To.shares {
+			l.at(x, site).After += weight * m.Percent / 100 * share
 		}
 	}
 }

@@ -60,9 +60,9 @@ type Runner struct {
 	loss   *Loss
 	server Server
 
-	mu     sync.Mutex
-	now    *drill // the running drill, or nil
-	closed string // reason for refusing new drills; empty until Close
+	mu      sync.Mutex
+	current *drill // the running drill, or nil
+	closed  string // reason for refusing new drills; empty until Close
 }
 
 type drill struct {
@@ -95,10 +95,10 @@ func (r *Runner) input() Input {
 func (r *Runner) Now() (State, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.now == nil {
+	if r.current == nil {
 		return State{}, false
 	}
-	return r.now.state, true
+	return r.current.state, true
 }
 
 // Stop ends the running drill and returns its state, or false if none is running. The final report
@@ -106,14 +106,14 @@ func (r *Runner) Now() (State, bool) {
 func (r *Runner) Stop(why string) (State, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.now == nil {
+	if r.current == nil {
 		return State{}, false
 	}
 	select {
-	case r.now.stop <- why:
+	case r.current.stop <- why:
 	default: // already stopping
 	}
-	return r.now.state, true
+	return r.current.state, true
 }
 
 // Close ends the running drill without waiting for recovery, and refuses new drills.
@@ -139,8 +139,7 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 	if err := o.check(); err != nil {
 		return err
 	}
-	whence := r.input()
-	scene, err := newScene(&whence, o.Site, false)
+	scene, err := newScene(new(r.input()), o.Site, false)
 	if err != nil {
 		return err
 	}
@@ -173,8 +172,8 @@ func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
 	switch {
 	case r.closed != "":
 		return errors.New("cannot start a drill: " + r.closed)
-	case r.now != nil:
-		return fmt.Errorf("a drill is already running for site %s; end it with geodns drill stop", r.now.state.Site)
+	case r.current != nil:
+		return fmt.Errorf("a drill is already running for site %s; end it with geodns drill stop", r.current.state.Site)
 	}
 	for range sampleEvery / lookEvery {
 		d.last = nil // force a fresh sample
@@ -185,7 +184,7 @@ func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
 	if !r.loss.begin(x) {
 		return errors.New("a drill is already running")
 	}
-	r.now = d
+	r.current = d
 	r.server.Log.Warn("drill started: simulating probe failures for the site", "event", "drill-started",
 		"site", d.state.Site, "how", string(d.state.How),
 		"until", d.state.Until.UTC().Format(time.RFC3339), "targets", d.plan.Targets)
@@ -196,11 +195,11 @@ func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
 // it.
 func (r *Runner) follow(ctx context.Context, d *drill, x *lost, emit func(Event) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var going sync.WaitGroup
-	defer going.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	defer cancel()
 	begun := d.state
-	going.Go(func() {
+	running.Go(func() {
 		defer close(d.events)
 		r.execute(ctx, d, x)
 	})
@@ -227,16 +226,16 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 	d.state.Over = true
 	r.mu.Unlock()
 	r.server.Log.Warn("drill ended: probes resumed", "event", "drill-ended", "site", d.state.Site, "why", end,
-		"lasted", ended.Sub(d.state.Since).Round(time.Millisecond).String(), "probes-not-sent", x.kept.Load())
+		"lasted", ended.Sub(d.state.Since).Round(time.Millisecond).String(), "probes-not-sent", x.intercepted.Load())
 	d.last = nil
 	r.phase(ctx, d, after, ended.Add(d.recoveryTimeout()))
-	report := d.report(ended, end, x.kept.Load())
+	report := d.report(ended, end, x.intercepted.Load())
 	if report.Back {
 		r.loss.forget()
 	}
 	r.server.Log.Info("drill evaluated", "event", "drill-evaluated", "site", d.state.Site, "held", report.Held, "back", report.Back)
 	r.mu.Lock()
-	r.now = nil
+	r.current = nil
 	r.mu.Unlock()
 	d.events <- Event{Report: report}
 }
@@ -286,11 +285,11 @@ func (d *drill) emit(since, left time.Duration, ph phase, perSecond float64) {
 // recoveryTimeout returns the worst-case recovery time, assuming maximum flap damping.
 func (d *drill) recoveryTimeout() (most time.Duration) {
 	for _, w := range d.watches {
-		for i, away := range w.x.Unreachable.Targets {
+		for i, away := range w.subject.Unreachable.Targets {
 			if !away {
 				continue
 			}
-			c := &w.x.Before.Checks[w.x.Before.Targets[i].Check]
+			c := &w.subject.Before.Checks[w.subject.Before.Targets[i].Check]
 			most = max(most, time.Duration(c.Rise)<<4*c.Every+c.Timeout+time.Second)
 		}
 	}

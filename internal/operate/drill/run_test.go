@@ -71,7 +71,7 @@ func TestLoss(t *testing.T) {
 		if _, lost, took := meets(known); !lost || took != 0 {
 			t.Errorf("with HowRefused, lost = %t after %v; want true at once", lost, took)
 		}
-		if n := x.kept.Load(); n != 4 {
+		if n := x.intercepted.Load(); n != 4 {
 			t.Errorf("%d probes were not sent, want 4", n)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/geo/place"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
@@ -32,7 +33,9 @@ func newScene(in *Input, site Site, all bool) (*scene, error) {
 		}
 		affected := slices.ContainsFunc(z.Steering.Sites, site.covers)
 		if !affected && !all {
-			s.unaffected += countTypes(z.Steering.Program)
+			for _, r := range z.Steering.Rules() {
+				s.unaffected += len(r.TypeList())
+			}
 			continue
 		}
 		st := s.after.Scene(z)
@@ -48,13 +51,6 @@ func newScene(in *Input, site Site, all bool) (*scene, error) {
 	return s, nil
 }
 
-func countTypes(p *steer.Program) (n int) {
-	for _, r := range p.Rules() {
-		n += len(r.TypeList())
-	}
-	return n
-}
-
 // subject is a steered RRset for which a forecast is made.
 type subject struct {
 	*forecast.Scene
@@ -65,10 +61,7 @@ type subject struct {
 }
 
 func newSubject(st *forecast.Scene, r *steer.Rule, t wire.Type) *subject {
-	return &subject{
-		Scene: st, rule: r, typ: t, fates: st.Fates(r, t),
-		owner: append(slices.Clone(r.Owner), st.Zone.Apex()...),
-	}
+	return &subject{Scene: st, rule: r, typ: t, fates: st.Fates(r, t), owner: slices.Concat(r.Owner, st.Zone.Apex())}
 }
 
 func (x *subject) name() string { return wire.NameString(x.owner) }
@@ -89,20 +82,15 @@ func (x *subject) at() (away, unnoticed int) {
 
 // touched reports whether the outage affects the name.
 func (x *subject) touched() bool {
-	away, _ := x.at()
-	return away > 0 || slices.ContainsFunc(x.fates, func(f forecast.Fate) bool { return f.Noticed })
+	return slices.ContainsFunc(x.fates, func(f forecast.Fate) bool { return f.Away || f.Noticed })
 }
 
-func (x *subject) records() (records []byte, ttl uint32) {
-	n, ok := x.Zone.Zone.Find(x.owner)
-	if !ok {
-		return nil, 0
+// set returns the name's records, of which there may be none.
+func (x *subject) set() (s zone.RRset) {
+	if n, ok := x.Zone.Zone.Find(x.owner); ok {
+		s, _ = n.Set(x.typ)
 	}
-	s, ok := n.Set(x.typ)
-	if !ok {
-		return nil, 0
-	}
-	return s.Records, s.TTL
+	return s
 }
 
 // siteName returns a site's label, or "" for no site.
@@ -113,17 +101,14 @@ func (x *subject) siteName(site int) string {
 	return x.Before.Sites[site].Name
 }
 
-// census counts the name's available records before and after the outage.
-func (x *subject) census(c *steer.Chooser) (before, after report.Census) {
-	pick := func(m *steer.Inputs) report.Census {
-		for _, one := range report.CensusOf(m.LiveProgram, x.rule, m.Verdicts, c) {
-			if one.Type == x.typ {
-				return one
-			}
+// censusOf counts a rule's available records of one type.
+func censusOf(in steer.Inputs, r *steer.Rule, t wire.Type, c *steer.Chooser) report.Census {
+	for _, one := range report.CensusOf(in.LiveProgram, r, in.Verdicts, c) {
+		if one.Type == t {
+			return one
 		}
-		return report.Census{}
 	}
-	return pick(&x.Before), pick(&x.After)
+	return report.Census{}
 }
 
 // subjects returns the steered RRsets that are affected by the outage or selected by wanted.

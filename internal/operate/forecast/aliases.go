@@ -10,8 +10,8 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// named makes a record that stands for the outside target of an ALIAS show that host.
-func (v *version) named(z *world.Served, r Record) Record {
+// withHost makes a record that stands for the outside target of an ALIAS show that host.
+func (v *version) withHost(z *world.Served, r Record) Record {
 	a, err := netip.ParseAddr(r.Data)
 	if err != nil || !alias.IsStandIn(a) {
 		return r
@@ -54,5 +54,5 @@ func (m *Model) Outside(q Question, data []byte, members []steer.Member) (r Reco
 	if i := slices.IndexFunc(members, func(x steer.Member) bool { return x.Name() == standIns[0].String() }); i >= 0 {
 		member = &members[i]
 	}
-	return m.named(z, Describe(z, q.Type, standIns[0].AsSlice(), member)), true
+	return m.withHost(z, Describe(z, q.Type, standIns[0].AsSlice(), member)), true
 }

@@ -3,6 +3,7 @@ package forecast
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -133,7 +134,7 @@ func (a Answer) Shares(key func(*Record) string) map[string]float64 {
 // String lists the places, with their shares if these differ.
 func (a Answer) String() string {
 	shares, list := a.Shares((*Record).Place), a.Places()
-	if slices.ContainsFunc(list, func(p string) bool { return shares[p]-shares[list[0]] > Tiny || shares[list[0]]-shares[p] > Tiny }) {
+	if slices.ContainsFunc(list, func(p string) bool { return math.Abs(shares[p]-shares[list[0]]) > Tiny }) {
 		for i, p := range list {
 			list[i] = fmt.Sprintf("%s %.3g%%", p, 100*shares[p])
 		}

@@ -43,7 +43,7 @@ type version struct {
 	query    wire.Query
 	reply    *wire.Reply
 	members  map[memberKey][]steer.Member
-	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see named
+	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
 	outages  outages
 	used     dependencies
 	meet     func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
@@ -96,11 +96,12 @@ func Steered(s *world.Served) (list []Question) {
 	for _, r := range s.Steering.Rules() {
 		owner := slices.Concat(r.Owner, s.Apex())
 		node, found := s.Zone.Find(owner)
+		if !found {
+			continue
+		}
 		for _, t := range r.TypeList() {
-			if found {
-				if _, has := node.Set(t); has {
-					list = append(list, Question{string(owner), t})
-				}
+			if _, has := node.Set(t); has {
+				list = append(list, Question{string(owner), t})
 			}
 		}
 	}
@@ -192,14 +193,14 @@ func (v *version) records(z *world.Served, set *wire.Set, c *resolver.Choice, fr
 	}
 	for at, i := range possible {
 		var r Record
-		if set.Type == wire.TypeCNAME && members != nil {
-			r = Describe(z, set.Type, members[i].WireHost(), &members[i])
-		} else if members != nil {
-			r = v.named(z, Describe(z, set.Type, all[i], &members[i]))
+		if members == nil {
+			r = v.withHost(z, Describe(z, set.Type, all[i], nil))
 		} else {
-			r = v.named(z, Describe(z, set.Type, all[i], nil))
-		}
-		if members != nil {
+			if set.Type == wire.TypeCNAME {
+				r = Describe(z, set.Type, members[i].WireHost(), &members[i])
+			} else {
+				r = v.withHost(z, Describe(z, set.Type, all[i], &members[i]))
+			}
 			r.Member = int(i)
 		}
 		r.Share, r.Maybe = 1, sent > 0 && sent < len(possible)

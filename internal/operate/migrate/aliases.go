@@ -16,7 +16,7 @@ const resourceLabel = "\x09_resource"
 // newResource returns an unused name in that subtree of a zone.
 func (d *declared) newResource(z *Zone, name string) []byte {
 	suffix := "._resource." + z.Name()
-	return below(strings.TrimSuffix(d.labels.unique(Label(name), suffix), suffix), []byte(resourceLabel+string(z.Apex)))
+	return below(d.labels.label(name, suffix), []byte(resourceLabel+string(z.Apex)))
 }
 
 func below(label string, name []byte) []byte {

@@ -256,7 +256,13 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 					"remove its records, or use geodns drain with --name", g.Name)
 		}
 	}
-	perSite := steps != nil && !p.Flatten &&
+	d.addMembers(p, &s)
+	return s
+}
+
+// addMembers adds the tags that name members: cname=, pool= and weight=.
+func (d *declared) addMembers(p *Policy, s *steertxt.Steer) {
+	perSite := s.Policy != steertxt.PolicyAll && !p.Flatten &&
 		!slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" })
 	heaviest, lightest, weights := 0, math.MaxInt, map[string]int{}
 	for g, m := range p.members {
@@ -296,7 +302,6 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 			s.Weights = append(s.Weights, steertxt.Weight{What: word, Weight: min(int(weight), math.MaxUint16)})
 		}
 	}
-	return s
 }
 
 // step returns the sites of a group, or its members if it has no name.
@@ -413,7 +418,7 @@ func (d *declared) siteMap(p *Policy, steps [][]string) string {
 	}
 	key := format(Label(p.Map))
 	if d.mapped[key] == "" {
-		d.mapped[key] = strings.TrimSuffix(d.labels.unique(Label(p.Map), "._map"), "._map")
+		d.mapped[key] = d.labels.label(p.Map, "._map")
 		d.maps.WriteString("\n" + format(d.mapped[key]))
 	}
 	return d.mapped[key]

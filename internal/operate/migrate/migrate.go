@@ -165,6 +165,11 @@ func (n names) unique(stem, suffix string) string {
 	return name
 }
 
+// label returns a label for name that is unique below the given suffix.
+func (n names) label(name, suffix string) string {
+	return strings.TrimSuffix(n.unique(Label(name), suffix), suffix)
+}
+
 // Label converts a name from the source to the label of a site, node, check or map.
 func Label(name string) string {
 	label := strings.Trim(safe(strings.ToLower(name), "_", 50), "-")

@@ -83,7 +83,7 @@ type namedCheck struct{ label, comment, text string }
 
 // Check declares a health check, and returns its label for Policy.Steer.Check.
 func (im *Import) Check(name, comment string, c steertxt.Check) string {
-	label := strings.TrimSuffix(im.names.unique(Label(name), "._check"), "._check")
+	label := im.names.label(name, "._check")
 	im.checks = append(im.checks, namedCheck{label, comment, c.String()})
 	return label
 }
@@ -107,7 +107,7 @@ func ParseCheck(text string) (steertxt.Check, error) {
 
 // Entry returns a new name for an entry under checks: in geodns.yaml.
 func (im *Import) Entry(name string) string {
-	return strings.TrimSuffix(im.names.unique(Label(name), "._entry"), "._entry")
+	return im.names.label(name, "._entry")
 }
 
 // members yields each member with its group.
@@ -222,11 +222,9 @@ func plainRecords(b *strings.Builder, s *Steered, origin []byte) {
 	for _, p := range s.Policies {
 		preferred := p.preferred()
 		for _, m := range p.members {
-			kind := "A"
+			kind := wire.TypeString(addressType(m.Addr))
 			if m.Host != "" {
 				kind, m = "CNAME", preferred
-			} else if m.Addr.Is6() {
-				kind = "AAAA"
 			}
 			if !written[m.String()] {
 				written[m.String()] = true

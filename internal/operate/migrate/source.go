@@ -2,8 +2,8 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -47,9 +47,7 @@ func newSource(path string, r *Report) *Source {
 
 // Fail ends the import: all further reads fail, and nothing is written. It returns the first error.
 func (s *Source) Fail(err error) error {
-	if s.err == nil {
-		s.err = err
-	}
+	s.err = cmp.Or(s.err, err)
 	return s.err
 }
 
@@ -185,14 +183,4 @@ func Template(text string) string {
 		return "is an ERB or EPP template (<% .. %>); render it first, or import the files from a running server"
 	}
 	return "is a Jinja or Go template ({{ .. }}); render it first, or import the files from a running server"
-}
-
-// Syntax returns the error for invalid syntax in a file with the given text, naming a template as
-// the cause if it is one. The message must not quote the file, which may hold secrets.
-func Syntax(at Pos, text, format string, args ...any) error {
-	if mark := templateMark.FindStringIndex(text); mark != nil {
-		at.Line = 1 + strings.Count(text[:mark[0]], "\n")
-		return at.Errorf("the file %s", Template(text))
-	}
-	return at.Errorf("%s", fmt.Sprintf(format, args...))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // BIND logs a query and its response as two entries.
@@ -26,6 +27,7 @@ controls {}; zone "example" { type primary; file "z"; };`, dir, addr.Port(), add
 	if err != nil {
 		program = "/usr/sbin/named"
 	}
+	needs.Programs(t, program)
 	named, output := exec.Command(program, "-g", "-n", "1", "-c", filepath.Join(dir, "named.conf")), &harness.Output{}
 	named.Stderr = output
 	must(0, named.Start())

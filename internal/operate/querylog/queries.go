@@ -73,16 +73,13 @@ func (l *Log) Rate() float64 {
 	return float64(l.Lines) / span
 }
 
+// Keep selects the queries that matter. The others are only counted, so they cannot fill the log. nil keeps all.
+type Keep func(*Query) bool
+
 // ReadLog reads a query log, which may be compressed. It is dnstap, or text in which each
 // line is either in BIND's querylog format or "[TIME] CLIENT NAME TYPE", where TIME follows RFC 3339
 // and CLIENT is an address or prefix. Clients in the same /24 or /56 are merged. file is used in
 // messages. Invalid entries are counted and skipped, but a log with no valid one is an error.
-func ReadLog(in io.Reader, file string) (*Log, error) { return Keep(nil).ReadLog(in, file) }
-
-// Keep selects the queries that matter. The others are only counted, so they cannot fill the log. nil keeps all.
-type Keep func(*Query) bool
-
-// ReadLog is like the function ReadLog.
 func (keep Keep) ReadLog(in io.Reader, file string) (*Log, error) {
 	l := &logReader{known: map[Query]int{}, keep: keep}
 	if err := l.read(in, file); err != nil {

@@ -31,7 +31,7 @@ func TestReadLog(t *testing.T) {
 		{strings.Repeat("x", 500) + " www.example.org A", strings.Repeat("x", 40) + `.." is not a valid address`},
 	}
 	for _, tt := range tests {
-		l, err := ReadLog(strings.NewReader("# a comment\n\n"+tt.line+"\n"), "q.txt")
+		l, err := Keep(nil).ReadLog(strings.NewReader("# a comment\n\n"+tt.line+"\n"), "q.txt")
 		got := fmt.Sprint(err)
 		if err == nil {
 			q := l.Queries[0]
@@ -48,7 +48,7 @@ func TestReadLog(t *testing.T) {
 func TestReadLogAsSaved(t *testing.T) {
 	const text = "192.0.2.1 a.example A\r\n?\r\n192.0.2.1 b.example A\r\n"
 	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", ""), "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"} {
-		if l, err := ReadLog(strings.NewReader(saved), "q"); err != nil || len(l.Queries) != 2 || l.Skipped != 1 || !strings.HasPrefix(l.Why, "q:2: ") {
+		if l, err := Keep(nil).ReadLog(strings.NewReader(saved), "q"); err != nil || len(l.Queries) != 2 || l.Skipped != 1 || !strings.HasPrefix(l.Why, "q:2: ") {
 			t.Errorf("ReadLog(%q) = %+v, %v; want 2 queries, and line 2 skipped", saved, l, err)
 		}
 	}
@@ -57,24 +57,24 @@ func TestReadLogAsSaved(t *testing.T) {
 func TestReadLogWhole(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("2026-11-20T12:00:10Z 192.0.2.1 a.example A\n?\n2026-11-20T12:00:00Z 192.0.2.2 A.example A\n192.0.2.3 b.example A\n??\n")
-	l, err := ReadLog(strings.NewReader(text.String()), "q")
+	l, err := Keep(nil).ReadLog(strings.NewReader(text.String()), "q")
 	if err != nil || l.Lines != 3 || l.Skipped != 2 || !strings.HasPrefix(l.Why, "q:2: ") || len(l.Queries) != 2 || l.Queries[0].Count != 2 {
 		t.Fatalf("ReadLog gave error %v and %+v, want 3 lines merged into 2 queries, and 2 skipped", err, l)
 	}
 	if l.Last.Sub(l.First) != 10*time.Second || l.Rate() != .3 {
 		t.Errorf("the log runs from %v to %v at %g queries a second, want 10s at 0.3", l.First, l.Last, l.Rate())
 	}
-	if _, err := ReadLog(strings.NewReader("# nothing\n"), "q"); err == nil || err.Error() != "q contains no queries" {
+	if _, err := Keep(nil).ReadLog(strings.NewReader("# nothing\n"), "q"); err == nil || err.Error() != "q contains no queries" {
 		t.Errorf("reading an empty log gave %v, want: contains no queries", err)
 	}
-	if _, err := ReadLog(strings.NewReader(strings.Repeat("x", maxLine+1)), "q"); err == nil || !strings.Contains(err.Error(), "failed after") {
+	if _, err := Keep(nil).ReadLog(strings.NewReader(strings.Repeat("x", maxLine+1)), "q"); err == nil || !strings.Contains(err.Error(), "failed after") {
 		t.Errorf("reading an overlong line gave %v, want a read failure", err)
 	}
 	text.Reset()
 	for i := range MaxQueries + 10 {
 		fmt.Fprintf(&text, "192.0.2.1 n%d.example A\n", i)
 	}
-	if l, err = ReadLog(strings.NewReader(text.String()), "q"); err != nil || len(l.Queries) != MaxQueries || l.LeftOut != 10 {
+	if l, err = Keep(nil).ReadLog(strings.NewReader(text.String()), "q"); err != nil || len(l.Queries) != MaxQueries || l.LeftOut != 10 {
 		t.Errorf("reading too many queries: error %v, %d kept, %d left out; want MaxQueries and 10", err, len(l.Queries), l.LeftOut)
 	}
 	if !slices.IsSortedFunc(l.Queries[:10], func(a, b Query) int { return strings.Compare(a.Name, b.Name) }) {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/needs"
 )
 
 // collect returns a Search that notes the second of each entry found, and its warnings.
@@ -117,6 +119,7 @@ func TestFilesThatLogrotateMoved(t *testing.T) {
 }
 
 func TestCompressors(t *testing.T) {
+	needs.Programs(t, "gzip", "xz", "zstd", "bzip2")
 	path := filepath.Join(t.TempDir(), "dnstap")
 	for second, args := range [][]string{{"gzip"}, {"xz"}, {"zstd", "-q", "--rm"}, {"bzip2", "-1"}, {"gzip", "--keep"}} {
 		name := fmt.Sprint(path, ".", 9-second)

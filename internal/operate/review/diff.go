@@ -172,8 +172,8 @@ func (d *Diff) compareRecords(before, after Version) (aliases []forecast.Questio
 			d.Zones = append(d.Zones, ZoneDiff{name, zonefile.Lines(c.Del, math.MaxInt), zonefile.Lines(c.Add, math.MaxInt)})
 		}
 		d.Unresolved = append(d.Unresolved, outsideTargets(after, now, c.Add)...)
+		z := cmp.Or(now, old)
 		for _, rr := range slices.Concat(c.Del, c.Add) {
-			z := cmp.Or(now, old)
 			if rr.Type == wire.TypeTXT {
 				if owner, ok := alias.Declaration(z, &rr); ok {
 					aliases = append(aliases, forecast.Question{Name: string(owner) + string(z.Apex()), Type: wire.TypeA})

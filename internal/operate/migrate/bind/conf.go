@@ -115,62 +115,46 @@ func (l *loader) locate(name string, at migrate.Pos) string {
 // parser parses one file.
 type parser struct {
 	*loader
-	all, text string
-	at        migrate.Pos
-	includes  int
-	// last is the statement that a comment on this line belongs to. above holds comments for the next.
-	last  *statement
-	above []string
+	migrate.Cursor[statement]
+	includes int
 }
 
 func (l *loader) load(path string, includes, depth int) ([]*statement, error) {
-	text, err := l.im.Source.Read(path)
+	cursor, err := migrate.NewCursor[statement](l.im.Source, path)
 	if err != nil {
 		return nil, err
 	}
-	p := &parser{loader: l, all: text, text: text, at: migrate.Pos{File: path, Line: 1}, includes: includes}
+	p := &parser{loader: l, Cursor: cursor, includes: includes}
 	list, err := p.block(depth)
-	if err == nil && p.text != "" {
-		err = p.fail(p.at, `unexpected "}"; check the brackets`)
+	if err == nil && p.Rest != "" {
+		err = p.Syntax(p.At, `unexpected "}"; check the brackets`)
 	}
 	return list, err
-}
-
-func (p *parser) fail(at migrate.Pos, message string) error {
-	return migrate.Syntax(at, p.all, "%s", message)
-}
-
-func (p *parser) take(n int) (text string) {
-	text, p.text = p.text[:n], p.text[n:]
-	if lines := strings.Count(text, "\n"); lines > 0 {
-		p.at.Line, p.last = p.at.Line+lines, nil
-	}
-	return text
 }
 
 // skip passes over spaces and comments.
 func (p *parser) skip() error {
 	for {
-		if strings.Count(p.take(len(p.text)-len(strings.TrimLeft(p.text, " \t\r\n"))), "\n") > 1 {
-			p.above = nil
+		if strings.Count(p.Take(len(p.Rest)-len(strings.TrimLeft(p.Rest, " \t\r\n"))), "\n") > 1 {
+			p.Above = nil
 		}
 		var comment string
-		if strings.HasPrefix(p.text, "#") || strings.HasPrefix(p.text, "//") {
-			comment, _, _ = strings.Cut(p.text, "\n")
-			p.take(len(comment))
-		} else if !strings.HasPrefix(p.text, "/*") {
+		if strings.HasPrefix(p.Rest, "#") || strings.HasPrefix(p.Rest, "//") {
+			comment, _, _ = strings.Cut(p.Rest, "\n")
+			p.Take(len(comment))
+		} else if !strings.HasPrefix(p.Rest, "/*") {
 			return nil
-		} else if n := strings.Index(p.text[2:], "*/"); n >= 0 {
-			comment = p.take(n + 4)
+		} else if n := strings.Index(p.Rest[2:], "*/"); n >= 0 {
+			comment = p.Take(n + 4)
 		} else {
-			return p.fail(p.at, `the comment has no closing "*/"`)
+			return p.Syntax(p.At, `the comment has no closing "*/"`)
 		}
 		switch comment = strings.Trim(comment, "#/* \t\n"); {
 		case strings.Contains(strings.ToLower(comment), "secret"): // a key that was commented out
-		case p.last != nil && p.last.comment == "":
-			p.last.comment = comment
-		case p.last == nil:
-			p.above = append(p.above, comment)
+		case p.Last != nil && p.Last.comment == "":
+			p.Last.comment = comment
+		case p.Last == nil:
+			p.Above = append(p.Above, comment)
 		}
 	}
 }
@@ -178,18 +162,18 @@ func (p *parser) skip() error {
 // block parses statements up to a closing bracket or the end of the file.
 func (p *parser) block(depth int) (list []*statement, err error) {
 	if depth > migrate.MaxNesting {
-		return nil, p.at.Errorf("brackets are nested more than %d deep", migrate.MaxNesting)
+		return nil, p.At.Errorf("brackets are nested more than %d deep", migrate.MaxNesting)
 	}
 	for {
-		if err := p.skip(); err != nil || p.text == "" || p.text[0] == '}' {
+		if err := p.skip(); err != nil || p.Rest == "" || p.Rest[0] == '}' {
 			return list, err
 		}
-		s := &statement{at: p.at, comment: strings.TrimSpace(strings.Join(p.above, "\n"))}
-		p.last, p.above = s, nil
+		s := &statement{at: p.At, comment: strings.TrimSpace(strings.Join(p.Above, "\n"))}
+		p.Last, p.Above = s, nil
 		if err := p.statement(s, depth); err != nil {
 			return nil, err
 		}
-		p.last, p.above = s, nil
+		p.Last, p.Above = s, nil
 		switch {
 		case s.word(0) == "include" && len(s.words) == 2:
 			included, err := p.include(s, depth)
@@ -208,31 +192,31 @@ func (p *parser) block(depth int) (list []*statement, err error) {
 func (p *parser) statement(s *statement, depth int) error {
 	for {
 		if p.words++; p.words > 2*migrate.MaxValues { // each value is followed by a semicolon
-			return p.at.Errorf("the configuration has more than %d values; import it in parts", migrate.MaxValues)
+			return p.At.Errorf("the configuration has more than %d values; import it in parts", migrate.MaxValues)
 		} else if err := p.skip(); err != nil {
 			return err
 		}
 		switch {
-		case p.text == "" || p.text[0] == '}' || p.complete(s) && p.text[0] != ';':
-			return p.fail(s.at, `the statement does not end with ";"`)
-		case p.text[0] == ';':
-			p.take(1)
+		case p.Rest == "" || p.Rest[0] == '}' || p.complete(s) && p.Rest[0] != ';':
+			return p.Syntax(s.at, `the statement does not end with ";"`)
+		case p.Rest[0] == ';':
+			p.Take(1)
 			return nil
-		case p.text[0] == '{':
-			p.take(1)
+		case p.Rest[0] == '{':
+			p.Take(1)
 			if depth == 0 {
 				p.outer = s.word(0)
 			}
 			block, err := p.block(depth + 1)
 			if err != nil {
 				return err
-			} else if p.text == "" {
-				return p.fail(s.at, `the closing "}" is missing`)
+			} else if p.Rest == "" {
+				return p.Syntax(s.at, `the closing "}" is missing`)
 			}
-			p.take(1)
+			p.Take(1)
 			s.block, s.hasBlock = append(s.block, block...), true
 		default:
-			s.words = append(s.words, migrate.Unquote(p.take(p.wordEnd())))
+			s.words = append(s.words, migrate.Unquote(p.Take(p.wordEnd())))
 		}
 	}
 }
@@ -249,18 +233,18 @@ func (p *parser) complete(s *statement) bool {
 	case "type", "include", "directory", "notify":
 		return len(s.words) == 2
 	case "file": // a log file has further words
-		return len(s.words) == 2 && !strings.HasPrefix(p.text, "versions") &&
-			!strings.HasPrefix(p.text, "size") && !strings.HasPrefix(p.text, "suffix")
+		return len(s.words) == 2 && !strings.HasPrefix(p.Rest, "versions") &&
+			!strings.HasPrefix(p.Rest, "size") && !strings.HasPrefix(p.Rest, "suffix")
 	}
 	return false
 }
 
 func (p *parser) wordEnd() int {
-	n := max(migrate.WordEnd(p.text, 0, " \t\r\n{};\"!#/"), 1)
-	for p.text[0] != '"' && p.text[0] != '!' && n < len(p.text) && p.text[n] == '/' &&
-		!strings.HasPrefix(p.text[n:], "//") && !strings.HasPrefix(p.text[n:], "/*") {
-		if n++; n < len(p.text) && p.text[n] != '"' {
-			n = migrate.WordEnd(p.text, n, " \t\r\n{};\"!#/")
+	n := max(migrate.WordEnd(p.Rest, 0, " \t\r\n{};\"!#/"), 1)
+	for p.Rest[0] != '"' && p.Rest[0] != '!' && n < len(p.Rest) && p.Rest[n] == '/' &&
+		!strings.HasPrefix(p.Rest[n:], "//") && !strings.HasPrefix(p.Rest[n:], "/*") {
+		if n++; n < len(p.Rest) && p.Rest[n] != '"' {
+			n = migrate.WordEnd(p.Rest, n, " \t\r\n{};\"!#/")
 		}
 	}
 	return n

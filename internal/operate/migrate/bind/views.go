@@ -284,24 +284,7 @@ func (vs *views) steer(base *view, versions map[*view]version) map[string]*migra
 	differing := map[string]bool{}
 	for _, v := range order {
 		for owner, n := range versions[v] {
-			b := own[owner]
-			if b.accepts(n) && n.keepFamiliesOf(b) {
-				im.Differs(n.at, "%s has an address family in view %s but not in view %s; those addresses were not imported",
-					wire.NameString([]byte(owner)), v.name, base.name)
-			}
-			switch {
-			case b == nil:
-				im.Differs(n.at, "%s is in view %s but not in view %s, and was not imported",
-					wire.NameString([]byte(owner)), v.name, base.name)
-			case !slices.Equal(b.others, n.others) || b.kinds()[2] != n.kinds()[2] || (b.members == nil) != (n.members == nil):
-				im.Differs(n.at, "%s differs in more than addresses; apart from those, view %s gets the records of view %s",
-					wire.NameString([]byte(owner)), v.name, base.name)
-			case b.kinds() != n.kinds():
-				im.Differs(n.at, "%s lacks an address family in view %s; its clients get those addresses from view %s",
-					wire.NameString([]byte(owner)), v.name, base.name)
-			case b.ttl != n.ttl:
-				im.Differs(n.at, "%s gets the TTL of view %s for all clients", wire.NameString([]byte(owner)), base.name)
-			}
+			n.reconcile(im, own[owner], wire.NameString([]byte(owner)), v.name, base.name)
 			differing[owner] = differing[owner] || own[owner].accepts(n) && own[owner].text() != n.text()
 		}
 		for owner, b := range own {
@@ -326,6 +309,24 @@ func (vs *views) steer(base *view, versions map[*view]version) map[string]*migra
 		steered[owner] = &migrate.Steered{Owner: []byte(owner), TTL: own[owner].ttl, Policies: []*migrate.Policy{vs.policy(groups, names)}}
 	}
 	return steered
+}
+
+// reconcile reports the differences from b, the same name in the base view, that steering cannot express.
+// It drops the address families that b lacks.
+func (n *name) reconcile(im *migrate.Import, b *name, owner, view, base string) {
+	if b.accepts(n) && n.keepFamiliesOf(b) {
+		im.Differs(n.at, "%s has an address family in view %s but not in view %s; those addresses were not imported", owner, view, base)
+	}
+	switch {
+	case b == nil:
+		im.Differs(n.at, "%s is in view %s but not in view %s, and was not imported", owner, view, base)
+	case !slices.Equal(b.others, n.others) || b.kinds()[2] != n.kinds()[2] || (b.members == nil) != (n.members == nil):
+		im.Differs(n.at, "%s differs in more than addresses; apart from those, view %s gets the records of view %s", owner, view, base)
+	case b.kinds() != n.kinds():
+		im.Differs(n.at, "%s lacks an address family in view %s; its clients get those addresses from view %s", owner, view, base)
+	case b.ttl != n.ttl:
+		im.Differs(n.at, "%s gets the TTL of view %s for all clients", owner, base)
+	}
 }
 
 // accepts reports whether one policy can choose between the members of two names.

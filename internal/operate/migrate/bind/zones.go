@@ -101,15 +101,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 				}
 			}
 		}
-		for _, v := range vs.list {
-			// Of the versions that are not served, only what peers lose is worth reporting.
-			if other := v.zones[apex]; other != nil && (other != z || !kept) {
-				other.block = slices.DeleteFunc(other.block, func(s *statement) bool {
-					return !slices.Contains([]string{"allow-update", "update-policy", "allow-transfer", "also-notify"}, s.word(0))
-				})
-				z.others = append(z.others, other)
-			}
-		}
+		vs.noteUnserved(z, kept)
 	}
 	for w, names := range widened {
 		remedy := "restrict it with query-allow, listen or a firewall"
@@ -119,6 +111,19 @@ func readZones(c *config, vs *views) (served []*zone) {
 		c.im.Differs(w.at, "some clients cannot query %s here, but geodns answers everybody; %s", plain.List(names, 5), remedy)
 	}
 	return served
+}
+
+// noteUnserved lists the versions of a zone that are not served in z.others.
+func (vs *views) noteUnserved(z *zone, kept bool) {
+	for _, v := range vs.list {
+		// Only what peers lose is worth reporting.
+		if other := v.zones[z.apex]; other != nil && (other != z || !kept) {
+			other.block = slices.DeleteFunc(other.block, func(s *statement) bool {
+				return !slices.Contains([]string{"allow-update", "update-policy", "allow-transfer", "also-notify"}, s.word(0))
+			})
+			z.others = append(z.others, other)
+		}
+	}
 }
 
 // widening is a restriction that the import drops, for public zones or for others.

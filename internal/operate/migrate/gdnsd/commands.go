@@ -1,6 +1,10 @@
 package gdnsd
 
-import "geodns/internal/operate/migrate"
+import (
+	"slices"
+
+	"geodns/internal/operate/migrate"
+)
 
 // reportCommands names the commands that stop working. Any gdnsd accepts ACME challenges, but only
 // some options prove that it gets them.
@@ -13,14 +17,11 @@ func reportCommands(im *migrate.Import, options *value) {
 			proofs = append(proofs, allowed)
 		}
 	}
-	proven := false
+	proofs = slices.DeleteFunc(proofs, func(v *value) bool { return v == nil })
 	for _, v := range proofs {
-		if v != nil {
-			proven = true
-			im.Differs(v.at, acme)
-		}
+		im.Differs(v.at, acme)
 	}
-	if !proven {
+	if len(proofs) == 0 {
 		im.Note(at, acme)
 	}
 	im.Note(at, `scripts must change: "gdnsdctl reload-zones" becomes "geodns reload", "replace" becomes "geodns upgrade", `+

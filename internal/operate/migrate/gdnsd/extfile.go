@@ -1,6 +1,7 @@
 package gdnsd
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"regexp"
@@ -44,9 +45,5 @@ func (s *services) stateTTL(v *value) (ttl uint32) {
 			ttl = shorter(ttl, max(seconds, 1))
 		}
 	}
-	fallback := uint32(v.get("def_ttl").number(0, 1, 1<<28))
-	if ttl == 0 {
-		return fallback
-	}
-	return ttl
+	return cmp.Or(ttl, uint32(v.get("def_ttl").number(0, 1, 1<<28)))
 }

@@ -238,7 +238,10 @@ func (d *dialect) Record(r *migrate.Record) {
 			d.im.Differs(r.Pos, "%s %s was commented out, so %s has no addresses", r.Type, name, wire.NameString(r.Owner))
 		}
 		r.MinTTL = max(cmp.Or(r.MinTTL, r.TTL/2), d.minTTL, 1)
-		limitTTL(r, root.steadyTTL(d.steady))
+		// While all nodes are up, gdnsd answers with the resource's TTL, within the record's MAX/MIN.
+		if steady := root.steadyTTL(d.steady); steady > 0 {
+			r.TTL = min(r.TTL, max(steady, r.MinTTL))
+		}
 		r.Steer(policies...)
 	}
 }

@@ -1,7 +1,5 @@
 package gdnsd
 
-import "geodns/internal/operate/migrate"
-
 // shorter returns the lower of two limits on a TTL, where 0 is no limit.
 func shorter(a, b uint32) uint32 {
 	if a == 0 || b == 0 {
@@ -30,12 +28,4 @@ func (n *node) steadyTTL(known map[*node]uint32) (ttl uint32) {
 	}
 	known[n] = ttl
 	return ttl
-}
-
-// limitTTL gives a DYNA or DYNC record the TTL that gdnsd answers with while all nodes are up: that
-// of the resource, within the record's MAX/MIN.
-func limitTTL(r *migrate.Record, steady uint32) {
-	if steady > 0 {
-		r.TTL = min(r.TTL, max(steady, r.MinTTL))
-	}
 }

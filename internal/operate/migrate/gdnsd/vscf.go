@@ -97,90 +97,74 @@ type loader struct {
 // parser parses one file.
 type parser struct {
 	*loader
-	all, text string
-	at        migrate.Pos
-	includes  int
-	// last is the value that a comment on this line belongs to. above holds comments for the next key.
-	last  *value
-	above []string
+	migrate.Cursor[value]
+	includes int
 }
 
 // load parses a file, which holds one array or the inside of a hash.
 func (l *loader) load(path string, includes, depth int) (*value, error) {
-	text, err := l.im.Source.Read(path)
+	cursor, err := migrate.NewCursor[value](l.im.Source, path)
 	if err != nil {
 		return nil, err
 	}
-	p := &parser{loader: l, all: text, text: text, at: migrate.Pos{File: path, Line: 1}, includes: includes}
+	p := &parser{loader: l, Cursor: cursor, includes: includes}
 	v := &value{at: migrate.Pos{File: path}, keys: map[string]*value{}}
 	p.skip()
-	if !strings.HasPrefix(p.text, "[") {
+	if !strings.HasPrefix(p.Rest, "[") {
 		return v, p.fill(v, "", depth)
 	}
 	v.keys = nil
 	if err = p.value(v, depth); err == nil && p.skip() {
-		err = p.fail("unexpected text after the array")
+		err = p.Syntax(p.At, "unexpected text after the array")
 	}
 	return v, err
-}
-
-func (p *parser) fail(format string, args ...any) error {
-	return migrate.Syntax(p.at, p.all, format, args...)
-}
-
-func (p *parser) take(n int) (text string) {
-	text, p.text = p.text[:n], p.text[n:]
-	if lines := strings.Count(text, "\n"); lines > 0 {
-		p.at.Line, p.last = p.at.Line+lines, nil
-	}
-	return text
 }
 
 // skip passes over spaces, commas and comments, and reports whether any text is left.
 func (p *parser) skip() bool {
 	for {
-		p.take(len(p.text) - len(strings.TrimLeft(p.text, " \t\r\n,")))
-		if p.text == "" || p.text[0] != '#' && p.text[0] != ';' {
-			return p.text != ""
+		p.Take(len(p.Rest) - len(strings.TrimLeft(p.Rest, " \t\r\n,")))
+		if p.Rest == "" || p.Rest[0] != '#' && p.Rest[0] != ';' {
+			return p.Rest != ""
 		}
-		line, _, _ := strings.Cut(p.text, "\n")
-		comment := strings.TrimSpace(p.take(len(line))[1:])
-		if p.last != nil {
-			p.last.comment = strings.TrimPrefix(p.last.comment+"\n"+comment, "\n")
+		line, _, _ := strings.Cut(p.Rest, "\n")
+		comment := strings.TrimSpace(p.Take(len(line))[1:])
+		if p.Last != nil {
+			p.Last.comment = strings.TrimPrefix(p.Last.comment+"\n"+comment, "\n")
 		} else {
-			p.above = append(p.above, comment)
+			p.Above = append(p.Above, comment)
 		}
 	}
 }
 
 func (p *parser) accept(mark string) bool {
 	p.skip()
-	if !strings.HasPrefix(p.text, mark) {
+	if !strings.HasPrefix(p.Rest, mark) {
 		return false
 	}
-	p.take(len(mark))
+	p.Take(len(mark))
 	return true
 }
 
 func (p *parser) word() (string, error) {
 	if !p.skip() {
-		return "", p.fail("unexpected end of file; check quotes and brackets")
+		return "", p.Syntax(p.At, "unexpected end of file; check quotes and brackets")
 	}
-	n := migrate.WordEnd(p.text, 0, "][}{;#,\"= \t\r\n")
+	n := migrate.WordEnd(p.Rest, 0, "][}{;#,\"= \t\r\n")
 	if n == 0 {
-		return "", p.fail("unexpected %q; check quotes and brackets", p.text[:1])
-	} else if p.text[0] == '"' && (n < 2 || p.text[n-1] != '"') {
-		return "", p.fail("the closing quote is missing")
+		return "", p.Syntax(p.At, "unexpected %q; check quotes and brackets", p.Rest[:1])
+	} else if p.Rest[0] == '"' && (n < 2 || p.Rest[n-1] != '"') {
+		return "", p.Syntax(p.At, "the closing quote is missing")
 	}
-	return migrate.Unescape(p.take(n)), nil
+	return migrate.Unescape(p.Take(n)), nil
 }
 
 // value parses the next value into v.
 func (p *parser) value(v *value, depth int) (err error) {
 	if p.values++; p.values > migrate.MaxValues {
-		return p.at.Errorf("the configuration has more than %d values; import it in parts", migrate.MaxValues)
+		return p.At.Errorf("the configuration has more than %d values; import it in parts", migrate.MaxValues)
 	} else if depth > migrate.MaxNesting {
-		return p.at.Errorf("brackets are nested more than %d deep", migrate.MaxNesting)
+		return p.At.Errorf("brackets are nested more than %d deep", migrate.MaxNesting)
 	}
 	switch {
 	case p.accept("{"):
@@ -192,7 +176,7 @@ func (p *parser) value(v *value, depth int) (err error) {
 	case p.accept("$include{"):
 		files, err := p.include(depth)
 		if len(files) > 1 {
-			return p.fail("$include matches several files, but one value is expected here")
+			return p.Syntax(p.At, "$include matches several files, but one value is expected here")
 		} else if v.keys = map[string]*value{}; len(files) == 1 {
 			v.items, v.keys, v.array = files[0].items, files[0].keys, files[0].array
 		}
@@ -205,9 +189,9 @@ func (p *parser) value(v *value, depth int) (err error) {
 // fill parses the items of an array or a hash, up to the closing bracket or the end of the file.
 func (p *parser) fill(v *value, closing string, depth int) error {
 	for p.skip() || closing != "" {
-		if p.text == "" {
-			p.at = v.at
-			return p.fail("the closing %q is missing", closing)
+		if p.Rest == "" {
+			p.At = v.at
+			return p.Syntax(p.At, "the closing %q is missing", closing)
 		} else if closing != "" && p.accept(closing) {
 			break
 		}
@@ -217,7 +201,7 @@ func (p *parser) fill(v *value, closing string, depth int) error {
 		}
 		for _, item := range items {
 			if first := v.keys[item.key]; first != nil {
-				return migrate.Syntax(item.at, p.all, "the key %q is already defined at %s", item.key, first.at)
+				return p.Syntax(item.at, "the key %q is already defined at %s", item.key, first.at)
 			} else if v.items = append(v.items, item); v.isHash() {
 				v.keys[item.key] = item
 			}
@@ -228,7 +212,7 @@ func (p *parser) fill(v *value, closing string, depth int) error {
 
 // items parses the next item of v, or those that an $include merges into it.
 func (p *parser) items(v *value, depth int) (items []*value, err error) {
-	item := &value{at: p.at}
+	item := &value{at: p.At}
 	if v.array {
 		return []*value{item}, p.value(item, depth+1)
 	}
@@ -237,33 +221,33 @@ func (p *parser) items(v *value, depth int) (items []*value, err error) {
 		for _, f := range files {
 			items = append(items, f.items...)
 			if f.array {
-				return nil, p.fail("%s holds an array, but keys are expected here", f.at.File)
+				return nil, p.Syntax(p.At, "%s holds an array, but keys are expected here", f.at.File)
 			}
 		}
 		return items, err
 	}
-	item.comment, p.above = strings.Join(p.above, "\n"), nil
+	item.comment, p.Above = strings.Join(p.Above, "\n"), nil
 	if item.key, err = p.word(); err != nil {
 		return nil, err
 	}
 	if !p.accept("=>") && !p.accept("=") {
-		return nil, p.fail(`"=>" is missing after a key; check quotes and brackets`)
+		return nil, p.Syntax(p.At, `"=>" is missing after a key; check quotes and brackets`)
 	}
-	p.last = item
+	p.Last = item
 	err = p.value(item, depth+1)
-	p.last, p.above = item, nil
+	p.Last, p.Above = item, nil
 	return []*value{item}, err
 }
 
 // include parses the files of an $include. Repositories often lack generated ones, so those are only
 // reported.
 func (p *parser) include(depth int) (files []*value, err error) {
-	at := p.at
+	at := p.At
 	name, err := p.word()
 	if err != nil {
 		return nil, err
 	} else if !p.accept("}") {
-		return nil, p.fail(`"}" is missing after $include`)
+		return nil, p.Syntax(p.At, `"}" is missing after $include`)
 	} else if p.includes == migrate.MaxIncludes {
 		return nil, at.Errorf("includes are nested more than %d deep; check whether a file includes itself", migrate.MaxIncludes)
 	}
