@@ -104,9 +104,10 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	found := make([]foundJSON, len(addrs))
+	found, records := make([]foundJSON, len(addrs)), geo.Records(cfg.Geo.Databases, addrs)
 	for i, a := range addrs {
 		found[i] = find(t, world, a)
+		found[i].Records = records[i]
 	}
 	if len(cfg.Geo.Databases) == 0 && world.Stale(time.Now()) {
 		fmt.Fprintf(cmd.ErrOrStderr(),
@@ -178,7 +179,8 @@ type foundJSON struct {
 	Point       towns.Basis `json:"point"`  // where Lat and Lon come from
 	Note        string      `json:"note"`
 	// Subdivisions lists all levels, widest first.
-	Subdivisions []string `json:"subdivisions"`
+	Subdivisions []string     `json:"subdivisions"`
+	Records      []geo.Record `json:"records,omitempty"`
 }
 
 type sourceJSON struct {
@@ -246,6 +248,9 @@ func printFound(out io.Writer, found []foundJSON) error {
 			}
 			w.printf("scope\t%s\n", f.Scope)
 			w.printf("source\t%s\n", f.Source.String())
+			for _, r := range f.Records {
+				w.printf("record\t%s\n", r.String())
+			}
 		}
 	})
 	return w.err

@@ -1,12 +1,16 @@
 package main
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/maxmind/mmdbwriter"
+	"github.com/maxmind/mmdbwriter/mmdbtype"
 
 	"geodns/internal/config"
 )
@@ -34,6 +38,29 @@ func TestGeoSeveralDatabases(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectGeo(t, dir, "check --config DIR/a.yaml", 1, "asn.mmdb.*truncated.*geo-database")
+}
+
+// A database's own record is shown even if own networks override it, and its text cannot control the terminal.
+func TestGeoLookupShowsRecords(t *testing.T) {
+	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoLite2-ASN"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, network, _ := net.ParseCIDR("81.2.64.0/18")
+	record := mmdbtype.Map{"autonomous_system_number": mmdbtype.Uint32(64500), "autonomous_system_organization": mmdbtype.String("Ex\x1bample")}
+	if err := tree.Insert(network, record); err != nil {
+		t.Fatal(err)
+	}
+	var database strings.Builder
+	if _, err := tree.WriteTo(&database); err != nil {
+		t.Fatal(err)
+	}
+	dir := geoFiles(t, map[string]string{
+		"a.yaml": "geo: {database: asn.mmdb, networks: own.csv}\n", "asn.mmdb": database.String(), "own.csv": "81.2.69.0/24,DE\n",
+	})
+	const lookup = "geo lookup --config DIR/a.yaml 81.2.69.142"
+	expectGeo(t, dir, lookup, 0, `source +own networks.*\nrecord +81.2.64.0/18 in DIR/asn.mmdb; AS64500 Ex\?ample\n`)
+	expectGeo(t, dir, lookup+" -o json", 0, `"records": \[\s+{\s+"file": "DIR/asn.mmdb",\s+"network": "81.2.64.0/18"`)
 }
 
 func TestGeoEditionsOfSeveralDatabases(t *testing.T) {

@@ -1,10 +1,16 @@
 package geo
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"net/netip"
+	"os"
+	"strings"
 	"testing"
 
+	"github.com/maxmind/mmdbwriter"
+	"github.com/maxmind/mmdbwriter/mmdbtype"
 	"github.com/oschwald/geoip2-golang/v2"
 	"github.com/oschwald/maxminddb-golang/v2"
 
@@ -54,7 +60,7 @@ func TestEqualsGeoIP2(t *testing.T) {
 }
 
 // addressesOf returns the first address of each network in a database.
-func addressesOf(t *testing.T, path string) (list []netip.Addr) {
+func addressesOf(t testing.TB, path string) (list []netip.Addr) {
 	t.Helper()
 	r, err := maxminddb.Open(path)
 	if err != nil {
@@ -93,4 +99,54 @@ func geoip2Place(t *testing.T, db *geoip2.Reader, file string, at netip.Addr) (p
 		p.Located, p.Lat, p.Lon = true, *r.Location.Latitude, *r.Location.Longitude
 	}
 	return p, p.Country != ""
+}
+
+func TestRecordsByGeoIP2(t *testing.T) {
+	const city = "89.160.20.0/24 in FILE; Linköping, Somewhere, SE; within 20 km; registered in RO"
+	only := func(edition string, record object) string {
+		return fileOf(t, write(t, mmdbwriter.Options{DatabaseType: edition, IPVersion: 4}, records{"1.0.0.0/24": record}))
+	}
+	anycast := only("DBIP-City-Lite", joined(in("AU"), object{"traits": object{"is_anycast": mmdbtype.Bool(true)}}))
+	for _, tt := range []struct{ name, file, addr, want string }{
+		{"City", database(t, "GeoLite2-City"), "89.160.20.1", city},
+		{"NAT64", database(t, "GeoLite2-City"), "64:ff9b::89.160.20.1", city},
+		{"Enterprise", database(t, "GeoIP2-Enterprise"), "89.160.20.1", city + "; AS64501 Example"},
+		{"Country", database(t, "GeoIP2-Country"), "81.2.69.142", "81.2.69.128/26 in FILE; GB; registered in RO"},
+		{"ASN", database(t, "GeoLite2-ASN"), "1.128.0.1", "1.128.0.0/11 in FILE; AS64503 Example"},
+		{"ISP", database(t, "GeoIP2-ISP"), "1.128.0.1", "1.128.0.0/11 in FILE; AS64503 Example"},
+		{"anycast", anycast, "1.0.0.1", "1.0.0.0/24 in FILE; AU; anycast"},
+		{"unlisted address", database(t, "GeoIP2-Enterprise"), "9.9.9.9", ""},
+		{"IPv6 in an IPv4 database", anycast, "2001:218::1", ""},
+		{"another maker's type", database(t, "Other-City"), "89.160.20.1", ""},
+		{"MaxMind's type with another layout", only("GeoLite2-City", object{"country": str("AU")}), "1.0.0.1", ""},
+	} {
+		if _, err := Load(Options{Databases: []string{tt.file}}); err != nil {
+			t.Errorf("%s: Load failed: %v", tt.name, err)
+		}
+		found := Records([]string{tt.file}, []netip.Addr{netip.MustParseAddr(tt.addr)})
+		if got := strings.ReplaceAll(fmt.Sprint(found[0]), tt.file, "FILE"); got != "["+tt.want+"]" {
+			t.Errorf("%s: Records(%s) = %s, want [%s]", tt.name, tt.addr, got, tt.want)
+		}
+	}
+}
+
+// BenchmarkDatabaseByGeoIP2 only reads each network with geoip2-golang. BenchmarkDatabase also verifies the
+// file, and builds the Table.
+func BenchmarkDatabaseByGeoIP2(b *testing.B) {
+	path := cmp.Or(os.Getenv("GEODNS_BENCH_MMDB"), database(b, "GeoIP2-City"))
+	db, err := geoip2.Open(path)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer db.Close()
+	addrs := addressesOf(b, path)
+	b.ReportAllocs()
+	for b.Loop() {
+		for _, a := range addrs {
+			if _, err := db.City(a); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
+	b.ReportMetric(float64(len(addrs)), "networks")
 }

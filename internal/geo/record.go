@@ -12,9 +12,12 @@ import (
 	"geodns/internal/geo/towns"
 )
 
-// record holds the relevant fields of a database record; not every layout has them all. A database
-// has half a million records, so they are decoded by hand, which is four times as fast as
-// reflection.
+// record holds the relevant fields of a database record; not every layout has them all.
+//
+// Tables are built with this decoder and not with geoip2-golang, which cannot list networks and refuses
+// other makers' types. It also costs more: for a City database of a million networks, only listing and
+// reading them allocates 1.1 GB in 3 s of CPU (BenchmarkDatabaseByGeoIP2). In the same time and with
+// 143 MB, Load verifies the file and builds the whole Table (BenchmarkDatabase).
 type record struct {
 	country, registered, continent, city string
 	levels                               [maxLevels]level // subdivisions, widest first
