@@ -105,7 +105,7 @@ var mayImport = map[string][]string{
 
 	// What is handed readers by daemon.
 	"internal/server/control":       {"base/handover", "base/plain", "dns/lineage", "resolver/explain"},
-	"internal/operate/handout":      {"steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
+	"internal/operate/handout":      {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
 	"internal/operate/overview":     {"steer/decision", "operate/handout", "server/control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
@@ -134,7 +134,7 @@ var mayImport = map[string][]string{
 	"internal/change/versions":           {"change/risk", "base/atomicfile", "base/plain", "change/files", "change/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore", "dns/dnssec", "change/settings", "steer/world", "dns/alias", "dns/steertxt"},
 	"internal/daemon/probing":            {"base/plain", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "steer/fleet", "base/handover", "base/limit", "change/settings", "steer/world"},
 	"internal/daemon/process":            {"config", "server"},
-	"internal/operate/admin":             {"change/risk", "change/gitdir", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/fleet", "steer/monitor", "steer/world", "change/keys", "operate/querylog", "change/member", "steer/advice", "steer/report", "operate/api", "change/role", "dns/steertxt"},
+	"internal/operate/admin":             {"dns/dnsclient", "change/risk", "change/gitdir", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/fleet", "steer/monitor", "steer/world", "change/keys", "operate/querylog", "change/member", "steer/advice", "steer/report", "operate/api", "change/role", "dns/steertxt"},
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "config", "server/control", "steer/fleet"},
 	"internal/operate/backup":            {"base/atomicfile", "config", "server/control"},
 	"internal/operate/api":               {"base/handover", "base/plain", "config", "server/control"},

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"net"
 	"net/netip"
 	"os"
 	"runtime/debug"
@@ -13,6 +12,7 @@ import (
 	"geodns/internal/change/versions"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/handout"
@@ -164,13 +164,6 @@ func (ad *Admin) secondariesOf(apex []byte) (list []netip.AddrPort) {
 func (ad *Admin) askSecondary(
 	ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
 ) (handout.Reply, error) {
-	return handout.Ask(ctx, func(network string) *net.Dialer {
-		dialer := &net.Dialer{Control: ad.Settings.GuardFor(server).Control}
-		if from := netip.AddrPortFrom(ad.Settings.SourceFor(server.Addr()), 0); from.IsValid() && network == "udp" {
-			dialer.LocalAddr = net.UDPAddrFromAddrPort(from)
-		} else if from.IsValid() {
-			dialer.LocalAddr = net.TCPAddrFromAddrPort(from)
-		}
-		return dialer
-	}, server, client, name, t)
+	via := dnsclient.Client{Source: ad.Settings.SourceFor(server.Addr()), Control: ad.Settings.GuardFor(server).Control}
+	return handout.Ask(ctx, via, server, client, name, t)
 }

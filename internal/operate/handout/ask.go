@@ -3,11 +3,11 @@ package handout
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 )
 
@@ -19,27 +19,17 @@ type Reply struct {
 	TTL     uint32
 }
 
-// Ask queries a name server as a resolver would for client, which may be zero. dialer makes
-// connections for "udp" or "tcp".
+// Ask queries a name server as a resolver would for client, which may be zero.
 func Ask(
-	ctx context.Context, dialer func(network string) *net.Dialer, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
+	ctx context.Context, via dnsclient.Client, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
 ) (r Reply, err error) {
 	query := new(dns.Msg).SetQuestion(dns.Fqdn(name), uint16(t))
 	query.RecursionDesired = false
 	if client.IsValid() {
-		subnet := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(client.BitLen()), Address: client.AsSlice()}
-		if client.Is6() {
-			subnet.Family = 2
-		}
-		query.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{subnet}
+		subnet := dnsclient.Subnet(netip.PrefixFrom(client, client.BitLen()))
+		query.SetEdns0(dnsclient.UDPSize, false).IsEdns0().Option = []dns.EDNS0{subnet}
 	}
-	var m *dns.Msg
-	for _, network := range []string{"udp", "tcp"} {
-		c := dns.Client{Net: network, Dialer: dialer(network)}
-		if m, _, err = c.ExchangeContext(ctx, query, server.String()); err != nil || !m.Truncated {
-			break
-		}
-	}
+	m, err := via.Exchange(ctx, server, query)
 	if err != nil {
 		return r, err
 	}

@@ -2,12 +2,12 @@ package review
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
@@ -58,14 +58,8 @@ func (s *Server) ask(m *forecast.Model, q forecast.Question, c *forecast.Client)
 
 // query returns the first RRset of one response.
 func (s *Server) query(m *forecast.Model, q forecast.Question, c *forecast.Client, members []steer.Member) (a forecast.Answer) {
-	subnet := &dns.EDNS0_SUBNET{
-		Code: dns.EDNS0SUBNET, Family: wire.FamilyIPv4, SourceNetmask: uint8(c.Prefix.Bits()), Address: net.IP(c.Prefix.Addr().AsSlice()),
-	}
-	if c.Prefix.Addr().Is6() {
-		subnet.Family = wire.FamilyIPv6
-	}
 	msg := new(dns.Msg).SetQuestion(wire.NameString([]byte(q.Name)), q.Type).SetEdns0(dns.DefaultMsgSize, false)
-	msg.RecursionDesired, msg.IsEdns0().Option = false, []dns.EDNS0{subnet}
+	msg.RecursionDesired, msg.IsEdns0().Option = false, []dns.EDNS0{dnsclient.Subnet(c.Prefix)}
 	res := s.exchange(msg)
 	if res == nil {
 		return forecast.Failed(forecast.Refused)
