@@ -14,7 +14,7 @@ import (
 const maxAliasAddresses = 4
 
 // aliasesText lists the ALIAS targets that the server looks up.
-func aliasesText(w *page, a *control.Aliases, now time.Time) {
+func aliasesText(w *printer, a *control.Aliases, now time.Time) {
 	if a == nil || a.All == 0 {
 		return
 	}
@@ -29,7 +29,7 @@ func aliasesText(w *page, a *control.Aliases, now time.Time) {
 			if t.Held {
 				state += ", changes held back"
 			}
-			addresses := strings.Join(t.Addresses[:min(len(t.Addresses), maxAliasAddresses)], " ")
+			addresses := strings.Join(firstOf(t.Addresses, maxAliasAddresses), " ")
 			if len(t.Addresses) > maxAliasAddresses {
 				addresses += fmt.Sprintf(" and %d more", len(t.Addresses)-maxAliasAddresses)
 			}

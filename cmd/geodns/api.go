@@ -64,9 +64,9 @@ func (n *network) overNetwork(cmd *cobra.Command) (*control.Client, error) {
 	servers := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	switch {
 	case named && local:
-		return nil, usageError{errors.New("--server cannot be combined with --socket or --config")}
+		return nil, usagef("--server cannot be combined with --socket or --config")
 	case len(servers) == 0 && (named || n.tokenFile != "" || n.caFile != ""):
-		return nil, usageError{errors.New("no server is given; use --server URL, or set GEODNS_SERVER")}
+		return nil, usagef("no server is given; use --server URL, or set GEODNS_SERVER")
 	case len(servers) == 0:
 		return nil, nil
 	}
@@ -103,7 +103,7 @@ func (n *network) token() (string, error) {
 		}
 		text, source = string(data), file
 	} else if text == "" {
-		return "", usageError{errors.New("no token is given; use --token-file, or set GEODNS_TOKEN")}
+		return "", usagef("no token is given; use --token-file, or set GEODNS_TOKEN")
 	}
 	text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
 	if text = strings.TrimSpace(text); text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {

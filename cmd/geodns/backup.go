@@ -1,8 +1,6 @@
 package main
 
 import (
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"geodns/internal/operate/backup"
@@ -24,8 +22,8 @@ aside, and run tar -C / -xf FILE.`,
 		Args: exactly(1, "expected the name of the file to write"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := backup.Write(cmd.Context(), args[0], r.config, r.server)
-			return r.show(cmd, backupResult{args[0], n}, err, func(out io.Writer) error {
-				return printf(out, "saved %d files and directories in %s; keep it secret\n", n, args[0])
+			return r.show(cmd, backupResult{args[0], n}, err, func(w *printer) {
+				w.printf("saved %d files and directories in %s; keep it secret\n", n, args[0])
 			})
 		},
 	}

@@ -112,7 +112,7 @@ func TestCatalogShrinks(t *testing.T) {
 		t.Errorf("after a restart it serves %s", got)
 	}
 	if code, _, errs := secondary.geodns("reload", "--force"); code != exitOK || !strings.Contains(errs, "zones that it no longer lists will be removed") {
-		t.Errorf("%d %s", code, errs)
+		t.Errorf("reload --force: exit code %d, stderr %q; want success, and a warning that zones will be removed", code, errs)
 	}
 	await(t, "the zones are removed", func() bool { return secondary.copied() == "c cat" && !held() })
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -44,11 +43,11 @@ zones.
 
 The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
 invalid.`,
-		RunE: func(cmd *cobra.Command, files []string) error { return f.run(cmd, files) },
+		RunE: f.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.config, "config", defaultConfig, "the configuration `FILE`")
-	flags.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
+	addOutputFlag(cmd, &f.output)
 	flags.StringVar(&f.origin, "origin", "", "zone `NAME`; default: derived from the file name")
 	flags.StringSliceVar(&f.ignore, "ignore", nil, "ignore warnings from these comma-separated `RULES`")
 	flags.BoolVar(&f.warnings, "warnings", true, "show warnings as well as errors")
@@ -103,24 +102,24 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Options, err error) {
 	switch {
 	case len(files) > 0 && cmd.Flags().Changed("config"):
-		return o, usageError{errors.New("--config cannot be combined with zone file arguments")}
+		return o, usagef("--config cannot be combined with zone file arguments")
 	case f.revision != "" && (len(files) > 0 || cmd.Flags().Changed("config")):
-		return o, usageError{errors.New("--revision cannot be combined with --config or zone files; use REVISION:PATH")}
+		return o, usagef("--revision cannot be combined with --config or zone files; use REVISION:PATH")
 	case f.etcd && (len(files) > 0 || f.revision != "" || f.noSecrets):
-		return o, usageError{errors.New("--etcd cannot be combined with zone files, --revision or --no-secrets")}
+		return o, usagef("--etcd cannot be combined with zone files, --revision or --no-secrets")
 	case f.zoneFiles != "suffix" && f.zoneFiles != "detect":
-		return o, usageError{fmt.Errorf("--zone-files %q is invalid: expected suffix or detect", f.zoneFiles)}
+		return o, usagef("--zone-files %q is invalid: expected suffix or detect", f.zoneFiles)
 	case len(files) == 0 && cmd.Flags().Changed("zone-files"):
-		return o, usageError{errors.New("--zone-files requires a directory; the configuration has its own zone-files setting")}
+		return o, usagef("--zone-files requires a directory; the configuration has its own zone-files setting")
 	case f.strict && !f.warnings:
-		return o, usageError{errors.New("--strict and --warnings=false cannot be combined")}
+		return o, usagef("--strict and --warnings=false cannot be combined")
 	case f.origin != "" && len(files) != 1:
-		return o, usageError{errors.New("--origin requires exactly one zone file")}
+		return o, usagef("--origin requires exactly one zone file")
 	}
 	if f.origin != "" {
 		name, err := zonefile.ParseName(strings.TrimSuffix(f.origin, ".")+".", nil)
 		if err != nil {
-			return o, usageError{fmt.Errorf("--origin %q is not a domain name: %w", f.origin, err)}
+			return o, usagef("--origin %q is not a domain name: %w", f.origin, err)
 		}
 		o.Origin = wire.AppendLower(nil, name)
 	}
@@ -135,9 +134,9 @@ func checkIgnoredRules(ids []string) error {
 		i := slices.IndexFunc(rules, func(r check.Rule) bool { return r.ID == id })
 		switch {
 		case i < 0:
-			return usageError{fmt.Errorf("--ignore %q is not a known rule; use --rules to list the rules", id)}
+			return usagef("--ignore %q is not a known rule; use --rules to list the rules", id)
 		case rules[i].Severity == zonefile.Error:
-			return usageError{fmt.Errorf("--ignore %s: only warnings can be ignored", id)}
+			return usagef("--ignore %s: only warnings can be ignored", id)
 		}
 	}
 	return nil
@@ -145,9 +144,8 @@ func checkIgnoredRules(ids []string) error {
 
 // printText prints all findings, then a summary line for each zone.
 func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
-	w := &page{w: out, colour: colour}
-	for i := range r.Findings {
-		f := &r.Findings[i]
+	w := &printer{w: out, colour: colour}
+	for _, f := range r.Findings {
 		code := red
 		if f.Severity == zonefile.Warning {
 			code = yellow
@@ -157,18 +155,17 @@ func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
 	if quiet {
 		return w.err
 	}
-	for i := range r.Zones {
-		z := &r.Zones[i]
-		w.printf("%s: %s\n", z.File, zoneSummary(w, z))
+	for _, z := range r.Zones {
+		w.printf("%s: %s\n", z.File, zoneSummary(w, &z))
 	}
 	if n := r.NonZoneErrors(); n > 0 && len(r.Zones) > 0 { // the output must not end with "ok"
-		w.printf("%s\n", w.paint(red, plain.Count(n, "error")+" outside the zone files; see above"))
+		w.line(red, plain.Count(n, "error")+" outside the zone files; see above")
 	}
 	w.gaps(r.Gaps)
 	return w.err
 }
 
-func zoneSummary(w *page, z *check.Summary) styled {
+func zoneSummary(w *printer, z *check.Summary) styled {
 	var s strings.Builder
 	if z.Zone != "" {
 		fmt.Fprintf(&s, "zone %s, ", z.Zone)
@@ -262,7 +259,7 @@ func printRules(out io.Writer, format string) error {
 	if format == "json" {
 		return encode(out, list)
 	}
-	w := newPage(out)
+	w := newPrinter(out)
 	w.columns(func() {
 		for _, r := range list {
 			w.printf("%s\t%s\t%s\n", r.Rule, r.Severity, r.Text)

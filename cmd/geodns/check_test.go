@@ -143,7 +143,7 @@ func TestCheckJSON(t *testing.T) {
 	stdout.Reset()
 	run([]string{"check", "-o", "json", "--ignore", "cname-dangling", "--origin", "b", filepath.Join(dir, "none")}, &stdout, &stderr)
 	if !strings.HasPrefix(stdout.String(), "{\n  \"findings\": [\n") {
-		t.Errorf("%s", &stdout)
+		t.Errorf("check -o json prints %q, want an object that begins with the findings", &stdout)
 	}
 }
 

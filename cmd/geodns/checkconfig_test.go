@@ -38,7 +38,7 @@ www._steer TXT "v=steer1; policy=nearest"
 		t.Fatal(err)
 	}
 	if code, _, errs := runGeo(dir, "geo build --out DIR/cities.mmdb --geofeed DIR/cities.csv"); code != exitOK {
-		t.Fatal(errs)
+		t.Fatalf("geo build failed: %s", errs)
 	}
 	tests := []struct {
 		args string

@@ -119,6 +119,6 @@ func TestDisplayNames(t *testing.T) {
 		}
 	}
 	if out := s.must("undrain", "New York", "--zone", "d.example"); !strings.Contains(out, "nyc (site of d.example.): no longer drained") {
-		t.Error(out)
+		t.Errorf("undrain by display name prints %q, want nyc no longer drained", out)
 	}
 }

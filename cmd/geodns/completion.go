@@ -1,10 +1,6 @@
 package main
 
-import (
-	"fmt"
-
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 func newCompletion() *cobra.Command {
 	return &cobra.Command{
@@ -28,7 +24,7 @@ install these scripts. Without a package, add one line to your shell's startup f
 			case "fish":
 				return root.GenFishCompletion(out, true)
 			}
-			return usageError{fmt.Errorf("unknown shell %q: expected bash, zsh or fish", args[0])}
+			return usagef("unknown shell %q: expected bash, zsh or fish", args[0])
 		},
 	}
 }

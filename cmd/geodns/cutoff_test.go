@@ -36,7 +36,7 @@ func TestFailbackWhileCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out := s.must("failback", "db.d.example", "--to", "fra"); !strings.Contains(out, "fra is now active on this server; the primary is unreachable") {
-		t.Error(out)
+		t.Errorf("failback without the primary prints %q, want fra active on this server only", out)
 	}
 	if !answers(fra)() {
 		t.Error("the lost database is still answered")
@@ -62,7 +62,7 @@ func TestDrainOfFailover(t *testing.T) {
 		{"undrain ams", "fra (198.51.100.1) stays active until you run geodns failback"},
 	} {
 		if out := s.must(strings.Fields(step[0])...); !strings.HasPrefix(out, "db.d.example. A: "+step[1]+"\n") {
-			t.Errorf("%s: %s", step[0], out)
+			t.Errorf("geodns %s prints %q, want the change %q", step[0], out, step[1])
 		}
 	}
 }

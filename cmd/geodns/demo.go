@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -26,7 +25,7 @@ starts from the same state. Its files are in ~/.cache/geodns-demo.`,
 		Args: unknownCommand, SuggestionsMinimumDistance: 2,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.Port == 0 || o.Port > demo.MaxPort {
-				return usageError{fmt.Errorf("--port must be between 1 and %d", demo.MaxPort)}
+				return usagef("--port must be between 1 and %d", demo.MaxPort)
 			}
 			o.Stdout, o.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return demo.Run(cmd.Context(), o, serveDemo)

@@ -1,19 +1,18 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/querylog"
 	"geodns/internal/operate/review"
-
-	"github.com/spf13/cobra"
 )
 
 type diffFlags struct {
@@ -21,6 +20,7 @@ type diffFlags struct {
 	output, queries, maxMove string
 	weight                   string
 	all                      bool
+	limit                    float64 // maxMove as a number
 }
 
 func newDiff() *cobra.Command {
@@ -59,18 +59,20 @@ the input was not fully read. See docs/review.md.`,
 	return cmd
 }
 
-func (f *diffFlags) run(cmd *cobra.Command, from, to string) error {
-	limit, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(f.maxMove, "%")), 64)
+func (f *diffFlags) run(cmd *cobra.Command, from, to string) (err error) {
+
+	if err := checkOutput(f.output, "markdown", "svg"); err != nil {
+		return err
+	}
+	f.limit, err = strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(f.maxMove, "%")), 64)
 	limited := cmd.Flags().Changed("max-move")
 	switch {
-	case limited && (err != nil || !(limit >= 0 && limit <= 100) || limit != 0 && !strings.HasSuffix(f.maxMove, "%")):
-		return usageError{fmt.Errorf("--max-move %q is invalid: expected a percentage from 0%% to 100%%, such as 10%%", f.maxMove)}
-	case !slices.Contains([]string{"text", "json", "markdown", "svg"}, f.output):
-		return usageError{fmt.Errorf("--output %q is invalid: expected text, json, markdown or svg", f.output)}
+	case limited && (err != nil || !(f.limit >= 0 && f.limit <= 100) || f.limit != 0 && !strings.HasSuffix(f.maxMove, "%")):
+		return usagef("--max-move %q is invalid: expected a percentage from 0%% to 100%%, such as 10%%", f.maxMove)
 	case offline.IsDatabase(from) != offline.IsDatabase(to):
-		return usageError{errors.New("a database can only be compared with another database, or with builtin")}
+		return usagef("a database can only be compared with another database, or with builtin")
 	case offline.IsDatabase(from) && f.source.Path == "":
-		return usageError{errors.New("comparing databases requires --config, which provides the zones")}
+		return usagef("comparing databases requires --config, which provides the zones")
 	}
 	by, err := forecast.ParseWeighting(f.weight)
 	if err != nil {
@@ -87,6 +89,11 @@ func (f *diffFlags) run(cmd *cobra.Command, from, to string) error {
 		return err
 	}
 	defer after.Close()
+	return f.compare(cmd, before, after, by)
+}
+
+// compare prints the differences between two versions, and judges them.
+func (f *diffFlags) compare(cmd *cobra.Command, before, after *offline.Version, by forecast.Weighting) (err error) {
 	switch {
 	case after.Broken != nil:
 		return after.Broken
@@ -119,21 +126,21 @@ func (f *diffFlags) run(cmd *cobra.Command, from, to string) error {
 	default:
 		err = printDiff(out, d, f.output == "markdown", f.all)
 	}
-	if !limited {
+	if f.maxMove == "" {
 		return failedIf(!d.Empty() || len(gaps.Fatal()) > 0, err)
 	}
-	opens := len(d.ZonesWith(review.Public)) > 0 && limit < 100
+	opens := len(d.ZonesWith(review.Public)) > 0 && f.limit < 100
 	if opens {
 		notef(cmd.ErrOrStderr(), "geodns diff: a private zone becomes public, which only --max-move 100%% permits; check query-allow\n")
 	}
-	if d.Percent > limit {
+	if d.Percent > f.limit {
 		fmt.Fprintf(cmd.ErrOrStderr(), "geodns diff: %s of %s move, which is more than --max-move %s\n",
 			shareText(d.Percent), d.WeighedBy, f.maxMove)
-	} else if len(gaps) > 0 && limit < 100 {
+	} else if len(gaps) > 0 && f.limit < 100 {
 		notef(cmd.ErrOrStderr(), "geodns diff: more than --max-move %s may move, because the input was not fully read\n", f.maxMove)
 		return failedIf(true, err)
 	}
-	return failedIf(d.Percent > limit || opens, err)
+	return failedIf(d.Percent > f.limit || opens, err)
 }
 
 // onDisk returns the path to compare in a revision, given the other argument.

@@ -57,7 +57,7 @@ func TestSameSerialOtherRecords(t *testing.T) {
 	primary, secondary := splitPair(t)
 	p := primary.awaitPeer("differs", func(p *control.Peer) bool { return p.Differs == 1 })
 	if p.Zones != 1 || p.InSync != 0 || p.Behind != 1 || p.LagSeconds != 0 || p.List[0].State != control.PeerDiffers {
-		t.Errorf("%+v", p)
+		t.Errorf("the secondary's status is %+v, want one zone that differs and counts as behind, without lag", p)
 	}
 	const repair = "zone retransfer --full a.example."
 	code, out, _ := primary.geodns("status", "--peers")

@@ -12,31 +12,31 @@ import (
 	"geodns/internal/operate/review"
 )
 
-// diffPage prints a Diff as text or Markdown.
-type diffPage struct {
-	*page
+// diffPrinter prints a Diff as text or Markdown.
+type diffPrinter struct {
+	*printer
 	markdown bool
 	// most limits the zones, the names, and the rows of each; few limits the items in a cell.
 	most, few int
 }
 
 func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
-	w := &diffPage{newPage(out), markdown, plain.MaxListed, 6}
+	w := &diffPrinter{newPrinter(out), markdown, plain.MaxListed, 6}
 	w.colour = w.colour && !markdown
 	if all {
 		w.most, w.few = math.MaxInt/4, math.MaxInt/4
 	}
 	if markdown {
 		w.printf("**%s**\n\n", w.escape(diffSummary(d)))
-		for _, g := range d.Gaps[:min(len(d.Gaps), w.most)] {
+		for _, g := range firstOf(d.Gaps, w.most) {
 			w.printf("- %s\n\n", w.escape(g.Text))
 		}
 	}
-	for _, z := range d.Zones[:min(len(d.Zones), w.most)] {
+	for _, z := range firstOf(d.Zones, w.most) {
 		w.zone(&z)
 	}
 	w.omitted(len(d.Zones), w.most, "zones")
-	for _, n := range d.Names[:min(len(d.Names), w.most)] {
+	for _, n := range firstOf(d.Names, w.most) {
 		w.name(&n, d.WeighedBy)
 	}
 	w.omitted(len(d.Names), w.most, "names")
@@ -122,7 +122,7 @@ func shareText(percent float64) string {
 }
 
 // escape keeps text from zones and logs from acting as markup.
-func (w *diffPage) escape(text string) string {
+func (w *diffPrinter) escape(text string) string {
 	if !w.markdown {
 		return text
 	}
@@ -136,29 +136,29 @@ func (w *diffPage) escape(text string) string {
 	return b.String()
 }
 
-func (w *diffPage) heading(text string) {
+func (w *diffPrinter) heading(text string) {
 	if w.markdown {
 		w.printf("### %s\n\n", w.escape(text))
 	} else {
-		w.printf("%s\n", w.paint(bold, w.escape(text)))
+		w.line(bold, w.escape(text))
 	}
 }
 
-func (w *diffPage) omitted(n, shown int, what string) {
+func (w *diffPrinter) omitted(n, shown int, what string) {
 	if n > shown {
 		w.printf("and %d more %s; --all lists them\n\n", n-shown, what)
 	}
 }
 
-func (w *diffPage) zone(z *review.ZoneDiff) {
+func (w *diffPrinter) zone(z *review.ZoneDiff) {
 	w.heading("zone " + z.Zone)
 	if w.markdown {
 		w.printf("```diff\n") // every line begins with a sign, so none can end the block
 	}
 	for i, lines := range [...][]string{z.Removed, z.Added} {
 		sign, colour := "-+"[i:i+1], [...]string{red, green}[i]
-		for _, line := range lines[:min(len(lines), w.most)] {
-			w.printf("%s\n", w.paint(colour, sign+" "+line))
+		for _, line := range firstOf(lines, w.most) {
+			w.line(colour, sign+" "+line)
 		}
 		if len(lines) > w.most {
 			w.printf("%s and %d more records; --all lists them\n", sign, len(lines)-w.most)
@@ -170,7 +170,7 @@ func (w *diffPage) zone(z *review.ZoneDiff) {
 	w.printf("\n")
 }
 
-func (w *diffPage) name(n *review.NameDiff, weighedBy string) {
+func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 	what := shareText(n.Percent) + " of " + weighedBy + " move"
 	switch {
 	case n.Audience == review.Public:
@@ -184,7 +184,7 @@ func (w *diffPage) name(n *review.NameDiff, weighedBy string) {
 	}
 	w.heading(n.Name + " " + n.Type + ": " + what)
 	rows := [][]string{{"IF DOWN", "FROM", "TO", "SHARE", "CLIENTS"}}
-	for _, m := range slices.Concat(n.Moves[:min(len(n.Moves), w.most)], n.Fallbacks[:min(len(n.Fallbacks), w.most)]) {
+	for _, m := range slices.Concat(firstOf(n.Moves, w.most), firstOf(n.Fallbacks, w.most)) {
 		var countries, networks []string
 		for _, c := range m.Countries {
 			countries = append(countries, cmp.Or(c.Country, "unknown")+" "+shareText(c.Percent))
@@ -201,7 +201,7 @@ func (w *diffPage) name(n *review.NameDiff, weighedBy string) {
 	w.rows(rows)
 	w.omitted(len(n.Moves)+len(n.Fallbacks), len(rows)-1, "rows")
 	rows = [][]string{{"SITE", "BEFORE", "AFTER"}}
-	for _, s := range n.Sites[:min(len(n.Sites), w.most)] {
+	for _, s := range firstOf(n.Sites, w.most) {
 		if before, after := fmt.Sprintf("%.1f%%", s.Before), fmt.Sprintf("%.1f%%", s.After); before != after {
 			rows = append(rows, []string{s.Site, before, after})
 		}
@@ -211,7 +211,7 @@ func (w *diffPage) name(n *review.NameDiff, weighedBy string) {
 }
 
 // rows prints a table, unless it has only its head.
-func (w *diffPage) rows(rows [][]string) {
+func (w *diffPrinter) rows(rows [][]string) {
 	if len(rows) == 1 {
 		return
 	}

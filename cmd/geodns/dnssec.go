@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -55,15 +54,15 @@ func newKeyCommand(name, short, long, force string) *cobra.Command {
 		Args: exactly(1, "specify one zone; see geodns dnssec status"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := r.server.KeyCommand(cmd.Context(), name, args[0], forced)
-			return r.show(cmd, s, err, func(out io.Writer) error {
+			return r.show(cmd, s, err, func(w *printer) {
 				if name != "ds" {
-					return signingsText(out, []control.Signing{s}, time.Now())
+					signingsText(w, []control.Signing{s}, time.Now())
+					return
 				}
 				if s.State == control.KeysRollPublish || s.State == control.KeysRollAlgorithm {
 					cmd.PrintErrln("This is the old key's DS. The new one follows when geodns dnssec status shows roll-ds.")
 				}
-				_, err := fmt.Fprintln(out, strings.Join(s.DS, "\n"))
-				return err
+				w.printf("%s\n", cleanLines(strings.Join(s.DS, "\n")))
 			})
 		},
 	}
@@ -85,7 +84,7 @@ safe, and geodns dnssec status shows when to replace the DS at the registrar.`,
 		Args: exactly(1, "specify one zone; see geodns dnssec status"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := r.server.RollKeys(cmd.Context(), args[0], o)
-			return r.show(cmd, s, err, func(out io.Writer) error { return signingsText(out, []control.Signing{s}, time.Now()) })
+			return r.show(cmd, s, err, func(w *printer) { signingsText(w, []control.Signing{s}, time.Now()) })
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -108,15 +107,14 @@ name, the server first asks their name servers and parent again.`,
 			for i := 0; i < len(names) && err == nil; i++ {
 				list[i], err = r.server.Signing(cmd.Context(), names[i])
 			}
-			return r.show(cmd, list, err, func(out io.Writer) error { return signingsText(out, list, time.Now()) })
+			return r.show(cmd, list, err, func(w *printer) { signingsText(w, list, time.Now()) })
 		},
 	}
 	r.flags(cmd, readTimeout)
 	return cmd
 }
 
-func signingsText(out io.Writer, list []control.Signing, now time.Time) error {
-	w := newPage(out)
+func signingsText(w *printer, list []control.Signing, now time.Time) {
 	if len(list) == 0 {
 		w.printf("no zone is signed; set \"dnssec: on\" for a zone in the \"zone\" section and run geodns reload\n")
 	}
@@ -128,8 +126,7 @@ func signingsText(out io.Writer, list []control.Signing, now time.Time) error {
 			w.printf("  %-11s %s\n", label, text)
 		}
 	}
-	for i := range list {
-		s := &list[i]
+	for i, s := range list {
 		if i > 0 {
 			w.printf("\n")
 		}
@@ -160,11 +157,10 @@ func signingsText(out io.Writer, list []control.Signing, now time.Time) error {
 			w.remark(red, text)
 		}
 	}
-	return w.err
 }
 
 // signingLine adds the totals to the server's status.
-func signingLine(w *page, sum *control.SigningSummary, now time.Time) {
+func signingLine(w *printer, sum *control.SigningSummary, now time.Time) {
 	if sum == nil {
 		return
 	}
@@ -199,7 +195,7 @@ Import a zone's keys before you set "dnssec: on" for it. On a secondary, they st
 until it is promoted.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usageError{errors.New("specify key files, such as Kexample.org.+013+12345.*, or a directory")}
+				return usagef("specify key files, such as Kexample.org.+013+12345.*, or a directory")
 			}
 			return nil
 		},
@@ -224,7 +220,7 @@ until it is promoted.`,
 			if len(list) == 0 {
 				return err
 			}
-			return errors.Join(r.show(cmd, list, nil, func(out io.Writer) error { return signingsText(out, list, time.Now()) }), err)
+			return errors.Join(r.show(cmd, list, nil, func(w *printer) { signingsText(w, list, time.Now()) }), err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -326,10 +322,7 @@ roll, and keep the files out of git.`,
 			for i := 0; i < len(files) && err == nil; i++ {
 				paths[i], err = writeKeyFile(args[1], files[i])
 			}
-			return r.show(cmd, paths, err, func(out io.Writer) error {
-				_, err := fmt.Fprintln(out, strings.Join(paths, "\n"))
-				return err
-			})
+			return r.show(cmd, paths, err, func(w *printer) { w.printf("%s\n", cleanLines(strings.Join(paths, "\n"))) })
 		},
 	}
 	r.flags(cmd, readTimeout)

@@ -53,7 +53,7 @@ ignore such a drain.`,
 				return usageError{err}
 			}
 			res, err := x.server.Drain(cmd.Context(), x.order)
-			if err := x.showDrain(cmd, &res, err, "drain"); err != nil || wait == 0 {
+			if err := x.showDrain(cmd, &res, err, false); err != nil || wait == 0 {
 				return err
 			}
 			return x.awaitSwitchOff(cmd, wait)
@@ -151,7 +151,7 @@ cancels its active drains for single names (--name), or else any scheduled drain
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			res, err := r.server.Undrain(cmd.Context(), o)
-			return r.showDrain(cmd, &res, err, "undrain")
+			return r.showDrain(cmd, &res, err, true)
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -163,15 +163,12 @@ cancels its active drains for single names (--name), or else any scheduled drain
 }
 
 // showDrain prints the result and returns an error if the command was refused.
-func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err error, what string) error {
-	return failedIf(res.Refused, r.show(cmd, res, err, func(out io.Writer) error {
-		return drainText(out, cmd.ErrOrStderr(), res, what, time.Now())
-	}))
+func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err error, undrain bool) error {
+	return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { drainText(w, cmd.ErrOrStderr(), res, undrain, time.Now()) }))
 }
 
 // drainText prints the changes to the answers, then the action taken.
-func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now time.Time) error {
-	w := newPage(out)
+func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain bool, now time.Time) {
 	if len(res.Primaries) > 0 {
 		w.printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; "+
 			"to drain it everywhere, run geodns drain on the primary%s\n",
@@ -187,25 +184,32 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 	for _, note := range res.Undrained {
 		w.printf("note: %s\n", note)
 	}
-	verb := map[string]string{"drain": "drained", "undrain": "no longer drained"}[what]
+	verb := "drained"
+	if undrain {
+		verb = "no longer drained"
+	}
 	switch {
 	case res.Refused:
 		notef(stderr, "refused (no changes made): %s would have no live nodes left; use --force to drain anyway\n",
 			plain.Count(res.Lost, "name"))
-		return w.err
+		return
 	case res.DryRun:
 		verb = "not changed; would be " + verb
 	}
-	for i := range res.Drains {
-		w.printf("%s: %s%s%s\n", drainSubject(&res.Drains[i], res.Places), verb, res.Drains[i].For(), spanText(&res.Drains[i], what, now))
+	for _, d := range res.Drains {
+		extent := d.For()
+		if !undrain {
+			extent += spanText(&d, now)
+		}
+		w.printf("%s: %s%s\n", drainSubject(&d, res.Places), verb, extent)
 	}
-	if what == "drain" && len(res.Drains) > 0 && res.Drains[0].Isolated {
+	if !undrain && len(res.Drains) > 0 && res.Drains[0].Isolated {
 		w.printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
 	}
 	for i := range res.Others {
 		w.printf("note: %s\n", drainLine(&res.Others[i], now))
 	}
-	if what == "drain" && len(res.Drains) > 0 && res.Drains[0].Until.IsZero() {
+	if !undrain && len(res.Drains) > 0 && res.Drains[0].Until.IsZero() {
 		fmt.Fprintln(stderr, "warning: the drain has no end time: cancel it with geodns undrain")
 	}
 	for _, text := range res.Withheld {
@@ -214,7 +218,6 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 	if res.Unstored != "" {
 		notef(stderr, "warning: this change will be lost on restart: %s\n", res.Unstored)
 	}
-	return w.err
 }
 
 // drainSubject names the drained site or node and the zones that declare it.
@@ -225,17 +228,11 @@ func drainSubject(d *control.Drain, places []control.Place) string {
 			of = append(of, p.Kind+" of "+p.Zone)
 		}
 	}
-	if len(of) == 0 {
-		return d.Name
-	}
-	return d.Name + " (" + strings.Join(of, ", ") + ")"
+	return d.Name + plain.Aside(strings.Join(of, ", "))
 }
 
 // spanText formats a drain's start and end.
-func spanText(d *control.Drain, what string, now time.Time) (text string) {
-	if what != "drain" {
-		return ""
-	}
+func spanText(d *control.Drain, now time.Time) (text string) {
 	if d.From.After(now) {
 		zone := d.From.Local().Format(" MST") // always, so that a mistaken --at is noticed
 		text = " from " + strings.TrimSuffix(localTime(d.From, now), zone) + zone + remaining(d.From, now)
@@ -264,15 +261,15 @@ func localTime(t, now time.Time) string {
 	return local.Format(form)
 }
 
-func changeText(w *page, c *control.NameChange) {
+func changeText(w *printer, c *control.NameChange) {
 	line := fmt.Sprintf("%s %s: %s -> %s", c.Before.Name, c.Before.Type, answerText(&c.Before), answerText(&c.After))
 	if n := &c.After; n.Unfiltered {
 		line = fmt.Sprintf("%s %s: no effect, all %d records stay in the answer: %s", n.Name, n.Type, n.Records.All, control.UnfilteredText)
-		w.printf("%s\n", w.paint(yellow, line+"; edit the zone file instead"))
+		w.line(yellow, line+"; edit the zone file instead")
 		return
 	}
 	if c.Lost {
-		w.printf("%s\n", w.paint(red, line+": no live nodes left"+control.StrandedText(c.After.Stranded)))
+		w.line(red, line+": no live nodes left"+control.StrandedText(c.After.Stranded))
 		return
 	}
 	if f := c.Failover; f != nil && len(f.Answers) == 1 {
@@ -311,9 +308,7 @@ func answerText(n *control.Name) string {
 			at = append(at, fmt.Sprintf("%s %d", s.Site, s.Records.Live))
 		}
 	}
-	if len(at) > 0 {
-		text += " (" + strings.Join(at, ", ") + ")"
-	}
+	text += plain.Aside(strings.Join(at, ", "))
 	if n.Stage != control.StageNormal {
 		text += ", " + n.Stage
 	}

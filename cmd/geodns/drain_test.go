@@ -122,13 +122,13 @@ func TestDrain(t *testing.T) {
 	st := active(1)
 	d := st.Nodes.Drains[0]
 	if !d.Active || d.Name != "lon" || d.Reason != "new switch" || d.Until.Sub(d.From) != time.Hour {
-		t.Errorf("%+v", d)
+		t.Errorf("the drain is %+v, want lon active for an hour, with its reason", d)
 	}
 	if n := st.Nodes.Names; len(n) != 2 || n[0].Name != "solo.s.example." || n[0].Stage != "as-if-undrained" || n[1].Records != (control.Records{Live: 1, Drained: 1, All: 2}) || st.Nodes.NamesDegraded != 2 {
-		t.Errorf("%+v", n)
+		t.Errorf("names after the drain: %+v; want both degraded, solo as-if-undrained, and one of the other's two records drained", n)
 	}
 	if p := st.Nodes.Places; len(p) != 2 || p[0].Name != "lon" || p[0].Drained != "by command" || p[1].Drained != "" {
-		t.Errorf("%+v", p)
+		t.Errorf("sites after the drain: %+v; want only lon drained, by command", p)
 	}
 	for _, want := range []string{"drain set", `"reason":"new switch"`, `"command":"drain"`} {
 		if !strings.Contains(s.log.String(), want) {
@@ -157,21 +157,21 @@ func TestDrainLater(t *testing.T) {
 	code, out, errs := s.geodns("drain", "nyc", "--at", "2100-01-01T00:00:00Z", "--for", "forever", "-o", "json")
 	var r control.DrainResult
 	if err := json.Unmarshal([]byte(out), &r); err != nil || code != exitOK {
-		t.Fatalf("%d %v\n%s%s", code, err, out, errs)
+		t.Fatalf("drain -o json: exit code %d, decoding error %v; want success and JSON:\n%s%s", code, err, out, errs)
 	}
 	if r.Refused || r.DryRun || len(r.Drains) != 1 || r.Drains[0].Active || !r.Drains[0].Until.IsZero() || r.Drains[0].From.Year() != 2100 || r.ChangedAll != 1 || r.Changed[0].After.Records.Live != 1 {
-		t.Errorf("%+v", r)
+		t.Errorf("the scheduled drain returns %+v, want one without an end from 2100 on, which leaves one live record", r)
 	}
 	if n := s.status().Nodes; n.NamesDegraded != 0 || len(n.Drains) != 1 || n.Drains[0].Active {
-		t.Errorf("%+v", n)
+		t.Errorf("status before the drain starts: %+v; want one inactive drain and no degraded name", n)
 	}
 	code, out, errs = s.geodns("drain", "nyc", "--for", "forever")
 	if code != exitOK || !strings.Contains(out, "nyc (site of s.example.): drained until geodns undrain\n") || !strings.Contains(errs, "warning: the drain has no end time: cancel it with geodns undrain\n") {
-		t.Errorf("%d\n%s%s", code, out, errs)
+		t.Errorf("drain --for forever: exit code %d; want success, and a warning that it has no end:\n%s%s", code, out, errs)
 	}
 	// A refusal is a failure in JSON, too.
 	if code, out, _ = s.geodns("drain", "lon", "-o", "json"); code != exitFailure || !strings.Contains(out, `"refused": true`) {
-		t.Errorf("%d\n%s", code, out)
+		t.Errorf("draining the last site: exit code %d; want 1, and a refusal in JSON:\n%s", code, out)
 	}
 }
 
@@ -198,24 +198,24 @@ www._steer TXT "v=steer1; check=port"
 	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nstart-wait: 20s\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at
 	if code, out, errs := s.geodns("drain", "here"); code != exitOK {
-		t.Fatalf("%d\n%s%s", code, out, errs)
+		t.Fatalf("drain here: exit code %d, want 0:\n%s%s", code, out, errs)
 	}
 	n := s.status().Nodes
 	if n.TargetsAll != 3 || n.Counts.Up != 1 || n.Counts.Down != 1 || n.Counts.Refused != 1 || len(n.Targets) != 3 {
-		t.Fatalf("%+v", n)
+		t.Fatalf("the status has %+v, want three targets: one up, one down and one not probed", n)
 	}
 	down, up, refused := n.Targets[0], n.Targets[1], n.Targets[2]
 	if down.Address != "127.0.0.99" || down.Verdict != "down" || down.OK || down.Reason == "" || down.Fails == 0 || down.At.IsZero() || down.Check != "port" || down.Zone != "s.example." {
-		t.Errorf("%+v", down)
+		t.Errorf("the first target is %+v, want 127.0.0.99 down by check port, with a reason and a time", down)
 	}
 	if refused.Verdict != "unknown" || !strings.Contains(refused.Refused, "add it to probe-allow") || !refused.Next.IsZero() {
-		t.Errorf("%+v", refused)
+		t.Errorf("the unprobed target is %+v, want unknown, a hint at probe-allow, and no next probe", refused)
 	}
 	if up.Verdict != "up" || !up.OK || up.Seconds <= 0 {
-		t.Errorf("%+v", up)
+		t.Errorf("the healthy target is %+v, want up, with the probe's duration", up)
 	}
 	if x := n.Names[0]; x.Records != (control.Records{Live: 1, Drained: 2, All: 3}) || x.Healthy() {
-		t.Errorf("%+v", x)
+		t.Errorf("the name is %+v, want it degraded, with 1 live and 2 drained records", x)
 	}
 	_, out, _ := s.geodns("status")
 	for _, want := range []string{
@@ -248,11 +248,11 @@ www._steer TXT "v=steer1; check=port"
 func TestDrainRestart(t *testing.T) {
 	s := drainSite(t, "store: geodns.db\n")
 	if code, out, errs := s.geodns("drain", "nyc", "--for", "2h", "--reason", "why"); code != exitOK || strings.Contains(errs, "restart") {
-		t.Fatalf("%d\n%s%s", code, out, errs)
+		t.Fatalf("drain with a store: exit code %d; want success, and no warning about restarts:\n%s%s", code, out, errs)
 	}
 	before := s.status().Nodes
 	if len(before.Drains) != 1 || before.Unstored != "" {
-		t.Fatalf("%+v", before)
+		t.Fatalf("status before the restart: %+v; want one stored drain", before)
 	}
 	if err := s.end(); err != nil {
 		t.Fatal(err)
@@ -264,10 +264,10 @@ func TestDrainRestart(t *testing.T) {
 		t.Errorf("%+v, want %+v", after.Drains, before.Drains)
 	}
 	if x := after.Names; len(x) != 2 || x[0].Records.Drained != 1 {
-		t.Errorf("%+v", x)
+		t.Errorf("names after the restart: %+v; want two, the first with a drained record", x)
 	}
 	if code, out, errs := again.geodns("undrain", "nyc"); code != exitOK || errs != "" {
-		t.Errorf("%d\n%s%s", code, out, errs)
+		t.Errorf("undrain after the restart: exit code %d; want success without warnings:\n%s%s", code, out, errs)
 	}
 }
 
@@ -300,7 +300,7 @@ func TestNodesText(t *testing.T) {
 	now := time.Date(2026, 11, 20, 12, 0, 0, 0, time.Local)
 	n := nodesAt(now)
 	var out bytes.Buffer
-	w := &page{w: &out}
+	w := &printer{w: &out}
 	nodesText(w, &n, now)
 	zone := ""
 	if _, offset := now.Zone(); offset != 0 {
@@ -388,7 +388,7 @@ func TestDrainNotPassedOn(t *testing.T) {
 	primary.write("zones/a.example.zone", pairText(20, sited))
 	primary.must("reload")
 	if _, _, stderr := primary.geodns("drain", "lon"); strings.Contains(stderr, "not replicated") {
-		t.Error(stderr)
+		t.Errorf("drain warns %q, want no warning about replication", stderr)
 	}
 	primary.reconfigure("allow: [127.0.0.1]", "allow: [{peer: 127.0.0.1, strip: true}]")
 	primary.says(`not replicated to secondaries that have "strip: true" set`, "drain", "lon")

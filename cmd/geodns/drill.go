@@ -42,10 +42,7 @@ name would lose its last live node or address, or if the input was not fully rea
 
 The query log has one "CLIENT NAME TYPE" entry per line, optionally preceded by a
 timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also work.`,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			x.question.Names = names
-			return x.run(cmd)
-		},
+		RunE: x.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
@@ -57,7 +54,8 @@ timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also wo
 	return cmd
 }
 
-func (x *drillPlan) run(cmd *cobra.Command) error {
+func (x *drillPlan) run(cmd *cobra.Command, names []string) error {
+	x.question.Names = names
 	if _, err := drill.NewSite(x.question.Site, x.question.Zone); err != nil {
 		return usageError{err}
 	}
@@ -82,11 +80,9 @@ func (x *drillPlan) run(cmd *cobra.Command) error {
 		p.Gaps, fatal = append(p.Gaps, x.log.Gaps...), fatal+len(x.log.Gaps.Fatal())
 	}
 	printGaps(cmd.ErrOrStderr(), p.Gaps)
-	return failedIf(p.Lost > 0 || p.Unreachable > 0 || fatal > 0, x.show(cmd, p, nil, func(out io.Writer) error {
-		w := newPage(out)
-		err := planText(out, p)
+	return failedIf(p.Lost > 0 || p.Unreachable > 0 || fatal > 0, x.show(cmd, p, nil, func(w *printer) {
+		planText(w, p)
 		w.gaps(p.Gaps)
-		return cmp.Or(err, w.err)
 	}))
 }
 

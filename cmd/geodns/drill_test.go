@@ -170,11 +170,11 @@ func TestDrillState(t *testing.T) {
 	now := time.Now()
 	on := control.DrillState{Site: "lon", Until: now.Add(time.Minute)}
 	if got := drillStateText(&on, now); !strings.Contains(got, "outage of lon until") || !strings.Contains(got, "(in 1m0s)") {
-		t.Error(got)
+		t.Errorf("a running drill shows as %q, want its site and the time left", got)
 	}
 	on.Over = true
 	if got := drillStateText(&on, now); !strings.Contains(got, "drill finished") {
-		t.Error(got)
+		t.Errorf("a finished drill shows as %q, want \"drill finished\"", got)
 	}
 }
 

@@ -86,11 +86,9 @@ func (x *drillRun) run(cmd *cobra.Command) error {
 		release()
 		again, stopSignals := signal.NotifyContext(parent, syscall.SIGINT, syscall.SIGTERM)
 		defer stopSignals()
-		if _, err := x.server.DrillStop(ctx); err != nil {
-			cancel()
-			return
+		if _, err := x.server.DrillStop(ctx); err == nil {
+			<-again.Done()
 		}
-		<-again.Done()
 		cancel()
 	})
 	defer stopped()
@@ -109,7 +107,6 @@ type drillView struct {
 	json      bool
 	live      bool // output is a terminal, so lines can be overwritten
 
-	begun   time.Time
 	refused bool
 	plan    *drill.Plan
 	report  *drill.Report
@@ -126,7 +123,6 @@ func (v *drillView) line(text json.RawMessage) error {
 	case e.Plan != nil:
 		v.plan, v.refused = e.Plan, e.Refused
 	case e.Begun != nil && !v.json:
-		v.begun = e.Begun.Since
 		v.progress("")
 		notef(v.out, "simulating an outage of %s from %s until %s; %s will fail; press Ctrl-C to stop\n", e.Begun.Site,
 			localTime(e.Begun.Since, e.Begun.Since), localTime(e.Begun.Until, e.Begun.Since), plain.Count(v.plan.Targets, "target"))
@@ -154,30 +150,22 @@ func (v *drillView) end() error {
 	if !v.json {
 		v.progress("")
 	}
-	var err error
+	w := newPrinter(v.out)
 	switch {
 	case v.refused && v.json:
-		err = encode(v.out, map[string]any{"refused": true, "plan": v.plan})
+		w.err = encode(v.out, map[string]any{"refused": true, "plan": v.plan})
 	case v.refused:
-		w := newPage(v.out)
 		lostText(w, v.plan)
-		err = w.err
 	case v.json:
-		err = encode(v.out, v.report)
+		w.err = encode(v.out, v.report)
 	default:
-		err = reportText(v.out, v.report)
+		reportText(w, v.report)
 	}
-	switch {
-	case err != nil:
-		return err
-	case v.refused:
+	if v.refused {
 		notef(v.errs, "refused (no changes made): %s would have no live nodes left; use --force to run the drill anyway\n",
 			plain.Count(v.plan.Lost, "name"))
-		return errReported
-	case !v.report.OK():
-		return errReported
 	}
-	return nil
+	return failedIf(v.refused || !v.report.OK(), w.err)
 }
 
 func newDrillStop() *cobra.Command {
@@ -188,8 +176,8 @@ func newDrillStop() *cobra.Command {
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := r.server.DrillStop(cmd.Context())
-			return r.show(cmd, s, err, func(out io.Writer) error {
-				return printf(out, "drill stopped: probing of %s has resumed\n", s.Site)
+			return r.show(cmd, s, err, func(w *printer) {
+				w.printf("drill stopped: probing of %s has resumed\n", s.Site)
 			})
 		},
 	}

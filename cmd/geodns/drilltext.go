@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -16,9 +16,8 @@ import (
 const maxCountries = 6
 
 // planText prints the predicted effects of an outage, most severe first.
-func planText(out io.Writer, p *drill.Plan) error {
-	w := newPage(out)
-	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, zonesSuffix(p.Zones),
+func planText(w *printer, p *drill.Plan) {
+	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, plain.Aside(plain.List(p.Zones, 3)),
 		plain.Count(p.Targets, "probed target"), within(p.Nets))
 	if p.Log != nil {
 		w.printf("of %d queries in the log, %d are for steered names%s\n", p.Log.Questions, p.Log.Steered, logText(p.Log))
@@ -39,7 +38,6 @@ func planText(out io.Writer, p *drill.Plan) error {
 		w.printf("note: %s\n", note)
 	}
 	w.printf("%s with records at the site, %d without\n", plain.Count(atSite(p), "steered name"), p.NamesAll+p.Unaffected-atSite(p))
-	return w.err
 }
 
 func atSite(p *drill.Plan) (n int) {
@@ -56,10 +54,9 @@ const maxWarned = 10
 
 // unprobedText warns about names with unprobed records, which would still send clients to the
 // failed site.
-func unprobedText(w *page, p *drill.Plan) {
+func unprobedText(w *printer, p *drill.Plan) {
 	n := 0
-	for i := range p.Names {
-		x := &p.Names[i]
+	for _, x := range p.Names {
 		if x.Unnoticed == 0 {
 			continue
 		}
@@ -81,13 +78,6 @@ func unprobedText(w *page, p *drill.Plan) {
 	}
 }
 
-func zonesSuffix(zones []string) string {
-	if len(zones) == 0 {
-		return ""
-	}
-	return " (" + plain.List(zones, 3) + ")"
-}
-
 func within(nets []string) string {
 	if len(nets) == 0 {
 		return ""
@@ -106,7 +96,7 @@ func logText(l *querylog.Summary) (text string) {
 }
 
 // planTable prints a row for each group of clients that would be sent to another site.
-func planTable(w *page, p *drill.Plan) {
+func planTable(w *printer, p *drill.Plan) {
 	type row struct {
 		n *drill.Name
 		m *drill.Move // nil if no clients move
@@ -125,8 +115,8 @@ func planTable(w *page, p *drill.Plan) {
 			rows = append(rows, row{n, nil})
 		}
 	}
-	w.table("NAME\tTYPE\tLIVE\tGONE AFTER\tTTL\tCLIENTS\tANSWERED FROM", len(rows), 0, "", func(i int) {
-		n, m := rows[i].n, rows[i].m
+	table(w, "NAME\tTYPE\tLIVE\tGONE AFTER\tTTL\tCLIENTS\tANSWERED FROM", rows, 0, "", func(r *row) {
+		n, m := r.n, r.m
 		after, ttl := "-", "-"
 		if n.Converge.Total > 0 {
 			after, ttl = seconds(n.Converge.Server), fmt.Sprintf("%ds", n.Converge.TTL)
@@ -164,10 +154,7 @@ func clientsText(m *drill.Move) string {
 	}
 	var codes []string
 	for _, c := range m.Countries {
-		if c == "" {
-			c = "unknown"
-		}
-		codes = append(codes, c)
+		codes = append(codes, cmp.Or(c, "unknown"))
 	}
 	if len(codes) > maxCountries {
 		return fmt.Sprintf("%s: %s +%d", text, strings.Join(codes[:maxCountries], " "), len(codes)-maxCountries)
@@ -176,9 +163,8 @@ func clientsText(m *drill.Move) string {
 }
 
 // lostText lists the names with no live records left.
-func lostText(w *page, p *drill.Plan) {
-	for i := range p.Names {
-		n := &p.Names[i]
+func lostText(w *printer, p *drill.Plan) {
+	for _, n := range p.Names {
 		if n.Then == "" || n.At == 0 {
 			continue
 		}
@@ -191,7 +177,7 @@ func lostText(w *page, p *drill.Plan) {
 }
 
 // loadTable prints each site's load before and during the simulated outage.
-func loadTable(w *page, p *drill.Plan) {
+func loadTable(w *printer, p *drill.Plan) {
 	if len(p.Sites) == 0 {
 		return
 	}
@@ -204,14 +190,10 @@ func loadTable(w *page, p *drill.Plan) {
 	for i := range p.Sites {
 		alike[p.Sites[i].Site]++
 	}
-	w.table("SITE\tBEFORE\tAFTER\tPER SECOND\tCAPACITY", len(p.Sites), 0, "sites", func(i int) {
-		l := &p.Sites[i]
+	table(w, "SITE\tBEFORE\tAFTER\tPER SECOND\tCAPACITY", p.Sites, 0, "sites", func(l *drill.Load) {
 		name, rate, capacity, code := l.Site, "-", "-", green
 		if alike[l.Site] > 1 {
 			name += " (" + l.Zone + ")"
-		}
-		if name == "" {
-			name = "(no site)"
 		}
 		if p.PerSecond > 0 {
 			rate = fmt.Sprintf("%.1f -> %.1f", l.RateBefore, l.RateAfter)
@@ -222,7 +204,7 @@ func loadTable(w *page, p *drill.Plan) {
 		case l.Capacity > 0:
 			capacity = fmt.Sprint(l.Capacity)
 		}
-		w.printf("%s\t%.1f%%\t%.1f%%\t%s\t%s\n", name, l.Before, l.After, rate, w.paint(code, capacity))
+		w.printf("%s\t%.1f%%\t%.1f%%\t%s\t%s\n", cmp.Or(name, "(no site)"), l.Before, l.After, rate, w.paint(code, capacity))
 	})
 }
 
@@ -238,11 +220,7 @@ func seconds(s float64) string {
 func tickText(t *drill.Tick) string {
 	var answers []string
 	for _, a := range t.Answers {
-		name := a.Site
-		if name == "" {
-			name = "no site"
-		}
-		answers = append(answers, fmt.Sprintf("%s %d", name, a.N))
+		answers = append(answers, fmt.Sprintf("%s %d", cmp.Or(a.Site, "no site"), a.N))
 	}
 	state := fmt.Sprintf("%s elapsed, %s left: %d of %s failed over", wholeSeconds(t.Seconds),
 		wholeSeconds(t.Left), t.Gone, plain.Count(t.Names, "name"))
@@ -259,14 +237,12 @@ func wholeSeconds(s float64) string {
 	return plain.Age(time.Duration(s*float64(time.Second)) + time.Second/2)
 }
 
-func reportText(out io.Writer, r *drill.Report) error {
-	w := newPage(out)
+func reportText(w *printer, r *drill.Report) {
 	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
 	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", r.Site,
 		lasted, r.End, plain.Count(r.Targets, "target"), r.Probes)
-	w.table("NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT",
-		len(r.Names), 0, "", func(i int) {
-			m := &r.Names[i]
+	table(w, "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT",
+		r.Names, 0, "", func(m *drill.Measured) {
 			verdict, code := m.Verdict, green
 			switch m.Verdict {
 			case drill.Held:
@@ -288,14 +264,13 @@ func reportText(out io.Writer, r *drill.Report) error {
 	w.printf("\n")
 	switch {
 	case r.OK():
-		w.printf("%s\n", w.paint(green, "all names failed over in time and all nodes recovered"))
+		w.line(green, "all names failed over in time and all nodes recovered")
 	case !r.Held:
-		w.printf("%s\n", w.paint(red, "some names did not fail over in time"))
+		w.line(red, "some names did not fail over in time")
 	}
 	if !r.Back {
-		w.printf("%s\n", w.paint(red, "some nodes have not recovered yet: see geodns status"))
+		w.line(red, "some nodes have not recovered yet: see geodns status")
 	}
-	return w.err
 }
 
 func millis(ms *float64) string {
@@ -316,11 +291,7 @@ func shares(list []drill.Answers) string {
 	}
 	var parts []string
 	for _, a := range list {
-		name := a.Site
-		if name == "" {
-			name = "no site"
-		}
-		parts = append(parts, fmt.Sprintf("%s %.0f%%", name, 100*float64(a.N)/float64(sum)))
+		parts = append(parts, fmt.Sprintf("%s %.0f%%", cmp.Or(a.Site, "no site"), 100*float64(a.N)/float64(sum)))
 	}
 	return strings.Join(parts, " ")
 }

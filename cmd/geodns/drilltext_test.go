@@ -10,15 +10,11 @@ import (
 // Regression: long lists ended with "--all lists them", but drills have no such flag.
 func TestDrillsCountOmittedNames(t *testing.T) {
 	var plan, report strings.Builder
-	if err := planText(&plan, &drill.Plan{Names: make([]drill.Name, 1), NamesAll: 3}); err != nil {
-		t.Fatal(err)
-	}
-	if err := reportText(&report, &drill.Report{Names: make([]drill.Measured, 1), NamesAll: 3}); err != nil {
-		t.Fatal(err)
-	}
+	planText(newPrinter(&plan), &drill.Plan{Names: make([]drill.Name, 1), NamesAll: 3})
+	reportText(newPrinter(&report), &drill.Report{Names: make([]drill.Measured, 1), NamesAll: 3})
 	for _, text := range []string{plan.String(), report.String()} {
 		if !strings.Contains(text, "and 2 more names") || strings.Contains(text, "--all") {
-			t.Error(text)
+			t.Errorf("want a count of the omitted names, without a hint at --all:\n%s", text)
 		}
 	}
 }

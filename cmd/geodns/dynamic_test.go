@@ -26,7 +26,7 @@ func (s *site) answers(name, want string) {
 func (s *site) healthy() {
 	s.t.Helper()
 	if st := s.status(); len(st.Reasons)+len(st.Warnings) > 0 {
-		s.t.Error(strings.Join(append(st.Reasons, st.Warnings...), "\n"))
+		s.t.Errorf("the status has problems, want none:\n%s", strings.Join(append(st.Reasons, st.Warnings...), "\n"))
 	}
 }
 

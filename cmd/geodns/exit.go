@@ -21,6 +21,8 @@ const (
 // usageError marks an invalid command line.
 type usageError struct{ error }
 
+func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
 // troubleError marks a failure of a command that, like diff(1), keeps exit code 1 for its result.
 type troubleError struct{ error }
 
@@ -40,7 +42,6 @@ func failedIf(failed bool, err error) error {
 // report prints err, if any, and returns its exit code. With -o json it uses the control socket's
 // error format.
 func report(stderr io.Writer, cmd *cobra.Command, err error) int {
-	var usage usageError
 	var invalid config.Errors
 	command := cmd.CommandPath()
 	text, code := fmt.Sprintf("%s: %v", command, err), exitFailure
@@ -49,7 +50,7 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 		return exitOK
 	case errors.Is(err, errReported):
 		return exitFailure
-	case errors.As(err, &usage):
+	case errors.As(err, new(usageError)):
 		text, code = fmt.Sprintf("%s: %v; see %s --help", command, err, command), exitUsage
 	case errors.As(err, &invalid):
 		text, code = invalid.Error(), exitConfig

@@ -30,10 +30,7 @@ cache scope.
 By default it queries the running server. With --config it works offline from the
 configuration and zone files, assuming that all nodes are up.`,
 		Args: exactly(2, "specify a name and a type, such as www.example.org A"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			x.question.Name, x.question.Type = args[0], args[1]
-			return x.run(cmd)
-		},
+		RunE: x.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Client, "client", "", "the `ADDRESS` of the querying resolver")
@@ -44,7 +41,8 @@ configuration and zone files, assuming that all nodes are up.`,
 	return cmd
 }
 
-func (x *explanation) run(cmd *cobra.Command) error {
+func (x *explanation) run(cmd *cobra.Command, args []string) error {
+	x.question.Name, x.question.Type = args[0], args[1]
 	asked, draw, err := x.question.Parse()
 	if err != nil {
 		return usageError{err}
@@ -60,7 +58,7 @@ func (x *explanation) run(cmd *cobra.Command) error {
 	} else {
 		r, why, err = x.online(cmd)
 	}
-	return cmp.Or(x.show(cmd, r, err, func(out io.Writer) error { return r.Text(out, colours(out)) }), why)
+	return cmp.Or(x.show(cmd, r, err, func(w *printer) { w.err = r.Text(w.w, w.colour) }), why)
 }
 
 // online queries the running server. If the name is not served, the "why" result explains the cause

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,9 +33,7 @@ as writable.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			res, err := r.server.Failback(cmd.Context(), o)
-			return failedIf(res.Refused, r.show(cmd, res, err, func(out io.Writer) error {
-				return failbackText(out, cmd.ErrOrStderr(), &res)
-			}))
+			return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { failbackText(w, cmd.ErrOrStderr(), &res) }))
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -49,16 +48,13 @@ as writable.`,
 }
 
 // failbackText prints the changes to the answers, then the action taken.
-func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
-	w := newPage(out)
+func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	changed := false
-	for i := range res.Failovers {
-		x := &res.Failovers[i]
+	for _, x := range res.Failovers {
 		changed = changed || !x.Same
-		for j := range x.Answers {
-			t := &x.Answers[j]
-			w.printf("%s\n", fmt.Sprintf("%s %s: %s -> %s", x.After.Name, t.Type,
-				activeTargetText(&x.Before, &t.Before), activeTargetText(&x.After, &t.After)))
+		for _, t := range x.Answers {
+			w.printf("%s %s: %s -> %s\n", x.After.Name, t.Type,
+				activeTargetText(&x.Before, &t.Before), activeTargetText(&x.After, &t.After))
 		}
 	}
 	if res.Refused {
@@ -71,7 +67,7 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 				notef(stderr, "%s\n", text)
 			}
 		}
-		return w.err
+		return
 	}
 	for i := range res.Failovers {
 		w.printf("%s\n", doneText(&res.Failovers[i], res.DryRun))
@@ -79,15 +75,11 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 	if changed && !res.DryRun && res.Unstored != "" {
 		notef(stderr, "warning: this change will be lost on restart: %s\n", res.Unstored)
 	}
-	return w.err
 }
 
 // activeTargetText formats the active failover target and its addresses.
 func activeTargetText(s *control.FailoverState, a *control.AnswerSet) string {
-	text := cmp.Or(s.Step, "no target")
-	if len(a.Addresses) > 0 {
-		text += " (" + strings.Join(a.Addresses, ", ") + ")"
-	}
+	text := cmp.Or(s.Step, "no target") + plain.Aside(strings.Join(a.Addresses, ", "))
 	if a.Stage != control.StageNormal {
 		text += ", " + a.Stage
 	}
@@ -120,23 +112,19 @@ func nextText(x *control.Failback) string {
 }
 
 // failoversText prints a line for each failover, and marks those that need attention.
-func failoversText(w *page, n *control.Nodes, now time.Time) {
-	for i := range n.Sides {
-		s := &n.Sides[i]
+func failoversText(w *printer, n *control.Nodes, now time.Time) {
+	for _, s := range n.Sides {
 		switch {
 		case s.Alarmed():
-			w.remark(red, alarmLine(s, now))
+			w.remark(red, alarmLine(&s, now))
 		case s.Step != "" && (s.Held || !s.First || s.By == steer.ByForce || s.By == control.ByCutOff || s.PrimaryLost):
-			w.remark(yellow, failoverLine(s, now))
+			w.remark(yellow, failoverLine(&s, now))
 		case s.Step != "":
-			w.printf("  %s\n", failoverLine(s, now))
+			w.printf("  %s\n", failoverLine(&s, now))
 		}
 	}
-	for i := range n.Sides {
-		if n.SidesUnstored != "" && n.Sides[i].By != "" {
-			w.printf("%s the failover state will be lost on restart: %s\n", w.paint(yellow, "!"), n.SidesUnstored)
-			break
-		}
+	if n.SidesUnstored != "" && slices.ContainsFunc(n.Sides, func(s control.FailoverState) bool { return s.By != "" }) {
+		w.remark(yellow, "the failover state will be lost on restart: "+n.SidesUnstored)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestFailback(t *testing.T) {
 	}
 	serves("nyc", "")
 	if out, errs := do(exitOK, "failback", "www", "--zone", "s.example", "--reason", "repaired"); out != moves+"www.s.example.: lon is now active\n" || errs != "" {
-		t.Errorf("%s%s", out, errs)
+		t.Errorf("failback does not report the switch to lon, or warns:\n%s%s", out, errs)
 	}
 	serves("lon", "command")
 	for _, want := range []string{"manual failback applied", `"reason":"repaired"`, `"command":"failback"`} {
@@ -101,7 +101,7 @@ func TestFailback(t *testing.T) {
 	var r control.FailbackResult
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Refused || len(r.Failovers) != 1 || r.Failovers[0].After.Step != "nyc" || r.Failovers[0].Policy != "manual" ||
 		len(r.Failovers[0].Answers) != 1 || fmt.Sprint(r.Failovers[0].Answers[0].After) != "{normal [198.51.100.1]}" {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("failback -o json: decoding error %v; want one accepted switch to 198.51.100.1:\n%s", err, out)
 	}
 	serves("nyc", "command")
 	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
@@ -117,7 +117,7 @@ func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})
 	code, out, errs := s.geodns("failback", "www.s.example", "--to", "nyc")
 	if code != exitOK || !strings.Contains(out, "nyc is now active; a preferred target takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: no store is available\n" {
-		t.Errorf("%d %s%s", code, out, errs)
+		t.Errorf("failback --to nyc: exit code %d; want success, the time of the return, and a warning about the store:\n%s%s", code, out, errs)
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred target takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
 		t.Errorf("status:\n%s", out)
@@ -161,7 +161,7 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 	}
 	n := s.status().Nodes
 	if len(n.Sides) != 1 || !n.Sides[0].Alarmed() || !n.Sides[0].Role || len(n.Sides[0].Writers) != 0 || n.Names[0].Stage != "no-writer" {
-		t.Errorf("%+v %+v", n.Sides, n.Names)
+		t.Errorf("without a writer, failovers are %+v and names %+v; want an alarm and the stage no-writer", n.Sides, n.Names)
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "! db.s.example. A: no node is writable, for ") {
 		t.Errorf("status:\n%s", out)

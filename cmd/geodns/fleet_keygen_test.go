@@ -17,6 +17,6 @@ func TestFleetKeygenPrintsANewKey(t *testing.T) {
 	}
 	keys := strings.Fields(out.String())
 	if key, err := base64.StdEncoding.DecodeString(keys[0]); err != nil || len(key) != config.FleetKeySize || len(keys) != 2 || keys[0] == keys[1] {
-		t.Errorf("%q, %v", keys, err)
+		t.Errorf("two runs of keygen print %q (decoding error %v), want two different keys of the full size", keys, err)
 	}
 }

@@ -10,12 +10,11 @@ import (
 )
 
 // fleetText prints the servers of the fleet, the zones in which they differ, and the disputed targets.
-func fleetText(w *page, f *control.Fleet, r *control.Role, now time.Time) {
+func fleetText(w *printer, f *control.Fleet, r *control.Role, now time.Time) {
 	if f == nil {
 		return
 	}
-	w.table("SERVER\tSITE\tRELEASE\tHEARD\tQUERIES/S\tZONES\tSERIALS\tGEOGRAPHY\tDOWN\tSTATE", len(f.Servers), 0, "", func(i int) {
-		s := &f.Servers[i]
+	table(w, "SERVER\tSITE\tRELEASE\tHEARD\tQUERIES/S\tZONES\tSERIALS\tGEOGRAPHY\tDOWN\tSTATE", f.Servers, 0, "", func(s *control.FleetServer) {
 		heard, figures, code := "never", cells("-", "-", "-", "-", "-"), yellow
 		if s.Self {
 			heard = "here"
@@ -34,13 +33,12 @@ func fleetText(w *page, f *control.Fleet, r *control.Role, now time.Time) {
 		w.remark(yellow, "no server reached at "+address+" ("+cmp.Or(r.NameAt(address), "fleet.join")+")")
 	}
 	for _, s := range f.Servers {
-		for _, z := range s.OtherSerials[:min(len(s.OtherSerials), 3)] {
+		for _, z := range firstOf(s.OtherSerials, 3) {
 			w.remark(yellow, s.Name+" differs in "+z.String())
 		}
 		w.more(len(s.OtherSerials)-3, "zones; -o json lists them")
 	}
-	w.table("DISPUTED\tCHECK\tFOR\tVOTE", len(f.Disputes), f.DisputesAll-len(f.Disputes), "disputed targets", func(i int) {
-		v := &f.Disputes[i]
+	table(w, "DISPUTED\tCHECK\tFOR\tVOTE", f.Disputes, f.DisputesAll-len(f.Disputes), "disputed targets", func(v *control.Vote) {
 		w.printf("%s\t%s\t%s\t%s\n", v.Address, v.Check, plain.Age(now.Sub(v.Since)), w.paint(yellow, v.String()))
 	})
 }

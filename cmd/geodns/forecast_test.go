@@ -53,7 +53,7 @@ func jsonOf[T any](t *testing.T, args ...string) (v T) {
 	var stdout, stderr bytes.Buffer
 	run(append(args, "-o", "json"), &stdout, &stderr)
 	if err := json.Unmarshal(stdout.Bytes(), &v); err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, &stderr)
+		t.Fatalf("geodns %v does not print JSON: %v\n%s", args, err, &stderr)
 	}
 	return v
 }

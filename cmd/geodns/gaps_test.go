@@ -64,7 +64,7 @@ func TestGuardsPassOnlyOnWhatTheyRead(t *testing.T) {
 			"relocated": func() error { return os.Symlink(filepath.Join(dir, "elsewhere", input), input) },
 		} {
 			if err := os.Remove(input); err != nil || damage() != nil {
-				t.Fatal(input, how, err)
+				t.Fatalf("cannot damage %s (%v): %v", input, how, err)
 			}
 			for _, guard := range guards {
 				var out strings.Builder

@@ -73,7 +73,7 @@ to the built-in data.`,
 	flags.StringVar(&l.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.Var(&l.databases, "database", "use this .mmdb `FILE` instead of the configuration's geo.database; repeat it to combine several")
 	flags.StringVar(&l.networks, "networks", "", "use this CSV or geofeed `FILE` instead of the configuration's geo.networks")
-	flags.StringVarP(&l.output, "output", "o", "text", "output format: text or json")
+	addOutputFlag(cmd, &l.output)
 	return cmd
 }
 
@@ -82,13 +82,13 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if len(args) == 0 {
-		return usageError{errors.New("missing address")}
+		return usagef("missing address")
 	}
 	addrs := make([]netip.Addr, len(args))
 	for i, arg := range args {
 		a, err := netip.ParseAddr(arg)
 		if err != nil || a.Zone() != "" {
-			return usageError{fmt.Errorf("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)}
+			return usagef("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)
 		}
 		addrs[i] = a.Unmap()
 	}
@@ -227,7 +227,7 @@ func find(t *geo.Table, world builtin.Info, a netip.Addr) foundJSON {
 }
 
 func printFound(out io.Writer, found []foundJSON) error {
-	w := newPage(out)
+	w := newPrinter(out)
 	w.columns(func() {
 		for i := range found {
 			f := &found[i]

@@ -126,7 +126,7 @@ source   none: address not found in any source
 func TestGeoLookupJSON(t *testing.T) {
 	dir := geoFiles(t, geoSources)
 	if code, _, errs := runGeo(dir, "geo build --out DIR/a.mmdb --delegated DIR/arin DIR/ripe"); code != exitOK {
-		t.Fatal(errs)
+		t.Fatalf("geo build failed: %s", errs)
 	}
 	code, out, errs := runGeo(dir, "geo lookup -o json --config DIR/a.yaml 192.0.2.130 203.0.113.1")
 	want := `[
@@ -174,7 +174,7 @@ func TestGeoLookupJSON(t *testing.T) {
 ]
 `
 	if code != exitOK || out != want || errs != "" {
-		t.Errorf("%d\n%s%s", code, out, errs)
+		t.Errorf("geo lookup: exit code %d, output:\n%s%s\nwant success and:\n%s", code, out, errs, want)
 	}
 }
 
@@ -188,7 +188,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 	code, out, errs := runGeo(dir, "geo lookup --config DIR/e.yaml -o json 193.0.6.139 2001:67c:2e8:22::c100:68b 127.0.0.1")
 	var found []foundJSON
 	if err := json.Unmarshal([]byte(out), &found); code != exitOK || err != nil || len(found) != 3 {
-		t.Fatalf("%d, %v\n%s%s", code, err, out, errs)
+		t.Fatalf("geo lookup -o json: exit code %d, decoding error %v; want three results:\n%s%s", code, err, out, errs)
 	}
 	if stale := strings.Contains(errs, "more than a year old"); stale != info.Stale(time.Now()) {
 		t.Errorf("stderr: %q", errs)
@@ -196,7 +196,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 	for _, f := range found[:2] {
 		if f.Country != "NL" || f.Lat == nil || f.Source == nil || f.Source.Kind != "built-in world" ||
 			f.Source.Licence != "CC BY-SA 4.0" || f.Source.Type != "IPFire Location Database" || !f.Source.Date.Equal(info.Date) {
-			t.Errorf("%+v %+v", f, f.Source)
+			t.Errorf("found %+v in %+v, want NL from the built-in data, with its licence and date", f, f.Source)
 		}
 		p, err := netip.ParsePrefix(f.Scope)
 		if err != nil || !p.Contains(netip.MustParseAddr(f.Address)) {
@@ -204,7 +204,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 		}
 	}
 	if found[2].Known || found[2].Source != nil {
-		t.Errorf("%+v", found[2])
+		t.Errorf("the third address gives %+v, want it unknown and without a source", found[2])
 	}
 }
 
@@ -216,11 +216,11 @@ func TestFindWords(t *testing.T) {
 	f := find(table, builtin.Info{}, netip.MustParseAddr("2001:db8::1"))
 	// The scope stops short of Teredo, 2001::/32.
 	if f.Known || f.Scope != "2001:800::/21" || f.place() != "unknown" || f.Source.String() != "none: address not found in any source" {
-		t.Errorf("%+v", f)
+		t.Errorf("found %+v, want an unknown place with the scope 2001:800::/21", f)
 	}
 	f = foundJSON{Country: "QQ", Subdivision: "X", Subdivisions: []string{"X"}}
 	if got := f.place(); got != "QQ-X, (QQ)" {
-		t.Error(got)
+		t.Errorf("the place in an unknown country is %q, want \"QQ-X, (QQ)\"", got)
 	}
 }
 
@@ -285,7 +285,7 @@ func TestStartWithBrokenNetworks(t *testing.T) {
 	s.write("geodns.yaml", "listen: [\""+harness.FreePort(t).String()+"\"]\n"+withStore+"geo: {networks: networks.csv}\n")
 	s.begin()
 	if reasons := s.status().Reasons; len(reasons) != 1 || !strings.Contains(reasons[0], "networks.csv:1:1: ") {
-		t.Errorf("%q", reasons)
+		t.Errorf("with a broken networks.csv, the reasons are %q; want one, with the error's position", reasons)
 	}
 	s.write("networks.csv", "10.0.0.0/9,DE\n")
 	await(t, "it is ready", func() bool { return len(s.status().Reasons) == 0 })

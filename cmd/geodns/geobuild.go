@@ -62,7 +62,7 @@ the longest prefix wins. A flag can be followed by several files:
 
 If a line is invalid, nothing is written. The new database is read back and verified
 before it replaces the old one.`,
-		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
+		RunE: b.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&b.out, "out", "", "the database `FILE` to write, such as world.mmdb")
@@ -111,17 +111,17 @@ func (b *geoBuild) run(cmd *cobra.Command, more []string) error {
 func (b *geoBuild) arguments(more []string) error {
 	for _, path := range more {
 		if len(b.sources) == 0 || slices.ContainsFunc(b.sources, func(s geobuild.Source) bool { return s.Kind != b.sources[0].Kind }) {
-			return usageError{fmt.Errorf("no format given for %q; put --delegated, --geofeed, --tor or --csv before it", path)}
+			return usagef("no format given for %q; put --delegated, --geofeed, --tor or --csv before it", path)
 		}
 		b.sources = append(b.sources, geobuild.Source{Kind: b.sources[0].Kind, Path: path})
 	}
 	switch {
 	case b.out == "":
-		return usageError{errors.New("--out is missing: specify the output file")}
+		return usagef("--out is missing: specify the output file")
 	case len(b.sources) == 0:
-		return usageError{errors.New("no input files; specify them with --delegated, --geofeed, --tor or --csv")}
+		return usagef("no input files; specify them with --delegated, --geofeed, --tor or --csv")
 	case slices.ContainsFunc(b.sources, func(s geobuild.Source) bool { return filepath.Clean(s.Path) == filepath.Clean(b.out) }):
-		return usageError{fmt.Errorf("--out %s is also an input file; choose another path", b.out)}
+		return usagef("--out %s is also an input file; choose another path", b.out)
 	}
 	// Fail now rather than after a long build.
 	dir := filepath.Dir(b.out)
@@ -148,7 +148,7 @@ func description(sources []geobuild.Source) string {
 
 // summary prints statistics on the sources and the new database.
 func (b *geoBuild) summary(out io.Writer, d *geobuild.Data) error {
-	w := newPage(out)
+	w := newPrinter(out)
 	for _, f := range d.Files {
 		date := "undated"
 		if !f.Date.IsZero() {
@@ -165,7 +165,7 @@ func (b *geoBuild) summary(out io.Writer, d *geobuild.Data) error {
 			total += d.Unplaced[c]
 			codes[i] = fmt.Sprintf("%s %d", c, d.Unplaced[c])
 		}
-		shown := codes[:min(len(codes), 8)]
+		shown := firstOf(codes, 8)
 		w.printf("skipped because of unknown country codes: %s (%s)\n", plain.Count(total, "range"), strings.Join(shown, ", "))
 	}
 	w.printf("wrote %s: %s in %s, dated %s\n", b.out, plain.Count(d.Len(), "range"), plain.Count(d.Countries(), "country"), day(d.Date))

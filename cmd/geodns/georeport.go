@@ -55,7 +55,7 @@ A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivi
 				_, err := out.Write(r.SVG())
 				return err
 			}
-			return usageError{fmt.Errorf("unknown output format %q; use text, json or svg", output)}
+			return usagef("unknown output format %q; use text, json or svg", output)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text, json or svg (a map)")
@@ -76,9 +76,9 @@ func geoReport(args []string, name, config string) (*coverage.Report, error) {
 	}
 	owner, err := zonefile.ParseName(name, []byte{0})
 	if err != nil || name == "" || len(args) > 0 {
-		return nil, usageError{errors.New("specify either sites, or a steered name with --name www.example.org and optionally --config")}
+		return nil, usagef("specify either sites, or a steered name with --name www.example.org and optionally --config")
 	}
-	files, err := offline.ReadFiles(cmp.Or(config, defaultConfig))
+	files, err := offline.Source{Path: cmp.Or(config, defaultConfig)}.Read()
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func parseSite(arg string) (coverage.Site, error) {
 }
 
 func printGeoReport(out io.Writer, r *coverage.Report, all, policy bool) error {
-	w := newPage(out)
+	w := newPrinter(out)
 	w.columns(func() {
 		w.printf("SITE\tAT\tIN\tCOUNTRIES\tUSERS\tSHARE\n")
 		for _, s := range r.Sites {
@@ -188,8 +188,8 @@ func printGeoReport(out io.Writer, r *coverage.Report, all, policy bool) error {
 	if policy {
 		last = "CHOSEN BY"
 	}
-	w.table("COUNTRY\tUSERS\tSITE\tROUTE\tVIA\tNEXT\t"+last, len(rows), len(r.Countries)-len(rows), "countries", func(i int) {
-		c, doubt := &rows[i], cells(cmp.Or(rows[i].Tag, "-"))
+	table(w, "COUNTRY\tUSERS\tSITE\tROUTE\tVIA\tNEXT\t"+last, rows, len(r.Countries)-len(rows), "countries", func(c *coverage.Country) {
+		doubt := cells(cmp.Or(c.Tag, "-"))
 		if c.Doubt != "" {
 			doubt = w.paint(yellow, c.Doubt+": "+c.Why)
 		}

@@ -48,7 +48,7 @@ func TestGeoReportMap(t *testing.T) {
 		Groups []group `xml:"g"`
 	}
 	if err := xml.Unmarshal([]byte(out), &svg); err != nil {
-		t.Fatal(err, errs)
+		t.Fatalf("the map is not valid XML: %v\n%s", err, errs)
 	}
 	by := map[string]group{}
 	for _, g := range svg.Groups {

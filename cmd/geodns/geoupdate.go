@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -50,7 +49,7 @@ is kept, the remaining downloads continue, and the exit code is 1.`,
 
 func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 	if u.timeout <= 0 {
-		return usageError{errors.New("--timeout must be positive")}
+		return usagef("--timeout must be positive")
 	}
 	cfg, err := (&lookup{config: u.config, named: true}).sources()
 	if err != nil {

@@ -70,7 +70,7 @@ func (w *geoWhois) run(cmd *cobra.Command, args []string) error {
 	}
 	w.out, cfg.Geo.Whois = cmp.Or(w.out, cfg.Geo.Whois), ""
 	if w.out == "" && (len(args) == 0 || w.queries != "") {
-		return usageError{errors.New("no output file; set geo.whois or --out, or specify only addresses")}
+		return usagef("no output file; set geo.whois or --out, or specify only addresses")
 	}
 	if w.pass.Table, err = geo.Load(geography.Options(cfg)); err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
@@ -152,7 +152,7 @@ func (w *geoWhois) clients(cmd *cobra.Command) ([]netip.Addr, error) {
 func (w *geoWhois) ask(cmd *cobra.Command, clients []netip.Addr) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	out := newPage(cmd.OutOrStdout())
+	out := newPrinter(cmd.OutOrStdout())
 	w.pass.Client, w.pass.Now = &w.client, time.Now()
 	w.pass.Report = func(r whois.Result) {
 		if r.Err != nil {
@@ -169,13 +169,10 @@ func (w *geoWhois) ask(cmd *cobra.Command, clients []netip.Addr) error {
 	}
 	out.printf("%s: %d answered, %d failed, %d left for the next run\n",
 		cmp.Or(w.out, "not saved (no geo.whois or --out)"), w.answered, w.failed, left)
-	if w.failed > 0 || ctx.Err() != nil {
-		return errReported
-	}
-	return out.err
+	return failedIf(w.failed > 0 || ctx.Err() != nil, out.err)
 }
 
-func whoisText(out *page, r *whois.Result) {
+func whoisText(out *printer, r *whois.Result) {
 	where, source := "has no registered country", r.Source
 	if r.Country != "" {
 		where = "is in " + strings.TrimPrefix(r.City+", ", ", ") + strings.TrimSuffix(r.Country+"-"+r.Subdivision, "-")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 
@@ -11,6 +10,7 @@ import (
 	"geodns/internal/operate/migrate"
 	"geodns/internal/operate/migrate/bind"
 	"geodns/internal/operate/migrate/gdnsd"
+	"geodns/internal/operate/migrate/route53"
 	"geodns/internal/server/control"
 )
 
@@ -42,7 +42,7 @@ source cannot be read.`,
 		Args: exactly(1, "expected one argument: the "+source+" to import"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if out == "" {
-				return usageError{errors.New("--out is required")}
+				return usagef("--out is required")
 			}
 			im := migrate.New(kind, args[0])
 			if err := im.CheckOutput(out); err != nil {
@@ -55,7 +55,7 @@ source cannot be read.`,
 			if err != nil {
 				return err
 			}
-			w := newPage(cmd.OutOrStdout())
+			w := newPrinter(cmd.OutOrStdout())
 			w.printf("%s%s", cleanLines(summary), cleanLines(im.Format(plain.MaxListed)))
 			next := control.CLI{Program: os.Args[0]}.Command("check", "--config", filepath.Join(out, migrate.ConfigFile))
 			w.printf("wrote %s; next, run: %s\n", out, next)
@@ -63,5 +63,14 @@ source cannot be read.`,
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "the `DIR` to write to; it must be missing or empty")
+	return cmd
+}
+
+func newImportRoute53() *cobra.Command {
+	var healthChecks string
+	cmd := newImportKind("route53", "FILE", "Convert the output of aws route53 list-resource-record-sets", func(im *migrate.Import) error {
+		return route53.Read(im, healthChecks)
+	})
+	cmd.Flags().StringVar(&healthChecks, "health-checks", "", "a `FILE` with the output of aws route53 list-health-checks")
 	return cmd
 }

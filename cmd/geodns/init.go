@@ -118,7 +118,7 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 	if !s.System {
 		serve = append(serve, "--config", s.ConfigFile())
 	}
-	w := newPage(out)
+	w := newPrinter(out)
 	if len(s.Servers) > 0 {
 		serversSteps(w, s)
 		return w.err
@@ -140,7 +140,7 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 }
 
 // serversSteps prints the way from the new files to a fleet with a primary.
-func serversSteps(w *page, s *starter.Setup) {
+func serversSteps(w *printer, s *starter.Setup) {
 	step := func(what, how string) { w.printf("%-22s %s\n", what+":", how) }
 	command := func(args ...string) string {
 		if !s.System {

@@ -59,12 +59,12 @@ func TestVerdictStates(t *testing.T) {
 		{control.Target{Verdict: "joining", Joining: true}, "joining: excluded from answers until its first probe completes"},
 		{control.Target{Verdict: "up", Reason: "timeout", Fails: 1, Fall: 3}, "up: timeout; 1 of 3 failures"},
 	} {
-		if got := verdictText(&page{}, &tt.target, now); string(got) != tt.want {
+		if got := verdictText(&printer{}, &tt.target, now); string(got) != tt.want {
 			t.Errorf("%+v: %q, want %q", tt.target, got, tt.want)
 		}
 	}
 	var b bytes.Buffer
-	w := &page{w: &b}
+	w := &printer{w: &b}
 	nodesText(w, &control.Nodes{Isolation: &control.Isolation{Anchors: []control.Anchor{{OK: true}, {OK: true}}}}, now)
 	if got := b.String(); !strings.Contains(got, "anchors: 2 of 2 responding\n") {
 		t.Errorf("status prints %q", got)

@@ -89,7 +89,7 @@ func siteLogs(args []string) (map[string][]string, error) {
 
 func (x *mapLearn) today(stderr io.Writer, sites []string) (*learn.Today, error) {
 	if x.config == "" && (x.within != "" || x.name != "" || x.noSecrets) {
-		return nil, usageError{errors.New("--within, --name and --no-secrets require --config")}
+		return nil, usagef("--within, --name and --no-secrets require --config")
 	}
 	if x.config == "" {
 		table, err := geo.Load(geography.Options(config.Default()))
@@ -99,7 +99,7 @@ func (x *mapLearn) today(stderr io.Writer, sites []string) (*learn.Today, error)
 	if x.name != "" {
 		var err error
 		if name, err = zonefile.ParseName(x.name, []byte{0}); err != nil {
-			return nil, usageError{fmt.Errorf("--name %q is not a valid domain name: %w", x.name, err)}
+			return nil, usagef("--name %q is not a valid domain name: %w", x.name, err)
 		}
 	}
 	files, err := x.readFiles(stderr)
@@ -141,7 +141,7 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 	}
 	notef(stderr, "  with a client subnet: %s\n  without one:          %s\n", r.WithSubnet, r.WithoutSubnet)
 	printGaps(stderr, x.gaps)
-	newPage(stderr).gaps(x.gaps)
+	newPrinter(stderr).gaps(x.gaps)
 	return failedIf(x.unfit, r.Write(cmd.OutOrStdout()))
 }
 

@@ -92,7 +92,7 @@ func (d learnDir) adopt(flags ...string) (records, report string) {
 
 // served returns a function that explains the answer for a client subnet.
 func (d learnDir) served() func(netip.Addr) explain.Choice {
-	files, err := offline.ReadFiles(d.path("geodns.yaml"))
+	files, err := offline.Source{Path: d.path("geodns.yaml")}.Read()
 	if err != nil {
 		d.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func (d learnDir) served() func(netip.Addr) explain.Choice {
 		q, _ := explain.Parse("www.example", "A", "192.0.2.53", a.String())
 		r, err := files.Explain(&q, 0)
 		if err != nil || len(r.Choices) != 1 {
-			d.Fatalf("%s: %v, %+v", a, err, files.Results)
+			d.Fatalf("explain for %s: error %v, want one choice; the zone files gave %+v", a, err, files.Results)
 		}
 		return r.Choices[0]
 	}
@@ -288,7 +288,7 @@ func TestLearnNamesOnlyAsTheObstacle(t *testing.T) {
 	d.write("sin.log", strings.Repeat("85.214.1.1 5000\n", 30))
 	code, _, report := d.learn("--config", d.path("geodns.yaml"), "--within", "world")
 	if code != exitFailure || !strings.Contains(report, "only=yes keeps measured clients from sin,") || strings.Contains(report, "lower --min-samples") {
-		t.Errorf("%d, %s", code, report)
+		t.Errorf("map learn --within: exit code %d, report %q; want a failure that blames only=yes, and not --min-samples", code, report)
 	}
 }
 
@@ -325,7 +325,7 @@ log_format full '$remote_addr - $remote_user [$time_local] "$request" $status $b
 			return err
 		})
 		if err != nil || res.StatusCode != http.StatusNoContent {
-			t.Fatalf("%v, %v: %s", res, err, output)
+			t.Fatalf("request to nginx: %v, %v; want 204; its output: %s", res, err, output)
 		}
 		_, _ = io.Copy(io.Discard, res.Body)
 		res.Body.Close()
@@ -334,7 +334,7 @@ log_format full '$remote_addr - $remote_user [$time_local] "$request" $status $b
 	_ = nginx.Wait()
 	code, records, report := d.learn()
 	if code != 0 || strings.Count(report, "12 samples, 0 bad lines") != 2 || !strings.Contains(records, `127-0-0-0-24.learned._map TXT "v=map1; order=lon,nyc; net=127.0.0.0/24"`) {
-		t.Errorf("%d\n%s%s", code, report, records)
+		t.Errorf("learning from nginx's logs: exit code %d; want 12 samples from each, and lon first for 127.0.0.0/24:\n%s%s", code, report, records)
 	}
 }
 

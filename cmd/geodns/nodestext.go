@@ -12,7 +12,7 @@ import (
 )
 
 // nodesText prints the node status tables, skipping empty ones.
-func nodesText(w *page, n *control.Nodes, now time.Time) {
+func nodesText(w *printer, n *control.Nodes, now time.Time) {
 	failoversText(w, n, now)
 	if n.TargetsAll > 0 {
 		w.printf("\ntargets: %s\n", countsText(&n.Counts))
@@ -24,13 +24,12 @@ func nodesText(w *page, n *control.Nodes, now time.Time) {
 	if n.Isolation != nil {
 		w.printf("anchors: %s\n", anchorsText(n.Isolation))
 	}
-	for i := range n.Drains {
-		d := &n.Drains[i]
+	for _, d := range n.Drains {
 		code := yellow
 		if d.Unmatched {
 			code = red
 		}
-		w.remark(code, drainLine(d, now))
+		w.remark(code, drainLine(&d, now))
 	}
 	if len(n.Drains) > 0 && n.Unstored != "" {
 		w.printf("%s the drains will be lost on restart: %s\n", w.paint(yellow, "!"), n.Unstored)
@@ -64,7 +63,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 		return text + " is not used by " + d.Owner +
 			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"
 	case d.Unmatched:
-		return text + " is not in any zone that is served, so its drain" + spanText(d, "drain", now) +
+		return text + " is not in any zone that is served, so its drain" + spanText(d, now) +
 			" has no effect here: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
 		text += " is drained by the primary"
@@ -78,7 +77,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 	if d.Token != "" {
 		text += " with token " + d.Token
 	}
-	text += d.For() + spanText(d, "drain", now)
+	text += d.For() + spanText(d, now)
 	if d.Isolated {
 		text += " (on this server only, while it is isolated)"
 	}
@@ -88,9 +87,8 @@ func drainLine(d *control.Drain, now time.Time) string {
 	return text
 }
 
-func namesTable(w *page, n *control.Nodes) {
-	w.table("NAME\tTYPE\tPOLICY\tLIVE\tANSWERED FROM", len(n.Names), n.NamesAll-len(n.Names), "names", func(i int) {
-		x := &n.Names[i]
+func namesTable(w *printer, n *control.Nodes) {
+	table(w, "NAME\tTYPE\tPOLICY\tLIVE\tANSWERED FROM", n.Names, n.NamesAll-len(n.Names), "names", func(x *control.Name) {
 		w.printf("%s\t%s\t%s\t%d/%d\t%s\n", x.Name, x.Type, x.Policy, x.Records.Live, x.Records.All,
 			w.paint(nameColour(x), fromText(x)))
 	})
@@ -154,9 +152,8 @@ func fromText(n *control.Name) string {
 	return text
 }
 
-func placesTable(w *page, n *control.Nodes) {
-	w.table("PLACE\tKIND\tZONE\tLIVE\tDRAINED", len(n.Places), n.PlacesAll-len(n.Places), "sites and nodes", func(i int) {
-		x := &n.Places[i]
+func placesTable(w *printer, n *control.Nodes) {
+	table(w, "PLACE\tKIND\tZONE\tLIVE\tDRAINED", n.Places, n.PlacesAll-len(n.Places), "sites and nodes", func(x *control.Place) {
 		drained, code := "no", green
 		var owners []string
 		for _, d := range n.Drains {
@@ -176,12 +173,11 @@ func placesTable(w *page, n *control.Nodes) {
 	})
 }
 
-func targetsTable(w *page, n *control.Nodes, now time.Time) {
-	w.table("TARGET\tCHECK\tTOOK\tLAST\tNEXT\tVERDICT", len(n.Targets), n.TargetsAll-len(n.Targets), "targets", func(i int) {
-		x := &n.Targets[i]
+func targetsTable(w *printer, n *control.Nodes, now time.Time) {
+	table(w, "TARGET\tCHECK\tTOOK\tLAST\tNEXT\tVERDICT", n.Targets, n.TargetsAll-len(n.Targets), "targets", func(x *control.Target) {
 		took, last, next := "-", "never", "now"
 		if !x.At.IsZero() {
-			took, last = tookText(x.Seconds), plain.Age(now.Sub(x.At))
+			took, last = fmt.Sprintf("%.1fms", x.Seconds*1e3), plain.Age(now.Sub(x.At))
 		}
 		switch {
 		case x.Refused != "":
@@ -193,12 +189,8 @@ func targetsTable(w *page, n *control.Nodes, now time.Time) {
 	})
 }
 
-func tookText(seconds float64) string {
-	return fmt.Sprintf("%.1fms", seconds*1e3)
-}
-
 // verdictText formats a target's health state with its age and reason.
-func verdictText(w *page, t *control.Target, now time.Time) styled {
+func verdictText(w *printer, t *control.Target, now time.Time) styled {
 	code := map[string]string{"up": green, "ineligible": green, "down": red}[t.Verdict]
 	if code == "" || t.Verdict == "up" && t.Fails > 0 {
 		code = yellow
@@ -275,14 +267,13 @@ func loadText(measured bool, rate float64, capacity uint64) styled {
 
 // loadsText prints the tables of capacity use and of sites ramping up after recovery. Empty tables
 // are skipped.
-func loadsText(w *page, n *control.Nodes, now time.Time) {
+func loadsText(w *printer, n *control.Nodes, now time.Time) {
 	shared, head := slices.ContainsFunc(n.Loads, func(l control.Load) bool { return l.FleetCapacity > 0 }), ""
 	if shared {
 		head = "\tFLEET\tOF\tSERVERS"
 	}
-	w.table("CAPACITY OF\tKIND\tZONE\tANSWERS/S\tOF"+head+"\tSPILLS", len(n.Loads),
-		n.LoadsAll-len(n.Loads), "sites and nodes with a capacity", func(i int) {
-			x := &n.Loads[i]
+	table(w, "CAPACITY OF\tKIND\tZONE\tANSWERS/S\tOF"+head+"\tSPILLS", n.Loads,
+		n.LoadsAll-len(n.Loads), "sites and nodes with a capacity", func(x *control.Load) {
 			figures, spills, code := loadText(x.Measured, x.Rate, x.Capacity), "no", green
 			if x.Servers > 0 {
 				figures += "\t" + loadText(true, x.FleetRate, x.FleetCapacity) + cells("", fmt.Sprint(x.Servers))
@@ -294,8 +285,7 @@ func loadsText(w *page, n *control.Nodes, now time.Time) {
 			}
 			w.printf("%s\t%s\t%s\t%s\t%s\n", x.Name, x.Kind, x.Zone, figures, w.paint(code, spills))
 		})
-	w.table("RAMP OF\tNAME\tENDS IN\tGETS", len(n.Ramps), n.RampsAll-len(n.Ramps), "ramps", func(i int) {
-		x := &n.Ramps[i]
+	table(w, "RAMP OF\tNAME\tENDS IN\tGETS", n.Ramps, n.RampsAll-len(n.Ramps), "ramps", func(x *control.Ramp) {
 		w.printf("%s\t%s\t%s\t%s\n", x.Site+x.Address, x.Name, plain.Age(x.Until.Sub(now)),
 			w.paint(yellow, fmt.Sprintf("%.0f%% of its clients", x.Share)))
 	})

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -21,11 +20,10 @@ with 1 if any fails. Run it on every server, since any of them may have to repor
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := r.server.TestNotifications(cmd.Context())
-			err = r.show(cmd, list, err, func(out io.Writer) (err error) {
+			err = r.show(cmd, list, err, func(w *printer) {
 				for _, d := range list {
-					err = errors.Join(err, printf(out, "%s: %s\n", d.Receiver, cmp.Or(d.Error, "sent")))
+					w.printf("%s: %s\n", d.Receiver, cmp.Or(d.Error, "sent"))
 				}
-				return err
 			})
 			if err == nil && slices.ContainsFunc(list, func(d control.Delivery) bool { return d.Error != "" }) {
 				return errors.New("not every receiver accepted the message")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -22,15 +21,13 @@ than a minute. With fleet.servers, it first shows which members could take over 
 // peers prints the sync status of the secondaries.
 func (r *remote) peers(cmd *cobra.Command, all bool) error {
 	p, err := r.server.Peers(cmd.Context(), all)
-	return failedIf(peersLate(&p, time.Now()),
-		r.show(cmd, p, err, func(out io.Writer) error { return peersText(out, &p, time.Now(), colours(out)) }))
+	return failedIf(peersLate(&p, time.Now()), r.show(cmd, p, err, func(w *printer) { peersText(w, &p, time.Now()) }))
 }
 
 // peersLate reports whether any secondary has different records, or has been out of sync or unresponsive
 // for longer than the grace period.
 func peersLate(p *control.Peers, now time.Time) bool {
-	for i := range p.Peers {
-		one := &p.Peers[i]
+	for _, one := range p.Peers {
 		if one.Differs > 0 || one.LagSeconds > control.PeerGracePeriod.Seconds() ||
 			!one.Silent.IsZero() && now.Sub(one.Silent) > control.PeerGracePeriod {
 			return true
@@ -44,32 +41,33 @@ func peersLate(p *control.Peers, now time.Time) bool {
 	return false
 }
 
-func peersText(out io.Writer, p *control.Peers, now time.Time, colour bool) error {
-	w := &page{w: out, colour: colour}
+func peersText(w *printer, p *control.Peers, now time.Time) {
 	membersText(w, p.Members)
 	if len(p.Peers) == 0 && p.PrimarySilent {
 		w.printf("only the primary monitors zone transfers, and %s is not heard; see geodns status\n", p.Primary)
-		return w.err
+		return
 	}
 	if len(p.Peers) == 0 && p.Primary != "" {
 		w.printf("only the primary monitors zone transfers; for those, run this command on %s\n", p.Primary)
-		return w.err
+		return
 	}
 	if len(p.Peers) == 0 {
 		w.printf("no secondaries are configured in transfer.notify\n")
-		return w.err
+		return
 	}
 	w.columns(func() {
 		w.printf("SECONDARY\tZONES\tIN SYNC\tBEHIND\tLAG\tLAST TOOK\tP50\tP99\tSTATE\n")
-		for i := range p.Peers {
-			one := &p.Peers[i]
-			took, p50, p99 := "-", "-", "-"
+		for _, one := range p.Peers {
+			lag, took, p50, p99 := "-", "-", "-", "-"
+			if one.LagSeconds > 0 {
+				lag = secondsText(one.LagSeconds)
+			}
 			if c := &one.Convergence; !c.At.IsZero() {
 				took = fmt.Sprintf("%s, %s ago", secondsText(c.Seconds), plain.Age(now.Sub(c.At)))
 				p50, p99 = secondsText(c.P50), secondsText(c.P99)
 			}
 			w.printf("%s\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\n", one.Label(), one.Zones, one.InSync, one.Behind,
-				lagText(one.LagSeconds), took, p50, p99, peerText(w, one, now))
+				lag, took, p50, p99, peerText(w, &one, now))
 		}
 	})
 	for i := range p.Peers {
@@ -80,8 +78,7 @@ func peersText(out io.Writer, p *control.Peers, now time.Time, colour bool) erro
 		catalog = ", including the catalog of fleet.servers"
 	}
 	w.printf("\n%s monitored%s; each is polled at least every %s\n", copiesText(p.Pairs), catalog,
-		plain.Age(time.Duration(p.SweepSeconds*float64(time.Second)+0.5e9)))
-	return w.err
+		wholeSeconds(p.SweepSeconds))
 }
 
 func copiesText(n int) string {
@@ -98,22 +95,11 @@ func secondsText(s float64) string {
 	return plain.Age(time.Duration(s * float64(time.Second)))
 }
 
-func lagText(s float64) string {
-	if s <= 0 {
-		return "-"
-	}
-	return secondsText(s)
-}
-
 // peerText returns the STATE column for a secondary.
-func peerText(w *page, p *control.Peer, now time.Time) styled {
-	silent := ""
-	if !p.Silent.IsZero() {
-		silent = "unresponsive for " + plain.Age(now.Sub(p.Silent))
-	}
+func peerText(w *printer, p *control.Peer, now time.Time) styled {
 	switch {
-	case silent != "":
-		return w.paint(red, silent)
+	case !p.Silent.IsZero():
+		return w.paint(red, "unresponsive for "+plain.Age(now.Sub(p.Silent)))
 	case p.Differs > 0:
 		return w.paint(red, "differs")
 	case p.LagSeconds > control.PeerGracePeriod.Seconds():
@@ -133,7 +119,7 @@ func peerText(w *page, p *control.Peer, now time.Time) styled {
 }
 
 // peerList prints the zones that are out of sync on a secondary.
-func peerList(w *page, p *control.Peer, now time.Time) {
+func peerList(w *printer, p *control.Peer, now time.Time) {
 	if p.ListAll == 0 && p.Silent.IsZero() {
 		return
 	}
@@ -141,14 +127,13 @@ func peerList(w *page, p *control.Peer, now time.Time) {
 	if !p.Silent.IsZero() {
 		w.remark(red, p.Error)
 	}
-	for i := range p.List {
-		z := &p.List[i]
+	for _, z := range p.List {
 		code := yellow
 		if z.State == control.PeerDiffers ||
 			(z.State == control.PeerBehind || z.State == control.PeerMissing) && now.Sub(z.Since) > control.PeerGracePeriod {
 			code = red
 		}
-		w.remark(code, peerZoneText(z, now))
+		w.remark(code, peerZoneText(&z, now))
 	}
 	w.more(p.ListAll-len(p.List), "zones; --all lists them")
 }

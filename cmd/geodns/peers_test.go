@@ -32,9 +32,7 @@ func watched(t *testing.T) (p control.Peers) {
 func TestPeersText(t *testing.T) {
 	p := watched(t)
 	var out bytes.Buffer
-	if err := peersText(&out, &p, peersNow, false); err != nil {
-		t.Fatal(err)
-	}
+	peersText(newPrinter(&out), &p, peersNow)
 	want := `SECONDARY     ZONES  IN SYNC  BEHIND  LAG    LAST TOOK        P50   P99   STATE
 192.0.2.1:53  3      1        2       1m30s  0.3s, 1h0m ago   0.1s  2m0s  behind
 192.0.2.2:53  3      3        0       -      -                -     -     unresponsive for 2m0s
@@ -62,8 +60,9 @@ and 2 more zones; --all lists them
 		t.Errorf("printed\n%s", &out)
 	}
 	out.Reset()
-	if err := peersText(&out, &control.Peers{}, peersNow, false); err != nil || !strings.Contains(out.String(), "no secondaries are configured in transfer.notify") {
-		t.Errorf("%v %s", err, &out)
+	peersText(newPrinter(&out), &control.Peers{}, peersNow)
+	if !strings.Contains(out.String(), "no secondaries are configured in transfer.notify") {
+		t.Errorf("without secondaries, the output is %q; want a hint at transfer.notify", &out)
 	}
 }
 
@@ -82,7 +81,7 @@ func TestPeersLate(t *testing.T) {
 		{control.Peer{Ahead: 1, List: []control.PeerZone{{State: control.PeerAhead, Since: peersNow.Add(-61 * time.Second)}}}, true},
 	} {
 		if got := peersLate(&control.Peers{Peers: []control.Peer{{}, tt.peer}}, peersNow); got != tt.want {
-			t.Errorf("%+v: %v", tt.peer, got)
+			t.Errorf("peersLate(%+v) = %v, want %v", tt.peer, got, tt.want)
 		}
 	}
 }
@@ -127,12 +126,12 @@ func TestPeersCommand(t *testing.T) {
 	}
 	var got control.Peers
 	if err := json.Unmarshal([]byte(do(exitFailure, "--peers", "-o", "json")), &got); err != nil || len(got.Peers) != 3 || *got.Peers[2].List[0].Serial != 1<<32-1 {
-		t.Errorf("%v %+v", err, got)
+		t.Errorf("status --peers -o json: error %v, result %+v; want three secondaries, the last with the highest serial", err, got)
 	}
 	if want := []bool{false, true, false}; !slices.Equal(asked, want) {
 		t.Errorf("all: %v, want %v", asked, want)
 	}
 	if out := do(exitUsage, "--peers", "--watch"); !strings.Contains(out, "watch -n 1 geodns status --peers") {
-		t.Error(out)
+		t.Errorf("--peers --watch prints %q, want a hint at watch(1)", out)
 	}
 }

@@ -36,9 +36,7 @@ it has. If other servers hear the primary but this one does not, --force is requ
 				}
 			}
 			res, err := r.server.Promote(cmd.Context(), o)
-			return failedIf(res.Refused != "", r.show(cmd, res, err, func(out io.Writer) error {
-				return promotionText(out, cmd.ErrOrStderr(), &res)
-			}))
+			return failedIf(res.Refused != "", r.show(cmd, res, err, func(w *printer) { promotionText(w, cmd.ErrOrStderr(), &res) }))
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -54,15 +52,14 @@ func keylessText(zones []string) string {
 		"while a signer runs, or use geodns dnssec import"
 }
 
-func promotionText(out, stderr io.Writer, p *control.Promotion) error {
-	w := newPage(out)
+func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 	if p.Refused != "" {
 		fmt.Fprintln(stderr, plain.Text("refused (no changes made): "+p.Refused+"; use --force to go ahead anyway"))
-		return nil
+		return
 	}
 	w.printf("%s\n", promotionHeadline(p))
 	if p.Kind == "none" {
-		return w.err
+		return
 	}
 	line := func(format string, args ...any) { w.remark(yellow, fmt.Sprintf(format, args...)) }
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
@@ -70,8 +67,8 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	} else if len(p.Unheard) > 0 {
 		line("not heard: %s; when they return, their copies are compared with this server's, and the newest wins", strings.Join(p.Unheard, ", "))
 	}
-	for _, c := range p.Taken[:min(len(p.Taken), plain.MaxListed)] {
-		w.printf("  %s\n", fmt.Sprintf("%s: the newest copy, serial %d, comes from %s", c.Zone, c.Serial, c.From))
+	for _, c := range firstOf(p.Taken, plain.MaxListed) {
+		w.printf("  %s: the newest copy, serial %d, comes from %s\n", c.Zone, c.Serial, c.From)
 	}
 	if more := len(p.Taken) - plain.MaxListed; more > 0 {
 		w.printf("  %s come from other servers\n", plain.Count(more, "more zone"))
@@ -87,7 +84,7 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	if p.FormerKeyless {
 		line("%s lacks signing keys, so its drains, undrains and failbacks in those zones do not carry over; repeat them here", p.Former)
 	}
-	for i := range p.Held[:min(len(p.Held), plain.MaxListed)] {
+	for i := range firstOf(p.Held, plain.MaxListed) {
 		heldText(w, &p.Held[i])
 	}
 	if more := len(p.Held) - plain.MaxListed; more > 0 {
@@ -96,7 +93,6 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	if len(p.Fileless) > 0 {
 		line("served without a file: %s; update the checkout", plain.List(p.Fileless, plain.MaxListed))
 	}
-	return w.err
 }
 
 func promotionHeadline(p *control.Promotion) string {
@@ -117,7 +113,7 @@ func promotionHeadline(p *control.Promotion) string {
 }
 
 // heldText says why a file is not loaded, and how it differs from the zone.
-func heldText(w *page, f *control.HeldFile) {
+func heldText(w *printer, f *control.HeldFile) {
 	why, remedy := "it differs from the file that the former primary loaded",
 		"run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload "+f.Zone
 	switch {
@@ -137,7 +133,7 @@ func heldText(w *page, f *control.HeldFile) {
 }
 
 // recordsText prints the first of all records, each after a label.
-func recordsText(w *page, label string, lines []string, all int, note string) {
+func recordsText(w *printer, label string, lines []string, all int, note string) {
 	for _, text := range lines {
 		w.printf("    %s: %s%s\n", label, strings.Join(strings.Fields(text), " "), note)
 	}

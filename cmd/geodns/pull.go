@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,7 +25,7 @@ never discarded. After a failure, geodns status says why. See docs/git.md.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if job.Timeout <= 0 {
-				return usageError{errors.New("--timeout must be positive")}
+				return usagef("--timeout must be positive")
 			}
 			if job.Config, err = filepath.Abs(job.Config); err != nil {
 				return err

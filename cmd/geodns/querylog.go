@@ -172,7 +172,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	}
 	tally := querylog.NewTally(x.top, country)
 	if tally == nil && x.top != "" {
-		return usageError{fmt.Errorf("--top %q is invalid: expected names, zones, countries or networks", x.top)}
+		return usagef("--top %q is invalid: expected names, zones, countries or networks", x.top)
 	}
 	if configured {
 		if cfg, err = readConfig(x.config); err != nil {
@@ -254,7 +254,7 @@ func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
 	if x.output == "json" {
 		return encode(out, top)
 	}
-	p, unknown := newPage(out), "(unknown)"
+	p, unknown := newPrinter(out), "(unknown)"
 	if x.top == "zones" {
 		unknown = "(no zone)"
 	}

@@ -50,7 +50,7 @@ www._steer TXT "v=steer1; policy=nearest"
 	var r querylog.Record
 	first, _, _ := strings.Cut(s.must("log", "--name", "WWW.b.example", "-o", "json"), "\n")
 	if err := json.Unmarshal([]byte(first), &r); err != nil || r.Site != "fra" || r.Zone != "b.example." {
-		t.Errorf("%s: %v", first, err)
+		t.Errorf("the first entry is %s (error %v), want site fra in b.example.", first, err)
 	}
 	for by, key := range map[string]string{"names": "www.b.example.", "zones": "b.example.", "countries": "DE", "networks": "203.0.113.0/24"} {
 		if out := s.must("log", "--top", by, "--name", "www.b.example"); !regexp.MustCompile(`\n2 +100.0% +` + key + `\n`).MatchString(out) {
@@ -164,7 +164,7 @@ func TestLogTimes(t *testing.T) {
 			got = err.Error()
 		}
 		if !strings.HasPrefix(got, tt[2]) {
-			t.Errorf("%q: %s", tt, got)
+			t.Errorf("times %q give %s, want the prefix %q", tt, got, tt[2])
 		}
 	}
 }

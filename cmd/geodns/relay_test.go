@@ -36,7 +36,7 @@ func (m member) tryUpdate(network, record string, signed bool) int {
 	c := dns.Client{Net: network, Timeout: harness.Patience, TsigSecret: map[string]string{"farm.": farmSecret}}
 	r, _, err := c.Exchange(msg, m.at.String())
 	if err != nil || signed && r.IsTsig() == nil {
-		m.t.Fatalf("%v %v\n%s", r, err, m.log)
+		m.t.Fatalf("the update gets %v, %v; want a response, signed if the update was; log:\n%s", r, err, m.log)
 	}
 	return r.Rcode
 }
@@ -63,7 +63,7 @@ func TestRelayUpdates(t *testing.T) {
 		{plain, "udp", "plain.a.example. 60 A 192.0.2.9", true, dns.RcodeRefused},
 	} {
 		if got := c.to.tryUpdate(c.network, c.record, c.signed); got != c.want {
-			t.Errorf("%s: %s", c.record, dns.RcodeToString[got])
+			t.Errorf("the update of %s gets %s, want %s", c.record, dns.RcodeToString[got], dns.RcodeToString[c.want])
 		}
 	}
 	nsupdate := exec.Command("nsupdate", "-y", "hmac-sha256:farm.:"+farmSecret)
@@ -121,7 +121,7 @@ func TestRelayLoop(t *testing.T) {
 	a.begin()
 	b.begin()
 	if got := a.tryUpdate("udp", "x.a.example. 60 A 192.0.2.9", true); got != dns.RcodeServerFailure {
-		t.Error(dns.RcodeToString[got])
+		t.Errorf("the relayed update gets %s, want SERVFAIL", dns.RcodeToString[got])
 	}
 	b.awaitLog("disagree about who is the primary")
 }

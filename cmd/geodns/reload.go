@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -37,19 +38,18 @@ configuration key needs a restart.`,
 
 // showReload prints the result and fails if anything is broken or needs a restart.
 func (r *remote) showReload(cmd *cobra.Command, res *control.Reload, err error) error {
-	err = r.show(cmd, res, err, func(out io.Writer) error { return reloadText(out, cmd.ErrOrStderr(), res) })
+	err = r.show(cmd, res, err, func(w *printer) { reloadText(w, cmd.ErrOrStderr(), res) })
 	return failedIf(!res.OK() || len(res.Restart) > 0, err)
 }
 
-func reloadText(out, stderr io.Writer, res *control.Reload) error {
-	w := newPage(out)
+func reloadText(w *printer, stderr io.Writer, res *control.Reload) {
 	for _, text := range res.Warnings {
 		notef(stderr, "%s\n", text)
 	}
 	if res.Error != "" {
 		fmt.Fprintln(stderr, cleanLines(res.Error))
 		fmt.Fprintln(stderr, "nothing was reloaded: still serving the previous configuration and zones")
-		return nil
+		return
 	}
 	if len(res.Restart) > 0 && !slices.Contains(res.Warnings, res.RestartWarning()) { // an older server omits it
 		fmt.Fprintln(stderr, res.RestartWarning())
@@ -57,8 +57,7 @@ func reloadText(out, stderr io.Writer, res *control.Reload) error {
 	if len(res.Keys) > 0 {
 		w.printf("configuration changed: %s\n", strings.Join(res.Keys, ", "))
 	}
-	for i := range res.Changed {
-		z := &res.Changed[i]
+	for _, z := range res.Changed {
 		for _, f := range z.Findings {
 			w.printf("%s\n", f.String())
 		}
@@ -74,24 +73,19 @@ func reloadText(out, stderr io.Writer, res *control.Reload) error {
 	}
 	w.more(res.BrokenAll-len(res.Broken), "broken zone files")
 	w.printf("%s\n", reloadSummary(res))
-	return w.err
 }
 
 // brokenText prints what is wrong with a zone file and what is served instead.
-func brokenText(w *page, z *control.Zone) {
+func brokenText(w *printer, z *control.Zone) {
 	for _, f := range z.Findings {
 		w.printf("%s\n", f.String())
 	}
 	w.more(z.FindingsAll-len(z.Findings), "findings: see geodns check")
-	name := z.Name
-	if name == "" {
-		name = z.File
-	}
 	state := control.StateBroken
 	if z.State == control.StateUnavailable {
 		state = z.State
 	}
-	w.printf("%s: %s, %s\n", name, w.paint(red, state), fallbackText(z))
+	w.printf("%s: %s, %s\n", cmp.Or(z.Name, z.File), w.paint(red, state), fallbackText(z))
 }
 
 // fallbackText describes what clients get while a file is broken.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,7 +45,7 @@ func (r *remote) flags(cmd *cobra.Command, timeout time.Duration) {
 	}
 	cmd.Flags().StringVar(&r.config, "config", defaultConfig, "the server's configuration `FILE`, used to find the control socket")
 	cmd.Flags().StringVar(&r.socket, "socket", "", "control socket `PATH`; overrides the configuration")
-	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "output format: text or json")
+	addOutputFlag(cmd, &r.output)
 }
 
 // offlineFlags adds the flags for commands that can also work offline.
@@ -52,7 +53,11 @@ func (r *remote) offlineFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.config, "config", "", "work offline from this configuration `FILE` instead of querying the server")
 	cmd.Flags().StringVar(&r.socket, "socket", "", "control socket `PATH`; default: read from "+defaultConfig)
 	addNoSecretsFlag(cmd, &r.noSecrets)
-	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "output format: text or json")
+	addOutputFlag(cmd, &r.output)
+}
+
+func addOutputFlag(cmd *cobra.Command, format *string) {
+	cmd.Flags().StringVarP(format, "output", "o", "text", "output format: text or json")
 }
 
 func addNoSecretsFlag(cmd *cobra.Command, set *bool) {
@@ -75,38 +80,33 @@ func printSkipped(stderr io.Writer, list []string) {
 	}
 }
 
+// offlineMode reports whether the flags select the files instead of a server.
 func (r *remote) offlineMode() (bool, error) {
-	if r.config == "" && r.noSecrets {
-		return false, usageError{errors.New("--no-secrets requires --config")}
-	}
-	if r.config == "" {
+	switch {
+	case r.config == "" && r.noSecrets:
+		return false, usagef("--no-secrets requires --config")
+	case r.config == "":
 		r.config = defaultConfig
 		return false, checkOutput(r.output)
-	}
-	if r.servers != nil {
-		return false, usageError{
-			errors.New("--config and --server cannot be combined; use --config to work offline or --server to query a server"),
-		}
-	}
-	if r.socket != "" {
-		return false, usageError{
-			errors.New("--config and --socket cannot be combined; use --config to work offline or --socket to query a server"),
-		}
+	case r.servers != nil:
+		return false, usagef("--config and --server cannot be combined; use --config to work offline or --server to query a server")
+	case r.socket != "":
+		return false, usagef("--config and --socket cannot be combined; use --config to work offline or --socket to query a server")
 	}
 	return true, checkOutput(r.output)
 }
 
 // show prints the server's response as JSON or text, or returns err if it is set.
-func (r *remote) show(cmd *cobra.Command, answer any, err error, text func(io.Writer) error) error {
-	out := cmd.OutOrStdout()
-	switch {
-	case err != nil:
+func (r *remote) show(cmd *cobra.Command, answer any, err error, text func(*printer)) error {
+	if err != nil {
 		return err
-	case r.output == "json":
-		return encode(out, answer)
-	default:
-		return text(out)
 	}
+	if r.output == "json" {
+		return encode(cmd.OutOrStdout(), answer)
+	}
+	w := newPrinter(cmd.OutOrStdout())
+	text(w)
+	return w.err
 }
 
 // client returns a client for the selected server. The timeout applies to each request.
@@ -130,9 +130,10 @@ func (r *remote) client(cmd *cobra.Command, timeout time.Duration) (*control.Cli
 	return c, nil
 }
 
-func checkOutput(format string) error {
-	if format != "text" && format != "json" {
-		return usageError{fmt.Errorf("--output %q is invalid: expected text or json", format)}
+// checkOutput accepts text, json, and the other formats that a command has.
+func checkOutput(format string, others ...string) error {
+	if all := append([]string{"text", "json"}, others...); !slices.Contains(all, format) {
+		return usagef("--output %q is invalid: expected %s", format, alternatives(all))
 	}
 	return nil
 }

@@ -127,7 +127,8 @@ func TestReloadText(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var out, stderr bytes.Buffer
-		if err := reloadText(&out, &stderr, &tt.res); err != nil || out.String() != tt.out || stderr.String() != tt.stderr {
+		reloadText(newPrinter(&out), &stderr, &tt.res)
+		if out.String() != tt.out || stderr.String() != tt.stderr {
 			t.Errorf("got %v\n%s%swant\n%s%s", err, &out, &stderr, tt.out, tt.stderr)
 		}
 	}
@@ -143,9 +144,7 @@ func TestStatusText(t *testing.T) {
 		LastReload: &control.Reload{At: now.Add(-90 * time.Second), ChangedAll: 1},
 	}
 	var out bytes.Buffer
-	if err := statusText(newPage(&out), &s, now, false); err != nil {
-		t.Fatal(err)
-	}
+	statusText(newPrinter(&out), &s, now, false)
 	want := `geodns v1      pid 7, up 1d2h
 state          degraded
 configuration  geodns.yaml
@@ -168,9 +167,7 @@ last reload    1m30s ago: 1 zone read, in 0.000 s
 func TestZonesText(t *testing.T) {
 	var out bytes.Buffer
 	now := time.Unix(1800000000, 0)
-	if err := zonesText(&out, []control.Zone{kept(), bad(), copied(), waiting()}, false, now); err != nil {
-		t.Fatal(err)
-	}
+	zonesText(newPrinter(&out), []control.Zone{kept(), bad(), copied(), waiting()}, false, now)
 	want := `ZONE        SERIAL  RECORDS  READ                  FROM                  STATE
 a.example.  7       3        2026-09-21T14:13:20Z  zones/a.example.zone  kept
 -           0       0        never                 zones/?[31m.zone      broken
@@ -188,9 +185,7 @@ c.example.: 192.0.2.53:53 does not answer
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 	out.Reset()
-	if err := zonesText(&out, []control.Zone{copied()}, true, now); err != nil {
-		t.Fatal(err)
-	}
+	zonesText(newPrinter(&out), []control.Zone{copied()}, true, now)
 	want = `ZONE        SERIAL  RECORDS  READ                  FROM           STATE
 b.example.  12      4        2027-01-15T07:59:00Z  192.0.2.53:53  serving
 b.example.: confirmed by 192.0.2.53:53 1m0s ago, transferred by IXFR; serial 13 is available; next refresh in 59m0s; expires in 7d0h

@@ -295,7 +295,7 @@ func TestRemovedZoneBackBroken(t *testing.T) {
 	s.write("zones/x.example.zone", harness.ZoneText(1, 4)+"x 60 A 1.2.3\n")
 	s.geodns("reload")
 	if z := s.zone("x.example"); z.Serial != 1 {
-		t.Fatalf("%+v", z)
+		t.Fatalf("after the reload, x.example is %+v; want serial 1", z)
 	}
 	if list := s.status().Removed; len(list) > 0 {
 		t.Errorf("a zone that is served counts as removed: %v", list)

@@ -103,7 +103,7 @@ func TestCatalogRenamed(t *testing.T) {
 	await(t, "there is none", func() bool { return !exists("other.example.") })
 	s.restart()
 	if st := s.status(); len(st.Removed)+len(st.Reasons) > 0 {
-		t.Errorf("%+v %q", st.Removed, st.Reasons)
+		t.Errorf("after the restart, removed zones are %+v and reasons %q; want neither", st.Removed, st.Reasons)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 	}
 	s.write("geodns.yaml", string(text)+fmt.Sprintf("secondary: [{zone: a.example, primaries: [%q]}, {zone: b.example, primaries: [%q]}]\n", primary.addr(), primary.addr()))
 	if code, out, _ := s.geodns("reload"); code != exitFailure || !strings.Contains(out, "this file is not used") {
-		t.Errorf("%d %s", code, out)
+		t.Errorf("reload with a file for a secondary zone: exit code %d, output %q; want a failure that says the file is not used", code, out)
 	}
 	if code, out, _ := s.geodns("check", "--config", s.config); code != 0 || !strings.Contains(out, "warning: the zone is configured as a secondary") {
 		t.Errorf("check: %d %s", code, out)
@@ -177,7 +177,7 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 	s.awaitSerial("b.example", 20)
 	s.remove("zones/a.example.zone", "zones/b.example.zone")
 	if code, out, errs := s.geodns("reload"); code != exitOK || strings.Contains(out, "no longer served") {
-		t.Errorf("%d %s %s", code, out, errs)
+		t.Errorf("reload without the files: exit code %d, output %q, %q; want success, with all zones still served", code, out, errs)
 	}
 	s.awaitSerial("b.example", 20)
 	await(t, "all is well", func() bool { return len(s.status().Reasons) == 0 })
@@ -190,7 +190,7 @@ func TestNobodyNotified(t *testing.T) {
 		[2]string{"zones/b.example.zone", "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 127.0.0.8\nns2 A 127.0.0.9\n"})
 	s.has(`(?s).*! some name servers are not notified of changes, .*: 127\.0\.0\.9; set transfer\.notify to \["127\.0\.0\.9:53"\]\n.*`, "status")
 	if _, out, _ := s.geodns("check", "--config", s.config); !strings.Contains(out, "set transfer.notify to [ns]") {
-		t.Error(out)
+		t.Errorf("check does not suggest transfer.notify:\n%s", out)
 	}
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,14 +25,12 @@ func routeCommand(use, short string, o *control.RouteRequest) *cobra.Command {
 		Use: use, Short: short, Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := r.server.Route(cmd.Context(), *o)
-			return r.show(cmd, res, err, func(out io.Writer) error {
-				w := newPage(out)
+			return r.show(cmd, res, err, func(w *printer) {
 				if res.OK {
 					w.printf("/routez passes\n")
 				} else {
 					w.printf("/routez fails: %s\n", strings.Join(res.Reasons, "; "))
 				}
-				return w.err
 			})
 		},
 	}

@@ -30,10 +30,8 @@ func newServe() *cobra.Command {
 			if cmd.Flags().Changed("fleet-address") {
 				a, err := netip.ParseAddr(fleetAddress)
 				if err != nil || a.IsUnspecified() {
-					return usageError{
-						fmt.Errorf("--fleet-address %q is invalid: expected this server's own address without a port, such as 192.0.2.53",
-							fleetAddress),
-					}
+					return usagef("--fleet-address %q is invalid: expected this server's own address without a port, such as 192.0.2.53",
+						fleetAddress)
 				}
 				o.Adjust = func(c *config.Config) { moveFleet(c, a.Unmap()) }
 			}

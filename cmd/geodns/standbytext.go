@@ -10,7 +10,7 @@ import (
 )
 
 // membersText prints which of fleet.servers could take over.
-func membersText(w *page, members []control.RoleServer) {
+func membersText(w *printer, members []control.RoleServer) {
 	if len(members) == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func membersText(w *page, members []control.RoleServer) {
 }
 
 // configChangeText says which settings change with the primary.
-func configChangeText(w *page, c *control.ConfigChange, former string) {
+func configChangeText(w *printer, c *control.ConfigChange, former string) {
 	switch c.Match {
 	case control.MatchUnknown:
 		w.remark(yellow, "the configuration of "+former+" is unknown; check that this server has the same tokens, keys and grants")

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os/signal"
@@ -37,10 +36,10 @@ it prints one summary line per update.
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if peers && watch {
-				return usageError{errors.New("--peers and --watch cannot be combined; use watch -n 1 geodns status --peers")}
+				return usagef("--peers and --watch cannot be combined; use watch -n 1 geodns status --peers")
 			}
 			if short && (long || all || peers) {
-				return usageError{errors.New("--short cannot be combined with --long, --all or --peers")}
+				return usagef("--short cannot be combined with --long, --all or --peers")
 			}
 			short = short || isTerminal(cmd.OutOrStdout()) && !long && !all
 			switch {
@@ -50,7 +49,7 @@ it prints one summary line per update.
 				return r.watch(cmd, all, short)
 			}
 			s, err := r.server.Status(cmd.Context(), all)
-			return r.show(cmd, s, err, func(out io.Writer) error { return statusText(newPage(out), &s, time.Now(), short) })
+			return r.show(cmd, s, err, func(w *printer) { statusText(w, &s, time.Now(), short) })
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -121,11 +120,8 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	case v.terminal:
 		var b bytes.Buffer
 		b.WriteString(v.clear())
-		err := statusText(&page{w: &b, colour: colours(v.out)}, s, now, v.short)
-		if err == nil {
-			// A single write avoids flicker.
-			_, err = v.out.Write(b.Bytes())
-		}
+		statusText(&printer{w: &b, colour: colours(v.out)}, s, now, v.short)
+		_, err := v.out.Write(b.Bytes()) // a single write avoids flicker
 		return err
 	}
 	n := &s.Nodes
@@ -135,7 +131,7 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	return err
 }
 
-func statusText(w *page, s *control.Status, now time.Time, short bool) error {
+func statusText(w *printer, s *control.Status, now time.Time, short bool) {
 	switch {
 	case len(s.Incidents) == 0: // from an early release
 		detailsText(w, s, now)
@@ -145,13 +141,12 @@ func statusText(w *page, s *control.Status, now time.Time, short bool) error {
 		incidentsText(w, s.Incidents)
 		detailsText(w, s, now)
 	}
-	return w.err
 }
 
 // maxRemoved is the maximum number of removed zones that status lists.
 const maxRemoved = 20
 
-func detailsText(w *page, s *control.Status, now time.Time) {
+func detailsText(w *printer, s *control.Status, now time.Time) {
 	w.columns(func() { serverText(w, s, now) })
 	for _, reason := range s.Reasons {
 		w.remark(red, reason)
@@ -162,7 +157,7 @@ func detailsText(w *page, s *control.Status, now time.Time) {
 	if len(s.Restart) > 0 {
 		w.remark(yellow, "restart required for: "+strings.Join(s.Restart, ", "))
 	}
-	for _, z := range s.Removed[:min(len(s.Removed), maxRemoved)] {
+	for _, z := range firstOf(s.Removed, maxRemoved) {
 		w.printf("%s %s removed %s ago; to recover it, run geodns zone restore %s\n",
 			w.paint(yellow, "!"), z.Name, plain.Age(now.Sub(z.At)), z.Name)
 	}
@@ -179,11 +174,11 @@ func detailsText(w *page, s *control.Status, now time.Time) {
 // advice, then the other headlines, with the advice on the primary and on probes that cannot run, and
 // for each drain whether it is safe to switch off. An incident about the primary does not count as the
 // worst, because it says nothing about the users of a site that was lost with it.
-func incidentsText(w *page, list []control.Incident) {
+func incidentsText(w *printer, list []control.Incident) {
 	outages := control.Outages(list)
 	worst := slices.IndexFunc(outages, func(x control.Outage) bool { return x.Kind != control.KindPrimary })
 	for i, x := range outages {
-		w.printf("%s\n", w.paint(levelColour(x.Level), x.Headline))
+		w.line(levelColour(x.Level), x.Headline)
 		// Scripts look for advice right below a headline, so only the consequence that it is about comes between.
 		effects, primary := x.Effects(), x.Kind == control.KindPrimary
 		for _, c := range x.Consequences {
@@ -214,7 +209,7 @@ func levelColour(level control.Level) string {
 	return cmp.Or(map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[level], yellow)
 }
 
-func serverText(w *page, s *control.Status, now time.Time) {
+func serverText(w *printer, s *control.Status, now time.Time) {
 	w.printf("geodns %s\tpid %d, up %s\n", s.Version, s.PID, plain.Age(now.Sub(s.Started)))
 	w.printf("state\t%s\n", stateText(w, s))
 	w.printf("configuration\t%s\n", s.Config)
@@ -264,7 +259,7 @@ func serverText(w *page, s *control.Status, now time.Time) {
 	}
 }
 
-func stateText(w *page, s *control.Status) styled {
+func stateText(w *printer, s *control.Status) styled {
 	switch {
 	case s.Draining:
 		return w.paint(yellow, "shutting down")

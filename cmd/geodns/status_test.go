@@ -15,7 +15,7 @@ func TestLostPrimaryHidesNoAdvice(t *testing.T) {
 	primary, site, other := incident(control.KindPrimary), incident("site-down"), incident("secondary")
 	for _, list := range [][]control.Incident{{primary, site, other}, {site, primary, other}} {
 		var out strings.Builder
-		incidentsText(newPage(&out), list)
+		incidentsText(newPrinter(&out), list)
 		for _, x := range list {
 			if strings.Contains(out.String(), x.Advice[0].Short) == (x.Kind == other.Kind) {
 				t.Errorf("want advice on the primary and the site only, got:\n%s", &out)

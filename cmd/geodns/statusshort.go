@@ -23,7 +23,7 @@ const (
 
 // shortStatus prints the worst outage with its next step, then the other headlines and the remarks of the long
 // status that no incident explains. It counts those that do not fit.
-func shortStatus(w *page, s *control.Status, now time.Time) {
+func shortStatus(w *printer, s *control.Status, now time.Time) {
 	outages := control.Outages(s.Incidents)
 	var rest [][]styled
 	for _, o := range outages[1:] {
@@ -61,7 +61,7 @@ func briefly(o *control.Outage) string {
 }
 
 // outageLines formats an outage with at most limit lines for each part but the next step.
-func outageLines(w *page, o *control.Outage, limit int) []styled {
+func outageLines(w *printer, o *control.Outage, limit int) []styled {
 	lines := wrap(w, levelColour(o.Level), "", o.Headline, 2)
 	if o.Kind == control.KindWarnings || o.Kind == control.KindDegraded {
 		return lines // the remarks follow
@@ -93,7 +93,7 @@ func outageLines(w *page, o *control.Outage, limit int) []styled {
 // unexplained returns the remarks of the long status, without the problems that an incident explains.
 func unexplained(s *control.Status, now time.Time) (list []string) {
 	var long strings.Builder
-	detailsText(&page{w: &long}, s, now)
+	detailsText(&printer{w: &long}, s, now)
 	for line := range strings.SplitSeq(strings.ReplaceAll(long.String(), ":\n  ", ": "), "\n") {
 		if text, ok := strings.CutPrefix(line, "! "); ok {
 			list = append(list, text)
@@ -112,7 +112,7 @@ func unexplained(s *control.Status, now time.Time) (list []string) {
 }
 
 func serverSummary(s *control.Status) string {
-	text := fmt.Sprintf("%s, %s, %.0f queries/s.", stateText(&page{}, s), plain.Count(s.Zones, "zone"), s.Queries.PerSecond)
+	text := fmt.Sprintf("%s, %s, %.0f queries/s.", stateText(&printer{}, s), plain.Count(s.Zones, "zone"), s.Queries.PerSecond)
 	r := s.Role
 	if r == nil || r.Term == 0 {
 		return "This server: " + text
@@ -129,7 +129,7 @@ func serverSummary(s *control.Status) string {
 }
 
 // wrap breaks text into at most limit lines that hang below a label, and marks a cut with dots.
-func wrap(w *page, colour, label, text string, limit int) (lines []styled) {
+func wrap(w *printer, colour, label, text string, limit int) (lines []styled) {
 	const dots = " ..."
 	width := screenColumns - len(label)
 	for rest := []rune(strings.TrimSpace(plain.Text(text))); len(rest) > 0 && len(lines) < limit; {

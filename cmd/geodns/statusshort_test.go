@@ -54,9 +54,7 @@ func TestShortStatus(t *testing.T) {
 	} {
 		var out strings.Builder
 		c.status.Reasons, c.status.Warnings = plain.Lines(c.status.Problems)
-		if err := statusText(newPage(&out), &c.status, time.Now(), true); err != nil {
-			t.Fatal(err)
-		}
+		statusText(newPrinter(&out), &c.status, time.Now(), true)
 		got := out.String()
 		lines := strings.Split(strings.TrimSpace(got), "\n")
 		if len(lines) > 24 || slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > 100 }) {

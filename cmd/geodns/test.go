@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review"
-
-	"github.com/spf13/cobra"
 )
 
 type testFlags struct {
@@ -53,13 +52,14 @@ read. See docs/review.md.`,
 }
 
 func (f *testFlags) run(cmd *cobra.Command, args []string) error {
+	if err := checkOutput(f.output, "junit"); err != nil {
+		return err
+	}
 	switch {
 	case len(args) > 1:
-		return usageError{errors.New("specify one directory, configuration or git revision")}
-	case !slices.Contains([]string{"text", "json", "junit"}, f.output):
-		return usageError{fmt.Errorf("--output %q is invalid: expected text, json or junit", f.output)}
+		return usagef("specify one directory, configuration or git revision")
 	case f.record && (f.server != "" || f.output != "text"):
-		return usageError{errors.New("--record cannot be combined with --server or --output")}
+		return usagef("--record cannot be combined with --server or --output")
 	case len(args) == 0:
 		args, f.source.Path = []string{cmp.Or(f.source.Path, ".")}, ""
 	}
@@ -95,10 +95,11 @@ func (f *testFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	r := testReport{
-		countResults(results, review.Passed), countResults(results, review.Failed),
-		countResults(results, review.Skipped), results, gaps, v.Untested(),
+	count := map[string]int{}
+	for _, r := range results {
+		count[r.Status]++
 	}
+	r := testReport{count[review.Passed], count[review.Failed], count[review.Skipped], results, gaps, v.Untested()}
 	printGaps(cmd.ErrOrStderr(), r.Gaps)
 	if r.Skipped == len(results) {
 		return errors.New("nothing was tested: --server skips lines with down= or drained=, and private networks without a location; " +
@@ -121,7 +122,7 @@ func openVersion(cmd *cobra.Command, s offline.Source, arg, within string) (*off
 		return nil, err
 	}
 	for _, text := range v.Skipped() {
-		printSkipped(cmd.ErrOrStderr(), []string{v.Display(text)})
+		notef(cmd.ErrOrStderr(), "%s\n", v.Display(text))
 	}
 	return v, nil
 }
@@ -145,17 +146,8 @@ func gapResults(gaps plain.Gaps) (list []review.Result) {
 	return list
 }
 
-func countResults(results []review.Result, status string) (n int) {
-	for i := range results {
-		if results[i].Status == status {
-			n++
-		}
-	}
-	return n
-}
-
 func (t *testReport) print(out io.Writer, server bool) error {
-	w := newPage(out)
+	w := newPrinter(out)
 	for i := range t.Results {
 		if r := &t.Results[i]; r.Status == review.Failed {
 			w.printf("%s: %s\n%s\n", w.paint(bold, fmt.Sprintf("%s:%d", r.File, r.Line)),
@@ -167,13 +159,13 @@ func (t *testReport) print(out io.Writer, server bool) error {
 			"The server may have other zones, nodes that are down, or no client subnet support.\n")
 	}
 	if len(t.Untested) > 0 {
-		w.printf("%s\n", w.paint(yellow, "not tested, for lack of expectations: "+plain.Text(plain.List(t.Untested, 5))))
+		w.line(yellow, "not tested, for lack of expectations: "+plain.List(t.Untested, 5))
 	}
 	colour := green
 	if t.Failed > 0 || len(t.Gaps.Fatal()) > 0 {
 		colour = red
 	}
-	w.printf("%s\n", w.paint(colour, fmt.Sprintf("%d passed, %d failed, %d skipped", t.Passed, t.Failed, t.Skipped)))
+	w.line(colour, fmt.Sprintf("%d passed, %d failed, %d skipped", t.Passed, t.Failed, t.Skipped))
 	w.gaps(t.Gaps)
 	return w.err
 }

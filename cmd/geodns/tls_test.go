@@ -89,7 +89,7 @@ func TestTLS(t *testing.T) {
 	} {
 		for query, want := range map[string]string{"ns1.a.example A": "192.0.2.53\n", "n1.a.example A": "192.0.2.1\n"} {
 			if out, err := exec.Command(args[0], append(args[1:], strings.Fields(query)...)...).CombinedOutput(); err != nil || string(out) != want {
-				t.Errorf("%v %s: %v\n%s", args, query, err, out)
+				t.Errorf("%v %s: error %v, output %q; want %q", args, query, err, out, want)
 			}
 		}
 		out, err := exec.Command(args[0], append(args[1:], "a.example", "AXFR")...).CombinedOutput()
@@ -278,7 +278,7 @@ zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db";
 	for _, line := range []string{`geodns_requests_total{family="ipv4",proto="tcp"} `, "geodns_tls_requests_total "} {
 		_, rest, _ := strings.Cut(body, "\n"+line)
 		if n, _, _ := strings.Cut(rest, "\n"); n == "" || n == "0" {
-			t.Errorf("%s%s", line, n)
+			t.Errorf("the metrics have %s%s, want a count above 0", line, n)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestCheckKnowsThatMembersAreNotified(t *testing.T) {
 	for settings, warns := range map[string]bool{allowed: true, allowed + listed: false} {
 		out := reviewed(t, "check --no-secrets --config "+reviewDir(t, "geodns.yaml", settings)+"/geodns.yaml", exitOK)
 		if strings.Contains(out, "no server is notified") != warns {
-			t.Errorf("%s\n%s", settings, out)
+			t.Errorf("check with %s prints:\n%s\nwant a warning that no server is notified: %v", settings, out, warns)
 		}
 	}
 }

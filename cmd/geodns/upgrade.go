@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,13 +24,12 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if timeout <= 0 {
-				return usageError{errors.New("--timeout must be positive")}
+				return usagef("--timeout must be positive")
 			}
 			res, err := r.server.Upgrade(cmd.Context(), control.UpgradeRequest{Timeout: timeout.Seconds(), Force: force})
-			return r.show(cmd, &res, err, func(out io.Writer) error {
-				err := printf(out, "now running geodns %s (was %s), pid %d; took %.2f s, changes waited %.2f s\n",
+			return r.show(cmd, &res, err, func(w *printer) {
+				w.printf("now running geodns %s (was %s), pid %d; took %.2f s, changes waited %.2f s\n",
 					res.To, res.From, res.PID, res.Seconds, res.Held)
-				return err
 			})
 		},
 	}

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"io"
+	"cmp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,9 +32,7 @@ func newZoneStatus() *cobra.Command {
 				}
 				zones = append(zones, z)
 			}
-			return r.show(cmd, zones, err, func(out io.Writer) error {
-				return zonesText(out, zones, len(names) > 0, time.Now())
-			})
+			return r.show(cmd, zones, err, func(w *printer) { zonesText(w, zones, len(names) > 0, time.Now()) })
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -43,39 +41,31 @@ func newZoneStatus() *cobra.Command {
 
 // zonesText prints a table of zones, followed by any problems. If detail is set, it also prints
 // each zone's transfer and NOTIFY status.
-func zonesText(out io.Writer, zones []control.Zone, detail bool, now time.Time) error {
-	w := newPage(out)
+func zonesText(w *printer, zones []control.Zone, detail bool, now time.Time) {
 	w.columns(func() {
 		w.printf("ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE\n") // colour codes are safe only in the last column
-		for i := range zones {
-			z := &zones[i]
-			name := z.Name
-			if name == "" {
-				name = "-"
-			}
+		for _, z := range zones {
 			code := green
 			if z.State != control.StateServing {
 				code = red
 			}
-			w.printf("%s\t%d\t%d\t%s\t%s\t%s\n", name, z.Serial, z.Records, zoneRead(z), zoneSource(z), w.paint(code, z.State))
+			w.printf("%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(z.Name, "-"), z.Serial, z.Records, zoneRead(&z), zoneSource(&z), w.paint(code, z.State))
 		}
 	})
-	for i := range zones {
-		z := &zones[i]
+	for _, z := range zones {
 		if z.Broken() || z.State == control.StateUnavailable {
-			brokenText(w, z)
+			brokenText(w, &z)
 		}
 		if z.Differs != "" {
 			w.printf("%s\n", z.Differs)
 		}
 		if z.Copy != nil && (detail || z.State != control.StateServing || z.Copy.Error != "") {
-			copyText(w, z, now)
+			copyText(w, &z, now)
 		}
 		if detail {
-			_ = notifiedText(w, z.Notified)
+			notifiedText(w, z.Notified)
 		}
 	}
-	return w.err
 }
 
 // zoneRead formats the time when a zone was loaded or last confirmed by a primary.
@@ -92,15 +82,10 @@ func zoneRead(z *control.Zone) string {
 
 // zoneSource returns the file or primary server that a zone was loaded from.
 func zoneSource(z *control.Zone) string {
-	switch {
-	case z.File != "":
-		return z.File
-	case z.Copy == nil:
-		return "geodns"
-	case z.Copy.Primary == "":
-		return "-"
+	if z.Copy == nil {
+		return cmp.Or(z.File, "geodns")
 	}
-	return z.Copy.Primary
+	return cmp.Or(z.File, z.Copy.Primary, "-")
 }
 
 func newZoneReload() *cobra.Command {

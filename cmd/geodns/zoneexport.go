@@ -1,9 +1,6 @@
 package main
 
 import (
-	"errors"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/plain"
@@ -46,14 +43,12 @@ change.`,
 func (x *exportCommand) run(cmd *cobra.Command, name string) error {
 	switch {
 	case x.write && (x.serial != "" || x.order.Stripped || x.order.All):
-		return usageError{
-			errors.New(
-				"--write cannot be combined with --serial, --stripped or --all; use geodns zone rollback to return to an older version"),
-		}
+		return usagef(
+			"--write cannot be combined with --serial, --stripped or --all; use geodns zone rollback to return to an older version")
 	case x.order.Stripped && x.order.All:
-		return usageError{errors.New("--stripped and --all cannot be combined")}
+		return usagef("--stripped and --all cannot be combined")
 	case x.output == "json" && !x.write:
-		return usageError{errors.New("cannot export a zone as JSON; omit -o json, or use geodns zone history --diff for changes as JSON")}
+		return usagef("cannot export a zone as JSON; omit -o json, or use geodns zone history --diff for changes as JSON")
 	}
 	if x.serial != "" {
 		serial, err := parseSerial("--serial", x.serial)
@@ -66,13 +61,13 @@ func (x *exportCommand) run(cmd *cobra.Command, name string) error {
 		return x.server.Export(cmd.Context(), name, x.order, cmd.OutOrStdout())
 	}
 	res, err := x.server.WriteZone(cmd.Context(), name)
-	return x.show(cmd, res, err, func(out io.Writer) error { return writtenText(out, &res) })
+	return x.show(cmd, res, err, func(w *printer) { writtenText(w, &res) })
 }
 
-func writtenText(out io.Writer, res *control.WriteResult) error {
+func writtenText(w *printer, res *control.WriteResult) {
 	what := "written"
 	if res.Same {
 		what = "is already up to date"
 	}
-	return printf(out, "%s: serial %d, %s: %s %s\n", res.Zone, res.Serial, plain.Count(res.Records, "record"), res.File, what)
+	w.printf("%s: serial %d, %s: %s %s\n", res.Zone, res.Serial, plain.Count(res.Records, "record"), res.File, what)
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"fmt"
-	"io"
+	"cmp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,10 +19,8 @@ const zoneUsage = "specify one zone, such as example.org; geodns zone status lis
 func parseSerial(what, text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		return 0, usageError{
-			fmt.Errorf("%s %q is not a valid serial: expected a number, such as 2026112001; geodns zone history lists the serials",
-				what, text),
-		}
+		return 0, usagef("%s %q is not a valid serial: expected a number, such as 2026112001; geodns zone history lists the serials",
+			what, text)
 	}
 	return uint32(n), nil
 }
@@ -42,13 +40,13 @@ With --diff it prints the changes made in one version.`,
 		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if n < 1 || n > 100_000 {
-				return usageError{fmt.Errorf("-n %d: expected a number from 1 to 100000", n)}
+				return usagef("-n %d: expected a number from 1 to 100000", n)
 			}
 			if diff != "" {
 				return r.zoneDiff(cmd, args[0], diff)
 			}
 			h, err := r.server.History(cmd.Context(), args[0], n)
-			return r.show(cmd, h, err, func(out io.Writer) error { return historyText(out, &h) })
+			return r.show(cmd, h, err, func(w *printer) { historyText(w, &h) })
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -63,19 +61,17 @@ func (r *remote) zoneDiff(cmd *cobra.Command, name, text string) error {
 		return err
 	}
 	c, err := r.server.Change(cmd.Context(), name, serial)
-	return r.show(cmd, c, err, func(out io.Writer) error { return diffText(out, &c) })
+	return r.show(cmd, c, err, func(w *printer) { diffText(w, &c) })
 }
 
-func diffText(out io.Writer, c *control.ZoneChange) error {
-	w := newPage(out)
+func diffText(w *printer, c *control.ZoneChange) {
 	w.printf("; %s %d -> %d, %s\n", c.Zone, c.From, c.Serial, originText(&c.Version))
 	linesText(w, "-", c.Del, c.DelAll)
 	linesText(w, "+", c.Add, c.AddAll)
-	return w.err
 }
 
 // linesText prints diff lines prefixed with sign, followed by a count of any omitted records.
-func linesText(w *page, sign string, lines []string, all int) {
+func linesText(w *printer, sign string, lines []string, all int) {
 	for _, l := range lines {
 		w.printf("%s %s\n", sign, l)
 	}
@@ -94,48 +90,37 @@ func originOf(v *control.Version) string {
 
 // originText formats a version's time, origin and author.
 func originText(v *control.Version) string {
-	text := v.At.UTC().Format(time.RFC3339) + ", by " + originOf(v)
-	if v.By != "" {
-		text += " (" + v.By + ")"
-	}
+	text := v.At.UTC().Format(time.RFC3339) + ", by " + originOf(v) + plain.Aside(v.By)
 	if v.Note != "" {
 		text += ": " + v.Note
 	}
 	return text
 }
 
-func historyText(out io.Writer, h *control.History) error {
+func historyText(w *printer, h *control.History) {
 	if len(h.Versions) == 0 {
-		return printf(out, "no stored history for %s; the current serial is %d\n", h.Zone, h.Serial)
+		w.printf("no stored history for %s; the current serial is %d\n", h.Zone, h.Serial)
+		return
 	}
-	w := newPage(out)
 	w.columns(func() {
 		w.printf("SERIAL\tMADE\tORIGIN\tBY\t+\t-\tNOTE\n")
-		for i := range h.Versions {
-			v := &h.Versions[i]
-			by, added, deleted, note := v.By, "", "", v.Note
-			if by == "" {
-				by = "-"
-			}
+		for _, v := range h.Versions {
+			by, added, deleted, note := cmp.Or(v.By, "-"), "", "", v.Note
 			if !v.Initial {
 				added, deleted = strconv.Itoa(v.Added), strconv.Itoa(v.Deleted)
 			}
-			for _, more := range []struct {
-				so   bool
-				text string
-			}{{v.Initial, "history begins here"}, {v.DiffOmitted, "changes not stored"}, {!v.Reachable, "cannot be restored"}} {
-				if more.so && note != "" {
-					note += "; "
-				}
-				if more.so {
-					note += more.text
+			add := func(applies bool, text string) {
+				if applies {
+					note = strings.TrimPrefix(note+"; "+text, "; ")
 				}
 			}
-			w.printf("%d\t%s\t%s\t%s\t%s\t%s\t%s\n", v.Serial, v.At.UTC().Format(time.RFC3339), originOf(v), by, added, deleted, note)
+			add(v.Initial, "history begins here")
+			add(v.DiffOmitted, "changes not stored")
+			add(!v.Reachable, "cannot be restored")
+			w.printf("%d\t%s\t%s\t%s\t%s\t%s\t%s\n", v.Serial, v.At.UTC().Format(time.RFC3339), originOf(&v), by, added, deleted, note)
 		}
 	})
 	if h.More {
 		w.printf("older versions exist: use -n to show more\n")
 	}
-	return w.err
 }

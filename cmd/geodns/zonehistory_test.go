@@ -57,7 +57,7 @@ func (s *site) zone(name string) control.Zone {
 	s.t.Helper()
 	var list []control.Zone
 	if err := json.Unmarshal([]byte(s.must("zone", "status", name, "-o", "json")), &list); err != nil || len(list) != 1 {
-		s.t.Fatalf("%v %v", list, err)
+		s.t.Fatalf("zone status -o json = %v, %v; want one zone", list, err)
 	}
 	return list[0]
 }
@@ -76,7 +76,7 @@ func readZone(t *testing.T, text string) *zone.Zone {
 	}
 	r := zonedir.ReadFile(path)
 	if r.Zone == nil || len(r.Findings) > 0 {
-		t.Fatalf("%v\n%s", r.Findings, text)
+		t.Fatalf("the zone does not load without findings: %v\n%s", r.Findings, text)
 	}
 	if out, err := exec.Command("named-checkzone", "-k", "ignore", "-i", "none", strings.TrimSuffix(dnsName(r.Zone.Apex()), "."), path).CombinedOutput(); err != nil {
 		t.Errorf("named-checkzone: %v\n%s%s", err, out, text)
@@ -209,7 +209,7 @@ func TestRollbackWritten(t *testing.T) {
 	s.must("zone", "rollback", "a.example", "10")
 	s.has(`a\.example\.: serial 12, 9 records: \S+a\.example\.zone written\n`, "zone", "export", "a.example", "--write")
 	if z := s.zone("a.example"); z.Serial != 12 || z.Broken() {
-		t.Errorf("%+v", z)
+		t.Errorf("after export --write, the zone is %+v; want serial 12 and a valid file", z)
 	}
 	s.has(`.*is already up to date\n`, "zone", "export", "a.example", "--write")
 	history := s.must("zone", "history", "a.example")
@@ -241,7 +241,7 @@ func TestZoneCommandsRefused(t *testing.T) {
 	s.write("zones/a.example.zone", steeredText(11, "x A 1.2.3\n"))
 	s.refused("a.example.zone for zone a.example. has errors", "zone", "export", "a.example", "--write")
 	if z := s.zone("a.example"); z.State != control.StateKept || z.Serial != 10 {
-		t.Errorf("%+v", z)
+		t.Errorf("after the refused export, the zone is %+v; want serial 10 kept", z)
 	}
 	if _, out, _ := s.geodns("zone", "export", "a.example"); !strings.Contains(out, " 10 60 60 60 60\n") {
 		t.Errorf("the version that is kept: %s", out)
@@ -324,7 +324,7 @@ func TestWriteBack(t *testing.T) {
 		t.Errorf("the file differs by %v\n%s", diff, text)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o640 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("the written file has mode %v (error %v), want 0640 as before", info.Mode(), err)
 	}
 	s.must("zone", "reload", "a.example")
 	unchanged("read again")
@@ -364,7 +364,7 @@ func TestWriteBackTakesEdits(t *testing.T) {
 	s.has(`a\.example\.: serial 12, .*`, "zone", "export", "a.example", "--write")
 	text, err := os.ReadFile(filepath.Join(s.dir, "zones", "a.example.zone"))
 	if err != nil || !bytes.Contains(text, []byte("\nedited\t")) || !bytes.Contains(text, []byte("\nnode1\t")) {
-		t.Errorf("%v\n%s", err, text)
+		t.Errorf("the written file (error %v) lacks the edit or the update:\n%s", err, text)
 	}
 }
 
@@ -408,7 +408,7 @@ func TestVersionsSealed(t *testing.T) {
 	history := s.must("zone", "history", "a.example")
 	s.has(`.*serial 12, 9 records: .*`, "zone", "export", "a.example", "--write")
 	if text, err := os.ReadFile(filepath.Join(s.dir, "zones", "a.example.zone")); err != nil || bytes.Contains(text, []byte("ZONEMD")) {
-		t.Errorf("%v\n%s", err, text)
+		t.Errorf("reading the written file: error %v; want it without ZONEMD:\n%s", err, text)
 	}
 	s.must("zone", "reload", "a.example")
 	if now := s.must("zone", "history", "a.example"); now != history {

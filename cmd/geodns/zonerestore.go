@@ -1,8 +1,6 @@
 package main
 
 import (
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/plain"
@@ -30,7 +28,7 @@ have the lost version: run geodns zone export there to check.`,
 		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := r.server.Restore(cmd.Context(), args[0], o)
-			return r.show(cmd, res, err, func(out io.Writer) error { return restoreText(out, &res) })
+			return r.show(cmd, res, err, func(w *printer) { restoreText(w, &res) })
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -39,13 +37,14 @@ have the lost version: run geodns zone export there to check.`,
 	return cmd
 }
 
-func restoreText(out io.Writer, res *control.RestoreResult) error {
+func restoreText(w *printer, res *control.RestoreResult) {
 	if res.File != "" {
 		what := "written and served"
 		if res.DryRun {
 			what = "not written"
 		}
-		return printf(out, "%s: %s with %s %s, serial %d\n", res.Zone, res.File, plain.Count(res.Records, "record"), what, res.Serial)
+		w.printf("%s: %s with %s %s, serial %d\n", res.Zone, res.File, plain.Count(res.Records, "record"), what, res.Serial)
+		return
 	}
 	from, what := "the corrupt store", "restored"
 	if res.FromFile {
@@ -54,7 +53,6 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 	if res.DryRun {
 		what = "not changed; would be restored"
 	}
-	w := newPage(out)
 	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost, and earlier changes may be)\n", res.Zone, what,
 		from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
 	if res.Added.All+res.Removed.All > 0 {
@@ -75,5 +73,4 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 	} else if res.Shared {
 		w.remark(yellow, "a server that had the lost version saves it in a file, which geodns status there names")
 	}
-	return w.err
 }

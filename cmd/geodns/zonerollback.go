@@ -1,8 +1,6 @@
 package main
 
 import (
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/plain"
@@ -28,7 +26,7 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 				return err
 			}
 			res, err := r.server.Rollback(cmd.Context(), args[0], o)
-			return r.show(cmd, res, err, func(out io.Writer) error { return rollbackText(out, &res) })
+			return r.show(cmd, res, err, func(w *printer) { rollbackText(w, &res) })
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -37,12 +35,11 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 	return cmd
 }
 
-func rollbackText(out io.Writer, res *control.RollbackResult) error {
-	w := newPage(out)
+func rollbackText(w *printer, res *control.RollbackResult) {
 	name := res.Zone
 	if res.Same {
 		w.printf("%s: nothing to do: serial %d has the same records as serial %d\n", name, res.Before, res.To)
-		return w.err
+		return
 	}
 	linesText(w, "-", res.Del, res.DelAll)
 	linesText(w, "+", res.Add, res.AddAll)
@@ -57,7 +54,7 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 		}
 		w.printf("%s: not changed; would roll back to serial %d (published as %d): %s removed, %d added%s\n",
 			name, res.To, res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
-		return w.err
+		return
 	}
 	w.printf("%s: rolled back to serial %d (published as %d): %s removed, %d added%s\n", name, res.To,
 		res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
@@ -67,17 +64,15 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 	for _, text := range res.Warnings {
 		w.printf("warning: %s\n", text)
 	}
-	if res.OnlyUpdates {
+	switch {
+	case res.OnlyUpdates:
 		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
-		return w.err
-	}
-	if res.Merged {
+	case res.Merged:
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+
 			"correct the file or run geodns zone export --write %s\n", res.File, name)
-		return w.err
+	default:
+		w.printf(
+			"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
+			res.File, name)
 	}
-	w.printf(
-		"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
-		res.File, name)
-	return w.err
 }

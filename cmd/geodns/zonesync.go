@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -33,19 +33,15 @@ regardless of its serial. It waits for the result.`,
 			if err := r.server.Retransfer(cmd.Context(), args[0], full); err != nil {
 				return err
 			}
-			asked := time.Time{}
-			if before.Copy != nil {
-				asked = before.Copy.LastAttempt
-			}
+			asked := cmp.Or(before.Copy, &control.TransferStatus{}).LastAttempt
 			now, err := watchZone(cmd.Context(), r.server, args[0], wait, func(z *control.Zone) bool {
 				return z.Copy != nil && z.Copy.LastAttempt.After(asked) && !z.Copy.Next.IsZero()
 			})
 			if now == nil {
-				err = r.show(cmd, before, err, func(out io.Writer) error { return unansweredText(out, &before, wait) })
+				err = r.show(cmd, before, err, func(w *printer) { unansweredText(w, &before, wait) })
 				return failedIf(wait > 0 && r.output != "json", err)
 			}
-			return failedIf(now.Copy.Error != "",
-				r.show(cmd, now, err, func(out io.Writer) error { return retransferText(out, &before, now) }))
+			return failedIf(now.Copy.Error != "", r.show(cmd, now, err, func(w *printer) { retransferText(w, &before, now) }))
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -81,15 +77,16 @@ func watchZone(
 }
 
 // unansweredText prints the status of a retransfer that has not finished yet.
-func unansweredText(out io.Writer, z *control.Zone, wait time.Duration) error {
+func unansweredText(w *printer, z *control.Zone, wait time.Duration) {
 	name := z.Name
 	if wait > 0 {
-		return printf(out, "%s: refresh still pending after %v; see geodns zone status %s\n", name, wait, name)
+		w.printf("%s: refresh still pending after %v; see geodns zone status %s\n", name, wait, name)
+		return
 	}
-	return printf(out, "%s: refresh requested\n", name)
+	w.printf("%s: refresh requested\n", name)
 }
 
-func retransferText(out io.Writer, before, now *control.Zone) error {
+func retransferText(w *printer, before, now *control.Zone) {
 	c, text := now.Copy, fmt.Sprintf("serial %d, up to date with %s", now.Serial, now.Copy.Primary)
 	switch {
 	case c.Error != "":
@@ -97,7 +94,7 @@ func retransferText(out io.Writer, before, now *control.Zone) error {
 	case now.Serial != before.Serial || before.State == control.StateWaiting:
 		text = fmt.Sprintf("serial %d, transferred by %s from %s", now.Serial, c.Kind, c.Primary)
 	}
-	return printf(out, "%s: %s\n", before.Name, text)
+	w.printf("%s: %s\n", before.Name, text)
 }
 
 func newZoneNotify() *cobra.Command {
@@ -119,8 +116,7 @@ each change. It waits for their acknowledgements, but not for the zone transfers
 				return !slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Pending })
 			})
 			failed := z == nil || slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Error != "" })
-			return failedIf(wait > 0 && failed,
-				r.show(cmd, list, err, func(out io.Writer) error { return notifiedText(newPage(out), list) }))
+			return failedIf(wait > 0 && failed, r.show(cmd, list, err, func(w *printer) { notifiedText(w, list) }))
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -129,9 +125,8 @@ each change. It waits for their acknowledgements, but not for the zone transfers
 }
 
 // notifiedText prints the NOTIFY status of each secondary.
-func notifiedText(w *page, list []control.NotifyStatus) error {
-	for i := range list {
-		t := &list[i]
+func notifiedText(w *printer, list []control.NotifyStatus) {
+	for _, t := range list {
 		what := "not notified yet"
 		switch {
 		case t.Known && t.Acknowledged == t.Serial && !t.Pending:
@@ -146,11 +141,10 @@ func notifiedText(w *page, list []control.NotifyStatus) error {
 		}
 		w.printf("%s: %s\n", t.Server, what)
 	}
-	return w.err
 }
 
 // copyText prints the transfer status of a secondary zone.
-func copyText(w *page, z *control.Zone, now time.Time) {
+func copyText(w *printer, z *control.Zone, now time.Time) {
 	c, name := z.Copy, z.Name
 	var parts []string
 	switch {

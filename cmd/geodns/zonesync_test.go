@@ -54,11 +54,11 @@ func TestZoneCopies(t *testing.T) {
 	z := secondary.awaitZone("a.example", "there", func(z *control.Zone) bool { return z.Serial == 10 && !z.Copy.Next.IsZero() })
 	if c := z.Copy; z.State != control.StateServing || z.File != "" || z.Records != 3 || c.Primary != primary.addr() || c.Kind != "AXFR" || c.Confirmed.IsZero() ||
 		time.Until(c.Expires) < 6*24*time.Hour || c.Error != "" {
-		t.Errorf("%+v %+v", z, c)
+		t.Errorf("the transferred zone is %+v with %+v; want it served without a file or an error, and far from expiry", z, c)
 	}
 	z = secondary.awaitZone("missing.example", "asked for", func(z *control.Zone) bool { return z.Copy.Error != "" })
 	if z.State != control.StateWaiting || z.Serial != 0 || z.Broken() {
-		t.Errorf("%+v %+v", z, z.Copy)
+		t.Errorf("a zone that the primary lacks is %+v with %+v; want it waiting, and not broken", z, z.Copy)
 	}
 	if st := secondary.status(); st.Zones != 1 || st.Records != 3 {
 		t.Errorf("%d zones with %d records", st.Zones, st.Records)
@@ -76,7 +76,7 @@ func TestZoneCopies(t *testing.T) {
 	secondary.awaitSerial("a.example", 11)
 	told := primary.awaitZone("a.example", "acknowledged", func(z *control.Zone) bool { return len(z.Notified) == 1 && !z.Notified[0].Pending }).Notified[0]
 	if told.Server != secondary.addr() || !told.Known || told.Acknowledged != 11 || told.Serial != 11 || told.Error != "" {
-		t.Errorf("%+v", told)
+		t.Errorf("the NOTIFY status is %+v, want serial 11 acknowledged by the secondary", told)
 	}
 	primary.has(`127\.0\.0\.1:\d+: acknowledged serial 11 at \S+Z\n`, "zone", "notify", "a.example")
 	primary.has(`ZONE .*\n127\.0\.0\.1:\d+: acknowledged serial 11 at \S+Z\n`, "zone", "status", "a.example")
@@ -96,7 +96,7 @@ func TestZoneRetransfer(t *testing.T) {
 	secondary.has(`a\.example\.: serial 10, up to date with 127\.0\.0\.1:\d+\n`, "zone", "retransfer", "a.example", "--full")
 	secondary.has(`a\.example\.: refresh requested\n`, "zone", "retransfer", "a.example", "--wait", "0s")
 	if code, out, _ := secondary.geodns("zone", "retransfer", "missing.example"); code != exitFailure || !strings.HasPrefix(out, "missing.example.: not transferred: ") {
-		t.Errorf("%d %s", code, out)
+		t.Errorf("retransfer of a zone that the primary lacks: exit code %d, output %q; want 1 and \"not transferred\"", code, out)
 	}
 
 	if code, body := secondary.get("/readyz"); code != 503 || !strings.HasPrefix(body, "zone missing.example. has not been transferred from its primaries yet: ") || strings.Contains(body, "a.example") {
@@ -121,7 +121,7 @@ func TestZoneRetransfer(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, out, _ := secondary.geodns("zone", "retransfer", "a.example"); code != exitFailure || !strings.Contains(out, "not transferred: ") {
-		t.Errorf("%d %s", code, out)
+		t.Errorf("retransfer without the primary: exit code %d, output %q; want 1 and \"not transferred\"", code, out)
 	}
 	if _, body := secondary.get("/metrics"); !strings.Contains(body, `geodns_secondary_zones{state="failing"} 1`) {
 		t.Error("the copy does not count as failing")
@@ -139,7 +139,7 @@ func TestDrainOnSecondary(t *testing.T) {
 	secondary.awaitSerial("a.example", 11)
 	secondary.has(`this drain is local because this server is a secondary of `+regexp.QuoteMeta(primary.addr())+`; other servers still answer with lon; to drain it everywhere, run geodns drain on the primary\n.*`, "drain", "lon")
 	if out := primary.must("drain", "lon"); strings.Contains(out, "this drain is local") {
-		t.Error(out)
+		t.Errorf("a drain on the primary claims to be local:\n%s", out)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestFileBesideCopy(t *testing.T) {
 	s.write("zones/a.example.zone", pairText(5, ""))
 	code, out, _ := s.geodns("reload")
 	if code != exitFailure || !strings.Contains(out, "this file is not used") {
-		t.Errorf("%d %s", code, out)
+		t.Errorf("reload with a file for a secondary zone: exit code %d, output %q; want a failure that says the file is not used", code, out)
 	}
 	serves("beside a file", 10)
 	s.must("zone", "retransfer", "a.example")

@@ -60,7 +60,7 @@ func TestReport(t *testing.T) {
 		{errors.New("no luck"), 1, "geodns serve: no luck\n"},
 		{errReported, 1, ""},
 		{fmt.Errorf("zones: %w", errReported), 1, ""},
-		{usageError{errors.New("what?")}, 2, "geodns serve: what?; see geodns serve --help\n"},
+		{usagef("what?"), 2, "geodns serve: what?; see geodns serve --help\n"},
 		{invalid, 78, "a:1:2: bad\na:3:4: worse\n"},
 		{fmt.Errorf("start: %w", invalid), 78, "a:1:2: bad\na:3:4: worse\n"},
 	}

@@ -8,10 +8,10 @@ import (
 	"geodns/internal/server/control"
 )
 
-func TestPageCleansItsArguments(t *testing.T) {
+func TestPrinterCleansItsArguments(t *testing.T) {
 	const hostile = "a\x1b[2J\n\tb"
 	var out strings.Builder
-	w := &page{w: &out, colour: true}
+	w := &printer{w: &out, colour: true}
 	w.printf("%-10s|%v|%s|%v|%*d|%.1f\n", hostile, errors.New(hostile), control.KeyPhase(hostile), []string{hostile}, 3, 7, 0.25)
 	w.printf("%s|%s|%s\n", w.paint(red, hostile), cells(hostile, "c"), cleanLines(hostile))
 	const want = "a?[2J??b  |a?[2J??b|a?[2J??b|[a?[2J??b]|  7|0.2\n" + "\x1b[31ma?[2J??b\x1b[0m|a?[2J??b\tc|a?[2J\n\tb\n"

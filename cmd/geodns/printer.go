@@ -8,24 +8,26 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"golang.org/x/term"
+
 	"geodns/internal/base/plain"
 )
 
-// page writes human-readable output and keeps the first write error. Like printf, it cleans what it is given.
-type page struct {
+// printer writes human-readable output and keeps the first write error. Like printf, it cleans what it is given.
+type printer struct {
 	w      io.Writer
 	colour bool
 	err    error
 }
 
-func newPage(out io.Writer) *page { return &page{w: out, colour: colours(out)} }
+func newPrinter(out io.Writer) *printer { return &printer{w: out, colour: colours(out)} }
 
 // colours reports whether to colour the output (https://no-color.org).
 func colours(out io.Writer) bool {
 	return isTerminal(out) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-func (p *page) printf(format string, args ...any) {
+func (p *printer) printf(format string, args ...any) {
 	if p.err == nil {
 		p.err = printf(p.w, format, args...)
 	}
@@ -87,7 +89,7 @@ const (
 	bold   = "1"
 )
 
-func (p *page) paint(code, text string) styled {
+func (p *printer) paint(code, text string) styled {
 	text = plain.Text(text)
 	if !p.colour || code == "" {
 		return styled(text)
@@ -95,14 +97,17 @@ func (p *page) paint(code, text string) styled {
 	return styled("\x1b[" + code + "m" + text + "\x1b[0m")
 }
 
+// line prints a whole line in one colour.
+func (p *printer) line(code, text string) { p.printf("%s\n", p.paint(code, text)) }
+
 // remark prints a line that needs the operator's attention.
-func (p *page) remark(code, text string) {
+func (p *printer) remark(code, text string) {
 	p.printf("%s %s\n", p.paint(code, "!"), text)
 }
 
 // columns aligns tab-separated output. Only the last column may be coloured, because escape
 // sequences count towards the width.
-func (p *page) columns(print func()) {
+func (p *printer) columns(print func()) {
 	out := p.w
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	p.w = t
@@ -114,21 +119,21 @@ func (p *page) columns(print func()) {
 }
 
 // table prints aligned rows, then the number of rows omitted.
-func (p *page) table(head string, rows int, left int, what string, row func(i int)) {
-	if rows == 0 {
+func table[T any](p *printer, head string, rows []T, left int, what string, row func(*T)) {
+	if len(rows) == 0 {
 		return
 	}
 	p.columns(func() {
 		p.printf("\n%s\n", styled(head))
 		for i := range rows {
-			row(i)
+			row(&rows[i])
 		}
 	})
 	p.more(left, what+"; --all lists them")
 }
 
 // more prints the number of omitted entries, if any.
-func (p *page) more(n int, what string) {
+func (p *printer) more(n int, what string) {
 	if n > 0 {
 		p.printf("and %d more %s\n", n, what)
 	}
@@ -140,3 +145,28 @@ func encode(out io.Writer, v any) error {
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// printGaps lists what a command has not fully read. The command's summary must mention it too.
+func printGaps(stderr io.Writer, gaps plain.Gaps) {
+	for _, g := range firstOf(gaps, plain.MaxListed) {
+		notef(stderr, "incomplete: %s\n", g.Text)
+	}
+	if more := len(gaps) - plain.MaxListed; more > 0 {
+		notef(stderr, "incomplete: and %d more\n", more)
+	}
+}
+
+// gaps ends a result with the sentence that it is incomplete, if it is.
+func (p *printer) gaps(gaps plain.Gaps) {
+	if len(gaps) > 0 {
+		p.line(red, gaps.Summary())
+	}
+}
+
+// firstOf returns at most n items of a list.
+func firstOf[T any](list []T, n int) []T { return list[:min(n, len(list))] }

@@ -1,0 +1,122 @@
+// Command geodns is an authoritative DNS server.
+//
+// This package owns the command line: flags, output and exit codes, with one file per subcommand.
+// Commands reach a running server through package control; package daemon implements serve.
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// run executes a command line and returns its exit code.
+func run(args []string, stdout, stderr io.Writer) int {
+	root := newRoot()
+	root.SetArgs(args)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	cmd, err := root.ExecuteC()
+	return report(stderr, cmd, err)
+}
+
+func newRoot() *cobra.Command {
+	root := &cobra.Command{
+		Use:           "geodns",
+		Short:         "Authoritative DNS server that steers traffic",
+		Version:       version,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Args:          unknownCommand,
+		RunE: func(*cobra.Command, []string) error {
+			return usagef("missing command")
+		},
+	}
+	root.SetVersionTemplate("geodns {{.Version}}\n")
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root.SuggestionsMinimumDistance = 2
+	root.AddCommand(
+		newServe(),
+		newDemo(),
+		newInit(),
+		newSchema(),
+		newImport(),
+		newCheck(),
+		newExplain(),
+		newTest(),
+		newDiff(),
+		newGeo(),
+		newStatus(),
+		newNotifications(),
+		newDrain(),
+		newUndrain(),
+		newFailback(),
+		newPromote(),
+		newRoute(),
+		newLog(),
+		newDrill(),
+		newMap(),
+		newReload(),
+		newPull(),
+		newUpgrade(),
+		newBackup(),
+		newZone(),
+		newDNSSEC(),
+		newFleet(),
+		newAPI(),
+		newVersion(),
+		newCompletion(),
+	)
+	return root
+}
+
+// newGroup returns a command that only groups subcommands.
+func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
+	names := make([]string, len(commands))
+	for i, c := range commands {
+		names[i] = c.Name()
+	}
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: unknownCommand, SuggestionsMinimumDistance: 2,
+		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", alternatives(names)) },
+	}
+	cmd.AddCommand(commands...)
+	return cmd
+}
+
+// unknownCommand rejects an unknown subcommand and suggests the closest match.
+func unknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("unknown command %q", args[0])
+	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+		err = fmt.Errorf("%w, did you mean %s?", err, near[0])
+	}
+	return usageError{err}
+}
+
+// exactly returns a validator that requires n arguments. wanted is the error message.
+func exactly(n int, wanted string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != n {
+			return usagef("%s", wanted)
+		}
+		return nil
+	}
+}
+
+func noArgs(_ *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	return usagef("unexpected argument %q", args[0])
+}
+
+// alternatives joins words as in "a, b or c".
+func alternatives(words []string) string {
+	last := len(words) - 1
+	return strings.TrimPrefix(strings.Join(words[:last], ", ")+" or "+words[last], " or ")
+}
