@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -47,7 +46,7 @@ const (
 // two entries.
 func anchors(name string, dst *[]Anchor) field {
 	return listOf(name, dst, `["192.0.2.1:53", "tcp://198.51.100.1:443", "icmp://203.0.113.7"]`,
-		(*reader).anchor).then(func(r *reader, key string, n ast.Node) {
+		parsed(parseAnchor)).then(func(r *reader, key string, n ast.Node) {
 		switch {
 		case len(*dst) > 0 && len(*dst) < minAnchors:
 			r.fail(key, n,
@@ -59,18 +58,6 @@ func anchors(name string, dst *[]Anchor) field {
 			r.warnAnchors(key, *dst)
 		}
 	})
-}
-
-func (r *reader) anchor(key string, n ast.Node) (Anchor, bool) {
-	s, ok := r.str(key, n)
-	if !ok {
-		return Anchor{}, false
-	}
-	a, err := parseAnchor(s)
-	if err != nil {
-		r.fail(key, n, "%v", err)
-	}
-	return a, err == nil
 }
 
 // parseAnchor reads IP:PORT for DNS, dns://IP:PORT, tcp://IP:PORT or icmp://IP.
@@ -127,66 +114,4 @@ func (r *reader) warnAnchors(key string, all []Anchor) {
 	if !slices.ContainsFunc(all, func(a Anchor) bool { return a.Addr.Addr() != all[0].Addr.Addr() }) {
 		r.warnKey(key, "all connectivity checks use the same address; add hosts in other networks")
 	}
-}
-
-// prefixes returns a field for a list of networks. warn returns the warning for a network, or "".
-func prefixes(name string, dst *[]netip.Prefix, warn func(netip.Prefix) string) field {
-	return field{name: name, value: dst, shape: prefixList(), read: func(r *reader, key string, n ast.Node) {
-		seen := firstSeen{}
-		r.each(key, n, `[10.0.0.0/8, "fd00::/8"]`, func(key string, n ast.Node) {
-			p, ok := r.prefix(key, n)
-			if !ok || seen.duplicate(r, key, n, p) {
-				return
-			}
-			if text := warn(p); text != "" {
-				r.warnKey(key, "%s", text)
-			}
-			*dst = append(*dst, p)
-		})
-	}}
-}
-
-func (r *reader) prefix(key string, n ast.Node) (netip.Prefix, bool) {
-	if _, isMap := n.(*ast.MappingNode); isMap {
-		r.fail(key, n, "must be a string; put IPv6 addresses and prefixes in quotes")
-		return netip.Prefix{}, false
-	}
-	s, ok := n.(*ast.StringNode)
-	if !ok {
-		r.fail(key, n, "must be an address or a prefix, not %s", kindOf(n))
-		return netip.Prefix{}, false
-	}
-	p, err := parsePrefix(s.Value)
-	if errors.Is(err, errNoPrefix) {
-		err = fmt.Errorf("%s is not an address or prefix; expected something like 192.0.2.1, 192.0.2.0/24 or \"2001:db8::/32\"",
-			quote(s.Value))
-	}
-	if err != nil {
-		r.fail(key, n, "%v", err)
-	}
-	return p, err == nil
-}
-
-// warnProbes returns a warning if p covers all addresses.
-func warnProbes(p netip.Prefix) string {
-	if p.Bits() == 0 {
-		return p.String() + " lets any zone author probe everything this server can reach; list only the networks of your nodes"
-	}
-	return ""
-}
-
-// label returns a field for a site name, which is the NAME in a NAME._site record.
-func label(name string, dst *string) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		switch {
-		case !ok:
-		case len(s) > maxCheckName || strings.ContainsFunc(s, func(c rune) bool { return !isLabelRune(c) }):
-			r.fail(key, n,
-				"%s is not a valid site name; use the NAME part of a NAME._site record (letters, digits, hyphens and underscores)",
-				quote(s))
-		default:
-			*dst = strings.ToLower(s)
-		}
-	}}
 }

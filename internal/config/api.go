@@ -113,7 +113,7 @@ func readToken(r *reader, key string, n ast.Node, t *Token, others []Token) (ok 
 func tokenFields(t *Token) []field {
 	return []field{
 		tokenHash("sha256", t),
-		listOf("drain", &t.Drain, `[fra1, 192.0.2.10] or ["*"]`, drainedName),
+		listOf("drain", &t.Drain, `[fra1, 192.0.2.10] or ["*"]`, parsed(drainedName)),
 		duration("drain-for", &t.DrainFor, time.Second, 365*24*time.Hour),
 		boolean("failback", &t.Failback),
 		boolean("force", &t.Force),
@@ -138,14 +138,12 @@ func tokenHash(name string, t *Token) field {
 	}}
 }
 
-func drainedName(r *reader, key string, n ast.Node) (string, bool) {
-	name, ok := r.str(key, n)
+func drainedName(name string) (string, error) {
 	_, err := netip.ParseAddr(name)
-	if ok && err != nil && name != "*" && (name == "" || strings.ContainsAny(name, "*?./, ")) {
-		r.fail(key, n, `%s is not the label of a site or node, an address, or "*"; list each one, as in [fra1, fra2]`, quote(name))
-		return "", false
+	if err != nil && name != "*" && (name == "" || strings.ContainsAny(name, "*?./, ")) {
+		return "", fmt.Errorf(`%s is not the label of a site or node, an address, or "*"; list each one, as in [fra1, fra2]`, quote(name))
 	}
-	return placeName(name), ok
+	return placeName(name), nil
 }
 
 // checkAPI reports settings that would send tokens in the clear, or that have no effect.

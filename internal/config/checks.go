@@ -13,8 +13,6 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
-
-	"geodns/internal/base/bulk"
 )
 
 // Check is an entry in the "checks" section. It holds settings that a zone may reference by name
@@ -189,7 +187,7 @@ func checkFields(e *checkEntry) []field {
 		path("ca-file", &e.caFile, false),
 		headers("headers", e),
 		path("headers-file", &e.headersFile, false),
-		prefixes("networks", &e.Networks, warnPassword),
+		prefixes("networks", &e.Networks, "lets any zone author choose where the secrets are sent; list only your own networks"),
 	}
 }
 
@@ -216,20 +214,16 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 		"headers-file": {"ca-file", "networks"},
 		"ca-file":      nil,
 	}
-	kind := ""
-	for _, k := range []string{"command", "file", "user", "headers", "headers-file", "ca-file"} {
-		if r.hasValue(m, k) {
-			kind = k
-			break
-		}
-	}
-	if kind == "" {
+	kinds := []string{"command", "file", "user", "headers", "headers-file", "ca-file"}
+	first := slices.IndexFunc(kinds, func(k string) bool { return hasValue(m, k) })
+	if first < 0 {
 		r.fail(e.prefix, m, "must set \"command\", \"file\", \"user\", \"headers\" or \"ca-file\"; for example, %s", checkExample)
 		return false
 	}
+	kind := kinds[first]
 	for _, kv := range m.Values {
 		k := kv.Key.(*ast.StringNode).Value
-		if k != kind && r.hasValue(m, k) && !slices.Contains(allowedWith[kind], k) {
+		if k != kind && hasValue(m, k) && !slices.Contains(allowedWith[kind], k) {
 			r.fail(e.prefix, kv.Key, "%q cannot be combined with %q; remove one of them, or use separate entries", k, kind)
 		}
 	}
@@ -255,7 +249,7 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 }
 
 // hasValue reports whether m has a non-null value for key.
-func (r *reader) hasValue(m *ast.MappingNode, key string) bool {
+func hasValue(m *ast.MappingNode, key string) bool {
 	return slices.ContainsFunc(m.Values, func(kv *ast.MappingValueNode) bool {
 		s, ok := kv.Key.(*ast.StringNode)
 		return ok && s.Value == key && kv.Value.Type() != ast.NullType
@@ -296,26 +290,22 @@ func environment(name string, dst *[]Variable) field {
 		}
 		for _, kv := range m.Values {
 			name, ok := kv.Key.(*ast.StringNode)
+			s, isText := kv.Value.(*ast.StringNode)
 			switch {
 			case !ok || !isVariable(name.Value):
 				r.fail(key, kv.Key,
 					"invalid variable name (not shown, it may be a secret); "+
 						"use letters, digits and underscores, and do not start with a digit")
-				continue
 			case strings.HasPrefix(name.Value, reservedEnvPrefix):
 				r.fail(key, kv.Key, "variables that begin with %s are reserved; choose another name", reservedEnvPrefix)
-				continue
 			case slices.ContainsFunc(*dst, func(v Variable) bool { return v.Name == name.Value }):
 				r.fail(key, kv.Key, "%s is specified twice; remove one of them", shorten(name.Value))
-				continue
-			}
-			s, ok := kv.Value.(*ast.StringNode)
-			if !ok || len(s.Value) > maxText || strings.ContainsRune(s.Value, 0) {
+			case !isText || len(s.Value) > maxText || strings.ContainsRune(s.Value, 0):
 				r.fail(join(key, shorten(name.Value)), kv.Value,
 					"must be a quoted string of at most %d bytes with no NUL bytes (value not shown)", maxText)
-				continue
+			default:
+				*dst = append(*dst, Variable{name.Value, newSecret([]byte(s.Value))})
 			}
-			*dst = append(*dst, Variable{name.Value, newSecret([]byte(s.Value))})
 		}
 		slices.SortFunc(*dst, func(a, b Variable) int { return strings.Compare(a.Name, b.Name) })
 	}}
@@ -350,12 +340,10 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 		}
 		at := r.places[e.prefix]
 		if len(e.Networks) > 0 && (len(e.Password.Reveal()) > 0 || len(e.Headers) > 0 || len(e.Command) > 0) {
-			c.Limited = append(c.Limited, Unsent{e.Name, Error{File: r.name, Line: at.line, Column: at.column, Message: e.prefix}})
+			c.Limited = append(c.Limited, Unsent{e.Name, r.errorAt(at, e.prefix)})
 		} else if len(e.Password.Reveal()) > 0 && len(e.Networks) == 0 {
-			c.Unsent = append(c.Unsent, Unsent{e.Name, Error{
-				File: r.name, Line: at.line, Column: at.column,
-				Message: e.prefix + ": \"networks\" is not set, so the password is not sent and checks that use this entry are disabled",
-			}})
+			const text = `: "networks" is not set, so the password is not sent and checks that use this entry are disabled`
+			c.Unsent = append(c.Unsent, Unsent{e.Name, r.errorAt(at, e.prefix+text)})
 		}
 	}
 	slices.SortFunc(c.Checks, func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
@@ -394,9 +382,6 @@ func (r *reader) checkDirectory(e *checkEntry) {
 }
 
 func (r *reader) readPassword(e *checkEntry) {
-	if e.passwordFile == "" {
-		return
-	}
 	key, file := join(e.prefix, "password-file"), e.passwordFile
 	if skips(r, key, file) {
 		e.Password = newSecret([]byte(hiddenSecret)) // an entry without networks is still reported
@@ -422,34 +407,17 @@ func (r *reader) readPassword(e *checkEntry) {
 
 // readServerKey reads a public key in the PEM format that MySQL uses in its data directory.
 func (r *reader) readServerKey(e *checkEntry) {
-	if e.serverKey == "" {
-		return
-	}
-	key, file := join(e.prefix, "server-key"), e.serverKey
-	before := len(r.errs)
-	r.checkFile(key, file, "copy public_key.pem from the MySQL server's data directory")
-	if len(r.errs) > before || skips(r, key, file) {
-		return
-	}
-	data, err := readFile(file)
-	if err != nil {
-		r.failKey(key, "%s: %v", file, err)
+	const remedy = "copy public_key.pem from the MySQL server's data directory"
+	key := join(e.prefix, "server-key")
+	data, ok := publicFile(r, key, e.serverKey, remedy)
+	if !ok {
 		return
 	}
 	var public any
-	if block, _ := pem.Decode(bulk.Decode(data)); block != nil {
+	if block, _ := pem.Decode(data); block != nil {
 		public, _ = x509.ParsePKIXPublicKey(block.Bytes)
 	}
-	var ok bool
 	if e.ServerKey, ok = public.(*rsa.PublicKey); !ok {
-		r.failKey(key, "%s: not an RSA public key in PEM format; copy public_key.pem from the MySQL server's data directory", file)
+		r.failKey(key, "%s: not an RSA public key in PEM format; %s", e.serverKey, remedy)
 	}
-}
-
-// warnPassword returns a warning if p covers all addresses.
-func warnPassword(p netip.Prefix) string {
-	if p.Bits() == 0 {
-		return p.String() + " lets any zone author choose where the secrets are sent; list only your own networks"
-	}
-	return ""
 }

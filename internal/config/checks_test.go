@@ -142,7 +142,7 @@ func TestWarnOfOpenProgram(t *testing.T) {
 func TestStore(t *testing.T) {
 	for _, text := range []string{"", `store: ""`, "store: geodns.db", "store: a/b/c/geodns.db", "store: there.db"} {
 		if got, err := loadWith(t, map[string]string{"geodns.yaml": text, "there.db": ""}); err != nil {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("Load(%q) = %v, %v; want no error", text, got, err)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"geodns/internal/base/bulk"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -26,16 +25,8 @@ func roots(pem string) *x509.CertPool {
 // readCA returns the contents of a ca-file.
 func readCA(r *reader, key, file string) (pem string) {
 	const remedy = "specify a PEM file with the certificate of your CA"
-	before := len(r.errs)
-	r.checkFile(key, file, remedy)
-	if file == "" || len(r.errs) > before || skips(r, key, file) {
-		return ""
-	}
-	data, err := readFile(file)
-	pem = bulk.Decode(string(data))
-	if err != nil {
-		r.failKey(key, "%s: %v", file, err)
-	} else if roots(pem) == nil {
+	data, ok := publicFile(r, key, file, remedy)
+	if pem = string(data); ok && roots(pem) == nil {
 		r.failKey(key, "%s: no certificate found; %s", file, remedy)
 	}
 	return pem
@@ -75,18 +66,12 @@ func (e *checkEntry) addHeader(line string) (wrong string) {
 
 // readHeaders reads a file with one header a line.
 func (e *checkEntry) readHeaders(r *reader) {
-	if e.headersFile == "" {
-		return
-	}
 	key := join(e.prefix, "headers-file")
 	data, ok := r.secretFile(key, e.headersFile,
 		`save lines such as "Authorization: Bearer TOKEN" in this file and make it readable only by the server`)
-	for i, line := range strings.Split(string(data), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
+	for number, line := range contentLines(data) {
 		if wrong := e.addHeader(line); wrong != "" {
-			r.failKey(key, "line %d of %s %s", i+1, e.headersFile, wrong)
+			r.failKey(key, "line %d of %s %s", number, e.headersFile, wrong)
 			return
 		}
 	}

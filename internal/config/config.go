@@ -7,6 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"geodns/internal/base/bulk"
 )
 
 // Load reads and validates the configuration at path, and checks that the referenced files and
@@ -21,7 +24,7 @@ func LoadCopy(path string, locate func(string) string) (*Config, error) {
 // LoadWithoutSecrets is like Load for a machine other than the server. It skips the absent files that
 // do not decide answers, and lists them in Skipped. The result must not be served.
 func LoadWithoutSecrets(path string) (*Config, error) {
-	return load(&reader{name: path, noSecrets: &withoutSecrets{}})
+	return load(&reader{name: path, noSecrets: true})
 }
 
 func load(r *reader) (*Config, error) {
@@ -82,15 +85,13 @@ func Position(path, key string) (line, column int) {
 // finish returns c, or the collected errors if there are any.
 func (r *reader) finish(c *Config) (*Config, error) {
 	reportTypography(r)
-	if err := r.errs.orNil(); err != nil {
-		return nil, err
+	if len(r.errs) > 0 {
+		r.errs.sort()
+		return nil, r.errs
 	}
 	r.warnings.sort()
-	c.Warnings = r.warnings
-	if r.noSecrets != nil {
-		r.noSecrets.skipped.sort()
-		c.Skipped = r.noSecrets.skipped
-	}
+	r.skipped.sort()
+	c.Warnings, c.Skipped = r.warnings, r.skipped
 	return c, nil
 }
 
@@ -100,10 +101,12 @@ func parse(name string, data []byte) (*Config, *reader) {
 }
 
 func parseWith(r *reader, data []byte) *Config {
-	r.places = map[string]place{}
+	r.places, r.failed = map[string]place{}, map[string]bool{}
 	c := Default()
 	c.Zones = r.resolvePath(c.Zones)
-	if body := r.document(data); body != nil {
+	body := r.document(data)
+	r.unreadable = len(r.errs) > 0
+	if body != nil {
 		r.mapping("", body, schema(c))
 	}
 	return c
@@ -136,8 +139,7 @@ func (r *reader) checkFiles(c *Config) {
 			r.failKey("zones", "%s: not a directory; specify the directory that contains the zone files", c.Zones)
 		}
 	}
-	for i := range c.ZoneList {
-		z := &c.ZoneList[i]
+	for _, z := range c.ZoneList {
 		if _, err := os.Stat(filepath.Join(c.Zones, z.File)); err != nil {
 			r.warnKey("zone."+z.Name, "file: %s: %v", z.File,
 				fileError(err, "file not found in "+c.Zones+", so the zone is not served; correct the file name"))
@@ -157,7 +159,8 @@ func (r *reader) checkFiles(c *Config) {
 
 // checkFile reports an error, with remedy as the hint, unless file is a regular file.
 func (r *reader) checkFile(key, file, remedy string) {
-	if file == "" || r.failed[key] || skipsFile(r, key, file) {
+	// Geolocation data decides answers, so it is never skipped.
+	if file == "" || r.failed[key] || !strings.HasPrefix(key, "geo.") && skips(r, key, file) {
 		return
 	}
 	info, err := os.Stat(file)
@@ -171,14 +174,27 @@ func (r *reader) checkFile(key, file, remedy string) {
 	}
 }
 
+// publicFile reads an optional file that holds no secret. ok is false if it is not set, skipped or unreadable.
+func publicFile(r *reader, key, file, remedy string) (data []byte, ok bool) {
+	before := len(r.errs)
+	r.checkFile(key, file, remedy)
+	if file == "" || len(r.errs) > before || skips(r, key, file) {
+		return nil, false
+	}
+	data, err := readFile(file)
+	if err != nil {
+		r.failKey(key, "%s: %v", file, err)
+	}
+	return bulk.Decode(data), err == nil
+}
+
 // fileError simplifies a file error. If the file does not exist, it returns the text in missing.
 // Otherwise it strips the path from err, since the caller's message already includes it.
 func fileError(err error, missing string) error {
 	if missing != "" && errors.Is(err, fs.ErrNotExist) {
 		return errors.New(missing)
 	}
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("cannot %s it: %w", pathErr.Op, pathErr.Err)
 	}
 	return err

@@ -289,7 +289,7 @@ func TestLoadValid(t *testing.T) {
 		tt.change(expected)
 		got, err := Load(filepath.Join("testdata/valid", tt.file))
 		if err != nil {
-			t.Errorf("%s: %v", tt.file, err)
+			t.Errorf("Load(%s): %v, want no error", tt.file, err)
 			continue
 		}
 		if d := cmp.Diff(expected, got, compareAddrs); d != "" {

@@ -30,10 +30,10 @@ zone:
 		}
 	}
 	if c.SigningOf("c.b.example.").Algorithm != 15 || c.KeyDirectory() != "/var/lib/geodns/keys" {
-		t.Errorf("%+v, %s", c.SigningOf("c.b.example."), c.KeyDirectory())
+		t.Errorf("c.b.example. has %+v and keys in %s; want algorithm 15 and /var/lib/geodns/keys", c.SigningOf("c.b.example."), c.KeyDirectory())
 	}
 	if len(c.Warnings) != 3 || !strings.Contains(c.Warnings[2].Message, "copy.example.dnssec: has no effect on a secondary") {
-		t.Errorf("%v", c.Warnings)
+		t.Errorf("warnings: %v; want three, the last about signing a secondary zone", c.Warnings)
 	}
 	for text, want := range map[string]string{
 		"store: ''\nzone: {a.example: {dnssec: on}}":    "geodns.yaml:2:28: zone.a.example.dnssec: signing requires a store",
@@ -43,7 +43,7 @@ zone:
 		"dnssec: on":                                    "must be a mapping",
 	} {
 		if _, err := Parse("geodns.yaml", []byte(text)); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("Parse(%q): %v, want an error with %q", text, err, want)
 		}
 	}
 }

@@ -25,12 +25,6 @@ const (
 // document parses data and returns the root node. It returns nil for an empty file, or after
 // reporting invalid YAML.
 func (r *reader) document(data []byte) ast.Node {
-	body := r.parseYAML(data)
-	r.unreadable = len(r.errs) > 0
-	return body
-}
-
-func (r *reader) parseYAML(data []byte) ast.Node {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	if len(data) > maxSize {
 		r.errs = append(r.errs, Error{File: r.name, Message: fmt.Sprintf("configuration file exceeds the limit of %d bytes", maxSize)})
@@ -56,28 +50,24 @@ func (r *reader) parseYAML(data []byte) ast.Node {
 
 // checkText reports invalid UTF-8 and control characters.
 func (r *reader) checkText(data []byte) bool {
-	n := -1
+	n := 0
 	for line := range bytes.Lines(data) {
 		n++
 		// The parser treats a lone CR as a line break, but editors do not.
 		line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
-		column := 1
-		for len(line) > 0 {
-			c, size := utf8.DecodeRune(line)
-			if c == utf8.RuneError && size == 1 {
-				r.failAt(place{n + 1, column}, "invalid UTF-8; save the file as UTF-8")
-				return false
+		for column := 1; len(line) > 0; column++ {
+			switch c, size := utf8.DecodeRune(line); {
+			case c == utf8.RuneError && size == 1:
+				r.failAt(place{n, column}, "invalid UTF-8; save the file as UTF-8")
+			case c == '\r':
+				r.failAt(place{n, column}, "unexpected control character %U; use LF or CRLF line endings", c)
+			case c < ' ' && c != '\t' || c == 0x7f:
+				r.failAt(place{n, column}, "unexpected control character %U; remove it", c)
+			default:
+				line = line[size:]
+				continue
 			}
-			if c == '\r' {
-				r.failAt(place{n + 1, column}, "unexpected control character %U; use LF or CRLF line endings", c)
-				return false
-			}
-			if c < ' ' && c != '\t' || c == 0x7f {
-				r.failAt(place{n + 1, column}, "unexpected control character %U; remove it", c)
-				return false
-			}
-			line = line[size:]
-			column++
+			return false
 		}
 	}
 	return true

@@ -45,15 +45,6 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// orNil returns the errors sorted by position, or nil if the list is empty.
-func (e Errors) orNil() error {
-	if len(e) == 0 {
-		return nil
-	}
-	e.sort()
-	return e
-}
-
 func (e Errors) sort() {
 	slices.SortStableFunc(e, func(a, b Error) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"net/netip"
 	"net/url"
 	"os"
@@ -11,8 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/goccy/go-yaml/ast"
 
 	"geodns/internal/base/bulk"
 )
@@ -44,7 +44,7 @@ func (e *Etcd) Roots() *x509.CertPool {
 
 func etcdSection(e *Etcd) field {
 	return section("etcd",
-		atStart(listOf("servers", &e.Servers, "["+etcdExample+"]", etcdServer)),
+		atStart(listOf("servers", &e.Servers, "["+etcdExample+"]", parsed(etcdServer))),
 		atStart(text("prefix", &e.Prefix, 255)),
 		atStart(path("ca-file", &e.CAFile, true)),
 		atStart(path("cert-file", &e.CertFile, true)),
@@ -52,24 +52,19 @@ func etcdSection(e *Etcd) field {
 	)
 }
 
-// etcdServer parses n as the client URL of an etcd member.
-func etcdServer(r *reader, key string, n ast.Node) (string, bool) {
-	s, ok := r.str(key, n)
-	if !ok {
-		return "", false
-	}
+// etcdServer parses the client URL of an etcd member.
+func etcdServer(s string) (string, error) {
 	if strings.Contains(s, "@") {
-		r.fail(key, n, "must not contain a user or a password; use cert-file and key-file")
-		return "", false
+		return "", errors.New("must not contain a user or a password; use cert-file and key-file")
+
 	}
 	s = strings.TrimSuffix(s, "/")
 	if u, err := url.Parse(s); err == nil && u.Hostname() != "" && (s == "http://"+u.Host || s == "https://"+u.Host) {
 		if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil && port > 0 {
-			return s, true
+			return s, nil
 		}
 	}
-	r.fail(key, n, "%s is not a client URL of etcd; expected http or https, an address and a port, as in %s", quote(s), etcdExample)
-	return "", false
+	return "", fmt.Errorf("%s is not a client URL of etcd; expected http or https, an address and a port, as in %s", quote(s), etcdExample)
 }
 
 // checkEtcd reports the keys of fleet.etcd that are missing or have no effect.
@@ -99,21 +94,7 @@ func checkEtcd(r *reader, f *Fleet) {
 
 // readEtcdFiles verifies the certificates. An error fails geodns check, but must not keep a server from answering.
 func readEtcdFiles(r *reader, e *Etcd) {
-	before := len(r.errs)
-	verifyEtcdFiles(r, e)
-	tolerate(r, before)
-}
-
-// tolerate turns the errors from an index on into warnings that fail only geodns check.
-func tolerate(r *reader, before int) {
-	for _, wrong := range r.errs[before:] {
-		wrong.Unusable = true
-		r.warnings = append(r.warnings, wrong)
-	}
-	r.errs = r.errs[:before]
-}
-
-func verifyEtcdFiles(r *reader, e *Etcd) {
+	defer tolerate(r, len(r.errs))
 	const key, remedy = "fleet.etcd.cert-file", "specify PEM files with a client certificate from etcd's CA, and its key"
 	e.CA = readCA(r, "fleet.etcd.ca-file", e.CAFile)
 	if e.CertFile == "" || e.KeyFile == "" {
@@ -140,4 +121,13 @@ func (e *Etcd) Certificate() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	return tls.X509KeyPair(bulk.Decode(chain), bulk.Decode(key))
+}
+
+// tolerate turns the errors from an index on into warnings that fail only geodns check.
+func tolerate(r *reader, before int) {
+	for _, wrong := range r.errs[before:] {
+		wrong.Unusable = true
+		r.warnings = append(r.warnings, wrong)
+	}
+	r.errs = r.errs[:before]
 }

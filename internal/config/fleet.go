@@ -146,21 +146,15 @@ func NewFleetKey() string {
 // readFleetKeys reads the key file, which has one key per line.
 func readFleetKeys(r *reader, f *Fleet) {
 	const key, remedy = "fleet.key-file", `generate a key with "geodns fleet keygen"`
-	if f.KeyFile == "" {
-		return
-	}
 	data, ok := r.secretFile(key, f.KeyFile, remedy)
-	for i, line := range strings.Split(string(data), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
+	for number, line := range contentLines(data) {
 		secret, err := base64.StdEncoding.DecodeString(line)
 		switch {
 		case strings.Contains(line, "\x00"):
 			r.failKey(key, "%s is binary, or mixes UTF-16 with other text; save it as UTF-8", f.KeyFile)
 			return
 		case err != nil || len(secret) != FleetKeySize:
-			r.failKey(key, "%s:%d: expected %d bytes in base64; %s", f.KeyFile, i+1, FleetKeySize, remedy)
+			r.failKey(key, "%s:%d: expected %d bytes in base64; %s", f.KeyFile, number, FleetKeySize, remedy)
 			return
 		}
 		f.Keys = append(f.Keys, newSecret(secret))

@@ -40,7 +40,7 @@ func TestFleet(t *testing.T) {
 			t.Errorf("%s with %q: %v, want %q", tt.config, tt.keys, err, tt.want)
 		case err == nil && (len(c.Fleet.Keys) != 1 || string(c.Fleet.Keys[0].Reveal()) != strings.Repeat("a", FleetKeySize) ||
 			!slices.Equal(c.Fleet.Join, []string{"[2001:db8::1]:7946", "ns2.example:7946"})):
-			t.Errorf("%q: %+v", tt.keys, c.Fleet)
+			t.Errorf("with the key file %q, the fleet is %+v; want its one key and both entries of join", tt.keys, c.Fleet)
 		}
 	}
 	for rest, want := range map[string]string{

@@ -3,7 +3,6 @@ package config
 import (
 	"encoding/hex"
 	"net/netip"
-	"strings"
 )
 
 // RRLMode is the action taken on responses that exceed the rate limit.
@@ -57,17 +56,11 @@ func cookiesSection(c *Cookies) field {
 // because every forged cookie costs one hash per secret.
 func (r *reader) readCookieSecrets(c *Cookies) {
 	const key, remedy = "cookies.secret-file", `generate a secret with "openssl rand -hex 16"`
-	if c.SecretFile == "" {
-		return
-	}
 	data, ok := r.secretFile(key, c.SecretFile, remedy)
-	for i, line := range strings.Split(string(data), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
+	for number, line := range contentLines(data) {
 		secret, err := hex.DecodeString(line)
 		if err != nil || len(secret) != 16 {
-			r.failKey(key, "%s:%d: expected 32 hexadecimal digits; %s", c.SecretFile, i+1, remedy)
+			r.failKey(key, "%s:%d: expected 32 hexadecimal digits; %s", c.SecretFile, number, remedy)
 		}
 		c.Secrets = append(c.Secrets, newSecret(secret))
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -143,25 +144,26 @@ func feeds(name string, dst *[]Feed) field {
 }
 
 func feedFields(f *Feed) []field {
-	within := prefixes("within", &f.Within, func(netip.Prefix) string { return "" })
-	return []field{path("file", &f.File, false), download("url", &f.URL), within}
+	return []field{path("file", &f.File, false), download("url", &f.URL), prefixes("within", &f.Within, "")}
 }
 
 // download returns a field for a download URL. Errors never show the URL, because it may contain a
 // token.
 func download(name string, dst *Secret) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		if !ok || s == "" {
-			return
+	return single(name, dst, parsed(func(s string) (Secret, error) {
+		switch {
+		case s == "":
+			return Secret{}, nil
+		case !isWebURL(s):
+			return Secret{}, errors.New("is not a valid URL; expected something like https://example.net/file")
 		}
-		u, err := url.Parse(s)
-		if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {
-			r.fail(key, n, "is not a valid URL; expected something like https://example.net/file")
-			return
-		}
-		*dst = newSecret([]byte(s))
-	}}
+		return newSecret([]byte(s)), nil
+	}))
+}
+
+func isWebURL(s string) bool {
+	u, err := url.Parse(s)
+	return err == nil && u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
 func (r *reader) checkGeoUpdate(g *Geo) {

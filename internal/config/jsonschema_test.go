@@ -106,7 +106,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 					continue
 				}
 				if err := validate(shortHash.ReplaceAllString(text, "${1}"+strings.Repeat("0", 58))); err != nil {
-					t.Errorf("%s: %v", file, err)
+					t.Errorf("the schema refuses the example in %s: %v", file, err)
 				}
 			}
 		}
@@ -139,7 +139,7 @@ func TestSchemaAcceptsWhatTheServerDoes(t *testing.T) {
 					}
 					accepted++
 					if err := validate(string(text)); err != nil {
-						t.Errorf("%s: %v", text, err)
+						t.Errorf("the schema refuses %s, which the server accepts: %v", text, err)
 					}
 				}
 			})

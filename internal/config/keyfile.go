@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -18,8 +19,12 @@ const maxKeyFile = 64 << 10
 
 const missingKeyHint = "generate one with tsig-keygen and make it readable only by the server"
 
-// secretFile reads a file that holds secrets. remedy is shown if the file is missing.
+// secretFile reads a file that holds secrets. remedy is shown if the file is missing. It returns false
+// without an error if no file is set.
 func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
+	if file == "" {
+		return nil, false
+	}
 	data, err := r.readSecret(key, file, remedy)
 	if err != nil && !errors.Is(err, errSkipped) {
 		r.failKey(key, "%v", err)
@@ -43,6 +48,17 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 	return bulk.Decode(data), nil
 }
 
+// contentLines yields the trimmed lines that are neither empty nor comments, with their numbers.
+func contentLines(data []byte) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for i, line := range strings.Split(string(data), "\n") {
+			if line = strings.TrimSpace(line); line != "" && line[0] != '#' && !yield(i+1, line) {
+				return
+			}
+		}
+	}
+}
+
 func isMissing(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG)
 }
@@ -59,13 +75,10 @@ func readSmallFile(file string) ([]byte, error) {
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
-	switch {
-	case err != nil:
-		return nil, err
-	case len(data) > maxKeyFile:
+	if len(data) > maxKeyFile {
 		return nil, fmt.Errorf("secret file exceeds the limit of %d bytes", maxKeyFile)
 	}
-	return data, nil
+	return data, err
 }
 
 // keysOfFile reads the keys from a file in tsig-keygen format.
@@ -88,15 +101,13 @@ func (r *reader) keysOfFile(all []keyAt, e *keyEntry) []keyAt {
 		switch {
 		case err != nil:
 			r.failKey(key, "%s: %v", file, err)
-			continue
 		case k.algorithm == md5Algorithm && !e.allowMD5:
 			r.failKey(key, "%s: %s", file, md5Refused)
-			continue
 		case !slices.Contains(algorithms(), k.algorithm):
 			r.failKey(key, "%s: unknown algorithm %s; expected one of %s", file, quote(k.algorithm), strings.Join(algorithms(), ", "))
-			continue
+		default:
+			all = append(all, keyAt{Key{Name: name, Algorithm: k.algorithm, Secret: r.secret(key, file, k.secret)}, r.places[key]})
 		}
-		all = append(all, keyAt{Key{Name: name, Algorithm: k.algorithm, Secret: r.secret(key, file, k.secret)}, r.places[key]})
 	}
 	return all
 }
@@ -231,11 +242,8 @@ func (p *keyFile) skip() error {
 		case strings.ContainsAny(p.rest[:1], " \t\r\n"):
 			p.take(1)
 		case p.rest[0] == '#' || strings.HasPrefix(p.rest, "//"):
-			if end := strings.IndexByte(p.rest, '\n'); end >= 0 {
-				p.take(end)
-			} else {
-				p.take(len(p.rest))
-			}
+			comment, _, _ := strings.Cut(p.rest, "\n")
+			p.take(len(comment))
 		case strings.HasPrefix(p.rest, "/*"):
 			end := strings.Index(p.rest[2:], "*/")
 			if end < 0 {

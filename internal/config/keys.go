@@ -83,10 +83,7 @@ func (r *reader) keyEntry(e *keyEntry, n ast.Node) bool {
 		return false
 	}
 	r.mapping(e.prefix, m, fields)
-	if len(r.errs) > before {
-		return false
-	}
-	return r.validateKeyEntry(e)
+	return len(r.errs) == before && r.valid(e.prefix, n, e.validate())
 }
 
 func keyFields(e *keyEntry) []field {
@@ -113,29 +110,22 @@ func (r *reader) rejectLongKeys(prefix string, m *ast.MappingNode, fields []fiel
 	return true
 }
 
-// validateKeyEntry reports missing and conflicting keys in an entry.
-func (r *reader) validateKeyEntry(e *keyEntry) bool {
-	fail := func(format string, args ...any) bool {
-		r.failAt(e.at, e.prefix+": "+format, args...)
-		return false
-	}
-	if e.file != "" {
-		if e.name != "" || e.algorithm != "" || e.secret != "" || e.secretFile != "" {
-			return fail("\"file\" already provides the name, algorithm and secret (tsig-keygen format); remove the other settings")
-		}
-		return true
-	}
+// validate returns an error if the entry has missing or conflicting keys.
+func (e *keyEntry) validate() error {
 	switch {
+	case e.file != "" && e.name+e.algorithm+e.secret+e.secretFile != "":
+		return errors.New(`"file" already provides the name, algorithm and secret (tsig-keygen format); remove the other settings`)
+	case e.file != "":
 	case e.name == "":
-		return fail("\"name\" is missing; use the same key name as the peer, such as \"name: xfer.\"")
+		return errors.New("\"name\" is missing; use the same key name as the peer, such as \"name: xfer.\"")
 	case e.algorithm == "":
-		return fail("\"algorithm\" is missing; set \"algorithm: hmac-sha256\" unless the peer uses a different one")
+		return errors.New("\"algorithm\" is missing; set \"algorithm: hmac-sha256\" unless the peer uses a different one")
 	case e.secret == "" && e.secretFile == "":
-		return fail("secret is missing; set either \"secret\" (base64) or \"secret-file\"")
+		return errors.New("secret is missing; set either \"secret\" (base64) or \"secret-file\"")
 	case e.secret != "" && e.secretFile != "":
-		return fail("\"secret\" and \"secret-file\" are both set; remove one of them")
+		return errors.New("\"secret\" and \"secret-file\" are both set; remove one of them")
 	}
-	return true
+	return nil
 }
 
 // hiddenText returns a field for a secret string, which errors never show. remedy is the hint for
@@ -153,17 +143,6 @@ func hiddenText(name string, dst *string, remedy string) field {
 		default:
 			*dst = s.Value
 		}
-	}}
-}
-
-func boolean(name string, dst *bool) field {
-	return field{name: name, value: dst, shape: &shape{Type: []string{"boolean"}}, read: func(r *reader, key string, n ast.Node) {
-		b, ok := n.(*ast.BoolNode)
-		if !ok {
-			r.fail(key, n, "must be true or false, not %s", kindOf(n))
-			return
-		}
-		*dst = b.Value
 	}}
 }
 
@@ -190,8 +169,7 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 			known = false
 		}
 	}
-	for i := range all {
-		k := &all[i]
+	for i, k := range all {
 		if j := slices.IndexFunc(all[:i], func(o keyAt) bool { return o.Name == k.Name }); j >= 0 {
 			r.failAt(k.at, "keys: duplicate key name %s; first defined at line %d, column %d", k.Name, all[j].at.line, all[j].at.column)
 			continue
@@ -199,10 +177,15 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 		c.Keys = append(c.Keys, k.Key)
 	}
 	// Avoid reporting an invalid key again as an unknown key.
-	if known && len(r.errs) == before {
-		r.checkTransferKeys(c)
-	} else if r.noSecrets != nil {
-		skipCitedKeys(r, c)
+	known = known && len(r.errs) == before
+	for _, p := range r.cited {
+		switch {
+		case slices.ContainsFunc(c.Keys, func(k Key) bool { return k.Name == p.name }):
+		case known:
+			r.failAt(p.at, "%s: unknown key %s; %s", p.by, p.name, knownKeys(c.Keys))
+		case r.noSecrets: // a skipped file may define it
+			r.skipped = append(r.skipped, r.errorAt(p.at, "skipped "+p.by+": cannot verify the key name "+p.name))
+		}
 	}
 }
 

@@ -131,7 +131,7 @@ func TestWarnings(t *testing.T) {
 	}
 	got, err := Parse("geodns.yaml", []byte("transfer: {allow: [0.0.0.0/0]}"))
 	if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0].Error(), "1:20: transfer.allow[0]: 0.0.0.0/0 allows zone transfers from any address") {
-		t.Errorf("%v, %v", got.Warnings, err)
+		t.Errorf("allowing transfers to everyone gives the warnings %v and error %v; want only one warning, at 1:20", got.Warnings, err)
 	}
 }
 
@@ -142,7 +142,7 @@ keys: [{file: missing.key}, {name: a, algorithm: hmac-sha256, secret-file: missi
 transfer: {allow: ["key:unknown"]}
 `))
 	if err != nil || len(got.Keys) != 1 || got.Keys[0].Name != "a." || got.Keys[0].Secret.Reveal() != nil {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Parse = %+v, %v; want only the key a., without its secret", got, err)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestKeyFilesThatAreNone(t *testing.T) {
 			"big.key":     strings.Repeat("#", maxKeyFile+1),
 		})
 		if err == nil || strings.Count(err.Error(), "\n") != 1 {
-			t.Errorf("%s: %v", file, err)
+			t.Errorf("loading %s: %v; want two errors", file, err)
 		}
 	}
 }
@@ -189,11 +189,11 @@ checks:
 	for _, marshal := range []func(any) ([]byte, error){json.Marshal, yaml.Marshal} {
 		data, err := marshal(c.Keys)
 		if err != nil || !strings.Contains(string(data), hiddenSecret) {
-			t.Errorf("%s, %v", data, err)
+			t.Errorf("the encoded keys are %s (error %v), want the secret replaced", data, err)
 		}
 		out.Write(data)
 		if data, err = marshal(c.Checks); err != nil || strings.Count(string(data), hiddenSecret) < 2 {
-			t.Errorf("%s, %v", data, err)
+			t.Errorf("the encoded checks are %s (error %v), want both secrets replaced", data, err)
 		}
 		out.Write(data)
 	}
@@ -227,13 +227,13 @@ func TestErrorsHideSecrets(t *testing.T) {
 	} {
 		_, err := Parse("geodns.yaml", []byte(strings.ReplaceAll(text, "SECRET", secretBase64)))
 		if err == nil || strings.Contains(err.Error(), secretBase64[:20]) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("Parse(%q): %v; want an error that does not show the secret", text, err)
 		}
 	}
 	for _, text := range []string{"SECRET", "key SECRET;", "key a SECRET", "key a { SECRET", "key a { secret SECRET SECRET", "key a { algorithm SECRET SECRET", "key a { secret \"SECRET\n"} {
 		_, err := parseKeyFile(strings.ReplaceAll(text, "SECRET", secretBase64))
 		if err == nil || strings.Contains(err.Error(), secretBase64[:20]) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("parseKeyFile(%q): %v; want an error that does not show the secret", text, err)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"net/url"
 	"strings"
 	"time"
 
@@ -78,8 +77,7 @@ func readReceivers(r *reader, list []Receiver) {
 		if to.Command != nil {
 			r.checkProgram(&checkEntry{prefix: key, Check: Check{Command: to.Command}})
 		} else if data, ok := r.secretFile(key+".url-file", to.URLFile, remedy); ok {
-			text := strings.TrimSpace(string(data))
-			if u, err := url.Parse(text); err == nil && u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https") {
+			if text := strings.TrimSpace(string(data)); isWebURL(text) {
 				list[i].URL = newSecret([]byte(text))
 			} else {
 				r.failKey(key+".url-file", "%s must contain one URL that begins with https:// or http://", to.URLFile)

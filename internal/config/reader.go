@@ -2,11 +2,9 @@ package config
 
 import (
 	"fmt"
-	"math"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/goccy/go-yaml/ast"
 )
@@ -37,24 +35,34 @@ type reader struct {
 	cited   []keyRef
 	// checks holds the valid "checks" entries.
 	checks []checkEntry
-	// noSecrets is set if the files that only the server needs may be absent.
-	noSecrets *withoutSecrets
+	// noSecrets is set if the files that only the server needs may be absent. skipped lists those that are.
+	noSecrets bool
+	skipped   Errors
+}
+
+func (r *reader) errorAt(p place, message string) Error {
+	return Error{File: r.name, Line: p.line, Column: p.column, Message: message}
 }
 
 func (r *reader) failAt(p place, format string, args ...any) {
-	r.errs = append(r.errs, Error{File: r.name, Line: p.line, Column: p.column, Message: fmt.Sprintf(format, args...)})
+	r.errs = append(r.errs, r.errorAt(p, fmt.Sprintf(format, args...)))
 }
 
 // fail records an error for key at the position of node n.
 func (r *reader) fail(key string, n ast.Node, format string, args ...any) {
-	if r.failed == nil {
-		r.failed = map[string]bool{}
-	}
 	r.failed[key] = true
 	if key != "" {
 		format = strings.ReplaceAll(key, "%", "%%") + ": " + format
 	}
 	r.failAt(placeOf(n), format, args...)
+}
+
+// valid reports whether err is nil. Otherwise it records err as fail does.
+func (r *reader) valid(key string, n ast.Node, err error) bool {
+	if err != nil {
+		r.fail(key, n, "%v", err)
+	}
+	return err == nil
 }
 
 // failKey reports an error in the value of key, or in its default if the key is absent.
@@ -64,12 +72,11 @@ func (r *reader) failKey(key, format string, args ...any) {
 	if !given {
 		message += " (using the default because " + key + " is not set)"
 	}
-	r.errs = append(r.errs, Error{File: r.name, Line: p.line, Column: p.column, Message: message})
+	r.failAt(p, "%s", message)
 }
 
 func (r *reader) warnKey(key, format string, args ...any) {
-	p := r.places[key]
-	r.warnings = append(r.warnings, Error{File: r.name, Line: p.line, Column: p.column, Message: key + ": " + fmt.Sprintf(format, args...)})
+	r.warnings = append(r.warnings, r.errorAt(r.places[key], key+": "+fmt.Sprintf(format, args...)))
 }
 
 // resolvePath resolves p against the directory of the configuration file.
@@ -236,107 +243,15 @@ func (r *reader) str(key string, n ast.Node) (s string, ok bool) {
 	return "", false
 }
 
-// text returns a field for a string without control characters. most is the maximum length in
-// bytes.
-func text(name string, dst *string, most int) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		switch {
-		case !ok:
-		case len(s) > most:
-			r.fail(key, n, "is %d bytes long; the limit is %d", len(s), most)
-		case strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f }):
-			r.fail(key, n, "%s contains a control character; use a single line of plain text", quote(s))
-		default:
-			*dst = s
-		}
-	}}
-}
-
-// path returns a field for a file or directory path. Relative paths are resolved against the
-// configuration file's directory.
-func path(name string, dst *string, mayBeEmpty bool) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		switch {
-		case !ok:
-		case s == "" && !mayBeEmpty:
-			r.fail(key, n, "is empty; specify a path, either absolute or relative to this file")
-		case strings.ContainsRune(s, 0):
-			r.fail(key, n, "%s contains a NUL byte, which is not allowed in a path", quote(s))
-		default:
-			*dst = r.resolvePath(s)
-		}
-	}}
-}
-
-// file returns a field for an optional path. If the path is set, the file must exist; remedy is the
-// hint shown otherwise.
-func file(name string, dst *string, remedy string) field {
-	f := path(name, dst, true)
-	f.missing = remedy
-	return f
-}
-
-// integer returns a field for an integer in the range [low, high].
-func integer(name string, dst *int, low, high int) field {
-	form := &shape{Type: []string{"integer"}, Minimum: &low, Maximum: &high}
-	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		i, ok := n.(*ast.IntegerNode)
-		if !ok {
-			r.fail(key, n, "must be an unquoted integer from %d to %d, not %s", low, high, kindOf(n))
-			return
-		}
-		v, ok := wholeNumber(i.Value)
-		if !ok || v < low || v > high {
-			r.fail(key, n, "%s is out of range; it must be from %d to %d", i.GetToken().Value, low, high)
-			return
-		}
-		*dst = v
-	}}
-}
-
-func wholeNumber(v any) (int, bool) {
-	switch v := v.(type) {
-	case int64:
-		return int(v), v == int64(int(v))
-	case uint64:
-		return int(v & math.MaxInt), v <= math.MaxInt
+// each calls read for each entry of a list.
+func (r *reader) each(key string, n ast.Node, example string, read func(key string, n ast.Node)) {
+	list, ok := n.(*ast.SequenceNode)
+	if !ok {
+		r.fail(key, n, "must be a list such as %s, not %s", example, kindOf(n))
+		return
 	}
-	return 0, false
-}
-
-// duration returns a field for a duration in the range [low, high]. The unit is required.
-func duration(name string, dst *time.Duration, low, high time.Duration) field {
-	return field{name: name, value: dst, shape: aDuration(), read: func(r *reader, key string, n ast.Node) {
-		if i, ok := n.(*ast.IntegerNode); ok {
-			r.fail(key, n, "%s has no unit; use %ss for seconds, or add ms, m or h", i.GetToken().Value, i.GetToken().Value)
-			return
-		}
-		s, ok := r.str(key, n)
-		if !ok {
-			return
-		}
-		d, err := time.ParseDuration(s)
-		switch {
-		case err != nil:
-			r.fail(key, n, "%s is not a valid duration; expected a number with a unit, such as 10s, 500ms or 2m", quote(s))
-		case d < low || d > high:
-			r.fail(key, n, "%s is out of range; it must be from %s to %s", s, shortTime(low), shortTime(high))
-		default:
-			*dst = d
-		}
-	}}
-}
-
-// shortTime formats d without trailing zero units: 1h instead of 1h0m0s.
-func shortTime(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
+	for i, n := range list.Values {
+		r.places[item(key, i)] = placeOf(n)
+		read(item(key, i), n)
 	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }

@@ -263,7 +263,7 @@ func schema(c *Config) []field {
 			integer("changes", &c.Journal.Changes, 10, 100_000_000),
 		),
 		atStart(path("control", &c.Control, true)),
-		httpAddress("http", &c.HTTP),
+		optionalAddress("http", &c.HTTP, 8053),
 		words("http-hosts", &c.HTTPHosts, "[ns1.example.org]", func(s string) error {
 			if _, valid := dns.IsDomainName(s); !valid || s == "" || strings.ContainsAny(s, ":/") {
 				return fmt.Errorf("%s is not a valid hostname; omit the scheme and port, as in ns1.example.org", quote(s))
@@ -277,7 +277,7 @@ func schema(c *Config) []field {
 		section("transfer",
 			peers("allow", &c.Transfer.Allow),
 			notifyTargets("notify", &c.Transfer.Notify, &c.Transfer.NotifyNS),
-			citedKeys("decisions", &c.Transfer.Decisions),
+			listOf("decisions", &c.Transfer.Decisions, "[xfer.]", citedKey),
 			integer("max", &c.Transfer.Max, 1, 1000),
 			sources("source", &c.Transfer.Source),
 		),
@@ -288,7 +288,7 @@ func schema(c *Config) []field {
 		),
 		dnssecSection(&c.DNSSEC),
 		checks("checks", &c.Checks),
-		prefixes("probe-allow", &c.ProbeAllow, warnProbes),
+		prefixes("probe-allow", &c.ProbeAllow, "lets any zone author probe everything this server can reach; list only the networks of your nodes"),
 		probeSend("probe-send", &c.ProbeSend),
 		sources("probe-source", &c.ProbeSource),
 		optionalAddress("probe-resolver", &c.ProbeResolver, 53),
@@ -322,7 +322,7 @@ func schema(c *Config) []field {
 		cookiesSection(&c.Cookies),
 		dnstapSection(&c.Dnstap),
 		notificationsSection(&c.Notifications),
-		proxyAllow(&c.ProxyAllow),
+		prefixes("proxy-allow", &c.ProxyAllow, "lets anyone claim any address, and drops all direct queries; list only your load balancers"),
 		section("tls",
 			listen("tls.listen", &c.TLS.Listen, `["127.0.0.1:853"]`),
 			file("certificate", &c.TLS.Certificate, "specify a PEM file"),

@@ -32,9 +32,6 @@ func (s Secret) Equal(t Secret) bool { return bytes.Equal(s.Reveal(), t.Reveal()
 // String returns a placeholder instead of the secret.
 func (Secret) String() string { return hiddenSecret }
 
-// GoString returns a placeholder instead of the secret.
-func (Secret) GoString() string { return hiddenSecret }
-
 // Format prints a placeholder instead of the secret, regardless of the verb.
 func (Secret) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, hiddenSecret) }
 
@@ -43,6 +40,3 @@ func (Secret) LogValue() slog.Value { return slog.StringValue(hiddenSecret) }
 
 // MarshalText hides the secret from JSON, YAML and other text encoders.
 func (Secret) MarshalText() ([]byte, error) { return []byte(hiddenSecret), nil }
-
-// MarshalJSON hides the secret from encoding/json.
-func (Secret) MarshalJSON() ([]byte, error) { return []byte(`"` + hiddenSecret + `"`), nil }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -83,27 +84,17 @@ func memberFields(m *Member) []field {
 // memberAddress returns a field for an address whose port is optional.
 func memberAddress(name string, dst *netip.AddrPort, port uint16) field {
 	form := matching(addressPattern+`|[0-9A-Fa-f:.]+`, "an IP address, with or without a port")
-	return field{name: name, shape: form, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		if !ok {
-			return
-		}
+	return single(name, dst, parsed(func(s string) (at netip.AddrPort, err error) {
 		if a, err := netip.ParseAddr(s); err == nil {
 			s = netip.AddrPortFrom(a, port).String()
 		} else if isPeerName(s) {
-			r.fail(key, n, "%s is a host name; use the server's IP address, which also works while DNS does not", quote(s))
-			return
+			return at, fmt.Errorf("%s is a host name; use the server's IP address, which also works while DNS does not", quote(s))
 		}
-		at, err := parseAddress(s, port)
-		switch {
-		case err != nil:
-			r.fail(key, n, "%v", err)
-		case at.Addr().IsUnspecified():
-			r.fail(key, n, "other servers cannot reach %s; use the server's own address", at.Addr())
-		default:
-			*dst = at
+		if at, err = parseAddress(s, port); at.Addr().IsUnspecified() {
+			err = fmt.Errorf("other servers cannot reach %s; use the server's own address", at.Addr())
 		}
-	}}
+		return at, err
+	})).as(form)
 }
 
 // distinct reports an error and returns false if m cannot be in one list with the earlier entries.
@@ -150,14 +141,11 @@ func checkServers(r *reader, c *Config) {
 		r.warnKey("fleet.servers",
 			`no server is a signer, so the DNSSEC keys are lost with the primary; add "signer: true" to at least two entries`)
 	}
-	for i, s := range c.Secondary {
-		if slices.ContainsFunc(s.Primaries, func(p Primary) bool { return f.IsMember(p.Addr) }) {
-			r.failKey(item("secondary", i), "its primary is in fleet.servers, whose zones reach every member; remove this entry")
-		}
-	}
-	for i, s := range c.Catalog.Consume {
-		if slices.ContainsFunc(s.Primaries, func(p Primary) bool { return f.IsMember(p.Addr) }) {
-			r.failKey(item("catalog.consume", i), "its primary is in fleet.servers, whose zones reach every member; remove this entry")
+	for key, list := range map[string][]Secondary{"secondary": c.Secondary, "catalog.consume": c.Catalog.Consume} {
+		for i, s := range list {
+			if slices.ContainsFunc(s.Primaries, func(p Primary) bool { return f.IsMember(p.Addr) }) {
+				r.failKey(item(key, i), "its primary is in fleet.servers, whose zones reach every member; remove this entry")
+			}
 		}
 	}
 }

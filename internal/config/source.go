@@ -40,17 +40,14 @@ func sources(name string, dst *Sources) field {
 				quote(s.Value))
 			return a, false
 		}
-		if err = usable(s.Value, a); err != nil {
-			r.fail(key, n, "%v", err)
-		}
-		return a.Unmap(), err == nil
+		return a.Unmap(), r.valid(key, n, usable(s.Value, a))
 	})
 }
 
 // checkSources warns of source addresses that this machine lacks. That is not an error, because a
 // floating address may arrive later, and the server must answer meanwhile.
 func (r *reader) checkSources(c *Config) {
-	if r.noSecrets != nil {
+	if r.noSecrets {
 		return
 	}
 	check := func(key string, list Sources, what string) {

@@ -13,10 +13,7 @@ import (
 // checkStore reports an unusable store path. The default path is exempt: if it is unusable, the
 // server warns and runs without a store.
 func (r *reader) checkStore(file string) {
-	if _, given := r.places["store"]; !given || file == "" || r.failed["store"] {
-		return
-	}
-	if skips(r, "store", file) {
+	if _, given := r.places["store"]; !given || file == "" || r.failed["store"] || skips(r, "store", file) {
 		return
 	}
 	info, err := os.Stat(file)

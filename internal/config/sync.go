@@ -1,16 +1,16 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
-
-	"geodns/internal/dns/wire"
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
+
+	"geodns/internal/dns/wire"
 )
 
 // Secondary is a zone transferred from other servers, listed in "secondary" or "catalog.consume".
@@ -77,65 +77,21 @@ func zoneName(s string) (string, error) {
 
 // domain returns a field for a zone name.
 func domain(name string, dst *string, mayBeEmpty bool) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		if !ok || s == "" && mayBeEmpty {
-			return
+	return single(name, dst, parsed(func(s string) (string, error) {
+		if s == "" && mayBeEmpty {
+			return "", nil
 		}
-		z, err := zoneName(s)
-		if err != nil {
-			r.fail(key, n, "%v", err)
-			return
-		}
-		*dst = z
-	}}
+		return zoneName(s)
+	}))
 }
 
-// each calls read for each entry of a list.
-func (r *reader) each(key string, n ast.Node, example string, read func(key string, n ast.Node)) {
-	list, ok := n.(*ast.SequenceNode)
-	if !ok {
-		r.fail(key, n, "must be a list such as %s, not %s", example, kindOf(n))
-		return
+// citedKey reads the name of a TSIG key, which must be defined in the "keys" section.
+func citedKey(r *reader, key string, n ast.Node) (string, bool) {
+	name, ok := parsed(keyName)(r, key, n)
+	if ok {
+		r.cited = append(r.cited, keyRef{key, name, placeOf(n)})
 	}
-	for i, n := range list.Values {
-		r.places[item(key, i)] = placeOf(n)
-		read(item(key, i), n)
-	}
-}
-
-// words returns a field for a list of strings, each validated by check.
-func words(name string, dst *[]string, example string, check func(string) error) field {
-	return field{name: name, value: dst, shape: aList(aString()), read: func(r *reader, key string, n ast.Node) {
-		r.each(key, n, example, func(key string, n ast.Node) {
-			s, ok := r.str(key, n)
-			if !ok {
-				return
-			}
-			if err := check(s); err != nil {
-				r.fail(key, n, "%v", err)
-				return
-			}
-			*dst = append(*dst, s)
-		})
-	}}
-}
-
-// citedKey returns a field for the name of a TSIG key, which must be defined in the "keys" section.
-func citedKey(name string, dst *string) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		s, ok := r.str(key, n)
-		if !ok {
-			return
-		}
-		k, err := keyName(s)
-		if err != nil {
-			r.fail(key, n, "%v", err)
-			return
-		}
-		*dst = k
-		r.cited = append(r.cited, keyRef{key, k, placeOf(n)})
-	}}
+	return name, ok
 }
 
 const secondaryExample = "[{zone: example.org, primaries: [\"192.0.2.53:53\"], key: xfer.}]"
@@ -172,15 +128,7 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 	}
 	open := false
 	for _, p := range own {
-		if p.Key == "" {
-			p.Key = all.Key
-		}
-		if p.TLS == "" {
-			p.TLS = all.TLS
-		}
-		if p.TLSName == "" {
-			p.TLSName = all.TLSName
-		}
+		p.Key, p.TLS, p.TLSName = cmp.Or(p.Key, all.Key), cmp.Or(p.TLS, all.TLS), cmp.Or(p.TLSName, all.TLSName)
 		s.Primaries = append(s.Primaries, p)
 		open = open || p.Key == "" && p.TLS != TLSVerify && !p.Addr.Addr().IsLoopback()
 	}
@@ -198,7 +146,9 @@ func secondaryFields(s *Secondary, own *[]Primary, all *Primary) []field {
 		domain("zone", &s.Zone, false),
 		{name: "primaries", shape: aList(primary), read: func(r *reader, key string, n ast.Node) {
 			r.each(key, n, "[\"192.0.2.53:53\", {at: \"192.0.2.54:853\", tls: verify}]", func(key string, n ast.Node) {
-				*own = append(*own, r.primary(key, n))
+				var p Primary
+				r.server(key, n, &p.Addr, primaryFields(&p), "192.0.2.53:53")
+				*own = append(*own, p)
 			})
 		}},
 	}, connectionFields(all)...)
@@ -207,65 +157,26 @@ func secondaryFields(s *Secondary, own *[]Primary, all *Primary) []field {
 // connectionFields returns the fields for a primary's TSIG key and TLS settings.
 func connectionFields(p *Primary) []field {
 	return []field{
-		citedKey("key", &p.Key),
+		single("key", &p.Key, citedKey),
 		choice("tls", &p.TLS, "off, on, verify", TLSOff, TLSOn, TLSVerify),
 		text("tls-name", &p.TLSName, maxString),
 	}
 }
 
-func (r *reader) primary(key string, n ast.Node) (p Primary) {
+// server reads an entry that is either IP:PORT, or a mapping of fields whose first one sets addr.
+func (r *reader) server(key string, n ast.Node, addr *netip.AddrPort, fields []field, example string) {
 	if _, ok := n.(*ast.MappingNode); !ok {
-		p.Addr, _ = r.address(key, n, 53)
-		return p
+		*addr, _ = r.address(key, n, 53)
+		return
 	}
-	r.mapping(key, n, primaryFields(&p))
-	if !p.Addr.IsValid() && !r.failed[key+".at"] {
-		r.fail(key, n, "address is missing; add it, as in {at: \"192.0.2.53:53\"}")
+	r.mapping(key, n, fields)
+	if !addr.IsValid() && !r.failed[join(key, fields[0].name)] {
+		r.fail(key, n, "address is missing; add it, as in {%s: %q}", fields[0].name, example)
 	}
-	return p
 }
 
 func primaryFields(p *Primary) []field {
 	return append([]field{oneAddress("at", &p.Addr)}, connectionFields(p)...)
-}
-
-// size returns a field for a size in bytes with an optional unit.
-func size(name string, dst *int64, low, high int64) field {
-	units := map[string]int64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
-	form := matching(`[+]?[0-9]+([KMGT]iB)?`, "a whole number of KiB, MiB or GiB, such as 64MiB").or("integer")
-	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		text := n.GetToken().Value
-		switch n.(type) {
-		case *ast.StringNode, *ast.IntegerNode:
-		default:
-			r.fail(key, n, "must be a size such as 64MiB, not %s", kindOf(n))
-			return
-		}
-		digits := strings.TrimRight(text, "KMGTiB")
-		unit, known := units[text[len(digits):]]
-		v, err := strconv.ParseInt(digits, 10, 64)
-		switch {
-		case !known || err != nil || v < 0:
-			r.fail(key, n, "%s is not a valid size; expected a whole number of KiB, MiB or GiB, such as 64MiB", quote(text))
-		case v > high/unit || v*unit < low:
-			r.fail(key, n, "%s is out of range; it must be from %s to %s", text, sizeText(low), sizeText(high))
-		default:
-			*dst = v * unit
-		}
-	}}
-}
-
-// sizeText formats a size in configuration syntax.
-func sizeText(n int64) string {
-	for _, u := range []struct {
-		bits uint
-		name string
-	}{{40, "TiB"}, {30, "GiB"}, {20, "MiB"}, {10, "KiB"}} {
-		if n>>u.bits > 0 && n%(1<<u.bits) == 0 {
-			return strconv.FormatInt(n>>u.bits, 10) + u.name
-		}
-	}
-	return strconv.FormatInt(n, 10)
 }
 
 func oneAddress(name string, dst *netip.AddrPort) field {
@@ -286,14 +197,7 @@ func notifyTargets(name string, dst *[]Target, ns *bool) field {
 				*ns = true
 				return
 			}
-			if _, ok := n.(*ast.MappingNode); ok {
-				r.mapping(key, n, targetFields(&t))
-				if !t.Addr.IsValid() && !r.failed[key+".to"] {
-					r.fail(key, n, "address is missing; add it, as in {to: \"192.0.2.1:53\"}")
-				}
-			} else {
-				t.Addr, _ = r.address(key, n, 53)
-			}
+			r.server(key, n, &t.Addr, targetFields(&t), "192.0.2.1:53")
 			switch {
 			case !t.Addr.IsValid():
 			case t.Addr.Addr().IsUnspecified():
@@ -308,7 +212,7 @@ func notifyTargets(name string, dst *[]Target, ns *bool) field {
 }
 
 func targetFields(t *Target) []field {
-	return []field{oneAddress("to", &t.Addr), citedKey("key", &t.Key)}
+	return []field{oneAddress("to", &t.Addr), single("key", &t.Key, citedKey)}
 }
 
 // checkSync reports conflicts among the transfer, catalog and update settings.
@@ -326,8 +230,7 @@ func (r *reader) checkSync(c *Config) {
 		r.failKey("catalog.produce", "%s is also configured as a secondary zone; rename the catalog, or remove the secondary zone",
 			c.Catalog.Produce)
 	}
-	for i := range c.ZoneList {
-		z := &c.ZoneList[i]
+	for _, z := range c.ZoneList {
 		if len(z.Updates) > 0 && c.Store == "" {
 			r.failKey("store", "zone %s accepts dynamic updates, which require a store; specify a database file", z.Name)
 		}

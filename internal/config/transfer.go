@@ -55,14 +55,6 @@ func peers(name string, dst *[]Peer) field {
 	return listOf(name, dst, `[192.0.2.1, 192.0.2.0/24, "key:xfer."]`, (*reader).peer).as(aList(aMapping(fields, "peer").orText(peer)))
 }
 
-// citedKeys is like citedKey, but for a list of key names.
-func citedKeys(name string, dst *[]string) field {
-	return listOf(name, dst, "[xfer.]", func(r *reader, key string, n ast.Node) (k string, ok bool) {
-		citedKey(name, &k).read(r, key, n)
-		return k, k != ""
-	})
-}
-
 // String returns the peer in configuration syntax.
 func (p Peer) String() string {
 	if p.Key != "" {
@@ -98,8 +90,7 @@ func (r *reader) peer(key string, n ast.Node) (p Peer, ok bool) {
 			"%s is not an address, prefix or key; expected something like 192.0.2.1, 192.0.2.0/24, 2001:db8::/32 or \"key:xfer.\"",
 			quote(s.Value))
 	}
-	if err != nil {
-		r.fail(key, n, "%v", err)
+	if !r.valid(key, n, err) {
 		return p, false
 	}
 	if p.Key == "" && p.Prefix.Bits() == 0 {
@@ -162,15 +153,6 @@ type keyRef struct {
 	by   string // path of the setting that names the key
 	name string
 	at   place
-}
-
-// checkTransferKeys reports references to undefined keys.
-func (r *reader) checkTransferKeys(c *Config) {
-	for _, p := range r.cited {
-		if !slices.ContainsFunc(c.Keys, func(k Key) bool { return k.Name == p.name }) {
-			r.failAt(p.at, "%s: unknown key %s; %s", p.by, p.name, knownKeys(c.Keys))
-		}
-	}
 }
 
 // knownKeys returns a hint that lists the configured keys.

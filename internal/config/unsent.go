@@ -34,7 +34,7 @@ func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefil
 		})
 	}
 	for _, u := range c.Limited {
-		entry := &c.Checks[slices.IndexFunc(c.Checks, func(e Check) bool { return e.Name == u.Name })]
+		entry := c.Check(u.Name)
 		var outside []string
 		for _, a := range slices.Compact(slices.SortedFunc(slices.Values(cited[u.Name]), netip.Addr.Compare)) {
 			if !slices.ContainsFunc(entry.Networks, func(p netip.Prefix) bool { return p.Contains(a) }) {

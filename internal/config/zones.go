@@ -165,8 +165,7 @@ func wildcardAbove(name string) string {
 // checkUniqueFiles reports a file that is used by two zones.
 func (r *reader) checkUniqueFiles(key string, zones []Zone) {
 	seen := map[string]string{}
-	for i := range zones {
-		z := &zones[i]
+	for _, z := range zones {
 		if z.File == "" {
 			continue
 		}
@@ -236,7 +235,7 @@ func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok boo
 
 func updatesFields(u *Updates, zone string) []field {
 	return []field{
-		citedKey("key", &u.Key),
+		single("key", &u.Key, citedKey),
 		words("names", &u.Names, "[\"*.farm\", www]", func(s string) error {
 			name := strings.TrimPrefix(s, "*.")
 			if name == "@" || name == "*" {
