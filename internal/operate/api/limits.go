@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"geodns/internal/base/limit"
 )
 
 const (
@@ -19,12 +21,6 @@ const (
 	maxClients = 10_000
 	maxLines   = 60
 )
-
-// clientOf returns the IPv4 address or IPv6 /64 that limits apply to.
-func clientOf(a netip.Addr) netip.Prefix {
-	p, _ := a.Prefix(min(a.BitLen(), 64))
-	return p
-}
 
 func addressOf(remote string) netip.Addr {
 	at, _ := netip.ParseAddrPort(remote)
@@ -40,7 +36,7 @@ type connections struct {
 
 // admit counts a new connection, unless that exceeds a limit.
 func (c *connections) admit(conn net.Conn) bool {
-	client := clientOf(addressOf(conn.RemoteAddr().String()))
+	client := limit.Client(addressOf(conn.RemoteAddr().String()))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all >= maxConnections || c.each[client] >= maxPerClient {
@@ -59,7 +55,7 @@ func (c *connections) changed(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed {
 		return
 	}
-	client := clientOf(addressOf(conn.RemoteAddr().String()))
+	client := limit.Client(addressOf(conn.RemoteAddr().String()))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all--
@@ -91,7 +87,7 @@ func (a *attempts) fail(from netip.Addr, now time.Time) (limited, log bool) {
 	if now.Sub(a.since) >= time.Minute {
 		a.since, a.each, a.lines = now, map[netip.Prefix]int{}, 0
 	}
-	client := clientOf(from)
+	client := limit.Client(from)
 	if a.each[client] == 0 && len(a.each) >= maxClients {
 		client = netip.Prefix{} // the rest share one count
 	}

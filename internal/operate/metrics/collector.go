@@ -198,11 +198,16 @@ func (c *collector) reloads(s sink) {
 	s.gauge(upgradeOKDesc, boolValue(failure == ""))
 }
 
+func (c *collector) safeguards(s sink) {
+	s.gauge(routableDesc, boolValue(c.Unroutable() == nil))
+	s.gauge(trialsDesc, float64(len(c.Monitor.Trials())))
+	s.gauge(tlsaDesc, float64(len(c.Monitor.TLSAProblems(c.World.Load()))))
+}
+
 func peers(s sink, peers []control.Peer) {
 	states := counts{"in-sync": 0, "behind": 0, "silent": 0, "unknown": 0}
 	differing := 0
-	for i := range peers {
-		p := &peers[i]
+	for _, p := range peers {
 		differing += p.Differs
 		switch {
 		case !p.Silent.IsZero():

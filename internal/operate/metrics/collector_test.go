@@ -132,7 +132,7 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 	}, func(f zonefile.Finding) {})
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("the test zone does not build: %v", problems)
 	}
 	p.Restore(z, nil)
 }

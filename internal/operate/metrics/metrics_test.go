@@ -202,7 +202,7 @@ func TestUnreadResponses(t *testing.T) {
 		_, _ = io.WriteString(c, "GET /metrics HTTP/1.0\r\n\r\n")
 		status := make([]byte, len("HTTP/1.0 200"))
 		if _, err := io.ReadFull(c, status); err != nil || string(status) != "HTTP/1.0 200" {
-			t.Fatalf("%q, %v", status, err)
+			t.Fatalf("the response begins with %q (error %v), want HTTP/1.0 200", status, err)
 		}
 	}
 	if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {

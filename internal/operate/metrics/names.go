@@ -114,6 +114,10 @@ var (
 	lastReloadOKDesc = desc("last_reload_success", "Whether the last reload completed without errors.")
 	buildDesc        = desc("build_info", "Build information; always 1.", "version", "goversion")
 
+	routableDesc = desc("routable", "1 if /routez passes.")
+	trialsDesc   = desc("check_edits_failing", "Edited checks that no node passes, although some did before the edit.")
+	tlsaDesc     = desc("tlsa_mismatches", "Mail servers whose certificate matches none of their TLSA records.")
+
 	peersDesc = desc("peers",
 		"Secondaries, by state: in-sync, behind (behind or ahead on any zone), silent (not responding), unknown (not fully polled yet).",
 		"state")

@@ -29,8 +29,7 @@ func (c *collector) probes(s sink) {
 	s.gauge(dampedDesc, float64(n.Damped))
 	s.gauge(inFlightDesc, float64(stats.InFlight))
 	s.counter(publicationsDesc, stats.Publications)
-	for i := range stats.Types {
-		t := &stats.Types[i]
+	for _, t := range stats.Types {
 		for result, n := range (counts{"ok": t.OK, "failed": t.Failed, "local": t.Local}) {
 			s.counter(probesDesc, n, t.Type, result)
 		}
@@ -80,8 +79,7 @@ func (c *collector) steering(s sink) {
 	s.gauge(unsteeredDesc, float64(len(c.Unsteered())))
 	s.gauge(rampsDesc, float64(len(c.Conditions.Ramping())))
 	if loads := c.Conditions.Loads(); len(loads) <= MaxTargets {
-		for i := range loads {
-			l := &loads[i]
+		for _, l := range loads {
 			labels := []string{admin.KindOf(l.Node), l.Name, l.Zone}
 			s.gauge(rateDesc, l.Rate, labels...)
 			if l.Capacity > 0 {

@@ -37,7 +37,7 @@ func TestPageHasItsOwnLimit(t *testing.T) {
 	}
 	for _, path := range []string{"/metrics", "/healthz"} {
 		if status, _, _ := get(t, s, path); status != http.StatusOK {
-			t.Errorf("%s: %d", path, status)
+			t.Errorf("GET %s while the page is at its limit: status %d, want 200", path, status)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

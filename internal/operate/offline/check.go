@@ -122,30 +122,30 @@ type configCheck struct {
 }
 
 // warn adds a warning about the configuration file.
-func (f *configCheck) warn(line, column int, text string) {
-	f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Warning, "configuration", text))
+func (c *configCheck) warn(line, column int, text string) {
+	c.found = append(c.found, fileFinding(c.config, line, column, zonefile.Warning, "configuration", text))
 }
 
 // run checks the configuration and its zone, geolocation and key files.
-func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, error) {
+func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, error) {
 	for _, w := range cfg.Warnings {
 		severity := zonefile.Warning
 		if w.Unusable {
 			severity = zonefile.Error
 		}
-		f.found = append(f.found, fileFinding(w.File, w.Line, w.Column, severity, "configuration", w.Message))
+		c.found = append(c.found, fileFinding(w.File, w.Line, w.Column, severity, "configuration", w.Message))
 	}
 	table, err := geo.Load(geography.Options(cfg))
-	if err != nil && f.checkout != nil {
-		return check.Report{}, f.checkout.conceal(err)
+	if err != nil && c.checkout != nil {
+		return check.Report{}, c.checkout.conceal(err)
 	}
-	f.geography(cfg, zonefile.Error, geoErrors(err))
-	if f.checkout == nil {
-		f.certificate(cfg)
+	c.geography(cfg, zonefile.Error, geoErrors(err))
+	if c.checkout == nil {
+		c.certificate(cfg)
 		useKeys(&o, cfg.KeyDirectory())
 	}
 	if err == nil {
-		f.geography(cfg, zonefile.Warning, geo.Warnings(table.Describe(), time.Now()))
+		c.geography(cfg, zonefile.Warning, geo.Warnings(table.Describe(), time.Now()))
 		o.Rankings = steer.NewRankings(func() *geo.Table { return table })
 	}
 	o.Layout, o.MaxSize = layoutOf(cfg), cfg.Limits.ZoneFile
@@ -160,13 +160,13 @@ func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		return check.Report{}, err
 	}
 	if !cfg.HasSecondaries() {
-		f.found = append(f.found, noZones(cfg.Zones, o.Finder)...)
+		c.found = append(c.found, noZones(cfg.Zones, o.Finder)...)
 	}
 	o.AllZones = true
 	report := check.Files(files, o)
 	report.Skipped = skipped(cfg)
-	f.sharing(cfg, report.Zones)
-	f.found = append(f.found, otherFiles(f.config, o.Finder, &report)...)
+	c.sharing(cfg, report.Zones)
+	c.found = append(c.found, otherFiles(c.config, o.Finder, &report)...)
 	served := func(yield func([]byte) bool) {
 		for i := range report.Zones {
 			if name := report.Zones[i].Zone; name != "" && !yield([]byte(zonefile.Apex(name))) {
@@ -175,20 +175,20 @@ func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		}
 	}
 	for _, z := range cfg.UnservedZones(served) {
-		line, column := config.Position(f.config, "zone."+z.Name)
-		f.warn(line, column, "zone."+z.Name+": "+config.Unserved)
+		line, column := config.Position(c.config, "zone."+z.Name)
+		c.warn(line, column, "zone."+z.Name+": "+config.Unserved)
 	}
 	for _, p := range cfg.PublicChildren(served) {
-		line, column := config.Position(f.config, "zone")
-		f.warn(line, column, p.String())
+		line, column := config.Position(c.config, "zone")
+		c.warn(line, column, p.String())
 	}
 	g := guard.New(cfg.ProbeAllow)
 	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Check(a); return r == nil || !r.Own && !isInternal(a) })
 	if len(refused) > 0 {
-		f.warn(0, 0, control.UnprobedText+" "+guard.AllowLine(cfg.ProbeAllow, refused))
+		c.warn(0, 0, control.UnprobedText+" "+guard.AllowLine(cfg.ProbeAllow, refused))
 	}
-	f.found = append(f.found, cfg.UnsentPasswords(report.Cited)...)
-	report.Add(wanted(f.found, o))
+	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
+	report.Add(wanted(c.found, o))
 	return report, nil
 }
 
@@ -208,22 +208,22 @@ func wanted(list []zonefile.Finding, o check.Options) []zonefile.Finding {
 
 // sharing reports unused files of secondary zones, and warns if transfers are allowed but no server
 // is notified.
-func (f *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
+func (c *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 	for i := range zones {
 		if z := &zones[i]; slices.ContainsFunc(cfg.Secondaries(), func(s config.Secondary) bool { return s.Zone == z.Zone }) {
-			f.found = append(f.found, fileFinding(z.File, 1, 1, zonefile.Warning, "configuration",
+			c.found = append(c.found, fileFinding(z.File, 1, 1, zonefile.Warning, "configuration",
 				zonedir.NotUsed+"; "+zonedir.NotUsedRemedy))
 		}
 	}
 	if t := cfg.AllTransfers(); len(zones) > 0 && len(t.Allow) > 0 && len(t.Notify) == 0 && !t.NotifyNS && !cfg.Fleet.Listed() {
-		f.warn(1, 1,
+		c.warn(1, 1,
 			"transfer.allow permits zone transfers, but no server is notified of changes: drains, failbacks and edits reach secondaries "+
 				"up to one refresh interval late; set transfer.notify to [ns] or to a list of secondaries")
 	}
 }
 
 // etcd reports what would keep this machine from using fleet.etcd.
-func (f *configCheck) etcd(fleet *config.Fleet) error {
+func (c *configCheck) etcd(fleet *config.Fleet) error {
 	if !fleet.Etcd.Enabled() {
 		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/takeover.md")
 	}
@@ -232,28 +232,26 @@ func (f *configCheck) etcd(fleet *config.Fleet) error {
 		return err
 	}
 	defer client.Close()
-	line, column := config.Position(f.config, "fleet.etcd")
+	line, column := config.Position(c.config, "fleet.etcd")
 	for _, p := range client.Diagnose(context.Background()).Problems {
-		f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Error, "configuration", p.String()))
+		c.found = append(c.found, fileFinding(c.config, line, column, zonefile.Error, "configuration", p.String()))
 	}
 	return nil
 }
 
 // certificate reports problems with the TLS certificate and key.
-func (f *configCheck) certificate(cfg *config.Config) {
+func (c *configCheck) certificate(cfg *config.Config) {
 	const rule = "tls-certificate"
 	if slices.ContainsFunc(cfg.Skipped, func(e config.Error) bool { return strings.HasPrefix(e.Key, "tls.") }) {
 		return
 	}
 	cert, err := certs.Load(cfg.TLS)
-	var wrong config.Errors
-	if errors.As(err, &wrong) {
-		for _, e := range wrong {
-			f.found = append(f.found, fileFinding(e.File, e.Line, e.Column, zonefile.Error, rule, e.Message))
-		}
+	wrong, _ := errors.AsType[config.Errors](err)
+	for _, e := range wrong {
+		c.found = append(c.found, fileFinding(e.File, e.Line, e.Column, zonefile.Error, rule, e.Message))
 	}
 	if text := certs.Validity(cfg.TLS, cert, time.Now()); text != "" {
-		f.found = append(f.found, fileFinding(cfg.TLS.Certificate, 0, 0, zonefile.Warning, rule, text))
+		c.found = append(c.found, fileFinding(cfg.TLS.Certificate, 0, 0, zonefile.Warning, rule, text))
 	}
 }
 
@@ -265,13 +263,13 @@ func fileFinding(file string, line, column int, s zonefile.Severity, rule, messa
 }
 
 // geography adds findings about geolocation files.
-func (f *configCheck) geography(cfg *config.Config, severity zonefile.Severity, list []geo.Error) {
+func (c *configCheck) geography(cfg *config.Config, severity zonefile.Severity, list []geo.Error) {
 	for _, e := range list {
 		rule := "geo-networks"
 		if slices.Contains(cfg.Geo.Databases, e.File) {
 			rule = "geo-database"
 		}
-		f.found = append(f.found, fileFinding(cmp.Or(e.File, f.config), e.Line, e.Column, severity, rule, e.Message))
+		c.found = append(c.found, fileFinding(cmp.Or(e.File, c.config), e.Line, e.Column, severity, rule, e.Message))
 	}
 }
 
@@ -291,9 +289,7 @@ func geoErrors(err error) []geo.Error {
 		}
 		return all
 	case interface{ Unwrap() error }:
-		var one geo.Error
-		var many geo.Errors
-		if errors.As(err, &one) || errors.As(err, &many) {
+		if errors.As(err, new(geo.Error)) || errors.As(err, new(geo.Errors)) {
 			return geoErrors(e.Unwrap())
 		}
 	}

@@ -62,7 +62,7 @@ func TestCheckPlainSecondary(t *testing.T) {
 		}
 		report, err := Check(filepath.Join(dir, "geodns.yaml"), nil, check.Options{})
 		if err != nil || report.Errors() > 0 {
-			t.Fatalf("%s: %v %v", tt.name, err, report.Findings)
+			t.Fatalf("%s: Check gives %v and the findings %v, want no errors", tt.name, err, report.Findings)
 		}
 		var got []string
 		for _, f := range report.Findings {

@@ -79,9 +79,6 @@ func skipped(cfg *config.Config) (list []string) {
 // Skipped lists the parts of the configuration that were not checked.
 func (f *Files) Skipped() []string { return skipped(f.config) }
 
-// ReadFiles loads the configuration at path and its zone files.
-func ReadFiles(path string) (*Files, error) { return Source{Path: path}.Read() }
-
 // Read loads the configuration and its zone files.
 func (s Source) Read() (*Files, error) {
 	cfg, err := s.load()

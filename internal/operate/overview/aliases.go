@@ -66,9 +66,5 @@ func aliasUsers(t *control.AliasTarget) string {
 	if t.Names == nil {
 		return ""
 	}
-	var names []string
-	for _, name := range t.Names {
-		names = append(names, short(name))
-	}
-	return "It is the target of " + plain.List(names, 3) + "."
+	return "It is the target of " + plain.List(collect(t.Names, short), 3) + "."
 }

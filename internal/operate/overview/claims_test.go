@@ -432,7 +432,7 @@ func TestClaims(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range 24 * max(1, times) {
 		if failure := simulate(t, first+seed, false, seen); failure != "" {
-			t.Fatal(failure)
+			t.Fatalf("the simulation contradicts the status: %s", failure)
 		}
 	}
 	t.Log(seen)

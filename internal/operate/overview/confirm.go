@@ -68,7 +68,7 @@ func (s *survey) confirmOutage(e *exposure, nodes []*node, needed bool) {
 // DrainReports returns this server's reports on the active drains, by key. It sends no queries.
 func DrainReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
-	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
+	for _, d := range first(where(s.drains, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
 		nodes, sites := s.drained(&d)
 		e := s.exposure(nodes, sites...)
 		r := DrainReport{
@@ -88,7 +88,7 @@ func DrainReports(in *Input) map[string]DrainReport {
 
 // inCopy reports whether a secondary zone uses the node.
 func (n *node) inCopy() bool {
-	return slices.ContainsFunc(n.names, func(of *name) bool { return of.moment.Copy })
+	return slices.ContainsFunc(n.names, func(of *name) bool { return of.inputs.Copy })
 }
 
 // LocalDrains returns, on the primary of fleet.servers, the servers with drains that its undrain cannot cancel, by drained name.

@@ -45,7 +45,7 @@ type exposure struct {
 // exposure examines nodes, and all else that belongs to the sites.
 func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	addrs, hosts, zones := map[netip.Addr]bool{}, map[string]bool{}, map[string]bool{}
-	names := namesOf(nodes, func(n *node) []*name { return n.names })
+	names := namesUsing(nodes, sites...)
 	for _, n := range nodes {
 		for _, a := range n.addrs {
 			addrs[a] = true
@@ -53,9 +53,6 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		if n.host != "" {
 			hosts[n.host] = true
 		}
-	}
-	for _, x := range sites {
-		names = append(names, x.aliases...)
 	}
 	for _, n := range names {
 		zones[n.zone] = true
@@ -232,7 +229,7 @@ func (n *name) clientAt(addrs map[netip.Addr]bool, hosts map[string]bool) (clien
 
 // isAlias reports whether host is a name's cname= for one of the sites, and no longer in its answers.
 func (s *survey) isAlias(n *name, host string, sites []*site) bool {
-	return host != "" && slices.ContainsFunc(report.Offers(s.chooser, n.moment, n.rule, &n.census), func(o report.Offer) bool {
+	return host != "" && slices.ContainsFunc(report.Offers(s.chooser, n.inputs, n.rule, &n.census), func(o report.Offer) bool {
 		return o.Out && strings.EqualFold(wire.NameString(o.Host), host) &&
 			slices.ContainsFunc(sites, func(x *site) bool { return x.Label == o.Site })
 	})

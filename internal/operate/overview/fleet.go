@@ -19,11 +19,8 @@ func fleetProblems(s *survey) (list []control.Incident) {
 		return nil
 	}
 	for _, p := range control.FleetProblems() {
-		var names []string
 		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) })
-		for _, x := range servers {
-			names = append(names, x.Name)
-		}
+		names := collect(servers, func(x control.FleetServer) string { return x.Name })
 		if p == control.FleetSilent {
 			for _, address := range f.Unreached {
 				names = append(names, cmp.Or(s.Status.Role.NameAt(address), address))
@@ -114,10 +111,7 @@ func disputes(s *survey) []control.Incident {
 	if f == nil || len(f.Disputes) == 0 {
 		return nil
 	}
-	var nodes []string
-	for _, v := range f.Disputes {
-		nodes = append(nodes, s.nodeName(v.Address))
-	}
+	nodes := collect(f.Disputes, func(v control.Vote) string { return s.nodeName(v.Address) })
 	which := join(nodes)
 	if f.DisputesAll > len(f.Disputes) {
 		which = fmt.Sprintf("%d targets", f.DisputesAll)

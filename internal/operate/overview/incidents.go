@@ -138,6 +138,15 @@ func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
 	return slices.Compact(list)
 }
 
+// namesUsing returns the names that use any of the nodes, followed by those with a CNAME for any of the sites.
+func namesUsing(nodes []*node, sites ...*site) []*name {
+	names := namesOf(nodes, func(n *node) []*name { return n.names })
+	for _, x := range sites {
+		names = append(names, x.aliases...)
+	}
+	return names
+}
+
 func (n *node) deadNames() []*name {
 	return where(n.names, func(of *name) bool {
 		return of.dead() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
@@ -155,7 +164,7 @@ func noneLive(names []*name, what string) string {
 // deadNames reports the names that have no live node for any client, or for those of an only=yes.
 func deadNames(s *survey, stranded bool) []control.Incident {
 	names := where(s.names, func(n *name) bool {
-		return n.dead() && (n.census.Stranded != nil) == stranded && n.moment.ActiveStep(n.rule).Alarm.IsZero()
+		return n.dead() && (n.census.Stranded != nil) == stranded && n.inputs.ActiveStep(n.rule).Alarm.IsZero()
 	})
 	if len(names) == 0 {
 		return nil
@@ -167,9 +176,40 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 	n := names[0]
 	x := control.Incident{Kind: kindNameDown, Subjects: distinct(names), Headline: noneLive(names, "no live node")}
 	x.Since, x.Detail = failures(failed)
-	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
-	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
+	affected, did := fallbackOf(n)
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
+	switch {
+	case n.Records.Live > 0 && n.rule.FailsOver():
+		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-target-is-down"
+		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
+		cli, at := failbackAt(s, n)
+		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))
+	case n.Records.Drained > 0:
+		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
+			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
+		for _, d := range s.drains {
+			if d.Active && n.coveredBy(&d) &&
+				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
+				cli, at := cliFor(s, &d)
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
+					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
+				break
+			}
+		}
+	case len(n.failed) == 0:
+		fix.Short, fix.Long = "Check the policy and its probes.", ""
+	}
+	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
+		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
+	}
+	x.Advice = []control.Advice{affected, did, fix}
+	return []control.Incident{qualify(s, x, x.Headline, failed)}
+}
+
+// fallbackOf describes what users get from a name without a live node, and what the server does.
+func fallbackOf(n *name) (affected, did control.Advice) {
+	affected = users("Yes.", "Unless the health check is wrong, users get errors.")
+	did = done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
 	stage := n.census.Stage
 	if sites := n.census.Stranded; sites != nil {
 		did.Short = "It keeps those clients at " + join(sites) + " (only=yes)."
@@ -194,32 +234,7 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 			affected.Long = "All nodes at " + join(sites) + " are drained."
 		}
 	}
-	switch {
-	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-step-is-down"
-		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.moment.ActiveStep(n.rule)))+".")
-		cli, at := failbackAt(s, n)
-		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))
-	case n.Records.Drained > 0:
-		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
-			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
-		for _, d := range s.ordered {
-			if d.Active && n.coveredBy(&d) &&
-				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
-				cli, at := cliFor(s, &d)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
-					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
-				break
-			}
-		}
-	case len(n.failed) == 0:
-		fix.Short, fix.Long = "Check the policy and its probes.", ""
-	}
-	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
-		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
-	}
-	x.Advice = []control.Advice{affected, did, fix}
-	return []control.Incident{qualify(s, x, x.Headline, failed)}
+	return affected, did
 }
 
 func sitesDown(s *survey) (list []control.Incident) {
@@ -239,7 +254,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		drain, on := drainCommand(s, at)
 		fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
-		if slices.ContainsFunc(namesOf(nodes, func(n *node) []*name { return n.names }), func(n *name) bool { return n.rule.Shared() }) {
+		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 		}
 		switch cached := m.expires.After(s.Now); {
@@ -355,7 +370,7 @@ func failbacks(s *survey) []control.Incident {
 		if !n.rule.Shared() {
 			return false
 		}
-		side := n.moment.ActiveStep(n.rule)
+		side := n.inputs.ActiveStep(n.rule)
 		return !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == "" &&
 			!slices.ContainsFunc(n.nodes, func(x *node) bool { return x.Health != control.HealthUp })
 	})
@@ -381,9 +396,9 @@ func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
 	switch {
 	case !n.rule.Shared():
 		return s.CLI, "Run this here, and the same on each other name server:"
-	case !n.moment.Copy:
+	case !n.inputs.Copy:
 		return s.CLI, "Run this here, on the primary:"
-	case n.moment.Link == decision.Lost:
+	case n.inputs.Link == decision.Lost:
 		return s.CLI, "The primary is unreachable. Run this here, and the same on each other secondary:"
 	}
 	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"

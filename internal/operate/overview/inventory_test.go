@@ -84,7 +84,7 @@ func TestNodeStates(t *testing.T) {
 		} {
 			n := new(Alarms).Inventory(tt.input(t), 1).Nodes
 			if n.Down != tt.down || n.SiteDown != tt.siteDown || n.Planned != tt.planned || uint64(len(n.Failed)) != tt.down+tt.siteDown {
-				t.Errorf("%+v: %+v", tt, n)
+				t.Errorf("the counts of %+v do not match the inventory's nodes %+v", tt, n)
 			}
 		}
 	})

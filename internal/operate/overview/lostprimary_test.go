@@ -75,7 +75,7 @@ func TestPrimaryThatStartedAloneDoubts(t *testing.T) {
 			in.Status.Role = roleOf("ns3", "ns3", heard)
 		}}.overview(t).Incidents[0])
 		if strings.Contains(got, "geodns drain lon") == cutOff || strings.Contains(got, "As seen from here") != cutOff {
-			t.Errorf("%s: %s", heard, got)
+			t.Errorf("with the servers %s, the incident is %s; want doubt in place of a drain command: %v", heard, got, cutOff)
 		}
 	}
 }

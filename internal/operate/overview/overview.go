@@ -74,15 +74,13 @@ func Build(in *Input) control.Overview {
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: in.World.Zones.Len(),
 	}
-	for _, r := range regions() {
-		o.Regions = append(o.Regions, r.Region)
-	}
+	o.Regions = collect(regions(), func(r region) control.Region { return r.Region })
 	ids := map[siteKey]string{}
 	for _, x := range first(s.sites, maxSites) {
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID
 	}
 	for _, n := range first(s.names, maxNames) {
-		n.TTL = n.moment.CurrentTTL(n.rule, n.zoneSet().TTL, in.World.Clock)
+		n.TTL = n.inputs.CurrentTTL(n.rule, n.zoneSet().TTL, in.World.Clock)
 		o.Names = append(o.Names, n.NameView)
 	}
 	o.Traffic, o.Flows = in.Meter.report(ids)
@@ -116,6 +114,14 @@ func where[T any](list []T, keep func(T) bool) (kept []T) {
 		}
 	}
 	return kept
+}
+
+// collect returns the result of f for each item.
+func collect[T, R any](list []T, f func(T) R) (results []R) {
+	for _, x := range list {
+		results = append(results, f(x))
+	}
+	return results
 }
 
 func addOnce[T comparable](list []T, x T) []T {

@@ -64,13 +64,13 @@ func compile(t *testing.T, text string) *world.Served {
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
 		b.Add(rr)
 		return nil
-	}, func(f zonefile.Finding) { t.Error(f) })
+	}, func(f zonefile.Finding) { t.Errorf("the test zone has a finding: %v", f) })
 	z, _ := b.Finish()
 	table := place.NewBlockBuilder()
 	table.AddIPv4(0, table.Place(place.Place{Country: "FR", Continent: "EU", Lat: 49, Lon: 2, Located: true}))
 	p, problems := steer.Compile(z, steer.Options{Rankings: steer.NewRankings(func() *place.Table { return table.Table() })})
 	if err != nil || p == nil {
-		t.Fatal(err, problems)
+		t.Fatalf("the test zone does not compile: %v, %v", err, problems)
 	}
 	return world.Steered(p)
 }
@@ -297,7 +297,7 @@ func testChanges(t *testing.T) {
 	const both = "lon: 10.0.1.2 and web1 "
 	want := []string{both + "down: timeout by probes", both + "up by probes", both + "down: timeout by probes", "nyc: New York drain set: $name by root"}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("recent changes (-want +got):\n%s", diff)
 	}
 }
 
@@ -325,7 +325,7 @@ func testTraffic(t *testing.T) {
 	}
 	flows := []control.Flow{{From: [2]float64{49, 2}, Site: "nyc", Rate: 7.5, Moved: true}}
 	if diff := cmp.Diff(now, o.Traffic.Now) + cmp.Diff(flows, o.Flows); diff != "" {
-		t.Error(diff)
+		t.Errorf("traffic and flows (-want +got):\n%s", diff)
 	}
 	if h := o.Traffic.History; len(h) != points || h[0].Queries != 5 || now.At.Sub(h[0].At) != time.Hour-coarseStep {
 		t.Errorf("%d points, starting with %+v", len(h), h[0])

@@ -66,18 +66,14 @@ func drainCommand(s *survey, x *site) (line, on string) {
 	in := func(zone string) string {
 		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
 	}
-	var commands []string
-	for _, zone := range x.Zones {
-		commands = append(commands, in(zone))
-	}
-	return cmp.Or(strings.Join(commands, "; "), in("")), on
+	return cmp.Or(strings.Join(collect(x.Zones, in), "; "), in("")), on
 }
 
 // inForce returns the active drains. Overlapping ones of the same thing count as the one that ends last,
 // with the earliest start.
 func (s *survey) inForce() (list []control.Drain) {
 	at := map[control.Drain]int{}
-	for _, d := range where(s.ordered, func(d control.Drain) bool { return d.Active }) {
+	for _, d := range where(s.drains, func(d control.Drain) bool { return d.Active }) {
 		key := control.Drain{Name: d.Name, Zone: s.zoneFlag(&d), Owner: d.Owner, Primary: d.Primary, Isolated: d.Isolated}
 		i, seen := at[key]
 		if !seen {
@@ -168,10 +164,7 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 
 // canSwitchOff answers whether clients can still be sent to drained nodes.
 func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string) {
-	names := namesOf(nodes, func(n *node) []*name { return n.names })
-	for _, x := range sites {
-		names = append(names, x.aliases...)
-	}
+	names := namesUsing(nodes, sites...)
 	e := s.exposure(nodes, sites...)
 	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
 		"has not confirmed the drain. It may not have it yet, or serve other zones")
@@ -187,7 +180,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "No.", clause(e.steered, "still points", "still point") + " to it."
 	case len(namesOf(nodes, (*node).deadNames)) > 0:
 		return "No.", "It may be needed to end the outage."
-	case d.Isolated || !d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.moment.Copy }):
+	case d.Isolated || !d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy }):
 		return "No.", "This drain applies only to this name server."
 	case e.elsewhere != "":
 		return "No.", e.elsewhere
@@ -270,9 +263,9 @@ func upcoming(s *survey) (list []control.Event) {
 		}
 	}
 	n := &s.Status.Nodes
-	for _, d := range s.ordered {
+	for _, d := range s.drains {
 		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained"+d.For(), d.Reason))
-		if !slices.ContainsFunc(s.ordered, func(o control.Drain) bool {
+		if !slices.ContainsFunc(s.drains, func(o control.Drain) bool {
 			return o.Name == d.Name && (o.Zone == "" || o.Zone == d.Zone) && (o.Owner == "" || o.Owner == d.Owner) &&
 				!o.From.After(d.Until) && (o.Until.IsZero() || o.Until.After(d.Until))
 		}) {

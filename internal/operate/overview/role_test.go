@@ -64,7 +64,7 @@ func TestCutOffPrimary(t *testing.T) {
 			in.Peers.Peers = []control.Peer{{Name: "ns2", Silent: in.Now}}
 		}}.overview(t).Incidents[0])
 		if !strings.Contains(got, "is not responding") || strings.Contains(got, "not the one that is cut off") != cutOff {
-			t.Errorf("%s: %s", servers, got)
+			t.Errorf("with the servers %s, the incident is %s; want a silent secondary, with a warning of being cut off: %v", servers, got, cutOff)
 		}
 	}
 }

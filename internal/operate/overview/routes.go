@@ -36,7 +36,7 @@ func regions() []region {
 // route fills in a name's Routes, and records which sites took over clients from which.
 func (s *survey) route(n *name) {
 	if !n.census.Writer && !n.Records.AllLive() {
-		for usual, now := range report.Moves(s.chooser, n.moment, n.rule, n.census.Type) {
+		for usual, now := range report.Moves(s.chooser, n.inputs, n.rule, n.census.Type) {
 			to := s.sitesOf(now)
 			for _, from := range where(s.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {
 				for _, x := range to {
@@ -64,11 +64,11 @@ func (s *survey) sitesOf(uses []steer.Member) (sites []*site) {
 }
 
 func (s *survey) routeAt(n *name, client *place.Place) control.Route {
-	to := s.destinations(n, n.moment, client)
+	to := s.destinations(n, n.inputs, client)
 	if n.census.Writer {
 		return control.Route{To: to} // any node may be the writer
 	}
-	usual := s.destinations(n, n.moment.Program.AllUp(), client)
+	usual := s.destinations(n, n.inputs.Program.AllUp(), client)
 	if slices.Equal(to, usual) {
 		return control.Route{To: to}
 	}

@@ -39,6 +39,14 @@ func overload(s *survey) []control.Incident {
 	x := s.Meter.recent()
 	switch many := max(100, x.queries/100); {
 	case x.dropped > many:
+		return []control.Incident{{
+			Kind: kindOverload, Headline: "This name server is overloaded.",
+			Detail: fmt.Sprintf("It answers %.0f queries per second and loses %.0f.", x.rate(x.queries), x.rate(x.dropped)),
+			Advice: []control.Advice{
+				users("Some see delays.", "Their resolvers must retry, or ask another name server."),
+				todo("Find the source of the queries.", "Filter a flood upstream, or give geodns more CPUs."),
+			},
+		}}
 	case x.limited > many:
 		return []control.Incident{{
 			Kind: kindRateLimited, Headline: "Some clients exceed the rate limit.",
@@ -46,29 +54,17 @@ func overload(s *survey) []control.Incident {
 				"%.0f responses per second are over the limit. The log names a source; if it is legitimate, add it to rrl.exempt.",
 				x.rate(x.limited)),
 		}}
-	default:
-		return nil
 	}
-	return []control.Incident{{
-		Kind: kindOverload, Headline: "This name server is overloaded.",
-		Detail: fmt.Sprintf("It answers %.0f queries per second and loses %.0f.", x.rate(x.queries), x.rate(x.dropped)),
-		Advice: []control.Advice{
-			users("Some see delays.", "Their resolvers must retry, or ask another name server."),
-			todo("Find the source of the queries.", "Filter a flood upstream, or give geodns more CPUs."),
-		},
-	}}
+	return nil
 }
 
 func unavailableZones(s *survey) []control.Incident {
 	if len(s.unavailable) == 0 {
 		return nil
 	}
-	var names []string
-	for _, name := range s.unavailable {
-		names = append(names, short(name))
-	}
+	names := collect(s.unavailable, short)
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
-	if lost := where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == control.CodeUpdatesLost }); len(lost) > 0 {
+	if lost := s.problems(control.CodeUpdatesLost); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}

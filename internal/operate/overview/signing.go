@@ -22,12 +22,8 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 	if sum == nil || len(sum.Bogus) == 0 {
 		return nil
 	}
-	names := make([]string, len(sum.Bogus))
-	for i, name := range sum.Bogus {
-		names[i] = short(name)
-	}
 	return []control.Incident{{
-		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(names, 3) + ".",
+		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(collect(sum.Bogus, short), 3) + ".",
 		Advice: []control.Advice{
 			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 			done("It serves the last version that it has.", ""),

@@ -14,9 +14,7 @@ import (
 func (s *survey) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
 	if len(s.byLabel[x.Label]) > 1 || s.nodeLabels[x.Label] {
-		for _, zone := range slices.Sorted(maps.Keys(x.zones)) {
-			x.Zones = append(x.Zones, short(zone))
-		}
+		x.Zones = collect(slices.Sorted(maps.Keys(x.zones)), short)
 		x.ID += "." + x.Zones[0]
 	}
 	x.Name = cmp.Or(x.Name, x.ID, "No site")
@@ -54,8 +52,8 @@ func (n *name) checked() bool { return len(n.rule.Spec.Check) > 0 }
 func (s *survey) judgeNode(n *node) {
 	failing := n.failure != nil && slices.ContainsFunc(n.names, func(of *name) bool { return slices.Contains(of.failed, n) })
 	var drain *control.Drain // one for all names, if there is any
-	for i := range s.ordered {
-		if d := &s.ordered[i]; n.drained && d.Active && n.coveredBy(d) && (d.Owner == "" || drain == nil || drain.Owner != "") {
+	for i := range s.drains {
+		if d := &s.drains[i]; n.drained && d.Active && n.coveredBy(d) && (d.Owner == "" || drain == nil || drain.Owner != "") {
 			drain = d
 		}
 	}

@@ -35,8 +35,8 @@ type survey struct {
 	byHost     map[string]*node
 	targets    map[uint32]*control.Target
 	chooser    *steer.Chooser
-	// ordered holds the drains, without the copies that a secondary gets for each further zone.
-	ordered []control.Drain
+	// drains holds the drains, without the copies that a secondary gets for each further zone.
+	drains []control.Drain
 
 	byName map[string]*world.Served           // the steered zones
 	copies map[string]*control.TransferStatus // by zone, on first use
@@ -113,7 +113,7 @@ type name struct {
 	control.NameView
 	zone   string
 	census report.Census
-	moment *steer.Inputs
+	inputs *steer.Inputs
 	rule   *steer.Rule
 	served *world.Served
 	nodes  []*node
@@ -168,7 +168,7 @@ func newSurvey(in *Input) *survey {
 			key.Zone = ""
 		}
 		if !seen[key] {
-			s.ordered, seen[key] = append(s.ordered, d), true
+			s.drains, seen[key] = append(s.drains, d), true
 		}
 	}
 	recent := in.Meter.recent()
@@ -216,7 +216,7 @@ func (s *survey) addNames(z *world.Served) {
 		}
 		owner := slices.Concat(r.Owner, z.Apex())
 		for _, c := range census {
-			n := &name{zone: zone, census: c, moment: m, rule: r, served: z}
+			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
 			n.NameView = control.NameView{
 				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
 				Records: control.Records(c.Count),
@@ -315,11 +315,11 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 	if !down && !drained {
 		n.serving = append(n.serving, of)
 	}
-	if of.moment.Slots == nil {
+	if of.inputs.Slots == nil {
 		return
 	}
 	for _, local := range report.TargetsOf(u) {
-		t := s.target(of.moment.Slots[local])
+		t := s.target(of.inputs.Slots[local])
 		if t != nil && t.Local && t.Refused == "" {
 			of.unchecked, of.uncheckedWhy = append(of.unchecked, n), t.Reason
 		}

@@ -136,11 +136,11 @@ func (e *explanation) Records() folded[explain.RR] { return fold(e.Answer.Answer
 
 func (e *explanation) Command() string {
 	q := e.Question
-	args := []string{"explain", q.Name, q.Type, "--client", q.Client}
+	args := []string{q.Type, "--client", q.Client}
 	if q.ECS != "" {
 		args = append(args, "--ecs", q.ECS)
 	}
-	return e.View.CLI.CommandOn(args[0], args[1], args[2:]...)
+	return e.View.CLI.CommandOn("explain", q.Name, args...)
 }
 
 // Trace returns the output of geodns explain.

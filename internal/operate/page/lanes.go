@@ -193,13 +193,11 @@ func (d *diagram) label(l *lane, v *view, zone string) {
 			notes = append(notes, "route ≈\u00a0"+number(int(*k.RouteKm/10+0.5)*10)+"\u00a0km")
 		}
 	}
-	for _, sites := range [][]site{v.Main, v.Unprobed} {
-		for _, s := range sites {
-			if s.Label == l.key && (s.Zones == nil || slices.Contains(s.Zones, strings.TrimSuffix(zone, "."))) {
-				l.at = s.At
-				if s.Name != s.ID {
-					l.Name, notes = s.Name, slices.Insert(notes, 0, l.key)
-				}
+	for _, s := range slices.Concat(v.Main, v.Unprobed) {
+		if s.Label == l.key && (s.Zones == nil || slices.Contains(s.Zones, strings.TrimSuffix(zone, "."))) {
+			l.at = s.At
+			if s.Name != s.ID {
+				l.Name, notes = s.Name, slices.Insert(notes, 0, l.key)
 			}
 		}
 	}

@@ -190,7 +190,7 @@ func TestServersOnTheMap(t *testing.T) {
 		Incidents: []control.Incident{{}}, Fleet: &control.Fleet{Servers: servers}, Sites: []control.SiteView{{Name: "London", At: london}},
 	}).Map()
 	if len(m.Servers) != shownServers+2 || m.Servers[0].State != "silent" || m.Pins[0].Plate.Empty() {
-		t.Fatalf("%+v", m)
+		t.Fatalf("the map is %+v; want a limited row of servers, the silent one first, and room for the site's label", m)
 	}
 	taken := []image.Rectangle{m.Pins[0].Plate}
 	for _, s := range m.Servers {
@@ -212,6 +212,6 @@ func TestFullSiteEndsAtTheRoomGate(t *testing.T) {
 		{Step: "answers", In: both[1:]},
 	}}, &view{}, "")
 	if got := d.headline(); got != "This client gets b, because a accepts only 40\u00a0% of its clients." {
-		t.Error(got)
+		t.Errorf("the headline is %q, want b chosen because a accepts only 40 %% of its clients", got)
 	}
 }

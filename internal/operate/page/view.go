@@ -142,13 +142,7 @@ func (s site) Bar() (bar struct{ Own, Moved int }) {
 }
 
 func (s site) History() []control.Event {
-	var list []control.Event
-	for _, e := range s.View.Changes {
-		if e.Site == s.ID {
-			list = append(list, e)
-		}
-	}
-	return list
+	return slices.DeleteFunc(slices.Clone(s.View.Changes), func(e control.Event) bool { return e.Site != s.ID })
 }
 
 // Command returns the command that drains the site, or cancels its drain.

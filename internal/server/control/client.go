@@ -34,8 +34,6 @@ type Client struct {
 // NewClient returns a client for the socket at path. It does not connect until a request is made.
 func NewClient(path string) *Client {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	// A compromised server could replace its socket with a link, and redirect root's request.
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{path: path, http: http.Client{CheckRedirect: noRedirect, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -44,18 +42,16 @@ func NewClient(path string) *Client {
 	}}}
 }
 
+// noRedirect follows no redirect. A compromised server could replace its socket with a link, and redirect root's request.
+func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+
 func (c *Client) do(ctx context.Context, method, path string, body, into any) error {
-	return c.requestJSON(ctx, method, path, body, func(d *json.Decoder) error {
-		if err := d.Decode(into); err != nil {
+	return c.exchange(ctx, method, path, body, func(in io.Reader) error {
+		if err := json.NewDecoder(in).Decode(into); err != nil {
 			return fmt.Errorf("cannot parse the response from %s (the server may be running a different version): %w", c.path, err)
 		}
 		return nil
 	})
-}
-
-// requestJSON sends a request and calls read with a JSON decoder for the response body.
-func (c *Client) requestJSON(ctx context.Context, method, path string, body any, read func(*json.Decoder) error) error {
-	return c.exchange(ctx, method, path, body, func(in io.Reader) error { return read(json.NewDecoder(in)) })
 }
 
 // exchange sends a request and calls read with the response body.
@@ -122,16 +118,13 @@ func (c *Client) explain(err error) error {
 
 // cause unwraps a network error so that the caller's message does not repeat its details.
 func cause(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err
 	}
-	var call *os.SyscallError
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*os.SyscallError](err); ok {
 		err = call.Err
 	}
 	return err

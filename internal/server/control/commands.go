@@ -114,7 +114,9 @@ func (h *Handlers) routes() map[string]route {
 		pathTestNotifications: {http.MethodPost, h.testNotifications},
 		pathStore:             {http.MethodGet, h.copyStore},
 
-		pathPromote:   h.promoteRoute(),
+		pathPromote: post(h, "promote", Commands.Promote, `{"force": false, "dry-run": false}, or empty`, func(o *PromoteRequest) []any {
+			return []any{"force", o.Force, "dry-run", o.DryRun}
+		}),
 		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},
 		pathDrillPlan: {http.MethodPost, h.drillPlan},

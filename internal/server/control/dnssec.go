@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"os"
 	"strings"
@@ -161,8 +160,7 @@ func (h *Handlers) keyRoutes() map[string]route {
 		zonePrefix + "dnssec/export": {http.MethodPost, func(w http.ResponseWriter, r *http.Request) {
 			// The socket's group may give commands, but cannot read the key directory.
 			if who, _ := r.Context().Value(peerKey{}).(peer); who == (peer{}) || who.UID != 0 && int(who.UID) != os.Geteuid() {
-				respond(w, nil, withStatus(http.StatusForbidden,
-					errors.New("only root and the server's user may export private keys; use sudo")))
+				fail(w, http.StatusForbidden, "only root and the server's user may export private keys; use sudo")
 				return
 			}
 			export.handle(w, r)

@@ -110,8 +110,8 @@ func (c *Client) DrillStop(ctx context.Context) (s DrillState, err error) {
 // Drill runs a drill and passes every event to the callback. The drill stops early if ctx is done
 // or the callback returns an error.
 func (c *Client) Drill(ctx context.Context, o DrillRequest, each func(json.RawMessage) error) error {
-	return c.requestJSON(ctx, http.MethodPost, pathDrill+"?weight="+url.QueryEscape(o.Weight), o, func(d *json.Decoder) error {
-		for {
+	return c.exchange(ctx, http.MethodPost, pathDrill+"?weight="+url.QueryEscape(o.Weight), o, func(in io.Reader) error {
+		for d := json.NewDecoder(in); ; {
 			var line json.RawMessage
 			switch err := d.Decode(&line); {
 			case errors.Is(err, io.EOF):

@@ -40,7 +40,7 @@ func TestFailback(t *testing.T) {
 	c, ctx := NewClient(path), t.Context()
 	order := FailbackRequest{Name: "db.example.", Zone: "example.", To: "one", Reason: "why", Force: true, DryRun: true}
 	if res, err := c.Failback(ctx, order); err != nil || cmp.Diff(want, res) != "" || got != order {
-		t.Errorf("%+v: %v %s", got, err, cmp.Diff(want, res))
+		t.Errorf("Failback arrived as %+v, with error %v and this result (-want +got):\n%s", got, err, cmp.Diff(want, res))
 	}
 	if _, err := c.Failback(ctx, FailbackRequest{To: "mars"}); err == nil || err.Error() != "mars is no step" {
 		t.Error(err)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -112,10 +113,7 @@ func (s *FleetServer) State() string {
 	if s.Heard && s.Isolated {
 		words = append(words, "isolated")
 	}
-	if words == nil {
-		return "ok"
-	}
-	return strings.Join(words, ", ")
+	return cmp.Or(strings.Join(words, ", "), "ok")
 }
 
 // Vote shows how the fleet voted on a target.

@@ -167,14 +167,14 @@ func (c *Client) History(ctx context.Context, name string, n int) (h History, er
 
 // Change returns the diff that produced a version.
 func (c *Client) Change(ctx context.Context, name string, serial uint32) (v ZoneChange, err error) {
-	return v, c.do(ctx, http.MethodGet, zonePath(name, "history")+"/"+serialText(serial), nil, &v)
+	return v, c.do(ctx, http.MethodGet, zonePath(name, "history")+"/"+fmt.Sprint(serial), nil, &v)
 }
 
 // Export writes a zone as a master file.
 func (c *Client) Export(ctx context.Context, name string, o ExportRequest, w io.Writer) error {
 	v := url.Values{"stripped": {strconv.FormatBool(o.Stripped)}, "all": {strconv.FormatBool(o.All)}}
 	if o.Serial != nil {
-		v.Set("serial", serialText(*o.Serial))
+		v.Set("serial", fmt.Sprint(*o.Serial))
 	}
 	return c.exchange(ctx, http.MethodGet, zonePath(name, "export")+"?"+v.Encode(), nil, func(body io.Reader) error {
 		n, err := io.Copy(w, body)
@@ -189,8 +189,6 @@ func (c *Client) Export(ctx context.Context, name string, o ExportRequest, w io.
 }
 
 func zonePath(name, what string) string { return "/v1/zones/" + url.PathEscape(name) + "/" + what }
-
-func serialText(serial uint32) string { return strconv.FormatUint(uint64(serial), 10) }
 
 const (
 	defaultVersions = 20

@@ -83,7 +83,7 @@ func TestVersions(t *testing.T) {
 	same := func(what string, got, want any, err error) {
 		t.Helper()
 		if d := cmp.Diff(want, got); err != nil || d != "" {
-			t.Errorf("%s: %v\n%s", what, err, d)
+			t.Errorf("%s: error %v, result (-want +got):\n%s", what, err, d)
 		}
 	}
 	hist, err := c.History(ctx, "example.org.", 5)
@@ -124,7 +124,7 @@ func TestVersionsRefused(t *testing.T) {
 	var asked []any
 	h := handlers(silent())
 	h.Commands = zoneCommands{asked: &asked}
-	mux := h.mux()
+	mux := h.Handler()
 	for _, tt := range []struct {
 		method, path, body string
 		status             int

@@ -28,7 +28,7 @@ func listen(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, err
 	}
-	if err := clear(path); err != nil {
+	if err := removeStale(path); err != nil {
 		return nil, err
 	}
 	// The file inherits the mode set before bind, less the umask (unix(7)), so it is never too
@@ -68,8 +68,8 @@ func chmodSocket(path string) error {
 	return err
 }
 
-// clear removes a stale socket. It fails if the socket is in use or path is another kind of file.
-func clear(path string) error {
+// removeStale removes a stale socket. It fails if the socket is in use or path is another kind of file.
+func removeStale(path string) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

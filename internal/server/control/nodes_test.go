@@ -68,9 +68,9 @@ func TestDrain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var f failure
-		if err := json.NewDecoder(res.Body).Decode(&f); err != nil || res.StatusCode != 400 || !strings.HasPrefix(f.Error, `invalid request body, expected JSON such as {"name": "lon"`) {
-			t.Errorf("%s: %d %v %s", body, res.StatusCode, err, f.Error)
+		var f Refusal
+		if err := json.NewDecoder(res.Body).Decode(&f); err != nil || res.StatusCode != 400 || !strings.HasPrefix(f.Text, `invalid request body, expected JSON such as {"name": "lon"`) {
+			t.Errorf("posting %s: status %d, decoding error %v, message %q; want 400 with an example body", body, res.StatusCode, err, f.Text)
 		}
 		res.Body.Close()
 	}

@@ -23,7 +23,7 @@ func TestPeers(t *testing.T) {
 	start(t, path, h)
 	for _, all := range []bool{false, true} {
 		if got, err := NewClient(path).Peers(t.Context(), all); err != nil || cmp.Diff(want, got) != "" || asked[all] != 1 {
-			t.Errorf("%v: %v %s", all, err, cmp.Diff(want, got))
+			t.Errorf("Peers(all=%v): error %v; want one call, and this result (-want +got):\n%s", all, err, cmp.Diff(want, got))
 		}
 	}
 }

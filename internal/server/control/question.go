@@ -6,6 +6,14 @@ import (
 	"geodns/internal/resolver/explain"
 )
 
+// Question holds the parameters of GET /v1/explain, in command-line syntax.
+type Question struct {
+	Name, Type string
+	Client     string // source address
+	ECS        string // optional client subnet
+	Draw       string // random input for the selection; generated if empty
+}
+
 // Parse parses q. draw is the random value used for steering, and is generated if q does
 // not specify one.
 func (q *Question) Parse() (asked explain.Query, draw uint64, err error) {

@@ -49,9 +49,6 @@ func (r *Refusal) Write(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(r)
 }
 
-// Handler returns the handler of all routes. The caller must authorise each request.
-func (h *Handlers) Handler() http.Handler { return h.mux() }
-
 // Routes returns the method of each path, so that tests can try them all.
 func Routes() map[string]string {
 	methods := map[string]string{}
@@ -78,7 +75,6 @@ func NewRemoteClient(servers []string, token string, roots *x509.CertPool) (*Cli
 		}
 		f.servers = append(f.servers, u)
 	}
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{path: strings.Join(servers, " or "), http: http.Client{CheckRedirect: noRedirect, Transport: f}}, nil
 }
 

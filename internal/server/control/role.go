@@ -176,12 +176,6 @@ type HeldFile struct {
 
 const pathPromote = "/v1/promote"
 
-func (h *Handlers) promoteRoute() route {
-	return post(h, "promote", Commands.Promote, `{"force": false, "dry-run": false}, or empty`, func(o *PromoteRequest) []any {
-		return []any{"force", o.Force, "dry-run", o.DryRun}
-	})
-}
-
 // Promote makes the server the primary, and waits until it accepts changes.
 func (c *Client) Promote(ctx context.Context, o PromoteRequest) (p Promotion, err error) {
 	return p, c.do(ctx, http.MethodPost, pathPromote, o, &p)

@@ -64,13 +64,12 @@ func (s *Server) listen(path string, inherited *handover.Sockets) error {
 	}
 	s.socket = socket
 	s.http = &http.Server{
-		Handler:           s.handlers.mux(),
-		ReadHeaderTimeout: readTimeout,
-		ReadTimeout:       readTimeout,
-		WriteTimeout:      writeTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          slog.NewLogLogger(s.handlers.Log.With("event", "http-error").Handler(), slog.LevelDebug),
+		Handler:        s.handlers.Handler(),
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    idleTimeout,
+		MaxHeaderBytes: maxHeader,
+		ErrorLog:       slog.NewLogLogger(s.handlers.Log.With("event", "http-error").Handler(), slog.LevelDebug),
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			switch state {
 			case http.StateNew:
@@ -109,8 +108,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// mux returns the handler for version 1 of the protocol.
-func (h *Handlers) mux() http.Handler {
+// Handler returns the handler of all routes. The caller must authorise each request.
+func (h *Handlers) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for path, route := range h.routes() {
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
@@ -200,29 +199,20 @@ func (h *Handlers) logCommand(r *http.Request, what string, attrs ...any) {
 	h.Log.With("event", "command-received").Info("control command", slices.Concat([]any{"command", what}, attrs, caller)...)
 }
 
-type statusError struct {
-	error
-	status int
-}
-
 func withStatus(status int, err error) error {
 	if err == nil {
 		return nil
 	}
-	return statusError{err, status}
+	return &Refusal{Status: status, Text: err.Error()}
 }
 
 // respond writes the result or the error. The status for errors defaults to 400.
 func respond(w http.ResponseWriter, res any, err error) {
-	var special statusError
-	var missing *NotServedError
 	var refusal *Refusal
 	switch {
 	case errors.As(err, &refusal):
 		refusal.Write(w)
-	case errors.As(err, &special):
-		fail(w, special.status, err.Error())
-	case errors.As(err, &missing):
+	case errors.As(err, new(*NotServedError)):
 		fail(w, http.StatusNotFound, err.Error())
 	case err != nil:
 		fail(w, http.StatusBadRequest, err.Error())
@@ -237,7 +227,5 @@ func respond(w http.ResponseWriter, res any, err error) {
 }
 
 func fail(w http.ResponseWriter, status int, message string) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(failure{message})
+	(&Refusal{Status: status, Text: message}).Write(w)
 }

@@ -200,20 +200,7 @@ func (r *Reload) RestartWarning() string {
 	return "restart required for: " + strings.Join(r.Restart, ", ")
 }
 
-// Question holds the parameters of GET /v1/explain, in command-line syntax.
-type Question struct {
-	Name, Type string
-	Client     string // source address
-	ECS        string // optional client subnet
-	Draw       string // random input for the selection; generated if empty
-}
-
 // options is the body of a reload request.
 type options struct {
 	Force bool `json:"force"`
-}
-
-// failure is the body of every error response.
-type failure struct {
-	Error string `json:"error"`
 }

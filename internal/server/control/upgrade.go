@@ -62,7 +62,7 @@ func (h *Handlers) upgrade(w http.ResponseWriter, r *http.Request) {
 		defer conn.Close()
 		status, body := http.StatusOK, any(res)
 		if err != nil {
-			status, body = http.StatusConflict, failure{err.Error()}
+			status, body = http.StatusConflict, Refusal{Text: err.Error()}
 		}
 		text, _ := json.Marshal(body)
 		_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout))
