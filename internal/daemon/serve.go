@@ -41,8 +41,8 @@ import (
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/inspect"
-	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/overview"
+	"geodns/internal/operate/web"
 	"geodns/internal/server"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -103,7 +103,7 @@ type instance struct {
 	exchanger *transfer.Exchanger
 	server    *server.Server
 	admin     *admin.Admin
-	http      metrics.Endpoint
+	http      web.Endpoint
 	api       api.Server
 	control   *control.Server // nil if disabled
 

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/change/versions"
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/api"
-	"geodns/internal/operate/metrics"
+	"geodns/internal/operate/web"
 	"geodns/internal/server/control"
 )
 
@@ -31,7 +31,7 @@ func (d *instance) startServices(ctx context.Context) error {
 			debug.FreeOSMemory() // the old table, and what loading the new one needed
 		})
 	})
-	d.http.Endpoints = metrics.EndpointsOf(d.admin)
+	d.http.Sources = web.SourcesOf(d.admin)
 	strict := d.predecessor != nil && !d.predecessor.Force && d.resumed == nil
 	if err := d.http.Listen(d.Settings.Start.HTTP, d.inherited); err != nil && strict && d.predecessor.HTTP {
 		return suggestForce(err)

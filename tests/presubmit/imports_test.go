@@ -111,7 +111,8 @@ var mayImport = map[string][]string{
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,
 	"internal/base/due":             nil,
-	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/plain", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/overview", "operate/page", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world", "steer/report"},
+	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/plain", "server/control", "change/transfer", "change/transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world", "steer/report"},
+	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "server/control", "steer/world"},
 	"internal/config":               {"base/bulk", "base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
 
 	"internal/operate/page":        {"base/limit", "server/control", "resolver/explain", "base/plain"},

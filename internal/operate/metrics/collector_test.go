@@ -1,15 +1,15 @@
 package metrics
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
@@ -34,28 +34,15 @@ func registryOf(f collecting) *prometheus.Registry {
 
 func scrape(t *testing.T, f collecting, want ...string) string {
 	t.Helper()
-	_, body, _ := get(t, start(t, Endpoints{Metrics: registryOf(f)}), "/metrics")
+	w := httptest.NewRecorder()
+	promhttp.HandlerFor(registryOf(f), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+	body := w.Body.String()
 	for _, line := range want {
 		if !strings.Contains(body, "\n"+line+"\n") {
 			t.Errorf("/metrics lacks %s:\n%s", line, body)
 		}
 	}
 	return body
-}
-
-func TestFormats(t *testing.T) {
-	s := start(t, Endpoints{})
-	if status, body, header := get(t, s, "/metrics"); status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain") || !strings.Contains(body, "\ngeodns_zones 2\n") {
-		t.Fatalf("status %d, %v", status, header)
-	}
-	_, body, header := get(t, s, "/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
-	if !strings.HasPrefix(header.Get("Content-Type"), "application/openmetrics-text") || !strings.HasSuffix(body, "# EOF\n") {
-		t.Errorf("OpenMetrics: %v, %d octets", header, len(body))
-	}
-	_, body, header = get(t, s, "/metrics", "Accept-Encoding", "gzip")
-	if header.Get("Content-Encoding") != "gzip" || !strings.HasPrefix(body, "\x1f\x8b") {
-		t.Errorf("gzip: %v", header)
-	}
 }
 
 func TestHistogramIsCumulative(t *testing.T) {
@@ -92,21 +79,6 @@ func TestManyWriters(t *testing.T) {
 	}
 }
 
-// An invalid metric is logged and does not affect the others.
-func TestBadLabel(t *testing.T) {
-	var log bytes.Buffer
-	s := start(t, Endpoints{Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: registryOf(func(s sink) {
-		s.gauge(serialDesc, 1, "\xff.")
-		s.gauge(zonesDesc, 1)
-	})})
-	if status, body, _ := get(t, s, "/metrics"); status != 200 || !strings.Contains(body, "\ngeodns_zones 1\n") {
-		t.Errorf("status %d:\n%s", status, body)
-	}
-	if !strings.Contains(log.String(), "scrape incomplete") {
-		t.Errorf("logged: %s", &log)
-	}
-}
-
 func TestScrapeIgnoresZoneCount(t *testing.T) {
 	cost := func(zones int) float64 {
 		k := conditions.New(world.NewCurrent(), conditions.Options{})
@@ -135,4 +107,14 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 		t.Fatalf("the test zone does not build: %v", problems)
 	}
 	p.Restore(z, nil)
+}
+
+func TestBadLabel(t *testing.T) {
+	good, err := registryOf(func(s sink) {
+		s.gauge(serialDesc, 1, "\xff.")
+		s.gauge(zonesDesc, 1)
+	}).Gather()
+	if err == nil || len(good) != 1 || good[0].GetName() != "geodns_zones" {
+		t.Errorf("Gather with one invalid label = %v, %v; want geodns_zones and an error", good, err)
+	}
 }

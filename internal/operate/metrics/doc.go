@@ -1,5 +1,4 @@
-// Package metrics owns the monitoring interface: metrics in the Prometheus and OpenMetrics formats,
-// health endpoints, and their HTTP server.
+// Package metrics owns the Prometheus metrics, which package web serves.
 //
 // Invariant: all values are read on demand from their owners. Nothing here
 // runs on the query path, client input never creates a time series, and the number of series stops

@@ -97,10 +97,10 @@ func busiestZones(s sink, zones *world.Table) {
 	}
 }
 
-// writeAllZones writes the queries of every zone in Prometheus' text format. It streams, because a
+// WriteAllZones writes the queries of every zone in Prometheus' text format. It streams, because a
 // registry would hold all series in memory. Names are printable ASCII, for which %q escapes as that
 // format does.
-func writeAllZones(to io.Writer, zones *world.Table) {
+func WriteAllZones(to io.Writer, zones *world.Table) {
 	w := bufio.NewWriter(to)
 	const name = "geodns_zone_queries_total"
 	fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s counter\n", name, zoneQueriesHelp)

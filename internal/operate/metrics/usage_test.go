@@ -3,7 +3,6 @@ package metrics
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"os/exec"
 	"strings"
 	"testing"
@@ -40,10 +39,9 @@ func TestBusiestZones(t *testing.T) {
 }
 
 func TestAllZones(t *testing.T) {
-	live := world.NewCurrent()
-	live.Store(&world.World{Zones: usedZones(1000, `a\"b\\c\010\255.`)})
-	s := start(t, Endpoints{World: live, Trusted: func(r *http.Request) bool { return r.UserAgent() != "stranger" }})
-	_, body, _ := get(t, s, "/metrics/zones")
+	var out strings.Builder
+	WriteAllZones(&out, usedZones(1000, `a\"b\\c\010\255.`))
+	body := out.String()
 	if n := strings.Count(body, "{zone="); n != 1001 || !strings.Contains(body, "\ngeodns_zone_queries_total{zone=\"z7.\"} 7\n") {
 		t.Errorf("%d series:\n%.500s", n, body)
 	}
@@ -51,9 +49,6 @@ func TestAllZones(t *testing.T) {
 	cmd.Stdin = strings.NewReader(body)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
-	}
-	if status, body, _ := get(t, s, "/metrics/zones", "User-Agent", "stranger"); status != http.StatusForbidden || !strings.Contains(body, "page-allow") {
-		t.Errorf("a client outside page-allow gets %d: %.200s", status, body)
 	}
 }
 
@@ -66,7 +61,7 @@ func BenchmarkZoneUsage(b *testing.B) {
 	})
 	b.Run("all", func(b *testing.B) {
 		for b.Loop() {
-			writeAllZones(io.Discard, zones)
+			WriteAllZones(io.Discard, zones)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package metrics
+package web
 
 import (
 	"io"
@@ -14,7 +14,7 @@ import (
 // Monitoring works with any hostname. The page and the reasons of /readyz need a listed one, because
 // a web page can point its own name at this server.
 func TestHostnames(t *testing.T) {
-	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Endpoints{
+	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Sources{
 		Metrics: prometheus.NewRegistry(),
 		Health:  func() error { return nil },
 		Ready:   func() []string { return []string{"private reason"} },

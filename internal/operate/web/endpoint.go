@@ -1,4 +1,7 @@
-package metrics
+// Package web owns the HTTP server at the "http" address: metrics, health checks and the status page.
+//
+// Invariant: no client can take the connections that monitoring needs, or starve DNS of file descriptors.
+package web
 
 import (
 	"context"
@@ -12,6 +15,7 @@ import (
 	"geodns/internal/base/handover"
 	"geodns/internal/health/probe"
 	"geodns/internal/operate/admin"
+	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/page"
 	"geodns/internal/server"
 	"geodns/internal/server/control"
@@ -23,7 +27,7 @@ const firstRequestWait = 2 * time.Second
 // Endpoint is the HTTP server for metrics, health checks and the status page. Its address can
 // change on reload.
 type Endpoint struct {
-	Endpoints
+	Sources
 	now atomic.Pointer[Server] // nil if disabled
 	// started is set once startup can no longer fail. A process that fails to take over would
 	// drop the connections that it had accepted.
@@ -37,12 +41,12 @@ func (e *Endpoint) Listen(at netip.AddrPort, inherited *handover.Sockets) error 
 		e.replace(nil)
 		return nil
 	}
-	s, err := Listen(at, e.Endpoints, inherited)
+	s, err := Listen(at, e.Sources, inherited)
 	if old := e.now.Load(); errors.Is(err, syscall.EADDRINUSE) && old != nil && old.Addr().Port() == at.Port() {
 		// Close the old listener first: 127.0.0.1 and 0.0.0.0 can't be bound to the same port.
 		e.replace(nil)
-		if s, err = Listen(at, e.Endpoints, inherited); err != nil {
-			if back, err := Listen(old.Addr(), e.Endpoints, inherited); err == nil {
+		if s, err = Listen(at, e.Sources, inherited); err != nil {
+			if back, err := Listen(old.Addr(), e.Sources, inherited); err == nil {
 				e.replace(back)
 			}
 		}
@@ -122,16 +126,16 @@ func (e *Endpoint) StopAccepting() {
 	}
 }
 
-// EndpointsOf returns the metrics, health checks and status page of a running server.
-func EndpointsOf(ad *admin.Admin) Endpoints {
+// SourcesOf returns the metrics, health checks and status page of a running server.
+func SourcesOf(ad *admin.Admin) Sources {
 	from := page.Sources{
 		Overview: ad.Overview, Explain: ad.Report, Reached: ad.Reached, ProbeAgent: probe.UserAgent,
 		Status: func() control.Status { return ad.Status(false) },
 		Peers:  func() control.Peers { return ad.Peers(false) },
 		Allow:  func() []netip.Prefix { return ad.Settings.Config().PageAllow },
 	}
-	return Endpoints{
-		Metrics: NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Health,
+	return Sources{
+		Metrics: metrics.NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Health,
 		Ready: ad.Reasons, Route: ad.Unroutable, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
 		Trusted: func(r *http.Request) bool { return from.Refusal(r) == "" },
 		Hosts:   func() []string { return ad.Settings.Config().HTTPHosts },

@@ -1,4 +1,4 @@
-package metrics
+package web
 
 import (
 	"context"
@@ -16,12 +16,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/handover"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
+	"geodns/internal/operate/metrics"
 	"geodns/internal/steer/world"
 )
 
@@ -38,8 +38,8 @@ const (
 	idleTimeout      = 10 * time.Second
 )
 
-// Endpoints supplies the data that the HTTP server exposes.
-type Endpoints struct {
+// Sources supplies the data that the HTTP server exposes.
+type Sources struct {
 	Metrics prometheus.Gatherer
 	// World optionally has the zones for /metrics/zones.
 	World *world.Current
@@ -70,51 +70,42 @@ type Server struct {
 	listener net.Listener
 	name     string // for the next process
 	open     *connections
-	addr     netip.AddrPort
 	serving  sync.WaitGroup
 	log      *slog.Logger
 }
 
 // Listen binds to the address, unless its socket is inherited; call Serve to handle requests. Errors
 // wrap the system call's error.
-func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Server, error) {
+func Listen(at netip.AddrPort, src Sources, inherited *handover.Sockets) (*Server, error) {
 	name := handover.Name("http", at)
 	l, err := inherited.Listener(name, func() (net.Listener, error) { return net.Listen("tcp", at.String()) })
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		err = op.Err // the message has the address already
 	}
-	open := &connections{reached: e.Reached, fresh: map[net.Conn]bool{}, since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, err)
+	}
+	open := &connections{reached: src.Reached, fresh: map[net.Conn]bool{}, since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
 	return &Server{
 		http: &http.Server{
-			Handler:           e.handler(open),
-			ReadHeaderTimeout: readTimeout,
-			ReadTimeout:       readTimeout,
-			WriteTimeout:      writeTimeout,
-			IdleTimeout:       idleTimeout,
-			MaxHeaderBytes:    maxHeader,
-			ConnState:         open.changed,
-			ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
-			ErrorLog:          slog.NewLogLogger(e.Log.With("event", "http-error").Handler(), slog.LevelDebug),
+			Handler:        src.handler(open),
+			ReadTimeout:    readTimeout,
+			WriteTimeout:   writeTimeout,
+			IdleTimeout:    idleTimeout,
+			MaxHeaderBytes: maxHeader,
+			ConnState:      open.changed,
+			ConnContext:    func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+			ErrorLog:       slog.NewLogLogger(src.Log.With("event", "http-error").Handler(), slog.LevelDebug),
 		},
 		listener: l,
 		name:     name,
 		open:     open,
-		addr:     l.Addr().(*net.TCPAddr).AddrPort(),
-		log:      e.Log,
+		log:      src.Log,
 	}, nil
 }
 
-// cause strips the address from err, since the caller's message includes it.
-func cause(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
-		return op.Err
-	}
-	return err
-}
-
 // Addr returns the bound address, with the actual port if port 0 was requested.
-func (s *Server) Addr() netip.AddrPort { return s.addr }
+func (s *Server) Addr() netip.AddrPort { return s.listener.Addr().(*net.TCPAddr).AddrPort() }
 
 // Serve handles requests in the background until Shutdown.
 func (s *Server) Serve() {
@@ -145,26 +136,26 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-func (e *Endpoints) handler(open *connections) http.Handler {
+func (src *Sources) handler(open *connections) http.Handler {
 	var refused sync.Once
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", e.limitScrapes(promhttp.HandlerFor(e.Metrics, promhttp.HandlerOpts{
-		ErrorLog:            scrapeErrors{e.Log},
+	mux.Handle("GET /metrics", src.limitScrapes(promhttp.HandlerFor(src.Metrics, promhttp.HandlerOpts{
+		ErrorLog:            scrapeErrors{src.Log},
 		ErrorHandling:       promhttp.ContinueOnError,
 		EnableOpenMetrics:   true,
 		OfferedCompressions: []promhttp.Compression{promhttp.Identity, promhttp.Gzip},
 	})))
-	if e.World != nil {
-		mux.HandleFunc("GET /metrics/zones", e.allZones)
+	if src.World != nil {
+		mux.HandleFunc("GET /metrics/zones", src.allZones)
 	}
-	mux.HandleFunc("GET /healthz", e.healthz)
-	mux.HandleFunc("GET /readyz", e.readyz)
-	mux.HandleFunc("GET /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, e.Route(), nil) })
-	if e.Page != nil {
+	mux.HandleFunc("GET /healthz", src.healthz)
+	mux.HandleFunc("GET /readyz", src.readyz)
+	mux.HandleFunc("GET /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, src.Route(), nil) })
+	if src.Page != nil {
 		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
-			if host := hostOf(r.Host); !e.hostAllowed(host) {
+			if host := hostOf(r.Host); !src.hostAllowed(host) {
 				refused.Do(func() {
-					e.Log.Warn("HTTP request refused: hostname not allowed (logged only once)",
+					src.Log.Warn("HTTP request refused: hostname not allowed (logged only once)",
 						"event", "http-host-refused", "host", host, "peer", r.RemoteAddr,
 						"remedy", "if the name belongs to this server, add it to \"http-hosts\" in geodns.yaml")
 				})
@@ -174,7 +165,7 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 				return
 			}
 			if open.admitToPage(r.Context().Value(connKey{}).(net.Conn)) {
-				e.Page.ServeHTTP(w, r)
+				src.Page.ServeHTTP(w, r)
 			}
 		})
 	}
@@ -192,14 +183,14 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 }
 
 // limitScrapes enforces maxScrapes. The limit in promhttp does not report when it is reached.
-func (e *Endpoints) limitScrapes(scrape http.Handler) http.HandlerFunc {
+func (src *Sources) limitScrapes(scrape http.Handler) http.HandlerFunc {
 	var running atomic.Int32
 	return func(w http.ResponseWriter, r *http.Request) {
 		release := sync.OnceFunc(func() { running.Add(-1) })
 		defer release()
 		if running.Add(1) > maxScrapes {
 			release()
-			e.Reached.Add(limit.Scrapes)
+			src.Reached.Add(limit.Scrapes)
 			http.Error(w, "too many concurrent scrapes; try again later", http.StatusServiceUnavailable)
 			return
 		}
@@ -228,51 +219,51 @@ func hostOf(host string) string {
 
 // hostAllowed reports whether a hostname is allowed. This prevents DNS rebinding: a web page can
 // point its own name at this server, but cannot forge the Host header.
-func (e *Endpoints) hostAllowed(host string) bool {
+func (src *Sources) hostAllowed(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {
 		return true
 	}
-	return e.Hosts != nil && slices.ContainsFunc(e.Hosts(), func(name string) bool { return strings.EqualFold(name, host) })
+	return src.Hosts != nil && slices.ContainsFunc(src.Hosts(), func(name string) bool { return strings.EqualFold(name, host) })
 }
 
 // distrust returns what to do so that a request may see the contents of zones, or "" if it may.
-func (e *Endpoints) distrust(r *http.Request) (remedy string) {
-	if e.Trusted != nil && !e.Trusted(r) {
+func (src *Sources) distrust(r *http.Request) (remedy string) {
+	if src.Trusted != nil && !src.Trusted(r) {
 		return `add this client to "page-allow"`
 	}
-	if !e.hostAllowed(hostOf(r.Host)) {
+	if !src.hostAllowed(hostOf(r.Host)) {
 		return `add this hostname to "http-hosts"`
 	}
 	return ""
 }
 
 // allZones serves the query counts of all zones. It reveals every zone's name, so it is not public.
-func (e *Endpoints) allZones(w http.ResponseWriter, r *http.Request) {
-	if remedy := e.distrust(r); remedy != "" {
+func (src *Sources) allZones(w http.ResponseWriter, r *http.Request) {
+	if remedy := src.distrust(r); remedy != "" {
 		http.Error(w, "not allowed to list all zones; "+remedy+" in geodns.yaml", http.StatusForbidden)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	writeAllZones(w, e.World.Load().Zones)
+	metrics.WriteAllZones(w, src.World.Load().Zones)
 }
 
 // healthz responds with 200 unless the process needs a restart.
-func (e *Endpoints) healthz(w http.ResponseWriter, r *http.Request) {
+func (src *Sources) healthz(w http.ResponseWriter, r *http.Request) {
 	var reasons []string
-	if err := e.Health(); err != nil {
+	if err := src.Health(); err != nil {
 		reasons = []string{err.Error()}
 	}
 	writeHealth(w, r, reasons, nil)
 }
 
 // readyz responds with 200, or with 503 and one reason per line if the server is degraded.
-func (e *Endpoints) readyz(w http.ResponseWriter, r *http.Request) {
+func (src *Sources) readyz(w http.ResponseWriter, r *http.Request) {
 	var notes []string
-	if e.Notes != nil {
-		notes = e.Notes()
+	if src.Notes != nil {
+		notes = src.Notes()
 	}
-	reasons := e.Ready()
-	if remedy := e.distrust(r); remedy != "" {
+	reasons := src.Ready()
+	if remedy := src.distrust(r); remedy != "" {
 		notes = nil
 		if len(reasons) > 0 {
 			reasons = []string{"degraded; for the reasons, run geodns status or " + remedy}
@@ -354,13 +345,13 @@ func (o *connections) admitToPage(c net.Conn) bool {
 	defer o.mu.Unlock()
 	delete(o.since, c)
 	delete(o.fresh, c)
-	client, held := clientOf(c), 0
+	client, count := clientOf(c), 0
 	for _, other := range o.page {
 		if other == client && !peerOf(c).IsLoopback() { // a local proxy stands for many clients
-			held++
+			count++
 		}
 	}
-	if o.closing || len(o.page) >= maxPageRequests || held >= maxPagePerClient {
+	if o.closing || len(o.page) >= maxPageRequests || count >= maxPagePerClient {
 		o.reached.Add(limit.PageRequests)
 		_ = c.Close()
 		return false
@@ -422,12 +413,12 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 
 // ofBusiestClient returns a connection of the client that has the most, or c if that is its own.
 func (o *connections) ofBusiestClient(c net.Conn) net.Conn {
-	held := map[netip.Prefix]int{}
+	count := map[netip.Prefix]int{}
 	for other := range o.since {
-		held[clientOf(other)]++
+		count[clientOf(other)]++
 	}
 	for other := range o.since {
-		if held[clientOf(other)] > held[clientOf(c)] {
+		if count[clientOf(other)] > count[clientOf(c)] {
 			c = other
 		}
 	}

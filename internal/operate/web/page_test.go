@@ -1,4 +1,4 @@
-package metrics
+package web
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 
 // Page requests that never end neither lock out monitoring nor hold up shutdown.
 func TestPageHasItsOwnLimit(t *testing.T) {
-	s := start(t, Endpoints{Reached: limittest.Expect(t, limit.PageRequests), Page: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := start(t, Sources{Reached: limittest.Expect(t, limit.PageRequests), Page: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	})})
@@ -49,7 +49,7 @@ func TestPageHasItsOwnLimit(t *testing.T) {
 
 // Regression test: requests that announced a body and never sent it locked out monitoring.
 func TestMissingBodiesHoldNoSlots(t *testing.T) {
-	s := start(t, Endpoints{})
+	s := start(t, Sources{})
 	for range 2 * maxConnections {
 		c, err := net.Dial("tcp", s.Addr().String())
 		if err != nil {
@@ -67,7 +67,7 @@ func TestMissingBodiesHoldNoSlots(t *testing.T) {
 // Regression test: net/http handles these requests itself, and waits for their bodies.
 func TestUnhandledRequestsAreEvicted(t *testing.T) {
 	for _, request := range []string{"OPTIONS * HTTP/1.1", "GET /healthz HTTP/1.1\r\nExpect: x"} {
-		s := start(t, Endpoints{})
+		s := start(t, Sources{})
 		for range 2 * maxConnections {
 			c, err := net.Dial("tcp", s.Addr().String())
 			if err != nil {
@@ -93,7 +93,7 @@ func (c *peerConn) Close() error         { return nil }
 
 // Regression: one client could take all of the page's connections.
 func TestPageLimitPerClient(t *testing.T) {
-	open := start(t, Endpoints{}).open
+	open := start(t, Sources{}).open
 	for _, ip := range []string{"192.0.2.1", "192.0.2.2", "2001:db8::#"} {
 		admitted := 0
 		for i := range maxPageRequests {
@@ -108,7 +108,7 @@ func TestPageLimitPerClient(t *testing.T) {
 }
 
 func TestScrapeLimit(t *testing.T) {
-	e := Endpoints{Reached: limittest.Expect(t, limit.Scrapes)}
+	e := Sources{Reached: limittest.Expect(t, limit.Scrapes)}
 	var scrape http.HandlerFunc
 	served := 0
 	scrape = e.limitScrapes(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

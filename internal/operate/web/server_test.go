@@ -1,6 +1,7 @@
-package metrics
+package web
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -19,14 +20,16 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/limit/limittest"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/world"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func start(t testing.TB, e Endpoints) *Server {
+func start(t testing.TB, e Sources) *Server {
 	t.Helper()
 	if e.Metrics == nil {
-		e.Metrics = registryOf(func(s sink) { s.gauge(zonesDesc, 2) })
+		e.Metrics = twoZones()
 	}
 	if e.Health == nil {
 		e.Health = func() error { return nil }
@@ -78,7 +81,7 @@ func get(t testing.TB, s *Server, path string, header ...string) (int, string, h
 func TestHealth(t *testing.T) {
 	var notes []string
 	var sick atomic.Bool
-	s := start(t, Endpoints{
+	s := start(t, Sources{
 		Health: func() error {
 			if sick.Load() {
 				return errors.New("a worker\nended")
@@ -136,8 +139,8 @@ func TestHealth(t *testing.T) {
 }
 
 func TestAddressTaken(t *testing.T) {
-	s := start(t, Endpoints{})
-	_, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
+	s := start(t, Sources{})
+	_, err := Listen(s.Addr(), Sources{Log: slog.New(slog.DiscardHandler)}, nil)
 	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), s.Addr().String()) {
 		t.Errorf("error %v", err)
 	}
@@ -145,14 +148,14 @@ func TestAddressTaken(t *testing.T) {
 
 // A server that never served can be shut down.
 func TestShutdownUnserved(t *testing.T) {
-	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
+	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Sources{Log: slog.New(slog.DiscardHandler)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Error(err)
 	}
-	again, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
+	again, err := Listen(s.Addr(), Sources{Log: slog.New(slog.DiscardHandler)}, nil)
 	if err != nil {
 		t.Fatalf("the port is not free again: %v", err)
 	}
@@ -173,7 +176,7 @@ func TestSilentConnections(t *testing.T) {
 		}
 	}
 	var s *Server
-	s = start(t, Endpoints{Reached: limittest.Expect(t, limit.HTTPConnections), Health: func() error { flood(s); return nil }})
+	s = start(t, Sources{Reached: limittest.Expect(t, limit.HTTPConnections), Health: func() error { flood(s); return nil }})
 	flood(s)
 	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
@@ -191,7 +194,7 @@ func TestSilentConnections(t *testing.T) {
 func TestUnreadResponses(t *testing.T) {
 	big := prometheus.NewRegistry() // more than the sockets buffer
 	big.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "big", Help: strings.Repeat("x", 8<<20)}))
-	s := start(t, Endpoints{Metrics: big, Health: func() error { return nil }})
+	s := start(t, Sources{Metrics: big, Health: func() error { return nil }})
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}
 	for range maxConnections {
 		c, err := d.Dial("tcp", s.Addr().String())
@@ -207,5 +210,51 @@ func TestUnreadResponses(t *testing.T) {
 	}
 	if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {
 		t.Errorf("status %d", status)
+	}
+}
+
+func twoZones() *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "geodns_zones"}, func() float64 { return 2 }))
+	return r
+}
+
+func TestFormats(t *testing.T) {
+	s := start(t, Sources{})
+	if status, body, header := get(t, s, "/metrics"); status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain") || !strings.Contains(body, "\ngeodns_zones 2\n") {
+		t.Fatalf("status %d, %v", status, header)
+	}
+	_, body, header := get(t, s, "/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
+	if !strings.HasPrefix(header.Get("Content-Type"), "application/openmetrics-text") || !strings.HasSuffix(body, "# EOF\n") {
+		t.Errorf("OpenMetrics: %v, %d octets", header, len(body))
+	}
+	_, body, header = get(t, s, "/metrics", "Accept-Encoding", "gzip")
+	if header.Get("Content-Encoding") != "gzip" || !strings.HasPrefix(body, "\x1f\x8b") {
+		t.Errorf("gzip: %v", header)
+	}
+}
+
+// An invalid metric, here a duplicate, is logged and does not affect the others.
+func TestInvalidMetric(t *testing.T) {
+	var log bytes.Buffer
+	s := start(t, Sources{Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: prometheus.Gatherers{twoZones(), twoZones()}})
+	if status, body, _ := get(t, s, "/metrics"); status != 200 || !strings.Contains(body, "\ngeodns_zones 2\n") {
+		t.Errorf("status %d:\n%s", status, body)
+	}
+	if !strings.Contains(log.String(), "scrape incomplete") {
+		t.Errorf("logged: %s", &log)
+	}
+}
+
+func TestAllZones(t *testing.T) {
+	live, z := world.NewCurrent(), world.Unavailable([]byte(zonefile.Apex("a.example.")))
+	z.CountAfter(nil)
+	live.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{z}})})
+	s := start(t, Sources{World: live, Trusted: func(r *http.Request) bool { return r.UserAgent() != "stranger" }})
+	if _, body, _ := get(t, s, "/metrics/zones"); !strings.Contains(body, `geodns_zone_queries_total{zone="a.example."} 0`) {
+		t.Errorf("/metrics/zones lacks a.example.:\n%s", body)
+	}
+	if status, body, _ := get(t, s, "/metrics/zones", "User-Agent", "stranger"); status != http.StatusForbidden || !strings.Contains(body, "page-allow") {
+		t.Errorf("a client outside page-allow gets %d, want 403 with a remedy: %.200s", status, body)
 	}
 }
