@@ -19,23 +19,20 @@ func aliasesText(w *printer, a *control.Aliases, now time.Time) {
 		return
 	}
 	w.printf("\n")
-	w.columns(func() {
-		w.printf("ALIAS TARGET\tSTATE\tLOOKED UP\tADDRESSES\tLAST ERROR\n")
-		for _, t := range a.Targets {
-			age, state := "-", t.State
-			if !t.Confirmed.IsZero() {
-				age = plain.Age(now.Sub(t.Confirmed)) + " ago"
-			}
-			if t.Held {
-				state += ", changes held back"
-			}
-			addresses := strings.Join(firstOf(t.Addresses, maxAliasAddresses), " ")
-			if len(t.Addresses) > maxAliasAddresses {
-				addresses += fmt.Sprintf(" and %d more", len(t.Addresses)-maxAliasAddresses)
-			}
-			w.printf("%s\t%s\t%s\t%s\t%s\n", t.Target, state, age,
-				cmp.Or(addresses, "none"), cmp.Or(t.Error, "-"))
+	grid(w, "ALIAS TARGET\tSTATE\tLOOKED UP\tADDRESSES\tLAST ERROR", a.Targets, func(t *control.AliasTarget) {
+		age, state := "-", t.State
+		if !t.Confirmed.IsZero() {
+			age = plain.Age(now.Sub(t.Confirmed)) + " ago"
 		}
+		if t.Held {
+			state += ", changes held back"
+		}
+		addresses := strings.Join(firstOf(t.Addresses, maxAliasAddresses), " ")
+		if len(t.Addresses) > maxAliasAddresses {
+			addresses += fmt.Sprintf(" and %d more", len(t.Addresses)-maxAliasAddresses)
+		}
+		w.printf("%s\t%s\t%s\t%s\t%s\n", t.Target, state, age,
+			cmp.Or(addresses, "none"), cmp.Or(t.Error, "-"))
 	})
 	w.more(a.All-len(a.Targets), "ALIAS targets")
 }

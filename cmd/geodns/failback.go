@@ -49,9 +49,7 @@ as writable.`,
 
 // failbackText prints the changes to the answers, then the action taken.
 func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
-	changed := false
 	for _, x := range res.Failovers {
-		changed = changed || !x.Same
 		for _, t := range x.Answers {
 			w.printf("%s %s: %s -> %s\n", x.After.Name, t.Type,
 				activeTargetText(&x.Before, &t.Before), activeTargetText(&x.After, &t.After))
@@ -72,6 +70,7 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	for i := range res.Failovers {
 		w.printf("%s\n", doneText(&res.Failovers[i], res.DryRun))
 	}
+	changed := slices.ContainsFunc(res.Failovers, func(x control.Failback) bool { return !x.Same })
 	if changed && !res.DryRun && res.Unstored != "" {
 		notef(stderr, "warning: this change will be lost on restart: %s\n", res.Unstored)
 	}

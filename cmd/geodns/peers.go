@@ -55,20 +55,17 @@ func peersText(w *printer, p *control.Peers, now time.Time) {
 		w.printf("no secondaries are configured in transfer.notify\n")
 		return
 	}
-	w.columns(func() {
-		w.printf("SECONDARY\tZONES\tIN SYNC\tBEHIND\tLAG\tLAST TOOK\tP50\tP99\tSTATE\n")
-		for _, one := range p.Peers {
-			lag, took, p50, p99 := "-", "-", "-", "-"
-			if one.LagSeconds > 0 {
-				lag = secondsText(one.LagSeconds)
-			}
-			if c := &one.Convergence; !c.At.IsZero() {
-				took = fmt.Sprintf("%s, %s ago", secondsText(c.Seconds), plain.Age(now.Sub(c.At)))
-				p50, p99 = secondsText(c.P50), secondsText(c.P99)
-			}
-			w.printf("%s\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\n", one.Label(), one.Zones, one.InSync, one.Behind,
-				lag, took, p50, p99, peerText(w, &one, now))
+	grid(w, "SECONDARY\tZONES\tIN SYNC\tBEHIND\tLAG\tLAST TOOK\tP50\tP99\tSTATE", p.Peers, func(one *control.Peer) {
+		lag, took, p50, p99 := "-", "-", "-", "-"
+		if one.LagSeconds > 0 {
+			lag = secondsText(one.LagSeconds)
 		}
+		if c := &one.Convergence; !c.At.IsZero() {
+			took = fmt.Sprintf("%s, %s ago", secondsText(c.Seconds), plain.Age(now.Sub(c.At)))
+			p50, p99 = secondsText(c.P50), secondsText(c.P99)
+		}
+		w.printf("%s\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\n", one.Label(), one.Zones, one.InSync, one.Behind,
+			lag, took, p50, p99, peerText(w, one, now))
 	})
 	for i := range p.Peers {
 		peerList(w, &p.Peers[i], now)

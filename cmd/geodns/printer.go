@@ -118,18 +118,24 @@ func (p *printer) columns(print func()) {
 	p.w = out
 }
 
-// table prints aligned rows, then the number of rows omitted.
+// table prints an empty line, a grid and the number of rows omitted, or nothing if there are no rows.
 func table[T any](p *printer, head string, rows []T, left int, what string, row func(*T)) {
 	if len(rows) == 0 {
 		return
 	}
+	p.printf("\n")
+	grid(p, head, rows, row)
+	p.more(left, what+"; --all lists them")
+}
+
+// grid prints a head and aligned rows.
+func grid[T any](p *printer, head string, rows []T, row func(*T)) {
 	p.columns(func() {
-		p.printf("\n%s\n", styled(head))
+		p.printf("%s\n", styled(head))
 		for i := range rows {
 			row(&rows[i])
 		}
 	})
-	p.more(left, what+"; --all lists them")
 }
 
 // more prints the number of omitted entries, if any.

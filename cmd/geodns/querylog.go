@@ -188,9 +188,8 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 		}
 	}
 	piped := len(files) == 1 && files[0] == "-"
-	found, lines, live := false, json.NewEncoder(out), isTerminal(cmd.OutOrStdout()) || piped && x.follow
-	lines.SetEscapeHTML(false)
-	several, firstServer := len(files) > 1, ""
+	found, live := false, isTerminal(cmd.OutOrStdout()) || piped && x.follow
+	write := x.recordWriter(out, len(files) > 1)
 	s.Found = func(e *querylog.Entry) error {
 		found = true
 		if tally != nil {
@@ -205,18 +204,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 			progress.hide()
 			defer out.Flush()
 		}
-		if x.output == "json" {
-			return lines.Encode(r)
-		}
-		line := r.String()
-		if r.Server != "" {
-			firstServer = cmp.Or(firstServer, r.Server)
-			if several = several || r.Server != firstServer; several {
-				line += " on " + r.Server
-			}
-		}
-		_, err := fmt.Fprintln(out, line)
-		return err
+		return write(r)
 	}
 	if piped {
 		err = s.Stream(cmd.InOrStdin(), "standard input")
@@ -231,6 +219,26 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 		x.explainEmpty(cmd.ErrOrStderr())
 	}
 	return cmp.Or(err, out.Flush())
+}
+
+// recordWriter returns a function that prints an entry. Text names the server once there are several logs or servers.
+func (x *logCommand) recordWriter(out io.Writer, several bool) func(querylog.Record) error {
+	lines, firstServer := json.NewEncoder(out), ""
+	lines.SetEscapeHTML(false)
+	return func(r querylog.Record) error {
+		if x.output == "json" {
+			return lines.Encode(r)
+		}
+		line := r.String()
+		if r.Server != "" {
+			firstServer = cmp.Or(firstServer, r.Server)
+			if several = several || r.Server != firstServer; several {
+				line += " on " + r.Server
+			}
+		}
+		_, err := fmt.Fprintln(out, line)
+		return err
+	}
 }
 
 func (x *logCommand) explainEmpty(w io.Writer) {

@@ -42,15 +42,12 @@ func newZoneStatus() *cobra.Command {
 // zonesText prints a table of zones, followed by any problems. If detail is set, it also prints
 // each zone's transfer and NOTIFY status.
 func zonesText(w *printer, zones []control.Zone, detail bool, now time.Time) {
-	w.columns(func() {
-		w.printf("ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE\n") // colour codes are safe only in the last column
-		for _, z := range zones {
-			code := green
-			if z.State != control.StateServing {
-				code = red
-			}
-			w.printf("%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(z.Name, "-"), z.Serial, z.Records, zoneRead(&z), zoneSource(&z), w.paint(code, z.State))
+	grid(w, "ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE", zones, func(z *control.Zone) {
+		code := green
+		if z.State != control.StateServing {
+			code = red
 		}
+		w.printf("%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(z.Name, "-"), z.Serial, z.Records, zoneRead(z), zoneSource(z), w.paint(code, z.State))
 	})
 	for _, z := range zones {
 		if z.Broken() || z.State == control.StateUnavailable {

@@ -102,23 +102,20 @@ func historyText(w *printer, h *control.History) {
 		w.printf("no stored history for %s; the current serial is %d\n", h.Zone, h.Serial)
 		return
 	}
-	w.columns(func() {
-		w.printf("SERIAL\tMADE\tORIGIN\tBY\t+\t-\tNOTE\n")
-		for _, v := range h.Versions {
-			by, added, deleted, note := cmp.Or(v.By, "-"), "", "", v.Note
-			if !v.Initial {
-				added, deleted = strconv.Itoa(v.Added), strconv.Itoa(v.Deleted)
-			}
-			add := func(applies bool, text string) {
-				if applies {
-					note = strings.TrimPrefix(note+"; "+text, "; ")
-				}
-			}
-			add(v.Initial, "history begins here")
-			add(v.DiffOmitted, "changes not stored")
-			add(!v.Reachable, "cannot be restored")
-			w.printf("%d\t%s\t%s\t%s\t%s\t%s\t%s\n", v.Serial, v.At.UTC().Format(time.RFC3339), originOf(&v), by, added, deleted, note)
+	grid(w, "SERIAL\tMADE\tORIGIN\tBY\t+\t-\tNOTE", h.Versions, func(v *control.Version) {
+		by, added, deleted, note := cmp.Or(v.By, "-"), "", "", v.Note
+		if !v.Initial {
+			added, deleted = strconv.Itoa(v.Added), strconv.Itoa(v.Deleted)
 		}
+		add := func(applies bool, text string) {
+			if applies {
+				note = strings.TrimPrefix(note+"; "+text, "; ")
+			}
+		}
+		add(v.Initial, "history begins here")
+		add(v.DiffOmitted, "changes not stored")
+		add(!v.Reachable, "cannot be restored")
+		w.printf("%d\t%s\t%s\t%s\t%s\t%s\t%s\n", v.Serial, v.At.UTC().Format(time.RFC3339), originOf(v), by, added, deleted, note)
 	})
 	if h.More {
 		w.printf("older versions exist: use -n to show more\n")

@@ -69,13 +69,8 @@ func apiSection(a *API) field {
 	return section("api",
 		listen("api.listen", &a.Listen, `["192.0.2.53:8443"]`),
 		field{name: "tokens", value: &a.Tokens, shape: tokens, read: func(r *reader, key string, n ast.Node) {
-			m, ok := n.(*ast.MappingNode)
-			if !ok {
-				r.fail(key, n, "must be a mapping such as {deploy: {sha256: .., drain: [fra1]}}, not %s", kindOf(n))
-				return
-			}
 			names := firstSeen{}
-			for _, kv := range m.Values {
+			for _, kv := range r.pairs(key, n, "must be a mapping such as {deploy: {sha256: .., drain: [fra1]}}, not "+kindOf(n)) {
 				t := Token{Name: kv.Key.GetToken().Value}
 				if err := CheckTokenName(t.Name); err != nil {
 					r.fail(key, kv.Key, "%v", err)

@@ -111,14 +111,9 @@ type checkEntry struct {
 func checks(name string, dst *[]Check) field {
 	form := byName(aMapping(checkFields(&checkEntry{})))
 	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		m, ok := n.(*ast.MappingNode)
-		if !ok {
-			// Do not show the value: it may be a secret.
-			r.fail(key, n, "must be a mapping from names to entries such as %s", checkExample)
-			return
-		}
 		seen := firstSeen{}
-		for _, kv := range m.Values {
+		// Do not show the value: it may be a secret.
+		for _, kv := range r.pairs(key, n, "must be a mapping from names to entries such as "+checkExample) {
 			name, ok := kv.Key.(*ast.StringNode)
 			if !ok || !isCheckName(name.Value) {
 				r.fail(key, kv.Key, "entry names must be 1 to %d letters, digits, hyphens, underscores or dots; quote numeric names",
@@ -157,18 +152,9 @@ func checkPrefix(key, name string) string {
 // checkEntry reads one entry and reports whether it is usable. Referenced files are checked later.
 func (r *reader) checkEntry(e *checkEntry, n ast.Node) bool {
 	before := len(r.errs)
-	m, ok := n.(*ast.MappingNode)
-	if !ok {
-		r.fail(e.prefix, n, "must be a mapping such as %s", checkExample)
-		return false
-	}
-	fields := checkFields(e)
 	r.places[e.prefix] = placeOf(n)
-	if !r.rejectUnknownKeys(e.prefix, m, fields) {
-		return false
-	}
-	r.mapping(e.prefix, m, fields)
-	return len(r.errs) == before && r.validateCheck(e, m)
+	r.secretMapping(e.prefix, n, checkFields(e), checkExample)
+	return len(r.errs) == before && r.validateCheck(e, n.(*ast.MappingNode))
 }
 
 func checkFields(e *checkEntry) []field {
@@ -191,16 +177,20 @@ func checkFields(e *checkEntry) []field {
 	}
 }
 
-// rejectUnknownKeys rejects unknown keys without showing them, because a missing colon turns a password
-// into a key.
-func (r *reader) rejectUnknownKeys(prefix string, m *ast.MappingNode, fields []field) bool {
+// secretMapping is like mapping, but shows no unknown key, because a missing colon turns a password into a key.
+func (r *reader) secretMapping(prefix string, n ast.Node, fields []field, example string) {
+	m, ok := n.(*ast.MappingNode)
+	if !ok {
+		r.fail(prefix, n, "must be a mapping such as %s", example)
+		return
+	}
 	for _, kv := range m.Values {
 		if s, ok := kv.Key.(*ast.StringNode); !ok || find(fields, s.Value) == nil {
 			r.fail(prefix, kv.Key, "unknown key (not shown, it may be a secret); valid keys: %s", namesOf(fields))
-			return false
+			return
 		}
 	}
-	return true
+	r.mapping(prefix, m, fields)
 }
 
 // validateCheck reports missing and conflicting keys in an entry.
@@ -283,12 +273,7 @@ func command(name string, dst *[]string) field {
 
 func environment(name string, dst *[]Variable) field {
 	return field{name: name, value: dst, shape: byName(aString()), read: func(r *reader, key string, n ast.Node) {
-		m, ok := n.(*ast.MappingNode)
-		if !ok {
-			r.fail(key, n, "must be a mapping such as {LANG: C}")
-			return
-		}
-		for _, kv := range m.Values {
+		for _, kv := range r.pairs(key, n, "must be a mapping such as {LANG: C}") {
 			name, ok := kv.Key.(*ast.StringNode)
 			s, isText := kv.Value.(*ast.StringNode)
 			switch {

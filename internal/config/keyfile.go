@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -120,6 +121,7 @@ type keyFile struct {
 	rest         string
 	line, column int // position of the next unread byte
 	tokenAt      place
+	err          error // the first error, which also ends the input
 }
 
 // parseKeyFile parses all statements. Errors begin with line and column and never quote the input,
@@ -127,134 +129,95 @@ type keyFile struct {
 func parseKeyFile(text string) ([]fileKey, error) {
 	p := &keyFile{rest: text, line: 1, column: 1}
 	var all []fileKey
-	for {
-		word, err := p.next()
-		switch {
-		case err != nil:
-			return nil, err
-		case word == "":
-			return all, nil
-		case word != "key":
-			return nil, p.fail(`expected a statement such as key "xfer." { algorithm hmac-sha256; secret ".."; };`)
+	for word := p.next(); word != ""; word = p.next() {
+		if word != "key" {
+			p.fail(`expected a statement such as key "xfer." { algorithm hmac-sha256; secret ".."; };`)
 		}
-		k, err := p.statement()
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, k)
+		all = append(all, p.statement())
 	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return all, nil
 }
 
-func (p *keyFile) fail(message string) error {
-	return fmt.Errorf("%d:%d: %s", p.tokenAt.line, p.tokenAt.column, message)
+func (p *keyFile) fail(message string) {
+	p.rest, p.err = "", cmp.Or(p.err, fmt.Errorf("%d:%d: %s", p.tokenAt.line, p.tokenAt.column, message))
 }
 
 // statement parses the rest of a statement after the "key" keyword.
-func (p *keyFile) statement() (k fileKey, err error) {
-	if k.name, err = p.value("the key's name"); err != nil {
-		return k, err
-	}
-	if err := p.expect("{"); err != nil {
-		return k, err
-	}
-	for {
-		word, err := p.next()
-		if err != nil {
-			return k, err
-		}
-		dst := &k.algorithm
-		switch word {
-		case "}":
-			if k.algorithm == "" || k.secret == "" {
-				return k, p.fail("the key statement needs both an algorithm and a secret")
-			}
-			return k, p.expect(";")
-		case "algorithm":
-		case "secret":
-			dst = &k.secret
+func (p *keyFile) statement() fileKey {
+	k := fileKey{name: p.value("the key's name")}
+	p.expect("{")
+	settings := map[string]*string{"algorithm": &k.algorithm, "secret": &k.secret}
+	for word := p.next(); word != "}" && p.err == nil; word = p.next() {
+		switch dst := settings[word]; {
+		case dst == nil:
+			p.fail(`expected "algorithm", "secret" or "}"`)
+		case *dst != "":
+			p.fail(word + " is specified twice")
 		default:
-			return k, p.fail(`expected "algorithm", "secret" or "}"`)
-		}
-		if *dst != "" {
-			return k, p.fail(word + " is specified twice")
-		}
-		if *dst, err = p.value("a value"); err != nil {
-			return k, err
-		}
-		if err := p.expect(";"); err != nil {
-			return k, err
+			*dst = p.value("a value")
+			p.expect(";")
 		}
 		k.algorithm = strings.TrimSuffix(strings.ToLower(k.algorithm), ".")
-		if k.algorithm == "hmac-md5.sig-alg.reg.int" {
-			k.algorithm = md5Algorithm
-		}
 	}
+	if k.algorithm == "hmac-md5.sig-alg.reg.int" {
+		k.algorithm = md5Algorithm
+	}
+	if k.algorithm == "" || k.secret == "" {
+		p.fail("the key statement needs both an algorithm and a secret")
+	}
+	p.expect(";")
+	return k
 }
 
 // value reads a word or a quoted string.
-func (p *keyFile) value(what string) (string, error) {
-	word, err := p.next()
-	if err == nil && (word == "" || strings.ContainsAny(word[:1], "{};")) {
-		err = p.fail("expected " + what)
+func (p *keyFile) value(what string) string {
+	word := p.next()
+	if word == "" || strings.ContainsAny(word[:1], "{};") {
+		p.fail("expected " + what)
 	}
-	return strings.Trim(word, `"`), err
+	return strings.Trim(word, `"`)
 }
 
-func (p *keyFile) expect(mark string) error {
-	word, err := p.next()
-	if err == nil && word != mark {
-		err = p.fail("expected " + mark)
+func (p *keyFile) expect(mark string) {
+	if p.next() != mark {
+		p.fail("expected " + mark)
 	}
-	return err
 }
 
-// next returns the next word, punctuation mark or string (with its quotes), or "" at the end.
-func (p *keyFile) next() (string, error) {
-	if err := p.skip(); err != nil {
-		return "", err
-	}
-	p.tokenAt = place{p.line, p.column}
-	if p.rest == "" {
-		return "", nil
-	}
-	n := 1
-	switch p.rest[0] {
-	case '{', '}', ';':
-	case '"':
-		end := strings.IndexAny(p.rest[1:], "\"\n")
-		if end < 0 || p.rest[1+end] == '\n' {
-			return "", p.fail("the closing quote is missing")
-		}
-		n = end + 2
-	default:
-		if n = strings.IndexAny(p.rest, " \t\r\n{};\"#"); n < 0 {
-			n = len(p.rest)
-		}
-	}
-	return p.take(n), nil
-}
-
-// skip skips whitespace and comments in the #, // and /* */ styles.
-func (p *keyFile) skip() error {
-	for p.rest != "" {
+// next returns the next word, punctuation mark or string (with its quotes), or "" at the end. It skips
+// whitespace, and comments in the #, // and /* */ styles.
+func (p *keyFile) next() string {
+	for {
 		p.tokenAt = place{p.line, p.column}
 		switch {
+		case p.rest == "":
+			return ""
 		case strings.ContainsAny(p.rest[:1], " \t\r\n"):
 			p.take(1)
 		case p.rest[0] == '#' || strings.HasPrefix(p.rest, "//"):
 			comment, _, _ := strings.Cut(p.rest, "\n")
 			p.take(len(comment))
 		case strings.HasPrefix(p.rest, "/*"):
-			end := strings.Index(p.rest[2:], "*/")
-			if end < 0 {
-				return p.fail("unterminated comment")
+			if end := strings.Index(p.rest[2:], "*/"); end >= 0 {
+				p.take(end + 4)
+			} else {
+				p.fail("unterminated comment")
 			}
-			p.take(end + 4)
+		case p.rest[0] == '"':
+			if end := strings.IndexAny(p.rest[1:], "\"\n"); end >= 0 && p.rest[1+end] == '"' {
+				return p.take(end + 2)
+			}
+			p.fail("the closing quote is missing")
 		default:
-			return nil
+			if end := strings.IndexAny(p.rest, " \t\r\n{};\"#"); end >= 0 {
+				return p.take(max(end, 1)) // a punctuation mark stands alone
+			}
+			return p.take(len(p.rest))
 		}
 	}
-	return nil
 }
 
 // take consumes and returns the next n bytes.

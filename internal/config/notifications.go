@@ -49,12 +49,8 @@ func receiverFields(to *Receiver) []field {
 }
 
 func readReceiver(r *reader, key string, n ast.Node) (to Receiver, ok bool) {
-	before, fields := len(r.errs), receiverFields(&to)
-	if m, ok := n.(*ast.MappingNode); !ok {
-		r.fail(key, n, "must be a mapping such as %s", receiverExample)
-	} else if r.rejectUnknownKeys(key, m, fields) {
-		r.mapping(key, m, fields)
-	}
+	before := len(r.errs)
+	r.secretMapping(key, n, receiverFields(&to), receiverExample)
 	switch {
 	case len(r.errs) > before:
 	case !isCheckName(to.Name):

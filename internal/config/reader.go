@@ -255,3 +255,12 @@ func (r *reader) each(key string, n ast.Node, example string, read func(key stri
 		read(item(key, i), n)
 	}
 }
+
+// pairs returns the entries of a mapping. For any other value, it reports the message.
+func (r *reader) pairs(key string, n ast.Node, message string) []*ast.MappingValueNode {
+	if m, ok := n.(*ast.MappingNode); ok {
+		return m.Values
+	}
+	r.fail(key, n, "%s", message)
+	return nil
+}

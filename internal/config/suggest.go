@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,10 +19,7 @@ func suggest(prefix, name string, fields []field) string {
 			best, least = f.name, d
 		}
 	}
-	if best != "" {
-		return fmt.Sprintf("did you mean %s?", best)
-	}
-	if key := findKeyPath("", name, schema(Default())); key != "" {
+	if key := cmp.Or(best, findKeyPath("", name, schema(Default()))); key != "" {
 		return fmt.Sprintf("did you mean %s?", key)
 	}
 	if prefix == "" {

@@ -99,13 +99,8 @@ func (c *Config) AcceptsUpdates(name string) bool { return len(c.SettingsOf(name
 func zones(name string, dst *[]Zone) field {
 	form := byName(aMapping(zoneFields(nil, &Zone{})).or("null"))
 	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		m, ok := n.(*ast.MappingNode)
-		if !ok {
-			r.fail(key, n, "must be a mapping such as {example.org: {serial: strict}}, not %s", kindOf(n))
-			return
-		}
 		seen, entries := firstSeen{}, map[string]*ast.MappingValueNode{}
-		for _, kv := range m.Values {
+		for _, kv := range r.pairs(key, n, "must be a mapping such as {example.org: {serial: strict}}, not "+kindOf(n)) {
 			word, ok := kv.Key.(*ast.StringNode)
 			if !ok {
 				r.fail(key, kv.Key, "a zone name must be a string, not %s; put it in quotes", kindOf(kv.Key))
@@ -166,10 +161,7 @@ func wildcardAbove(name string) string {
 func (r *reader) checkUniqueFiles(key string, zones []Zone) {
 	seen := map[string]string{}
 	for _, z := range zones {
-		if z.File == "" {
-			continue
-		}
-		if other := seen[z.File]; other != "" {
+		if other := seen[z.File]; other != "" && z.File != "" {
 			r.failAt(r.places[key], "%s: %s and %s both use the file %s; use a separate file for each zone",
 				key, other, z.Name, quote(z.File))
 		}
