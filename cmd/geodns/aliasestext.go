@@ -25,7 +25,7 @@ func aliasesText(w *printer, a *control.Aliases, now time.Time) {
 			age = plain.Age(now.Sub(t.Confirmed)) + " ago"
 		}
 		if t.Held {
-			state += ", changes held back"
+			state += ", changes throttled"
 		}
 		addresses := strings.Join(firstOf(t.Addresses, maxAliasAddresses), " ")
 		if len(t.Addresses) > maxAliasAddresses {

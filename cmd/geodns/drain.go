@@ -278,18 +278,18 @@ func changeText(w *printer, c *control.NameChange) {
 	w.printf("%s\n", line)
 }
 
-// movedText describes how a drain or undrain affects a failover's active target.
+// movedText describes how a drain or undrain affects a failover's active step.
 func movedText(f *control.Failback) string {
-	serves := activeTargetText(&f.After, &f.Answers[0].After)
+	serves := activeStepText(&f.After, &f.Answers[0].After)
 	// Manual failback does not apply if the primary or the database role decides.
 	manual := f.Policy == "manual" && !f.After.Role && f.After.By != control.ByPrimary
 	switch {
 	case !f.Same && manual:
-		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until you run geodns failback"
+		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until you run geodns failback"
 	case !f.Same:
-		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
+		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
 	case f.After.Role:
-		return activeTargetText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) +
+		return activeStepText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) +
 			" stays active until another node is writable"
 	case f.After.PrimaryLost && f.After.Held:
 		return serves + " stays active: the primary is unreachable; to switch, run geodns failback --to STEP on this server"

@@ -128,7 +128,7 @@ func planTable(w *printer, p *drill.Plan) {
 		case p.Log != nil && n.Type != "MX" && n.Type != "SRV" && len(n.Moves) == 0:
 			who, what = "none in the log", "-"
 		case len(n.Moves) == 0 && n.Before != n.After:
-			who, what = "all", "fewer targets"
+			who, what = "all", "fewer hosts"
 		}
 		w.printf("%s\t%s\t%d/%d -> %d/%d\t%s\t%s\t%s\t%s\n", n.Name, n.Type, n.Before.Live, n.Before.All, n.After.Live, n.After.All,
 			after, ttl, who, w.paint(planColour(n), what))

@@ -20,12 +20,12 @@ func newFailback() *cobra.Command {
 	var o control.FailbackRequest
 	cmd := &cobra.Command{
 		Use:   "failback NAME",
-		Short: "Switch a name to its preferred or a specified failover target",
-		Long: `Failback switches a name to the first healthy target in its "order=" list, or to the
-target given with --to. It prints the answers before and after the switch. The zone's
-policy takes over again when the target goes down or the "failback=" duration elapses.
+		Short: "Switch a name to its preferred or a specified failover step",
+		Long: `Failback switches a name to the first healthy step in its "order=" list, or to the
+step given with --to. It prints the answers before and after the switch. The zone's
+policy takes over again when the step goes down or the "failback=" duration elapses.
 
-Switching to a target that is down or drained requires --force. A forced target stays
+Switching to a step that is down or drained requires --force. A forced step stays
 active while it is down; the policy applies again once it has recovered. If the health
 check uses "role=writable", the command cannot override a database that reports itself
 as writable.`,
@@ -40,9 +40,9 @@ as writable.`,
 	r.networkFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.Zone, "zone", "", "restrict to this `ZONE`; NAME may then be relative to it")
-	flags.StringVar(&o.To, "to", "", "the failover target to activate (a `STEP` listed in \"order=\"); default: the first that is up")
+	flags.StringVar(&o.To, "to", "", "the `STEP` of \"order=\" to activate; default: the first that is up")
 	flags.StringVar(&o.Reason, "reason", "", "the reason to show in geodns status")
-	flags.BoolVar(&o.Force, "force", false, "activate the target even if it is down or drained")
+	flags.BoolVar(&o.Force, "force", false, "activate the step even if it is down or drained")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
@@ -52,7 +52,7 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	for _, x := range res.Failovers {
 		for _, t := range x.Answers {
 			w.printf("%s %s: %s -> %s\n", x.After.Name, t.Type,
-				activeTargetText(&x.Before, &t.Before), activeTargetText(&x.After, &t.After))
+				activeStepText(&x.Before, &t.Before), activeStepText(&x.After, &t.After))
 		}
 	}
 	if res.Refused {
@@ -76,9 +76,9 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	}
 }
 
-// activeTargetText formats the active failover target and its addresses.
-func activeTargetText(s *control.FailoverState, a *control.AnswerSet) string {
-	text := cmp.Or(s.Step, "no target") + plain.Aside(strings.Join(a.Addresses, ", "))
+// activeStepText formats the active failover step and its addresses.
+func activeStepText(s *control.FailoverState, a *control.AnswerSet) string {
+	text := cmp.Or(s.Step, "no step") + plain.Aside(strings.Join(a.Addresses, ", "))
 	if a.Stage != control.StageNormal {
 		text += ", " + a.Stage
 	}
@@ -105,7 +105,7 @@ func nextText(x *control.Failback) string {
 		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. " +
 			"When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"
 	case !x.After.Back.IsZero():
-		return fmt.Sprintf("; a preferred target takes over after %s (failback=)", x.Policy)
+		return fmt.Sprintf("; a preferred step takes over after %s (failback=)", x.Policy)
 	}
 	return ""
 }
@@ -142,7 +142,7 @@ func alarmLine(s *control.FailoverState, now time.Time) string {
 	return text + "; " + s.Step + " stays active (" + s.Why + "); " + s.Next
 }
 
-// failoverLine describes the active failover target: how long it has been active, why it was chosen and
+// failoverLine describes the active failover step: how long it has been active, why it was chosen and
 // what would cause a switch.
 func failoverLine(s *control.FailoverState, now time.Time) string {
 	text := fmt.Sprintf("%s %s: %s serves", s.Name, s.Types, s.Step)
@@ -151,7 +151,7 @@ func failoverLine(s *control.FailoverState, now time.Time) string {
 	}
 	text += fmt.Sprintf(" (for %s, %s); ", plain.Age(max(0, now.Sub(s.Since))), s.Why)
 	if !s.Back.IsZero() {
-		return text + "a preferred target takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
+		return text + "a preferred step takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
 	}
 	return text + s.Next
 }

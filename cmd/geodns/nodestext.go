@@ -137,7 +137,7 @@ func fromText(n *control.Name) string {
 		if n.Records.Drained > 0 {
 			parts[0] = fmt.Sprintf("%d drained", n.Records.Drained)
 		} else if n.Stage == control.StageNormal && n.Policy == "failover" {
-			parts[0] = "the active target"
+			parts[0] = "the active step"
 		} else if n.Stage == control.StageNormal && !n.Records.AllLive() {
 			parts[0] = "those that are live"
 		}

@@ -52,7 +52,7 @@ func etcdSection(e *Etcd) field {
 	)
 }
 
-// etcdServer parses the client URL of an etcd member.
+// etcdServer parses the client URL of an etcd server.
 func etcdServer(s string) (string, error) {
 	if strings.Contains(s, "@") {
 		return "", errors.New("must not contain a user or a password; use cert-file and key-file")
@@ -76,7 +76,7 @@ func checkEtcd(r *reader, f *Fleet) {
 	case len(r.errs) > 0:
 		return // entries with errors are missing from the lists
 	case !e.Enabled() && (hasFiles || e.Prefix != defaultEtcdPrefix):
-		r.failKey(key, "servers is missing; list the members of etcd, as in servers: [%s]", etcdExample)
+		r.failKey(key, "servers is missing; list the etcd servers, as in servers: [%s]", etcdExample)
 	case e.Enabled() && !f.Listed():
 		r.failKey(key, "requires fleet.servers; see docs/servers.md")
 	case (e.CertFile == "") != (e.KeyFile == ""):

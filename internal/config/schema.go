@@ -177,7 +177,7 @@ type Limits struct {
 	// records. It also limits growth through dynamic updates. The minimum is 1 MiB (zone-file:
 	// 1GiB).
 	ZoneFile int64
-	// CatalogZones limits the members of each consumed catalog (catalog-zones: 500000).
+	// CatalogZones limits the zones of each consumed catalog (catalog-zones: 500000).
 	CatalogZones int
 	// UpdateRate limits each key's update messages (updates-per-second: 20000).
 	UpdateRate int

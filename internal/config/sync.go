@@ -36,7 +36,7 @@ type Primary struct {
 type Catalog struct {
 	// Produce is the name of an optional catalog zone that lists the zones in the zones directory.
 	Produce string
-	// Consume lists the catalogs whose members are served as secondary zones.
+	// Consume lists the catalogs whose zones are served as secondary zones.
 	Consume []Secondary
 }
 

@@ -82,7 +82,7 @@ var (
 	sitesDownDesc = desc("sites_down", "Sites whose probed nodes are all down, unless the site is drained.")
 	unsteeredDesc = desc("unsteered_zones", "Zones with steering records that do not work as written; geodns status gives the reasons.")
 	failoversDesc = desc("failovers",
-		"Failovers, by active target: first (the preferred one), other, held (not up, but still in use).", "step")
+		"Failovers, by active step: first (the preferred one), other, held (not up, but still in use).", "step")
 	writersDesc = desc("writers",
 		"Writable nodes in a failover; alert on any value other than 1; omitted if there are too many failovers.", "zone", "name", "type")
 	storeErrorsDesc  = desc("store_errors_total", "Failed store reads and writes.")

@@ -145,7 +145,7 @@ type writers struct {
 	N                int
 }
 
-// policyCounts holds the number of policies, and the number of failovers by active target.
+// policyCounts holds the number of policies, and the number of failovers by active step.
 type policyCounts struct {
 	all, first, other, held uint64
 	// single lists the role-based failovers with exactly one writer. alarming lists those with none

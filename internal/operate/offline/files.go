@@ -180,7 +180,7 @@ func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, err
 	if err == nil {
 		r.Source = "files"
 		for i := range r.Choices {
-			r.Choices[i].Active = nil // only a running server knows the active failover target
+			r.Choices[i].Active = nil // only a running server knows the active failover step
 		}
 	}
 	return r, err

@@ -35,7 +35,7 @@ func aliasGone(t *control.AliasTarget) control.Incident {
 	if len(t.Addresses) > 0 {
 		did = done("It keeps the last addresses for an hour.", "Then it removes them, because a stranger may get them next.")
 	}
-	fix := todo("Correct or remove the ALIAS.", "The target may be mistyped, or its provider may have removed it.")
+	fix := todo("Correct or remove the ALIAS.", "The host may be mistyped, or its provider may have removed it.")
 	if t.Dropped != "" {
 		fix = todo("If the address is meant to be published, add it to probe-allow.", t.Dropped+".")
 	}
@@ -54,17 +54,17 @@ func aliasFailing(t *control.AliasTarget) control.Incident {
 	return control.Incident{
 		Kind: kindAliasFailing, Subjects: []string{short(t.Target)}, Since: t.Since,
 		Headline: "Cannot look up the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
-		Advice: []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the target's name servers.", "")},
+		Advice: []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the host's name servers.", "")},
 	}
 }
 
 func aliasAbsent() control.Advice {
-	return done("It answers without this target.", "A name with no other target gets the addresses in empty=, or none.")
+	return done("It answers without this host.", "A name with no other host gets the addresses in empty=, or none.")
 }
 
 func aliasUsers(t *control.AliasTarget) string {
 	if t.Names == nil {
 		return ""
 	}
-	return "It is the target of " + plain.List(collect(t.Names, short), 3) + "."
+	return "It is the ALIAS target of " + plain.List(collect(t.Names, short), 3) + "."
 }

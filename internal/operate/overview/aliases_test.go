@@ -9,7 +9,7 @@ import (
 )
 
 func TestAdviceFitsTheAliasTarget(t *testing.T) {
-	const kept, absent = "It keeps the last addresses", "It answers without this target"
+	const kept, absent = "It keeps the last addresses", "It answers without this host"
 	for name, c := range map[string]struct {
 		target control.AliasTarget
 		want   []string

@@ -43,7 +43,7 @@ func withoutCommits(s *survey) []string {
 
 var etcdURL = regexp.MustCompile(`https?://\S*[^\s:]`)
 
-// etcdHosts returns, for each unusable member of etcd, another server on its machine or in its lost site.
+// etcdHosts returns, for each unusable etcd server, another server on its machine or in its lost site.
 func etcdHosts(s *survey) (names []string) {
 	for _, p := range s.problems(control.CodeEtcdUnusable) {
 		u, err := url.Parse(etcdURL.FindString(p.Text))

@@ -180,10 +180,10 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
 	switch {
 	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-target-is-down"
+		x.Headline, x.Runbook = n.Name+" points to a step that is down.", "runbooks/failback.md#the-active-target-is-down"
 		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
 		cli, at := failbackAt(s, n)
-		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))
+		fix = todo("Switch to a live step.", at, cli.CommandOn("failback", n.Name))
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
 			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
@@ -364,7 +364,7 @@ func writers(s *survey) (list []control.Incident) {
 	return list
 }
 
-// failbacks reports failovers that could return to their first target but wait for a command.
+// failbacks reports failovers that could return to their first step but wait for a command.
 func failbacks(s *survey) []control.Incident {
 	names := where(s.names, func(n *name) bool {
 		if !n.rule.Shared() {
@@ -384,7 +384,7 @@ func failbacks(s *survey) []control.Incident {
 	}
 	return []control.Incident{{
 		Kind: kindFailback, Headline: clause(names, "is", "are") + " still failed over.",
-		Detail: "The preferred target is up again.",
+		Detail: "The preferred step is up again.",
 		Advice: []control.Advice{
 			users("No.", "The standby serves them."), done("It did not switch back.", "The policy has failback=manual."), fix,
 		},

@@ -35,7 +35,7 @@ func noPrimary(s *survey) []control.Incident {
 				s.CLI.Command("promote")),
 		}
 	case control.CodePrimaryWaiting:
-		x.Headline, x.Since = "This primary is holding its changes.", r.Since
+		x.Headline, x.Since = "Changes on this primary are waiting.", r.Since
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
@@ -48,13 +48,13 @@ func noPrimary(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-// etcdDown reports that this server cannot use etcd, or one of its members.
+// etcdDown reports that this server cannot use etcd, or one of its servers.
 func etcdDown(s *survey) []control.Incident {
 	problems := s.problems(control.CodeEtcdUnusable)
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)
 	}
-	return problemIncident(kindEtcdMember, "A member of etcd cannot be used.", "No. The other members still answer.", problems)
+	return problemIncident(kindEtcdMember, "An etcd server cannot be used.", "No. The others still answer.", problems)
 }
 
 // sentence keeps the case of a leading name, such as etcd or a key, and does not double the dot of a zone's name.

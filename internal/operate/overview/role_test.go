@@ -36,7 +36,7 @@ func TestRole(t *testing.T) {
 		{"lost, and no keys anywhere", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kNN"), "Run this on ns2:", "here"},
 		{"lost, without keys", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kKN"), "Run this on ns2, which has the signing keys", "here"},
 		{"lost or cut off", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kkK"), "not the one that is cut off", "warnings"},
-		{"waiting", "", control.CodePrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "This primary is holding its changes.", "warnings"},
+		{"waiting", "", control.CodePrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "Changes on this primary are waiting.", "warnings"},
 		{"the primary's site", "lon", "", roleOf("ns1", "ns1", "KNK"), "is in this site: first run geodns promote on ns3.", "Yes"},
 		{"the only signer's site", "lon", "", roleOf("ns2", "ns2", "KNN"), "only known copy of a signing key", "Yes"},
 		{"a primary without keys", "lon", "", roleOf("ns3", "ns2", "KNK"), "The primary lacks signing keys", "Yes"},

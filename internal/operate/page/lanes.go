@@ -17,7 +17,7 @@ const (
 )
 
 // diagram shows a steering decision as a grid, with one lane per site and one gate per selection
-// step. A record gets its own lane if it has no site or is a failover target.
+// step. A record gets its own lane if it has no site or is a failover step.
 type diagram struct {
 	*explain.Choice
 	Gates []string
@@ -267,7 +267,7 @@ func (d *diagram) reason() string {
 	case first.cause != "":
 		return ", because " + first.Name + " " + first.cause
 	case len(d.Ranking) == 0:
-		return ", the active failover target"
+		return ", the active failover step"
 	case first.End != chosen || d.Ranking[0].By == "nothing":
 		return ", the best remaining site"
 	case d.Map != nil && strings.HasPrefix(d.Ranking[0].By, "map "):

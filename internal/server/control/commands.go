@@ -36,7 +36,7 @@ type Commands interface {
 	Undrain(UndrainRequest) (DrainResult, error)
 	// SwitchOff reports whether a drained site or node can be switched off.
 	SwitchOff(zone, name string) (SwitchOff, error)
-	// Failback switches the active target of a failover.
+	// Failback switches the active step of a failover.
 	Failback(FailbackRequest) (FailbackResult, error)
 
 	// Promote makes this server the primary of fleet.servers.
@@ -220,7 +220,7 @@ func (c *Client) SwitchOff(ctx context.Context, zone, name string) (r SwitchOff,
 	return r, c.do(ctx, http.MethodGet, "/v1/switch-off?"+url.Values{"name": {name}, "zone": {zone}}.Encode(), nil, &r)
 }
 
-// Failback switches the active target of a failover.
+// Failback switches the active step of a failover.
 func (c *Client) Failback(ctx context.Context, o FailbackRequest) (r FailbackResult, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/failback", o, &r)
 }

@@ -11,12 +11,12 @@ const (
 	ByCutOff = "cut-off"
 )
 
-// FailoverState describes a failover's active target (one entry of order=).
+// FailoverState describes a failover's active step (one entry of order=).
 type FailoverState struct {
 	Name  string `json:"name"`
 	Zone  string `json:"zone"`
 	Types string `json:"types"` // record types, such as "A,AAAA"
-	// Step is the active target, or empty if not known yet. First is set if it is the first entry
+	// Step is the active step, or empty if not known yet. First is set if it is the first entry
 	// of order=.
 	Step  string    `json:"step"`
 	First bool      `json:"first"`
@@ -27,7 +27,7 @@ type FailoverState struct {
 	By     string `json:"by"`
 	Reason string `json:"reason"`
 	Server string `json:"server"`
-	// Why is the reason the target was chosen. Next describes what would cause a switch.
+	// Why is the reason the step was chosen. Next describes what would cause a switch.
 	Why  string `json:"why"`
 	Next string `json:"next"`
 	// Commands counts operator commands, and Turns counts automatic switches since the last
@@ -35,11 +35,11 @@ type FailoverState struct {
 	Commands    uint64 `json:"commands"`
 	Turns       uint64 `json:"turns"`
 	PrimaryLost bool   `json:"primary-lost"`
-	// Held is set if the target stays active although it is not up.
+	// Held is set if the step stays active although it is not up.
 	Held bool `json:"held"`
-	// Back is when a preferred target will take over if health stays the same, or zero for never.
+	// Back is when a preferred step will take over if health stays the same, or zero for never.
 	Back time.Time `json:"back"`
-	// Role is set if the check has role=writable. Writers lists the writable targets. Alarm is when
+	// Role is set if the check has role=writable. Writers lists the writable steps. Alarm is when
 	// the failover stopped having exactly one writer; it is zero if there is one writer or the
 	// roles are not known yet.
 	Role    bool      `json:"role"`
@@ -54,7 +54,7 @@ func (s *FailoverState) Alarmed() bool { return !s.Alarm.IsZero() }
 type FailbackRequest struct {
 	Name   string `json:"name"`
 	Zone   string `json:"zone"`
-	To     string `json:"to"` // defaults to the first target that is up
+	To     string `json:"to"` // defaults to the first step that is up
 	Reason string `json:"reason"`
 	Force  bool   `json:"force"`
 	DryRun bool   `json:"dry-run"`
@@ -79,7 +79,7 @@ type Failback struct {
 	// Refused is the reason for a refusal, if any. Forcible is set if force would override it.
 	Refused  string `json:"refused"`
 	Forcible bool   `json:"forcible"`
-	Same     bool   `json:"same"` // the target was already active
+	Same     bool   `json:"same"` // the step was already active
 }
 
 // AnswerChange is the change in the answers for one record type.

@@ -20,7 +20,7 @@ type Nodes struct {
 	// Unstored is the error that prevents drains from being saved, if any.
 	Unstored string `json:"drains-unstored"`
 	// Sides lists the failovers: first those with no writer or several, then those not on their
-	// preferred target. SidesUnstored is the error that prevents their state from being saved, if
+	// preferred step. SidesUnstored is the error that prevents their state from being saved, if
 	// any.
 	Sides         []FailoverState `json:"sides"`
 	SidesAll      int             `json:"sides-all"`
@@ -201,7 +201,7 @@ type Target struct {
 }
 
 // StageNormal means that a name is answered from live records. StageOtherFamily means that the
-// active failover target only has records of the other address family.
+// active failover step only has records of the other address family.
 const (
 	StageNormal      = "normal"
 	StageOtherFamily = "other-family"
@@ -220,7 +220,7 @@ type Name struct {
 	Writer  bool         `json:"writer"`
 	Records Records      `json:"records"`
 	Sites   []SiteRecord `json:"sites"`
-	// Step is the failover target that answers point to, unless that is a site.
+	// Step is the failover step that answers point to, unless that is a site.
 	Step StepRecord `json:"step,omitzero"`
 	// Stranded lists the sites that only=yes keeps some clients at, although they have no live record.
 	Stranded []string `json:"stranded,omitempty"`
@@ -329,6 +329,6 @@ type NameChange struct {
 	Before Name `json:"before"`
 	After  Name `json:"after"`
 	Lost   bool `json:"lost"` // the name loses its last live node
-	// Failover is the effect on the active failover target, or nil if the name has none.
+	// Failover is the effect on the active failover step, or nil if the name has none.
 	Failover *Failback `json:"failover,omitempty"`
 }
