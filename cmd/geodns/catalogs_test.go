@@ -104,12 +104,12 @@ func TestCatalogShrinks(t *testing.T) {
 	}
 	await(t, "the secondary reports what it refused", held)
 	if got := secondary.copied(); got != "a b c cat" {
-		t.Errorf("it serves %s", got)
+		t.Errorf("after the refused catalog, the secondary serves %q; want a b c cat", got)
 	}
 	secondary.restart()
 	await(t, "it says so after a restart, too", held)
 	if got := secondary.copied(); got != "a b c cat" {
-		t.Errorf("after a restart it serves %s", got)
+		t.Errorf("after a restart, the secondary serves %q; want a b c cat", got)
 	}
 	if code, _, errs := secondary.geodns("reload", "--force"); code != exitOK || !strings.Contains(errs, "zones that it no longer lists will be removed") {
 		t.Errorf("reload --force: exit code %d, stderr %q; want success, and a warning that zones will be removed", code, errs)
@@ -135,7 +135,7 @@ func TestCatalogBreaks(t *testing.T) {
 	})
 	secondary.restart()
 	if got := secondary.copied(); got != "a b c cat" {
-		t.Errorf("after a restart it serves %q", got)
+		t.Errorf("after a restart, the secondary serves %q; want a b c cat", got)
 	}
 }
 

@@ -99,7 +99,7 @@ func TestCheckDirectory(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	code := run([]string{"check", dir}, &stdout, &stderr)
 	if want := filepath.Join(dir, "example.org.zone") + ": zone example.org., serial 7, 5 records: ok\n"; code != exitOK || stdout.String() != want {
-		t.Errorf("code %d, %q, %q", code, &stdout, &stderr)
+		t.Errorf("check of a directory: exit code %d, %q, %q; want 0 and %q", code, &stdout, &stderr, want)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestCheckJSON(t *testing.T) {
 	dir := zoneFiles(t, map[string]string{"a.zone": checkedTop + "www CNAME nowhere\n@ MX 1 nowhere\n"})
 	var stdout, stderr bytes.Buffer
 	if code := run([]string{"check", "-o", "json", filepath.Join(dir, "a.zone")}, &stdout, &stderr); code != exitFailure {
-		t.Errorf("code %d, stderr %q", code, &stderr)
+		t.Errorf("check of a broken zone: exit code %d, stderr %q; want 1", code, &stderr)
 	}
 	var got map[string][]map[string]any
 	if err := json.Unmarshal(stdout.Bytes(), &got); err != nil {
@@ -116,7 +116,7 @@ func TestCheckJSON(t *testing.T) {
 	}
 	for _, z := range got["zones"] {
 		if s, ok := z["seconds"].(float64); !ok || s <= 0 {
-			t.Errorf("seconds: %v", z["seconds"])
+			t.Errorf("a zone's seconds are %v, want a positive number", z["seconds"])
 		}
 		delete(z, "seconds")
 	}
@@ -150,7 +150,7 @@ func TestCheckJSON(t *testing.T) {
 func TestCheckRules(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	if code := run([]string{"check", "--rules"}, &stdout, &stderr); code != exitOK {
-		t.Fatalf("code %d, %q", code, &stderr)
+		t.Fatalf("check --rules: exit code %d, %q; want 0", code, &stderr)
 	}
 	if got := strings.Count(stdout.String(), "\n"); got != len(check.Rules()) {
 		t.Errorf("%d lines for %d rules", got, len(check.Rules()))

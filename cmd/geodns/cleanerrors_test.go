@@ -31,6 +31,6 @@ func TestErrorsAreCleaned(t *testing.T) {
 
 func TestCleanLinesKeepsLayout(t *testing.T) {
 	if got := cleanLines("Did you mean this?\n\tdrain\r\n"); got != "Did you mean this?\n\tdrain?\n" {
-		t.Errorf("got %q", got)
+		t.Errorf("cleanLines = %q, want only the CR replaced", got)
 	}
 }

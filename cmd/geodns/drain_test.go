@@ -137,17 +137,17 @@ func TestDrain(t *testing.T) {
 	}
 	code, out, _ = s.geodns("undrain", "lon", "--zone", "s.example")
 	if code != exitFailure {
-		t.Errorf("of one zone, while all are drained: %d\n%s", code, out)
+		t.Errorf("undrain --zone of a drain for all zones: exit code %d, want 1\n%s", code, out)
 	}
 	if code, out, errs = s.geodns("undrain", "lon"); code != exitOK || !strings.Contains(out, "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n") || !strings.Contains(out, "lon (site of s.example.): no longer drained\n") {
 		t.Errorf("undrain: %d\n%s%s", code, out, errs)
 	}
 	active(0)
 	if code, _, errs = s.geodns("undrain", "lon"); code != exitFailure || !strings.Contains(errs, "lon is not drained") {
-		t.Errorf("twice: %d %s", code, errs)
+		t.Errorf("a second undrain: exit code %d, %q; want 1 and \"not drained\"", code, errs)
 	}
 	if code, _, errs = s.geodns("drain", "nycc"); code != exitFailure || !strings.Contains(errs, "did you mean nyc (s.example.)?") {
-		t.Errorf("misspelt: %d %s", code, errs)
+		t.Errorf("drain nycc: exit code %d, %q; want 1 and a suggestion", code, errs)
 	}
 }
 
@@ -353,13 +353,13 @@ func TestWatch(t *testing.T) {
 	}
 	gone := errors.New("the server is gone")
 	if out, err := watch(view{}, gone); out != "" || !errors.Is(err, gone) {
-		t.Errorf("a server that is not there: %q %v", out, err)
+		t.Errorf("watching a stopped server gives %q, %v; want only its error", out, err)
 	}
 	out, err := watch(view{}, nil, gone, nil)
 	lines := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
 	const line = " 0.0 queries per second; targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped; 2 drains; 1 of 2 steered names degraded"
 	if err != nil || len(lines) != 3 || !strings.HasSuffix(lines[0], line) || !strings.HasSuffix(lines[1], " the server is gone") || !strings.HasSuffix(lines[2], line) {
-		t.Errorf("lines: %v\n%s", err, out)
+		t.Errorf("watch: error %v; want a summary, the error and a summary:\n%s", err, out)
 	}
 	out, err = watch(view{json: true}, nil, nil)
 	d := json.NewDecoder(strings.NewReader(out))

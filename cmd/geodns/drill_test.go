@@ -82,7 +82,7 @@ func TestDrillPlanFiles(t *testing.T) {
 	}
 	code, out, errs := plan("lon")
 	if code != exitFailure || !strings.Contains(errs, "bad.example.zone failed to load") {
-		t.Errorf("code %d, %s", code, errs)
+		t.Errorf("plan with a broken zone: exit code %d, %q; want 1, and the file named", code, errs)
 	}
 	for _, want := range []string{
 		"if lon (s.example.) were lost: 2 probed targets would stop answering in 127.0.0.0/25\n",
@@ -104,7 +104,7 @@ func TestDrillPlanFiles(t *testing.T) {
 		t.Errorf("json: %v, code %d, %+v", err, code, p)
 	}
 	if code, _, errs := plan("lno"); code != exitFailure || !strings.Contains(errs, `site "lno" not found; known sites: lon (s.example.), nyc (s.example.)`) {
-		t.Errorf("a site that there is not: code %d, %s", code, errs)
+		t.Errorf("an unknown site: exit code %d, %s; want a failure", code, errs)
 	}
 	if code, _, errs := plan("lon", "--queries", filepath.Join(dir, "none")); code != exitFailure || !strings.Contains(errs, "contains no valid queries") {
 		t.Errorf("no log: code %d, %s", code, errs)
@@ -119,7 +119,7 @@ func TestDrillPlanFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, out, errs = plan("nyc"); code != exitOK || !strings.Contains(out, "1 steered name with records at the site, 2 without\n") {
-		t.Errorf("nothing is lost: code %d\n%s%s", code, out, errs)
+		t.Errorf("plan for nyc: exit code %d; want 0, and one name at the site:\n%s%s", code, out, errs)
 	}
 }
 
@@ -147,10 +147,10 @@ func TestDrillServer(t *testing.T) {
 		t.Fatal("after drill run, the status has no drill; want one")
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "drill in progress: simulating an outage of lon until ") {
-		t.Errorf("status says nothing of it:\n%s", out)
+		t.Errorf("the status does not mention the drill:\n%s", out)
 	}
 	if _, body := s.get("/metrics"); !strings.Contains(body, "geodns_drill 1\n") {
-		t.Error("/metrics says nothing of it")
+		t.Error("/metrics does not report the drill")
 	}
 	if code, out, errs := s.geodns("drill", "stop", "-o", "json"); code != exitOK || !strings.Contains(out, `"site": "lon"`) {
 		t.Errorf("stop: code %d\n%s%s", code, out, errs)
@@ -162,7 +162,7 @@ func TestDrillServer(t *testing.T) {
 		}
 	}
 	if st := s.status(); st.Drill != nil {
-		t.Errorf("it is still on: %+v", st.Drill)
+		t.Errorf("the drill is still running: %+v", st.Drill)
 	}
 }
 

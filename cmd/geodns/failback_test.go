@@ -66,17 +66,17 @@ func TestFailback(t *testing.T) {
 	do(exitOK, "drain", "lon", "--for", "forever")
 	serves("nyc", "")
 	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
-		t.Errorf("drained: %s", errs)
+		t.Errorf("failback to a drained step says %q, want a refusal that mentions --force", errs)
 	}
 	do(exitOK, "undrain", "lon")
 	serves("nyc", "")
 	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); switches when nyc fails or you run geodns failback\n") {
-		t.Errorf("status:\n%s", out)
+		t.Errorf("the status does not say why nyc is active, and until when:\n%s", out)
 	}
 	restart()
 	serves("nyc", "")
 	if !strings.Contains(s.log.String(), "active failover step restored") {
-		t.Errorf("the log:\n%s", s.log)
+		t.Errorf("the log does not report the restored failover:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"
 	if out, _ := do(exitOK, "failback", "WWW.s.example.", "--dry-run"); out != moves+"www.s.example.: not changed; would be served by lon\n" {
@@ -93,7 +93,7 @@ func TestFailback(t *testing.T) {
 		}
 	}
 	if out, _ := do(exitOK, "failback", "www.s.example"); out != "www.s.example. A: lon (192.0.2.1) -> lon (192.0.2.1)\nwww.s.example.: lon is already active\n" {
-		t.Errorf("again: %s", out)
+		t.Errorf("a second failback prints %q, want lon already active", out)
 	}
 	restart()
 	serves("lon", "command")
@@ -105,10 +105,10 @@ func TestFailback(t *testing.T) {
 	}
 	serves("nyc", "command")
 	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
-		t.Errorf("another name: %s", errs)
+		t.Errorf("failback of a name without a failover says %q, want the known failovers", errs)
 	}
 	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a failover step in order=lon,nyc") {
-		t.Errorf("another step: %s", errs)
+		t.Errorf("failback to an unknown step says %q, want the steps of order=", errs)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestFailbackUnstored(t *testing.T) {
 		t.Errorf("failback --to nyc: exit code %d; want success, the time of the return, and a warning about the store:\n%s%s", code, out, errs)
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred step takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
-		t.Errorf("status:\n%s", out)
+		t.Errorf("the status does not announce the return in 30 minutes:\n%s", out)
 	}
 }
 
@@ -157,14 +157,14 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 		})
 	}
 	if n := strings.Count(s.log.String(), told); n != 1 {
-		t.Errorf("the alarm was told %d times:\n%s", n, s.log)
+		t.Errorf("the alarm was logged %d times, want once:\n%s", n, s.log)
 	}
 	n := s.status().Nodes
 	if len(n.Sides) != 1 || !n.Sides[0].Alarmed() || !n.Sides[0].Role || len(n.Sides[0].Writers) != 0 || n.Names[0].Stage != "no-writer" {
 		t.Errorf("without a writer, failovers are %+v and names %+v; want an alarm and the stage no-writer", n.Sides, n.Names)
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "! db.s.example. A: no node is writable, for ") {
-		t.Errorf("status:\n%s", out)
+		t.Errorf("the status does not report that no node is writable:\n%s", out)
 	}
 	if _, body := s.get("/metrics"); !strings.Contains(body, `geodns_writers{name="db.s.example.",type="A",zone="s.example."} 0`) {
 		t.Errorf("the metrics lack the writers")

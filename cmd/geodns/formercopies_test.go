@@ -58,7 +58,7 @@ func TestFormerCopyIsKept(t *testing.T) {
 
 	s.write("geodns.yaml", alone)
 	if out := s.must("reload"); !strings.Contains(out, "infra.example.: no longer served") {
-		t.Errorf("the reload says %s", out)
+		t.Errorf("reload prints %q, want infra.example. no longer served", out)
 	}
 	answers("without the copy", "REFUSED")
 	s.write("geodns.yaml", string(config))
@@ -83,6 +83,6 @@ func TestLeftoverFile(t *testing.T) {
 	await(t, "the drain is in the zone", func() bool { return s.zone("x.example").Serial == 11 })
 	s.restart()
 	if a := s.address("www.x.example."); a != "192.0.2.1" {
-		t.Errorf("after a restart the answer is %s", a)
+		t.Errorf("after a restart the answer is %s, want 192.0.2.1", a)
 	}
 }

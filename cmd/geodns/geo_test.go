@@ -191,7 +191,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 		t.Fatalf("geo lookup -o json: exit code %d, decoding error %v; want three results:\n%s%s", code, err, out, errs)
 	}
 	if stale := strings.Contains(errs, "more than a year old"); stale != info.Stale(time.Now()) {
-		t.Errorf("stderr: %q", errs)
+		t.Errorf("lookup warns %q; want a warning about old data only if it is stale", errs)
 	}
 	for _, f := range found[:2] {
 		if f.Country != "NL" || f.Lat == nil || f.Source == nil || f.Source.Kind != "built-in world" ||
@@ -265,14 +265,14 @@ func TestGeoErrors(t *testing.T) {
 		}
 	}
 	if old, err := os.ReadFile(filepath.Join(dir, "old.mmdb")); err != nil || string(old) != "old" {
-		t.Errorf("what was there is lost: %q, %v", old, err)
+		t.Errorf("after failed builds, old.mmdb has %q (error %v); want it unchanged", old, err)
 	}
 	code, out, errs := runGeo(dir, "geo build --out DIR/x.mmdb --skip-bad --geofeed DIR/bad")
 	if code != exitOK || errs != bad+"warning: 2 bad lines skipped\n" || !strings.Contains(out, "wrote DIR/x.mmdb: 1 range in 1 country, dated 4 March 2026\n") {
 		t.Errorf("--skip-bad: %d\n%s%s", code, out, errs)
 	}
 	if names, err := filepath.Glob(filepath.Join(dir, ".*")); err != nil || len(names) != 0 {
-		t.Errorf("left lying about: %v, %v", names, err)
+		t.Errorf("temporary files remain: %v, %v", names, err)
 	}
 }
 

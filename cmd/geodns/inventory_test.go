@@ -60,7 +60,7 @@ func TestInventory(t *testing.T) {
 	had := strings.Split(strings.TrimSuffix(string(want), "\n"), "\n")
 	for _, line := range had {
 		if !slices.Contains(lines, line) {
-			t.Errorf("lost: %s", line)
+			t.Errorf("an interface in the inventory no longer exists: %s", line)
 		}
 	}
 	for _, line := range lines {

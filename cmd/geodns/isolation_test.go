@@ -40,11 +40,11 @@ func TestIsolationText(t *testing.T) {
 			}
 		}
 		if note := isolationNote(&tt.i); !strings.Contains(note, "isolated") {
-			t.Errorf("%s: each second it is said %q", tt.name, note)
+			t.Errorf("%s: unexpected progress lines %q", tt.name, note)
 		}
 	}
 	if isolationNote(nil) != "" || isolationNote(&control.Isolation{Anchors: anchors}) != "" {
-		t.Error("who is not isolated is told")
+		t.Error("the note about isolation appears although the server is not isolated")
 	}
 }
 
@@ -67,6 +67,6 @@ func TestVerdictStates(t *testing.T) {
 	w := &printer{w: &b}
 	nodesText(w, &control.Nodes{Isolation: &control.Isolation{Anchors: []control.Anchor{{OK: true}, {OK: true}}}}, now)
 	if got := b.String(); !strings.Contains(got, "anchors: 2 of 2 responding\n") {
-		t.Errorf("status prints %q", got)
+		t.Errorf("status prints %q, want 2 of 2 anchors responding", got)
 	}
 }

@@ -32,6 +32,6 @@ func TestCatalogTakesNoNames(t *testing.T) {
 	secondary.log = &harness.Output{}
 	secondary.begin()
 	if got := secondary.copied(); got != "low.x.up own up a b c cat sub.own" {
-		t.Errorf("after a restart: %s", got)
+		t.Errorf("after a restart, the secondary serves %q; want low.x.up own up a b c cat sub.own", got)
 	}
 }

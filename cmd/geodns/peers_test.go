@@ -57,7 +57,7 @@ and 2 more zones; --all lists them
 12 copies are monitored; each is polled at least every 5m0s
 `
 	if got := strings.Join(strings.Fields(out.String()), " "); got != strings.Join(strings.Fields(want), " ") {
-		t.Errorf("printed\n%s", &out)
+		t.Errorf("peersText prints\n%s\nwant\n%s", &out, want)
 	}
 	out.Reset()
 	peersText(newPrinter(&out), &control.Peers{}, peersNow)
@@ -118,11 +118,11 @@ func TestPeersCommand(t *testing.T) {
 		return out.String() + stderr.String()
 	}
 	if out := do(exitOK, "--peers"); !strings.Contains(out, "192.0.2.4:53  3") {
-		t.Errorf("printed\n%s", out)
+		t.Errorf("status --peers lacks the row of 192.0.2.4:\n%s", out)
 	}
 	state.Peers = append(state.Peers, watched(t).Peers[0])
 	if out := do(exitFailure, "--peers", "--all"); !strings.Contains(out, "secondary has serial 4294967295, ours is 5") {
-		t.Errorf("printed\n%s", out)
+		t.Errorf("status --peers --all lacks the serials of the lagging zone:\n%s", out)
 	}
 	var got control.Peers
 	if err := json.Unmarshal([]byte(do(exitFailure, "--peers", "-o", "json")), &got); err != nil || len(got.Peers) != 3 || *got.Peers[2].List[0].Serial != 1<<32-1 {

@@ -45,7 +45,7 @@ www._steer TXT "v=steer1; policy=nearest"
 	})
 	const head = `\S+ 127.0.0.0/24 for 203.0.113.0/24 \(DE\) www.b.example. A -> `
 	if !regexp.MustCompile(`^` + head + `192.0.2.1 site fra \[policy nearest, by client subnet; first choice\]\n` + head + `192.0.2.2 site nyc \[.*; skipped fra \(drained\)\]\n$`).MatchString(out) {
-		t.Errorf("got\n%s", out)
+		t.Errorf("log prints\n%s\nwant an answer from fra, then one from nyc because of the drain", out)
 	}
 	var r querylog.Record
 	first, _, _ := strings.Cut(s.must("log", "--name", "WWW.b.example", "-o", "json"), "\n")

@@ -80,7 +80,7 @@ func TestRelayUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := relay.tryUpdate("udp", "late.a.example. 60 A 192.0.2.9", true); got != dns.RcodeServerFailure {
-		t.Errorf("without the primary: %s", dns.RcodeToString[got])
+		t.Errorf("an update without the primary gets %s, want SERVFAIL", dns.RcodeToString[got])
 	}
 	relay.awaitLog("cannot relay it to the primary")
 }

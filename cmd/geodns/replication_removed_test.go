@@ -52,7 +52,7 @@ func TestBrokenFileOfAnotherName(t *testing.T) {
 	}
 	s.restart()
 	if code, out, errs := s.geodns("zone", "export", "other.example"); code != exitOK || strings.Contains(s.log.String(), "zone removed") {
-		t.Errorf("after a restart: %s%s\n%s", out, errs, s.log)
+		t.Errorf("after a restart, other.example cannot be exported, or a zone was removed: %s%s\n%s", out, errs, s.log)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestCopiesOfFormerZones(t *testing.T) {
 	s.write("geodns.yaml", text)
 	s.restart()
 	if list := s.status().Removed; len(list) != 1 || list[0].Name != "x.example." {
-		t.Errorf("removed: %v", list)
+		t.Errorf("removed zones after a restart: %v, want x.example.", list)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestShrunkFileAfterRestart(t *testing.T) {
 	s.geodns("reload")
 	s.restart()
 	if z := s.zone("x.example"); z.Serial != 1 || z.State != control.StateKept {
-		t.Errorf("after a restart: %+v", z)
+		t.Errorf("after a restart, the zone is %+v; want serial 1 kept", z)
 	}
 }
 
@@ -147,13 +147,13 @@ func TestFileBrokenWhileDown(t *testing.T) {
 	for range 2 {
 		s.restart()
 		if z := s.zone("x.example"); z.Serial != 1 || z.State != control.StateKept {
-			t.Errorf("after a restart: %+v", z)
+			t.Errorf("after a restart, the zone is %+v; want serial 1 kept", z)
 		}
 	}
 	s.write("zones/x.example.zone", harness.ZoneText(2, 5))
 	s.geodns("reload")
 	if z := s.zone("x.example"); z.Serial != 2 || z.State != control.StateServing {
-		t.Errorf("mended: %+v", z)
+		t.Errorf("with the corrected file, the zone is %+v; want serial 2 served", z)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestZoneOfWithMended(t *testing.T) {
 	s.write("zones/db.example.zone", db+"new 60 A 192.0.2.2\n")
 	s.geodns("reload")
 	if z := s.zone("db.example"); z.State != control.StateKept {
-		t.Fatalf("db.example is %s", z.State)
+		t.Fatalf("after the reload, db.example is %s; want kept", z.State)
 	}
 	s.write("zones/infra.example.zone", infra)
 	s.geodns("reload")

@@ -39,7 +39,7 @@ guess._steer TXT "v=steer1; policy=failover; order=secret; with=victim.example"
 	want("own", dns.RcodeSuccess)
 	want("guess", dns.RcodeServerFailure)
 	if why := strings.Join(s.status().Reasons, "\n"); !strings.Contains(why, "zone tenant.example. may not use zone victim.example.") {
-		t.Errorf("status says %q", why)
+		t.Errorf("status says %q, want that tenant.example. may not use victim.example.", why)
 	}
 	s.write("geodns.yaml", config+"zone: {victim.example: {shared: true}}\n")
 	s.must("reload")

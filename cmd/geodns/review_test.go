@@ -370,7 +370,7 @@ func BenchmarkDiff(b *testing.B) {
 	for b.Loop() {
 		var out bytes.Buffer
 		if code := run([]string{"diff", dir + "/old", dir + "/new"}, &out, &out); code != exitFailure || !strings.Contains(out.String(), "Clients of 900 names move") {
-			b.Fatalf("code %d:\n%s", code, &out)
+			b.Fatalf("diff: exit code %d; want 1, and 900 names that move:\n%s", code, &out)
 		}
 	}
 }

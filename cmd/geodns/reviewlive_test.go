@@ -183,7 +183,7 @@ func TestReviewAgreesWithServer(t *testing.T) {
 			return tested.Failed == 0
 		}) {
 			reviewed(t, "test "+dir+config, exitOK)
-			t.Fatalf("the zone:\n%s", liveZone(parts, up))
+			t.Fatalf("the server does not meet the expectations for this zone:\n%s", liveZone(parts, up))
 		}
 		return answers, dir
 	}

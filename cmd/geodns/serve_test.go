@@ -150,7 +150,7 @@ func (s *site) get(path string) (int, string) {
 func TestOperate(t *testing.T) {
 	s := startSite(t, unwatched)
 	if st := s.status(); st.Zones != 1 || st.Records != 5 || st.BrokenAll != 0 || st.LastReload != nil || st.PID != os.Getpid() || st.HTTP != s.http {
-		t.Errorf("status is %+v", st)
+		t.Errorf("the first status is %+v, want this process with one valid zone of 5 records", st)
 	}
 	if code, body := s.get("/readyz"); code != 200 || body != "ok\n" {
 		t.Errorf("readyz: %d %s", code, body)
@@ -167,7 +167,7 @@ func TestOperate(t *testing.T) {
 	}
 	st := s.status()
 	if st.Zones != 2 || st.Records != 9 || st.BrokenAll != 1 || len(st.Broken) != 1 || len(st.Broken[0].Findings) == 0 {
-		t.Errorf("status is %+v", st)
+		t.Errorf("the status is %+v, want 2 zones with 9 records, and one broken file with findings", st)
 	}
 	if st.LastReload == nil || st.LastReload.OK() {
 		t.Errorf("last reload is %+v", st.LastReload)
@@ -202,7 +202,7 @@ func TestOperate(t *testing.T) {
 		t.Errorf("zone status: %d\n%s", code, out)
 	}
 	if code, _, errs := s.geodns("zone", "status", "b.example"); code != exitFailure || !strings.Contains(errs, "zone b.example. is not served here") {
-		t.Errorf("zone status of what is gone: %d %s", code, errs)
+		t.Errorf("zone status of a removed zone: exit code %d, %s; want it reported as not served", code, errs)
 	}
 	if err := s.end(); err != nil {
 		t.Fatal(err)
@@ -235,7 +235,7 @@ func TestWatched(t *testing.T) {
 	until := func(what string, ok func(control.Status) bool) {
 		t.Helper()
 		if !harness.Within(harness.Patience, 5*time.Millisecond, func() bool { return ok(s.status()) }) {
-			t.Fatalf("never: %s; status %+v", what, s.status())
+			t.Fatalf("timed out waiting until %s; status %+v", what, s.status())
 		}
 	}
 	s.write("zones/a.example.zone", harness.ZoneText(2, 9))
@@ -243,7 +243,7 @@ func TestWatched(t *testing.T) {
 	s.write("zones/b.example.zone", harness.ZoneText(2, 9))
 	until("a new zone is read", func(st control.Status) bool { return st.Zones == 2 })
 	s.write("zones/b.example.zone", "nothing\n")
-	until("a broken zone is told", func(st control.Status) bool { return len(st.Reasons) == 1 && st.Zones == 2 })
+	until("a broken zone is reported", func(st control.Status) bool { return len(st.Reasons) == 1 && st.Zones == 2 })
 	if err := os.Remove(filepath.Join(s.dir, "zones/b.example.zone")); err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,6 @@ func TestSwitchOffWithoutRecord(t *testing.T) {
 	s.begin()
 	out := s.must("status")
 	if !strings.HasPrefix(out, "Steering does not work") || !strings.Contains(out, "Can I switch it off?   Unknown. Answers from before") {
-		t.Errorf("the status is:\n%s", out)
+		t.Errorf("the status must report lost steering, and no record of older answers:\n%s", out)
 	}
 }

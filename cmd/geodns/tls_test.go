@@ -272,7 +272,7 @@ zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db";
 	}
 	await(t, "all transfers are logged", func() bool { return strings.Count(s.log.String(), `"kind":`) >= 5 })
 	if log := s.log.String(); strings.Count(log, `"zone":"a.example.","peer":"127.0.0.1:`) != 4 || strings.Count(log, `"kind":"AXFR"`) != 2 || strings.Count(log, `"kind":"IXFR"`) != 3 {
-		t.Errorf("BIND did not get the first version whole and the others by what changed; the log:\n%s", log)
+		t.Errorf("BIND did not get the first version by AXFR and the others by IXFR; the log:\n%s", log)
 	}
 	_, body := s.get("/metrics")
 	for _, line := range []string{`geodns_requests_total{family="ipv4",proto="tcp"} `, "geodns_tls_requests_total "} {

@@ -34,9 +34,9 @@ func TestWithoutTheZoneOfWith(t *testing.T) {
 		return body
 	}
 	if body := ready("db.example"); !strings.HasPrefix(body, "zone infra.example. is not served here, but zone db.example. needs it") {
-		t.Errorf("without infra.example: %s", body)
+		t.Errorf("/readyz without infra.example says %q, want that db.example. needs it", body)
 	}
 	if body := ready("db.example infra.example"); body != "ok\n" {
-		t.Errorf("with it: %s", body)
+		t.Errorf("/readyz with infra.example says %q, want ok", body)
 	}
 }

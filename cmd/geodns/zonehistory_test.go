@@ -163,7 +163,7 @@ func TestZoneHistory(t *testing.T) {
 
 	s.has(`(- [^\n]*\n){2}\+ old\.a\.example\. 60 IN A 192\.0\.2\.7\na\.example\.: not changed; would roll back to serial 10 \(published as 13\): 2 records removed, 1 added\n`, "zone", "rollback", "a.example", "10", "--dry-run")
 	if z := s.zone("a.example"); z.Serial != 12 {
-		t.Errorf("a dry run made %d", z.Serial)
+		t.Errorf("a dry run changed the serial to %d", z.Serial)
 	}
 	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from the served zone, .*`, "zone", "rollback", "a.example", "10")
 	s.has(`a\.example\.: nothing to do: serial 13 has the same records as serial 13\n`, "zone", "rollback", "a.example", "13")
@@ -173,7 +173,7 @@ func TestZoneHistory(t *testing.T) {
 	}
 	s.has(fmt.Sprintf(`SERIAL .*\n13 +\S+  command  uid %d +1  2  rollback to 10\n.*`, os.Getuid()), "zone", "history", "a.example", "-n", "1")
 	if z := s.zone("a.example"); z.Serial != 13 {
-		t.Errorf("status tells of serial %d", z.Serial)
+		t.Errorf("the status reports the wrong serial %d", z.Serial)
 	}
 
 	// The rollback survives a restart and lasts until the file changes.
@@ -219,10 +219,10 @@ func TestRollbackWritten(t *testing.T) {
 	s.log.Reset()
 	s.begin()
 	if text := s.must("zone", "export", "a.example"); strings.Contains(text, "new") || s.zone("a.example").Serial != 12 {
-		t.Errorf("after a restart:\n%s", text)
+		t.Errorf("after a restart, want the rolled-back version as serial 12:\n%s", text)
 	}
 	if now := s.must("zone", "history", "a.example"); now != history {
-		t.Errorf("after a restart:\n%s\nwas\n%s", now, history)
+		t.Errorf("the restart changed the history to\n%s\nfrom\n%s", now, history)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestZoneRetransfer(t *testing.T) {
 		}
 	}
 	if strings.Contains(body, `geodns_zone_loaded_timestamp_seconds{zone="a.example."}`) {
-		t.Error("a copy was read from no file")
+		t.Error("a secondary zone has a load time, although it has no file")
 	}
 	if err := primary.end(); err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ checks:
 		}
 	}
 	if c := got.Check("missing"); c != nil {
-		t.Errorf("an entry that is not there: %v", c)
+		t.Errorf("Check(\"missing\") = %v, want nil", c)
 	}
 	if len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0].Message, "db.password begins or ends with a space") {
 		t.Errorf("got the warnings %q, want only that about the file's spaces", got.Warnings)
@@ -63,7 +63,7 @@ checks:
 		lines = append(lines, u.Line)
 	}
 	if !slices.Equal(lines, []int{3, 4}) {
-		t.Errorf("lines %v: %v", lines, got.Unsent)
+		t.Errorf("disabled entries are at lines %v, want 3 and 4: %v", lines, got.Unsent)
 	}
 	got.Unsent = nil
 	found := got.UnsentPasswords(map[string][]netip.Addr{"bounded": {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("192.0.2.1")}})

@@ -21,18 +21,18 @@ func TestFollow(t *testing.T) {
 	const began = `{workers: 2, http: "", transfer: {notify: ["192.0.2.1:53"], max: 2}, anchors: ["192.0.2.1:53", "192.0.2.2:53"], keys: [{name: a., algorithm: hmac-sha256, secret: "c2VjcmV0IHNlY3JldA=="}], checks: {db: {user: a, password: b, networks: [192.0.2.0/24]}}}`
 	running := read(began)
 	if changed, _ := read(began).Reconcile(running); changed != nil {
-		t.Errorf("read again: %q", changed)
+		t.Errorf("reading the same file again changes %q, want nothing", changed)
 	}
 	next := read(`{workers: 3, http: "127.0.0.1:80", transfer: {notify: ["192.0.2.2:53"], max: 3}, anchors: ["192.0.2.1:53", "192.0.2.2:53"], keys: [{name: a., algorithm: hmac-sha256, secret: "c2VjcmV0IHNlY3JlTA=="}], checks: {db: {user: a, password: b, networks: [192.0.2.0/24]}}, identity: {nsid: x}}`)
 	changed, restart := next.Reconcile(running)
 	if got := strings.Join(changed, " "); got != "http keys transfer.notify transfer.max" {
-		t.Errorf("changed: %s", got)
+		t.Errorf("Reconcile changes %q, want http keys transfer.notify transfer.max", got)
 	}
 	if got := strings.Join(restart, " "); got != "workers identity.nsid" || next.Workers != 2 || next.Identity.NSID != "" {
 		t.Errorf("restart: %s, workers %d, nsid %q", got, next.Workers, next.Identity.NSID)
 	}
 	if changed, restart = next.Reconcile(next); changed != nil || restart != nil {
-		t.Errorf("of itself: %q, %q", changed, restart)
+		t.Errorf("Reconcile with itself = %q, %q; want no keys", changed, restart)
 	}
 }
 

@@ -75,7 +75,7 @@ transfer:
 		t.Errorf("(-want +got):\n%s", d)
 	}
 	if d := cmp.Diff(Errors(nil), got.Warnings); d != "" {
-		t.Errorf("warnings: %s", d)
+		t.Errorf("unexpected warnings: %s", d)
 	}
 	for name, want := range map[string]bool{"made.": true, "third.example.": true, "inline.": false, "": false} {
 		if got.Transfer.AllowsKey(name) != want {

@@ -59,7 +59,7 @@ func TestDerivedSettings(t *testing.T) {
 	}
 	f := &c.Fleet
 	if got := fmt.Sprint(c.ServerName(), " ", c.Site, c.Listen, f.Listen, f.Join); got != "ns2 dub[198.51.100.53:5353] 10.0.0.2:7000 [192.0.2.53:7946]" {
-		t.Errorf("got %s", got)
+		t.Errorf("after Join, the name, site and addresses are %s; want those of ns2", got)
 	}
 	if len(f.MemberKeys) != 2 || !c.Transfer.AllowsKey(f.MemberKeys[0]) || !c.Transfer.AllowsKey(f.MemberKeys[1]) || c.Keys[0].Secret.Equal(f.Keys[0]) {
 		t.Errorf("got the keys %q", f.MemberKeys)

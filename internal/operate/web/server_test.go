@@ -142,7 +142,7 @@ func TestAddressTaken(t *testing.T) {
 	s := start(t, Sources{})
 	_, err := Listen(s.Addr(), Sources{Log: slog.New(slog.DiscardHandler)}, nil)
 	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), s.Addr().String()) {
-		t.Errorf("error %v", err)
+		t.Errorf("Listen on an address in use: %v; want EADDRINUSE, with the address", err)
 	}
 }
 
@@ -186,7 +186,7 @@ func TestSilentConnections(t *testing.T) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		t.Errorf("status %d", res.StatusCode)
+		t.Errorf("the request gets status %d, want 200", res.StatusCode)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestUnreadResponses(t *testing.T) {
 		}
 	}
 	if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {
-		t.Errorf("status %d", status)
+		t.Errorf("GET /healthz: status %d, want 200", status)
 	}
 }
 
@@ -222,7 +222,7 @@ func twoZones() *prometheus.Registry {
 func TestFormats(t *testing.T) {
 	s := start(t, Sources{})
 	if status, body, header := get(t, s, "/metrics"); status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain") || !strings.Contains(body, "\ngeodns_zones 2\n") {
-		t.Fatalf("status %d, %v", status, header)
+		t.Fatalf("GET /metrics: status %d, %v; want 200, and the metric as text", status, header)
 	}
 	_, body, header := get(t, s, "/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
 	if !strings.HasPrefix(header.Get("Content-Type"), "application/openmetrics-text") || !strings.HasSuffix(body, "# EOF\n") {
@@ -239,10 +239,10 @@ func TestInvalidMetric(t *testing.T) {
 	var log bytes.Buffer
 	s := start(t, Sources{Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: prometheus.Gatherers{twoZones(), twoZones()}})
 	if status, body, _ := get(t, s, "/metrics"); status != 200 || !strings.Contains(body, "\ngeodns_zones 2\n") {
-		t.Errorf("status %d:\n%s", status, body)
+		t.Errorf("GET /metrics: status %d; want 200, with the valid metric:\n%s", status, body)
 	}
 	if !strings.Contains(log.String(), "scrape incomplete") {
-		t.Errorf("logged: %s", &log)
+		t.Errorf("the log does not report the incomplete scrape: %s", &log)
 	}
 }
 

@@ -149,7 +149,7 @@ func TestClient(t *testing.T) {
 		}
 	}
 	if err := c.Explain(ctx, Question{}, &struct{}{}); err == nil || err.Error() != "a name is wanted" {
-		t.Errorf("explain nothing: error %v", err)
+		t.Errorf("Explain without a name: %v, want the server's error", err)
 	}
 	if r, err := c.Reload(ctx, false); err != nil || r.OK() {
 		t.Errorf("reload: %v %+v, want one that failed", err, r)
@@ -337,6 +337,6 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 	go func() { _ = s.Serve(l) }()
 	defer s.Close()
 	if _, err := NewClient(path).Upgrade(t.Context(), UpgradeRequest{}); err == nil || !strings.Contains(err.Error(), "is not geodns: it returned 307") {
-		t.Errorf("got %v", err)
+		t.Errorf("a redirect gives %v, want an error that the program is not geodns", err)
 	}
 }

@@ -109,13 +109,13 @@ func TestVersions(t *testing.T) {
 
 	// A truncated export is reported as an error.
 	if err := c.Export(ctx, "example.org.", ExportRequest{Stripped: true}, io.Discard); err == nil || !strings.Contains(err.Error(), "the export is incomplete") {
-		t.Errorf("an export that fails: %v", err)
+		t.Errorf("a truncated export gives %v, want an error that it is incomplete", err)
 	}
 	if err := c.Export(ctx, "b.", ExportRequest{}, io.Discard); err == nil || !strings.Contains(err.Error(), "zone b. is not served here") {
-		t.Errorf("an export of nothing: %v", err)
+		t.Errorf("the export of an unknown zone gives %v, want \"not served here\"", err)
 	}
 	if _, err := c.Change(ctx, "example.org.", 1); err == nil || err.Error() != "serial 1 is not kept" {
-		t.Errorf("what is not kept: %v", err)
+		t.Errorf("Change of an unknown serial: %v, want the server's error", err)
 	}
 }
 

@@ -56,7 +56,7 @@ func TestDrain(t *testing.T) {
 		t.Errorf("undrain %+v: %v %s", undrained, err, cmp.Diff(want, res))
 	}
 	if _, err := c.Drain(ctx, DrainRequest{}); err == nil || err.Error() != "nothing is called that" {
-		t.Errorf("drain nothing: %v", err)
+		t.Errorf("Drain without a name: %v, want the server's error", err)
 	}
 	for _, want := range []string{"command=drain name=lon zone=example. force=true dry-run=true uid=", "command=undrain name=lon zone=example. dry-run=true uid="} {
 		if !strings.Contains(log.String(), want) {
