@@ -129,7 +129,7 @@ func TestReloadText(t *testing.T) {
 		var out, stderr bytes.Buffer
 		reloadText(newPrinter(&out), &stderr, &tt.res)
 		if out.String() != tt.out || stderr.String() != tt.stderr {
-			t.Errorf("got %v\n%s%swant\n%s%s", err, &out, &stderr, tt.out, tt.stderr)
+			t.Errorf("got\n%s%swant\n%s%s", &out, &stderr, tt.out, tt.stderr)
 		}
 	}
 }
