@@ -180,7 +180,7 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
 	switch {
 	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline, x.Runbook = n.Name+" points to a step that is down.", "runbooks/failback.md#the-active-target-is-down"
+		x.Headline, x.Runbook = n.Name+" points to a step that is down.", "runbooks/failback.md#the-active-step-is-down"
 		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
 		cli, at := failbackAt(s, n)
 		fix = todo("Switch to a live step.", at, cli.CommandOn("failback", n.Name))
