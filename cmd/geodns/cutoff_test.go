@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // Regression: after losing the site with the primary and the active database, geodns failback on
 // the surviving secondary reported success but changed nothing.
 func TestFailbackWhileCutOff(t *testing.T) {
+	needs.Programs(t, "dig")
 	const db = "$TTL 60\n@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
 		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=ams,fra; failback=manual\"\n" +
 		"ams._site TXT \"v=site1; net=192.0.2.0/24\"\nfra._site TXT \"v=site1; net=198.51.100.0/24\"\n"
@@ -69,6 +71,7 @@ func TestDrainOfFailover(t *testing.T) {
 
 // A failover keeps its active target when its zone file is removed and restored.
 func TestSideOfRemovedZone(t *testing.T) {
+	needs.Programs(t, "dig")
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"
 	const db = head + "db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual\"\n" +
 		"lon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n"

@@ -19,6 +19,7 @@ import (
 
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // steeredZone has policies that return the same set of records for any random seed.
@@ -190,6 +191,7 @@ func linesOf(list []explain.RR) []string {
 
 // Explanations match the output of dig.
 func TestExplainedIsDug(t *testing.T) {
+	needs.Programs(t, "dig")
 	s := steeredSite(t)
 	host, port, _ := strings.Cut(s.addr(), ":")
 	for _, subnet := range []string{"10.1.2.0/24", "10.2.0.0/16", "8.8.8.0/24", "0.0.0.0/0"} {

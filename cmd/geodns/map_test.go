@@ -29,6 +29,7 @@ import (
 	"geodns/internal/operate/offline"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 var learnSites = []struct {
@@ -294,6 +295,7 @@ func TestLearnNamesOnlyAsTheObstacle(t *testing.T) {
 
 // The manual's nginx lines must produce a log that map learn reads.
 func TestLearnFromNginx(t *testing.T) {
+	needs.Programs(t, "nginx")
 	manual, err := os.ReadFile("../../docs/learn.md")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 const farmKey = `keys: [{name: farm., algorithm: hmac-sha256, secret: "` + farmSecret + `"}]` + "\n"
@@ -42,6 +43,7 @@ func (m member) tryUpdate(network, record string, signed bool) int {
 }
 
 func TestRelayUpdates(t *testing.T) {
+	needs.Programs(t, "nsupdate")
 	primary, relay, plain := newMember(t), newMember(t), newMember(t)
 	primary.write("zones/a.example.zone", pairText(10, ""))
 	primary.write("geodns.yaml", fmt.Sprintf("listen: [%q]\n%s", primary.at, takesUpdates))

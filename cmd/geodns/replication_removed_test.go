@@ -13,6 +13,7 @@ import (
 	"geodns/internal/server/control"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // withOthers starts a server with extra zones so that the shrink limit is not reached.
@@ -305,6 +306,7 @@ func TestRemovedZoneBackBroken(t *testing.T) {
 // Regression: a file that replaced a catalog member was still published as a secondary zone, so
 // drains did not reach its own secondaries.
 func TestFileTakesOverMember(t *testing.T) {
+	needs.Programs(t, "dig")
 	steered := func(serial int) string {
 		return fmt.Sprintf("$TTL 60\n@ SOA ns1.example.net. hostmaster %d 3600 600 604800 60\n@ NS ns1.example.net.\nwww A 192.0.2.1\nwww A 198.51.100.1\n"+
 			"www._steer TXT \"v=steer1\"\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n", serial)

@@ -22,6 +22,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // certificateText returns a PEM certificate and key for ns1.a.example.
@@ -80,6 +81,7 @@ func serialAt(t *testing.T, at string) int64 {
 
 // kdig and dig query over TLS and verify the certificate. Status and metrics reflect this.
 func TestTLS(t *testing.T) {
+	needs.Programs(t, "dig", "kdig")
 	s, at := startTLSSite(t, unwatched+"transfer: {allow: [127.0.0.1/32]}\n")
 	host, port, _ := net.SplitHostPort(at)
 	ca := filepath.Join(s.dir, "cert.pem")
@@ -210,6 +212,7 @@ func TestTLSStart(t *testing.T) {
 // startNamed starts BIND with more appended to its base configuration.
 func startNamed(t *testing.T, port uint16, more string) {
 	t.Helper()
+	needs.Programs(t, "named")
 	dir := t.TempDir()
 	config := filepath.Join(dir, "named.conf")
 	text := fmt.Sprintf("options { directory %q; pid-file none; listen-on port %d { 127.0.0.1; }; listen-on-v6 { none; }; recursion no; session-keyfile none; };\ncontrols {};\n%s", dir, port, more)

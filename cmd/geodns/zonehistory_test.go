@@ -22,6 +22,7 @@ import (
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // must runs a command that must succeed and returns its output.
@@ -70,6 +71,7 @@ func (s *site) exportedZone(args ...string) *zone.Zone {
 
 func readZone(t *testing.T, text string) *zone.Zone {
 	t.Helper()
+	needs.Programs(t, "named-checkzone")
 	path := filepath.Join(t.TempDir(), "read.zone")
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
+	"geodns/tests/needs"
 )
 
 // usedZones returns zones z0 to z(n-1), each with as many queries as its number, and the named ones.
@@ -45,6 +46,7 @@ func TestAllZones(t *testing.T) {
 	if n := strings.Count(body, "{zone="); n != 1001 || !strings.Contains(body, "\ngeodns_zone_queries_total{zone=\"z7.\"} 7\n") {
 		t.Errorf("%d series:\n%.500s", n, body)
 	}
+	needs.Programs(t, "promtool")
 	cmd := exec.Command("promtool", "check", "metrics")
 	cmd.Stdin = strings.NewReader(body)
 	if out, err := cmd.CombinedOutput(); err != nil {
