@@ -17,7 +17,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
-.PHONY: build install laptops run package test test-race test-packages bench-restart bench-peers lint bench fuzz conformance timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers lint bench fuzz conformance timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -37,10 +37,24 @@ run: build ## run the demo cluster and serve zones/ on PORT=5353; status page on
 package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
 	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
 
+release: laptops ## build all files of a release, and their checksums, in dist/
+	GOARCH=amd64 $(MAKE) package
+	GOARCH=arm64 $(MAKE) package
+	cd '$(DIST)' && sha256sum geodns* > SHA256SUMS
+
+STORE_FORMAT = 1.$(shell sed -n 's/.*layoutMinor = \([0-9]*\).*/\1/p' internal/zonestore/store.go)
+freeze: build ## record the interface and stores of this commit as a release, in tests/releases
+	GEODNS_TEST_FREEZE='$(VERSION)=HEAD=$(abspath $(BIN))' GEODNS_TEST_RECORD='$(STORE_FORMAT)-$(VERSION)=$(abspath $(BIN))' \
+	GEODNS_TEST_BINARY='$(abspath $(BIN))' $(GO) test -count=1 -run 'TestFrozen|TestStore' ./tests/releases
+
+generate: ## rewrite the references, the schema and the inventory from the code
+	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests
+
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.
-test test-packages lint chaos: export CGO_ENABLED = 0
-test test-race test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
+SHARED := test test-quick cover-quick test-packages lint chaos freeze generate
+$(SHARED): export CGO_ENABLED = 0
+$(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
 STRICT := test test-race test-race-quick test-packages conformance timings chaos pictures
@@ -56,13 +70,36 @@ test: ## as root: install what the tests need (scripts/deps), and run them
 	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
 
+# -short omits the tests that run other programs, and shortens the random ones. Each test of daemon
+# starts a whole server, which takes too long.
+SLOW       = $(shell sed -n 's/^[a-z][^ ]* //p' tests/slow.txt | tr ' \n' '||' | sed 's/|$$//')
+QUICK     ?= $(filter-out %/daemon,$(shell $(GO) list ./internal/...))
+QUICK_TEST = RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -short -vet=off -skip '^($(SLOW))$$' -p $$(($$(nproc) + 1))
+test-quick: ## the fast tests, which need only Go: no root, no network
+	@$(QUICK_TEST) $(QUICK)
+	@echo 'Skipped: cmd, internal/daemon, tests, the list in tests/slow.txt, and tests that need other programs. make test runs them.'
+
+# The second command adds the statements of daemon to the total.
+cover-quick: ## test-quick, and the share of the statements in internal that it covers
+	@$(QUICK_TEST) -coverpkg=./internal/... -coverprofile=cover.out $(QUICK)
+	@$(GO) test -vet=off -run '^$$' -coverprofile=cover.daemon ./internal/daemon && sed 1d cover.daemon >> cover.out && rm cover.daemon
+	@$(GO) tool cover -func=cover.out | tail -n 1
+
 # The packages that start goroutines. The race detector needs cgo, and so a C compiler.
 RACE ?= $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./cmd ./internal)))
-test-race: export CGO_ENABLED = 1
+test-race test-race-quick: export CGO_ENABLED = 1
 test-race: ## the race detector on the packages with goroutines (or RACE=./PACKAGE), and on three servers that lose their primary
 	scripts/deps
+	scripts/deps .ci/race-packages
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -race -vet=off -timeout 60m $(RACE)
 	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/promotion ./tests/takeover
+
+# These tests mostly run on a fake clock, so the detector's slowness cannot make them time out.
+RACE_QUICK := base/background base/handover change/member change/primary change/publish change/role change/secondary \
+	change/transfer/refresh change/transfer/report change/update daemon/process steer/conditions steer/fleet steer/monitor
+test-race-quick: ## the race detector on the fast tests of the packages that share most state; part of .ci/run
+	scripts/deps .ci/race-packages
+	@$(QUICK_TEST) -race $(addprefix ./internal/,$(RACE_QUICK))
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs
@@ -78,6 +115,9 @@ bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and K
 
 lint: ## check formatting, and run vet, staticcheck and the project's own checks
 	scripts/lint
+
+vuln: ## look for known vulnerabilities; needs vuln.go.dev, or VULNDB=file:///DIR
+	CGO_ENABLED=0 $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/geodns
 
 bench: ## benchmarks, BENCH=pattern
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
@@ -129,4 +169,4 @@ clean: ## remove build output
 	rm -rf bin dist run
 
 help: ## show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

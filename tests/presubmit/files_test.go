@@ -106,8 +106,9 @@ func TestFileCheckers(t *testing.T) {
 func TestPackagesList(t *testing.T) {
 	dir := root(t)
 	packages, problems := parsePackages(string(read(t, filepath.Join(dir, ".ci", "packages"))))
+	texts := sources(t, dir)
 	for command, name := range packages {
-		if !mentioned(t, dir, command) {
+		if !mentioned(texts, command) {
 			problems = append(problems, fmt.Sprintf("%s is there for %s, which no test runs; remove it", name, command))
 		}
 	}
@@ -137,25 +138,25 @@ func parsePackages(text string) (packages map[string]string, problems []string) 
 	return packages, problems
 }
 
-// mentioned reports whether a file below dir has command as a Go string or as
-// the word that begins a line of a script.
-func mentioned(t *testing.T, dir, command string) bool {
-	found := false
+// sources returns the text of all Go files and scenarios below dir.
+func sources(t *testing.T, dir string) (texts [][]byte) {
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !slices.Contains([]string{".go", ".txtar"}, filepath.Ext(path)) {
-			return err
+		if err == nil && !d.IsDir() && slices.Contains([]string{".go", ".txtar"}, filepath.Ext(path)) {
+			texts = append(texts, read(t, path))
 		}
-		data := read(t, path)
-		if bytes.Contains(data, []byte(`"`+command+`"`)) || bytes.Contains(data, []byte("\nexec "+command+" ")) {
-			found = true
-			return fs.SkipAll
-		}
-		return nil
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return found
+	return texts
+}
+
+// mentioned reports whether a text has command as a Go string, or runs it in a scenario.
+func mentioned(texts [][]byte, command string) bool {
+	return slices.ContainsFunc(texts, func(text []byte) bool {
+		return bytes.Contains(text, []byte(`"`+command+`"`)) || bytes.Contains(text, []byte("\nexec "+command+" "))
+	})
 }
 
 func TestPackagesChecker(t *testing.T) {
@@ -167,7 +168,7 @@ func TestPackagesChecker(t *testing.T) {
 	if !slices.Equal(problems, want) {
 		t.Errorf("problems are %q, want %q", problems, want)
 	}
-	if mentioned(t, ".", "no-such"+"-command") {
+	if mentioned(sources(t, "."), "no-such"+"-command") {
 		t.Error("mentioned found a command that is in no file")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -38,15 +39,28 @@ func (p *pkg) files() []string {
 	return out
 }
 
+// testFiles returns the full names of the test files, whatever their build tags.
+func (p *pkg) testFiles() []string {
+	files, _ := filepath.Glob(filepath.Join(p.Dir, "*_test.go"))
+	return files
+}
+
 // root is the directory of go.mod.
 func root(t *testing.T) string {
 	t.Helper()
 	return strings.TrimSpace(string(output(t, "go", "list", "-m", "-f", "{{.Dir}}")))
 }
 
+// outputs remembers what each command printed, because most tests list the same packages.
+var outputs sync.Map
+
 func output(t *testing.T, name string, args ...string) []byte {
 	t.Helper()
-	out, err := exec.Command(name, args...).Output()
+	cmd := exec.Command(name, args...)
+	if out, ok := outputs.Load(cmd.String()); ok {
+		return out.([]byte)
+	}
+	out, err := cmd.Output()
 	if err != nil {
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {
@@ -54,6 +68,7 @@ func output(t *testing.T, name string, args ...string) []byte {
 		}
 		t.Fatal(err)
 	}
+	outputs.Store(cmd.String(), out)
 	return out
 }
 

@@ -46,7 +46,7 @@ func TestBadWaits(t *testing.T) {
 // realTimeTests returns a package's test files, without those that run on the fake clock of testing/synctest.
 // These include the files that only use another file's bubble, unless they import the harness.
 func realTimeTests(t *testing.T, p *pkg) []string {
-	files, _ := filepath.Glob(filepath.Join(p.Dir, "*_test.go"))
+	files := p.testFiles()
 	if p.name() == "tests/harness" {
 		return slices.DeleteFunc(p.files(), func(path string) bool { return filepath.Base(path) == "wait.go" })
 	}
