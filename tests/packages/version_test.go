@@ -5,6 +5,7 @@ package packages
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,8 +54,13 @@ func TestVersionsSortByAge(t *testing.T) {
 }
 
 func TestChangelogHasTheVersion(t *testing.T) {
-	number := versionsByAge(t)[len(unnumbered)]
-	if text, err := os.ReadFile("../../CHANGELOG.md"); !strings.Contains(string(text), "\n## "+number+"\n") {
-		t.Errorf("CHANGELOG.md has no section for %s (%v)", number, err)
+	source, err := os.ReadFile("../../cmd/geodns/version.go")
+	number := regexp.MustCompile(`\nvar version = "(.*)"\n`).FindSubmatch(source)
+	if number == nil {
+		t.Fatalf("cmd/geodns/version.go has no version (%v)", err)
+	}
+	heading := regexp.MustCompile(`\n## ` + regexp.QuoteMeta(string(number[1])) + ` - \d{4}-\d\d-\d\d\n`)
+	if text, err := os.ReadFile("../../CHANGELOG.md"); !heading.Match(text) {
+		t.Errorf(`CHANGELOG.md has no heading "## %s - YYYY-MM-DD" (%v)`, number[1], err)
 	}
 }
