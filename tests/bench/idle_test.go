@@ -1,0 +1,163 @@
+package bench
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+const (
+	idleConfig = "store: geodns.db\ncontrol: control\nhttp: \"\"\ndnssec: {resolver: off}\nzone: {\"*\": {dnssec: on}}\n"
+	// idleTail is how long after its last zone a start is still counted.
+	idleTail  = 10 * time.Second
+	idleLimit = 20 * time.Minute
+)
+
+// BenchmarkIdleFleet signs GEODNS_TEST_ZONES new zones on a lone server, and then on the primary of three signers.
+// It reports the CPU time of both starts, and that of the fleet in a minute without queries or changes.
+// That minute begins after GEODNS_TEST_SETTLE seconds, because new keys are checked more often at first.
+//
+// GEODNS_TEST_WITH=etcd,receiver adds fleet.etcd and a notification receiver. Release 1.0.0 has neither.
+func BenchmarkIdleFleet(b *testing.B) {
+	text := strings.NewReplacer("192.0.2.53", "127.0.0.1", "198.51.100.53", "127.0.0.1").Replace(smallZone) // name servers are queried
+	replicaSizes(b, text, []int{sizeFrom(b, "GEODNS_TEST_ZONES", 2000)}, func(b *testing.B, zones string, n int) {
+		replicaEach(b, withBaseline(""), func(b *testing.B, s server) {
+			binary, config := s.start(b, b.TempDir(), zones, 0).Path, idleConfig+"zones: "+zones+"\n"
+			b.ReportMetric(startLone(b, binary, config, n), "lone-start-cpu-s")
+			measureFleet(b, binary, config, n)
+			b.ReportMetric(0, "ns/op")
+		})
+	})
+}
+
+func startLone(b *testing.B, binary, config string, n int) (cpu float64) {
+	at := harness.FreePort(b).String()
+	s := startSigner(b, binary, fmt.Sprintf("%slisten: [%q]\n", config, at), at)
+	defer s.stop()
+	s.awaitZones(n)
+	time.Sleep(idleTail) // part of the measurement
+	return s.cpu()
+}
+
+func measureFleet(b *testing.B, binary, config string, n int) {
+	with := os.Getenv("GEODNS_TEST_WITH")
+	if strings.Contains(with, "receiver") {
+		config += "notifications: {receivers: [{name: none, command: [/bin/true]}]}\n"
+	}
+	config += "fleet:\n  key-file: fleet.key\n  servers:\n"
+	var addresses [3]string
+	for i := range addresses {
+		addresses[i] = fmt.Sprintf("127.0.0.%d:%d", i+1, freePort(b))
+		config += fmt.Sprintf("    - {name: ns%d, site: s%[1]d, fleet: \"127.0.0.%[1]d:%d\", address: %q, signer: true}\n", i+1, freePort(b), addresses[i])
+	}
+	if strings.Contains(with, "etcd") {
+		config += fmt.Sprintf("  etcd: {servers: [%q]}\n", startLoneEtcd(b))
+	}
+	var members [3]*signer
+	for i, at := range addresses {
+		members[i] = startSigner(b, binary, config, at, "--name", fmt.Sprint("ns", i+1))
+		defer members[i].stop()
+	}
+	var out []byte
+	if err := harness.Retry(startLimit, time.Second, func() (err error) {
+		out, err = exec.Command(binary, "promote", "--config", filepath.Join(members[0].dir, "geodns.yaml")).CombinedOutput()
+		return err
+	}); err != nil {
+		b.Fatalf("cannot promote ns1: %v\n%s\n%s", err, out, members[0].log())
+	}
+	for _, s := range members {
+		s.awaitZones(n)
+	}
+	used := func() (primary, member float64) { return members[0].cpu(), (members[1].cpu() + members[2].cpu()) / 2 }
+	time.Sleep(idleTail) // part of the measurement
+	primary, member := used()
+	b.ReportMetric(primary, "primary-start-cpu-s")
+	b.ReportMetric(member, "member-start-cpu-s")
+	time.Sleep(time.Duration(sizeFrom(b, "GEODNS_TEST_SETTLE", 120)) * time.Second) // see BenchmarkIdleFleet
+	primary, member = used()
+	time.Sleep(time.Minute) // the measurement
+	primaryAfter, memberAfter := used()
+	b.ReportMetric(primaryAfter-primary, "primary-idle-cpu-s/min")
+	b.ReportMetric(memberAfter-member, "member-idle-cpu-s/min")
+}
+
+// signer is a running server that must get all zones and their keys.
+type signer struct {
+	b            *testing.B
+	cmd          *exec.Cmd
+	dir, address string
+}
+
+func startSigner(b *testing.B, binary, config, address string, flags ...string) *signer {
+	s := &signer{b: b, dir: b.TempDir(), address: address}
+	path := filepath.Join(s.dir, "geodns.yaml")
+	write(b, path, config)
+	key := base64.StdEncoding.AppendEncode(nil, fmt.Appendf(nil, "%032d", 0))
+	if err := os.WriteFile(filepath.Join(s.dir, "fleet.key"), key, 0o600); err != nil {
+		b.Fatal(err)
+	}
+	log, err := os.Create(filepath.Join(s.dir, "log"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer log.Close()
+	s.cmd = exec.Command(binary, append([]string{"serve", "--config", path}, flags...)...)
+	s.cmd.Stderr = log
+	if err := s.cmd.Start(); err != nil {
+		b.Fatal(err)
+	}
+	return s
+}
+
+func (s *signer) stop() {
+	_ = s.cmd.Process.Kill()
+	_ = s.cmd.Wait()
+}
+
+func (s *signer) cpu() float64 { return cpuTime(s.b, s.cmd.Process.Pid).Seconds() }
+
+// log returns the end of the server's log.
+func (s *signer) log() []byte {
+	text, _ := os.ReadFile(filepath.Join(s.dir, "log"))
+	return text[max(0, len(text)-2000):]
+}
+
+// awaitZones waits until the server answers for n zones with signatures, and has their keys.
+func (s *signer) awaitZones(n int) {
+	var signed int
+	var keys []string
+	if !harness.Within(idleLimit, time.Second, func() bool {
+		for ; signed < n; signed++ {
+			reply, err := dns.Exchange(new(dns.Msg).SetQuestion(replicaZone(signed), dns.TypeSOA).SetEdns0(1232, true), s.address)
+			if err != nil || len(reply.Answer) < 2 {
+				return false
+			}
+		}
+		keys, _ = filepath.Glob(filepath.Join(s.dir, "*", "*.private"))
+		return len(keys) >= n
+	}) {
+		s.b.Fatalf("%s has %d signed zones and %d keys after %v, want %d\n%s", s.address, signed, len(keys), idleLimit, n, s.log())
+	}
+}
+
+// startLoneEtcd starts a cluster of one member, and returns its client URL.
+func startLoneEtcd(b *testing.B) string {
+	url, peer := fmt.Sprint("http://", harness.FreePort(b)), fmt.Sprint("http://", harness.FreePort(b))
+	cmd := exec.CommandContext(b.Context(), "etcd", "--data-dir", b.TempDir(), "--listen-client-urls", url, "--advertise-client-urls", url,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
+	cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=arm64"}
+	if err := cmd.Start(); err != nil {
+		b.Fatalf("%v; install the packages in .ci/packages", err)
+	}
+	b.Cleanup(func() { _ = cmd.Wait() })
+	return url
+}
