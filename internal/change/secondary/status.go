@@ -10,27 +10,38 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/transfer/refresh"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 )
 
 // Problems lists the zones that can't be served or fail to refresh, the catalogs whose newest version was
 // refused, and skipped catalog members.
 func (sec *Secondary) Problems(now time.Time) []plain.Problem {
-	states := sec.states()
+	states := sec.states(func(s *refresh.State) bool { return copyState(s) != control.StateServing || s.LastError != "" })
 	return slices.Concat(unserved(states), sec.catalogProblems(), sec.unrefreshed(states, now, true), sec.unrefreshed(states, now, false))
 }
 
-// states returns the state of each secondary zone. A former primary of fleet.servers serves its own version
+// states returns the states that want selects. A former primary of fleet.servers serves its own version
 // until it gets the first copy.
-func (sec *Secondary) states() []refresh.State {
-	list := sec.refresher.Status()
-	for i := range list {
-		s := &list[i]
+func (sec *Secondary) states(want func(*refresh.State) bool) []refresh.State {
+	return sec.refresher.Status(func(s *refresh.State) bool {
 		if !s.Held && !s.Expired && sec.Settings.FromMembers(s.Apex) && sec.Publisher.Serving(s.Apex) != nil {
 			s.Held, s.LastError = true, "" // the role's problems say why there is no transfer
 		}
-	}
-	return list
+		return want(s)
+	})
+}
+
+// Count returns the number of served secondary zones, without the members' catalog.
+func (sec *Secondary) Count() (zones int) {
+	catalog := zonefile.Apex(sec.Settings.Config().Fleet.Catalog)
+	sec.states(func(s *refresh.State) bool {
+		if copyState(s) == control.StateServing && string(s.Apex) != catalog {
+			zones++
+		}
+		return false
+	})
+	return zones
 }
 
 // unserved describes the first zones that can't be served, and counts the others.
@@ -117,10 +128,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 // Zones returns the status of the secondary zones selected by want.
 func (sec *Secondary) Zones(want func(apex []byte) bool) []control.Zone {
 	out := []control.Zone{}
-	for _, s := range sec.states() {
-		if !want(s.Apex) {
-			continue
-		}
+	for _, s := range sec.states(func(s *refresh.State) bool { return want(s.Apex) }) {
 		z := control.Zone{
 			Name: wire.NameString(s.Apex), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s),
 		}

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/health"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/fleet"
@@ -90,12 +92,12 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 		ad.geography.Store(new(ad.Geography.Identity()))
 		ad.shareSerials()
 		ad.shareRoute()
-		in, reports := ad.briefInput(), map[string]overview.DrainReport{}
-		if slices.ContainsFunc(in.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
-			reports = overview.DrainReports(in)
+		in, reports := sync.OnceValue(ad.briefInput), map[string]overview.DrainReport{} // briefInput visits all zones
+		if slices.ContainsFunc(slices.Concat(ad.Conditions.Drains()), func(d health.Drain) bool { return d.Active(start) }) {
+			reports = overview.DrainReports(in())
 		}
 		if now := time.Now(); ad.Monitor.Counts().Down > 0 && !now.Before(nextOutages) {
-			maps.Copy(reports, overview.OutageReports(in))
+			maps.Copy(reports, overview.OutageReports(in()))
 			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
 		}
 		values := map[string][]byte{}

@@ -47,7 +47,7 @@ func (ad *Admin) status(all bool) control.Status {
 		Watch:     ad.Files.Watching(),
 		HTTP:      ad.HTTPAddr(),
 		Draining:  ad.Stopping.Load(),
-		Zones:     zones.Zones + ad.countSecondaries(),
+		Zones:     zones.Zones + ad.Secondary.Count(),
 		Records:   ad.Records(),
 		Broken:    slices.Clone(broken[:min(len(broken), maxBroken)]),
 		BrokenAll: len(broken),

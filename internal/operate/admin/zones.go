@@ -58,16 +58,6 @@ func (ad *Admin) withNotified(list []control.Zone) []control.Zone {
 	return list
 }
 
-// countSecondaries counts the served secondary zones.
-func (ad *Admin) countSecondaries() (zones int) {
-	for _, z := range ad.Secondary.Zones(anyZone) {
-		if z.State == control.StateServing && z.Name != ad.Settings.Config().Fleet.Catalog {
-			zones++
-		}
-	}
-	return zones
-}
-
 // generatedZones returns the generated zones selected by want. These are the produced catalog,
 // and zones that a promoted server has no file for.
 func (ad *Admin) generatedZones(known []control.Zone, want func(apex []byte) bool) []control.Zone {

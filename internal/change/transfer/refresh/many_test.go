@@ -266,7 +266,7 @@ func TestSetZones(t *testing.T) {
 		h.sleep(time.Second)
 		h.wantEvents("install z1-1.")
 		h.wantQuestions(a, 0, 0, 0)
-		if n := len(h.Status()); n != 2 {
+		if n := len(h.Status(anyState)); n != 2 {
 			t.Errorf("%d states", n)
 		}
 		if h.Notified(zones[2].Apex, a.addr.Addr(), nil) || h.Notified(zones[1].Apex, a.addr.Addr(), nil) {
@@ -285,7 +285,7 @@ func TestSetZones(t *testing.T) {
 		h.wantEvents()
 		h.SetZones(nil)
 		h.sleep(refreshTime * time.Second)
-		states := len(h.Status())
+		states := len(h.Status(anyState))
 		h.Refresher.mu.Lock()
 		defer h.Refresher.mu.Unlock()
 		if len(h.peers) != 0 || h.agenda.Len() != 0 || states != 0 {
@@ -334,7 +334,7 @@ func TestStatusOrder(t *testing.T) {
 	}
 	h.SetZones(zones)
 	var order strings.Builder
-	for _, st := range h.Status() {
+	for _, st := range h.Status(anyState) {
 		order.Write(st.Apex[1 : len(st.Apex)-1])
 	}
 	if order.String() != "z1z2z3" {

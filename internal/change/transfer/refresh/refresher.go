@@ -304,14 +304,13 @@ func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 // schedule sets the zone's timer after a change to any time that entry.next reads.
 func (r *Refresher) schedule(e *entry) { r.agenda.Set(&e.Item, e.next()) }
 
-// Status returns the state of all zones, sorted by name.
-func (r *Refresher) Status() []State {
+// Status returns the states that want selects, sorted by name. want may edit them, and runs under the lock.
+func (r *Refresher) Status(want func(*State) bool) (list []State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	list := make([]State, 0, len(r.zones))
+	var s State
 	for _, e := range r.zones {
-		s := e.state
-		s.Apex = bytes.Clone(e.apex)
+		s = e.state
 		s.Expires, s.Expired = e.expires, e.expired
 		s.Lost = e.link == decision.Lost && s.LastError != "" && r.isMonitored(e)
 		if s.Behind = s.Held && e.behind(); s.Behind {
@@ -324,7 +323,10 @@ func (r *Refresher) Status() []State {
 				s.Next = earlier(e.due, p.until)
 			}
 		}
-		list = append(list, s)
+		if want(&s) {
+			s.Apex = bytes.Clone(e.apex)
+			list = append(list, s)
+		}
 	}
 	slices.SortFunc(list, func(a, b State) int { return wire.CompareNames(a.Apex, b.Apex) })
 	return list

@@ -187,7 +187,7 @@ func (m *model) overdue(z *simZone, due time.Time) bool {
 
 // check applies the rules and reports whether one is broken.
 func (m *model) check() bool {
-	states, counts := m.r.Status(), m.r.Counts()
+	states, counts := m.r.Status(anyState), m.r.Counts()
 	links := make([]decision.Link, len(states))
 	for i := range states {
 		if m.zone(states[i].Apex).monitored {

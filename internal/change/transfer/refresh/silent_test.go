@@ -20,7 +20,7 @@ func TestErrorOfDeadPrimaryIsShort(t *testing.T) {
 		h.SetZones(many(5, a))
 		h.start()
 		h.sleep(3 * time.Hour)
-		for _, st := range h.Status() {
+		for _, st := range h.Status(anyState) {
 			if st.LastError == "" || len(st.LastError) > 1000 {
 				t.Errorf("the error has %d octets: %.300s", len(st.LastError), st.LastError)
 			}
@@ -68,7 +68,7 @@ func TestNoWarningAfterOutage(t *testing.T) {
 		a.dead = false
 		h.mu.Unlock()
 		h.sleep(2 * retryTime * time.Second)
-		for _, st := range h.Status() {
+		for _, st := range h.Status(anyState) {
 			if st.LastOK.IsZero() || st.LastError+st.Warning != "" {
 				t.Fatalf("%+v", st)
 			}
@@ -118,7 +118,7 @@ func TestSkippedPrimaryIsAwaited(t *testing.T) {
 		h.SetZones(zones)
 		h.start()
 		h.sleep(time.Minute)
-		for _, st := range h.Status() {
+		for _, st := range h.Status(anyState) {
 			if st.LastOK.IsZero() || time.Until(st.Next) < refreshTime/2*time.Second {
 				t.Errorf("a confirmed zone must show its next refresh: %+v", st)
 			}
@@ -137,7 +137,7 @@ func TestSkippedPrimaryIsAwaited(t *testing.T) {
 			}
 		}
 		h.sleep(8*time.Second + maxBackOff + time.Second) // a query to the dead primary may have just begun
-		for _, st := range h.Status() {
+		for _, st := range h.Status(anyState) {
 			if st.Serial != 6 {
 				t.Errorf("%q still has serial %d", st.Apex, st.Serial)
 			}

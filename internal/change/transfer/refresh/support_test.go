@@ -341,7 +341,7 @@ func (h *house) wantQuestions(s *server, soa, ixfr, axfr int) {
 // state returns the state of the named zone, or of the only zone.
 func (h *house) state(apex []byte) State {
 	h.t.Helper()
-	for _, s := range h.Status() {
+	for _, s := range h.Status(anyState) {
 		if string(s.Apex) == string(apex) {
 			return s
 		}
@@ -360,3 +360,5 @@ func many(n int, p ...*server) (zones []Zone) {
 }
 
 func (r *Refresher) Heard(apex []byte) bool { return r.Link(apex) == decision.Connected }
+
+func anyState(*State) bool { return true }
