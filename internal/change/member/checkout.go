@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// A secondary looks at its zone files after this pause, or after checkoutShare times as long as it took.
+	// A secondary looks for changes after this pause, or after checkoutShare times as long as it took.
 	checkoutPause = time.Second
 	checkoutShare = 50
 )
@@ -27,7 +27,7 @@ type checkout struct {
 	// mu is held during a comparison. It is taken after the lock on reloads.
 	mu    sync.Mutex
 	dir   *zonedir.Dir
-	files map[string]*localFile // by path
+	files map[string]*localFile // by path; nil on the primary
 
 	result atomic.Pointer[differences]
 }
@@ -49,10 +49,26 @@ type differences struct {
 	err      error
 }
 
+// watchCheckout repeats the comparison whenever the files or the zones have changed, until ctx is done.
 func (m *Member) watchCheckout(ctx context.Context) {
+	mode := zonedir.Mode(m.Settings.Start.Watch)
+	if mode == zonedir.Off {
+		mode = zonedir.Auto // that setting is about loading files
+	}
+	watcher, _ := m.checkout.dir.Watch(zonedir.WatchOptions{Mode: mode}) // the default intervals are valid
+	defer watcher.Close()
+	var compared inputs
 	for pause := time.Duration(0); due.Sleep(ctx, pause); {
-		begin := time.Now()
-		m.compareCheckout()
+		begin, now := time.Now(), m.inputs()
+		select {
+		case <-watcher.Batches():
+			compared = inputs{}
+		default:
+		}
+		if d := m.checkout.result.Load(); now != compared || d != nil && d.err != nil {
+			m.compareCheckout()
+			compared = now
+		}
 		pause = max(checkoutPause, min(time.Minute, checkoutShare*time.Since(begin)))
 	}
 }
@@ -64,12 +80,13 @@ func (m *Member) compareCheckout() {
 	defer c.mu.Unlock()
 	cfg := m.Settings.Config()
 	if cfg.Fleet.Leads {
-		c.dir, c.files = nil, nil
+		c.dir.Clear()
+		c.files = nil
 		c.result.Store(nil)
 		return
 	}
-	if c.dir == nil {
-		c.dir, c.files = zonedir.New(m.Settings.Start.Zones), map[string]*localFile{}
+	if c.files == nil {
+		c.files = map[string]*localFile{}
 	}
 	files.Configure(c.dir, cfg)
 	c.dir.ShrinkLimit, c.dir.KeepZones = 0, false
@@ -154,7 +171,7 @@ func (m *Member) readFile(name string) *zone.Zone {
 	c := &m.checkout
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dir == nil {
+	if c.files == nil {
 		return nil
 	}
 	results, _ := c.dir.Scan(zonedir.ScanOptions{All: true, Names: []string{name}}) // the last comparison has the error

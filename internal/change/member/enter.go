@@ -117,15 +117,17 @@ func (m *Member) reconfigure(s role.State) {
 }
 
 // claim retries the zones that could not get a version in this term, such as those that lacked their keys.
-func (m *Member) claim() {
+// It reports whether there were none.
+func (m *Member) claim() (done bool) {
 	if !m.Writing() || !slices.ContainsFunc(m.zones(), m.Publisher.Unclaimed) {
-		return
+		return true
 	}
 	m.Files.Lock() // a reload may be about to replace another primary's zone by a file
 	defer m.Files.Unlock()
 	for _, z := range m.zones() {
 		_ = m.Publisher.Claim(z.Apex()) // the signer's status has the reason
 	}
+	return false
 }
 
 // applyCopiedDrains puts the drains in the zones in force, for zones that have just become copies.

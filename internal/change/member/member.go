@@ -26,6 +26,7 @@ import (
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/standby"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/steer/conditions"
@@ -96,7 +97,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 			stored = lineage.Role{Term: term, Primary: e.By}
 		}
 	}
-	m := &Member{Uses: u}
+	m := &Member{Uses: u, checkout: checkout{dir: zonedir.New(cfg.Zones)}}
 	m.baselines, m.notices = &baselines{m: m}, &notices{m: m, last: map[string][]risk.Notice{}}
 	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
@@ -140,13 +141,17 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.baselines.run(ctx) })
 	work.Go(func() { m.notices.run(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
+	work.Go(func() { m.compareDigests(ctx) })
 	if m.takeover != nil {
 		work.Go(func() { m.takeover.run(ctx) })
 	}
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() {
+		var claimed inputs
 		for due.Sleep(ctx, time.Second) {
-			m.claim()
+			if now := m.inputs(); now != claimed && m.claim() {
+				claimed = now
+			}
 			m.reviewEndedDrains()
 		}
 	})
@@ -186,13 +191,13 @@ func (n network) Heard() map[string]role.Report {
 }
 
 // share sends a value to all members.
-func share[T role.Report | keyReport](f *fleet.Fleet, topic string, v T) {
-	data, _ := json.Marshal(v) // both types have only numbers and strings
+func share[T role.Report | keyReport | uint64](f *fleet.Fleet, topic string, v T) {
+	data, _ := json.Marshal(v) // these types have only numbers and strings
 	f.Share(topic, map[string][]byte{topic: data})
 }
 
 // shared returns the values that are at most role.HeardFor old, by member.
-func shared[T role.Report | keyReport](f *fleet.Fleet, topic string) map[string]T {
+func shared[T role.Report | keyReport | uint64](f *fleet.Fleet, topic string) map[string]T {
 	all := map[string]T{}
 	for _, s := range f.Shared(topic)[topic] {
 		var v T

@@ -62,11 +62,19 @@ type signers struct {
 
 // signer is what one member has acknowledged.
 type signer struct {
-	boot   uint64
-	run    uint64            // of this server, when it sent them
-	stored map[string]string // keys.Copy.Tags, by zone
-	sent   parcel            // not acknowledged yet
-	sentAt time.Time
+	boot     uint64
+	run      uint64            // of this server, when it sent them
+	stored   map[string]string // keys.Copy.Tags, by zone
+	sent     parcel            // not acknowledged yet
+	sentAt   time.Time
+	complete *holdings // the last of which it had all keys
+}
+
+// holdings is the keys that this server has for one set of zones.
+type holdings struct {
+	inputs
+	revision uint64                   // of the keys
+	tags     func() map[string]string // keys.Keeper.Holdings, called on demand
 }
 
 // Unstored implements keys.Signers.
@@ -110,12 +118,16 @@ func (m *Member) copyKeys(ctx context.Context) {
 			m.editReport(func(r *keyReport) { share(m.Fleet, topicKeys, *r) })
 		}
 	})
+	have := new(holdings)
 	for pause := time.Duration(0); due.Sleep(ctx, pause); {
 		begin := time.Now()
-		unsure := m.awaitsZones() // first, so that a zone that arrives now counts in one of the two
-		lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
-		m.editReport(func(r *keyReport) { r.Lacks, r.Unsure = lacks, unsure })
-		m.sendKeys(&sending)
+		if now, revision := m.inputs(), m.Keys.Revision(); now != have.inputs || revision != have.revision {
+			have = &holdings{now, revision, sync.OnceValue(func() map[string]string { return m.Keys.Holdings(m.zones()) })}
+			unsure := m.awaitsZones() // first, so that a zone that arrives now counts in one of the two
+			lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
+			m.editReport(func(r *keyReport) { r.Lacks, r.Unsure = lacks, unsure })
+		}
+		m.sendKeys(&sending, have)
 		pause = max(keysEvery, min(resendKeys, keysShare*time.Since(begin)))
 	}
 }
@@ -159,17 +171,13 @@ func (m *Member) receiveKeys(letter fleet.Letter) {
 }
 
 // sendKeys notes the acknowledgements, and sends each receiver its next parcel.
-func (m *Member) sendKeys(sending *sync.WaitGroup) {
+func (m *Member) sendKeys(sending *sync.WaitGroup, have *holdings) {
 	f, s, reports := m.fleet(), m.Settings.Role(), shared[keyReport](m.Fleet, topicKeys)
-	var have map[string]string
 	for _, other := range f.Others() {
 		r, heard := reports[other.Name]
 		needy := s.Phase == role.Following && other.Name == s.Primary && r.Lacks
 		if !other.Signer || !heard || s.Phase != role.Writing && s.Phase != role.HandingOver && !needy {
 			continue
-		}
-		if have == nil {
-			have = m.Keys.Holdings(m.zones())
 		}
 		p, zones := m.nextParcel(other.Name, r, have)
 		if len(zones) == 0 {
@@ -181,8 +189,8 @@ func (m *Member) sendKeys(sending *sync.WaitGroup) {
 }
 
 // nextParcel returns the zones whose keys are due to be sent to a member.
-func (m *Member) nextParcel(name string, r keyReport, have map[string]string) (p *signer, zones []string) {
-	run, self := m.Settings.Role().Run, m.fleet().Self
+func (m *Member) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []string) {
+	run, self, tags := m.Settings.Role().Run, m.fleet().Self, have.tags()
 	var stored []string
 	defer func() { m.Keys.CopiesStored(stored) }()
 	m.signers.mu.Lock()
@@ -200,15 +208,18 @@ func (m *Member) nextParcel(name string, r keyReport, have map[string]string) (p
 		for _, c := range p.sent.Zones {
 			p.stored[c.Zone], stored = c.Tags, append(stored, c.Zone)
 		}
-		p.sent = parcel{}
+		p.sent, p.complete = parcel{}, nil
 	}
-	if p.sent.ID != 0 && time.Since(p.sentAt) < resendKeys {
+	if p.complete == have || p.sent.ID != 0 && time.Since(p.sentAt) < resendKeys {
 		return p, nil
 	}
-	for _, z := range slices.Sorted(maps.Keys(have)) {
-		if p.stored[z] != have[z] && len(zones) < maxParcel {
+	for z, want := range tags {
+		if len(zones) < maxParcel && p.stored[z] != want {
 			zones = append(zones, z)
 		}
+	}
+	if zones == nil {
+		p.complete = have
 	}
 	return p, zones
 }

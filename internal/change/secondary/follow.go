@@ -199,6 +199,9 @@ func (sec *Secondary) DropLeaving(edited bool) (kept [][]byte) {
 	})
 	sec.leaving = nil
 	sec.Settings.SetUnwanted(nil)
+	if len(sec.unwanted) > 0 { // members notice new settings by their identity
+		sec.Settings.Set(sec.Settings.Config(), sec.Settings.Zones().With(nil))
+	}
 	for apex := range sec.unwanted {
 		if sec.Publisher.Serving([]byte(apex)) != nil {
 			sec.Publisher.State.Refresh() // a file has taken over

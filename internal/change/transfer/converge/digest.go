@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"net/netip"
 	"time"
 
 	"geodns/internal/change/transfer/fetch"
@@ -32,4 +33,18 @@ func (w *Watcher) logDifference(p *pair) []func() {
 		w.o.Log.Warn("secondary has different records under the same serial", "event", "secondary-differs",
 			"peer", p.peer.addr, "zone", z.Zone, "serial", z.Ours, "remedy", z.Repair())
 	}}
+}
+
+// Agrees records that a peer has just reported the same digest of all zones as this server.
+func (w *Watcher) Agrees(peer netip.AddrPort) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p := w.peers[peer]; p != nil {
+		p.agreed = time.Now()
+	}
+}
+
+// vouched reports whether the peer's digest makes a routine poll unnecessary.
+func (p *pair) vouched(now time.Time) bool {
+	return now.Sub(p.peer.agreed) < agreesFor && now.Sub(p.peer.answered) < spotCheck && p.state(now) == control.PeerInSync
 }

@@ -90,6 +90,10 @@ const (
 	// is short so that a peer catches up within seconds after a partition.
 	firstBackoff = time.Second
 	maxBackoff   = 2 * time.Second
+	// agreesFor is how long a call of Agrees counts. Meanwhile, the sweep polls that peer only once in spotCheck,
+	// which shows whether it still answers.
+	agreesFor = 5 * time.Second
+	spotCheck = time.Second
 	// maxPerPeer is the maximum number of concurrent queries to one peer.
 	maxPerPeer = 16
 	// burst is the number of queries that may start at once.

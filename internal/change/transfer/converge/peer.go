@@ -26,6 +26,7 @@ type peerState struct {
 	until, silent time.Time
 	silence       string // error message for the current outage
 	answered      time.Time
+	agreed        time.Time // see Watcher.Agrees
 	// back is when the peer last recovered, or zero if it never failed.
 	back time.Time
 

@@ -64,3 +64,41 @@ func TestMissingZoneIsLoggedLater(t *testing.T) {
 		t.Errorf("want one warning, about the second peer:\n%s", text)
 	}
 }
+
+func TestAgreeingPeerIsOnlySpotChecked(t *testing.T) {
+	const zones, seconds = 200, 10
+	run(t, 2, Options{Period: seconds * time.Second}, func(h *house, s []*server) {
+		for i := range zones {
+			h.Served(apexOf(fmt.Sprint("z", i)), 0)
+		}
+		// sweep returns how often each peer is polled while the first one agrees.
+		sweep := func() (agreeing, other int) {
+			for range seconds {
+				h.Agrees(s[0].addr)
+				h.sleep(time.Second)
+			}
+			return len(h.asked(s[0], h.begin)), len(h.asked(s[1], h.begin))
+		}
+		sweep()
+		if agreeing, other := sweep(); agreeing < seconds/2 || agreeing > seconds+1 || other < zones-1 {
+			h.t.Errorf("a sweep polled the agreeing peer %d times and the other %d, want about %d and %d", agreeing, other, seconds, zones)
+		}
+
+		h.change(func() { s[0].serials[string(apexOf("z7"))] = 1 })
+		h.sleep(agreesFor + seconds*time.Second)
+		if got := h.status(s[0]).Ahead; got != 1 {
+			h.t.Errorf("one sweep after the peer stopped agreeing, %d zones are ahead, want 1", got)
+		}
+		h.change(func() { clear(s[0].serials) })
+		sweep()
+		if got := h.status(s[0]).InSync; got != zones {
+			h.t.Errorf("one sweep after the peer agreed again, %d zones are in sync, want %d", got, zones)
+		}
+
+		h.change(func() { s[0].dead = true })
+		sweep()
+		if h.status(s[0]).Silent.IsZero() {
+			h.t.Error("a peer that agrees but answers no query is not reported as silent")
+		}
+	})
+}

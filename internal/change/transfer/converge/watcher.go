@@ -278,17 +278,22 @@ func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 		return due.MaxWait
 	}
 	every := w.every()
-	if w.sweep.IsZero() || w.sweep.After(now.Add(every)) {
+	if w.sweep.IsZero() || w.sweep.After(now.Add(every+spotCheck)) {
 		w.sweep = now.Add(every)
 	}
 	if w.sweep.Before(now.Add(-time.Second)) {
 		w.sweep = now.Add(-time.Second) // avoid a burst after the process was suspended
 	}
-	for !w.sweep.After(now) {
-		w.cursor = (w.cursor + 1) % len(w.ring)
-		w.sweep = w.sweep.Add(every)
-		p := w.ring[w.cursor]
-		if !p.Scheduled() && !p.queued && !p.running && p.peer.ready.Len() == 0 {
+	// Pairs that need no poll are passed early, so that they cause no wake-up.
+	for {
+		next := (w.cursor + 1) % len(w.ring)
+		p := w.ring[next]
+		vouched := p.vouched(w.sweep)
+		if !vouched && w.sweep.After(now) {
+			break
+		}
+		w.cursor, w.sweep = next, w.sweep.Add(every)
+		if !vouched && !p.Scheduled() && !p.queued && !p.running && p.peer.ready.Len() == 0 {
 			w.enqueue(p, now)
 		}
 	}

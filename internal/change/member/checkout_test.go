@@ -1,0 +1,56 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+	"geodns/tests/harness"
+)
+
+func TestCheckoutNoticesChanges(t *testing.T) {
+	const text = "$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns.example.\n$INCLUDE parts/hosts\n"
+	m, dir := newMember(t), t.TempDir()
+	m.Settings.Start.Fleet.Self, m.Settings.Start.Watch = "ns2", "off"
+	m.checkout.dir, m.baselines = zonedir.New(dir), &baselines{m: m}
+	m.Publisher = publish.New(conditions.New(m.World, conditions.Options{Log: slog.New(slog.DiscardHandler)}), publish.Options{})
+	write := func(name, text string) {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	transfer := func() {
+		m.World.Store(&world.World{Zones: tableOf(world.Serve(zonedir.ReadFile(filepath.Join(dir, "a.test.zone")).Zone))})
+	}
+	var watching sync.WaitGroup
+	t.Cleanup(watching.Wait)
+	write("parts/hosts", "www A 192.0.2.1\n")
+	watching.Go(func() { m.watchCheckout(t.Context()) })
+	for _, c := range []struct {
+		change           string
+		do               func()
+		differ, fileless int
+	}{
+		{"the start", func() {}, 0, 0},
+		{"a new file", func() { write("a.test.zone", text) }, 1, 0},
+		{"the first transfer", transfer, 0, 0},
+		{"an edit of an included file", func() { write("parts/hosts", "www A 192.0.2.2\n") }, 1, 0},
+		{"the next transfer", transfer, 0, 0},
+		{"the removal of the file", func() { _ = os.Remove(filepath.Join(dir, "a.test.zone")) }, 0, 1},
+	} {
+		c.do()
+		harness.Await(t, fmt.Sprintf("%d files differ and %d are missing after %s", c.differ, c.fileless, c.change), func() bool {
+			d := m.checkout.result.Load()
+			return d != nil && len(d.files) == c.differ && len(d.fileless) == c.fileless
+		})
+	}
+}
