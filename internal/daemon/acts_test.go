@@ -24,7 +24,7 @@ import (
 func TestActs(t *testing.T) {
 	for _, text := range failedOnce() {
 		if problem, _ := play(t, startInProcess, parseSequence(t, text)); problem != "" {
-			t.Errorf("%s\n%s", text, problem)
+			t.Errorf("the sequence %q fails again:\n%s", text, problem)
 		}
 	}
 	sequences(t, 150, startInProcess)
@@ -37,7 +37,7 @@ func TestActsBuilt(t *testing.T) {
 	if binary == "" {
 		binary = filepath.Join(t.TempDir(), "geodns")
 		if out, err := exec.Command("go", "build", "-o", binary, "geodns/cmd/geodns").CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("cannot build geodns: %v\n%s", err, out)
 		}
 	}
 	sequences(t, 10, func(dir string) actor { return &built{binary: binary, dir: dir} })
@@ -144,7 +144,7 @@ func testSeed() uint64 {
 func sequences(t *testing.T, n int, start func(dir string) actor) {
 	if text := os.Getenv("GEODNS_TEST_ACTS"); text != "" {
 		if problem, log := play(t, start, parseSequence(t, text)); problem != "" {
-			t.Errorf("%s\n%s", problem, log)
+			t.Errorf("the sequence in GEODNS_TEST_ACTS fails: %s\n%s", problem, log)
 		}
 		return
 	}

@@ -116,7 +116,7 @@ func FuzzControl(f *testing.F) {
 			t.Skip()
 		}
 		if err := controlExchange(client, req); err != nil || panicked.MatchString(p.log.String()) {
-			t.Fatalf("%v\n%s", err, p.log)
+			t.Fatalf("a control request failed (%v) or caused a panic:\n%s", err, p.log)
 		}
 		p.log.Reset()
 		if _, err := json.Marshal(p.d.admin.Status(true)); err != nil || p.d.Publisher.Serving([]byte(zonefile.Apex("a.example."))) == nil {

@@ -63,7 +63,7 @@ func TestReadinessHidesReasons(t *testing.T) {
 	}{{"127.0.0.1", "curl", true}, {"192.0.2.1", "curl", false}, {"127.0.0.1", probe.UserAgent, false}} {
 		got := serveZone(t, "page-allow: ["+tt.allow+"]", "x A hunter2\n").get(t, "/readyz", tt.agent)
 		if !strings.HasPrefix(got, "503") || strings.Contains(got, "hunter2") != tt.shown {
-			t.Errorf("%+v: %s", tt, got)
+			t.Errorf("/readyz with page-allow %s and agent %s = %s; want 503, with reasons: %t", tt.allow, tt.agent, got, tt.shown)
 		}
 	}
 }

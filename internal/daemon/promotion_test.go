@@ -33,7 +33,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 			if how == "restore" {
 				x.reload()
 				if _, err := x.control().Restore(x.ctx, z.name, control.RestoreRequest{}); err != nil {
-					t.Fatal(err, x.server.said())
+					t.Fatalf("cannot restore the zone: %v\n%s", err, x.server.said())
 				}
 			} else {
 				x.write(filepath.Join(x.dir, "zones", z.fileName()), text.String())
@@ -62,7 +62,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 				t.Errorf("nyc no longer serves: %v, %+v", err, st.Nodes.Sides)
 			}
 			if x.problem != "" {
-				t.Error(x.problem)
+				t.Errorf("an act failed: %s", x.problem)
 			}
 		})
 	}

@@ -25,7 +25,7 @@ x._steer TXT "v=steer1; check=c; ttl=2"
 		return strings.Contains(text, "is down (connection refused)")
 	})
 	if !strings.Contains(text, "is down (connection refused)") || strings.Contains(text, "ttl=2-2") {
-		t.Error(text)
+		t.Errorf("explain of a failed probe gave this, want the refused connection and no ttl=2-2:\n%s", text)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestUnprobedTargetsComeLast(t *testing.T) {
 	node := serveZone(t, "", "").d.server.Addrs()[0]
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", node.Port()))
 	if list := p.d.admin.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
-		t.Errorf("%+v", list)
+		t.Errorf("targets = %+v, want two, with the refused one last", list)
 	}
 }
 

@@ -347,7 +347,7 @@ func TestServerProbesItself(t *testing.T) {
 		f.start(0)
 		f.await(func(int) string { return fmt.Sprint(p.d.probes.Counts()) }, fmt.Sprint(monitor.Counts{Targets: 1, Up: 1}), 0)
 		if p.stop(); p.d.probes.Stats().Down > 0 {
-			t.Fatal(p.log)
+			t.Fatalf("the server marked its own address down while it started or stopped:\n%s", p.log)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func TestRoutez(t *testing.T) {
 	expect := func(when string, err error, want string) {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%s: %v", when, err)
+			t.Fatalf("%s: the step failed: %v", when, err)
 		}
 		if got := p.get(t, "/routez", "curl"); !strings.Contains(got, want) {
 			t.Errorf("%s: /routez is %q, want %q", when, got, want)

@@ -16,7 +16,7 @@ func wildcardStage(t *testing.T) (*stage, *instance) {
 	x := newStage(t, startInProcess)
 	t.Cleanup(func() {
 		if x.close(); x.problem != "" {
-			t.Error(x.problem)
+			t.Errorf("an act failed: %s", x.problem)
 		}
 	})
 	x.wildcard, x.follow = true, true

@@ -106,7 +106,7 @@ func (l *library) file(text string) {
 	}
 	program, problems := l.Programs.Compile(z, nil)
 	if program == nil && len(problems) > 0 {
-		l.t.Fatal(problems)
+		l.t.Fatalf("cannot compile the steering: %v", problems)
 	}
 	l.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program, FileHash: source, By: "a.example.zone"}})
 	l.Storage.Flush()
@@ -199,16 +199,16 @@ func zoneFrom(t *testing.T, text string) *zone.Zone {
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "test", Origin: []byte(libraryApex)}, func(rr *wire.RR, _ zonefile.Pos) error {
 		if p := b.Add(rr); p != nil {
-			t.Fatal(p)
+			t.Fatalf("cannot add a record: %v", p)
 		}
 		return nil
-	}, func(f zonefile.Finding) { t.Fatal(f.String()) })
+	}, func(f zonefile.Finding) { t.Fatalf("cannot parse the zone: %s", f.String()) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	return z
 }

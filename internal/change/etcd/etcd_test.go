@@ -44,7 +44,7 @@ func connect(t *testing.T, server string, urls ...string) *Client {
 func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
 	if err := harness.Retry(time.Minute, 50*time.Millisecond, try); err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: still failing after a minute: %v", what, err)
 	}
 }
 

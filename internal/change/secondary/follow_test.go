@@ -75,12 +75,12 @@ func (p *supplier) zone(t *testing.T, apex []byte) *zone.Zone {
 	for _, rr := range []wire.RR{{Type: wire.TypeSOA, Data: soa}, {Type: wire.TypeNS, Data: []byte{0}}, {Type: wire.TypeTXT, Data: wire.AppendText(nil, p.name)}} {
 		rr.Owner, rr.TTL = apex, 60
 		if p := b.Add(&rr); p != nil {
-			t.Error(p)
+			t.Errorf("cannot add a record at the apex: %v", p)
 		}
 	}
 	for _, rr := range p.extra {
 		if p := b.Add(&rr); p != nil {
-			t.Error(p)
+			t.Errorf("cannot add an extra record: %v", p)
 		}
 	}
 	z, _ := b.Finish()

@@ -197,6 +197,6 @@ func TestLinkedFolders(t *testing.T) {
 		}
 	}
 	if got, err := NewFinder(dir, Layout{Detect: true}).Files(); err != nil || !slices.Equal(got, []string{"real/db.b.example", "sub/db.a.example"}) {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Files() = %q, %v, want real/db.b.example and sub/db.a.example", got, err)
 	}
 }

@@ -71,7 +71,7 @@ func TestIncludesOutside(t *testing.T) {
 	}
 	for _, st := range f.dir.States() {
 		if !st.Broken.IsZero() && !strings.Contains(st.First.Message, "only files in the zones directory") {
-			t.Errorf("%s: %s", st.File, st.First)
+			t.Errorf("%s was refused with %q, want the rule about includes outside the zones directory", st.File, st.First)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestUnreadFilesAreNotMisnamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := NewFinder(dir, Layout{Detect: true}).NoZonesHint(); got != "" {
-		t.Error(got)
+		t.Errorf("NoZonesHint() before the files are read = %q, want none", got)
 	}
 }
 

@@ -13,6 +13,6 @@ func TestLinkToProc(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := ReadFile(link); len(r.Findings) != 1 || r.Findings[0].Message != "not a regular file" {
-		t.Errorf("%v", r.Findings)
+		t.Errorf("findings for a link into /proc = %v, want only that it is not a regular file", r.Findings)
 	}
 }

@@ -256,11 +256,11 @@ func TestBrokenYields(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", "nonsense")
 	if got := f.scan(ScanOptions{}); !strings.HasPrefix(got, "a.test.zone a.test. broken") {
-		t.Error(got)
+		t.Errorf("scan of an invalid file = %q, want a.test. broken", got)
 	}
 	f.write("b.zone", "$ORIGIN a.test.\n"+text(1, 1))
 	if got := f.scan(ScanOptions{}) + "\n" + f.scan(ScanOptions{}); !strings.Contains(got, "b.zone a.test. 1") || !strings.Contains(got, "a.test.zone - broken") || !strings.Contains(got, "zone-twice") {
-		t.Error(got)
+		t.Errorf("scans after a valid file for the same zone = %q, want b.zone served, and a.test.zone refused as zone-twice", got)
 	}
 	f.changed()
 }

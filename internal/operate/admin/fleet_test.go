@@ -69,7 +69,7 @@ func TestSameRelease(t *testing.T) {
 	}{{"192.0.2.2:7946", "2", secondary, true}, {"192.0.2.2:7946", "1", secondary, false}, {"192.0.2.3:7946", "2", secondary, false}, {"192.0.2.2:7946", "2", nil, false}} {
 		f := &control.Fleet{Servers: []control.FleetServer{{Address: test.address, Release: test.release, Heard: true}}}
 		if sameRelease(f, test.secondaries, "2") != test.want {
-			t.Errorf("%+v", test)
+			t.Errorf("sameRelease(%+v) = %t, want %t", test, !test.want, test.want)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestPartialLoads(t *testing.T) {
 		_, warnings := plain.Lines(partialLoads(test.fleet, []control.Load{{Capacity: 1}, {Name: "lon", Measured: true, FleetCapacity: 9, Servers: test.servers}}))
 		got := strings.Join(warnings, "")
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
-			t.Errorf("%+v: %q", test, got)
+			t.Errorf("partialLoads(%+v) warns %q, want %q", test, got, test.want)
 		}
 	}
 }

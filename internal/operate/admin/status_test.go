@@ -97,7 +97,7 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 	}, func(f zonefile.Finding) {})
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("cannot build the zone: %v", problems)
 	}
 	p.Restore(z, nil)
 }

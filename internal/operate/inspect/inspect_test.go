@@ -75,7 +75,7 @@ func (r *rig) records(text string) (list []wire.RR) {
 	_, err := zonefile.Parse(strings.NewReader("$TTL 60\n"+text+"\n"), zonefile.Options{Origin: []byte(apex)}, func(rr *wire.RR, _ zonefile.Pos) error {
 		list = append(list, wire.RR{Owner: []byte(string(rr.Owner)), Type: rr.Type, TTL: rr.TTL, Data: []byte(string(rr.Data))})
 		return nil
-	}, func(f zonefile.Finding) { r.t.Errorf("%q: %v", text, f) })
+	}, func(f zonefile.Finding) { r.t.Errorf("cannot parse the records %q: %v", text, f) })
 	must(r.t, err)
 	return list
 }

@@ -47,7 +47,7 @@ func TestVerdictsAreCountedBySite(t *testing.T) {
 			t.Errorf("tally %+v, want %+v", got, want)
 		}
 		if got := fmt.Sprint(ns[1].Fleet.Ballots(7)); got != "[{ns2 a down} {ns3 b down} {ns4 b down} {ns5 b up} {ns6 c up}]" {
-			t.Error(got)
+			t.Errorf("Ballots(7) = %s, want ns2 to ns4 down, then ns5 and ns6 up, each with its site", got)
 		}
 		time.Sleep(time.Minute)
 		ns[1].with(func() {
@@ -121,7 +121,7 @@ func TestStatusShowsWhoHearsWhom(t *testing.T) {
 		ns[3].Close()
 		time.Sleep(2 * joinEvery)
 		if s := ns[1].Status(); !slices.Equal(s.Unreached, cfg.Join[2:]) || len(s.Servers) != 3 {
-			t.Errorf("%+v", s)
+			t.Errorf("status = %+v, want 3 servers, and %q unreached", s, cfg.Join[2:])
 		}
 		time.Sleep(time.Minute) // until the engines have dropped it
 		for _, h := range ns[1:3] {
@@ -233,7 +233,7 @@ func TestRenamedServerIsListedOnce(t *testing.T) {
 		n.open(2, "b", func(o *Options) { o.Name = "new" }).start(saved)
 		time.Sleep(upgradeLasts + 2*joinEvery)
 		if ns[1].wantServers(1, 1, 0, "renamed"); len(ns[1].Status().Servers) != 2 {
-			t.Errorf("%+v", ns[1].Status())
+			t.Errorf("status after a rename = %+v, want 2 servers", ns[1].Status())
 		}
 	})
 }
@@ -277,13 +277,13 @@ func TestDuplicateNameVotesOnce(t *testing.T) {
 		ns[1].wantServers(1, 2, 0, "with a duplicate")
 		if got := ns[1].server("ns2"); got.Address != hostAddress(2) || got.Duplicate != hostAddress(4) || twin.server("ns2").Duplicate != hostAddress(2) ||
 			ns[1].logged("fleet-duplicate-name") != 1 || twin.logged("fleet-duplicate-name") != 1 {
-			t.Errorf("%+v\n%s\n%s", got, &ns[1].log, &twin.log)
+			t.Errorf("ns1 lists ns2 as %+v, want the first address with the twin's as a duplicate, and one warning in each log:\n%s\n%s", got, &ns[1].log, &twin.log)
 		}
 		ns[2].Close() // it was a move to a new address
 		time.Sleep(2 * time.Minute)
 		ns[1].wantServers(1, 1, 1, "after the move")
 		if s := ns[1].Status(); len(s.Problems) > 0 || ns[1].server("ns2").Duplicate.IsValid() {
-			t.Errorf("%+v", s)
+			t.Errorf("status after the move = %+v, want no duplicate and no problem", s)
 		}
 	})
 }
@@ -308,7 +308,7 @@ func TestUnreadablePeerAbstains(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		if ns[1].wantServers(1, 1, 0, "with a later release"); !ns[1].server("ns3").Unreadable || ns[1].logged("fleet-format-unknown") != 1 {
-			t.Errorf("%+v\n%s", ns[1].Status(), &ns[1].log)
+			t.Errorf("status = %+v, want ns3 unreadable, and one fleet-format-unknown in the log:\n%s", ns[1].Status(), &ns[1].log)
 		}
 	})
 }
@@ -345,7 +345,7 @@ func TestJunkHarmsNothing(t *testing.T) {
 		}
 		ns[1].wantServers(1, 1, 0, "after junk")
 		if s := ns[1].Status(); s.Rejected < 500 || ns[1].logged("fleet-junk") != 1 || ns[1].logged("fleet-connection-refused") != 1 || ns[1].logged("fleet-peer-silent") > 0 {
-			t.Errorf("%+v\n%s", s, &ns[1].log)
+			t.Errorf("status after junk = %+v, want at least 500 rejected, each kind logged once, and no silent peer:\n%s", s, &ns[1].log)
 		}
 	})
 }
@@ -369,7 +369,7 @@ func TestDamagedVersionIsJunk(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if ns[1].wantServers(1, 1, 0, "after damaged messages"); ns[1].Status().Rejected != 2 || ns[1].logged("fleet-junk") != 1 {
-			t.Errorf("%+v\n%s", ns[1].Status(), &ns[1].log)
+			t.Errorf("status after two damaged messages = %+v, want 2 rejected, and one fleet-junk in the log:\n%s", ns[1].Status(), &ns[1].log)
 		}
 	})
 }
@@ -431,7 +431,7 @@ func TestSharedValuesArePagedAndExpire(t *testing.T) {
 		got := ns[1].Shared("loads")
 		for key, list := range got {
 			if len(list) != 1 || list[0].Server != "ns2" || !bytes.Equal(list[0].Value, values[key]) {
-				t.Fatalf("%s: %+v", key, list)
+				t.Fatalf("shared values of %s = %+v, want only %v from ns2", key, list, values[key])
 			}
 		}
 		time.Sleep(2 * time.Second)

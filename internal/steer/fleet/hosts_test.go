@@ -106,7 +106,7 @@ func TestBusyPortIsBoundLater(t *testing.T) {
 	_ = busy.Close()
 	for began := time.Now(); len(f.Status().Problems) > 0; time.Sleep(reportGap) {
 		if time.Since(began) > time.Minute {
-			t.Fatal(f.Status().Problems)
+			t.Fatalf("problems a minute after the port became free: %v, want none", f.Status().Problems)
 		}
 	}
 	conn, err := net.Dial("tcp", o.Config.Listen.String())

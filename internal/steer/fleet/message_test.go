@@ -45,7 +45,7 @@ func TestEncodingIsPinned(t *testing.T) {
 		}
 		// A later release adds fields 99 and 100.
 		if got, err := decode(append(want, 0x98, 6, 1, 0xa2, 6, 1, 0)); err != nil || !reflect.DeepEqual(got, g.message) {
-			t.Errorf("%s: %+v, %v", g.hex, got, err)
+			t.Errorf("decode(%s with unknown fields) = %+v, %v, want %+v", g.hex, got, err, g.message)
 		}
 	}
 	// printf '\0\0\0\0\0\0\0\1' | sha256sum

@@ -31,7 +31,7 @@ func TestBrokenLinkLosesNoVote(t *testing.T) {
 			n.drop(between(1, 2))
 			steady(ns[1], time.Minute, "with a broken link")
 			if s := ns[1].server("ns2"); !s.Relayed || s.HearsUs || ns[1].server("ns3").Relayed || ns[1].logged("fleet-peer-relayed") != 1 {
-				t.Errorf("%+v\n%s", ns[1].Status(), &ns[1].log)
+				t.Errorf("status with a broken link = %+v, want only ns2 relayed, and one fleet-peer-relayed in the log:\n%s", ns[1].Status(), &ns[1].log)
 			}
 			ns[2].set(true, 7)
 			ns[2].Share("loads", map[string][]byte{"lon": {1}})
@@ -83,7 +83,7 @@ func TestRosterIsRelayed(t *testing.T) {
 			}
 		})
 		if p := ns[3].Status().Problems; len(p) > 0 {
-			t.Error(p)
+			t.Errorf("problems of ns3 after a roster was relayed: %v, want none", p)
 		}
 	})
 }

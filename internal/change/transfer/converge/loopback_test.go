@@ -98,7 +98,7 @@ func TestLoopback(t *testing.T) {
 	})
 	if s[one].Convergence.Samples != 1 || s[one].Error != "" || !strings.Contains(s[two].Error, "REFUSED") || s[two].List[0].State != control.PeerMissing ||
 		!strings.Contains(s[nobody].Error, "no answer from "+nobody.String()) || s[nobody].List[0].State != control.PeerBehind {
-		t.Errorf("%+v", s)
+		t.Errorf("status of the peers = %+v, want one in sync, one that refuses and one that does not answer", s)
 	}
 }
 

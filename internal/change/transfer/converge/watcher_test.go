@@ -211,7 +211,7 @@ func TestStart(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if p := w.Status(1).Peers; len(p) != 1 || p[0].InSync != 1 || p[0].Convergence.Samples != 0 || p[0].Address != "192.0.2.1:53" {
-			t.Errorf("%+v", p)
+			t.Errorf("peers after the start = %+v, want 192.0.2.1:53 in sync, without a measured delay", p)
 		}
 		cancel()
 		<-done
@@ -460,7 +460,7 @@ func TestPeersChange(t *testing.T) {
 		h.Published(apexOf("b"), 1)
 		h.sleep(200 * time.Millisecond)
 		if st := h.Status(5); st.Pairs != 4 || len(st.Peers) != 2 {
-			t.Fatalf("%+v", st)
+			t.Fatalf("status of two zones = %+v, want 4 pairs and 2 peers", st)
 		}
 		h.peers = func([]byte) []Peer { return []Peer{all[2], {Addr: all[0].Addr, Key: "other."}} }
 		h.ReloadPeers()
@@ -468,7 +468,7 @@ func TestPeersChange(t *testing.T) {
 		h.sleep(time.Minute)
 		st := h.Status(5)
 		if st.Pairs != 4 || len(st.Peers) != 2 || st.Peers[1].Address != s[2].addr.String() || st.Peers[0].InSync+st.Peers[1].InSync != 4 {
-			t.Errorf("%+v", st)
+			t.Errorf("status after replacing a peer = %+v, want 4 pairs in sync, on 2 peers including the new one", st)
 		}
 		if st.Peers[1].Convergence.Samples != 0 || st.Peers[0].Convergence.Samples != 2 {
 			t.Errorf("what came before it was a peer is not measured: %+v", st.Peers)
@@ -513,7 +513,7 @@ func TestFaults(t *testing.T) {
 			h.sleep(5 * time.Minute)
 			p := h.status(s[0])
 			if !strings.Contains(p.Error, "a. ") || !strings.Contains(p.Error, tt.want) || p.Behind != 1 || duration(p.LagSeconds) != 5*time.Minute || !p.Silent.IsZero() {
-				t.Errorf("%v: %+v", tt.fault, p)
+				t.Errorf("after 5 minutes of %v, status = %+v, want one zone behind since then, with the error %q", tt.fault, p, tt.want)
 			}
 			if n := len(h.asked(s[0], time.Now())); n < 10 || n > 25 || p.Errors != uint64(n) {
 				t.Errorf("%v: asked %d times, %d errors", tt.fault, n, p.Errors)

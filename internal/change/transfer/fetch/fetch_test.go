@@ -37,7 +37,7 @@ func TestAXFR(t *testing.T) {
 		}
 		equalZones(t, got.Zone, want)
 		if got.Kind != KindAXFR || got.Serial != 7 || got.UpToDate || got.Changes != nil || got.Records != 7 {
-			t.Errorf("%+v", got)
+			t.Errorf("Fetch() = %+v, want an AXFR of serial 7 with 7 records", got)
 		}
 		if messages := (7 + size - 1) / size; got.Messages != messages || got.Octets == 0 {
 			t.Errorf("%d messages of %d octets, want %d messages", got.Messages, got.Octets, messages)
@@ -79,7 +79,7 @@ func TestIXFR(t *testing.T) {
 		}
 		equalZones(t, got.Zone, build(base(8)))
 		if got.Kind != KindIXFR || got.Serial != 8 || len(got.Changes) != 3 || got.Fallback != nil {
-			t.Errorf("%+v", got)
+			t.Errorf("Fetch() = %+v, want an IXFR to serial 8 in 3 steps, without a fallback", got)
 		}
 		z := have
 		for i, c := range got.Changes {
@@ -107,7 +107,7 @@ func TestIXFRCase(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Kind != KindIXFR || got.Zone.Serial() != 6 {
-		t.Errorf("%+v", got)
+		t.Errorf("Fetch() with names in another case = %+v, want an IXFR to serial 6", got)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestIXFRKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Kind != KindIXFR || len(got.Changes) != 2 || len(got.Changes[0].Add) != 2 || len(got.Changes[1].Add) != 2 {
-		t.Errorf("%+v", got)
+		t.Errorf("Fetch() = %+v, want an IXFR of 2 steps that each add 2 records", got)
 	}
 	want := append(base(5), rr("x.example. 60 IN A 192.0.2.9"))
 	want[0] = soa(7)
@@ -149,7 +149,7 @@ func TestIXFRAnswers(t *testing.T) {
 		have := build(base(5))
 		got, err := fetchFrom(p, have, Options{})
 		if err != nil {
-			t.Errorf("%s: %v", test.name, err)
+			t.Errorf("%s: Fetch() failed: %v", test.name, err)
 			continue
 		}
 		if got.Kind != test.kind || got.Serial != test.serial || got.UpToDate != (test.kind == KindSOA) || p.asked.Load() != 1 {
@@ -172,7 +172,7 @@ func TestIXFRWraps(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Kind != KindIXFR || got.Zone.Serial() != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("Fetch() across the wrap of the serial = %+v, want an IXFR to serial 0", got)
 	}
 }
 
@@ -253,7 +253,7 @@ func TestFallback(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got.Kind != KindAXFR || got.Fallback == nil || got.Changes != nil {
-				t.Fatalf("%+v", got)
+				t.Fatalf("Fetch() = %+v, want a fallback to AXFR, with its reason", got)
 			}
 			if CauseOf(got.Fallback) != test.cause {
 				t.Errorf("the IXFR failed with cause %d, want %d: %v", CauseOf(got.Fallback), test.cause, got.Fallback)
@@ -318,7 +318,7 @@ func TestLargeTTL(t *testing.T) {
 	}
 	n, ok := got.Zone.Find(wireName("ttl.example."))
 	if set, has := n.Set(wire.TypeA); !ok || !has || set.TTL != 0 {
-		t.Errorf("%v %v %+v", ok, has, set)
+		t.Errorf("after a transfer with too large a TTL: name found %v, addresses found %v, set %+v; want TTL 0", ok, has, set)
 	}
 }
 
@@ -382,7 +382,7 @@ func TestTLS(t *testing.T) {
 	}
 	equalZones(t, got.Zone, build(base(3)))
 	if seen, err := Serial(context.Background(), p.Primary, wireName(apexText), nil); err != nil || seen.Serial != 3 {
-		t.Errorf("%+v %v", seen, err)
+		t.Errorf("Serial() over TLS = %+v, %v, want serial 3", seen, err)
 	}
 	if p.TLS.NextProtos != nil || p.TLS.ServerName != "" {
 		t.Error("the configuration was changed")

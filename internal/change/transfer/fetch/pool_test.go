@@ -40,7 +40,7 @@ func TestPool(t *testing.T) {
 			for range transfers {
 				got, err := fetchFrom(p, nil, Options{})
 				if err != nil || got.Octets != want.Octets {
-					t.Fatalf("%+v, %v", got, err)
+					t.Fatalf("Fetch() with a pool = %+v, %v, want %d octets", got, err, want.Octets)
 				}
 				equalZones(t, got.Zone, want.Zone)
 			}

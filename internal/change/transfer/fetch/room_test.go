@@ -48,7 +48,7 @@ func TestRoom(t *testing.T) {
 	r.release(last)
 	r.release(large)
 	if last.has() || r.used != 0 || len(r.by) != 0 || len(r.waiting) != 0 {
-		t.Errorf("%+v", r)
+		t.Errorf("budget after all releases = %+v, want nothing used or waiting", r)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestSerial(t *testing.T) {
 	}, noTCP)
 	seen, err := askSerial(p, nil)
 	if err != nil || seen != (SOAResult{Serial: 42, Expire: 4711, HasExpire: true}) {
-		t.Errorf("%+v %v", seen, err)
+		t.Errorf("Serial() = %+v, %v, want serial 42 and EXPIRE 4711", seen, err)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestSerialWithoutEDNS(t *testing.T) {
 		return [][]byte{answerTo(req, nil, soa(42))}
 	}, noTCP)
 	if seen, err := askSerial(p, nil); err != nil || seen != (SOAResult{Serial: 42}) {
-		t.Errorf("%+v %v", seen, err)
+		t.Errorf("Serial() without EDNS = %+v, %v, want serial 42 and no EXPIRE", seen, err)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestSerialForged(t *testing.T) {
 		}
 	}, noTCP)
 	if seen, err := askSerial(p, nil); err != nil || seen.Serial != 42 {
-		t.Errorf("%+v %v", seen, err)
+		t.Errorf("Serial() after forged responses = %+v, %v, want serial 42", seen, err)
 	}
 }
 

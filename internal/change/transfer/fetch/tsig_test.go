@@ -85,7 +85,7 @@ func TestSigned(t *testing.T) {
 	equalZones(t, got.Zone, build(base(6)))
 	p = withKeys(t, keys, func(s *signer) { _ = s.signed(soa(5)) })
 	if got, err := fetchFrom(p, build(base(5)), Options{Keys: keys}); err != nil || !got.UpToDate {
-		t.Errorf("%+v %v", got, err)
+		t.Errorf("signed Fetch() of the current serial = %+v, %v, want UpToDate", got, err)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestSerialSigned(t *testing.T) {
 	}, noTCP)
 	p.Key = "xfer."
 	if seen, err := askSerial(p, keys); err != nil || seen.Serial != 42 {
-		t.Errorf("%+v %v", seen, err)
+		t.Errorf("signed Serial() = %+v, %v, want serial 42", seen, err)
 	}
 	unsigned := func(req *dns.Msg, _ []byte) [][]byte { return [][]byte{answerTo(req, nil, soa(99))} }
 	p = both(t, unsigned, func(c *conversation) { _ = c.send(unsigned(c.req, nil)[0]) })

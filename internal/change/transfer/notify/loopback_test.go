@@ -53,7 +53,7 @@ func TestLoopback(t *testing.T) {
 		}
 		harness.Await(t, "the NOTIFY is acknowledged", func() bool { return n.Pending() == 0 })
 		if s := n.Status(apex)[0]; !s.Known || s.Acknowledged != 42 || s.Attempts != 2 || s.Error != "" {
-			t.Errorf("%s: %+v", host, s)
+			t.Errorf("status of %s = %+v, want serial 42 acknowledged at the second attempt", host, s)
 		}
 		cancel()
 		<-done

@@ -166,11 +166,11 @@ func TestAcknowledged(t *testing.T) {
 		}
 		status := n.Status(apex)
 		if len(status) != 2 || status[0].Server != one.String() || status[1].Server != two.String() {
-			t.Fatalf("%+v", status)
+			t.Fatalf("Status() = %+v, want both peers in the configured order", status)
 		}
 		for _, s := range status {
 			if !s.Known || s.Acknowledged != 7 || s.Pending || s.Attempts != 1 || s.Error != "" || !s.At.Equal(w.begin) || !s.Sent.Equal(w.begin) {
-				t.Errorf("%+v", s)
+				t.Errorf("status = %+v, want serial 7 acknowledged at once, at the first attempt", s)
 			}
 		}
 		if len(n.Status([]byte("\x05other\x00"))) > 0 {
@@ -284,7 +284,7 @@ func TestNewerReplaces(t *testing.T) {
 			t.Errorf("sent at %s: %v", at, w.sent)
 		}
 		if s := n.Status(apex)[0]; s.Acknowledged != 50 || s.Pending {
-			t.Errorf("%+v", s)
+			t.Errorf("status after many versions = %+v, want serial 50 acknowledged and nothing pending", s)
 		}
 		// A command may request the same NOTIFY again.
 		n.Notify(apex, soa(50), peers)
@@ -352,7 +352,7 @@ func TestForeignAnswers(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			synctest.Wait()
 			if s := n.Status(apex)[0]; s.Known != tt.ends || s.Pending == tt.ends {
-				t.Errorf("%s: %+v", tt.name, s)
+				t.Errorf("%s: status = %+v, want acknowledged: %t", tt.name, s, tt.ends)
 			}
 		})
 	}
@@ -440,7 +440,7 @@ func TestSigned(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if s := n.Status(apex)[0]; !s.Known || s.Attempts != 2 {
-			t.Errorf("%+v", s)
+			t.Errorf("status of a signed NOTIFY = %+v, want it acknowledged at the second attempt", s)
 		}
 	})
 }
@@ -453,7 +453,7 @@ func TestSendingFails(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if s := n.Status(apex)[0]; !s.Pending || s.Error != "cannot send NOTIFY: network is unreachable" {
-			t.Errorf("%+v", s)
+			t.Errorf("status without a network = %+v, want a pending NOTIFY with that error", s)
 		}
 		w.mu.Lock()
 		w.broken, w.answer = nil, accept
@@ -461,7 +461,7 @@ func TestSendingFails(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if s := n.Status(apex)[0]; !s.Known || s.Error != "" || s.Attempts != 3 {
-			t.Errorf("%+v", s)
+			t.Errorf("status after the network returned = %+v, want an acknowledgement at the third attempt", s)
 		}
 	})
 	// No socket can be opened for this address family.
@@ -474,7 +474,7 @@ func TestSendingFails(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if s := n.Status(apex)[0]; s.Pending || !strings.Contains(s.Error, "no IPv6 here") {
-			t.Errorf("%+v", s)
+			t.Errorf("status after a minute without IPv6 = %+v, want an abandoned NOTIFY with that error", s)
 		}
 		cancel()
 		<-done

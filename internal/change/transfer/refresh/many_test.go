@@ -137,7 +137,7 @@ func TestDeadPrimary(t *testing.T) {
 			t.Errorf("the dead primary was asked %d times in an hour", n)
 		}
 		if st := h.state(many(5000, dead)[4999].Apex); !strings.Contains(st.LastError, "waiting to retry") || st.Next.IsZero() {
-			t.Errorf("%+v", st)
+			t.Errorf("state of the dead primary's last zone = %+v, want it waiting for a scheduled retry", st)
 		}
 		h.change(func() { dead.dead, dead.after = false, 10*time.Millisecond })
 		h.sleep(maxBackOff + 9*time.Second + 5000/2*10*time.Millisecond)
@@ -223,7 +223,7 @@ func TestOneBadZone(t *testing.T) {
 					t.Errorf("%d good zones were installed", got)
 				}
 				if st := h.state(badApex); st.Held || st.LastError == "" && name != "never ends" {
-					t.Errorf("%+v", st)
+					t.Errorf("state of the bad zone = %+v, want no copy, and an error unless the transfer still runs", st)
 				}
 				for i := range 5 {
 					h.change(func() { s.serial++ })
@@ -302,7 +302,7 @@ func TestNoPrimaries(t *testing.T) {
 		h.start()
 		h.sleep(time.Hour)
 		if st := h.state(apex); !strings.Contains(st.LastError, "no primaries") {
-			t.Errorf("%+v", st)
+			t.Errorf("state of a zone without primaries = %+v, want an error that says so", st)
 		}
 	})
 }

@@ -25,7 +25,7 @@ func TestOneFailure(t *testing.T) {
 		h.Notified(apex, a.addr.Addr(), &six)
 		h.sleep(5 * time.Second)
 		if st := h.state(apex); !st.Behind || st.SeenSerial != 6 || st.Serial != 5 {
-			t.Errorf("%+v", st)
+			t.Errorf("state after a NOTIFY of serial 6 = %+v, want serial 5, known to be behind 6", st)
 		}
 		h.change(func() { a.broken = nil })
 		h.sleep(retryTime * time.Second)

@@ -30,7 +30,7 @@ func TestLife(t *testing.T) {
 		h.wantQuestions(s, 0, 0, 1)
 		st := h.state(apex)
 		if !st.Held || st.Serial != 5 || st.Primary != s.addr || st.Kind != "AXFR" || st.LastError != "" || st.Behind {
-			t.Errorf("%+v", st)
+			t.Errorf("state after the first transfer = %+v, want serial 5 by AXFR from the primary, without an error", st)
 		}
 		if !st.Expires.Equal(time.Now().Add(expireTime * time.Second)) {
 			t.Errorf("expires %v", st.Expires)
@@ -55,10 +55,10 @@ func TestLife(t *testing.T) {
 			t.Errorf("asked %d %d %d", soa, ixfr, axfr)
 		}
 		if st := h.state(apex); st.Serial != 6 || st.Kind != "IXFR" {
-			t.Errorf("%+v", st)
+			t.Errorf("state after a new version = %+v, want serial 6 by IXFR", st)
 		}
 		if tm := h.timers[string(apex)]; tm.Serial != 6 || tm.Primary != s.addr.String() || !tm.Expire.Equal(h.state(apex).Expires) || !tm.Refreshed.Equal(h.state(apex).LastOK) || tm.Refresh.IsZero() {
-			t.Errorf("%+v", tm)
+			t.Errorf("stored timers = %+v, want serial 6, the primary and the times of %+v", tm, h.state(apex))
 		}
 	})
 }
@@ -77,13 +77,13 @@ func TestFirstRetries(t *testing.T) {
 			t.Errorf("asked %d times in the first minute, %d in the hour after it", first, later)
 		}
 		if st := h.state(apex); st.Held || !strings.Contains(st.LastError, "no answer") || st.Next.IsZero() || !st.Expires.IsZero() {
-			t.Errorf("%+v", st)
+			t.Errorf("state while the primary is silent = %+v, want no copy, that error and a scheduled retry", st)
 		}
 		h.change(func() { s.dead = false })
 		h.sleep(maxRetry)
 		h.wantEvents("install example.")
 		if st := h.state(apex); st.LastError != "" || !st.Held {
-			t.Errorf("%+v", st)
+			t.Errorf("state after the primary returned = %+v, want a copy and no error", st)
 		}
 	})
 }
@@ -129,7 +129,7 @@ func TestExpire(t *testing.T) {
 			h.sleep(time.Second)
 			h.wantEvents("expire example.")
 			if st := h.state(apex); !st.Expired || st.Held || st.LastError == "" {
-				t.Errorf("%+v", st)
+				t.Errorf("state after the expiry time = %+v, want an expired copy and an error", st)
 			}
 			h.sleep(3 * expireTime * time.Second)
 			h.wantEvents()
@@ -137,7 +137,7 @@ func TestExpire(t *testing.T) {
 			h.sleep((retryTime + 10) * time.Second) // a query in flight must time out first
 			h.wantEvents("install example.")
 			if st := h.state(apex); st.Serial != serial || st.Expired || !st.Expires.After(time.Now()) {
-				t.Errorf("%+v", st)
+				t.Errorf("state after the primary returned = %+v, want a fresh copy of serial %d", st, serial)
 			}
 			h.change(func() { s.dead = true })
 			h.sleep(expireTime * time.Second)
@@ -166,11 +166,11 @@ func TestRestart(t *testing.T) {
 		h.wantEvents("expire old.")
 		for a, want := range map[string]time.Duration{string(old): -time.Second, string(young): time.Hour, string(lost): expireTime * time.Second, string(future): expireTime * time.Second} {
 			if st := h.state([]byte(a)); st.Expires.Sub(now) != want || st.Held == (a == string(old)) || st.Serial != 5 || st.Expired != (a == string(old)) {
-				t.Errorf("%q: %+v", a, st)
+				t.Errorf("state of %q after a restart = %+v, want serial 5, expiring in %v", a, st, want)
 			}
 		}
 		if st := h.state(young); st.Primary != s.addr || !st.LastOK.Equal(now.Add(-time.Minute)) {
-			t.Errorf("%+v", st)
+			t.Errorf("state after a restart = %+v, want the stored primary, and a refresh one minute ago", st)
 		}
 		h.start()
 		h.sleep(time.Second)
@@ -254,7 +254,7 @@ func TestPrimaries(t *testing.T) {
 				st := h.state(apex)
 				if st.Serial != test.serial || !strings.Contains(st.LastError, test.lastError) || (st.LastError == "") != (test.lastError == "") ||
 					!strings.Contains(st.Warning, test.complain) || (st.Warning == "") != (test.complain == "") {
-					t.Errorf("%+v", st)
+					t.Errorf("state = %+v, want serial %d, error %q and warning %q", st, test.serial, test.lastError, test.complain)
 				}
 				if soa, _, _ := h.questions(a); soa != 1 {
 					t.Errorf("the first was asked %d times", soa)
@@ -404,7 +404,7 @@ func TestRetransfer(t *testing.T) {
 		h.wantQuestions(s, 0, 0, 1)
 		h.wantEvents("install example.")
 		if st := h.state(apex); st.Serial != 3 {
-			t.Errorf("%+v", st)
+			t.Errorf("state after a forced transfer = %+v, want serial 3", st)
 		}
 	})
 }
@@ -429,7 +429,7 @@ func TestRefused(t *testing.T) {
 		h.sleep(time.Second)
 		h.wantEvents("install example.")
 		if st := h.state(apex); st.Serial != 7 || !strings.Contains(st.Warning, errRefused.Error()) {
-			t.Errorf("%+v", st)
+			t.Errorf("state after one primary's copy was refused = %+v, want serial 7 and a warning", st)
 		}
 
 		h.refuse = func([]byte, *fetch.Result) error { return errRefused }
@@ -438,13 +438,13 @@ func TestRefused(t *testing.T) {
 		h.sleep(time.Second)
 		st := h.state(apex)
 		if st.Serial != 7 || !st.Behind || st.SeenSerial != 8 || !strings.Contains(st.LastError, errRefused.Error()) {
-			t.Errorf("%+v", st)
+			t.Errorf("state after serial 8 was refused = %+v, want serial 7, behind 8, with the refusal as its error", st)
 		}
 		// Both primaries roll back, so neither has a newer version.
 		h.change(func() { a.serial, b.serial = 7, 7 })
 		h.sleep(retryTime * time.Second)
 		if st := h.state(apex); st.Behind || st.LastError != "" {
-			t.Errorf("%+v", st)
+			t.Errorf("state after the primaries went back to serial 7 = %+v, want it in sync, without an error", st)
 		}
 	})
 }
@@ -612,7 +612,7 @@ func TestAskedWhenExpired(t *testing.T) {
 			h.start()
 			h.sleep(time.Minute)
 			if st := h.state(apex); st.Serial != 6 {
-				t.Fatalf("%+v", st)
+				t.Fatalf("state a minute after the start = %+v, want serial 6", st)
 			}
 			whole := uint32(expireTime)
 			h.change(func() { a.expire, a.dead = &whole, dead }) // the upstream secondary has refreshed its copy

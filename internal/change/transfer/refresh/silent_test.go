@@ -70,7 +70,7 @@ func TestNoWarningAfterOutage(t *testing.T) {
 		h.sleep(2 * retryTime * time.Second)
 		for _, st := range h.Status(anyState) {
 			if st.LastOK.IsZero() || st.LastError+st.Warning != "" {
-				t.Fatalf("%+v", st)
+				t.Fatalf("state after the outage = %+v, want a refresh without an error or warning", st)
 			}
 		}
 	})

@@ -47,7 +47,7 @@ func BenchmarkWhole(b *testing.B) {
 					req, _ := request(b, z, asked{typ: dns.TypeAXFR, signed: signed})
 					var err error
 					if out, err = s.Serve(req, func([]byte) error { return nil }); err != nil || out.Records != n+3 {
-						b.Fatalf("%+v, %v", out, err)
+						b.Fatalf("Serve(AXFR) = %+v, %v, want %d records", out, err, n+3)
 					}
 				}
 				b.ReportMetric(float64(out.Records)*float64(b.N)/b.Elapsed().Seconds(), "records/s")
@@ -69,7 +69,7 @@ func BenchmarkTenChanges(b *testing.B) {
 	for b.Loop() {
 		req, _ := request(b, z, asked{typ: dns.TypeIXFR, serial: z.Serial() - 10})
 		if out, err := s.Serve(req, func([]byte) error { return nil }); err != nil || out.Kind != Changes {
-			b.Fatalf("%+v, %v", out, err)
+			b.Fatalf("Serve(IXFR) = %+v, %v, want an incremental transfer", out, err)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func TestClientGetsVersion(t *testing.T) {
 		}
 		if r.out.Kind == UseTCP {
 			if !a.udp || len(r.rrs) != 1 {
-				rt.Fatalf("%+v", r.out)
+				rt.Fatalf("Serve() = %+v, but only a request over UDP may be referred to TCP, with the SOA alone", r.out)
 			}
 			return
 		}

@@ -233,7 +233,7 @@ func TestRootZone(t *testing.T) {
 	r := transfer(t, newSender(nil), z, asked{typ: dns.TypeAXFR})
 	got, err := r.apply(nil)
 	if err != nil || len(got) != len(rrs) {
-		t.Fatal(len(got), err)
+		t.Fatalf("an AXFR of the root zone gave %d records, %v, want %d", len(got), err, len(rrs))
 	}
 	same(t, got, set(z, false))
 }
@@ -322,7 +322,7 @@ func TestLongestRecordFits(t *testing.T) {
 	most := 65535 - 2*wire.MaxName - 10 - 6 - 64 // leave room for the longest TSIG
 	req.MaxSize = most
 	if out, err := newSender(nil).Serve(req, func([]byte) error { return nil }); err != nil || out.Records != 4 {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("Serve() with the longest record = %+v, %v, want 4 records", out, err)
 	}
 }
 
@@ -421,7 +421,7 @@ func TestClientSerial(t *testing.T) {
 	req, _ := request(t, texts(t, 1), asked{typ: dns.TypeIXFR, serial: 0xdeadbeef, signed: true, edns: true})
 	good := req.Message
 	if got, err := ClientSerial(good, req.Query); err != nil || got != 0xdeadbeef {
-		t.Fatalf("%x, %v", got, err)
+		t.Fatalf("ClientSerial() = %x, %v, want deadbeef", got, err)
 	}
 	with := func(f func(msg []byte) []byte) []byte { return f(bytes.Clone(good)) }
 	rr := wire.HeaderLen + req.Query.QuestionLen + len("\x07example\x00") // offset after the owner
@@ -437,7 +437,7 @@ func TestClientSerial(t *testing.T) {
 		"cut in the question":              good[:rr-9],
 	} {
 		if got, err := ClientSerial(msg, req.Query); err == nil {
-			t.Errorf("%s: %d", name, got)
+			t.Errorf("%s: ClientSerial() = %d, want an error", name, got)
 		}
 	}
 }
