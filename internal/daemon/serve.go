@@ -271,11 +271,7 @@ func (d *instance) serve(ctx context.Context) error {
 	}
 
 	// Publish the first World. Watch the files before reading them, so that no change is missed.
-	watcher, err := d.files.Watch()
-	if err != nil {
-		return err
-	}
-	d.ending.register(watcher.Close)
+	d.ending.register(d.files.Watch().Close)
 	if err := d.files.LoadAll(); err != nil {
 		return err
 	}

@@ -99,10 +99,7 @@ func TestWatch(t *testing.T) {
 	r := newRepository(t, random(t), 40, 4)
 	dir := zonedir.New(filepath.Join(r.tree, "zones"))
 	dir.Quiet = time.Millisecond
-	w, err := dir.Watch(zonedir.WatchOptions{Settle: time.Millisecond, Most: 2 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := dir.Watch(zonedir.WatchOptions{Settle: time.Millisecond, Most: 2 * time.Millisecond})
 	holder := world.NewCurrent()
 	p := publish.New(conditions.New(holder, conditions.Options{}), publish.Options{})
 	follow := func(o zonedir.ScanOptions) {

@@ -91,9 +91,9 @@ func (ld *Loader) Lock() { ld.reloading.Lock() }
 func (ld *Loader) Unlock() { ld.reloading.Unlock() }
 
 // Watch begins to watch the zones directory. Call it before LoadAll, so that no change is missed.
-func (ld *Loader) Watch() (_ *zonedir.Watcher, err error) {
-	ld.watcher, err = ld.Dir.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(ld.Settings.Start.Watch), Log: ld.Log, Reached: ld.Reached})
-	return ld.watcher, err
+func (ld *Loader) Watch() *zonedir.Watcher {
+	ld.watcher = ld.Dir.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(ld.Settings.Start.Watch), Log: ld.Log, Reached: ld.Reached})
+	return ld.watcher
 }
 
 // LoadAll publishes the first World: the stored copies, the zone files and the catalogs.

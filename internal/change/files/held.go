@@ -101,7 +101,7 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
 	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
-		shrinks := ld.Dir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records)
+		shrinks := zonedir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
 		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out

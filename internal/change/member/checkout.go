@@ -55,7 +55,7 @@ func (m *Member) watchCheckout(ctx context.Context) {
 	if mode == zonedir.Off {
 		mode = zonedir.Auto // that setting is about loading files
 	}
-	watcher, _ := m.checkout.dir.Watch(zonedir.WatchOptions{Mode: mode}) // the default intervals are valid
+	watcher := m.checkout.dir.Watch(zonedir.WatchOptions{Mode: mode})
 	defer watcher.Close()
 	var compared inputs
 	for pause := time.Duration(0); due.Sleep(ctx, pause); {

@@ -45,20 +45,10 @@ func (n *notices) run(ctx context.Context) {
 		values := map[string][]byte{keyCount: []byte(strconv.Itoa(len(own)))}
 		for i, p := range own {
 			key := strconv.Itoa(i)
-			values[key] = encodeNotice(p, fleet.MaxSharedSize-len(key))
+			values[key] = fleet.Fit(key, &p, &p.Text)
 		}
 		n.m.Fleet.Share(topicNotices, values)
 	}
-}
-
-// encodeNotice shortens the text to fit in room bytes, because the fleet drops larger values.
-func encodeNotice(p risk.Notice, room int) []byte {
-	data, _ := json.Marshal(p) // it has only plain values
-	if excess := len(data) - room; excess > 0 {
-		p.Text = plain.Clip(p.Text, max(3, len(p.Text)-excess-3), "...")
-		data, _ = json.Marshal(p)
-	}
-	return data
 }
 
 func (n *notices) own() (list []plain.Problem) {

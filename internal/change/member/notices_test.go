@@ -6,11 +6,12 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/risk"
+	"geodns/internal/steer/fleet"
 )
 
 func TestLongNoticeFits(t *testing.T) {
-	p := plain.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}
-	if got := string(encodeNotice(risk.Notice{Problem: p}, 500)); len(got) > 500 || !strings.Contains(got, p.Remedy) {
-		t.Errorf("a long notice became %s, want at most 500 bytes with the remedy", got)
+	p := risk.Notice{Problem: plain.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}}
+	if got := string(fleet.Fit("0", &p, &p.Text)); len(got) >= fleet.MaxSharedSize || !strings.Contains(got, p.Remedy) {
+		t.Errorf("a long notice became %s, want less than %d bytes with the remedy", got, fleet.MaxSharedSize)
 	}
 }

@@ -156,7 +156,7 @@ func (pr *Primary) notifyRemedy(servers []netip.Addr) string {
 	if len(r.Notify) > 0 || r.NotifyNS {
 		return "add " + text + " to transfer.notify"
 	}
-	return "set transfer.notify to [" + strings.Join(list, ", ") + "]"
+	return "set transfer.notify to [" + text + "]"
 }
 
 const maxUnnotified = 20

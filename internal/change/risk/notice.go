@@ -34,7 +34,7 @@ func (j *Judge) Notices() (list []Notice) {
 }
 
 // Adopt continues the warning of a lost primary. The evidence is lost too, so the zone's next edit or
-// rollback counts as the repair.
+// rollback counts as the repair. Members of other releases send removesZone and ifIntended, so neither may be reworded.
 func (j *Judge) Adopt(apex []byte, n Notice) {
 	removed := strings.HasSuffix(n.Text, removesZone)
 	h := &harm{id: n.Text, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}

@@ -187,9 +187,7 @@ func (k *Keeper) act(ctx context.Context) bool {
 
 // announceLoop has a goroutine of its own, so that a server is heard while it fetches zones.
 func (k *Keeper) announceLoop(ctx context.Context) {
-	tick := time.NewTicker(announceEvery)
-	defer tick.Stop()
-	for {
+	for tick := time.Tick(announceEvery); ; {
 		heard := k.heard()
 		k.mu.Lock()
 		_, k.report.HearsPrimary = direct(heard)[k.state.Primary]
@@ -203,7 +201,7 @@ func (k *Keeper) announceLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-k.announce:
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

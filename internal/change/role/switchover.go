@@ -30,9 +30,7 @@ func (k *Keeper) beginHandOver(heard map[string]Report) bool {
 
 // handOver completes the switchover, or resumes writing.
 func (k *Keeper) handOver(ctx context.Context, heard map[string]Report) {
-	k.mu.Lock()
-	s, request := k.state, k.report.HandsTo
-	k.mu.Unlock()
+	s, request := k.State(), k.ownReport().HandsTo
 	why := errors.New("the other server fell silent or gave up")
 	for name, r := range heard {
 		switch {

@@ -116,10 +116,7 @@ func (sec *Secondary) Force() (fetched []string) {
 // readCatalog records a version of a consumed catalog and returns the changes to its members.
 func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 	c, problems := sec.parseCatalog(z)
-	for i, p := range problems {
-		if i == plain.MaxListed {
-			break
-		}
+	for _, p := range problems[:min(len(problems), plain.MaxListed)] {
 		sec.Log.Error("catalog zone has errors: fix it on the primary", "event", "catalog-invalid",
 			"catalog", wire.NameString(z.Apex()), "problem", p.Error())
 	}

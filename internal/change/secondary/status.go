@@ -1,6 +1,7 @@
 package secondary
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -101,10 +102,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 		if !s.Held || s.LastError == "" || s.Lost != lost {
 			continue
 		}
-		at := s.LastOK
-		if at.IsZero() {
-			at = sec.Started
-		}
+		at := cmp.Or(s.LastOK, sec.Started)
 		if n++; n == 1 || at.Before(since) {
 			since = at
 		}

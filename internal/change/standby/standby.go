@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/role"
 	"geodns/internal/config"
@@ -86,19 +85,9 @@ func (t *Tracker) Refresh() {
 		t.drifting = cmp.Or(t.drifting, time.Now())
 		own.DriftSeconds = int64(time.Since(t.drifting).Seconds())
 	}
-	t.own.Store(&own)
+	t.own.Store(new(own))
 	data, _ := json.Marshal(passed) // it has only numbers and strings
-	t.o.Fleet.Share(topic, map[string][]byte{keyReport: encode(own), keyReference: data})
-}
-
-// encode shortens the error of the pull job until a report fits into a shared value.
-func encode(s control.Standby) []byte {
-	for room := fleet.MaxSharedSize; ; room = room * 3 / 4 {
-		s.PullFailure = plain.Clip(s.PullFailure, room, "...")
-		if data, _ := json.Marshal(s); len(keyReport)+len(data) <= fleet.MaxSharedSize || room == 0 {
-			return data
-		}
-	}
+	t.o.Fleet.Share(topic, map[string][]byte{keyReport: fleet.Fit(keyReport, &own, &own.PullFailure), keyReference: data})
 }
 
 // ChangeFrom says what changes if this server replaces a primary, or has just replaced it.

@@ -220,10 +220,11 @@ func TestLargestValuesFit(t *testing.T) {
 	}
 	ref, err := json.Marshal(r)
 	f.must(err)
-	report := encode(control.Standby{
+	own := control.Standby{
 		Config: control.MatchDiffers, Differing: slices.Collect(maps.Keys(r.Sections)), Checkout: control.MatchDiffers,
 		Commit: strings.Repeat("a", 64), DriftSeconds: math.MaxInt64, PullFailure: "the cause" + strings.Repeat("<", 2000), PullSince: time.Now(),
-	})
+	}
+	report := fleet.Fit(keyReport, &own, &own.PullFailure)
 	for key, value := range map[string][]byte{keyReference: ref, keyReport: report} {
 		if size := len(key) + len(value); size > fleet.MaxSharedSize {
 			t.Errorf("the %s has %d bytes; want at most %d", key, size, fleet.MaxSharedSize)

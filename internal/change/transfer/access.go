@@ -114,11 +114,5 @@ func (z *Zone) mayReadDecisions(from netip.Addr, key string) bool {
 // mayNotify reports whether a peer may send NOTIFY for the zone. Only the address counts (RFC 1996
 // 3.10), not the port or key, because a NOTIFY merely triggers a query to the primaries.
 func (z *Zone) mayNotify(from netip.Addr) bool {
-	from = from.Unmap()
-	for _, a := range z.Primaries {
-		if a.Unmap() == from {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(z.Primaries, func(a netip.Addr) bool { return a.Unmap() == from.Unmap() })
 }

@@ -34,7 +34,7 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
 	if bytes.HasPrefix(name, []byte(report.BriefingLabels)) {
 		records = func([]byte) []wire.RR { return briefing(s).Records(apex) }
 	}
-	if rules := e.o.Rules.Access(apex); rules == nil || !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
+	if rules := e.o.Rules.Access(apex); !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
 		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
 	} else if z := report.Zone(name, serial, records(apex)); z == nil {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
@@ -65,7 +65,7 @@ func reportedDecisions(req *update.Request) (records []wire.RR) {
 func (e *Exchanger) handleReport(x *server.Exchange, apex []byte, rules *Zone, records []wire.RR) {
 	err := errors.New(
 		"_state is reserved for failover decisions, which must be signed with a key listed in transfer.decisions on the primary")
-	if rules != nil && slices.Contains(rules.Deciders, signer(x)) {
+	if slices.Contains(rules.Deciders, signer(x)) {
 		err = e.o.Conditions.Adopt(apex, records, x.From.Addr().Unmap().String())
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/server"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -23,8 +24,7 @@ import (
 
 // Rules holds the permissions of other servers and keys. settings.Current implements it.
 type Rules interface {
-	// Access returns the immutable rules for an apex in lower-case wire form. A nil result denies
-	// all access.
+	// Access returns the immutable rules for an apex in lower-case wire form. They are never nil.
 	Access(apex []byte) *Zone
 	// UpdateRate returns the limit on each key's updates per second.
 	UpdateRate() int
@@ -165,10 +165,7 @@ func (e *Exchanger) served(apex []byte) *world.Served { return e.o.Conditions.Wo
 // transfer answers AXFR and IXFR.
 func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 	s, rules := e.servedTo(x, apex), e.o.Rules.Access(apex)
-	allowed, strip := false, false
-	if rules != nil {
-		allowed, strip = rules.Allows(x.From.Addr(), signer(x))
-	}
+	allowed, strip := rules.Allows(x.From.Addr(), signer(x))
 	switch {
 	case x.Query.Type == wire.TypeAXFR && !x.TCP:
 		e.deny(x, apex, wire.RcodeNotImp, "AXFR over UDP is not supported (RFC 5936 4.2)")
@@ -275,7 +272,7 @@ func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
 // notify handles a NOTIFY (RFC 1996).
 func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
 	rules := e.o.Rules.Access(apex)
-	if rules == nil || len(rules.Primaries) == 0 || !rules.Knows(x.From.Addr(), signer(x)) {
+	if len(rules.Primaries) == 0 || !rules.Knows(x.From.Addr(), signer(x)) {
 		e.count(NotifyRefused)
 		e.reply(x, wire.RcodeNotAuth)
 		return
@@ -316,10 +313,7 @@ var errDuplicate = errors.New("duplicate update ignored; resending the original 
 // update handles a dynamic update (RFC 2136).
 func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	s, rules := e.servedTo(x, apex), e.o.Rules.Access(apex)
-	var grants update.Grants
-	if rules != nil {
-		grants = rules.Updates[signer(x)]
-	}
+	grants := rules.Updates[signer(x)]
 	var req *update.Request
 	var err error
 	if x.Session != nil { // unsigned updates are refused without parsing
@@ -328,30 +322,28 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	switch decisions := reportedDecisions(req); {
 	case s == nil:
 		e.refuseAndRemember(x, apex, wire.RcodeNotAuth, errors.New(e.whyNotServed(apex)))
-		return
 	case len(decisions) > 0:
 		e.handleReport(x, apex, rules, decisions)
-		return
 	case x.Session != nil && e.o.Relay != nil && e.o.Relay.Relays(apex):
 		e.relay(x, apex)
-		return
-	case rules != nil && len(rules.Primaries) > 0:
+	case len(rules.Primaries) > 0:
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
-		return
 	case x.Session == nil:
 		e.refuseAndRemember(x, apex, wire.RcodeRefused,
 			errors.New("the update is not signed; sign it with a key from the zone's \"updates\" setting"))
-		return
 	case len(grants) == 0:
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
-		return
 	case s.Zone == nil:
 		e.refuseAndRemember(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
-		return
 	case err != nil:
 		e.refuseAndRemember(x, apex, rcodeOf(err), err)
-		return
+	default:
+		e.apply(x, apex, s.Zone, req, grants)
 	}
+}
+
+// apply carries out an update from a key that has grants.
+func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *update.Request, grants update.Grants) {
 	if err := e.checkZoneReferences(x, req); err != nil {
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, err)
 		return
@@ -380,7 +372,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 				"check the clocks on both sides, then resend the update with a new signature"))
 	case r.err == nil:
 		e.count(UpdateDone)
-		e.logMisplaced(x, s.Zone, req)
+		e.logMisplaced(x, z, req)
 		e.reply(x, rcode)
 	case errors.Is(r.err, ErrUnconfirmed):
 		e.log(slog.LevelWarn, UpdateFailed, x, "update failed with SERVFAIL, but may still be served", "update-unconfirmed",
@@ -400,8 +392,7 @@ func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request)
 	session := x.Session
 	req.MayBorrow = func(apex []byte) bool {
 		_, sees := session.Sees(apex)
-		rules := e.o.Rules.Access(apex)
-		return sees || rules != nil && rules.Shared
+		return sees || e.o.Rules.Access(apex).Shared
 	}
 	for _, apex := range req.With() {
 		if !req.MayBorrow(apex) {
@@ -413,8 +404,7 @@ func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request)
 }
 
 func rcodeOf(err error) wire.Rcode {
-	var r *update.Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*update.Refusal](err); ok {
 		return r.Rcode
 	}
 	return wire.RcodeServFail

@@ -15,7 +15,7 @@ import (
 // servedTo returns the zone with exactly this apex, or nil if there is none or it is private and x comes
 // from an outsider.
 func (e *Exchanger) servedTo(x *server.Exchange, apex []byte) *world.Served {
-	if rules := e.o.Rules.Access(apex); rules != nil && !rules.Knows(x.From.Addr(), signer(x)) {
+	if rules := e.o.Rules.Access(apex); !rules.Knows(x.From.Addr(), signer(x)) {
 		return nil
 	}
 	return e.served(apex)

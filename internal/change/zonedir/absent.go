@@ -14,10 +14,7 @@ func (t *reconciler) postpone(name string) {
 	if old := t.states.byFile[name]; old != nil && old.Missing {
 		st := *old
 		st.Broken, st.Shrunk, st.Missing, st.Findings = time.Time{}, false, false, 0
-		t.states.counts.add(old, -1)
-		t.states.counts.add(&st, 1)
-		t.states.zones.replace(old, &st)
-		t.states.byFile[name] = &st
+		t.states.put(name, &st)
 	}
 }
 

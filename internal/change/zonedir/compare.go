@@ -7,23 +7,19 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 )
 
 // compare rejects a new version that would remove more records than ShrinkLimit allows. It ignores
 // serials, which are assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
 	had := max(f.records, r.Replaces)
-	if lost := had - r.Stats.Records; !s.o.Force && s.Shrinks(had, r.Stats.Records) {
+	if lost := had - r.Stats.Records; !s.o.Force && Shrinks(had, r.Stats.Records, s.ShrinkLimit) {
 		r.problem("shrink-limit",
 			fmt.Sprintf("the new version would remove %d of %d records (more than %d percent)", lost, had, s.ShrinkLimit),
 			"if this is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
 		r.Zone, r.Shrunk = nil, true
 	}
 }
-
-// Shrinks reports whether a change from had to has records exceeds ShrinkLimit.
-func (d *Dir) Shrinks(had, has int) bool { return Shrinks(had, has, d.ShrinkLimit) }
 
 // Shrinks reports whether going from had to has records exceeds a shrink limit.
 func Shrinks(had, has, limit int) bool {
@@ -50,16 +46,10 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 // is an unmounted file system or a partial checkout, so their zones are kept until the files
 // return. Each kept zone is reported once in results.
 func (t *reconciler) limit(away []string, readings []reading) (gone []string, results []Result) {
-	if len(away) == 0 {
-		return nil, nil
+	if len(away) == 0 || t.o.Force {
+		return away, nil
 	}
-	made := map[string]bool{}
-	for i := range readings {
-		made[string(readings[i].Apex)] = true
-	}
-	for name, apex := range t.waiting {
-		made[apex] = made[apex] || !slices.Contains(away, name)
-	}
+	made := t.defined(away, readings)
 	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
 	zones, lost := 0, 0
 	loses := func(f *file) bool {
@@ -74,9 +64,6 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		if loses(t.files[name]) {
 			lost++
 		}
-	}
-	if t.o.Force {
-		return away, nil
 	}
 	limited := t.ShrinkLimit > 0
 	tooMany := limited && (lost*100 > t.ShrinkLimit*zones || (t.KeepMissing || undecided) && !t.scanned)
@@ -97,30 +84,41 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			continue
 		}
 		f.reported = verdict{what: missing}
-		path := filepath.Join(t.path, name)
-		r := Result{File: path, Name: name, Apex: f.apex, Kept: true, Shrunk: true, Missing: true, Findings: []zonefile.Finding{{
-			Pos: zonefile.Pos{File: path, Line: 1, Column: 1}, Severity: zonefile.Error, Rule: "shrink-limit",
-			Message: fmt.Sprintf("the zone file for %s is missing (%d of %d zone files are missing)", wire.NameString(f.apex), lost, zones),
-			Remedy:  "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force",
-		}}}
-		switch {
-		case secure:
-			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but the parent zone still has a DS record for it",
-				wire.NameString(f.apex))
-			r.Findings[0].Remedy = "restore the file; if the zone has moved away with its keys, run geodns reload --force; " +
-				"otherwise run geodns dnssec off first"
-		case !tooMany && user == "":
-			r.Findings[0].Remedy = "restore the file; to remove the zone, run geodns reload --force"
-		case !tooMany:
-			r.Findings[0].Message = fmt.Sprintf(
-				"the zone file for %s is missing, but %s still uses the zone in a with= setting, so secondaries need it",
-				wire.NameString(f.apex), user)
-			r.Findings[0].Remedy = "restore the file, or remove the with= setting and run geodns reload --force"
-		}
+		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Shrunk: true, Missing: true}
+		why, remedy := whyKept(secure, tooMany, user, lost, zones)
+		r.problem("shrink-limit", "the zone file for "+wire.NameString(f.apex)+" is missing"+why, remedy)
 		t.states.note(name, &r)
 		results = append(results, r)
 	}
 	return gone, results
+}
+
+// defined returns the zones for which a file was just read, or is waiting.
+func (t *reconciler) defined(away []string, readings []reading) map[string]bool {
+	made := map[string]bool{}
+	for i := range readings {
+		made[string(readings[i].Apex)] = true
+	}
+	for name, apex := range t.waiting {
+		made[apex] = made[apex] || !slices.Contains(away, name)
+	}
+	return made
+}
+
+// whyKept completes the finding for a missing file whose zone is kept.
+func whyKept(hasDS, tooMany bool, user string, lost, zones int) (why, remedy string) {
+	count := fmt.Sprintf(" (%d of %d zone files are missing)", lost, zones)
+	switch {
+	case hasDS:
+		return ", but the parent zone still has a DS record for it",
+			"restore the file; if the zone has moved away with its keys, run geodns reload --force; otherwise run geodns dnssec off first"
+	case tooMany:
+		return count, "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force"
+	case user != "":
+		return ", but " + user + " still uses the zone in a with= setting, so secondaries need it",
+			"restore the file, or remove the with= setting and run geodns reload --force"
+	}
+	return count, "restore the file; to remove the zone, run geodns reload --force"
 }
 
 // user returns the name of a zone that depends on f's zone, or "". Zones whose files were also

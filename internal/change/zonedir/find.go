@@ -288,13 +288,11 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 		c.zone = cmp.Or(o.Zone, c.zone)
 	}
 	_, marked := stem(name)
-	text := !marked && isScriptOrDoc(name)
 	switch {
 	case f.layout.Names[name] != "":
 	case included && (!o.SOA || c.zone != c.implied || c.zone == "" || wire.Labels(origin) < 2 || isCopy(name)):
 		c.why = fragment
-	case isBINDState(name) && (!o.SOA || path.Base(name) != "db.root"), text && (o.Prose || !o.SOA || c.zone != c.implied),
-		!o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
+	case c.isUnrelated(o, marked):
 		c.why = unrelated
 	case isCopy(withoutNetwork(name, c.zone)), c.zone != c.implied && extendsZone(name, []byte(c.zone)):
 		c.why = backup
@@ -308,6 +306,13 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 		c.why = noSOA
 	}
 	return c
+}
+
+// isUnrelated reports whether a file is BIND's own state, a script, a document, or has no sign of a zone.
+func (c *candidate) isUnrelated(o *outline, marked bool) bool {
+	return isBINDState(c.name) && (!o.SOA || path.Base(c.name) != "db.root") ||
+		!marked && isScriptOrDoc(c.name) && (o.Prose || !o.SOA || c.zone != c.implied) ||
+		!o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records))
 }
 
 // rank orders the files for one zone; the lowest wins. Files of equal rank are all read, so that the

@@ -87,8 +87,7 @@ func lacksDeclaration(p *steer.Problem) bool {
 
 // Refuse rejects the zone in r and records the reason.
 func (r *Result) Refuse(rule, message, remedy string) {
-	r.Warn(rule, message, remedy)
-	r.Findings[len(r.Findings)-1].Severity = zonefile.Error
+	r.problem(rule, message, remedy)
 	r.Zone, r.Steering = nil, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"geodns/internal/base/due"
 )
 
 // places maps resolved paths to the zone files that depend on them. Scans write it and the Watcher
@@ -25,8 +27,8 @@ type places struct {
 	names   Layout
 	folders map[string]string // names of the subfolders in which a zone file may appear, by real path
 
-	took   time.Duration   // duration of the last scan
-	follow []chan struct{} // notified after each scan
+	took      time.Duration // duration of the last scan
+	rescanned due.Signal    // wakes the Watcher after each scan
 }
 
 // real returns the zones directory with symbolic links resolved.
@@ -106,12 +108,7 @@ func (p *places) scanned(took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.took = took
-	for _, c := range p.follow {
-		select {
-		case c <- struct{}{}:
-		default: // A notification is already pending.
-		}
-	}
+	p.rescanned.Wake()
 }
 
 func (p *places) lastTook() time.Duration {
@@ -120,21 +117,9 @@ func (p *places) lastTook() time.Duration {
 	return p.took
 }
 
-// subscribe notifies c after each scan, until stop is called.
-func (p *places) subscribe(c chan struct{}) (stop func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.follow = append(p.follow, c)
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.follow = slices.DeleteFunc(p.follow, func(other chan struct{}) bool { return other == c })
-	}
-}
-
 // affected returns the zone files that depend on path. The second result is true if a change to
 // path could affect every file.
-func (p *places) affected(path string) (names []string, any bool) {
+func (p *places) affected(path string) (names []string, all bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if path == p.root || slices.Contains(p.links, path) || p.dirs[path] > 0 || p.folders[path] != "" {
@@ -178,10 +163,7 @@ func (p *places) watched() (dirs []string) {
 
 // nearest returns dir if it exists, or else its closest existing ancestor.
 func nearest(dir string) string {
-	for dir != filepath.Dir(dir) {
-		if info, err := os.Stat(dir); err == nil && info.IsDir() {
-			break
-		}
+	for dir != filepath.Dir(dir) && !isDir(dir) {
 		dir = filepath.Dir(dir)
 	}
 	return dir

@@ -376,8 +376,7 @@ func Regular(f *os.File) (fs.FileInfo, error) {
 
 // message returns an error's text without the file path, which is reported separately.
 func message(err error) string {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err.Error()
 	}
 	return err.Error()

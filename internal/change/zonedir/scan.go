@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -160,18 +161,13 @@ func (s *scan) missingFiles(there []string) (names []string) {
 	if s.gitBusy {
 		return nil
 	}
-	missing := func(name string) {
+	covered := maps.Keys(s.files)
+	if s.names != nil {
+		covered = maps.Keys(s.names)
+	}
+	for name := range covered {
 		if _, found := slices.BinarySearch(there, name); !found && s.files[name] != nil {
 			names = append(names, name)
-		}
-	}
-	if s.names != nil {
-		for name := range s.names {
-			missing(name)
-		}
-	} else {
-		for name := range s.files {
-			missing(name)
 		}
 	}
 	slices.Sort(names)

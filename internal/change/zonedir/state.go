@@ -1,6 +1,7 @@
 package zonedir
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -119,18 +120,23 @@ func (s *states) note(name string, r *Result) {
 		}
 		s.counts.Failures++
 	}
-	s.counts.add(old, -1)
-	s.counts.add(st, 1)
-	s.zones.replace(old, st)
-	s.byFile[name] = st
+	s.put(name, st)
 }
 
 func (s *states) remove(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.put(name, nil)
+}
+
+// put replaces a file's status, or removes it if st is nil. The caller holds s.mu.
+func (s *states) put(name string, st *State) {
 	s.counts.add(s.byFile[name], -1)
-	s.zones.replace(s.byFile[name], nil)
-	delete(s.byFile, name)
+	s.counts.add(st, 1)
+	s.zones.replace(s.byFile[name], st)
+	if delete(s.byFile, name); st != nil {
+		s.byFile[name] = st
+	}
 }
 
 // add adds st to the counts, or subtracts it if by is -1.
@@ -155,13 +161,8 @@ func (c *Counts) add(st *State, by int) {
 
 // first returns the first error, or else the first warning.
 func first(findings []zonefile.Finding) (f zonefile.Finding) {
-	for i := range findings {
-		if findings[i].Severity == zonefile.Error {
-			return findings[i]
-		}
-	}
 	if len(findings) > 0 {
-		f = findings[0]
+		f = slices.MinFunc(findings, func(a, b zonefile.Finding) int { return cmp.Compare(a.Severity, b.Severity) })
 	}
 	return f
 }

@@ -1,7 +1,7 @@
 package zonedir
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -63,8 +63,6 @@ type WatchOptions struct {
 type Batch struct {
 	// ScanOptions names the zone files that may have changed.
 	ScanOptions
-	// Since is when the earliest change was detected.
-	Since time.Time
 }
 
 // Watcher signals when a Dir needs scanning.
@@ -72,7 +70,6 @@ type Watcher struct {
 	dir     *Dir
 	o       WatchOptions
 	batches chan Batch
-	scanned chan struct{}
 	close   chan struct{}
 	closed  sync.WaitGroup
 	once    sync.Once
@@ -92,43 +89,29 @@ type Watcher struct {
 
 // Watch starts watching the directory until the Watcher is closed. Changes produce a Batch, for
 // which the receiver should call Scan. Call Watch before the first Scan, so that no change is
-// missed. If file events are unavailable, the Watcher logs a warning and polls instead. Watch fails
-// only for invalid options.
-func (d *Dir) Watch(o WatchOptions) (*Watcher, error) {
-	if o.Interval < 0 || o.Settle < 0 || o.Most < 0 || o.Sweep < 0 {
-		return nil, errors.New("watch intervals must not be negative")
-	}
+// missed. If file events are unavailable, the Watcher logs a warning and polls instead. A Dir has at most
+// one Watcher at a time.
+func (d *Dir) Watch(o WatchOptions) *Watcher {
 	w := &Watcher{
-		dir: d, o: o.withDefaults(), batches: make(chan Batch), scanned: make(chan struct{}, 1),
+		dir: d, o: o.withDefaults(), batches: make(chan Batch),
 		close: make(chan struct{}), pending: map[string]bool{},
 	}
 	w.setHow("off")
 	if o.Mode == Off {
-		return w, nil
+		return w
 	}
 	d.places.setRoot(d.path)
 	w.start()
-	stop := d.places.subscribe(w.scanned)
-	w.closed.Go(func() {
-		defer stop()
-		w.run()
-	})
-	return w, nil
+	w.closed.Go(w.run)
+	return w
 }
 
 func (o WatchOptions) withDefaults() WatchOptions {
-	set := func(d *time.Duration, to time.Duration) {
-		if *d == 0 {
-			*d = to
-		}
-	}
-	set(&o.Interval, DefaultInterval)
-	set(&o.Settle, DefaultSettle)
-	set(&o.Most, DefaultMost)
-	set(&o.Sweep, DefaultSweep)
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Interval = cmp.Or(o.Interval, DefaultInterval)
+	o.Settle = cmp.Or(o.Settle, DefaultSettle)
+	o.Most = cmp.Or(o.Most, DefaultMost)
+	o.Sweep = cmp.Or(o.Sweep, DefaultSweep)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.open == nil {
 		o.open = openNotifier
 	}
@@ -185,7 +168,7 @@ func (w *Watcher) run() {
 			w.event(ev)
 		case err := <-errs:
 			w.failed(err)
-		case <-w.scanned:
+		case <-w.dir.places.rescanned:
 			w.follow()
 		case <-w.pollTimer.C:
 			w.follow()
@@ -201,8 +184,6 @@ func (w *Watcher) run() {
 }
 
 func (w *Watcher) stop() {
-	w.settled.Stop()
-	w.pollTimer.Stop()
 	if w.set != nil {
 		w.set.close()
 	}
@@ -286,9 +267,9 @@ func (w *Watcher) due() bool {
 // batch returns the pending batch. It runs on every event, so it must be cheap.
 func (w *Watcher) batch() Batch {
 	if w.all {
-		return Batch{Since: w.first}
+		return Batch{}
 	}
-	b := Batch{ScanOptions{Names: w.names}, w.first}
+	b := Batch{ScanOptions{Names: w.names}}
 	if !w.quiet.IsZero() && !time.Now().Before(w.quiet) {
 		b.index = w.index
 	}
@@ -339,9 +320,8 @@ func (w *Watcher) describe() {
 
 // fallBackToPolling reports the fallback to polling and its cause.
 func (w *Watcher) fallBackToPolling(err error) {
-	remedy := remedyFor(err)
 	w.o.Log.Warn("file events are unavailable; polling the zones directory instead", "event", "file-events-unavailable",
-		"error", err, "interval", w.o.Interval, "remedy", remedy)
+		"error", err, "interval", w.o.Interval, "remedy", remedyFor(err))
 	w.setHow(fmt.Sprintf("polling every %v: %v", w.o.Interval, err))
 }
 

@@ -38,8 +38,7 @@ func quick() WatchOptions {
 
 func (f *folder) watch(o WatchOptions) *watched {
 	f.Helper()
-	w, err := f.dir.Watch(o)
-	f.must(err)
+	w := f.dir.Watch(o)
 	f.Cleanup(w.Close)
 	f.scan(ScanOptions{})
 	return &watched{folder: f, w: w}
@@ -90,7 +89,7 @@ func (f *watched) until(want ...string) {
 func (f *watched) calm() {
 	f.Helper()
 	for {
-		f.w.scanned <- struct{}{} // blocks until the watcher has taken the last scan's signal
+		f.dir.places.rescanned <- struct{}{} // blocks until the watcher has taken the last scan's signal
 		name := fmt.Sprintf("calm%d.test.zone", time.Now().UnixNano())
 		f.write(name, "")
 		f.remove(name)
@@ -130,7 +129,7 @@ func TestWatchFiles(t *testing.T) {
 	w.until("b.test. 3", "c.test. 1")
 	for _, b := range w.batches {
 		// The last event of one change may arrive late, and join the batch of the next.
-		if len(b.Names) == 0 || len(b.Names) > 2 || b.Since.IsZero() {
+		if len(b.Names) == 0 || len(b.Names) > 2 {
 			t.Errorf("batch is %+v, want only the changed files", b)
 		}
 	}
@@ -331,15 +330,11 @@ func TestWatchSweeps(t *testing.T) {
 
 func TestWatchOff(t *testing.T) {
 	f := newFolder(t)
-	w, err := f.dir.Watch(WatchOptions{Mode: Off})
-	f.must(err)
+	w := f.dir.Watch(WatchOptions{Mode: Off})
 	if w.How() != "off" {
 		t.Errorf("how is %s", w.How())
 	}
 	w.Close()
-	if _, err := f.dir.Watch(WatchOptions{Settle: -1}); err == nil {
-		t.Error("a negative time is taken")
-	}
 }
 
 // fakeNotifier delivers only the events that a test injects.

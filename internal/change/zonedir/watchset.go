@@ -8,9 +8,9 @@ import (
 	"slices"
 	"syscall"
 
-	"geodns/internal/base/osfile"
-
 	"github.com/fsnotify/fsnotify"
+
+	"geodns/internal/base/osfile"
 )
 
 // notifier is the part of fsnotify that a Watcher uses.
@@ -44,7 +44,7 @@ func openNotifier() (notifier, error) {
 // that event names match the paths tracked in Dir.places.
 type watchSet struct {
 	notifier
-	dirs map[string]identity
+	dirs map[string]fs.FileInfo // tells a directory from its replacement at the same path
 	// blind names a watched file system that does not report all changes, such as NFS. It is "" if
 	// there is none.
 	blind string
@@ -53,10 +53,7 @@ type watchSet struct {
 	unsure bool
 }
 
-// identity distinguishes a directory from its replacement at the same path.
-type identity struct{ dev, inode uint64 }
-
-func newWatchSet(n notifier) *watchSet { return &watchSet{notifier: n, dirs: map[string]identity{}} }
+func newWatchSet(n notifier) *watchSet { return &watchSet{notifier: n, dirs: map[string]fs.FileInfo{}} }
 
 // sync updates the watches to match dirs, skipping directories that don't exist, and reports
 // whether it added a watch.
@@ -78,8 +75,8 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 		if kind := osfile.Unreliable(path); kind != "" {
 			s.blind = kind
 		}
-		id, ok := identify(path)
-		if old, known := s.dirs[path]; !ok || known && old == id && watching[path] {
+		info, err := os.Stat(path)
+		if err != nil || !info.IsDir() || os.SameFile(s.dirs[path], info) && watching[path] {
 			continue
 		}
 		if watching[path] {
@@ -87,7 +84,7 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 		}
 		switch err := s.Add(path); {
 		case err == nil:
-			s.dirs[path] = id
+			s.dirs[path] = info
 			news = true
 			s.unsure = s.unsure || !slices.Contains(s.WatchList(), path)
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
@@ -100,15 +97,6 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 }
 
 func (s *watchSet) close() { _ = s.Close() }
-
-func identify(path string) (id identity, ok bool) {
-	info, err := os.Stat(path)
-	if err != nil || !info.IsDir() {
-		return id, false
-	}
-	found := osfile.ID(info)
-	return identity{found.Dev, found.Inode}, true
-}
 
 // remedyFor suggests a fix for an inotify error.
 func remedyFor(err error) string {

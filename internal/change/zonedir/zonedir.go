@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -128,6 +129,7 @@ func New(path string) *Dir {
 	return &Dir{
 		ShrinkLimit: DefaultShrinkLimit, MaxSize: DefaultMaxSize, Patience: DefaultPatience, Quiet: DefaultQuiet,
 		Finder: NewFinder(path, Layout{}), path: path, files: map[string]*file{}, owners: map[string]string{}, waiting: map[string]string{},
+		places: places{rescanned: due.NewSignal()},
 	}
 }
 
@@ -259,17 +261,24 @@ func (d *Dir) End() { d.ended.Store(true) }
 // ReadFile reads a single zone file at any path. $INCLUDE is confined to the file's directory and
 // its subdirectories.
 func ReadFile(path string) Result {
-	dir, name := filepath.Split(path)
-	if dir == "" {
-		dir = "."
-	}
+	dir, name := filepath.Dir(path), filepath.Base(path)
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		pos := zonefile.Pos{File: path, Line: 1, Column: 1}
-		return Result{
-			File: path, Findings: []zonefile.Finding{{Pos: pos, Rule: "unreadable", Message: message(err), Remedy: "check the path"}},
-		}
+		r := Result{File: path}
+		r.problem("unreadable", message(err), "check the path")
+		return r
 	}
 	defer root.Close()
-	return newLoader(&scan{Dir: New(filepath.Clean(dir)), root: root}).load(name, time.Now()).Result
+	return newLoader(&scan{Dir: New(dir), root: root}).load(name, time.Now()).Result
+}
+
+// Clear forgets all files, as if the directory had never been scanned. No zone is reported as gone.
+func (d *Dir) Clear() {
+	for name := range d.files {
+		d.states.remove(name)
+	}
+	clear(d.files)
+	clear(d.owners)
+	clear(d.waiting)
+	d.scanned, d.preloaded, d.KeepMissing, d.git.scanned = false, nil, false, stamp{}
 }

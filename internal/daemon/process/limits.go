@@ -15,6 +15,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/base/due"
 	"geodns/internal/server"
 )
 
@@ -74,9 +75,7 @@ func ReleaseStartupMemory() {
 // ReleaseMemorySoon returns garbage to the OS once the work that follows a start has settled. Loading
 // a city database needs several times the memory that it keeps.
 func ReleaseMemorySoon(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Second):
+	if due.Sleep(ctx, time.Second) {
 		debug.FreeOSMemory()
 	}
 }

@@ -20,11 +20,7 @@ func NewLogger(w io.Writer, terminal bool, c config.Log, level *slog.LevelVar) *
 		w = journalWriter{w}
 	}
 	options := &slog.HandlerOptions{Level: level}
-	text := c.Format == config.FormatText
-	if c.Format == config.FormatAuto {
-		text = terminal
-	}
-	if text {
+	if c.Format == config.FormatText || c.Format == config.FormatAuto && terminal {
 		return slog.New(slog.NewTextHandler(w, options))
 	}
 	return slog.New(slog.NewJSONHandler(w, options))

@@ -38,7 +38,7 @@ func (ad *Admin) overviewInput(s *control.Status) *overview.Input {
 		Own: ad.Settings.OwnAddresses(), Secondaries: ad.secondariesOf, Ask: ad.askSecondary,
 		PrimaryOf: ad.Settings.PrimaryOf, Catalog: ad.Settings.Config().Fleet.Catalog,
 		Copies: func() (list []*control.TransferStatus) {
-			for _, z := range ad.Secondary.Zones(anyZone) {
+			for _, z := range ad.Secondary.Zones(func([]byte) bool { return true }) {
 				list = append(list, z.Copy)
 			}
 			return list

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -87,7 +88,7 @@ func (ad *Admin) FleetSummary() fleet.Summary {
 // reportToFleet shares this server's drains, outages and serials until ctx is done.
 func (ad *Admin) reportToFleet(ctx context.Context) {
 	var nextOutages time.Time
-	for {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); {
 		start := time.Now()
 		ad.geography.Store(new(ad.Geography.Identity()))
 		ad.shareSerials()
@@ -105,11 +106,7 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 			values[key], _ = json.Marshal(r) // the type has no field that can fail
 		}
 		ad.Fleet.Share(topicDrains, values)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))):
-		}
+		pause = min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))
 	}
 }
 

@@ -46,8 +46,6 @@ func (ad *Admin) zonesNamed(apex []byte) []control.Zone {
 	return ad.withNotified(list)
 }
 
-func anyZone([]byte) bool { return true }
-
 // withNotified adds the state of NOTIFY to the zones in list.
 func (ad *Admin) withNotified(list []control.Zone) []control.Zone {
 	for i := range list {

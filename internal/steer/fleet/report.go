@@ -5,16 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"geodns/internal/base/due"
 	"geodns/internal/health"
-
-	"github.com/hashicorp/memberlist"
 )
 
 // reportLoop sends a report every second, and when a verdict changes.
 func (f *Fleet) reportLoop(ctx context.Context) {
-	tick := time.NewTicker(reportEvery)
-	defer tick.Stop()
+	tick := time.Tick(reportEvery)
 	var sent []health.State
 	var rostered time.Time
 	for owed := true; ; {
@@ -36,7 +35,7 @@ func (f *Fleet) reportLoop(ctx context.Context) {
 			due.Sleep(ctx, 5*time.Millisecond) // verdicts change in bursts
 		case <-f.reportNow:
 			owed = true
-		case <-tick.C:
+		case <-tick:
 			owed = true
 			f.summarize()
 		}

@@ -1,9 +1,12 @@
 package fleet
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
+
+	"geodns/internal/base/plain"
 )
 
 const (
@@ -78,4 +81,14 @@ func (f *Fleet) Shared(topic string) (all map[string][]Shared) {
 		}
 	})
 	return all
+}
+
+// Fit returns v as JSON that can be shared under key. It shortens text, a field of v, if necessary.
+func Fit[T any](key string, v *T, text *string) []byte {
+	for room := MaxSharedSize; ; room = room * 15 / 16 {
+		*text = plain.Clip(*text, room, "...")
+		if data, _ := json.Marshal(v); len(key)+len(data) <= MaxSharedSize || room == 0 {
+			return data
+		}
+	}
 }

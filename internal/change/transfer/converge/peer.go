@@ -86,11 +86,6 @@ func (p *peerState) markUp(now time.Time) (news bool) {
 	return news
 }
 
-func (p *peerState) failed(why string, now time.Time) {
-	p.errors++
-	p.lastError, p.lastAt = why, now
-}
-
 // maxInterval returns the maximum poll interval, which grows with the number of zones that need
 // polling.
 func (p *peerState) maxInterval() time.Duration {

@@ -2,6 +2,7 @@ package converge
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -111,10 +112,7 @@ func (w *Watcher) Forget(apex []byte) {
 // ReloadPeers reloads every zone's peers from Options.Peers after a configuration change.
 func (w *Watcher) ReloadPeers() {
 	w.mu.Lock()
-	all := make([]*zoneState, 0, len(w.zones))
-	for _, z := range w.zones {
-		all = append(all, z)
-	}
+	all := slices.Collect(maps.Values(w.zones))
 	w.mu.Unlock()
 	for _, z := range all {
 		peers := w.o.Peers.Watched(z.apex)
@@ -376,7 +374,8 @@ func (w *Watcher) ask(ctx context.Context, p *pair, target Peer) {
 func (w *Watcher) outcome(p *pair, seen fetch.SOAResult, err error, now time.Time) (news []func()) {
 	kind, why := classify(err)
 	if kind != answer {
-		p.peer.failed(why, now)
+		p.peer.errors++
+		p.peer.lastError, p.peer.lastAt = why, now
 	}
 	switch {
 	case kind == silence:

@@ -70,15 +70,9 @@ func (z *zoneState) since(serial uint32) time.Time {
 
 // prune drops the version history once every peer is up to date.
 func (z *zoneState) prune() {
-	if len(z.versions) == 1 {
-		return
+	if len(z.versions) > 1 && !slices.ContainsFunc(z.pairs, func(p *pair) bool { return !p.behindSince.IsZero() }) {
+		z.versions = []version{z.versions[len(z.versions)-1]}
 	}
-	for _, p := range z.pairs {
-		if !p.behindSince.IsZero() {
-			return
-		}
-	}
-	z.versions = append([]version(nil), z.versions[len(z.versions)-1])
 }
 
 // pair is the state of one zone on one peer.

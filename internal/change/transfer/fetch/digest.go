@@ -27,8 +27,8 @@ const (
 
 // Compare is like Serial, but also asks whether the server has the records of z; see wire.OptionDigest.
 func Compare(ctx context.Context, p Primary, z *zone.Zone, keys *tsig.Keyring) (SOAResult, error) {
-	a := soaQuery{p: &p, apex: z.Apex(), ours: z, keys: keys, edns: true}
-	return a.run(ctx)
+	q := soaQuery{p: &p, apex: z.Apex(), ours: z, keys: keys, edns: true}
+	return q.run(ctx)
 }
 
 // match interprets the options in the response to Compare.

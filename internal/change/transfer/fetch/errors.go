@@ -76,8 +76,7 @@ func WithoutRemedy(err error) error {
 
 // CauseOf returns the cause of err, or Local if err is not an Error.
 func CauseOf(err error) Cause {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Cause
 	}
 	return Local
@@ -134,9 +133,8 @@ func denied(code wire.Rcode) *Error {
 // asError converts err to an Error. Other error types come from package message and indicate a
 // malformed response.
 func asError(err error) *Error {
-	var e *Error
-	if !errors.As(err, &e) {
-		e = broken("%v", err)
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
 	}
-	return e
+	return broken("%v", err)
 }

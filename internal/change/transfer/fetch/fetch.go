@@ -101,13 +101,6 @@ func (f *attempt) fallback(err *Error) bool {
 	return false
 }
 
-func (f *attempt) asked() string {
-	if f.kind == wire.TypeIXFR {
-		return KindIXFR
-	}
-	return KindAXFR
-}
-
 func (f *attempt) run(ctx context.Context) (*Result, error) {
 	got, err := f.exchange(ctx)
 	if e, ok := errors.AsType[*Error](err); ok && e.Cause == Denied && e.Rcode == wire.RcodeFormErr {
@@ -123,7 +116,7 @@ func (f *attempt) run(ctx context.Context) (*Result, error) {
 		case cause == TooLarge:
 			f.o.Reached.Add(limit.TransferZone)
 		}
-		return nil, withRequest(err, f.p, f.apex, f.asked())
+		return nil, withRequest(err, f.p, f.apex, wire.TypeString(f.kind))
 	}
 	got.Octets, got.Messages, got.Skipped = f.octets, f.messages, f.in.skipped
 	return got, nil

@@ -28,9 +28,9 @@ type Pool struct {
 	builders sync.Pool
 }
 
-func (l *Pool) builder() *zone.Builder {
-	if l != nil {
-		if b, ok := l.builders.Get().(*zone.Builder); ok {
+func (pool *Pool) builder() *zone.Builder {
+	if pool != nil {
+		if b, ok := pool.builders.Get().(*zone.Builder); ok {
 			return b
 		}
 	}
@@ -38,10 +38,10 @@ func (l *Pool) builder() *zone.Builder {
 }
 
 // recycle returns a finished builder to the pool.
-func (l *Pool) recycle(b *zone.Builder) {
-	if l != nil {
+func (pool *Pool) recycle(b *zone.Builder) {
+	if pool != nil {
 		b.Reset(0)
-		l.builders.Put(b)
+		pool.builders.Put(b)
 	}
 }
 
@@ -56,46 +56,46 @@ type route struct {
 func (p *Primary) route() route { return route{p.Addr, p.Source, p.TLS} }
 
 // take removes and returns the most recently used connection, or nil.
-func (l *Pool) take(r route) *stream {
-	if l == nil {
+func (pool *Pool) take(r route) *stream {
+	if pool == nil {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range slices.Backward(l.idle[r]) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, s := range slices.Backward(pool.idle[r]) {
 		if s.expiry.Stop() {
-			l.remove(r, s)
+			pool.remove(r, s)
 			return s
 		}
 	}
 	return nil
 }
 
-func (l *Pool) remove(r route, s *stream) {
-	if l.idle[r] = slices.DeleteFunc(l.idle[r], func(o *stream) bool { return o == s }); len(l.idle[r]) == 0 {
-		delete(l.idle, r)
+func (pool *Pool) remove(r route, s *stream) {
+	if pool.idle[r] = slices.DeleteFunc(pool.idle[r], func(o *stream) bool { return o == s }); len(pool.idle[r]) == 0 {
+		delete(pool.idle, r)
 	}
 }
 
 // release returns the connection to the pool if the response was fully read, and closes it
 // otherwise.
 func (p *Primary) release(s *stream, complete bool) {
-	l, r := p.Pool, p.route()
-	if l == nil || !complete || s.in.Buffered() > 0 || !s.stop() {
+	pool, r := p.Pool, p.route()
+	if pool == nil || !complete || s.in.Buffered() > 0 || !s.stop() {
 		s.close()
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.idle == nil {
-		l.idle = map[route][]*stream{}
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if pool.idle == nil {
+		pool.idle = map[route][]*stream{}
 	}
-	l.idle[r] = append(l.idle[r], s)
+	pool.idle[r] = append(pool.idle[r], s)
 	s.expiry = time.AfterFunc(idleTimeout, func() {
 		s.close()
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.remove(r, s)
+		pool.mu.Lock()
+		defer pool.mu.Unlock()
+		pool.remove(r, s)
 	})
 }
 

@@ -112,4 +112,4 @@ type Result struct {
 
 // Done releases the transfer's reservation in the Budget. Call it after installing or discarding the
 // zone.
-func (g *Result) Done() { g.reservation.free() }
+func (r *Result) Done() { r.reservation.free() }

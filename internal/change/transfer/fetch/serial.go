@@ -42,20 +42,19 @@ var errTruncated = errors.New("truncated")
 // is truncated, incorrectly signed or missing. If p.TLS is set, it uses only TLS. apex is in
 // lower-case wire form. Errors have type *Error.
 func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (SOAResult, error) {
-	a := soaQuery{p: &p, apex: apex, keys: keys, edns: true}
-	return a.run(ctx)
+	q := soaQuery{p: &p, apex: apex, keys: keys, edns: true}
+	return q.run(ctx)
 }
 
-func (a *soaQuery) run(ctx context.Context) (SOAResult, error) {
-	seen, err := a.ask(ctx)
+func (q *soaQuery) run(ctx context.Context) (SOAResult, error) {
+	seen, err := q.ask(ctx)
 	// RFC 6891 7: servers without EDNS answer FORMERR (or NOTIMP).
-	var e *Error
-	if errors.As(err, &e) && e.Cause == Denied && (e.Rcode == wire.RcodeFormErr || e.Rcode == wire.RcodeNotImp) {
-		a.edns = false
-		seen, err = a.ask(ctx)
+	if e, ok := errors.AsType[*Error](err); ok && e.Cause == Denied && (e.Rcode == wire.RcodeFormErr || e.Rcode == wire.RcodeNotImp) {
+		q.edns = false
+		seen, err = q.ask(ctx)
 	}
 	if err != nil {
-		return SOAResult{}, withRequest(err, a.p, a.apex, "SOA")
+		return SOAResult{}, withRequest(err, q.p, q.apex, "SOA")
 	}
 	return seen, nil
 }
@@ -72,29 +71,29 @@ type soaQuery struct {
 }
 
 // query builds a query with a new ID.
-func (a *soaQuery) query() ([]byte, error) {
-	a.id = uint16(rand.Uint32())
-	msg := question(a.id, a.apex, wire.TypeSOA)
+func (q *soaQuery) query() ([]byte, error) {
+	q.id = uint16(rand.Uint32())
+	msg := question(q.id, q.apex, wire.TypeSOA)
 	switch {
-	case !a.edns:
-	case a.ours != nil:
-		msg = withOption(msg, wire.OptionDigest, binary.BigEndian.AppendUint64(nil, uint64(a.ours.Digest()))...)
+	case !q.edns:
+	case q.ours != nil:
+		msg = withOption(msg, wire.OptionDigest, binary.BigEndian.AppendUint64(nil, uint64(q.ours.Digest()))...)
 	default:
 		msg = withOption(msg, optExpire) // RFC 7314 2: the EXPIRE option is empty in a query
 	}
-	msg, x, err := sign(a.keys, a.p, msg)
-	a.x = x
+	msg, x, err := sign(q.keys, q.p, msg)
+	q.x = x
 	return msg, err
 }
 
-func (a *soaQuery) ask(ctx context.Context) (SOAResult, error) {
-	if a.p.TLS != nil {
-		return a.overTCP(ctx)
+func (q *soaQuery) ask(ctx context.Context) (SOAResult, error) {
+	if q.p.TLS != nil {
+		return q.overTCP(ctx)
 	}
 	var err error
 	for _, wait := range udpWaits {
 		var seen SOAResult
-		if seen, err = a.overUDP(ctx, wait); err == nil {
+		if seen, err = q.overUDP(ctx, wait); err == nil {
 			return seen, nil
 		}
 		cause := asError(err).Cause
@@ -110,28 +109,28 @@ func (a *soaQuery) ask(ctx context.Context) (SOAResult, error) {
 		}
 	}
 	if CauseOf(err) != Signature {
-		return a.overTCP(ctx)
+		return q.overTCP(ctx)
 	}
 	// Knot sends an unsigned refusal to UDP queries for catalog zones, but answers over TCP.
-	if seen, failed := a.overTCP(ctx); failed == nil {
+	if seen, failed := q.overTCP(ctx); failed == nil {
 		return seen, nil
 	}
 	return SOAResult{}, err
 }
 
 // overUDP sends one query. It ignores responses that do not match, since they may be spoofed.
-func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (SOAResult, error) {
-	msg, err := a.query()
+func (q *soaQuery) overUDP(ctx context.Context, wait time.Duration) (SOAResult, error) {
+	msg, err := q.query()
 	if err != nil {
 		return SOAResult{}, err
 	}
-	d := net.Dialer{Control: a.p.Control}
-	if a.p.Source.IsValid() {
-		d.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(a.p.Source, 0))
+	d := net.Dialer{Control: q.p.Control}
+	if q.p.Source.IsValid() {
+		d.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(q.p.Source, 0))
 	}
-	conn, err := d.DialContext(ctx, "udp", a.p.Addr.String())
+	conn, err := d.DialContext(ctx, "udp", q.p.Addr.String())
 	if err != nil {
-		return SOAResult{}, a.p.dialFailed("cannot send the query over UDP", err)
+		return SOAResult{}, q.p.dialFailed("cannot send the query over UDP", err)
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -151,7 +150,7 @@ func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (SOAResult, 
 			}
 			return SOAResult{}, noAnswer(err)
 		}
-		seen, ours, err := a.answer(buf[:n])
+		seen, ours, err := q.answer(buf[:n])
 		if ours {
 			return seen, err
 		}
@@ -167,16 +166,16 @@ func noAnswer(err error) *Error {
 }
 
 // overTCP sends the query over TCP or TLS.
-func (a *soaQuery) overTCP(ctx context.Context) (SOAResult, error) {
-	msg, err := a.query()
+func (q *soaQuery) overTCP(ctx context.Context) (SOAResult, error) {
+	msg, err := q.query()
 	if err != nil {
 		return SOAResult{}, err
 	}
-	reply, err := roundTrip(ctx, a.p, msg)
+	reply, err := roundTrip(ctx, q.p, msg)
 	if err != nil {
 		return SOAResult{}, err
 	}
-	seen, _, err := a.answer(reply)
+	seen, _, err := q.answer(reply)
 	if errors.Is(err, errTruncated) {
 		err = broken("the primary sent a truncated response over TCP")
 	}
@@ -185,29 +184,29 @@ func (a *soaQuery) overTCP(ctx context.Context) (SOAResult, error) {
 
 // answer parses a response. If it cannot be matched to the query, ours is false and err gives the
 // reason.
-func (a *soaQuery) answer(msg []byte) (seen SOAResult, ours bool, err error) {
+func (q *soaQuery) answer(msg []byte) (seen SOAResult, ours bool, err error) {
 	var r reader
-	if err := r.open(msg, a.id); err != nil {
+	if err := r.open(msg, q.id); err != nil {
 		return SOAResult{}, false, err
 	}
-	if a.x != nil {
-		plain, _, err := a.x.Verify(msg, time.Now())
+	if q.x != nil {
+		plain, _, err := q.x.Verify(msg, time.Now())
 		if err != nil {
 			return SOAResult{}, false, signatureError(err)
 		}
-		if err := r.open(plain, a.id); err != nil {
+		if err := r.open(plain, q.id); err != nil {
 			return SOAResult{}, false, err
 		}
 	}
-	if err := r.question(a.apex, wire.TypeSOA); err != nil {
+	if err := r.question(q.apex, wire.TypeSOA); err != nil {
 		return SOAResult{}, false, err
 	}
-	seen, err = a.read(&r)
+	seen, err = q.read(&r)
 	return seen, true, err
 }
 
 // read extracts the serial and the EXPIRE option from a matching response.
-func (a *soaQuery) read(r *reader) (SOAResult, error) {
+func (q *soaQuery) read(r *reader) (SOAResult, error) {
 	if r.Rcode() != wire.RcodeNoError {
 		return SOAResult{}, denied(r.Rcode())
 	}
@@ -225,7 +224,7 @@ func (a *soaQuery) read(r *reader) (SOAResult, error) {
 		if err != nil {
 			return SOAResult{}, err
 		}
-		if rr.Type == wire.TypeSOA && string(rr.Owner) == string(a.apex) {
+		if rr.Type == wire.TypeSOA && string(rr.Owner) == string(q.apex) {
 			seen.Serial, found = wire.SOASerial(rr.Data)
 		}
 	}
@@ -235,7 +234,7 @@ func (a *soaQuery) read(r *reader) (SOAResult, error) {
 	}
 	opt, err := r.End()
 	seen.Expire, seen.HasExpire = expireOption(opt)
-	seen.Match = match(opt, seen.Serial, a.ours)
+	seen.Match = match(opt, seen.Serial, q.ours)
 	return seen, err
 }
 

@@ -78,7 +78,7 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 		// RFC 1996 3.6: any response stops the retries.
 		what := "the peer returned " + rcode(code)
 		if t.first && code == int(wire.RcodeNotAuth) {
-			// See Options.Watched.
+			// See Settings.Secondary.
 			t.err = what
 			n.drop(t)
 		} else {

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"fmt"
@@ -141,9 +142,7 @@ type question struct {
 
 // New returns a Notifier. It sends nothing until Run is called.
 func New(o Options) *Notifier {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.listen == nil {
 		o.listen = listen
 	}
@@ -252,17 +251,6 @@ func (n *Notifier) Status(apex []byte) []control.NotifyStatus {
 		})
 	}
 	return list
-}
-
-// Pending returns the number of NOTIFYs that have not been answered or abandoned.
-func (n *Notifier) Pending() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	pending := n.queue.Len()
-	for _, w := range n.windows {
-		pending += w.waiting.Len()
-	}
-	return pending
 }
 
 // Run sends NOTIFYs until ctx is done. Call it at most once.
@@ -401,8 +389,7 @@ func (n *Notifier) logFailures() {
 	failures := n.failures
 	n.failures = nil
 	n.mu.Unlock()
-	for i := range failures {
-		f := &failures[i]
+	for _, f := range failures {
 		n.o.Log.Warn("cannot notify secondary; it will catch up at its next refresh (logged at most once a minute per peer)",
 			"event", "notify-failed",
 			"peer", f.peer, "zone", wire.NameString(f.apex), "serial", f.serial, "cause", f.cause)

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/netip"
@@ -51,16 +52,11 @@ func (n *Notifier) post(l *outgoing) {
 // conn returns the socket for a destination. Sockets are opened on demand, so that hosts without
 // IPv6 work too.
 func (n *Notifier) conn(to netip.Addr) (Conn, error) {
-	network, source := "udp4", n.o.Settings.SourceFor(to)
+	network, unspecified := "udp4", netip.IPv4Unspecified()
 	if !to.Is4() {
-		network = "udp6"
+		network, unspecified = "udp6", netip.IPv6Unspecified()
 	}
-	if !source.IsValid() {
-		source = netip.IPv4Unspecified()
-		if !to.Is4() {
-			source = netip.IPv6Unspecified()
-		}
-	}
+	source := cmp.Or(n.o.Settings.SourceFor(to), unspecified)
 	if c := n.socks.conn[source]; c != nil {
 		return c, nil
 	}

@@ -91,3 +91,14 @@ func TestRetryAfterClockStep(t *testing.T) {
 		}
 	})
 }
+
+// Pending returns the number of NOTIFYs that have not been answered or abandoned.
+func (n *Notifier) Pending() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	pending := n.queue.Len()
+	for _, w := range n.windows {
+		pending += w.waiting.Len()
+	}
+	return pending
+}

@@ -66,9 +66,8 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 }
 
 func (r *Refresher) updateLiveness(p *primary, e *entry, err error, now time.Time) {
-	var f *fetch.Error
 	cause := fetch.Denied // any result other than a fetch.Error counts as a response
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fetch.Error](err); ok {
 		cause = f.Cause
 	}
 	switch cause {

@@ -11,6 +11,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,10 +76,7 @@ func (s *Sender) round(ctx context.Context, previous map[string]time.Time) map[s
 	defer jobs.Wait()
 	for apex, records := range s.Unreported() {
 		id := fmt.Sprint(records)
-		deadline, ok := previous[id]
-		if !ok {
-			deadline = time.Now().Add(publishTimeout)
-		}
+		deadline := cmp.Or(previous[id], time.Now().Add(publishTimeout))
 		deadlines[id] = deadline
 		jobs.start(func() { s.report(ctx, []byte(apex), records, now.After(deadline)) })
 	}
@@ -101,10 +99,7 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 	if ctx.Err() != nil || retryable && !last {
 		return
 	}
-	err := errors.Join(errs...)
-	if err == nil {
-		err = errors.New("the primary accepted the report but did not publish it")
-	}
+	err := cmp.Or(errors.Join(errs...), errors.New("the primary accepted the report but did not publish it"))
 	if commands := s.Abandon(apex, records); len(commands) > 0 {
 		s.Log.Error("primary did not adopt this server's failover decisions: this server now follows the primary, so traffic moves to "+
 			"the primary's active targets wherever they differ", "event", "decisions-abandoned",
