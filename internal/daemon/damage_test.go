@@ -35,12 +35,12 @@ func TestHistoryAnewAfterDamage(t *testing.T) {
 		}
 	}
 	if _, err := l.store.Zone([]byte(libraryApex)); err == nil {
-		t.Fatal("nothing is damaged")
+		t.Fatal("the store can still read the zone that the test damaged")
 	}
 	l.update("a2")
 	l.file(fileText("10", "ns www"))
 	kept, err := l.store.LoadZone([]byte(libraryApex))
 	if err != nil || !zone.Diff(kept, l.served()).Empty() {
-		t.Errorf("what is served is not kept: %v", err)
+		t.Errorf("the stored version differs from the served one (%v)", err)
 	}
 }

@@ -92,7 +92,7 @@ func TestExposedSecretIsReported(t *testing.T) {
 	warns("reload", p.d.Reload(false).Warnings, true)
 	warns("status", p.d.admin.Status(false).Warnings, true)
 	if r, err := offline.Check(p.d.o.Config, nil, check.Options{}); err != nil || r.Errors() > 0 || !strings.Contains(fmt.Sprint(r), remedy) {
-		t.Errorf("check: %+v, %v", r, err)
+		t.Errorf("check = %+v, %v, want a warning with %q", r, err, remedy)
 	}
 	p.stop()
 	if err := p.start(); err != nil {

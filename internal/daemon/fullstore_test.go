@@ -69,7 +69,7 @@ func TestKeptAgainAfterFailure(t *testing.T) {
 			l.restart()
 			kept, err := l.store.LoadZone([]byte(libraryApex))
 			if err != nil || kept.Serial() != before.Serial() || !zone.Diff(kept, before).Empty() {
-				t.Errorf("what was served is not what was kept: %v", err)
+				t.Errorf("the stored version differs from the one that was served (%v)", err)
 			}
 		})
 	}
@@ -90,7 +90,7 @@ func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 	l.Publish([]publish.Change{{Apex: before.Apex()}})
 	l.file(manyNames(62, 20_000))
 	if now := l.served(); !wire.NewerSerial(now.Serial(), before.Serial()) {
-		t.Errorf("serial %d follows %d", now.Serial(), before.Serial())
+		t.Errorf("serial %d is not newer than the earlier %d", now.Serial(), before.Serial())
 	}
 }
 

@@ -124,6 +124,6 @@ func TestSlowSecondaryLeavesSlots(t *testing.T) {
 	p.awaitLimits(t, limit.TransfersOut)
 	other := dns.Client{Net: "tcp", Timeout: harness.Patience, Dialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}}
 	if m, _, err := other.Exchange(axfr, p.d.server.Addrs()[0].String()); err != nil || m.Rcode != 0 {
-		t.Errorf("another secondary got %v, %v", m, err)
+		t.Errorf("the AXFR of another secondary got %v, %v, want NOERROR", m, err)
 	}
 }

@@ -105,7 +105,7 @@ func TestCopyOnFullDisk(t *testing.T) {
 	l.fill()
 	l.Install(next, nil, zonestore.FromTransfer, "AXFR", nil)
 	if now := l.served(); now.Serial() != 11 {
-		t.Errorf("serial %d is served", now.Serial())
+		t.Errorf("serial %d is served, want 11", now.Serial())
 	}
 }
 

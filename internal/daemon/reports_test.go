@@ -87,7 +87,7 @@ func TestForcedReloadShrinksCatalogQuietly(t *testing.T) {
 			}
 		}
 		if r := p.d.Reload(true); r.GoneAll != 9 || strings.Contains(p.log.String(), "catalog-update-failed") {
-			t.Fatalf("%d zones are gone:\n%s", r.GoneAll, p.said())
+			t.Fatalf("a forced reload removed %d zones, want 9 and no catalog-update-failed:\n%s", r.GoneAll, p.said())
 		}
 	}
 }

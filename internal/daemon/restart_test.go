@@ -89,7 +89,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	await := func(what string, ok func() bool) {
 		t.Helper()
 		if !harness.Within(harness.Patience, 5*time.Millisecond, ok) {
-			t.Fatalf("not so after %v: %s; %+v", harness.Patience, what, status())
+			t.Fatalf("timed out after %v waiting until %s; status: %+v", harness.Patience, what, status())
 		}
 	}
 	turns := func(node, state string) {
@@ -159,7 +159,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		}
 	}
 	if !strings.HasPrefix(before["back"], "127.77.2.1 for 300 until 2") || before["ramp lon"] == "" || before["spill"] == "0" {
-		t.Errorf("before the restart: %v", before)
+		t.Errorf("before the restart: %v, want a failback delay, a ramp and a spill in progress", before)
 	}
 	await("all is stored", func() bool {
 		known, err := p.d.store.State(monitor.New(monitor.Options{}), nil).Load()

@@ -243,7 +243,7 @@ func TestSerialAuto(t *testing.T) {
 	l.file(fileText("5", "ns"))
 	l.want(21, "ns")
 	if err := l.chain(l.served()); err != nil {
-		t.Errorf("after a restart: %v", err)
+		t.Errorf("the journal is broken after a restart: %v", err)
 	}
 	before := l.served()
 	l.file(fileText("5", "ns mail"))
@@ -257,7 +257,7 @@ func TestSerialAuto(t *testing.T) {
 	l.file(fileText("5", "ns www"))
 	l.want(23, "ns www")
 	if err := l.chain(before); err != nil {
-		t.Errorf("from before what nobody saw: %v", err)
+		t.Errorf("the journal does not lead from the earlier version to the served one: %v", err)
 	}
 }
 
@@ -291,10 +291,10 @@ func TestCommandThroughRestart(t *testing.T) {
 		l.restart()
 		l.file(text)
 		if l.want(11, "lon._site lon._state ns"); len(l.refused) > 0 {
-			t.Errorf("strict %v: refused: %v", strict, l.refused)
+			t.Errorf("with strict=%v, refusals = %v, want none", strict, l.refused)
 		}
 		if err := l.chain(first); err != nil {
-			t.Errorf("strict %v: %v", strict, err)
+			t.Errorf("with strict=%v, the journal is broken: %v", strict, err)
 		}
 	}
 }
@@ -307,12 +307,12 @@ func TestSerialStrict(t *testing.T) {
 	l.file(fileText("10", "ns www"))
 	var serial *publish.SerialError
 	if l.want(10, "ns"); len(l.refused) != 1 || !errors.As(l.refused[0], &serial) || serial.Served != 10 {
-		t.Errorf("refused: %v", l.refused)
+		t.Errorf("refusals = %v, want one that names the served serial 10", l.refused)
 	}
 	l.file(fileText("10", "ns") + "; a comment\n")
 	l.file(fileText("11", "ns www"))
 	if l.want(11, "ns www"); len(l.refused) != 1 {
-		t.Errorf("refused: %v", l.refused)
+		t.Errorf("refusals after raising the serial = %v, want only the earlier one", l.refused)
 	}
 }
 
@@ -394,7 +394,7 @@ func TestSealed(t *testing.T) {
 		ok := func() {
 			t.Helper()
 			if r := zonemd.Verify(l.served()); r.Status != zonemd.OK {
-				t.Errorf("updates %t: %s: %s", updates, r.Status, r.Text)
+				t.Errorf("with updates=%t, the ZONEMD does not verify: %s: %s", updates, r.Status, r.Text)
 			}
 		}
 		l.file(fileText("10", "ns"))
@@ -413,7 +413,7 @@ func TestSealed(t *testing.T) {
 		l.want(21, "mail node ns www")
 		ok()
 		if err := l.chain(first); err != nil {
-			t.Errorf("updates %t: %v", updates, err)
+			t.Errorf("with updates=%t, the journal is broken: %v", updates, err)
 		}
 	}
 }

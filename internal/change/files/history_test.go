@@ -21,7 +21,7 @@ func TestHistory(t *testing.T) {
 	h.read(nil)
 	h.note(control.Reload{At: at.Add(1), BrokenAll: 1}, false)
 	if m := h.Reloads(); m.Latest.OK() || m.Err() != bad || !m.Latest.At.Equal(at.Add(1)) {
-		t.Errorf("after a failure: %+v, %q", m, m.Err())
+		t.Errorf("Reloads() after a failure = %+v, %q, want that failure and its time", m, m.Err())
 	}
 	h.configured(nil)
 	h.note(control.Reload{At: at.Add(2)}, true)

@@ -62,7 +62,7 @@ func TestStripsOf(t *testing.T) {
 		{[]transfer.Peer{{Key: "b.", Strip: true}}, []transfer.Peer{{Key: "b.", Strip: true}, key}, true},
 	} {
 		if same := stripFingerprint(tt.a) == stripFingerprint(tt.b); same != tt.same {
-			t.Errorf("%v and %v: %v", tt.a, tt.b, same)
+			t.Errorf("%v and %v have the same fingerprint: %v, want %v", tt.a, tt.b, same, tt.same)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestSwitchoverLosesNothing(t *testing.T) {
 		updates.Wait()
 		f.settled(b, 2, 0)
 		if !b.state.Exact {
-			t.Error("the serials jumped")
+			t.Error("the term after a switchover is not exact, so its serials jump")
 		}
 		mustPromote(t, b, None)
 	})
@@ -82,11 +82,11 @@ func TestTakeoverUsesTheNewestCopy(t *testing.T) {
 		a.crash()
 		p := mustPromote(t, b, Takeover)
 		if len(p.Copies) != 1 || p.Copies[0].Member != c.name || !slices.Equal(p.Unheard, []string{a.name}) {
-			t.Errorf("got %+v", p)
+			t.Errorf("promotion = %+v, want one copy from the third member, and the former primary unheard", p)
 		}
 		a.start()
 		if time.Sleep(10 * time.Minute); a.update() {
-			t.Error("the former primary writes without having heard anybody")
+			t.Error("the former primary accepts an update before it has heard a member")
 		}
 		a.isolate(false)
 		f.settled(b, 2, 1)
@@ -98,7 +98,7 @@ func TestPromotionIsRefusedWhileOthersHearThePrimary(t *testing.T) {
 		f.setLink(a, b, false)
 		time.Sleep(5 * time.Second)
 		if p, err := b.promote(false); err != nil || !strings.Contains(p.Refused, "it reaches "+c.name) || !a.update() {
-			t.Fatalf("got %+v, %v", p, err)
+			t.Fatalf("promotion = %+v, %v, want a refusal that names the member which hears the primary", p, err)
 		}
 		time.Sleep(time.Second)
 		if p, err := b.promote(true); err != nil || p.Refused != "" || a.update() {
@@ -115,10 +115,10 @@ func TestLonePrimaryNeedsForce(t *testing.T) {
 		a.isolate(true)
 		a.start()
 		if p, err := a.promote(false); err != nil || p.Kind != Release || p.Refused == "" || a.update() {
-			t.Fatalf("got %+v, %v", p, err)
+			t.Fatalf("promotion without force = %+v, %v, want a refused release", p, err)
 		}
 		if _, err := a.promote(true); err != nil || !a.update() {
-			t.Fatalf("with force: %v", err)
+			t.Fatalf("promotion with force returned %v, want updates to be accepted", err)
 		}
 		a.isolate(false)
 		f.settled(a, 1, 0)

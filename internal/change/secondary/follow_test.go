@@ -133,7 +133,7 @@ func (f *follower) start(cfg *config.Config) {
 	parts := &change.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Reached: new(limit.Counts), World: world.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
 	store := &persist.Store{Parts: parts}
 	if store.Open(); store.DB == nil {
-		f.t.Fatal("no store")
+		f.t.Fatal("cannot open the store")
 	}
 	sec := New(parts, store)
 	sec.refresher = refresh.New(sec.refreshOptions(supplied{copies{sec}, f}))
@@ -212,7 +212,7 @@ func TestFollowingInAnyOrder(t *testing.T) {
 			acts, which = append(acts, a.what), append(which, a.which)
 		}
 		if wrong := followInOrder(t, acts, which); wrong != "" {
-			t.Fatalf("%s after %v", wrong, list)
+			t.Fatalf("%s after the acts %v", wrong, list)
 		}
 	}
 }
@@ -360,7 +360,7 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 			f.pass(3 * time.Hour)
 		}
 		if serial() != 100 {
-			t.Fatalf("serial %d before", serial())
+			t.Fatalf("serial %d is served before the handover, want 100", serial())
 		}
 		one.members[apex] = catalog.Member{Name: []byte(apex), ID: "x", Coo: []byte(zonefile.Apex("two."))}
 		one.list(t)
@@ -399,6 +399,6 @@ func TestOlderConfigurationFollowsNewer(t *testing.T) {
 	f.following.Unlock()
 	both.Wait()
 	if f.Settings.Secondary([]byte(zonefile.Apex("a."))) {
-		t.Error("the zone is taken from others, as the configuration before says")
+		t.Error("the zone is still a secondary zone, as in the older configuration")
 	}
 }

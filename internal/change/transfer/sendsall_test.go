@@ -23,7 +23,7 @@ func TestSendsAllRecords(t *testing.T) {
 		{Zone{Allow: team, Own: 1, Catalog: true}, "all.", true},
 	} {
 		if got := c.zone.SendsAll(netip.MustParseAddr("192.0.2.1"), c.key); got != c.want {
-			t.Errorf("%+v, key %q: %t", c.zone, c.key, got)
+			t.Errorf("SendsAll of %+v with key %q = %t, want %t", c.zone, c.key, got, c.want)
 		}
 	}
 }

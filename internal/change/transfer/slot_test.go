@@ -29,7 +29,7 @@ func TestSlots(t *testing.T) {
 		time.AfterFunc(slotWait/2, func() { s.release(netip.MustParseAddr("192.0.2.1")) })
 		expect("192.0.2.3", 1)
 		if len(s.held) != 3 {
-			t.Errorf("clients with slots: %v", s.held)
+			t.Errorf("clients with slots = %v, want 3", s.held)
 		}
 	})
 }
@@ -44,7 +44,7 @@ func TestSlotsAreFair(t *testing.T) {
 				from := netip.AddrFrom4([4]byte{192, 0, 2, i})
 				for range 20 {
 					if !s.take(from) {
-						t.Errorf("%s was refused", from)
+						t.Errorf("%s got no slot for its transfer", from)
 						return
 					}
 					time.Sleep(300 * time.Millisecond)

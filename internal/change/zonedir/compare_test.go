@@ -20,12 +20,12 @@ func TestShrinkLimit(t *testing.T) {
 	f.changed("a.test.zone a.test. kept shrink-limit")
 	f.changed()
 	if c := f.dir.Counts(); c.Zones != 2 || c.Broken != 1 || c.Shrunk != 1 || c.Records != 10+more || c.Loads != 4 || c.Failures != 1 {
-		t.Errorf("counts are %+v", c)
+		t.Errorf("counts after a refused version = %+v, want 2 zones, of which one is broken by the shrink limit", c)
 	}
 	st := f.dir.States()[0]
 	if !st.Shrunk || st.Broken.IsZero() || st.Serial != 2 || st.Records != 10 || st.Findings != 1 ||
 		st.First.Message != "the new version would remove 6 of 10 records (more than 50 percent)" || !strings.Contains(st.First.Remedy, "geodns reload --force") {
-		t.Errorf("state is %+v", st)
+		t.Errorf("state of the refused file = %+v, want the loss of 6 of 10 records, and reload --force as the remedy", st)
 	}
 	// The file is still compared with the served version.
 	f.write("a.test.zone", text(4, 4-more))
@@ -34,7 +34,7 @@ func TestShrinkLimit(t *testing.T) {
 	f.expect(ScanOptions{Force: true}, "a.test.zone a.test. 4")
 	f.expect(ScanOptions{Force: true})
 	if c := f.dir.Counts(); c.Broken != 0 || c.Shrunk != 0 || c.Records != 4+more {
-		t.Errorf("counts are %+v", c)
+		t.Errorf("counts after the smaller version was accepted = %+v, want no broken file and %d records", c, 4+more)
 	}
 
 	f.write("a.test.zone", text(5, 20-more))
@@ -70,17 +70,17 @@ func TestStates(t *testing.T) {
 	f.scan(ScanOptions{})
 	list := f.dir.States()
 	if len(list) != 3 {
-		t.Fatalf("%d states: %+v", len(list), list)
+		t.Fatalf("States() has %d entries, want 3: %+v", len(list), list)
 	}
 	a, b, c := list[0], list[1], list[2]
 	if a.Zone != "a.test." || a.File != f.path("a.test.zone") || a.Serial != 1 || a.Records != 4 || a.Loaded.Before(before) || !a.Broken.IsZero() || a.Findings != 0 {
-		t.Errorf("a is %+v", a)
+		t.Errorf("state of the valid file = %+v, want serial 1 of a.test. with 4 records", a)
 	}
 	if b.Zone != "b.test." || !b.Loaded.IsZero() || b.Broken.Before(before) || b.Findings == 0 || b.First.Message == "" {
-		t.Errorf("b is %+v", b)
+		t.Errorf("state of the invalid file = %+v, want b.test. broken and never loaded", b)
 	}
 	if c.Zone != "" || c.Broken.IsZero() || c.First.Rule != "zone-twice" {
-		t.Errorf("c is %+v", c)
+		t.Errorf("state of the duplicate = %+v, want zone-twice and no zone", c)
 	}
 	f.write("a.test.zone", "$TTL 300\nnonsense\n")
 	f.scan(ScanOptions{})
@@ -89,16 +89,16 @@ func TestStates(t *testing.T) {
 	f.scan(ScanOptions{})
 	second := f.dir.States()[0]
 	if first.Serial != 1 || !first.Loaded.Equal(a.Loaded) || first.Broken.IsZero() || !second.Broken.Equal(first.Broken) || second.First == first.First {
-		t.Errorf("states are %+v and %+v", first, second)
+		t.Errorf("states after two invalid edits = %+v and %+v, want serial 1 kept, broken since the first edit, with the newest finding", first, second)
 	}
 	f.remove("b.test.zone")
 	f.remove("c.zone")
 	f.scan(ScanOptions{})
 	if list := f.dir.States(); len(list) != 1 {
-		t.Errorf("states are %+v", list)
+		t.Errorf("States() = %+v, want one file", list)
 	}
 	if c := f.dir.Counts(); c.Zones != 1 || c.Broken != 1 || c.Records != 4 {
-		t.Errorf("counts are %+v", c)
+		t.Errorf("Counts() = %+v, want one zone of 4 records, with a broken file", c)
 	}
 }
 
@@ -115,7 +115,7 @@ func TestStatesWhileScanning(t *testing.T) {
 					return
 				default:
 					if c := f.dir.Counts(); c.Zones > len(f.dir.States())+1 {
-						t.Errorf("counts are %+v", c)
+						t.Errorf("Counts() = %+v during a scan, which is more zones than States() lists", c)
 					}
 				}
 			}

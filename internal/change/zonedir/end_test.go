@@ -19,6 +19,6 @@ func TestEnd(t *testing.T) {
 	d.MaxSize = 0
 	time.AfterFunc(10*time.Millisecond, d.End)
 	if results, err := d.Scan(ScanOptions{All: true}); len(results) > 0 || err != nil {
-		t.Errorf("%d results, %v", len(results), err)
+		t.Errorf("Scan after End gave %d results, %v, want none", len(results), err)
 	}
 }

@@ -57,7 +57,7 @@ func TestIncludesOutside(t *testing.T) {
 	} {
 		f.write(name+".zone", text(1, 1, "$INCLUDE "+include))
 		if got := f.scan(ScanOptions{}); got != name+".zone "+name+". broken include" {
-			t.Errorf("$INCLUDE %s: %s", include, got)
+			t.Errorf("scan with $INCLUDE %s = %q, want it refused", include, got)
 		}
 	}
 	// Any path that resolves inside the directory is allowed.
@@ -66,7 +66,7 @@ func TestIncludesOutside(t *testing.T) {
 	} {
 		f.write(name+".zone", text(1, 1, "$INCLUDE "+include))
 		if got := f.scan(ScanOptions{}); got != name+".zone "+name+". 1" {
-			t.Errorf("$INCLUDE %s: %s", include, got)
+			t.Errorf("scan with $INCLUDE %s = %q, want it loaded", include, got)
 		}
 	}
 	for _, st := range f.dir.States() {
@@ -128,7 +128,7 @@ func TestRecentFileIsParsedOnce(t *testing.T) {
 	f.write("a.test.zone", text(1, 1, "$INCLUDE hosts"))
 	f.changed("a.test.zone a.test. 1")
 	if f.changed(); parsed != 1 {
-		t.Errorf("parsed %d times", parsed)
+		t.Errorf("a recent file was parsed %d times, want once", parsed)
 	}
 	// Simulate a write that leaves the timestamps unchanged.
 	f.write("hosts", "x A 192.0.2.2\n")

@@ -57,7 +57,7 @@ func (f *watched) next() Batch {
 		f.publish(results)
 		return b
 	case <-time.After(patience):
-		f.Fatalf("no batch came within %v; served are %s; watched %q", patience, f.serials(), f.dir.places.watched())
+		f.Fatalf("no batch within %v; serving %s, watching %q", patience, f.serials(), f.dir.places.watched())
 	}
 	return Batch{}
 }
@@ -111,7 +111,7 @@ func TestWatchFiles(t *testing.T) {
 	w.until("a.test. 1", "b.test. 1")
 	w.next() // the initial batch
 	if how := w.w.How(); !strings.HasPrefix(how, "events") {
-		t.Errorf("watched by %s", how)
+		t.Errorf("How() = %q, want events", how)
 	}
 	w.batches = nil
 	f.write("a.test.zone", text(2, 1)) // in place
@@ -149,7 +149,7 @@ func TestWatchIgnores(t *testing.T) {
 	f.remove("4913")
 	f.write("a.test.zone", text(2, 1))
 	if b := w.next(); !slices.Equal(b.Names, []string{"a.test.zone"}) {
-		t.Errorf("batch is %+v", b)
+		t.Errorf("batch = %+v, want only a.test.zone", b)
 	}
 	w.until("a.test. 2")
 }
@@ -203,7 +203,7 @@ func TestWatchIncludes(t *testing.T) {
 	for _, b := range w.batches {
 		other := func(name string) bool { return name != "a.test.zone" && !strings.HasPrefix(name, "calm") }
 		if len(b.Names) == 0 || slices.ContainsFunc(b.Names, other) {
-			t.Errorf("batch is %+v", b)
+			t.Errorf("batch = %+v, want only the zones that include the file", b)
 		}
 	}
 	// A new directory appears, with files in it.
@@ -332,7 +332,7 @@ func TestWatchOff(t *testing.T) {
 	f := newFolder(t)
 	w := f.dir.Watch(WatchOptions{Mode: Off})
 	if w.How() != "off" {
-		t.Errorf("how is %s", w.How())
+		t.Errorf("How() = %q, want off", w.How())
 	}
 	w.Close()
 }
@@ -409,7 +409,7 @@ func TestWatchLimits(t *testing.T) {
 		f.write("a.test.zone", text(1, 1))
 		w.until("a.test. 1")
 		if how := w.w.How(); !strings.HasPrefix(how, "polling every 10ms") {
-			t.Errorf("how is %s", how)
+			t.Errorf("How() = %q, want polling every 10ms", how)
 		}
 		w.w.Close()
 		if strings.Count(log.String(), tt.want) == 0 || strings.Count(log.String(), "\n") != 1 {

@@ -47,26 +47,26 @@ func TestWriting(t *testing.T) {
 	f.must(err)
 	defer r.Close()
 	if open, known := osfile.Writing(r); open || !known {
-		t.Errorf("nobody writes: %v %v", open, known)
+		t.Errorf("Writing() without a writer = %v, %v, want false, true", open, known)
 	}
 	w := f.held("a.test.zone")
 	if open, known := osfile.Writing(r); !open || !known {
-		t.Errorf("somebody writes: %v %v", open, known)
+		t.Errorf("Writing() with a writer = %v, %v, want true, true", open, known)
 	}
 	f.must(w.Close())
 	if open, known := osfile.Writing(r); open || !known {
-		t.Errorf("nobody writes any more: %v %v", open, known)
+		t.Errorf("Writing() after the writer closed = %v, %v, want false, true", open, known)
 	}
 	pipe, _, err := os.Pipe()
 	f.must(err)
 	if open, known := osfile.Writing(pipe); open || known {
-		t.Errorf("a pipe: %v %v", open, known)
+		t.Errorf("Writing(pipe) = %v, %v, want false, false", open, known)
 	}
 	if open, known := osfile.Writing(pipe); open || known || pipe.Close() != nil {
-		t.Errorf("a pipe: %v %v", open, known)
+		t.Errorf("Writing(pipe) again = %v, %v, want false, false, and the pipe still open", open, known)
 	}
 	if open, known := osfile.Writing(pipe); open || known {
-		t.Errorf("a closed file: %v %v", open, known)
+		t.Errorf("Writing(closed file) = %v, %v, want false, false", open, known)
 	}
 }
 
@@ -253,7 +253,7 @@ func TestGitStaleLock(t *testing.T) {
 	f.write("a.test.zone", text(1, 1))
 	f.changed("a.test.zone a.test. 1")
 	if got := f.dir.Stale(); !strings.HasSuffix(got, "/.git/index.lock") {
-		t.Errorf("stale lock is %q", got)
+		t.Errorf("Stale() = %q, want git's index.lock", got)
 	}
 	f.dir.Patience = time.Hour
 	f.write("a.test.zone", text(2, 1))
@@ -261,7 +261,7 @@ func TestGitStaleLock(t *testing.T) {
 	f.remove("../.git/index.lock")
 	f.changed()
 	if got := f.dir.Stale(); got != "" {
-		t.Errorf("stale lock is %q", got)
+		t.Errorf("Stale() = %q, want no lock any more", got)
 	}
 }
 

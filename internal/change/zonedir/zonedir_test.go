@@ -286,7 +286,7 @@ func TestUnreadable(t *testing.T) {
 	// Nothing changes if the directory disappears briefly.
 	f.must(os.Rename(f.at, f.at+".away"))
 	if _, err := f.dir.Scan(ScanOptions{}); err == nil {
-		t.Error("no error for a directory that went")
+		t.Error("the scan of a removed directory succeeded, want an error")
 	}
 	f.must(os.Rename(f.at+".away", f.at))
 	f.changed()
@@ -331,13 +331,13 @@ func TestReadFile(t *testing.T) {
 	f.write("a.test.zone", text(1, 1, "$INCLUDE inc.txt"))
 	r := ReadFile(f.path("a.test.zone"))
 	if r.Broken() || r.Stats.Records != 5 || r.Zone.Serial() != 1 {
-		t.Errorf("result is %+v", r)
+		t.Errorf("ReadFile() = %+v, want serial 1 with 5 records", r)
 	}
 	if r := ReadFile(f.path("no/such.zone")); !r.Broken() || len(r.Findings) != 1 {
-		t.Errorf("result is %+v", r)
+		t.Errorf("ReadFile in a missing directory = %+v, want one error", r)
 	}
 	if r := ReadFile(f.path("such.zone")); !r.Broken() || len(r.Findings) != 1 {
-		t.Errorf("result is %+v", r)
+		t.Errorf("ReadFile of a missing file = %+v, want one error", r)
 	}
 }
 

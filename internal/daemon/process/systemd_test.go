@@ -36,7 +36,7 @@ func TestNotify(t *testing.T) {
 	m.Reloading()
 	var usec int64
 	if got := receive(); !scans(got, "RELOADING=1\nMONOTONIC_USEC=%d", &usec) || usec <= 0 {
-		t.Errorf("reloading sent %q", got)
+		t.Errorf("Reloading sent %q, want RELOADING=1 with a timestamp", got)
 	}
 	m.Stopping()
 	if got, want := receive(), "STOPPING=1"; got != want {

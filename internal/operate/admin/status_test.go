@@ -35,12 +35,12 @@ func TestNames(t *testing.T) {
 	for i := range 1000 {
 		n.add(control.Name{Zone: "z.", Name: fmt.Sprintf("n%03d.", (i*617)%1000)})
 		if len(n.list) > 20 {
-			t.Fatalf("%d are kept", len(n.list))
+			t.Fatalf("the list keeps %d names, want at most 20", len(n.list))
 		}
 	}
 	for i, x := range n.first() {
 		if x.Name != fmt.Sprintf("n%03d.", i) {
-			t.Errorf("%d is %s", i, x.Name)
+			t.Errorf("name %d is %s, want the names in order", i, x.Name)
 		}
 	}
 	if len(n.list) != 10 {
@@ -80,7 +80,7 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
 	}
 	full, _ := k.UrgentSteps(zones)
 	if got, all := k.UrgentSteps(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, full[:3]) {
-		t.Errorf("got %v of %d", got, all)
+		t.Errorf("UrgentSteps(3) = %v of %d, want the first 3 of %d, beginning with z499.example.", got, all, zones)
 	}
 	in := overview.Input{World: k.World(), Status: &control.Status{}, Meter: &overview.Meter{}}
 	if n := testing.AllocsPerRun(5, func() { k.UrgentSteps(3); overview.Incidents(&in) }) / zones; n > budget {
@@ -109,7 +109,7 @@ func TestSamplerSurvivesPanic(t *testing.T) {
 	cancel()
 	(&Admin{Owners: Owners{Parts: &change.Parts{Log: slog.New(slog.NewTextHandler(&log, nil))}}}).measureTraffic(ctx) // it has no server
 	if !strings.Contains(log.String(), "sampler-panicked") {
-		t.Errorf("the log is %q", &log)
+		t.Errorf("the log is %q, want sampler-panicked", &log)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestPeersAreTruncated(t *testing.T) {
 	for all, want := range map[bool]int{false: plain.MaxListed, true: 30} {
 		p := ad.Peers(all)
 		if one := p.Peers[0]; one.Address != "[2001:db8::1]:53" || one.Unknown != 30 || len(one.List) != want || one.ListAll != 30 || one.List[0].Serial != nil {
-			t.Errorf("all %v: %+v", all, p)
+			t.Errorf("peers with all=%v: %+v, want %d of 30 unknown zones listed", all, p, want)
 		}
 	}
 }

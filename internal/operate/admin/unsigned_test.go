@@ -11,7 +11,7 @@ func TestCanGetKeys(t *testing.T) {
 	for _, c := range []struct{ self, other, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
 		r := &control.Role{Self: "ns1", Servers: []control.RoleServer{{Name: "ns1", Signer: c.self}, {Name: "ns2", Signer: c.other}}}
 		if got := canGetKeys(r); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
+			t.Errorf("canGetKeys(%+v) = %t, want %t", c, got, c.want)
 		}
 	}
 }

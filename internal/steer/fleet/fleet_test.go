@@ -16,11 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"geodns/internal/base/handover"
 	"geodns/internal/config"
 	"geodns/internal/health"
-
-	"github.com/hashicorp/memberlist"
 )
 
 // simulate runs a test in fake time, in which sleeping is exact and costs nothing.
@@ -96,7 +96,7 @@ func TestTallyShowsOneWayPartition(t *testing.T) {
 			time.Sleep(heardFor + 2*reportEvery)
 			ns[1].wantServers(7, 1, 1, "while ns1 hears the others")
 			if down, up := ns[1].voter.tally(7), ns[1].voter.tally(8); down.OneWay != cut || up.OneWay {
-				t.Errorf("cut: %t; tallies %+v and %+v", cut, down, up)
+				t.Errorf("cut: %t; tallies %+v and %+v, want OneWay only for the target that is down, and only while cut", cut, down, up)
 			}
 		}
 	})
@@ -156,7 +156,7 @@ func TestRostersDifferAndChange(t *testing.T) {
 		ns[1].wantServers(1, 1, 0, "removed from one roster")
 		for _, id := range scattered {
 			if ns[3].voter.tally(id).Servers.Down != 1 {
-				t.Fatalf("target %d: %+v", id, ns[3].voter.tally(id))
+				t.Fatalf("tally of target %d = %+v, want one server that reports it down", id, ns[3].voter.tally(id))
 			}
 		}
 		ns[2].with(func() { ns[2].voter.roster = nil })
@@ -209,7 +209,7 @@ func TestUpgradeLosesNoVote(t *testing.T) {
 			}
 			next, began := n.open(1, "a", func(o *Options) { o.Release = release }), time.Now()
 			if next.start(&saved); time.Since(began) > 0 || len(next.Shared("t")["\xff"]) != 1 {
-				t.Errorf("Start took %v; shared: %v", time.Since(began), next.Shared("t"))
+				t.Errorf("Start after an upgrade took %v, with the shared values %v; want no wait, and the earlier value", time.Since(began), next.Shared("t"))
 			}
 			for range 40 {
 				next.wantServers(1, 1, 1, "in the new process")
@@ -436,7 +436,7 @@ func TestSharedValuesArePagedAndExpire(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		if later := ns[1].Shared("loads"); len(got) != 500 || len(later) > 0 {
-			t.Errorf("%d values, and %d later", len(got), len(later))
+			t.Errorf("%d shared values arrived, and %d remain after they expired; want 500 and 0", len(got), len(later))
 		}
 	})
 }
@@ -444,7 +444,7 @@ func TestSharedValuesArePagedAndExpire(t *testing.T) {
 func TestOpen(t *testing.T) {
 	none, err := Open(Options{}, nil)
 	if none != nil || err != nil || none.Start(t.Context(), time.Second, none.Pause(nil)) != nil || none.Status().Servers != nil || none.Shared("t") != nil {
-		t.Errorf("without a fleet: %v, %v", none, err)
+		t.Errorf("Open without a fleet = %v, %v, want a nil Fleet whose methods do nothing", none, err)
 	}
 	if _, err = Open(Options{Config: config.Fleet{Listen: netip.MustParseAddrPort("127.0.0.1:0")}}, nil); err == nil {
 		t.Error("a fleet opened without a key")

@@ -50,7 +50,7 @@ func TestOwnNameOnLoopbackIsThisServer(t *testing.T) {
 			}
 			h.start(nil)
 			if got := h.Status().Unreached; !slices.Equal(got, []string{"ns2.example:7946"}) {
-				t.Errorf("%s: not reached: %q", own, got)
+				t.Errorf("with its own name at %s, unreached = %q, want only ns2.example:7946", own, got)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func TestMovedServerIsNoDuplicate(t *testing.T) {
 			for _, h := range ns[1:] {
 				h.wantServers(1, 2, 0, "after the move")
 				if s := h.server("ns2"); s.Address != hostAddress(number) || s.Duplicate.IsValid() {
-					t.Errorf("ns%d has %+v", h.number, s)
+					t.Errorf("ns%d lists the moved server as %+v, want its new address and no duplicate", h.number, s)
 				}
 			}
 		}
@@ -96,7 +96,7 @@ func TestBusyPortIsBoundLater(t *testing.T) {
 		}
 		t.Cleanup(f.Close)
 		if p := f.Status().Problems; len(p) != 1 || !strings.Contains(p[0].Text, "fleet.listen") || !strings.Contains(p[0].Text, "in use") {
-			t.Errorf("problems: %+v", p)
+			t.Errorf("problems = %+v, want only that fleet.listen is in use", p)
 		}
 		return f
 	}

@@ -28,10 +28,10 @@ func FuzzDemand(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value string) {
 		d, ok := decodeDemand(key, []byte(value))
 		if ok != (len(key) == 8 && len(value) >= 8) || len(d.Networks) > spill.MaxNetworks {
-			t.Fatalf("got %+v, %v", d, ok)
+			t.Fatalf("decoded %+v, %v; want success only for a complete key and value, and at most MaxNetworks", d, ok)
 		}
 		if k, v := encodeDemand(d); ok && (k != key || !strings.HasPrefix(value, string(v))) {
-			t.Errorf("%+v is encoded as %q %x", d, k, v)
+			t.Errorf("%+v is encoded as %q %x, which differs from the input", d, k, v)
 		}
 	})
 }

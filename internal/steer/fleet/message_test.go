@@ -50,7 +50,7 @@ func TestEncodingIsPinned(t *testing.T) {
 	}
 	// printf '\0\0\0\0\0\0\0\1' | sha256sum
 	if got := new(Fleet).intern(encodeRoster([]health.TargetID{1})).hash; got != 0xcd2662154e6d76b2 {
-		t.Errorf("roster hash %x", got)
+		t.Errorf("roster hash = %x, want cd2662154e6d76b2, as in earlier releases", got)
 	}
 }
 
@@ -69,11 +69,11 @@ func TestReportsSurvivePaging(t *testing.T) {
 				got, err = page.verdicts(got, len(states))
 			}
 			if m.hearsYou = false; err != nil || len(page.encode()) > maxMessage {
-				t.Fatalf("%d bytes, %v", len(page.encode()), err)
+				t.Fatalf("a page has %d bytes, %v; want at most %d", len(page.encode()), err, maxMessage)
 			}
 		}
 		if !slices.Equal(got, states) {
-			t.Fatalf("%d verdicts became %d others", len(states), len(got))
+			t.Fatalf("paging turned %d verdicts into %d different ones", len(states), len(got))
 		}
 	}
 }
@@ -89,7 +89,7 @@ func FuzzMessage(f *testing.F) {
 			return
 		}
 		if again, err := decode(m.encode()); err != nil || !reflect.DeepEqual(again, m) {
-			t.Fatalf("%+v became %+v, %v", m, again, err)
+			t.Fatalf("after encoding and decoding, %+v became %+v, %v", m, again, err)
 		}
 		v := newVoter(50)
 		d := delegate{&Fleet{
@@ -101,7 +101,7 @@ func FuzzMessage(f *testing.F) {
 		m.roster = d.roster.hash
 		d.NotifyMsg(m.encode())
 		if d.count(); len(v.tallies) > 50 {
-			t.Fatalf("%d tallies for 50 targets", len(v.tallies))
+			t.Fatalf("%d tallies for 50 targets, want at most one each", len(v.tallies))
 		}
 	})
 }

@@ -37,7 +37,7 @@ func TestBrokenLinkLosesNoVote(t *testing.T) {
 			ns[2].Share("loads", map[string][]byte{"lon": {1}})
 			time.Sleep(2 * reportGap)
 			if got := ns[1].voter.tally(7); got.Servers.Down != 1 || !got.OneWay || len(ns[1].Shared("loads")["lon"]) != 1 {
-				t.Errorf("tally %+v, shared %v", got, ns[1].Shared("loads"))
+				t.Errorf("tally %+v, shared %v; want the relayed vote and value", got, ns[1].Shared("loads"))
 			}
 
 			var sockets handover.Sockets
@@ -61,7 +61,7 @@ func TestBrokenLinkLosesNoVote(t *testing.T) {
 				}
 			})
 			if s := next.server("ns2"); s.Relayed || !s.HearsUs {
-				t.Errorf("after the repair: %+v", s)
+				t.Errorf("ns2 after the repair = %+v, want it heard directly in both directions", s)
 			}
 		})
 	}

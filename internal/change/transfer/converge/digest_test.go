@@ -40,7 +40,7 @@ func TestSerialReachedFromBehind(t *testing.T) {
 			synctest.Wait()
 			p := w.Status(1).Peers[0]
 			if _, late := w.Reached(zoneA, time.Now()); p.InSync != inSync || p.Differs != differs || p.Unknown != unknown || late.IsValid() != (inSync == 0) {
-				t.Fatalf("%+v, late: %v", p, late)
+				t.Fatalf("peer = %+v, late: %v; want %d in sync, %d different and %d unknown", p, late, inSync, differs, unknown)
 			}
 		}
 		expect(time.Second, 0, 0, 0)

@@ -133,7 +133,7 @@ func BenchmarkStatus(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if w.Status(20).Pairs != 100_000 {
-			b.Fatal("pairs are missing")
+			b.Fatal("Status() does not count 100,000 pairs")
 		}
 	}
 }

@@ -46,11 +46,11 @@ func TestReturned(t *testing.T) {
 			h.change(func() { s[0].dead = false; s[0].serials["a"], s[0].serials["b"] = 0, 0 })
 			h.sleep(DefaultTimeout + maxBackoff)
 			if got := take(); len(got) != 2 || got["a. 192.0.2.1"] != 1 || got["b. 192.0.2.1"] != 1 {
-				t.Errorf("back: %v", got)
+				t.Errorf("NOTIFYs after the peer returned = %v, want one for each zone", got)
 			}
 			h.sleep(time.Hour)
 			if got := take(); len(got) != 0 {
-				t.Errorf("later: %v", got)
+				t.Errorf("later NOTIFYs = %v, want none", got)
 			}
 		}
 		h.change(func() { s[0].dead = true })

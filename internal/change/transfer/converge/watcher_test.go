@@ -137,7 +137,7 @@ func (h *house) status(s *server) control.Peer {
 			return p
 		}
 	}
-	h.t.Fatalf("%s is no peer", s.addr)
+	h.t.Fatalf("the status does not list the peer %s", s.addr)
 	return control.Peer{}
 }
 
@@ -161,14 +161,14 @@ func TestConverges(t *testing.T) {
 		h.sleep(time.Second)
 		for _, one := range s {
 			if p := h.status(one); p.InSync != 1 || duration(p.LagSeconds) != 0 || p.Convergence.Samples != 0 || len(p.List) != 0 {
-				t.Errorf("at the start: %+v", p)
+				t.Errorf("peer at the start = %+v, want it in sync, without a measured delay", p)
 			}
 			h.asked(one, time.Now())
 		}
 		published := time.Now()
 		h.Published(zoneA, 2)
 		if p := h.status(s[0]); p.Behind != 1 || !p.List[0].Since.Equal(published) || *p.List[0].Serial != 1 || p.List[0].Ours != 2 || p.List[0].State != control.PeerBehind {
-			t.Errorf("just published: %+v", p)
+			t.Errorf("peer just after a new version = %+v, want serial 1, behind 2 since its publication", p)
 		}
 		h.sleep(50 * time.Millisecond)
 		h.change(func() { s[0].serial = 2 })
@@ -184,13 +184,13 @@ func TestConverges(t *testing.T) {
 		}
 		quick, slow := h.status(s[0]), h.status(s[1])
 		if duration(quick.Convergence.Seconds) != 101*time.Millisecond || quick.InSync != 1 || quick.Convergence.Samples != 1 || duration(quick.Convergence.P50) != duration(quick.Convergence.Seconds) {
-			t.Errorf("the quick one: %+v", quick)
+			t.Errorf("fast peer = %+v, want it in sync after 101 ms", quick)
 		}
 		if duration(slow.Convergence.Seconds) != 703*time.Millisecond || duration(slow.Convergence.P99) != duration(slow.Convergence.Seconds) || !slow.Convergence.At.Equal(published.Add(duration(slow.Convergence.Seconds))) {
-			t.Errorf("the slow one: %+v", slow)
+			t.Errorf("slow peer = %+v, want it in sync after 703 ms", slow)
 		}
 		if quick.Convergence.Counts[0] != 1 || slow.Convergence.Counts[3] != 1 || duration(slow.Convergence.Sum) != duration(slow.Convergence.Seconds) || s[0].keys["xfer."] == 0 {
-			t.Errorf("histograms %v and %v, keys %v", quick.Convergence.Counts, slow.Convergence.Counts, s[0].keys)
+			t.Errorf("histograms %v and %v, keys %v; want one sample in buckets 0 and 3, and polls signed with xfer.", quick.Convergence.Counts, slow.Convergence.Counts, s[0].keys)
 		}
 	})
 }
@@ -235,13 +235,13 @@ func TestLag(t *testing.T) {
 		h.change(func() { s[0].serial = 12 })
 		h.sleep(30 * time.Second)
 		if p := h.status(s[0]); !p.List[0].Since.Equal(first.Add(40*time.Second)) || p.Convergence.Samples != 1 {
-			t.Errorf("it lacks one: %+v", p)
+			t.Errorf("peer that lacks one version = %+v, want it behind since that version, with one sample", p)
 		}
 		h.change(func() { s[0].serial = 14 }) // newer than ours
 		h.sleep(2 * time.Minute)
 		p := h.status(s[0])
 		if duration(p.LagSeconds) != 0 || p.Ahead != 1 || p.Convergence.Samples != 2 || p.List[0].State != control.PeerAhead || p.List[0].Since.IsZero() {
-			t.Errorf("it is ahead: %+v", p)
+			t.Errorf("peer with a newer serial = %+v, want it ahead, with two samples and no lag", p)
 		}
 		h.Published(zoneA, 14)
 		if p := h.status(s[0]); p.InSync != 1 || p.Convergence.Samples != 2 {
@@ -263,7 +263,7 @@ func TestPauses(t *testing.T) {
 		h.sleep(3 * time.Minute)
 		got := h.asked(s[0], begin)
 		if len(got) < 10 || len(got) > 14 || got[len(got)-1]-got[len(got)-2] != maxPause.Milliseconds()+1 {
-			t.Errorf("asked at %v ms", got)
+			t.Errorf("polled at %v ms, want 10 to 14 polls that slow down to maxPause", got)
 		}
 		again := time.Now()
 		h.Published(zoneA, 3)
@@ -277,7 +277,7 @@ func TestPauses(t *testing.T) {
 			h.sleep(100 * time.Millisecond)
 		}
 		if got := h.asked(s[0], again); len(got) > 12 {
-			t.Errorf("100 versions in 10 s made %d questions", len(got))
+			t.Errorf("100 versions in 10 s caused %d polls, want at most 12", len(got))
 		}
 	})
 }
@@ -291,24 +291,24 @@ func TestSerials(t *testing.T) {
 		h.Published(zoneA, 3)
 		h.sleep(time.Second)
 		if p := h.status(s[0]); p.Behind != 1 {
-			t.Errorf("2^32-1 is behind 3: %+v", p)
+			t.Errorf("peer with serial 2^32-1 against our 3 = %+v, want it behind", p)
 		}
 		h.change(func() { s[0].serial = 3 })
 		h.sleep(time.Minute)
 		if p := h.status(s[0]); p.InSync != 1 {
-			t.Errorf("caught up: %+v", p)
+			t.Errorf("peer that caught up = %+v, want it in sync", p)
 		}
 		h.change(func() { s[0].serial = 3 + 1<<31 })
 		h.sleep(6 * time.Minute)
 		if p := h.status(s[0]); p.Behind != 1 || duration(p.LagSeconds) == 0 {
-			t.Errorf("neither: %+v", p)
+			t.Errorf("peer whose serial is neither older nor newer = %+v, want it behind", p)
 		}
 		// After a manual serial rollback, the peer is ahead.
 		h.change(func() { s[0].serial = 3 })
 		h.sleep(time.Minute)
 		h.Published(zoneA, 1)
 		if p := h.status(s[0]); p.Ahead != 1 || p.Behind != 0 {
-			t.Errorf("our serial went back: %+v", p)
+			t.Errorf("peer after our serial went back = %+v, want it ahead", p)
 		}
 	})
 }
@@ -347,12 +347,12 @@ func TestLostZone(t *testing.T) {
 		p := h.status(s[0])
 		if p.Behind != 2 || duration(p.LagSeconds) == 0 || p.List[0].State != control.PeerMissing || p.List[0].Serial != nil || p.Errors == 0 || !p.Silent.IsZero() ||
 			!strings.Contains(p.Error, "a. the secondary returned SERVFAIL") && !strings.Contains(p.Error, "b. the secondary returned SERVFAIL") {
-			t.Errorf("lost: %+v", p)
+			t.Errorf("peer that lost its zones = %+v, want them missing with SERVFAIL", p)
 		}
 		h.change(func() { s[0].lost = false })
 		h.sleep(time.Minute)
 		if p := h.status(s[0]); p.InSync != 2 || p.Error != "" || p.Convergence.Samples != 0 || p.LastError == "" {
-			t.Errorf("back: %+v", p)
+			t.Errorf("peer that has its zones again = %+v, want both in sync, and only a past error", p)
 		}
 	})
 }
@@ -379,27 +379,27 @@ func TestDeadPeer(t *testing.T) {
 		h.sleep(12 * time.Second) // 10,000 queries at 1,000 per second
 		alive, dead := h.status(s[1]), h.status(s[0])
 		if alive.InSync != zones || duration(alive.Convergence.Seconds) > 12*time.Second || alive.Convergence.Samples != maxSamples || duration(alive.Convergence.P50) > duration(alive.Convergence.P99) || duration(alive.Convergence.P50) == 0 {
-			t.Errorf("the living one: %+v", alive)
+			t.Errorf("responding peer = %+v, want all zones in sync within 12 s", alive)
 		}
 		if dead.Behind != zones || duration(dead.LagSeconds) < 12*time.Second || dead.Silent.IsZero() || !strings.Contains(dead.Error, "no answer from 192.0.2.1:53") || len(dead.List) != 10 {
-			t.Errorf("the dead one: %+v", dead)
+			t.Errorf("dead peer = %+v, want it silent, with all zones behind and 10 listed", dead)
 		}
 		if n := len(h.asked(s[1], begin)); n > zones+100 {
-			t.Errorf("the living one was asked %d times", n)
+			t.Errorf("the responding peer was polled %d times, want about once for each zone", n)
 		}
 		h.sleep(10 * time.Minute)
 		if n := len(h.asked(s[0], begin)); n > 120 || n < 70 {
-			t.Errorf("the dead one was asked %d times in ten minutes", n)
+			t.Errorf("the dead peer was polled %d times in ten minutes, want 70 to 120", n)
 		}
 		h.change(func() {
 			if h.most > DefaultWorkers || s[0].most > maxPerPeer || s[1].most > maxPerPeer {
-				t.Errorf("at once: %d questions, to the dead one %d, to the living one %d", h.most, s[0].most, s[1].most)
+				t.Errorf("polls in flight: %d in all, %d to the dead peer, %d to the other; want at most %d, and %d for each", h.most, s[0].most, s[1].most, DefaultWorkers, maxPerPeer)
 			}
 			s[0].dead, s[0].serial = false, 2
 		})
 		h.sleep(maxBackoff + DefaultTimeout + 12*time.Second)
 		if p := h.status(s[0]); p.InSync != zones || duration(p.LagSeconds) != 0 || p.Error != "" || !p.Silent.IsZero() || duration(p.Convergence.Seconds) < 10*time.Minute {
-			t.Errorf("back: %+v", p)
+			t.Errorf("peer that returned = %+v, want all zones in sync, after a delay of over ten minutes", p)
 		}
 	})
 }
@@ -416,7 +416,7 @@ func TestManyDead(t *testing.T) {
 		}
 		h.sleep(DefaultTimeout - time.Second) // no query to a dead peer has timed out yet
 		if p := h.status(s[7]); p.InSync != 200 {
-			t.Errorf("after %v: %+v", time.Since(begin), p)
+			t.Errorf("responding peer after %v = %+v, want 200 zones in sync", time.Since(begin), p)
 		}
 	})
 }
@@ -435,16 +435,16 @@ func TestSweep(t *testing.T) {
 			h.sleep(time.Duration(pairs)*time.Second/DefaultSweepRate + time.Second)
 			st := h.Status(0)
 			if st.Peers[0].InSync != tt.zones || st.Pairs != pairs || duration(st.SweepSeconds).Round(time.Second) != tt.sweep {
-				t.Errorf("%d zones: %+v", tt.zones, st)
+				t.Errorf("status of %d zones = %+v, want all in sync, and a sweep of %v", tt.zones, st, tt.sweep)
 			}
 			h.asked(s[0], time.Now())
 			h.asked(s[1], time.Now())
 			h.sleep(tt.sweep)
 			if n := len(h.asked(s[0], time.Now())) + len(h.asked(s[1], time.Now())); n < pairs-pairs/50-1 || n > pairs+pairs/50+1 {
-				t.Errorf("%d pairs: %d questions in %v", pairs, n, tt.sweep)
+				t.Errorf("%d pairs got %d polls in %v, want about one each", pairs, n, tt.sweep)
 			}
 			if s[0].most > 5 {
-				t.Errorf("%d at once", s[0].most)
+				t.Errorf("the sweep had %d polls in flight, want at most 5", s[0].most)
 			}
 		})
 	}
@@ -471,10 +471,10 @@ func TestPeersChange(t *testing.T) {
 			t.Errorf("status after replacing a peer = %+v, want 4 pairs in sync, on 2 peers including the new one", st)
 		}
 		if st.Peers[1].Convergence.Samples != 0 || st.Peers[0].Convergence.Samples != 2 {
-			t.Errorf("what came before it was a peer is not measured: %+v", st.Peers)
+			t.Errorf("peers = %+v, want two samples for the old peer and none for the new one", st.Peers)
 		}
 		if s[0].keys["other."] == 0 {
-			t.Errorf("keys: %v", slices.Collect(maps.Keys(s[0].keys)))
+			t.Errorf("polls were signed with %v, want the new key other.", slices.Collect(maps.Keys(s[0].keys)))
 		}
 		h.Published(zoneA, 2)
 		h.sleep(time.Millisecond)
@@ -486,7 +486,7 @@ func TestPeersChange(t *testing.T) {
 		n := len(h.Watcher.peers) + len(h.Watcher.ring) + h.Watcher.agenda.Len() + len(h.Watcher.zones)
 		h.mu.Unlock()
 		if n != 0 {
-			t.Errorf("%d things are left of what is forgotten", n)
+			t.Errorf("%d entries remain after all zones were forgotten, want none", n)
 		}
 	})
 }
@@ -516,12 +516,12 @@ func TestFaults(t *testing.T) {
 				t.Errorf("after 5 minutes of %v, status = %+v, want one zone behind since then, with the error %q", tt.fault, p, tt.want)
 			}
 			if n := len(h.asked(s[0], time.Now())); n < 10 || n > 25 || p.Errors != uint64(n) {
-				t.Errorf("%v: asked %d times, %d errors", tt.fault, n, p.Errors)
+				t.Errorf("%v: %d polls and %d errors, want 10 to 25 of each", tt.fault, n, p.Errors)
 			}
 			h.change(func() { s[0].fault = nil })
 			h.sleep(maxPause + time.Second)
 			if p := h.status(s[0]); p.InSync != 1 || p.Error != "" {
-				t.Errorf("afterwards: %+v", p)
+				t.Errorf("peer after the fault ended = %+v, want it in sync, without an error", p)
 			}
 		})
 	}
@@ -538,7 +538,7 @@ func TestManyLost(t *testing.T) {
 		h.asked(s[0], time.Now())
 		h.sleep(10 * time.Minute)
 		if n := len(h.asked(s[0], time.Now())); n > 600*slowRate*11/10 || n < 600*slowRate/2 {
-			t.Errorf("%d questions in ten minutes", n)
+			t.Errorf("%d polls for missing zones in ten minutes, want about %d a second", n, slowRate)
 		}
 	})
 }
@@ -556,11 +556,11 @@ func TestVersions(t *testing.T) {
 		for has := range serial {
 			truth := begin.Add(time.Duration(has+1) * time.Second)
 			if got := z.since(has); got.IsZero() || got.After(truth) {
-				t.Fatalf("with %d, who has %d lacks one since %v, not %v", serial, has, got, truth)
+				t.Fatalf("at serial %d, since(%d) = %v, want no later than %v", serial, has, got, truth)
 			}
 		}
 		if !z.since(serial).IsZero() {
-			t.Fatalf("who has %d lacks one", serial)
+			t.Fatalf("since(%d) is not zero, although that is the current serial", serial)
 		}
 	}
 }
@@ -568,7 +568,7 @@ func TestVersions(t *testing.T) {
 func TestPercentile(t *testing.T) {
 	var s []time.Duration
 	if percentile(s, 99) != 0 {
-		t.Error("of nothing")
+		t.Error("the percentile of no samples is not 0")
 	}
 	for i := range 100 {
 		s = append(s, time.Duration(i+1))
@@ -579,7 +579,7 @@ func TestPercentile(t *testing.T) {
 		}
 	}
 	if duration(percentile(s[:1], 50)) != 1 || duration(percentile(s[:2], 99)) != 2 {
-		t.Error("of few")
+		t.Error("want the median of one sample to be that sample, and P99 of two to be the larger")
 	}
 }
 

@@ -25,7 +25,7 @@ func TestAXFR(t *testing.T) {
 	for _, size := range []int{1, 2, 100} {
 		p := listen(t, func(c *conversation) {
 			if c.isIXFR() || c.req.RecursionDesired || c.req.Question[0].Name != apexText {
-				t.Errorf("asked for %v", c.req)
+				t.Errorf("the request is %v, want an AXFR of the apex without RD", c.req)
 			}
 			for part := range slices.Chunk(axfr(7), size) {
 				_ = c.reply(part...)
@@ -67,7 +67,7 @@ func TestIXFR(t *testing.T) {
 	for _, size := range []int{1, 3, 100} {
 		p := listen(t, func(c *conversation) {
 			if !c.isIXFR() || len(c.req.Ns) != 1 || c.req.Ns[0].(*dns.SOA).Serial != 5 {
-				t.Errorf("asked for %v", c.req)
+				t.Errorf("the request is %v, want an IXFR from serial 5", c.req)
 			}
 			for part := range slices.Chunk(all, size) {
 				_ = c.reply(part...)
@@ -84,13 +84,13 @@ func TestIXFR(t *testing.T) {
 		z := have
 		for i, c := range got.Changes {
 			if z, err = z.Apply(c); err != nil {
-				t.Fatalf("change %d: %v", i, err)
+				t.Fatalf("cannot apply change %d: %v", i, err)
 			}
 		}
 		equalZones(t, z, got.Zone)
 	}
 	if after := contents(have); len(after) != len(before) || have.Serial() != 5 {
-		t.Errorf("the copy changed: %v", after)
+		t.Errorf("the transfer modified the previous version: %v", after)
 	}
 }
 
@@ -153,10 +153,10 @@ func TestIXFRAnswers(t *testing.T) {
 			continue
 		}
 		if got.Kind != test.kind || got.Serial != test.serial || got.UpToDate != (test.kind == KindSOA) || p.asked.Load() != 1 {
-			t.Errorf("%s: %+v, asked %d times", test.name, got, p.asked.Load())
+			t.Errorf("%s: Fetch() = %+v after %d requests, want %s with serial %d after one", test.name, got, p.asked.Load(), test.kind, test.serial)
 		}
 		if got.UpToDate && got.Zone != have {
-			t.Errorf("%s: another zone", test.name)
+			t.Errorf("%s: the copy is up to date, but Fetch returned another version", test.name)
 		}
 	}
 }
@@ -261,7 +261,7 @@ func TestFallback(t *testing.T) {
 			equalZones(t, got.Zone, build(base(6)))
 			equalZones(t, have, build(base(5)))
 			if len(contents(have)) != len(before) {
-				t.Error("the copy changed")
+				t.Error("the transfer modified the previous version")
 			}
 		})
 	}
@@ -334,7 +334,7 @@ func TestSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	if from != p.Source {
-		t.Errorf("asked from %v", from)
+		t.Errorf("the request came from %v, want %v", from, p.Source)
 	}
 }
 
@@ -419,7 +419,7 @@ func TestNewer(t *testing.T) {
 		{1<<31 - 1, 0, true},
 	} {
 		if got := wire.NewerSerial(test.a, test.b); got != test.want {
-			t.Errorf("wire.NewerSerial(%d, %d) is %v", test.a, test.b, got)
+			t.Errorf("wire.NewerSerial(%d, %d) = %v, want %v", test.a, test.b, got, test.want)
 		}
 	}
 }

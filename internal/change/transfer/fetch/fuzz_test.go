@@ -52,7 +52,7 @@ func FuzzMessages(f *testing.F) {
 			return
 		}
 		if have.Records() != before || have.Serial() != 5 {
-			t.Fatal("the copy changed")
+			t.Fatal("the transfer modified the previous version")
 		}
 		checkZone(t, got.Zone)
 	})
@@ -63,16 +63,16 @@ func FuzzMessages(f *testing.F) {
 func checkZone(t *testing.T, z *zone.Zone) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		if wire.NameLen(owner) != len(owner) || !wire.HasSuffix(owner, z.Apex()) {
-			t.Fatalf("owner %x", owner)
+			t.Fatalf("the owner %x is invalid or outside the zone", owner)
 		}
 		for data := range wire.Records(s.Records) {
 			if bad := wire.CheckData(s.Type, data); bad != "" {
-				t.Fatalf("type %d: %x %s", s.Type, data, bad)
+				t.Fatalf("RDATA of type %d is invalid: %x: %s", s.Type, data, bad)
 			}
 			// The RDATA must parse identically outside its original message.
 			out, err := again(s.Type, data)
 			if err != nil || !bytes.Equal(out, data) {
-				t.Fatalf("type %d: %x, read again: %x %v", s.Type, data, out, err)
+				t.Fatalf("RDATA of type %d changed when it was read again: %x became %x (%v)", s.Type, data, out, err)
 			}
 		}
 		return true

@@ -191,7 +191,7 @@ func TestHostile(t *testing.T) {
 			p := listen(t, test.serve)
 			got, err := fetchFrom(p, nil, Options{})
 			if err == nil {
-				t.Fatalf("it was taken: %+v", got)
+				t.Fatalf("Fetch() = %+v, want an error", got)
 			}
 			checkError(t, err, p.Addr, test.cause, test.says)
 		})
@@ -208,7 +208,7 @@ func TestHostileKeepsCopy(t *testing.T) {
 		case test.name == "other type": // valid as a response to IXFR
 			continue
 		case err == nil:
-			t.Errorf("%s: it was taken: %+v", test.name, got)
+			t.Errorf("%s: Fetch() = %+v, want an error", test.name, got)
 		}
 		equalZones(t, have, build(base(5)))
 	}
@@ -270,7 +270,7 @@ func TestTooLarge(t *testing.T) {
 			}
 			// Allow a generous margin for data still in the socket buffers.
 			if n := sent.Load(); n > 64<<20 {
-				t.Errorf("it was let send %d octets", n)
+				t.Errorf("the primary could send %d octets, want the transfer to end within 64 MiB", n)
 			}
 		})
 	}
@@ -299,7 +299,7 @@ func TestExpansion(t *testing.T) {
 	got, err := fetchFrom(p, nil, Options{MaxOctets: 200 << 10})
 	checkError(t, err, p.Addr, TooLarge, "message 2: ")
 	if got != nil {
-		t.Error("a zone came")
+		t.Error("Fetch returned a zone, want none")
 	}
 }
 
@@ -388,7 +388,7 @@ func TestMeter(t *testing.T) {
 				err = nil // setting a deadline fails once the pipe's other end is closed
 			}
 			if good := err == nil && n == 1000; good != test.good || !good && !errors.Is(err, errStalled) {
-				t.Errorf("%s: %d octets, %v", test.name, n, err)
+				t.Errorf("%s: read %d octets, %v; want all 1000: %t", test.name, n, err, test.good)
 			}
 		})
 	}

@@ -34,6 +34,6 @@ func TestGrowthByChanges(t *testing.T) {
 	p := listen(t, func(c *conversation) { _ = c.reply(soa(7), soa(6), soa(7), hosts("new%d", 1)[0], soa(7)) })
 	_, err := fetchFrom(p, build(append(base(6), hosts("h%d", 100)...)), Options{MaxOctets: 4 << 10})
 	if err == nil || !strings.Contains(err.Error(), "memory limit of") {
-		t.Errorf("got %v", err)
+		t.Errorf("Fetch() = %v, want an error about the memory limit", err)
 	}
 }

@@ -119,7 +119,7 @@ func equalZones(t *testing.T, got, want *zone.Zone) {
 	}
 	for k := range b {
 		if b[k] != a[k] {
-			t.Errorf("%s is missing", k)
+			t.Errorf("the transferred zone lacks %s", k)
 		}
 	}
 }
@@ -237,18 +237,18 @@ func fetchFrom(p *peer, have *zone.Zone, o Options) (*Result, error) {
 func checkError(t *testing.T, err error, from netip.AddrPort, cause Cause, what string) {
 	t.Helper()
 	if err == nil {
-		t.Fatal("no error")
+		t.Fatal("the request succeeded, want an error")
 	}
 	if got := CauseOf(err); got != cause {
 		t.Errorf("cause %d, want %d: %v", got, cause, err)
 	}
 	for _, want := range []string{what, " of example. from " + from.String() + ": "} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%q does not say %q", err, want)
+			t.Errorf("the error %q lacks %q", err, want)
 		}
 	}
 	if cause != Cancelled && cause != OutOfSync && !strings.Contains(err.Error(), "; ") {
-		t.Errorf("%q does not say what to do", err)
+		t.Errorf("the error %q has no remedy", err)
 	}
 }
 

@@ -45,7 +45,7 @@ func TestPool(t *testing.T) {
 				equalZones(t, got.Zone, want.Zone)
 			}
 			if n := p.asked.Load(); n > test.connections {
-				t.Errorf("%d connections", n)
+				t.Errorf("the transfers used %d connections, want at most %d", n, test.connections)
 			}
 			if s := p.Pool.take(p.route()); s != nil {
 				s.close()

@@ -36,13 +36,13 @@ func TestRoom(t *testing.T) {
 		t.Error("more is given than there is")
 	}
 	if r.release(first); !second.has() || !small.has() {
-		t.Error("those who wait are not served")
+		t.Error("the waiting reservations were not granted after a release")
 	}
 	for _, s := range []*share{second, small, third} {
 		r.release(s)
 	}
 	if !large.has() {
-		t.Error("what is larger than the room never comes")
+		t.Error("a reservation that exceeds the budget was never granted")
 	}
 	last := r.ask(a, 1)
 	r.release(last)
@@ -65,7 +65,7 @@ func TestLargeZoneIsNotStarved(t *testing.T) {
 		large := r.ask(a, c.size)
 		for i := 0; !large.has(); i++ {
 			if i == 100 {
-				t.Fatalf("%d transfers that came later were let in before one of %d octets", i, c.size)
+				t.Fatalf("%d later transfers were admitted before one of %d octets", i, c.size)
 			}
 			next := r.ask(c.of, 30)
 			r.release(under)

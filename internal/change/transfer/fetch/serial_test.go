@@ -71,14 +71,14 @@ func askSerial(p *peer, keys *tsig.Keyring) (SOAResult, error) {
 	return Serial(ctx, p.Primary, wireName(apexText), keys)
 }
 
-func noTCP(c *conversation) { c.t.Error("asked over TCP") }
+func noTCP(c *conversation) { c.t.Error("the query came over TCP, want only UDP") }
 
 // TestSerial checks the query, its EXPIRE option and the result.
 func TestSerial(t *testing.T) {
 	p := both(t, func(req *dns.Msg, _ []byte) [][]byte {
 		opt := req.IsEdns0()
 		if opt == nil || opt.UDPSize() != 1232 || len(opt.Option) != 1 || opt.Option[0].Option() != dns.EDNS0EXPIRE || req.RecursionDesired {
-			t.Errorf("asked %v", req)
+			t.Errorf("the query is %v, want EDNS with size 1232 and only EXPIRE, without RD", req)
 		}
 		return [][]byte{answerTo(req, func(m *dns.Msg) {
 			m.SetEdns0(1232, false)

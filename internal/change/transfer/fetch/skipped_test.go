@@ -26,11 +26,11 @@ func TestForeignRecords(t *testing.T) {
 				p := listen(t, func(c *conversation) { _ = c.reply(slices.Concat(test.records[:at], foreign, test.records[at:])...) })
 				got, err := fetchFrom(p, test.have, Options{})
 				if err != nil {
-					t.Fatalf("before record %d: %v", at, err)
+					t.Fatalf("with foreign records before record %d, Fetch failed: %v", at, err)
 				}
 				equalZones(t, got.Zone, build(base(7)))
 				if got.Kind != test.kind || got.Fallback != nil || got.Skipped != (Skipped{3, "ns.example.net. A"}) {
-					t.Errorf("before record %d: %+v", at, got)
+					t.Errorf("with foreign records before record %d, Fetch() = %+v, want 3 skipped and no fallback", at, got)
 				}
 			}
 		})
@@ -43,6 +43,6 @@ func TestForeignRecordsAreLimited(t *testing.T) {
 		_ = c.reply(slices.Concat(base(7), slices.Repeat([]dns.RR{rr("ns.example.net. 60 IN A 192.0.2.1")}, 100), []dns.RR{soa(7)})...)
 	})
 	if _, err := fetchFrom(p, nil, Options{MaxRecords: 50}); CauseOf(err) != TooLarge {
-		t.Errorf("got %v", err)
+		t.Errorf("Fetch() with too many foreign records = %v, want TooLarge", err)
 	}
 }

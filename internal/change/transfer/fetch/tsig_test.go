@@ -97,7 +97,7 @@ func TestSignatures(t *testing.T) {
 		peer       func() *peer
 	}{
 		{"other secret here", "NOTAUTH", func() *peer {
-			return withKeys(t, keyring(t, "another"), func(s *signer) { t.Error("verified") })
+			return withKeys(t, keyring(t, "another"), func(s *signer) { t.Error("the primary accepted a signature made with another secret") })
 		}},
 		{"nothing signed", "without a signature", func() *peer {
 			return withKeys(t, keys, func(s *signer) { _ = s.send(s.pack(axfr(7)...)) })
@@ -160,7 +160,7 @@ func TestSignatures(t *testing.T) {
 			_, err := fetchFrom(p, build(base(5)), Options{Keys: keys})
 			checkError(t, err, p.Addr, Signature, test.says)
 			if n := p.asked.Load(); n != 1 {
-				t.Errorf("asked %d times", n)
+				t.Errorf("the primary got %d requests, want 1", n)
 			}
 		})
 	}
@@ -206,6 +206,6 @@ func TestSerialSigned(t *testing.T) {
 	p = both(t, unsigned, func(c *conversation) { _ = c.send(sign(c.req, c.raw, keys)) })
 	p.Key = "xfer."
 	if seen, err := askSerial(p, keys); err != nil || seen.Serial != 42 {
-		t.Errorf("over TCP: %+v %v", seen, err)
+		t.Errorf("signed Serial() over TCP = %+v, %v, want serial 42", seen, err)
 	}
 }

@@ -80,7 +80,7 @@ func FuzzReceive(f *testing.F) {
 		}
 		n.receive(data, one, time.Now())
 		if s := n.Status(apex)[0]; s.Known || !s.Pending {
-			t.Fatalf("nobody signed this: %x", data)
+			t.Fatalf("a response without a valid signature ended the NOTIFY: %x", data)
 		}
 	})
 }

@@ -35,6 +35,6 @@ func TestFirstNotAuthOfUnwatchedZoneIsLogged(t *testing.T) {
 		time.Sleep(time.Hour)
 	})
 	if !strings.Contains(log.String(), "notify-failed") {
-		t.Error("nothing was logged")
+		t.Error("the log lacks notify-failed after NOTAUTH")
 	}
 }

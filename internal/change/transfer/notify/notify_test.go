@@ -157,12 +157,12 @@ func TestAcknowledged(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if len(w.sent) != 2 || n.Pending() != 0 || !slices.Equal(w.opened, []string{"udp4", "udp6"}) {
-			t.Fatalf("%d messages, %d pending, sockets %v", len(w.sent), n.Pending(), w.opened)
+			t.Fatalf("%d messages, %d pending, sockets %v; want 2, none, and one socket for each family", len(w.sent), n.Pending(), w.opened)
 		}
 		m := w.sent[0].msg
 		if m.Opcode != dns.OpcodeNotify || m.Response || !m.Authoritative || m.RecursionDesired || len(m.Extra)+len(m.Ns) > 0 || len(m.Question) != 1 ||
 			m.Question[0] != (dns.Question{Name: "example.", Qtype: dns.TypeSOA, Qclass: dns.ClassINET}) || w.sent[0].serial() != 7 {
-			t.Errorf("the message is %v", m)
+			t.Errorf("the message is %v, want a NOTIFY for serial 7 of example.", m)
 		}
 		status := n.Status(apex)
 		if len(status) != 2 || status[0].Server != one.String() || status[1].Server != two.String() {
@@ -199,7 +199,7 @@ func TestRetries(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			synctest.Wait()
 			if s := n.Status(apex)[0]; s.Pending != (tt.answered == 0) || s.Known == s.Pending {
-				t.Errorf("answered %d: %+v", tt.answered, s)
+				t.Errorf("with a response to attempt %d (0: none), status = %+v, want it pending only without a response", tt.answered, s)
 			}
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
@@ -214,7 +214,7 @@ func TestRetries(t *testing.T) {
 			}
 		})
 		if (tt.answered == 0) != strings.Contains(log.String(), "zone=example. serial=7") {
-			t.Errorf("the log is %s", log.String())
+			t.Errorf("want a warning only if no attempt is answered; the log is %s", log.String())
 		}
 	}
 }
@@ -240,7 +240,7 @@ func TestAgain(t *testing.T) {
 		n.Resend(apex, one)
 		sleep(time.Minute)
 		if got := fmt.Sprint(w.times(one)); got != "[0s 1s 3s 7s 8s 9s 11s 15s 23s]" {
-			t.Errorf("sent at %s", got)
+			t.Errorf("sent at %s, want the attempts to start again at 8s", got)
 		}
 		if got := fmt.Sprint(w.times(two)); got != "[0s 1s 3s 7s 15s]" {
 			t.Errorf("to the other one at %s", got)
@@ -251,7 +251,7 @@ func TestAgain(t *testing.T) {
 		n.Resend(apex, netip.MustParseAddrPort("192.0.2.77:53"))
 		sleep(time.Minute)
 		if s := n.Status(apex)[0]; len(w.times(one)) != 10 || !s.Known || s.Acknowledged != 7 || s.Pending || s.Error != "" {
-			t.Errorf("%d NOTIFYs; %+v", len(w.times(one)), s)
+			t.Errorf("%d NOTIFYs, status %+v; want 10, and serial 7 acknowledged", len(w.times(one)), s)
 		}
 	})
 }
@@ -281,7 +281,7 @@ func TestNewerReplaces(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		if at := fmt.Sprint(w.times(one)); at != "[0s 100ms]" || w.sent[1].serial() != 50 || w.sent[1].msg.Id == w.sent[0].msg.Id {
-			t.Errorf("sent at %s: %v", at, w.sent)
+			t.Errorf("sent at %s: %v; want 0s, and serial 50 with a new ID at 100ms", at, w.sent)
 		}
 		if s := n.Status(apex)[0]; s.Acknowledged != 50 || s.Pending {
 			t.Errorf("status after many versions = %+v, want serial 50 acknowledged and nothing pending", s)
@@ -291,7 +291,7 @@ func TestNewerReplaces(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if len(w.sent) != 3 {
-			t.Errorf("%d messages", len(w.sent))
+			t.Errorf("%d messages were sent, want 3", len(w.sent))
 		}
 	})
 }
@@ -303,14 +303,14 @@ func TestPeersGo(t *testing.T) {
 		n.Notify(apex, soa(2), []Peer{{Addr: two}})
 		time.Sleep(500 * time.Millisecond)
 		if s := n.Status(apex); len(s) != 1 || s[0].Server != two.String() || n.Pending() != 1 {
-			t.Errorf("%+v, %d pending", s, n.Pending())
+			t.Errorf("after removing a peer: status %+v, %d pending; want only the other peer", s, n.Pending())
 		}
 		n.Forget(apex)
 		n.Forget(apex)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(n.Status(apex)) > 0 || n.Pending() != 0 || len(n.asked) != 0 || len(w.times(one)) != 1 || len(w.times(two)) != 2 {
-			t.Errorf("%d pending, sent %v %v", n.Pending(), w.times(one), w.times(two))
+			t.Errorf("after forgetting the zone: %d pending, sent at %v and %v; want no further attempt", n.Pending(), w.times(one), w.times(two))
 		}
 	})
 }
@@ -367,7 +367,7 @@ func TestRefused(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			if s := n.Status(apex)[0]; s.Known || s.Pending || len(w.sent) != 1 || !strings.Contains(s.Error, "returned "+want) {
-				t.Errorf("%d: %+v, %d sent", code, s, len(w.sent))
+				t.Errorf("after RCODE %d: status %+v, %d sent; want one attempt that fails with %s", code, s, len(w.sent), want)
 			}
 		})
 	}
@@ -422,7 +422,7 @@ func TestSigned(t *testing.T) {
 			synctest.Wait()
 			s := n.Status(apex)[0]
 			if len(w.sent) != tt.sent || s.Pending || s.Known != (tt.want == "") || !strings.Contains(s.Error, tt.want) {
-				t.Errorf("%s: %d sent, %+v", tt.name, len(w.sent), s)
+				t.Errorf("%s: %d sent, status %+v; want %d, with the error %q", tt.name, len(w.sent), s, tt.sent, tt.want)
 			}
 		})
 	}
@@ -492,11 +492,11 @@ func TestLongNames(t *testing.T) {
 		synctest.Wait()
 		for _, s := range w.sent {
 			if len(s.raw) > 512 || len(s.msg.Answer) != 0 || len(s.msg.Question) != 1 {
-				t.Errorf("%d octets: %v", len(s.raw), s.msg)
+				t.Errorf("the NOTIFY has %d octets, want at most 512 and no SOA: %v", len(s.raw), s.msg)
 			}
 		}
 		if len(w.sent) != 2 {
-			t.Errorf("%d messages", len(w.sent))
+			t.Errorf("%d messages were sent, want 2", len(w.sent))
 		}
 	})
 }
@@ -535,7 +535,7 @@ func TestMany(t *testing.T) {
 			}
 		}
 		if acked != zones*peers/2 || n.Pending() != zones*peers/2 {
-			t.Errorf("%d are told, %d are pending", acked, n.Pending())
+			t.Errorf("%d NOTIFYs are acknowledged and %d pending, want half each", acked, n.Pending())
 		}
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
@@ -551,7 +551,7 @@ func TestMany(t *testing.T) {
 		}
 	})
 	if lines := strings.Count(log.String(), "\n"); lines > peers/2*10 {
-		t.Errorf("%d lines are logged", lines)
+		t.Errorf("%d lines were logged, want at most 10 for each silent peer", lines)
 	}
 }
 
@@ -598,11 +598,11 @@ func TestIDsRunOut(t *testing.T) {
 	n.Notify(apex, soa(1), []Peer{{Addr: one}})
 	now := time.Now()
 	if batch, wait := n.compose(now); len(batch) != 0 || wait < 900*time.Millisecond {
-		t.Fatalf("%d messages, wait %s", len(batch), wait)
+		t.Fatalf("without a free ID: %d messages and a wait of %s, want none and about a second", len(batch), wait)
 	}
 	clear(n.asked)
 	if batch, _ := n.compose(now.Add(2 * time.Second)); len(batch) != 1 || n.Status(apex)[0].Attempts != 1 {
-		t.Errorf("%d messages", len(batch))
+		t.Errorf("with a free ID: %d messages, want one first attempt", len(batch))
 	}
 }
 

@@ -69,7 +69,7 @@ func TestWindowLosesNothing(t *testing.T) {
 			}
 		}
 		if len(n.windows)+len(n.asked)+n.Pending() > 0 {
-			t.Errorf("%d windows, %d IDs, %d pending", len(n.windows), len(n.asked), n.Pending())
+			t.Errorf("%d windows, %d IDs and %d NOTIFYs remain, want none", len(n.windows), len(n.asked), n.Pending())
 		}
 	})
 }

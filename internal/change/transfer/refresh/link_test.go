@@ -55,17 +55,17 @@ func TestHeard(t *testing.T) {
 				h.change(func() { test.happens(h, a, b) })
 				h.sleep(lostAfter - pulse - time.Millisecond)
 				if n := heard(); n != test.zones {
-					t.Errorf("only %d of %d heard a moment later", n, test.zones)
+					t.Errorf("only %d of %d zones are still connected a moment later", n, test.zones)
 				}
 				h.sleep(pulse + time.Millisecond)
 				for range 100 {
 					if n := heard(); test.lost && n != 0 || !test.lost && n != test.zones {
-						t.Fatalf("%d of %d heard after %v", n, test.zones, time.Since(h.begin))
+						t.Fatalf("%d of %d zones are connected after %v, want the primary lost: %t", n, test.zones, time.Since(h.begin), test.lost)
 					}
 					h.sleep(time.Second)
 				}
 				if lost := h.state(zones[0].Apex).Lost; lost != test.lost {
-					t.Errorf("lost, it says: %t", lost)
+					t.Errorf("State.Lost = %t, want %t", lost, test.lost)
 				}
 			})
 		})
@@ -96,16 +96,16 @@ func TestHeardDuringTransfer(t *testing.T) {
 			h.change(func() { s.serial = 6 })
 			for range 62 {
 				if h.sleep(time.Second); !h.Heard(apex) {
-					t.Fatal("lost, though the zone comes")
+					t.Fatal("the primary counts as lost while it sends the zone")
 				}
 			}
 			h.sleep(lostAfter)
 			if st := h.state(apex); h.Heard(apex) == stalls || st.Serial == 6 == stalls {
-				t.Errorf("stalls %t: heard %t, %+v", stalls, h.Heard(apex), st)
+				t.Errorf("transfer stalls: %t; connected: %t, state %+v; want a connection and serial 6 unless it stalls", stalls, h.Heard(apex), st)
 			}
 			h.sleep(time.Minute)
 			if !h.Heard(apex) {
-				t.Error("lost, though the zone came")
+				t.Error("the primary counts as lost after it sent the zone")
 			}
 		})
 	}
@@ -136,11 +136,11 @@ func TestAsk(t *testing.T) {
 			begin := time.Now()
 			heard := h.CheckPrimaries(apex)
 			if took := time.Since(begin); heard != test.heard || took > test.within || h.Heard(apex) != heard {
-				t.Errorf("%+v: heard %t after %v, and then %t", test, heard, took, h.Heard(apex))
+				t.Errorf("want %+v, but the check returned %t after %v, and the link is connected: %t", test, heard, took, h.Heard(apex))
 			}
 			h.sleep(time.Millisecond)
 			if test.heard && strings.Contains(log.String(), "primary lost") {
-				t.Errorf("%+v: logged as lost", test)
+				t.Errorf("%+v: a primary that responds was logged as lost", test)
 			}
 			log.Reset()
 		}

@@ -32,11 +32,11 @@ func TestManyZones(t *testing.T) {
 		before := runtime.NumGoroutine()
 		h.start()
 		if now := runtime.NumGoroutine(); now > before+40 {
-			t.Errorf("%d goroutines more", now-before)
+			t.Errorf("the zones added %d goroutines, want at most 40", now-before)
 		}
 		h.sleep(n / 16 * 10 * time.Millisecond * 2)
 		if got := len(h.happened()); got != n {
-			t.Fatalf("%d zones installed", got)
+			t.Fatalf("%d zones were installed, want %d", got, n)
 		}
 		if h.most > 16 || h.most < 10 {
 			t.Errorf("up to %d attempts at once", h.most)
@@ -57,7 +57,7 @@ func TestManyZones(t *testing.T) {
 			}
 		}
 		if most > 10*n/(refreshTime/10) || len(seconds) < refreshTime/20 {
-			t.Errorf("up to %d questions in a second, in %d seconds", most, len(seconds))
+			t.Errorf("up to %d queries a second within %d seconds, want the refreshes spread out", most, len(seconds))
 		}
 	})
 }
@@ -78,7 +78,7 @@ func TestStartSpreads(t *testing.T) {
 		h.sleep(10 * time.Second)
 		rest, _, _ := h.questions(s)
 		if first+rest != 1000 || first > 200 {
-			t.Errorf("%d questions in the first second, %d later", first, rest)
+			t.Errorf("%d queries in the first second and %d later, want at most 200 of 1000 at first", first, rest)
 		}
 		h.wantEvents()
 	})
@@ -130,7 +130,7 @@ func TestDeadPrimary(t *testing.T) {
 		h.start()
 		h.sleep(5 * time.Second)
 		if got := len(h.happened()); got != 500 {
-			t.Errorf("%d zones of the living primary were installed", got)
+			t.Errorf("%d zones of the responding primary were installed, want 500", got)
 		}
 		h.sleep(time.Hour)
 		if _, _, n := h.questions(dead); n > 400 || n < 300 {
@@ -252,7 +252,7 @@ func TestSetZones(t *testing.T) {
 		h.start()
 		h.sleep(time.Second)
 		if n := len(h.happened()); n != 2 {
-			t.Errorf("%d zones installed", n)
+			t.Errorf("%d zones were installed, want 2", n)
 		}
 		h.questions(a)
 		h.SetZones(zones)
@@ -267,10 +267,10 @@ func TestSetZones(t *testing.T) {
 		h.wantEvents("install z1-1.")
 		h.wantQuestions(a, 0, 0, 0)
 		if n := len(h.Status(anyState)); n != 2 {
-			t.Errorf("%d states", n)
+			t.Errorf("Status() lists %d zones, want 2", n)
 		}
 		if h.Notified(zones[2].Apex, a.addr.Addr(), nil) || h.Notified(zones[1].Apex, a.addr.Addr(), nil) {
-			t.Error("a NOTIFY for a zone that went, or of a primary that did, is heard")
+			t.Error("a NOTIFY for a removed zone, or from a removed primary, was accepted")
 		}
 
 		h.change(func() { a.serial, a.after = 7, time.Hour })
@@ -279,7 +279,7 @@ func TestSetZones(t *testing.T) {
 		h.SetZones(moved[1:])
 		h.sleep(time.Second)
 		if h.underWay() != 0 {
-			t.Error("a transfer of a zone that went goes on")
+			t.Error("the transfer of a removed zone was not cancelled")
 		}
 		h.sleep(3 * refreshTime * time.Second)
 		h.wantEvents()
@@ -338,6 +338,6 @@ func TestStatusOrder(t *testing.T) {
 		order.Write(st.Apex[1 : len(st.Apex)-1])
 	}
 	if order.String() != "z1z2z3" {
-		t.Errorf("order %s", &order)
+		t.Errorf("Status() has the order %s, want z1z2z3", &order)
 	}
 }

@@ -33,11 +33,11 @@ func TestLife(t *testing.T) {
 			t.Errorf("state after the first transfer = %+v, want serial 5 by AXFR from the primary, without an error", st)
 		}
 		if !st.Expires.Equal(time.Now().Add(expireTime * time.Second)) {
-			t.Errorf("expires %v", st.Expires)
+			t.Errorf("the copy expires at %v, want the SOA's expiry time from now", st.Expires)
 		}
 		// Up to a tenth early, never late.
 		if in := time.Until(st.Next); in <= 0.9*refreshTime*time.Second || in > refreshTime*time.Second {
-			t.Errorf("next in %v", in)
+			t.Errorf("the next refresh is in %v, want 90 to 100 %% of the SOA's interval", in)
 		}
 		for range 20 {
 			h.sleep(refreshTime * time.Second)
@@ -52,7 +52,7 @@ func TestLife(t *testing.T) {
 		h.sleep(refreshTime * time.Second)
 		h.wantEvents("install example.")
 		if soa, ixfr, axfr := h.questions(s); soa < 1 || ixfr != 1 || axfr != 0 {
-			t.Errorf("asked %d %d %d", soa, ixfr, axfr)
+			t.Errorf("a new version took %d SOA queries, %d IXFRs and %d AXFRs, want at least 1, 1 and 0", soa, ixfr, axfr)
 		}
 		if st := h.state(apex); st.Serial != 6 || st.Kind != "IXFR" {
 			t.Errorf("state after a new version = %+v, want serial 6 by IXFR", st)
@@ -124,7 +124,7 @@ func TestExpire(t *testing.T) {
 				t.Errorf("asked for SOA %d times", soa)
 			}
 			if h.state(apex).Expired {
-				t.Error("expired too early")
+				t.Error("the copy expired before its expiry time")
 			}
 			h.sleep(time.Second)
 			h.wantEvents("expire example.")
@@ -213,10 +213,10 @@ func TestOtherKey(t *testing.T) {
 		h.sleep(time.Second)
 		for i, test := range tests {
 			if whole := h.state(zones[i].Apex).Kind == fetch.KindAXFR; whole != test.whole {
-				t.Errorf("%s: fetched whole: %t", test.name, whole)
+				t.Errorf("%s: transferred by AXFR: %t, want %t", test.name, whole, test.whole)
 			}
 			if timers := h.timers[string(zones[i].Apex)]; timers.NeedsAXFR || test.whole && timers.Key != keyOf(&test.now[0]) {
-				t.Errorf("%s: afterwards %+v", test.name, timers)
+				t.Errorf("%s: stored timers = %+v, want the current key and no pending AXFR", test.name, timers)
 			}
 		}
 	})
@@ -294,14 +294,14 @@ func TestNotifyIsHeard(t *testing.T) {
 		h.happened()
 		equal, lower, higher := uint32(5), uint32(4), uint32(6)
 		if h.Notified(apexOf("other"), a.addr.Addr(), nil) {
-			t.Error("heard for another zone")
+			t.Error("a NOTIFY for an unknown zone was accepted")
 		}
 		if stranger := h.server(3, 6); h.Notified(apex, stranger.addr.Addr(), &higher) {
-			t.Error("heard a stranger")
+			t.Error("a NOTIFY from a server that is not a primary was accepted")
 		}
 		for _, serial := range []*uint32{&equal, &lower} {
 			if !h.Notified(apex, a.addr.Addr(), serial) {
-				t.Error("not accepted")
+				t.Error("a NOTIFY from the first primary was refused")
 			}
 		}
 		h.sleep(time.Second)
@@ -311,7 +311,7 @@ func TestNotifyIsHeard(t *testing.T) {
 		// The second primary sends the NOTIFY, so it is queried first and the other is skipped.
 		h.change(func() { a.serial, b.serial = 6, 6 })
 		if !h.Notified(apex, b.addr.Addr(), &higher) {
-			t.Error("not accepted")
+			t.Error("a NOTIFY from the second primary was refused")
 		}
 		synctest.Wait()
 		h.wantEvents("install example.")
@@ -385,7 +385,7 @@ func TestRetransfer(t *testing.T) {
 		h.questions(s)
 		h.happened()
 		if err := h.Retransfer(apexOf("other"), true); err == nil || !strings.Contains(err.Error(), "other.") {
-			t.Errorf("another zone: %v", err)
+			t.Errorf("Retransfer of an unknown zone = %v, want an error that names it", err)
 		}
 		if err := h.Retransfer(apex, false); err != nil {
 			t.Fatal(err)
@@ -460,7 +460,7 @@ func TestExpireOption(t *testing.T) {
 		h.Notified(apex, s.addr.Addr(), nil)
 		synctest.Wait()
 		if st := h.state(apex); time.Until(st.Expires) != 100*time.Second {
-			t.Errorf("a new version: %+v", st)
+			t.Errorf("state after a new version = %+v, want it to expire in 100 s", st)
 		}
 		// A confirmation never shortens the copy's lifetime.
 		h.sleep(time.Second)
@@ -468,14 +468,14 @@ func TestExpireOption(t *testing.T) {
 		h.Notified(apex, s.addr.Addr(), nil)
 		synctest.Wait()
 		if st := h.state(apex); time.Until(st.Expires) != 99*time.Second {
-			t.Errorf("confirmed, shorter: %+v", st)
+			t.Errorf("state after a confirmation with a shorter EXPIRE = %+v, want the remaining 99 s", st)
 		}
 		rest = 1000
 		h.sleep(time.Second)
 		h.Notified(apex, s.addr.Addr(), nil)
 		synctest.Wait()
 		if st := h.state(apex); time.Until(st.Expires) != 1000*time.Second {
-			t.Errorf("confirmed, longer: %+v", st)
+			t.Errorf("state after a confirmation with a longer EXPIRE = %+v, want it to expire in 1000 s", st)
 		}
 		rest = 1 << 31
 		h.sleep(time.Second)
@@ -524,7 +524,7 @@ func TestExpireDuringInstall(t *testing.T) {
 		h.sleep(2 * time.Minute)
 		h.wantEvents("install example.")
 		if h.state(apex).Expired {
-			t.Error("expired")
+			t.Error("the zone expired although a new version was being installed")
 		}
 	})
 }
@@ -537,39 +537,39 @@ func TestPulse(t *testing.T) {
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		if h.Heard(apex) {
-			t.Error("heard before it was asked")
+			t.Error("the primary counts as connected before the first query")
 		}
 		h.installing = func() {
 			if !h.Heard(apex) {
-				t.Error("not heard, though it has given the zone")
+				t.Error("the primary does not count as connected after a transfer")
 			}
 		}
 		h.start()
 		h.wantEvents("install example.")
 		h.sleep(time.Minute)
 		if soa, _, _ := h.questions(s); soa < 28 || soa > 35 || !h.Heard(apex) {
-			t.Errorf("asked %d times in a minute; heard %t", soa, h.Heard(apex))
+			t.Errorf("%d polls in a minute, connected: %t; want 28 to 35, and true", soa, h.Heard(apex))
 		}
 		for range 3 {
 			before := turns
 			h.change(func() { s.dead = true })
 			h.sleep(pulse + pulseWait)
 			if h.Heard(apex) || turns != before+1 {
-				t.Errorf("dead: heard %t, told %d times", h.Heard(apex), turns-before)
+				t.Errorf("after the primary died: connected %t, %d changes reported; want false and 1", h.Heard(apex), turns-before)
 			}
 			if text := h.state(apex).LastError; !strings.Contains(text, "no response within 4s") {
-				t.Errorf("the error is %s", text)
+				t.Errorf("the error is %q, want no response within 4s", text)
 			}
 			h.sleep(time.Hour)
 			h.change(func() { s.dead, s.serial = false, s.serial+1 })
 			h.sleep(pulseWait + pulseRetry)
 			if !h.Heard(apex) || turns != before+2 {
-				t.Errorf("back: heard %t, told %d times", h.Heard(apex), turns-before)
+				t.Errorf("after the primary returned: connected %t, %d changes reported; want true and 2", h.Heard(apex), turns-before)
 			}
 			h.wantEvents("install example.")
 		}
 		if h.Heard([]byte("\x05other\x00")) {
-			t.Error("a zone that there is not is heard")
+			t.Error("an unknown zone counts as connected")
 		}
 	})
 }
@@ -577,14 +577,14 @@ func TestPulse(t *testing.T) {
 // An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{OnLinkChange: func(...[]byte) { t.Error("told") }})
+		h := newHouse(t, Options{OnLinkChange: func(...[]byte) { t.Error("OnLinkChange was called for a zone that is not monitored") }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		h.start()
 		h.change(func() { s.dead = true })
 		h.sleep(2 * refreshTime * time.Second)
 		if soa, _, _ := h.questions(s); soa < 4 || soa > 10 {
-			t.Errorf("asked %d times", soa)
+			t.Errorf("a zone that is not monitored got %d SOA queries, want 4 to 10", soa)
 		}
 		// Skip past the next retry, which jitter could otherwise put in flight below.
 		h.sleep(max(0, time.Until(h.state(apex).Next)) + time.Minute)
@@ -593,7 +593,7 @@ func TestNoPulse(t *testing.T) {
 		h.Heard(apex)
 		h.sleep(pulse + 8*time.Second)
 		if soa, _, _ := h.questions(s); h.Heard(apex) || soa != 1 {
-			t.Errorf("heard %t, asked %d times", h.Heard(apex), soa)
+			t.Errorf("connected: %t after %d SOA queries, want false after 1", h.Heard(apex), soa)
 		}
 	})
 }
@@ -623,7 +623,7 @@ func TestAskedWhenExpired(t *testing.T) {
 				t.Errorf("expired %v ago, asked again in %v", time.Since(st.Expires), time.Until(st.Next))
 			}
 			if events := h.happened(); !dead && len(events) != 1 {
-				t.Errorf("happened: %q", events)
+				t.Errorf("events with a responding primary = %q, want one", events)
 			}
 		})
 	}

@@ -139,7 +139,7 @@ func TestSkippedPrimaryIsAwaited(t *testing.T) {
 		h.sleep(8*time.Second + maxBackOff + time.Second) // a query to the dead primary may have just begun
 		for _, st := range h.Status(anyState) {
 			if st.Serial != 6 {
-				t.Errorf("%q still has serial %d", st.Apex, st.Serial)
+				t.Errorf("%q still has serial %d, want 6", st.Apex, st.Serial)
 			}
 		}
 	})

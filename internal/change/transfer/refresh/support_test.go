@@ -346,7 +346,7 @@ func (h *house) state(apex []byte) State {
 			return s
 		}
 	}
-	h.t.Fatalf("no state of %s", wire.NameString(apex))
+	h.t.Fatalf("Status() does not list %s", wire.NameString(apex))
 	return State{}
 }
 

@@ -24,7 +24,7 @@ func TestTableOfNamesFull(t *testing.T) {
 		want = append(want, strings.Repeat(string(c)+".", 100)+"example.")
 		owner := []byte(strings.Repeat("\x01"+string(c), 100) + "\x07example\x00")
 		if !m.add(owner, wire.TypeA, 60, []byte{192, 0, 2, 1}) {
-			t.Fatal("full")
+			t.Fatal("the message has no room for the record")
 		}
 	}
 	if m.names.used < tableMaxUsed {
@@ -41,7 +41,7 @@ func TestTableOfNamesFull(t *testing.T) {
 	}
 	for i, rr := range msg.Answer[:len(want)] {
 		if rr.Header().Name != want[i] {
-			t.Fatalf("record %d is of %s", i, rr.Header().Name)
+			t.Fatalf("record %d has the owner %s, want %s", i, rr.Header().Name, want[i])
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestRDATAThatIsNone(t *testing.T) {
 			m := new(message)
 			m.begin(nil, maxMessage, 0)
 			if !m.add([]byte{0}, typ, 0, data) || !bytes.Equal(m.buf[wire.HeaderLen+11:], data) || int(m.buf[wire.HeaderLen+9])<<8+int(m.buf[wire.HeaderLen+10]) != len(data) {
-				t.Errorf("type %d: %x becomes %x", typ, data, m.buf[wire.HeaderLen:])
+				t.Errorf("invalid RDATA of type %d, %x, was written as %x, want it unchanged", typ, data, m.buf[wire.HeaderLen:])
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func TestBeyondPointers(t *testing.T) {
 	}
 	for i := range want {
 		if rr := &want[i]; !m.add(rr.Owner, rr.Type, rr.TTL, rr.Data) {
-			t.Fatal("full")
+			t.Fatal("the message has no room for the record")
 		}
 	}
 	m.buf[7] = byte(m.records)
@@ -111,7 +111,7 @@ func TestBeyondPointers(t *testing.T) {
 	}
 	for i, rr := range msg.Answer {
 		if got := fromLibrary(t, rr); key(&got) != key(&want[i]) {
-			t.Fatalf("%s became %s", key(&want[i]), key(&got))
+			t.Fatalf("the record %s was read back as %s", key(&want[i]), key(&got))
 		}
 	}
 }
@@ -127,7 +127,7 @@ func TestFewPointers(t *testing.T) {
 		owner = "a." + owner
 		rr := record(t, owner+" 60 MX 1 b."+owner)
 		if !m.add(rr.Owner, rr.Type, rr.TTL, rr.Data) {
-			t.Fatal("full")
+			t.Fatal("the message has no room for the record")
 		}
 	}
 	m.buf[7] = byte(m.records)

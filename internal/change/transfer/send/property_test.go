@@ -55,7 +55,7 @@ func version(rt *rapid.T, tb testing.TB, z *zone.Zone) (*zone.Zone, Change) {
 	}
 	next, err := z.Apply(&zone.Changeset{Del: c.Del, Add: c.Add})
 	if err != nil {
-		rt.Fatalf("the test makes a change that is none: %v", err)
+		rt.Fatalf("the generated change is invalid: %v", err)
 	}
 	return next, c
 }
@@ -110,7 +110,7 @@ func TestClientGetsVersion(t *testing.T) {
 			return
 		}
 		if r.out.Why != "" || (a.typ == dns.TypeAXFR) != (r.out.Kind == Whole) || (r.out.Kind == Current) != (a.typ == dns.TypeIXFR && from == to) {
-			rt.Fatalf("%+v from %d to %d", r.out, from, to)
+			rt.Fatalf("the transfer %+v has the wrong kind for a request from version %d to %d", r.out, from, to)
 		}
 		same(rt, got, set(versions[to], a.strip))
 	})

@@ -102,7 +102,7 @@ func TestPassedOnForm(t *testing.T) {
 	}
 	r := transfer(t, s, z, asked{typ: dns.TypeIXFR, serial: 1, udp: true, size: 1232})
 	if r.out.Kind != UseTCP || list(r) != "SOA5" {
-		t.Errorf("over UDP: %+v: %s", r.out, list(r))
+		t.Errorf("over UDP: %+v with %s, want only SOA5 and a referral to TCP", r.out, list(r))
 	}
 }
 
@@ -141,7 +141,7 @@ func TestIncrementalFallsBack(t *testing.T) {
 		same(t, got, set(z, false))
 		r = transfer(t, s, z, asked{typ: dns.TypeIXFR, serial: 1, udp: true})
 		if r.out.Kind != UseTCP || list(r) != "SOA5" {
-			t.Errorf("%s over UDP: %+v: %s", tt.name, r.out, list(r))
+			t.Errorf("%s over UDP: %+v with %s, want only SOA5 and a referral to TCP", tt.name, r.out, list(r))
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestCondensedIsSmall(t *testing.T) {
 	} {
 		r := transfer(t, newSender(&journal{changes: c}), texts(t, 3), asked{typ: dns.TypeIXFR, serial: 1})
 		if list(r) != "SOA3 SOA1 SOA3 SOA3" {
-			t.Errorf("%+v: %d records", r.out, len(r.rrs))
+			t.Errorf("the transfer %+v has %d records, want only the four SOAs", r.out, len(r.rrs))
 		}
 	}
 }
@@ -199,14 +199,14 @@ func TestWhole(t *testing.T) {
 	}
 	same(t, got, set(z, false))
 	if len(r.rrs) != len(lines)+3 || r.out.Records != len(r.rrs) || r.out.Messages != 1 {
-		t.Errorf("%d records, %+v", len(r.rrs), r.out)
+		t.Errorf("the AXFR has %d records and reports %+v, want %d in one message", len(r.rrs), r.out, len(lines)+3)
 	}
 	if !strings.HasPrefix(list(r), "SOA9 NS MX ") && !strings.HasPrefix(list(r), "SOA9 MX NS ") {
 		t.Errorf("the apex does not come first: %s", list(r))
 	}
 	r = transfer(t, newSender(nil), z, asked{typ: dns.TypeAXFR, strip: true})
 	if len(r.rrs) != len(lines)+2 || strings.Contains(list(r), "_site") {
-		t.Errorf("stripped: %s", list(r))
+		t.Errorf("the stripped AXFR has %s, want all records except _site", list(r))
 	}
 }
 
@@ -361,12 +361,12 @@ func TestWriteFails(t *testing.T) {
 				})
 				if one := a.serial == 2 || a.udp; one && after == 1 {
 					if err != nil || calls != 1 {
-						t.Errorf("%+v: %d calls, %v", a, calls, err)
+						t.Errorf("%+v: %d writes, %v; want one and no error", a, calls, err)
 					}
 					continue
 				}
 				if !errors.Is(err, gone) || calls != after+1 || out.Messages != after {
-					t.Errorf("%+v: %d calls, %+v, %v", a, calls, out, err)
+					t.Errorf("%+v: %d writes, %+v, %v; want the write's error after %d messages", a, calls, out, err, after)
 				}
 			}
 		}
@@ -388,7 +388,7 @@ func TestPassedOnBreaks(t *testing.T) {
 		req, _ := request(t, z, asked{typ: dns.TypeIXFR, serial: 1})
 		out, err := s.Serve(req, func([]byte) error { return nil })
 		if n == 1 && (err != nil || out.Kind != Whole || out.Why != "lost") || n > 1 && (err == nil || out.Messages == 0) {
-			t.Errorf("%d records: %+v, %v", n, out, err)
+			t.Errorf("journal that fails after %d records: %+v, %v; want a full transfer if nothing was sent yet, and otherwise an error", n, out, err)
 		}
 	}
 }
@@ -410,9 +410,9 @@ func TestServeErrors(t *testing.T) {
 	z := texts(t, 1)
 	for _, a := range []asked{{typ: dns.TypeAXFR, udp: true}, {typ: dns.TypeA}} {
 		req, _ := request(t, z, a)
-		_, err := newSender(nil).Serve(req, func([]byte) error { t.Error("something is sent"); return nil })
+		_, err := newSender(nil).Serve(req, func([]byte) error { t.Error("Serve sent a message for a request that must fail"); return nil })
 		if err == nil {
-			t.Errorf("%+v: no error", a)
+			t.Errorf("Serve(%+v) succeeded, want an error", a)
 		}
 	}
 }

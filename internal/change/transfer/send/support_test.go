@@ -64,7 +64,7 @@ func compile(tb testing.TB, rrs []wire.RR) *zone.Zone {
 	b := zone.NewBuilder()
 	for i := range rrs {
 		if p := b.Add(&rrs[i]); p != nil && !p.Warning {
-			tb.Fatalf("%s type %d: %v", wire.NameString(rrs[i].Owner), rrs[i].Type, p)
+			tb.Fatalf("cannot add %s type %d: %v", wire.NameString(rrs[i].Owner), rrs[i].Type, p)
 		}
 	}
 	z, problems := b.Finish()
@@ -234,7 +234,7 @@ func transfer(tb testing.TB, s *Sender, z *zone.Zone, a asked) reply {
 			var err error
 			var signed bool
 			if msg, signed, err = x.Verify(msg, now); err != nil || !signed {
-				tb.Errorf("message %d: signed %v, %v", len(r.msgs), signed, err)
+				tb.Errorf("message %d: signed %v, %v; want a valid signature", len(r.msgs), signed, err)
 			}
 		}
 		r.read(tb, msg, req)
@@ -250,7 +250,7 @@ func transfer(tb testing.TB, s *Sender, z *zone.Zone, a asked) reply {
 	}
 	r.out = out
 	if out.Messages != len(r.msgs) || out.Octets != octets || out.Records != len(r.rrs) || out.To != z.Serial() {
-		tb.Errorf("%+v; %d messages, %d octets, %d records", out, len(r.msgs), octets, len(r.rrs))
+		tb.Errorf("Serve reports %+v, but the client got %d messages, %d octets and %d records", out, len(r.msgs), octets, len(r.rrs))
 	}
 	return r
 }
@@ -283,7 +283,7 @@ func (r *reply) read(tb testing.TB, msg []byte, req *Request) {
 	}
 	for _, rr := range m.Answer {
 		if rr.Header().Class != dns.ClassINET {
-			tb.Errorf("class of %v", rr)
+			tb.Errorf("the record %v does not have class IN", rr)
 		}
 		r.rrs = append(r.rrs, fromLibrary(tb, rr))
 	}
@@ -329,12 +329,12 @@ func (r *reply) apply(have map[string]bool) (map[string]bool, error) {
 func same(tb interface{ Fatalf(string, ...any) }, got, want map[string]bool) {
 	for k := range want {
 		if !got[k] {
-			tb.Fatalf("missing: %s", k)
+			tb.Fatalf("the client's copy lacks %s", k)
 		}
 	}
 	for k := range got {
 		if !want[k] {
-			tb.Fatalf("too much: %s", k)
+			tb.Fatalf("the client's copy has the extra record %s", k)
 		}
 	}
 }
