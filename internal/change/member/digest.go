@@ -3,29 +3,53 @@ package member
 import (
 	"context"
 	"encoding/binary"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"geodns/internal/base/due"
+	"geodns/internal/change/role"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
 )
 
 // topicDigest carries the result of digestOf. Older releases send none, so all of their zones are polled.
 const topicDigest = "digest"
 
-// compareDigests tells the watcher which members have the same zones as this server, until ctx is done.
+// agreement lists the members that had the same zones as this server at one time.
+type agreement struct {
+	zones   *world.Table
+	members []netip.AddrPort
+	at      time.Time
+}
+
+// compareDigests finds out which members have the same zones as this server, until ctx is done.
 func (m *Member) compareDigests(ctx context.Context) {
 	var cache world.Summaries[uint64]
 	for due.Sleep(ctx, 2*time.Second) {
-		own := digestOf(m.World.Load().Zones, &cache)
+		agreed := &agreement{zones: m.World.Load().Zones, at: time.Now()}
+		own := digestOf(agreed.zones, &cache)
 		share(m.Fleet, topicDigest, own)
 		for name, theirs := range shared[uint64](m.Fleet, topicDigest) {
 			if other := m.fleet().Member(name); other != nil && theirs == own {
 				m.Primary.Watcher().Agrees(other.Address)
+				agreed.members = append(agreed.members, other.Address)
 			}
 		}
+		m.agreed.Store(agreed)
 	}
+}
+
+// Mirrors reports whether a member's digest has just shown that it serves exactly this version.
+func (m *Member) Mirrors(member netip.AddrPort, z *zone.Zone) bool {
+	a := m.agreed.Load()
+	if a == nil || time.Since(a.at) > role.HeardFor || !slices.Contains(a.members, member) {
+		return false
+	}
+	s := a.zones.Get(z.Apex())
+	return s != nil && s.Zone == z
 }
 
 // digestOf sums up the names and records of all served zones.

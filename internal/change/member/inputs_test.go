@@ -1,8 +1,11 @@
 package member
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"geodns/internal/change/keys"
 	"geodns/internal/change/role"
@@ -94,5 +97,30 @@ func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 		if _, got := m.nextParcel("ns2", c.report, c.have); !slices.Equal(got, c.want) {
 			t.Errorf("after %s, the keys of %q are sent, want %q", c.change, got, c.want)
 		}
+	}
+}
+
+func TestMirrors(t *testing.T) {
+	ns2, ns3, a := netip.MustParseAddrPort("192.0.2.2:53"), netip.MustParseAddrPort("192.0.2.3:53"), served("a.", "x")
+	for _, c := range []struct {
+		name    string
+		member  netip.AddrPort
+		version *world.Served
+		age     time.Duration
+		want    bool
+	}{
+		{"the compared version", ns2, a, 0, true},
+		{"another member", ns3, a, 0, false},
+		{"a later version", ns2, served("a.", "y"), 0, false},
+		{"a new zone", ns2, served("b.", "x"), 0, false},
+		{"an old comparison", ns2, a, time.Minute, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var m Member
+			m.agreed.Store(&agreement{tableOf(a), []netip.AddrPort{ns2}, time.Now().Add(-c.age)})
+			if got := m.Mirrors(c.member, c.version.Zone); got != c.want {
+				t.Errorf("Mirrors() for %s = %t, want %t", c.name, got, c.want)
+			}
+		})
 	}
 }

@@ -75,6 +75,7 @@ type Member struct {
 	notices   *notices
 	signers   signers
 	ended     atomic.Pointer[endedDrains]
+	agreed    atomic.Pointer[agreement]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
 
 	alive context.Context // done once the server stops or is upgraded

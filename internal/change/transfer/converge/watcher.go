@@ -472,5 +472,8 @@ func (w *Watcher) reschedule(p *pair, progress bool, now time.Time) {
 	} else {
 		p.pause = min(2*p.pause, p.peer.maxInterval())
 	}
+	if !p.missing.IsZero() { // many new zones take a while to arrive
+		p.pause = max(p.pause, time.Duration(p.peer.needsPoll)*time.Second/time.Duration(w.o.SweepRate))
+	}
 	w.agenda.Set(&p.Item, now.Add(p.pause))
 }
