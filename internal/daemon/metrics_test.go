@@ -16,6 +16,7 @@ import (
 	"geodns/internal/operate/metrics"
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // metric returns the sum of the series of a metric whose labels contain value.
@@ -69,6 +70,7 @@ func (x *stage) scrape() {
 }
 
 func TestMetrics(t *testing.T) {
+	needs.Programs(t, "promtool")
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf(`x A 127.0.0.1
 lon._site TXT "v=site1; net=127.0.0.1/32; capacity=1000"
 c._check TXT "v=check1; type=tcp; port=%d; every=1s; fall=1"

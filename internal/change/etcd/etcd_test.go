@@ -14,16 +14,18 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // startEtcd starts a cluster of one member, and returns its client URL.
 func startEtcd(t *testing.T) string {
+	needs.Programs(t, "etcd")
 	url, peer := fmt.Sprint("http://", harness.FreePort(t)), fmt.Sprint("http://", harness.FreePort(t))
 	cmd := exec.CommandContext(t.Context(), "etcd", "--data-dir", t.TempDir(), "--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
 	cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=arm64"}
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; install the packages in .ci/packages", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
 	return url

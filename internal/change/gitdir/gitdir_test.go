@@ -7,9 +7,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 func TestCommitAgreesWithGit(t *testing.T) {
+	needs.Programs(t, "git")
 	for _, script := range []string{
 		"git init -q; commit",
 		"git init -q --object-format=sha256; commit",
