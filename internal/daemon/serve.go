@@ -193,6 +193,7 @@ func (d *instance) connect() {
 			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
 		}
 		d.primary.Members, d.secondary.Members, d.keys.Signers = m, m, m
+		d.keys.TrustMirrors(m.Mirrors)
 	}
 	d.Aliases = aliases.New(aliases.Options{
 		Zones: d.Publisher.Aliases, World: d.World, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,

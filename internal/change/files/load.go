@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
-	"sync"
 	"time"
 
 	"geodns/internal/change/publish"
@@ -26,7 +25,7 @@ type Options struct {
 	zonedir.ScanOptions
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
-	// collect lets the garbage collector run once the files are read. Signing a zone makes 50 times its
+	// collect leaves the garbage collector running. Signing a zone makes 50 times its
 	// size in garbage.
 	collect bool
 }
@@ -37,15 +36,13 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		return nil, nil
 	}
 	ld.reapplying = o.Reapply
-	endTuning := sync.OnceFunc(ld.TuneGC())
-	defer endTuning()
+	if !o.collect {
+		defer ld.TuneGC()()
+	}
 	defer func() { ld.History.read(err) }()
 	results, err = ld.Dir.Scan(o.ScanOptions)
 	if err != nil {
 		return nil, err
-	}
-	if o.collect {
-		endTuning()
 	}
 	ld.logStaleLock()
 	ld.logIgnored()
