@@ -131,7 +131,7 @@ func (a *attempt) open(name string) {
 	if err != nil {
 		_, gone := os.Lstat(r.File)
 		r.absent = errors.Is(gone, fs.ErrNotExist)
-		r.problem("unreadable", message(err), "check the file's permissions")
+		r.problem("unreadable", osfile.WithoutPath(err).Error(), "check the file's permissions")
 		return
 	}
 	defer f.Close()
@@ -222,7 +222,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	if err != nil {
 		report(zonefile.Finding{
 			Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Rule: "unreadable",
-			Message: message(err), Remedy: "fix the read error and reload",
+			Message: osfile.WithoutPath(err).Error(), Remedy: "fix the read error and reload",
 		})
 	}
 	if apex := b.Apex(); apex != nil {
@@ -320,7 +320,7 @@ func OpenWithin(root *os.Root, rel string) (*os.File, fs.FileInfo, error) {
 		const rule = "only files in the zones directory can be included"
 		if !filepath.IsLocal(rel) {
 			return nil, nil, fmt.Errorf("%s (%s; set \"zones\" to a folder that contains both files, with `zone-files: detect`)",
-				message(err), rule)
+				osfile.WithoutPath(err).Error(), rule)
 		}
 		return nil, nil, fmt.Errorf("%w (%s)", cmp.Or(errors.Unwrap(err), err), rule)
 	}
@@ -372,14 +372,6 @@ func Regular(f *os.File) (fs.FileInfo, error) {
 		return nil, errors.New("not a regular file")
 	}
 	return info, nil
-}
-
-// message returns an error's text without the file path, which is reported separately.
-func message(err error) string {
-	if p, ok := errors.AsType[*fs.PathError](err); ok {
-		return p.Err.Error()
-	}
-	return err.Error()
 }
 
 // takesLong reports whether reading the files is likely to take more than a few milliseconds.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/osfile"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -265,7 +266,7 @@ func ReadFile(path string) Result {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		r := Result{File: path}
-		r.problem("unreadable", message(err), "check the path")
+		r.problem("unreadable", osfile.WithoutPath(err).Error(), "check the path")
 		return r
 	}
 	defer root.Close()
