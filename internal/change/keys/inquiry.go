@@ -220,7 +220,7 @@ func (k *Keeper) reassure(e *entry) {
 	}
 	e.gate.settled = ev.complete && ev.parentKnown() && len(e.gate.withheld()) == 0
 	if e.gate.settled {
-		ev.copies = nil // they would stay in memory for good
+		ev.copies = nil // they would stay in memory permanently
 	}
 	if s.Doubt == unanswered && ev.answered() && !ev.wrongDS(&s) {
 		s.Doubt = ""

@@ -15,7 +15,7 @@ import (
 const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 
 // pausePerZone lengthens the first pauses of zones in service, so that many new zones together cause about 20
-// repeated checks a second. Their next step is over an hour away.
+// repeated checks a second. The waits that these checks start take over an hour.
 const pausePerZone = 50 * time.Millisecond
 
 // roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.

@@ -1,0 +1,83 @@
+package keys
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+)
+
+func TestUnchangedDirectoryIsNotListedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, p := t.TempDir(), must(generate(example, 13, nil))
+		must(0, os.Chtimes(dir, time.Time{}, time.Now().Add(-time.Hour)))
+		f := OpenFiles(dir)
+		listed, revision := f.listed, f.revision
+		time.Sleep(2 * relistAfter)
+		if f.poll(); !f.listed.Equal(listed) {
+			t.Error("poll listed a directory that has not changed")
+		}
+		must(0, f.dir.write(&state{Zone: example}, p))
+		time.Sleep(2 * relistAfter)
+		if has := f.has(example, p.public); !has || f.revision == revision {
+			t.Errorf("after a key file appeared: has = %t at revision %d, want true and a revision after %d", has, f.revision, revision)
+		}
+	})
+}
+
+func TestRevisionFollowsTheKeys(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		before := m.Revision()
+		if n.pass(2 * time.Hour); m.Revision() != before {
+			t.Errorf("Revision went from %d to %d while nothing changed", before, m.Revision())
+		}
+		if must(m.RollAlgorithm(example, "")); m.Revision() == before {
+			t.Errorf("Revision is still %d after a new key, want another number", before)
+		}
+	})
+}
+
+func TestMirrorsAreNotAsked(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		for _, mirrors := range []bool{true, false} {
+			m.stop()
+			n.locked(func() { n.asked = nil })
+			m.open()
+			m.TrustMirrors(func(netip.AddrPort, *zone.Zone) bool { return mirrors })
+			m.load()
+			m.run()
+			s := m.status(example)
+			n.locked(func() {
+				if slices.Contains(n.asked, secondaryAddr) == mirrors || s.State != control.KeysSecure {
+					t.Errorf("mirrors=%t: state %s after queries to %v, want secure, and none to a mirror", mirrors, s.State, n.asked)
+				}
+			})
+		}
+	})
+}
+
+func TestSummaryOfManyZonesIsKeptUntilAChange(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		synctest.Wait()
+		for i := range 200 {
+			m.Publisher.Reserve(apexOf(fmt.Sprintf("z%d.test.", i)))
+		}
+		first, _ := m.Summary()
+		if again, _ := m.Summary(); again != first {
+			t.Error("Summary was computed again although nothing changed")
+		}
+		m.remove(m.keyFiles("*.private")...)
+		m.status(example) // checks the files
+		_, warnings := m.Summary()
+		contains(t, warnings, "a restart would stop signing")
+	})
+}
