@@ -60,7 +60,6 @@ the input was not fully read. See docs/review.md.`,
 }
 
 func (f *diffFlags) run(cmd *cobra.Command, from, to string) (err error) {
-
 	if err := checkOutput(f.output, "markdown", "svg"); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/change/geography"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -132,7 +133,7 @@ func (l *lookup) sources() (*config.Config, error) {
 	case errors.Is(err, fs.ErrNotExist) && !l.named:
 	case err != nil:
 		return nil, config.Errors{{
-			File: l.config, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", withoutPath(err)),
+			File: l.config, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", osfile.WithoutPath(err)),
 		}}
 	default:
 		if cfg, err = config.Parse(l.config, data); err != nil {
@@ -144,14 +145,6 @@ func (l *lookup) sources() (*config.Config, error) {
 	}
 	cfg.Geo.Networks = cmp.Or(l.networks, cfg.Geo.Networks)
 	return cfg, nil
-}
-
-// withoutPath strips the file name from a file error.
-func withoutPath(err error) error {
-	if path, ok := errors.AsType[*fs.PathError](err); ok {
-		return path.Err
-	}
-	return err
 }
 
 // printFileError prints errors that start with a file position. It adds no prefix, so that an

@@ -56,7 +56,6 @@ func etcdSection(e *Etcd) field {
 func etcdServer(s string) (string, error) {
 	if strings.Contains(s, "@") {
 		return "", errors.New("must not contain a user or a password; use cert-file and key-file")
-
 	}
 	s = strings.TrimSuffix(s, "/")
 	if u, err := url.Parse(s); err == nil && u.Hostname() != "" && (s == "http://"+u.Host || s == "https://"+u.Host) {

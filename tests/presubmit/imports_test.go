@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/pull", "operate/backup", "operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "operate/learn", "operate/querylog", "operate/forecast"},
+	"cmd/geodns":      {"base/osfile", "operate/pull", "operate/backup", "operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "operate/learn", "operate/querylog", "operate/forecast"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
