@@ -256,12 +256,12 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	var b strings.Builder
+	// promtool evaluates every rule at every interval, so a trial of a whole day takes longer steps.
+	var b, wholeDay strings.Builder
 	path, err := filepath.Abs(alertsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprintf(&b, "rule_files: [%q]\nevaluation_interval: 1m\ntests:\n", path)
 	// No alert is even pending on a healthy server. The trial of GeodnsDrainOld runs these series for a whole day.
 	trial(&b, well(), 150, nil)
 	b.WriteString("  - {expr: ALERTS, eval_time: 150m, exp_samples: []}\n")
@@ -276,7 +276,11 @@ func TestAlerts(t *testing.T) {
 				}
 			}
 		}
-		trial(&b, all, s.minute, append([]string{s.alert}, s.with...))
+		trials := &b
+		if s.minute > 24*60 {
+			trials = &wholeDay
+		}
+		trial(trials, all, s.minute, append([]string{s.alert}, s.with...))
 	}
 	b.WriteString(namedAlerts)
 	// One secondary that is cut off does not page, while another hears the primary.
@@ -308,14 +312,21 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	file := filepath.Join(t.TempDir(), "alerts.yml")
-	if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
-		t.Fatal(err)
+	promtool(t, "check", "rules", path)
+	for interval, trials := range map[string]string{"1m": b.String(), "10m": wholeDay.String()} {
+		file := filepath.Join(t.TempDir(), "alerts.yml")
+		must(t, os.WriteFile(file, fmt.Appendf(nil, "rule_files: [%q]\nevaluation_interval: %s\ntests:\n%s", path, interval, trials), 0o644))
+		promtool(t, "test", "rules", file)
 	}
-	for _, args := range [][]string{{"check", "rules", path}, {"test", "rules", file}} {
-		if out, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
+}
+
+func promtool(t *testing.T, args ...string) {
+	t.Helper()
+	cmd := exec.Command("promtool", args...)
+	// It works on one thread, and would spend much of its time collecting a small heap.
+	cmd.Env = append(os.Environ(), "GOGC=400", "GOMAXPROCS=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool %s failed: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 

@@ -17,15 +17,17 @@ func TestInstall(t *testing.T) {
 	must(t, err)
 	dir := t.TempDir()
 	// The clone comes from a commit of the working tree, so it lacks whatever git ignores.
+	// Compression and debug information would only cost time.
 	harness.MustRun(t, "bash", "-euc", `
 		cd "$1"
 		unset ${!GIT_@}
 		git init -q --bare origin
+		git --git-dir=origin config core.compression 0
 		git --git-dir=origin --work-tree="$2" add -A
 		git --git-dir=origin --work-tree="$2" -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -q --no-verify -m tree
-		git clone -q "file://$PWD/origin" clone
+		git clone -q origin clone
 		make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"
-		GOBIN="$PWD/gobin" go install -C clone ./cmd/geodns
+		GOBIN="$PWD/gobin" go install -C clone -ldflags=-w ./cmd/geodns
 		rm -rf clone origin`, "install", dir, tree)
 
 	must(t, os.Mkdir(filepath.Join(dir, "zones"), 0o755))
