@@ -63,7 +63,7 @@ var mayImport = map[string][]string{
 	// What fetches geography, for commands only.
 	"internal/geo/remote":   {"base/guard"},
 	"internal/geo/download": {"geo", "geo/remote"},
-	"internal/geo/whois":    {"geo", "geo/anycast", "geo/country", "geo/place", "geo/remote", "base/guard", "base/osfile"},
+	"internal/geo/whois":    {"base/due", "geo", "geo/anycast", "geo/country", "geo/place", "geo/remote", "base/guard", "base/osfile"},
 
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"base/plain", "dns/wire", "dns/steertxt"},
@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"internal/base/guard":       nil,
 	"internal/operate/learn":    {"base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
 	"internal/base/bulk":        nil,
-	"internal/operate/querylog": {"base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
+	"internal/operate/querylog": {"base/due", "base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
 	"internal/health/probe":     {"base/bulk", "base/plain", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient"},
 	"internal/operate/review":   {"dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias"},
 	"internal/operate/drill":    {"dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/geo/remote"
 )
 
@@ -108,8 +109,5 @@ func (c *Client) pause(ctx context.Context, d time.Duration) {
 		c.sleep(ctx, d)
 		return
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	due.Sleep(ctx, d)
 }

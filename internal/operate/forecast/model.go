@@ -60,6 +60,7 @@ func New(w *world.World, table func() *place.Table) *Model {
 		World: w, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
 		reply: wire.NewReply(), members: map[memberKey][]steer.Member{},
 		standIns: map[*world.Served]map[netip.Addr]steertxt.Name{},
+		outages:  outages{nodes: map[*steer.Program]map[string][]uint32{}},
 	}}
 }
 

@@ -178,9 +178,6 @@ func (m *Model) NodesOf(p *steer.Program) map[string][]uint32 {
 		slices.Sort(targets)
 		nodes[name] = slices.Compact(targets)
 	}
-	if m.outages.nodes == nil {
-		m.outages.nodes = map[*steer.Program]map[string][]uint32{}
-	}
 	m.outages.nodes[p] = nodes
 	return nodes
 }

@@ -319,7 +319,7 @@ func (d *declared) step(p *Policy, g *Group) (words []string) {
 	}
 	slices.Sort(words)
 	if words = slices.Compact(words); len(words) > 1 && g.Name != "" && len(p.Steer.Check) > 0 &&
-		(p.Steer.Floor != steertxt.Floor{} || g.families() > 1) {
+		(p.Steer.Floor != steertxt.Floor{} || g.mixesFamilies()) {
 		d.im.Differs(p.Pos,
 			"%q became the sites %s, because other names group its addresses differently; its threshold applies to each site, "+
 				"so it may fail over later: name and group the addresses alike everywhere, and import again",
@@ -328,12 +328,9 @@ func (d *declared) step(p *Policy, g *Group) (words []string) {
 	return words
 }
 
-// families returns the number of address families in a group.
-func (g *Group) families() int {
-	if slices.ContainsFunc(g.Members, func(m Member) bool { return m.Addr.Is4() != g.Members[0].Addr.Is4() }) {
-		return 2
-	}
-	return 1
+// mixesFamilies reports whether a group has both IPv4 and IPv6 addresses.
+func (g *Group) mixesFamilies() bool {
+	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.Addr.Is4() != g.Members[0].Addr.Is4() })
 }
 
 // undrained reports whether a group is disabled, but cannot be drained.

@@ -38,11 +38,33 @@ func (e *Entry) Client() netip.Prefix {
 	return e.Source
 }
 
+// lengths holds a prefix length for each address family.
+type lengths struct{ four, six int }
+
+var (
+	countryBits = lengths{24, 32} // enough to locate most clients
+	routeBits   = lengths{24, 48} // the finest routes
+	clientBits  = lengths{24, 56} // the networks into which a Log groups its clients
+)
+
+func (l lengths) of(p netip.Prefix) int {
+	if p.Addr().Is4() {
+		return l.four
+	}
+	return l.six
+}
+
+// widen shortens p to at most the length for its family.
+func (l lengths) widen(p netip.Prefix) netip.Prefix {
+	p, _ = p.Addr().Prefix(min(p.Bits(), l.of(p)))
+	return p
+}
+
 // MaskHides reports whether masking has hidden the client's location: its network is wider than the
 // finest routes, and than scope, the length of the prefix that has one place.
 func (e *Entry) MaskHides(scope int) bool {
 	client := e.Client()
-	return min(scope, routeBits(client)) > client.Bits() && e.note("mask=") != nil
+	return min(scope, routeBits.of(client)) > client.Bits() && e.note("mask=") != nil
 }
 
 // note returns a value from the "key=value" pairs in the extra field. key includes its "=".

@@ -180,7 +180,7 @@ func (l *logReader) readText(in io.Reader, file string) error {
 			continue
 		}
 		if x, err := readLine(text); err == nil {
-			l.add(&x, 1)
+			l.add(x.at, x.Query, 1)
 		} else if errors.Is(err, errNeverSteered) {
 			l.Lines++
 		} else if l.Skipped++; l.Skipped == 1 {
@@ -203,19 +203,19 @@ func (l *logReader) readDnstap(in io.Reader, file string) error {
 			return err
 		}
 		if len(e.Name) > 0 && e.Client().IsValid() {
-			if e.MaskHides(countryBits(e.Client())) {
+			if e.MaskHides(countryBits.of(e.Client())) {
 				l.masked += e.Weight
 			}
-			l.add(&logLine{e.Time, clientNetwork(e.Client()), wire.NameString(e.Name), wire.TypeString(e.Type)}, e.Weight)
+			q := Query{Client: clientBits.widen(e.Client()), Name: wire.NameString(e.Name), Type: wire.TypeString(e.Type)}
+			l.add(e.Time, q, e.Weight)
 		}
 	}
 }
 
 // add counts an entry that stands for n queries.
-func (l *logReader) add(x *logLine, n uint64) {
+func (l *logReader) add(at time.Time, q Query, n uint64) {
 	l.Lines += n
-	l.span(x.at)
-	q := Query{Client: x.client, Name: x.name, Type: x.typ}
+	l.span(at)
 	i, ok := l.known[q]
 	if !ok {
 		if l.keep != nil && !l.keep(&q) {
@@ -245,10 +245,8 @@ func (l *Log) span(at time.Time) {
 
 // logLine is a parsed log line.
 type logLine struct {
-	at     time.Time
-	client netip.Prefix
-	name   string
-	typ    string
+	at    time.Time
+	Query // without its count
 }
 
 var errLine = errors.New("expected CLIENT NAME TYPE, such as 192.0.2.1 www.example.org A, " +
@@ -308,29 +306,6 @@ func readBIND(before, after string) (x logLine, err error) {
 	return x, x.set(client, f[0], f[2])
 }
 
-// Logged clients are grouped into networks with these prefix lengths.
-const (
-	clientBits4 = 24
-	clientBits6 = 56
-)
-
-// countryBits returns the prefix length that is enough to locate most clients.
-func countryBits(client netip.Prefix) int {
-	if client.Addr().Is6() {
-		return 32
-	}
-	return clientBits4
-}
-
-func clientNetwork(client netip.Prefix) netip.Prefix {
-	most := clientBits4
-	if client.Addr().Is6() {
-		most = clientBits6
-	}
-	p, _ := client.Addr().Prefix(min(client.Bits(), most))
-	return p
-}
-
 func (x *logLine) set(client, name, typ string) error {
 	p, err := netip.ParsePrefix(client)
 	if err != nil {
@@ -341,7 +316,7 @@ func (x *logLine) set(client, name, typ string) error {
 		a = a.Unmap()
 		p = netip.PrefixFrom(a, a.BitLen())
 	}
-	x.client = clientNetwork(p)
+	x.Client = clientBits.widen(p)
 	wireName, err := zonefile.ParseName(name, []byte{0})
 	if err != nil {
 		return fmt.Errorf("%q is not a valid domain name: %w", clip(name), err)
@@ -349,7 +324,7 @@ func (x *logLine) set(client, name, typ string) error {
 	if _, err := zonefile.ParseType(typ); err != nil {
 		return err
 	}
-	x.name, x.typ = strings.ToLower(wire.NameString(wireName)), strings.ToUpper(typ)
+	x.Name, x.Type = strings.ToLower(wire.NameString(wireName)), strings.ToUpper(typ)
 	return nil
 }
 

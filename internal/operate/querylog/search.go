@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/dnstap"
 )
@@ -267,12 +268,7 @@ func isFile(f *os.File, path string) bool {
 // wait pauses a search that follows a log, and reports whether to go on.
 func (s *Search) wait(ctx context.Context) (bool, error) {
 	err := s.Idle()
-	select {
-	case <-ctx.Done():
-		return false, err
-	case <-time.After(poll):
-		return true, err
-	}
+	return due.Sleep(ctx, poll), err
 }
 
 // Stream reads one file or pipe to its end.

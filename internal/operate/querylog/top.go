@@ -3,7 +3,6 @@ package querylog
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -51,27 +50,13 @@ func NewTally(by string, country func(*Entry) string) *Tally {
 		t.key = func(dst []byte, e *Entry) []byte { return append(dst, country(e)...) }
 		t.text = func(key string) string { return key }
 	case "networks":
-		t.key = func(dst []byte, e *Entry) []byte { return network(e.Client()).AppendTo(dst) }
+		t.key = func(dst []byte, e *Entry) []byte { return routeBits.widen(e.Client()).AppendTo(dst) }
 		t.text = func(key string) string { return key }
 	default:
 		return nil
 	}
 	t.buf = make([]byte, 0, 64)
 	return t
-}
-
-// network widens a client to its /24 or /48.
-func network(p netip.Prefix) netip.Prefix {
-	p, _ = p.Addr().Prefix(min(p.Bits(), routeBits(p)))
-	return p
-}
-
-// routeBits returns the length of the finest routes in p's address family.
-func routeBits(p netip.Prefix) int {
-	if p.Addr().Is4() {
-		return 24
-	}
-	return 48
 }
 
 // Add counts an entry.
