@@ -48,7 +48,7 @@ func presentationForm(rr *wire.RR) (text string, ok bool) {
 	if _, known := dns.TypeToRR[rr.Type]; !known || len(rr.Data) == 0 {
 		return "", false
 	}
-	defer func() { ok = ok && recover() == nil }()
+	defer func() { _ = recover() }() // after a panic in the library, ok is still false
 	h := dns.RR_Header{Name: ".", Rrtype: rr.Type, Class: wire.ClassIN, Rdlength: uint16(len(rr.Data))}
 	r, off, err := dns.UnpackRRWithHeader(h, rr.Data, 0)
 	if err != nil || off != len(rr.Data) {

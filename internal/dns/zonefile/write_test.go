@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/miekg/dns"
+
 	"geodns/internal/dns/wire"
 )
 
@@ -106,5 +108,17 @@ func TestWriterFails(t *testing.T) {
 	_ = w.Add(&wire.RR{Owner: mustName("example."), Type: wire.TypeA, Data: []byte{1, 2, 3, 4}})
 	if err := w.Close(); err == nil {
 		t.Error("Close = nil after a failed write, want an error")
+	}
+}
+
+// Transferred records can hold any data, so a panic in the library must not end the server. The test
+// changes a global table, and cannot run in parallel.
+func TestGenericFormAfterPanic(t *testing.T) {
+	const private = 65280
+	dns.TypeToRR[private] = func() dns.RR { panic("cannot unpack") }
+	defer delete(dns.TypeToRR, private)
+	got := string(AppendRR(nil, &wire.RR{Owner: []byte{0}, Type: private, Data: []byte{7}}))
+	if want := ".\t0\tIN\tTYPE65280\t\\# 1 07"; got != want {
+		t.Errorf("AppendRR of a record on which the library panics = %q, want %q", got, want)
 	}
 }
