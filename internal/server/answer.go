@@ -209,6 +209,5 @@ func chaosText(s string) []byte {
 	if s == "" {
 		return nil
 	}
-	s = s[:min(len(s), 255)]
-	return wire.AppendRecord(nil, append([]byte{byte(len(s))}, s...))
+	return wire.AppendRecord(nil, wire.AppendText(nil, s[:min(len(s), 255)]))
 }

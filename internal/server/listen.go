@@ -79,12 +79,9 @@ func (s *Server) bind(at netip.AddrPort, workers int) (*binding, error) {
 	}
 	for try := 1; ; try++ {
 		b, err := s.bindOnce(unmap(at), workers)
-		if err == nil {
-			return b, nil
-		}
 		// Retry if the port that the kernel picked for TCP is already in use for UDP.
 		if at.Port() != 0 || try == portTries || !errors.Is(err, unix.EADDRINUSE) {
-			return nil, err
+			return b, err
 		}
 	}
 }
@@ -98,7 +95,7 @@ func (s *Server) bindOnce(at netip.AddrPort, workers int) (_ *binding, err error
 			b.close()
 		}
 	}()
-	lc := net.ListenConfig{Control: controlTCP, KeepAlive: -1} // idle connections close long before a keepalive is due
+	lc := net.ListenConfig{KeepAlive: -1} // idle connections close long before a keepalive is due
 	lc.SetMultipathTCP(false)
 	l, err := s.cfg.Inherited.Listener(handover.Name("tcp", at), func() (net.Listener, error) {
 		return lc.Listen(context.Background(), network("tcp", at), at.String())
@@ -167,21 +164,12 @@ func detachFD(conn *net.UDPConn) (fd int, err error) {
 }
 
 // network restricts "tcp" or "udp" to one address family, so that 0.0.0.0 and [::] can be bound
-// separately.
+// separately. Package net then sets IPV6_V6ONLY.
 func network(name string, at netip.AddrPort) string {
 	if at.Addr().Is4() {
 		return name + "4"
 	}
 	return name + "6"
-}
-
-func controlTCP(network, _ string, c syscall.RawConn) error {
-	if network != "tcp6" {
-		return nil
-	}
-	return withFD(c, func(fd int) error {
-		return unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1)
-	})
 }
 
 func controlUDP(c syscall.RawConn, ip netip.Addr, log *slog.Logger) error {
@@ -243,9 +231,6 @@ func controlUDP4(fd int, wildcard bool, log *slog.Logger) error {
 // replies are fragmented at the minimum MTU to avoid relying on ICMP. This is the Linux equivalent
 // of IPV6_USE_MIN_MTU (RFC 3542 11.1).
 func controlUDP6(fd int, wildcard bool, log *slog.Logger) error {
-	if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1); err != nil {
-		return fmt.Errorf("IPV6_V6ONLY: %w", err)
-	}
 	err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_OMIT)
 	if err == nil {
 		err = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MTU, ipv6MinMTU)

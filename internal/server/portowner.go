@@ -42,16 +42,12 @@ func holdersIn(procfs, proto string, addr netip.AddrPort) string {
 	if len(names) > 0 {
 		return strings.Join(names, ", ")
 	}
-	uids := map[string]bool{}
+	var users []string
 	for _, s := range sockets {
-		uids[s.uid] = true
-	}
-	users := make([]string, 0, len(uids))
-	for uid := range uids {
-		users = append(users, uid)
+		users = append(users, s.uid)
 	}
 	slices.Sort(users)
-	return "a process owned by user " + strings.Join(users, ", ") + " (run as root to identify the process)"
+	return "a process owned by user " + strings.Join(slices.Compact(users), ", ") + " (run as root to identify the process)"
 }
 
 // socket is a line of /proc/net/{udp,udp6,tcp,tcp6} (proc_pid_net(5)).
@@ -69,10 +65,7 @@ func (s socket) holds(addr netip.AddrPort) bool {
 		return false
 	}
 	held, asked := s.local.Addr(), addr.Addr()
-	switch {
-	case held.Unmap() == asked.Unmap():
-		return true
-	case held == netip.IPv6Unspecified():
+	if held.Unmap() == asked.Unmap() || held == netip.IPv6Unspecified() {
 		return true
 	}
 	return held.Unmap().Is4() == asked.Is4() && (held.Unmap().IsUnspecified() || asked.IsUnspecified())
@@ -110,10 +103,7 @@ func parseLocal(s string) (netip.AddrPort, bool) {
 	}
 	addr, ok := netip.AddrFromSlice(raw)
 	n, err := strconv.ParseUint(port, 16, 16)
-	if !ok || err != nil {
-		return netip.AddrPort{}, false
-	}
-	return netip.AddrPortFrom(addr, uint16(n)), true
+	return netip.AddrPortFrom(addr, uint16(n)), ok && err == nil
 }
 
 // processesWith returns the processes that have one of the sockets open, sorted by PID.
@@ -143,20 +133,12 @@ func processesWith(procfs string, sockets map[string]socket) []string {
 
 // hasSocket searches a process's open files, skipping any that are unreadable or already closed.
 func hasSocket(dir string, sockets map[string]socket) bool {
-	fds, err := os.ReadDir(dir)
-	if err != nil {
-		return false
-	}
-	for _, fd := range fds {
-		link, err := os.Readlink(filepath.Join(dir, fd.Name()))
-		if err != nil {
-			continue
-		}
-		if _, ok := sockets[link]; ok {
-			return true
-		}
-	}
-	return false
+	fds, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(fds, func(fd os.DirEntry) bool {
+		link, _ := os.Readlink(filepath.Join(dir, fd.Name()))
+		_, ok := sockets[link]
+		return ok
+	})
 }
 
 func processName(procfs string, pid int) string {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -58,11 +59,7 @@ func (s *Server) reportBalancers() {
 // BalancerProblems lists the senders whose requests were recently dropped because of the PROXY protocol.
 func (s *Server) BalancerProblems() (list []plain.Problem) {
 	for r, p := range s.defences.balancers.reasons {
-		x := r.pending.Load()
-		if x == nil {
-			x = r.reported.Load()
-		}
-		if x != nil && time.Since(x.at) < rejectionShown {
+		if x := cmp.Or(r.pending.Load(), r.reported.Load()); x != nil && time.Since(x.at) < rejectionShown {
 			p.Text += ", for example from " + x.from.addrPort().Addr().String()
 			list = append(list, p)
 		}

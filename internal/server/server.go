@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -205,9 +206,7 @@ func CPUs() int { return min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) }
 
 // Addrs returns the bound addresses in the order of Config.Listen, with port 0 replaced by the
 // assigned port.
-func (s *Server) Addrs() []netip.AddrPort {
-	return append([]netip.AddrPort(nil), s.addrs...)
-}
+func (s *Server) Addrs() []netip.AddrPort { return slices.Clone(s.addrs) }
 
 // Sockets returns the number of UDP sockets. Each occupies a thread that blocks in the kernel when
 // idle.

@@ -2,7 +2,9 @@ package server
 
 import (
 	"errors"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -289,10 +291,7 @@ func (t *tcpTable) end() {
 // closeAll closes the remaining connections. It releases the lock first, because Close blocks.
 func (t *tcpTable) closeAll() {
 	t.mu.Lock()
-	left := make([]*tcpConn, 0, len(t.all))
-	for c := range t.all {
-		left = append(left, c)
-	}
+	left := slices.Collect(maps.Keys(t.all))
 	t.mu.Unlock()
 	for _, c := range left {
 		_ = c.conn.Close()

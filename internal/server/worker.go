@@ -1,7 +1,6 @@
 package server
 
 import (
-	crand "crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
 	"log/slog"
@@ -126,13 +125,11 @@ type worker struct {
 }
 
 func newWorker(s *Server) *worker {
-	var seed [16]byte
-	_, _ = crand.Read(seed[:]) // crypto/rand.Read never fails: it ends the process instead
 	w := &worker{
 		answers: newAnswerer(s), log: s.log, hook: s.hook, exchanges: s.cfg.Exchanges != nil, signatureRefused: s.cfg.SignatureRefused,
 	}
 	w.defences, w.queryLog, w.policy, w.reached = &s.defences, &s.queryLog, &floodPolicy{}, s.cfg.Reached
-	w.rng.Seed(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:]))
+	w.rng.Seed(rand.Uint64(), rand.Uint64())
 	return w
 }
 

@@ -94,7 +94,7 @@ func readPEM(file, kind, what string) ([]byte, error) {
 		case block.Type == kind || strings.HasSuffix(block.Type, " "+kind):
 			out = append(out, pem.EncodeToMemory(block)...)
 		default:
-			seen = "a block of type " + fmt.Sprintf("%.40q", block.Type)
+			seen = fmt.Sprintf("a block of type %.40q", block.Type)
 		}
 	}
 	switch {
