@@ -64,12 +64,8 @@ func tablesAt(z *zone.Zone, owner []byte, label string, twins bool) (list []dnss
 		} else if twins {
 			name = dnssec.Twin(name)
 		}
-		n, ok := z.Find(name)
-		if !ok {
-			break
-		}
-		set, ok := n.Set(dnssec.TypeTable)
-		if !ok {
+		set := z.Set(name, dnssec.TypeTable)
+		if set.Records == nil {
 			break
 		}
 		data, _, _ := wire.NextRecord(set.Records)
@@ -203,7 +199,7 @@ func SignedOwners(p *Program, changed []wire.RR) map[string]bool {
 	if changed == nil {
 		p.zone.Each(func(owner []byte, s *zone.RRset) bool {
 			if s.Type == wire.TypeHTTPS || s.Type == wire.TypeSVCB {
-				owners[string(relative(p.zone, owner))] = true
+				owners[string(p.zone.Relative(owner))] = true
 			}
 			return true
 		})
@@ -213,7 +209,7 @@ func SignedOwners(p *Program, changed []wire.RR) map[string]bool {
 		}
 	}
 	for i := range changed {
-		rel := relative(p.zone, changed[i].Owner)
+		rel := p.zone.Relative(changed[i].Owner)
 		switch head, top := splitTop(rel); top {
 		case dnssec.Label:
 			for range 2 { // the group and the label

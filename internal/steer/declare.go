@@ -70,7 +70,7 @@ func inSigs(rel []byte) bool { _, top := splitTop(rel); return top == dnssec.Lab
 // of messages stable.
 func setsWhere(z *zone.Zone, match func(rel []byte) bool) (found []raw) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
-		if rel := relative(z, owner); match(rel) {
+		if rel := z.Relative(owner); match(rel) {
 			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
 		}
 		return true
@@ -242,17 +242,13 @@ func (c *compiler) shared(z *zone.Zone, r *raw) ([]byte, bool) {
 		return nil, false
 	}
 	lower := name.Bytes()
-	if _, top := splitTop(relative(z, lower)); top != steerLabel {
+	if _, top := splitTop(z.Relative(lower)); top != steerLabel {
 		return nil, false
 	}
 	owner, _ := r.subtree()
-	c.read(owner, input{name: string(relative(z, lower))})
-	n, ok := z.Find(lower)
-	if !ok {
-		return nil, false
-	}
-	s, ok := n.Set(wire.TypeTXT)
-	return s.Records, ok
+	c.read(owner, input{name: string(z.Relative(lower))})
+	records := z.Set(lower, wire.TypeTXT).Records
+	return records, records != nil
 }
 
 // index builds the lookup tables for networks and addresses, and reports duplicates and unknown

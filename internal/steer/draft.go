@@ -125,7 +125,7 @@ func (p Policy) SiteAt(a netip.Addr) string {
 func (p Policy) UnsteeredAddresses(host []byte) []netip.Addr {
 	last, addrs := p.b.followHost(host)
 	if addrs != nil {
-		if _, n, ok := policyNode(p.b.z, relative(p.b.z, last)); ok && new(n.All()).Next() {
+		if _, n, ok := policyNode(p.b.z, p.b.z.Relative(last)); ok && new(n.All()).Next() {
 			return nil
 		}
 	}

@@ -16,7 +16,7 @@ func HiddenRecord(rel []byte, t wire.Type, data []byte) bool {
 
 // HoldsMap reports whether a name in z has a record of a map.
 func HoldsMap(z *zone.Zone, name []byte) bool {
-	if !steertxt.InMaps(relative(z, name)) {
+	if !steertxt.InMaps(z.Relative(name)) {
 		return false
 	}
 	n, ok := z.Find(name)
@@ -40,7 +40,7 @@ func hasMapRecord(rel []byte, s *zone.RRset) bool {
 func hasMaps(z *zone.Zone) (found bool) {
 	if hasSubtree(z, steertxt.MapLabel) {
 		z.Each(func(owner []byte, s *zone.RRset) bool {
-			found = s.Type == wire.TypeTXT && hasMapRecord(relative(z, owner), s)
+			found = s.Type == wire.TypeTXT && hasMapRecord(z.Relative(owner), s)
 			return !found
 		})
 	}

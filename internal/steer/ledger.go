@@ -88,7 +88,7 @@ func (b *ruleBuilder) readHost(host []byte) {
 	if !name.Set(host) || !b.z.Contains(name.Bytes()) {
 		return
 	}
-	rel := relative(b.z, name.Bytes())
+	rel := b.z.Relative(name.Bytes())
 	b.irregular = b.irregular || Hidden(rel)
 	_, top := splitTop(rel)
 	if b.z.Lookup(&name).Kind == zone.Exact {
@@ -100,8 +100,6 @@ func (b *ruleBuilder) readHost(host []byte) {
 	b.read(b.s.owner, input{name: top})
 	b.read(b.s.owner, input{name: "\x01*"})
 }
-
-func relative(z *zone.Zone, name []byte) []byte { return name[:len(name)-len(z.Apex())] }
 
 // splitTop splits a relative name before the label that is directly below the apex.
 func splitTop(rel []byte) (head []byte, top string) {
@@ -126,7 +124,7 @@ func policyNode(z *zone.Zone, owner []byte) (name []byte, n zone.Node, ok bool) 
 // records can affect other zones through with=.
 func Declares(z *zone.Zone, records []wire.RR) bool {
 	return slices.ContainsFunc(records, func(rr wire.RR) bool {
-		rel := relative(z, rr.Owner)
+		rel := z.Relative(rr.Owner)
 		_, top := splitTop(rel)
 		return Hidden(rel) && top != steerLabel && top != StateLabel && top != dnssec.Label || steertxt.IsMapRecord(rel, rr.Type, rr.Data)
 	})
@@ -143,7 +141,7 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 			}
 		}
 	}
-	rel := relative(z, rr.Owner)
+	rel := z.Relative(rr.Owner)
 	head, top := splitTop(rel)
 	switch {
 	case top == steertxt.MapLabel:

@@ -169,7 +169,7 @@ func (all *Remembered) Recall() map[string][]*RuleState {
 // zone.
 func steeringOf(z *zone.Zone) (list []wire.RR) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
-		rel := relative(z, owner)
+		rel := z.Relative(owner)
 		for data := range wire.Records(s.Records) {
 			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) && !inSigs(rel) {
 				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})

@@ -65,7 +65,7 @@ func Signed(p *Program, z *zone.Zone, changed []wire.RR) *Program {
 	n := *p
 	n.zone, n.fresh = z, false
 	if n.belowMaps != nil &&
-		(changed == nil || slices.ContainsFunc(changed, func(rr wire.RR) bool { return steertxt.InMaps(relative(z, rr.Owner)) })) {
+		(changed == nil || slices.ContainsFunc(changed, func(rr wire.RR) bool { return steertxt.InMaps(z.Relative(rr.Owner)) })) {
 		n.belowMaps = withoutMaps(z, setsWhere(z, steertxt.InMaps))
 	}
 	n.Signatures = readSignatures(&n, changed)

@@ -197,7 +197,7 @@ func (n *name) judge(data []byte, target steertxt.Name, r *result) {
 			"write one ALIAS for each host, and a policy for this name")
 	case merged(r.found) != nil || slices.ContainsFunc(r.found, func(f steertxt.Found) bool { return f.Outside }):
 	case n.lacksDot(target):
-		meant := steertxt.Name(append(relative(n.z, []byte(target)), 0))
+		meant := steertxt.Name(append(n.z.Relative([]byte(target)), 0))
 		n.fail(data, RuleInvalid, fmt.Sprintf("the target %s does not exist", target), fmt.Sprintf("end the name with a dot: %s", meant))
 	default:
 		n.warn(data, RuleEmpty, fmt.Sprintf("the target %s has no A or AAAA records in the zones of this server", target),
@@ -210,7 +210,7 @@ func (n *name) lacksDot(target steertxt.Name) bool {
 	if !n.z.Contains([]byte(target)) || n.z.Labels() == 0 {
 		return false
 	}
-	meant := append(relative(n.z, []byte(target)), 0)
+	meant := append(n.z.Relative([]byte(target)), 0)
 	top := n.z.Apex()
 	for wire.Labels(top) > 1 {
 		top = wire.Parent(top)

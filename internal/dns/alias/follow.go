@@ -133,7 +133,7 @@ func (e *expander) visit(host steertxt.Name) *result {
 		target, _, _ := wire.NextRecord(dname.Records)
 		return e.hop(host, slices.Concat(name.Buf[:name.Labels[m.Label]], target))
 	}
-	rel, ok := match(s.Zone, relative(s.Zone, []byte(host)))
+	rel, ok := match(s.Zone, s.Zone.Relative([]byte(host)))
 	if !ok {
 		return only(host, steertxt.Found{})
 	}
@@ -254,7 +254,7 @@ const steerLabel = "\x06_steer"
 func policyRecords(z *zone.Zone, rel []byte) []byte {
 	if target, _, ok := wire.NextRecord(set(z, rel, steerLabel, wire.TypeCNAME).Records); ok {
 		if target = wire.AppendLower(nil, target); z.Contains(target) {
-			return set(z, relative(z, target), "", wire.TypeTXT).Records
+			return set(z, z.Relative(target), "", wire.TypeTXT).Records
 		}
 	}
 	return set(z, rel, steerLabel, wire.TypeTXT).Records

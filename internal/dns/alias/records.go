@@ -31,8 +31,6 @@ const (
 // generatedTypes lists the types that Expand writes at an owner.
 var generatedTypes = [...]wire.Type{wire.TypeA, wire.TypeAAAA, TypePlaceholder}
 
-func relative(z *zone.Zone, name []byte) []byte { return name[:len(name)-len(z.Apex())] }
-
 // node returns the node of a relative name followed by labels. It is invalid if there is none.
 func node(z *zone.Zone, rel []byte, labels string) zone.Node {
 	var buf [2 * wire.MaxName]byte
@@ -45,12 +43,8 @@ func node(z *zone.Zone, rel []byte, labels string) zone.Node {
 
 // set returns an RRset of such a node, or the zero RRset.
 func set(z *zone.Zone, rel []byte, labels string, t wire.Type) zone.RRset {
-	if n := node(z, rel, labels); n.Valid() {
-		if s, ok := n.Set(t); ok {
-			return s
-		}
-	}
-	return zone.RRset{}
+	var buf [2 * wire.MaxName]byte
+	return z.Set(append(append(append(buf[:0], rel...), labels...), z.Apex()...), t)
 }
 
 // texts returns the RDATA of the TXT records of such a node that match.
@@ -86,15 +80,15 @@ func Declaration(z *zone.Zone, rr *wire.RR) (owner []byte, ok bool) {
 	if rr.Type != wire.TypeTXT || !steertxt.IsAlias(rr.Data) {
 		return nil, false
 	}
-	return OwnerOf(relative(z, rr.Owner), steertxt.AliasLabels)
+	return OwnerOf(z.Relative(rr.Owner), steertxt.AliasLabels)
 }
 
 // DeclaredAt returns the name of the TXT records that stand for a name's ALIAS records, or nil if it has none.
 func DeclaredAt(z *zone.Zone, name []byte) []byte {
-	if !z.Contains(name) || declarations(z, relative(z, name)) == nil {
+	if !z.Contains(name) || declarations(z, z.Relative(name)) == nil {
 		return nil
 	}
-	return slices.Concat(relative(z, name), []byte(steertxt.AliasLabels), z.Apex())
+	return slices.Concat(z.Relative(name), []byte(steertxt.AliasLabels), z.Apex())
 }
 
 // NameOf returns the name that a record was written with: its owner, or that of the ALIAS that it stands for.
@@ -110,7 +104,7 @@ func Clash(z *zone.Zone, name []byte) error {
 	if DeclaredAt(z, name) == nil {
 		return nil
 	}
-	rel := relative(z, name)
+	rel := z.Relative(name)
 	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeNS} {
 		if set(z, rel, "", t).Records != nil && (t != wire.TypeNS || len(rel) > 0) {
 			return fmt.Errorf("%s: the name has both an ALIAS and %s records", wire.NameString(name), wire.TypeString(t))
@@ -131,7 +125,7 @@ func Owners(z *zone.Zone) (owners []string) {
 	}
 	z.Each(func(name []byte, s *zone.RRset) bool {
 		for _, labels := range [...]string{steertxt.AliasLabels, steertxt.NoteLabels} {
-			if owner, ok := OwnerOf(relative(z, name), labels); ok && s.Type == wire.TypeTXT {
+			if owner, ok := OwnerOf(z.Relative(name), labels); ok && s.Type == wire.TypeTXT {
 				owners = append(owners, string(owner))
 			}
 		}
@@ -183,7 +177,7 @@ func addresses(z *zone.Zone, rel []byte) (list []netip.Addr) {
 
 // Generated reports whether an RRset outside _state holds what Expand wrote for an alias.
 func Generated(z *zone.Zone, name []byte, t wire.Type) bool {
-	return slices.Contains(generatedTypes[:], t) && notes(z, relative(z, name)) != nil
+	return slices.Contains(generatedTypes[:], t) && notes(z, z.Relative(name)) != nil
 }
 
 // written appends the records that Expand wrote for an owner.
@@ -252,7 +246,7 @@ func Release(z *zone.Zone, c *zone.Changeset) error {
 	}
 	ends := func(owner []byte) bool { return len(declarations(z, owner))+gained[string(owner)] == 0 }
 	for _, rr := range c.Add {
-		if Generated(z, rr.Owner, rr.Type) && !ends(relative(z, rr.Owner)) {
+		if Generated(z, rr.Owner, rr.Type) && !ends(z.Relative(rr.Owner)) {
 			return fmt.Errorf("%s: the name has an ALIAS, which provides its %s records; delete the ALIAS in the same change",
 				wire.NameString(rr.Owner), wire.TypeString(rr.Type))
 		}

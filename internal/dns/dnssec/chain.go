@@ -39,7 +39,7 @@ func (s *signing) successor(name []byte) []byte {
 	if s.whole {
 		return nil
 	}
-	n, _, ok := s.Zone.Denial(relative(s.Zone, name))
+	n, _, ok := s.Zone.Denial(s.Zone.Relative(name))
 	if !ok {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (s *signing) affected(changed map[string][]wire.Type) [][]byte {
 		})...)
 	}
 	for _, name := range names {
-		if n, ok := z.Before(relative(z, name)); ok {
+		if n, ok := z.Before(z.Relative(name)); ok {
 			names = append(names, slices.Concat(n.Rel(), z.Apex()))
 		}
 	}

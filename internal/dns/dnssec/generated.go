@@ -51,8 +51,6 @@ func hiddenRecords(z *zone.Zone, rel string) []byte {
 	return z.Set(append(append(buf[:0], rel...), z.Apex()...), TypeTable).Records
 }
 
-func relative(z *zone.Zone, name []byte) []byte { return name[:len(name)-len(z.Apex())] }
-
 // top returns the label of a relative name that is directly below the apex, with its length octet.
 func top(rel []byte) []byte {
 	for len(rel) > 0 && 1+int(rel[0]) < len(rel) {
@@ -90,7 +88,7 @@ func Public(rel []byte, s zone.RRset) zone.RRset {
 // Generated reports whether signing owns an RRset in z, so that no file, update or rollback may
 // change it. It is false unless z is Managed.
 func Generated(z *zone.Zone, owner []byte, t wire.Type) bool {
-	return generated(z, relative(z, owner), t) && Managed(z)
+	return generated(z, z.Relative(owner), t) && Managed(z)
 }
 
 // generated is like Generated for a relative name, in a zone that is or will be Managed.
@@ -139,7 +137,7 @@ func Diff(old, next *zone.Zone) *zone.Changeset {
 func Unsign(z *zone.Zone) *zone.Changeset {
 	c := &zone.Changeset{}
 	for owner, s := range z.Each {
-		if generated(z, relative(z, owner), s.Type) {
+		if generated(z, z.Relative(owner), s.Type) {
 			c.Del = s.AppendTo(c.Del, bytes.Clone(owner))
 		}
 	}

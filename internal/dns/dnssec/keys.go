@@ -277,7 +277,7 @@ func (k *Keys) changes(z *zone.Zone) *zone.Changeset {
 		if len(rr.Owner) == len(apex) || !z.Contains(rr.Owner) || z.Set(rr.Owner, wire.TypeNS).Records == nil {
 			continue
 		}
-		rel := relative(z, rr.Owner)
+		rel := z.Relative(rr.Owner)
 		if ds[string(rel)] == nil {
 			if room -= 2 + len(rel); room < 0 {
 				continue

@@ -289,7 +289,7 @@ func (s *signing) signTables() {
 		s.tables = append(s.tables, name, Twin(name))
 	}
 	for _, name := range s.tables {
-		if have := s.Zone.Set(name, TypeTable); !done[string(name)] && isTable(relative(s.Zone, name)) {
+		if have := s.Zone.Set(name, TypeTable); !done[string(name)] && isTable(s.Zone.Relative(name)) {
 			s.step.Del, done[string(name)] = have.AppendTo(s.step.Del, name), true
 		}
 	}

@@ -66,7 +66,7 @@ func eachSignature(z *zone.Zone, f func(name []byte, h Head, count int)) {
 					f(owner, data, 1)
 				}
 			case TypeTable:
-				if t, ok := ParseTable(data); ok && isTable(relative(z, owner)) {
+				if t, ok := ParseTable(data); ok && isTable(z.Relative(owner)) {
 					f(owner, t.Head, 1<<len(t.Hashes)-1)
 				}
 			default:

@@ -101,11 +101,7 @@ func IsOwner(apex, name []byte) bool {
 
 func records(z *zone.Zone) (list []wire.RR) {
 	var buf [2 * wire.MaxName]byte
-	n, ok := z.Find(append(append(buf[:0], Labels...), z.Apex()...))
-	if !ok {
-		return nil
-	}
-	set, _ := n.Set(Type)
+	set := z.Set(append(append(buf[:0], Labels...), z.Apex()...), Type)
 	for data := range wire.Records(set.Records) {
 		list = append(list, wire.RR{Owner: Owner(z.Apex()), Type: Type, TTL: set.TTL, Data: data})
 	}

@@ -14,7 +14,6 @@ type Encoder struct {
 
 	msg []byte // the message so far; its capacity is never exceeded
 	max int    // size limit in octets, minus the space reserved for OPT and TSIG
-	req []byte // the request, from which the question is copied
 	q   *Query
 	// seeded means that the query name is in the table.
 	seeded bool

@@ -82,7 +82,7 @@ func (e *Encoder) Append(out, req []byte, q *Query, r *Reply, x *Response) []byt
 // begin copies the header and the question. They always fit, because they take less than 512
 // octets.
 func (e *Encoder) begin(out, req []byte, q *Query, limit int) {
-	e.msg, e.req, e.q = out[:0], req, q
+	e.msg, e.q = out[:0], q
 	e.max = min(limit, cap(out))
 	e.forget()
 	e.msg = append(e.msg, req[:HeaderLen]...)

@@ -331,21 +331,18 @@ func checkKeys(b []byte) string {
 func gatewayLen(kind byte, b []byte) (n int, bad string) {
 	switch kind {
 	case 0:
+		return 0, ""
 	case 1:
-		n = 4
+		return FieldLen('i', b, 0)
 	case 2:
-		n = 16
+		return FieldLen('I', b, 0)
 	case 3:
 		if n = NameLen(b); n == 0 {
 			return 0, "has a malformed gateway name"
 		}
-	default:
-		return 0, "has an unknown gateway type"
+		return n, ""
 	}
-	if n > len(b) {
-		return 0, tooShort
-	}
-	return n, ""
+	return 0, "has an unknown gateway type"
 }
 
 // checkPrefixes validates the lengths of the items in an APL record.

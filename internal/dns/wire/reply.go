@@ -112,7 +112,6 @@ const (
 	EDERRSIGsMissing    uint16 = 10
 	EDENotReady         uint16 = 14
 	EDENotAuthoritative uint16 = 20
-	EDENotSupported     uint16 = 21
 	EDEInvalidData      uint16 = 24
 )
 

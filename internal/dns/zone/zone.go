@@ -22,6 +22,9 @@ type Zone struct {
 // Apex returns the zone's name in lower-case wire form.
 func (z *Zone) Apex() []byte { return z.apex }
 
+// Relative returns a name without the apex. The name must be at or below the apex.
+func (z *Zone) Relative(name []byte) []byte { return name[:len(name)-len(z.apex)] }
+
 // Serial returns the SOA serial (RFC 1982).
 func (z *Zone) Serial() uint32 { return z.serial }
 

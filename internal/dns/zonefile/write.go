@@ -2,6 +2,7 @@ package zonefile
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"strconv"
 
@@ -23,12 +24,10 @@ type Writer struct {
 func NewWriter(w io.Writer, origin []byte, ttl uint32, comment string) *Writer {
 	f := &Writer{out: bufio.NewWriterSize(w, 64<<10), origin: origin, ttl: ttl}
 	if comment != "" {
-		f.line = append(append(append(f.line, "; "...), comment...), '\n')
+		fmt.Fprintf(f.out, "; %s\n", comment)
 	}
-	f.line = append(wire.AppendNameText(append(f.line, "$ORIGIN "...), origin), "\n$TTL "...)
-	f.line = append(strconv.AppendUint(f.line, uint64(ttl), 10), '\n')
 	// bufio.Writer errors are sticky, so Close reports any failure.
-	_, _ = f.out.Write(f.line)
+	fmt.Fprintf(f.out, "$ORIGIN %s\n$TTL %d\n", wire.AppendNameText(nil, origin), ttl)
 	return f
 }
 

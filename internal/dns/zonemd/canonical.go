@@ -86,9 +86,7 @@ func (d *digester) rrset(owner []byte, sets []zone.RRset) {
 			d.records = append(d.records, record{sets[i].TTL, d.canonical(t, data)})
 		}
 	}
-	if len(d.records) > 1 {
-		slices.SortFunc(d.records, func(a, b record) int { return bytes.Compare(a.data, b.data) })
-	}
+	slices.SortFunc(d.records, func(a, b record) int { return bytes.Compare(a.data, b.data) })
 	for i, r := range d.records {
 		if i == 0 || !bytes.Equal(r.data, d.records[i-1].data) {
 			d.record(owner, t, r)
@@ -114,13 +112,9 @@ func (d *digester) flush() {
 	d.buf = d.buf[:0]
 }
 
-// canonical returns data, or a copy with lower-case names if the type's canonical form requires it.
+// canonical returns a copy of data, with lower-case names if the type's canonical form requires it.
 func (d *digester) canonical(t wire.Type, data []byte) []byte {
-	from, to := wire.FoldedNames(t, data)
-	if from == to {
-		return data
-	}
 	start := len(d.lowered)
-	d.lowered = append(wire.AppendLower(append(d.lowered, data[:from]...), data[from:to]), data[to:]...)
-	return d.lowered[start:len(d.lowered):len(d.lowered)]
+	d.lowered = wire.AppendDataKey(d.lowered, t, data)
+	return d.lowered[start:]
 }

@@ -81,12 +81,11 @@ func (ns *names) key(at uint64) []byte {
 // sortedNames returns the zone's owner names in canonical order.
 func sortedNames(z *zone.Zone) *names {
 	ns := &names{entries: make([]entry, 0, z.Names()), keys: make([]byte, 0, 16*z.Names())}
-	apex := len(z.Apex())
 	var last [wire.MaxName + 1]byte
 	lastLen := -1
 	z.Each(func(owner []byte, _ *zone.RRset) bool {
 		// A name's RRsets are consecutive.
-		if rel := owner[:len(owner)-apex]; lastLen != len(rel) || !bytes.Equal(last[:lastLen], rel) {
+		if rel := z.Relative(owner); lastLen != len(rel) || !bytes.Equal(last[:lastLen], rel) {
 			lastLen = copy(last[:], rel)
 			ns.add(rel)
 		}

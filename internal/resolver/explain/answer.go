@@ -16,12 +16,10 @@ func decode(msg []byte) (Answer, error) {
 		return Answer{}, fmt.Errorf("internal error: cannot parse the generated response: %w", err)
 	}
 	a := Answer{
-		AA: m.Authoritative, Truncated: m.Truncated, Octets: len(msg),
+		Rcode: dns.RcodeToString[m.Rcode], AA: m.Authoritative, Truncated: m.Truncated, Octets: len(msg),
 		Answer: records(m.Answer), Authority: records(m.Ns), Additional: records(m.Extra),
 	}
-	rcode := m.Rcode
 	if o := m.IsEdns0(); o != nil {
-		rcode = rcode&0xf | o.ExtendedRcode()
 		for _, x := range o.Option {
 			if e, ok := x.(*dns.EDNS0_EDE); ok {
 				a.Error = strings.TrimSuffix(fmt.Sprintf("%d (%s): %s", e.InfoCode,
@@ -29,7 +27,6 @@ func decode(msg []byte) (Answer, error) {
 			}
 		}
 	}
-	a.Rcode = dns.RcodeToString[rcode]
 	return a, nil
 }
 

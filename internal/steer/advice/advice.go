@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
@@ -84,11 +85,10 @@ func (a *adviser) firstTime(key string) bool {
 	return !seen
 }
 
-// node returns the steered name in the zone.
-func (b *policy) node() zone.Node {
+// set returns an RRset of the steered name, or the zero RRset.
+func (b *policy) set(t wire.Type) zone.RRset {
 	z := b.draft.Zone()
-	n, _ := z.Find(slices.Concat(b.Owner, z.Apex()))
-	return n
+	return z.Set(slices.Concat(b.Owner, z.Apex()), t)
 }
 
 func (b *policy) hasRecordsAt(s steer.SiteID) bool {

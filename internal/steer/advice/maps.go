@@ -81,7 +81,7 @@ func (b *policy) joinedWith(site steer.SiteID, records []int) (listed bool) {
 // adviseUnmapped warns about address records that no policy of the name steers by its map.
 func (b *policy) adviseUnmapped() {
 	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		if _, ok := b.node().Set(t); ok && !slices.ContainsFunc(b.Siblings(), func(spec *steertxt.Steer) bool {
+		if b.set(t).Records != nil && !slices.ContainsFunc(b.Siblings(), func(spec *steertxt.Steer) bool {
 			return spec.Steers(t) && spec.Map != ""
 		}) {
 			b.Warn(steer.RuleOnly, "type", "", "only=yes does not apply to the name's "+wire.TypeString(t)+

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -124,10 +125,8 @@ func LikelyMistake(z *zone.Zone, p *steer.Program) (text string) {
 		for data := range wire.Records(s.Records) {
 			if name, ok := Misplaced(wire.AppendLower(nil, owner), z.Apex(), data); ok {
 				// The order of names depends on the zone's history, so report the first in sorted order.
-				if one := wire.NameString(owner) + " is a misnamed steering record; rename it to " + name + " on the primary"; text == "" ||
-					one < text {
-					text = one
-				}
+				one := wire.NameString(owner) + " is a misnamed steering record; rename it to " + name + " on the primary"
+				text = min(cmp.Or(text, one), one)
 			}
 		}
 		return true

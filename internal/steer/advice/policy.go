@@ -20,12 +20,8 @@ func (b *policy) adviseTTL() {
 		}
 		return
 	}
-	node := b.node()
-	if !node.Valid() {
-		return
-	}
 	for _, t := range b.TypeList() {
-		if s, ok := node.Set(t); ok && s.TTL > steer.MaxTTL {
+		if s := b.set(t); s.TTL > steer.MaxTTL {
 			first, _, _ := wire.NextRecord(s.Records)
 			b.draft.Warn(steer.RuleTTL, slices.Concat(b.Owner, b.draft.Zone().Apex()), first, 0,
 				fmt.Sprintf("the steered records are cached for %d seconds: %s", s.TTL, effect),

@@ -5,7 +5,10 @@
 // never reads the clock.
 package decision
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Decision records which failover step is active. The zero value means that none has been chosen
 // yet.
@@ -119,12 +122,7 @@ func (o *Inputs) Leads() bool {
 
 // Gone reports whether all failover steps are known to be down or failing.
 func (o *Inputs) Gone() bool {
-	for i := range o.Steps {
-		if s := o.Steps[i].Health; s != Down && s != Failing {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(o.Steps, func(s Step) bool { return s.Health != Down && s.Health != Failing })
 }
 
 // Next re-evaluates d against the current inputs. It keeps the active step unless there is a
@@ -169,19 +167,18 @@ func (o *Inputs) health(step string) StepHealth {
 	return Down
 }
 
+// pending reports whether a probe result for the step must be awaited.
+func (o *Inputs) pending(s Step) bool { return s.Health == Stale || s.Health == Unprobed && !o.Waited }
+
 // first returns the first failover step that is up. It returns "" if there is none, or if the
 // health of a preferred step is still unknown.
 func (o *Inputs) first() string {
-	for i := range o.Steps {
-		switch o.Steps[i].Health {
-		case Up:
-			return o.Steps[i].Name
-		case Stale:
-			return ""
-		case Unprobed:
-			if !o.Waited {
-				return ""
-			}
+	for _, s := range o.Steps {
+		if s.Health == Up {
+			return s.Name
+		}
+		if o.pending(s) {
+			break
 		}
 	}
 	return ""
@@ -191,19 +188,12 @@ func (o *Inputs) first() string {
 // if probe results are pending.
 func (o *Inputs) writer() string {
 	one := ""
-	for i := range o.Steps {
-		switch o.Steps[i].Health {
-		case Up:
-			if one != "" {
-				return ""
-			}
-			one = o.Steps[i].Name
-		case Stale:
+	for _, s := range o.Steps {
+		if o.pending(s) || s.Health == Up && one != "" {
 			return ""
-		case Unprobed:
-			if !o.Waited {
-				return ""
-			}
+		}
+		if s.Health == Up {
+			one = s.Name
 		}
 	}
 	return one

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -18,10 +19,8 @@ func (m *Monitor) AnchorsLost() bool {
 // confirmLoss follows up an anchor's first failure, so that AnchorsLost need not wait for routine probes.
 func (m *Monitor) confirmLoss(now time.Time) {
 	m.ask(now)
-	for _, w := range m.anchors {
-		if w.last.OK {
-			return
-		}
+	if slices.ContainsFunc(m.anchors, func(w *watch) bool { return w.last.OK }) {
+		return
 	}
 	left := witnesses
 	for _, slot := range rand.Perm(len(m.targets)) {

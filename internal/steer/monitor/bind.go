@@ -158,7 +158,7 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 			m.prepare(t)
 			return m.attempt(ctx, t)
 		},
-		Report: func(r probe.Result, began time.Time) { m.report(slot, t, r, began) },
+		Report: func(r probe.Result, began time.Time) { m.report(t, r, began) },
 		Zone:   zone,
 	}
 	if host := key.host(); host != "" {
@@ -247,7 +247,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.noteUnsaved(t, health.Target{})
 		m.leave(t)
 		m.leaveTrial(t)
-		m.forget(s, t)
+		m.forget(t)
 		if t.task != nil && !t.met {
 			m.seen()
 		}

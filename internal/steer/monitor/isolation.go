@@ -266,9 +266,6 @@ func (m *Monitor) Isolation() (i Isolation) {
 	for _, w := range m.anchors {
 		i.Anchors = append(i.Anchors, AnchorState{w.name, w.last, w.at})
 	}
-	if len(m.anchors) == 0 {
-		return i
-	}
 	if i.Since, i.Until = m.isolation.Since(); !i.Since.IsZero() {
 		i.Held = len(m.waiting)
 	}
@@ -279,5 +276,5 @@ func (m *Monitor) Isolation() (i Isolation) {
 func (m *Monitor) SiteDeclared() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.vicinity.nets) > 0
+	return len(m.vicinity) > 0
 }

@@ -481,7 +481,7 @@ func TestVicinity(t *testing.T) {
 	check("one of the same", v.holds, both...)
 	m.Unbind(again)
 	check("two alone", v.holds, "192.0.2.7", "198.51.100.9", "172.16.0.1")
-	if m.Unbind(second); len(v.nets)+len(m.bindings) != 0 {
+	if m.Unbind(second); len(*v)+len(m.bindings) != 0 {
 		t.Errorf("after Unbind, bindings or networks remain: %+v", v)
 	}
 }

@@ -205,9 +205,9 @@ func (m *Monitor) name(p *steer.Program, slots []uint32) {
 	}
 }
 
-func (m *Monitor) forget(slot uint32, t *target) {
+func (m *Monitor) forget(t *target) {
 	for _, k := range t.names {
-		if m.named[k] == slot {
+		if m.named[k] == t.slot {
 			delete(m.named, k)
 		}
 	}

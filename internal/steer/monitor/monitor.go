@@ -176,11 +176,11 @@ type target struct {
 func New(o Options) *Monitor {
 	m := &Monitor{
 		o: o, schedule: probe.NewSchedule(o.MaxInFlight), dirty: due.NewSignal(),
-		registry: health.NewRegistry[Key](), first: make(chan struct{}), stats: newStats(), named: map[nameKey]uint32{},
+		registry: health.NewRegistry[Key](), first: make(chan struct{}), named: map[nameKey]uint32{},
 		kept: map[Key]health.Target{}, leaving: map[Key]time.Time{},
 		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes),
 		waiting: map[*target]bool{}, site: o.Site, trials: map[checkName]*trial{},
-		vicinity: vicinity{map[netip.Prefix]int{}}, bindings: map[*uint32]binding{},
+		vicinity: vicinity{}, stats: stats{types: map[steertxt.CheckType]*TypeStats{}}, bindings: map[*uint32]binding{},
 	}
 	m.schedule.Primary = func(zone string) netip.AddrPort { return m.o.Primary(zone) }
 	m.commands.Primary = m.schedule.Primary
@@ -198,10 +198,10 @@ func (m *Monitor) seen() {
 	}
 }
 
-func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time) {
+func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.targets[slot] != t {
+	if m.targets[t.slot] != t {
 		return
 	}
 	now := time.Now()

@@ -198,17 +198,12 @@ type stats struct {
 	publications atomic.Uint64
 	turns        [3]uint64 // by health.State
 	types        map[steertxt.CheckType]*TypeStats
-	bounds       []float64
-}
-
-func newStats() stats {
-	return stats{types: map[steertxt.CheckType]*TypeStats{}, bounds: DurationBounds()}
 }
 
 func (s *stats) probed(kind steertxt.CheckType, r *probe.Result, took time.Duration) {
-	t := s.types[kind]
+	t, bounds := s.types[kind], DurationBounds()
 	if t == nil {
-		t = &TypeStats{Type: string(kind), Durations: make([]uint64, len(s.bounds)+1)}
+		t = &TypeStats{Type: string(kind), Durations: make([]uint64, len(bounds)+1)}
 		s.types[kind] = t
 	}
 	switch {
@@ -219,7 +214,7 @@ func (s *stats) probed(kind steertxt.CheckType, r *probe.Result, took time.Durat
 	default:
 		t.Failed++
 	}
-	at, _ := slices.BinarySearch(s.bounds, took.Seconds())
+	at, _ := slices.BinarySearch(bounds, took.Seconds())
 	t.Durations[at]++
 	t.Sum += took.Seconds()
 }

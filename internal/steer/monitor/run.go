@@ -20,13 +20,12 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.mu.Lock()
 	m.swept = time.Now()
 	m.mu.Unlock()
-	tick := time.NewTicker(sweep)
-	defer tick.Stop()
+	tick := time.Tick(sweep)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 			m.sweep()
 		case <-m.dirty:
 			m.stats.publications.Add(1)

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -73,8 +74,5 @@ func tagsNotIn(other, tags []string) string {
 		}
 		list = append(list, tag)
 	}
-	if list == nil {
-		return "the default"
-	}
-	return plain.Text(strings.Join(list, " "))
+	return cmp.Or(plain.Text(strings.Join(list, " ")), "the default")
 }

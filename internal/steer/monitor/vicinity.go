@@ -44,9 +44,7 @@ func siteOf(p *steer.Program, a netip.Addr) string {
 // vicinity holds the reference-counted networks that bound programs assign to this server's site. A
 // reply from such a network doesn't prove connectivity, even if other zones assign the network to
 // another site.
-type vicinity struct {
-	nets map[netip.Prefix]int
-}
+type vicinity map[netip.Prefix]int
 
 // netsOf returns the networks that a program assigns to a site.
 func netsOf(p *steer.Program, site string) (nets []netip.Prefix) {
@@ -58,25 +56,25 @@ func netsOf(p *steer.Program, site string) (nets []netip.Prefix) {
 	return nets
 }
 
-func (v *vicinity) count(by int, nets ...netip.Prefix) {
+func (v vicinity) count(by int, nets ...netip.Prefix) {
 	for _, net := range nets {
 		net = net.Masked()
-		if v.nets[net] += by; v.nets[net] == 0 {
-			delete(v.nets, net)
+		if v[net] += by; v[net] == 0 {
+			delete(v, net)
 		}
 	}
 }
 
-func (v *vicinity) countTarget(k Key, by int) {
+func (v vicinity) countTarget(k Key, by int) {
 	if k.Near {
 		v.count(by, netip.PrefixFrom(k.Addr, k.Addr.BitLen()))
 	}
 }
 
 // holds reports whether any program places an address at this server's site.
-func (v *vicinity) holds(a netip.Addr) bool {
-	for bits := a.BitLen(); bits >= 0 && len(v.nets) > 0; bits-- {
-		if net, _ := a.Prefix(bits); v.nets[net] > 0 {
+func (v vicinity) holds(a netip.Addr) bool {
+	for bits := a.BitLen(); bits >= 0 && len(v) > 0; bits-- {
+		if net, _ := a.Prefix(bits); v[net] > 0 {
 			return true
 		}
 	}

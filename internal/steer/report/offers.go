@@ -79,11 +79,10 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 	// Clients of unknown location get the ordinary CNAME, unless something gives them a site.
 	unplaced := len(r.Spec.CNAMEs) > 0 && r.Ranks() && r.Default() == steer.NoSite && (r.Map() == nil || r.Map().Fallback == 0)
 	var fallback []byte
-	node, found := m.Zone().Find(slices.Concat(r.Owner, m.Zone().Apex()))
 	if res.Stage == steer.LastResort {
 		fallback, _, _ = wire.NextRecord(active)
-	} else if found && (res.Stage < steer.LastResort && active == nil || unplaced) {
-		set, _ := node.Set(wire.TypeCNAME)
+	} else if res.Stage < steer.LastResort && active == nil || unplaced {
+		set := m.Zone().Set(slices.Concat(r.Owner, m.Zone().Apex()), wire.TypeCNAME)
 		fallback, _, _ = wire.NextRecord(set.Records)
 	}
 	if fallback != nil {
