@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Problem is something that the operator should know or fix. Programs look at Code and Zone only,
+// Problem is something that the operator should know or fix. Programs look at Code, Zone and Peer only,
 // so Text and Remedy can be reworded freely.
 type Problem struct {
 	Code    string `json:"code"` // stable; the log's event name, where there is one
@@ -15,6 +15,7 @@ type Problem struct {
 	Text    string `json:"text"`
 	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
 	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning
+	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
 }
 
 // String returns the text and the remedy as one line.

@@ -79,6 +79,7 @@ func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, answering 
 		if len(clusters) > 1 {
 			list = append(list, plain.Problem{
 				Code:   control.CodeEtcdUnusable,
+				Peer:   server.Endpoints()[0],
 				Text:   fmt.Sprintf("etcd at %s is not in the same cluster as the servers listed before it", server.Endpoints()[0]),
 				Remedy: "list the members of one cluster in fleet.etcd.servers; see etcdctl member list",
 			})
@@ -130,5 +131,7 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 	case closed, has("tls:", "handshake failed"):
 		remedy = "fleet.etcd.cert-file must hold a valid client certificate from the CA in etcd's trusted-ca-file"
 	}
-	return plain.Problem{Code: control.CodeEtcdUnusable, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy}
+	return plain.Problem{
+		Code: control.CodeEtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy,
+	}
 }

@@ -48,7 +48,7 @@ func TestCauses(t *testing.T) {
 		return func(in *Input) {
 			etcd(true, member("ns3", "KkK", unusable))(in)
 			in.Status.Role.Servers[1].Address = "[2001:db8::2]:53"
-			in.Status.Problems[0].Text = "cannot use etcd at https://" + host + ":2379: connection refused"
+			in.Status.Problems[0].Peer = "https://" + host + ":2379"
 		}
 	}
 	// ns2 has drifted, and the server with the given index cannot pull.
@@ -78,7 +78,7 @@ func TestCauses(t *testing.T) {
 			member("ns1", "KkK", "fleet-wrong-key", control.CodePrimaryWaiting)(in)
 			f := in.Status.Fleet
 			f.Servers, f.Unreached = slices.Delete(f.Servers, 1, 2), []string{"10.0.2.53:7946"}
-			in.Status.Role.Servers[1].Fleet, in.Status.Problems[0].Text = f.Unreached[0], "cannot decrypt a fleet message ("+sender+":40000)"
+			in.Status.Role.Servers[1].Fleet, in.Status.Problems[0].Peer = f.Unreached[0], sender+":40000"
 		}
 	}
 	held := func(in *Input) {

@@ -3,7 +3,6 @@ package overview
 import (
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -41,12 +40,10 @@ func withoutCommits(s *survey) []string {
 	})
 }
 
-var etcdURL = regexp.MustCompile(`https?://\S*[^\s:]`)
-
 // etcdHosts returns, for each unusable etcd server, another server on its machine or in its lost site.
 func etcdHosts(s *survey) (names []string) {
 	for _, p := range s.problems(control.CodeEtcdUnusable) {
-		u, err := url.Parse(etcdURL.FindString(p.Text))
+		u, err := url.Parse(p.Peer)
 		beside := members(s, func(x control.RoleServer) bool {
 			return err == nil && x.Name != s.Status.Role.Self && failsWith(s, &x, u.Hostname())
 		})
@@ -85,6 +82,6 @@ func hasOtherKey(s *survey) bool {
 	}
 	problems := s.problems(codeWrongKey)
 	return problems != nil && slices.ContainsFunc(addresses, func(address string) bool {
-		return address != "" && strings.Contains(problems[0].Text, "("+strings.TrimRight(address, "0123456789"))
+		return address != "" && strings.HasPrefix(problems[0].Peer, strings.TrimRight(address, "0123456789"))
 	})
 }

@@ -260,6 +260,8 @@ func TestKeysRotateWithoutSilence(t *testing.T) {
 		for _, h := range []*host{ns[1], old} {
 			if p := h.Status().Problems; h.logged("fleet-wrong-key") != 1 || len(p) != 1 || !strings.Contains(p[0].Remedy, "fleet.key-file") {
 				t.Errorf("ns%d with the old key: %q\n%s", h.number, p, &h.log)
+			} else if _, err := netip.ParseAddrPort(p[0].Peer); err != nil {
+				t.Errorf("ns%d reports the wrong key from %q, want the sender's address and port", h.number, p[0].Peer)
 			}
 		}
 		ns[1].wantServers(1, 2, 0, "with a stranger")

@@ -119,7 +119,7 @@ func (p *problems) recent() (list []plain.Problem) {
 	for kind := range problemKinds {
 		if x := p.latest[kind]; time.Since(x.seen) < problemLasts && kind != junk && kind != tooManyConnections {
 			event, text, remedy := kind.describe()
-			list = append(list, plain.Problem{Code: event, Text: text + " (" + x.peer + ")", Remedy: remedy})
+			list = append(list, plain.Problem{Code: event, Peer: x.peer, Text: text + " (" + x.peer + ")", Remedy: remedy})
 		}
 	}
 	return list
