@@ -36,7 +36,6 @@ func TestSwitchOffAfterLoweredTTL(t *testing.T) {
 }
 
 func TestSwitchOffWithSecondary(t *testing.T) {
-	t.Parallel()
 	for strip, want := range map[bool]string{false: "Yes, since", true: "still points www.d.example there"} {
 		at := harness.FreePort(t)
 		transfer := fmt.Sprintf("transfer: {allow: [{peer: 127.0.0.1, strip: %t}], notify: [%q]}\n", strip, at)
@@ -70,7 +69,6 @@ func startPair(t *testing.T, zone, shared, own string, strip bool) (primary *sit
 
 // A secondary that does not steer keeps returning the CNAME in the zone, whatever is drained.
 func TestSwitchOffWithAlias(t *testing.T) {
-	t.Parallel()
 	zone := strings.ReplaceAll(twoSites(0), "www", ";") + "cdn CNAME Dub.test.\n" +
 		"cdn._steer TXT \"v=steer1; policy=failover; order=dub,nyc; cname=dub:dub.test.; cname=nyc:nyc.test.\"\n"
 	for strip, want := range map[bool]string{false: "Yes, since", true: "still points cdn.d.example there"} {

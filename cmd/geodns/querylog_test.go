@@ -19,7 +19,6 @@ import (
 
 // A customer complains: which site did we give them, and why?
 func TestLogAnswersAComplaint(t *testing.T) {
-	t.Parallel()
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: log/dnstap, mask-ipv4: 24}\ngeo: {networks: networks.csv}\n"+unwatched,
 		[2]string{"networks.csv", "203.0.113.0/24,DE\n"},
 		[2]string{"zones/b.example.zone", harness.ZoneText(1, 0) + `www A 192.0.2.1
@@ -91,7 +90,6 @@ func followsAPipe(t *testing.T, path string) {
 
 // Regression: a masked client got the country of its network's first address.
 func TestLogOmitsTheCountryOfAMixedNetwork(t *testing.T) {
-	t.Parallel()
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: dnstap, mask-ipv4: 8}\ngeo: {networks: networks.csv}\n"+unwatched,
 		[2]string{"networks.csv", "10.0.0.0/9,DE\n10.128.0.0/9,JP\n11.0.0.0/8,FR\n"}, [2]string{"zones/b.example.zone", harness.ZoneText(1, 0)})
 	for _, first := range []byte{10, 11} {

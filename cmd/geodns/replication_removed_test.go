@@ -279,7 +279,6 @@ func TestCopyOfWithComes(t *testing.T) {
 // Regression: a zone kept returning SERVFAIL if its with= zone was transferred while startup was
 // waiting for the first probe results.
 func TestCopyOfWithComesEarly(t *testing.T) {
-	t.Parallel()
 	primary := startSiteWith(t, withStore, [2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"})
 	// A name server accepts connections but never answers HTTP.
 	slow := fmt.Sprintf("a 60 A 127.0.0.1\na._steer 60 TXT \"v=steer1; check=web\"\nweb._check 60 TXT \"v=check1; type=http; port=%s; every=2s; timeout=2s\"\n", primary.addr()[strings.LastIndexByte(primary.addr(), ':')+1:])

@@ -30,7 +30,6 @@ func (s *site) says(want string, args ...string) {
 // Regression: updates and rollbacks reused a serial that a secondary held with different content.
 // There was no warning about overwriting another primary's changes.
 func TestChangesOvertakeSecondary(t *testing.T) {
-	t.Parallel()
 	for name, change := range map[string]func(*site){
 		"file": func(s *site) {
 			s.write("zones/a.example.zone", pairText(11, "new A 192.0.2.9\n"))

@@ -119,7 +119,6 @@ func movedShare(from, to []string) (sum float64) {
 // For random changes, diff and test agree with what a server answers: with everything up, with a
 // site that really fails its checks, and with a drained one.
 func TestReviewAgreesWithServer(t *testing.T) {
-	t.Parallel()
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), "3"), 10, 64)
 	changes, _ := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_CHANGES"), "12"))
 	t.Logf("GEODNS_TEST_SEED=%d", seed)

@@ -16,7 +16,6 @@ func shortLived(serial int) string {
 // An expired copy is discarded (RFC 1034 4.3.5). Regression: a rebuilt primary with lower serials
 // was ignored forever, and the zone returned SERVFAIL even after being removed and added again.
 func TestExpired(t *testing.T) {
-	t.Parallel()
 	at := harness.FreePort(t)
 	primary := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1], notify: [%q]}\n%s", at, unwatched),
 		[2]string{"zones/rebuilt.example.zone", shortLived(400)}, [2]string{"zones/again.example.zone", shortLived(10)})

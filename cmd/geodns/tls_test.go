@@ -116,7 +116,6 @@ func TestTLS(t *testing.T) {
 // A reload activates a new certificate. An unusable one is reported, leaves the old one in place
 // and does not block the rest of the reload.
 func TestTLSRenewal(t *testing.T) {
-	t.Parallel()
 	s, at := startTLSSite(t, unwatched)
 	oldCert, oldKey := certificateText(t, 2, 3*24*time.Hour)
 	_, otherKey := certificateText(t, 3, year)

@@ -372,7 +372,6 @@ func TestWriteBackTakesEdits(t *testing.T) {
 
 // Updates that arrive while the zone is being written back are not lost.
 func TestWriteBackBesideUpdates(t *testing.T) {
-	t.Parallel()
 	s := startSiteWith(t, takesUpdates, [2]string{"zones/a.example.zone", steeredText(10, "")})
 	done := make(chan struct{})
 	go func() {
