@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"time"
 
 	"geodns/internal/server/control"
@@ -16,9 +17,7 @@ var (
 )
 
 func aliasMetrics(s sink, a *control.Aliases) {
-	if a == nil {
-		a = &control.Aliases{}
-	}
+	a = cmp.Or(a, &control.Aliases{})
 	states := counts{}
 	for _, state := range control.AliasStates() {
 		states[state] = 0

@@ -106,13 +106,12 @@ func unchecked(all []*name) []control.Incident {
 	if len(names) == 0 {
 		return nil
 	}
-	nodes := distinct(names[0].unchecked)
 	return []control.Incident{{
 		Kind: kindUnchecked, Headline: "This server cannot check all nodes of " + join(names) + ".",
 		Advice: []control.Advice{
 			users("Unknown.", "This server would notice neither a failure nor a recovery."),
 			done("It treats those nodes as up.", "Those that were down stay down."),
-			todo("Fix the cause on this server.", "For "+join(nodes)+": "+names[0].uncheckedWhy+"."),
+			todo("Fix the cause on this server.", "For "+join(names[0].unchecked)+": "+names[0].uncheckedWhy+"."),
 		},
 	}}
 }

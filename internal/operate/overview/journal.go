@@ -35,56 +35,32 @@ type entry struct {
 	fields map[string]string
 }
 
-// wording returns the subject, text and author for a log event, in which $key stands for a field.
-// The text is empty for events that are not listed as changes.
-func wording(event string) (subject, text, by string) {
-	switch event {
-	case "node-health-changed":
-		return "$address", "$to", "probes"
-	case "vote-overruled":
-		return "$address", "$voted by vote, though $here from here", "fleet"
-	case "vote-agreed":
-		return "$address", "$voted, no longer overruled", "fleet"
-	case "fleet-peer-silent":
-		return "$peer", "went silent", "fleet"
-	case "fleet-peer-heard":
-		return "$peer", "connected", "fleet"
-	case "failover-moved":
-		return "$name", "switched from $from to $to", "$by"
-	case "drain-set":
-		return "$name", "drain set", "command"
-	case "drain-started":
-		return "$name", "drain started", "schedule"
-	case "drain-cancelled":
-		return "$name", "drain cancelled", "command"
-	case "drain-ended":
-		return "$name", "drain ended", "schedule"
-	case "transferred-drains-changed":
-		return "$zone", "drains changed", "primary"
-	case "spill-started":
-		return "$site$node", "reached capacity", "load"
-	case "spill-ended":
-		return "$site$node", "back within capacity", "load"
-	case "drill-started":
-		return "$site", "drill started", "command"
-	case "drill-ended":
-		return "$site", "drill ended", "command"
-	case "isolation-started":
-		return "This server", "lost its network", "probes"
-	case "isolation-ended":
-		return "This server", "regained its network", "probes"
-	case "zone-file-broken", "zone-file-refused", "zone-load-failed":
-		return "$zone", "file rejected", "zone file"
-	case "zone-expired":
-		return "$zone", "expired", "geodns"
-	case "zone-removed":
-		return "$zone", "removed", "geodns"
-	case "config-changed":
-		return "Configuration", "changed: $keys", "reload"
-	case "server-started":
-		return "This server", "started", "geodns"
-	}
-	return "", "", ""
+// wordings describes the log events that are listed as changes. $key stands for a field of the event.
+var wordings = map[string]struct{ subject, text, by string }{
+	"node-health-changed":        {"$address", "$to", "probes"},
+	"vote-overruled":             {"$address", "$voted by vote, though $here from here", "fleet"},
+	"vote-agreed":                {"$address", "$voted, no longer overruled", "fleet"},
+	"fleet-peer-silent":          {"$peer", "went silent", "fleet"},
+	"fleet-peer-heard":           {"$peer", "connected", "fleet"},
+	"failover-moved":             {"$name", "switched from $from to $to", "$by"},
+	"drain-set":                  {"$name", "drain set", "command"},
+	"drain-started":              {"$name", "drain started", "schedule"},
+	"drain-cancelled":            {"$name", "drain cancelled", "command"},
+	"drain-ended":                {"$name", "drain ended", "schedule"},
+	"transferred-drains-changed": {"$zone", "drains changed", "primary"},
+	"spill-started":              {"$site$node", "reached capacity", "load"},
+	"spill-ended":                {"$site$node", "back within capacity", "load"},
+	"drill-started":              {"$site", "drill started", "command"},
+	"drill-ended":                {"$site", "drill ended", "command"},
+	"isolation-started":          {"This server", "lost its network", "probes"},
+	"isolation-ended":            {"This server", "regained its network", "probes"},
+	"zone-file-broken":           {"$zone", "file rejected", "zone file"},
+	"zone-file-refused":          {"$zone", "file rejected", "zone file"},
+	"zone-load-failed":           {"$zone", "file rejected", "zone file"},
+	"zone-expired":               {"$zone", "expired", "geodns"},
+	"zone-removed":               {"$zone", "removed", "geodns"},
+	"config-changed":             {"Configuration", "changed: $keys", "reload"},
+	"server-started":             {"This server", "started", "geodns"},
 }
 
 // commandEvent identifies the user behind the changes that follow it.
@@ -119,7 +95,7 @@ func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (j *Journal) add(event string, at time.Time, attrs []slog.Attr) {
-	if _, text, _ := wording(event); text == "" && event != commandEvent {
+	if _, listed := wordings[event]; !listed && event != commandEvent {
 		return
 	}
 	e := entry{at, map[string]string{}}
@@ -155,13 +131,10 @@ func (j *Journal) ZoneChanged(apex []byte) {
 	j.zones = last(append(others, string(apex)), maxRecentZones)
 }
 
-func (j *Journal) recentZones() (names []string) {
+func (j *Journal) recentZones() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, apex := range j.zones {
-		names = append(names, wire.NameString([]byte(apex)))
-	}
-	return names
+	return collect(j.zones, func(apex string) string { return wire.NameString([]byte(apex)) })
 }
 
 // newest returns the changes, newest first.
@@ -208,8 +181,8 @@ func changes(s *survey) (list []control.Event) {
 
 func describe(s *survey, e entry) control.Event {
 	fill := func(text string) string { return os.Expand(text, func(key string) string { return e.fields[key] }) }
-	subject, text, by := wording(e.fields["event"])
-	out := control.Event{At: e.at, Subject: short(fill(subject)), Text: fill(text), By: fill(by)}
+	w := wordings[e.fields["event"]]
+	out := control.Event{At: e.at, Subject: short(fill(w.subject)), Text: fill(w.text), By: fill(w.by)}
 	if strings.HasPrefix(e.fields["event"], "drain-") {
 		out.Text += (&control.Drain{Owner: e.fields["owner"]}).For()
 	}

@@ -34,10 +34,8 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 
 // waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
 func waitingKeys(s *survey) []control.Incident {
-	var silent []string
-	for _, p := range where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() }) {
-		silent = append(silent, p.Name)
-	}
+	peers := where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() })
+	silent := collect(peers, func(p control.Peer) string { return p.Name })
 	if silent == nil || s.Status.DNSSEC == nil {
 		return nil
 	}

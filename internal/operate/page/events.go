@@ -3,7 +3,6 @@ package page
 import (
 	"fmt"
 	"html/template"
-	"io"
 	"net/http"
 	"time"
 
@@ -43,7 +42,11 @@ func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 		}
 		sections := layout.sections()
 		_ = stream.SetWriteDeadline(time.Now().Add(sendTimeout))
-		sendChanged(w, sent, sections)
+		for name, html := range sections {
+			if html != sent[name] {
+				_, _ = fmt.Fprintf(w, "data: %s\n\n", html)
+			}
+		}
 		sent = sections
 		_, _ = fmt.Fprintf(w, "event: tick\ndata: %d %s\n\n", time.Since(at).Milliseconds(), h.renderer().revision)
 		if stream.Flush() != nil { // also reports earlier write errors
@@ -53,14 +56,6 @@ func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 		case <-time.After(min(heartbeat, max(refresh-time.Since(at), h.snapshots.budget.wait()))):
 		case <-r.Context().Done():
 			return
-		}
-	}
-}
-
-func sendChanged(w io.Writer, sent, sections map[string]template.HTML) {
-	for name, html := range sections {
-		if html != sent[name] {
-			_, _ = fmt.Fprintf(w, "data: %s\n\n", html)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 const (
 	maxLanes = 12
-	// Values of lane.End, in addition to the states that iconOf accepts.
+	// Values of lane.End, in addition to the keys of icons.
 	chosen, skipped = "chosen", "skipped"
 )
 

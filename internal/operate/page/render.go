@@ -110,23 +110,17 @@ func (h *Handler) layout(v *view, name string, sectionNames ...string) layout {
 
 // mark returns the icon for a control.Level or control.Health, if it has one.
 func mark(state any) template.HTML {
-	icon := iconOf(fmt.Sprint(state))
+	icon := icons[fmt.Sprint(state)]
 	if icon == "" {
 		return ""
 	}
 	return template.HTML(`<svg class="mark" aria-hidden="true"><use href="#i-` + icon + `"/></svg>`)
 }
 
-func iconOf(state string) string {
-	switch state {
-	case "critical", "down":
-		return "down"
-	case "warning", "notice":
-		return "warning"
-	case "planned", "drained":
-		return "drained"
-	case "ok", "unknown":
-		return state
-	}
-	return ""
+// icons names the icon of each control.Level and control.Health that has one.
+var icons = map[string]string{
+	"critical": "down", "down": "down",
+	"warning": "warning", "notice": "warning",
+	"planned": "drained", "drained": "drained",
+	"ok": "ok", "unknown": "unknown",
 }

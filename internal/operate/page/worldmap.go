@@ -44,7 +44,7 @@ type pin struct {
 	Plate             image.Rectangle // the label's bounding box; empty if the label does not fit
 }
 
-func (p pin) Icon() string      { return iconOf(p.Class) }
+func (p pin) Icon() string      { return icons[p.Class] }
 func (p pin) Text() image.Point { return p.Plate.Min.Add(p.Plate.Max).Div(2) }
 
 func newArc(from, to image.Point, class string, width int) arc {

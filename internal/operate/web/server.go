@@ -41,7 +41,7 @@ const (
 // Sources supplies the data that the HTTP server exposes.
 type Sources struct {
 	Metrics prometheus.Gatherer
-	// World optionally has the zones for /metrics/zones.
+	// World has the zones for /metrics/zones.
 	World *world.Current
 	// Health returns an error if the process should be restarted.
 	Health func() error
@@ -145,9 +145,7 @@ func (src *Sources) handler(open *connections) http.Handler {
 		EnableOpenMetrics:   true,
 		OfferedCompressions: []promhttp.Compression{promhttp.Identity, promhttp.Gzip},
 	})))
-	if src.World != nil {
-		mux.HandleFunc("GET /metrics/zones", src.allZones)
-	}
+	mux.HandleFunc("GET /metrics/zones", src.allZones)
 	mux.HandleFunc("GET /healthz", src.healthz)
 	mux.HandleFunc("GET /readyz", src.readyz)
 	mux.HandleFunc("GET /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, src.Route(), nil) })
@@ -280,14 +278,11 @@ func writeHealth(w http.ResponseWriter, r *http.Request, reasons, notes []string
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
-		if reasons == nil {
-			reasons = []string{}
-		}
 		_ = json.NewEncoder(w).Encode(struct {
 			OK      bool     `json:"ok"`
 			Reasons []string `json:"reasons"`
 			Notes   []string `json:"notes,omitempty"`
-		}{status == http.StatusOK, reasons, notes})
+		}{status == http.StatusOK, append([]string{}, reasons...), notes})
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -306,7 +301,6 @@ func writeHealth(w http.ResponseWriter, r *http.Request, reasons, notes []string
 // scrapeErrors logs errors from promhttp.
 type scrapeErrors struct{ log *slog.Logger }
 
-// Println implements promhttp.Logger.
 func (s scrapeErrors) Println(v ...any) {
 	s.log.Warn("metrics scrape incomplete", "event", "scrape-incomplete", "error", strings.ReplaceAll(fmt.Sprint(v...), "\n", " "))
 }
@@ -383,15 +377,14 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.page, c)
-	if state == http.StateNew {
-		o.fresh[c] = true
-	} else if state != http.StateActive {
-		delete(o.fresh, c)
-	}
+	o.since[c] = time.Now()
 	switch state {
-	case http.StateNew, http.StateIdle, http.StateActive:
-		o.since[c] = time.Now()
-	default:
+	case http.StateNew:
+		o.fresh[c] = true
+	case http.StateIdle:
+		delete(o.fresh, c)
+	case http.StateClosed, http.StateHijacked:
+		delete(o.fresh, c)
 		delete(o.since, c)
 	}
 	if len(o.since) <= maxConnections {

@@ -217,16 +217,15 @@ func (h *Handlers) change(r *http.Request) (any, error) {
 func (h *Handlers) export(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	o := ExportRequest{Stripped: q.Get("stripped") == "true", All: q.Get("all") == "true"}
-	var err error
 	if text := q.Get("serial"); text != "" {
-		var serial uint32
-		serial, err = readSerial(text)
+		serial, err := readSerial(text)
+		if err != nil {
+			respond(w, nil, err)
+			return
+		}
 		o.Serial = &serial
 	}
-	var write func(io.Writer) error
-	if err == nil {
-		write, err = h.Export(r.PathValue("name"), o)
-	}
+	write, err := h.Export(r.PathValue("name"), o)
 	if err != nil {
 		respond(w, nil, err)
 		return
