@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/change/publish"
@@ -134,22 +135,28 @@ func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, 
 // reloadHeadroom is the minimum extra memory that a reload may use before garbage collection starts.
 const reloadHeadroom = 256 << 20
 
+// tuning is held while the collector's settings, which all servers in a process share, are changed.
+var tuning sync.Mutex
+
 // TuneGC tunes the garbage collector for loading zones, and returns a function that restores the
-// previous settings.
+// previous settings. It does nothing while another call is in force.
 //
 // At startup, GC runs often to keep peak memory low. While serving, a stop-the-world pause would
 // have to wait for the low-priority loader threads and delay queries, so GC is deferred until
 // loading finishes or memory use doubles.
 func (ld *Loader) TuneGC() (end func()) {
-	if !ld.Serving.Load() {
-		before := debug.SetGCPercent(25)
-		return func() { debug.SetGCPercent(before) }
+	if !tuning.TryLock() {
+		return func() {}
 	}
-	used := memoryInUse()
-	limit := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
-	collect := debug.SetGCPercent(-1)
+	percent, limit := 25, debug.SetMemoryLimit(-1)
+	if ld.Serving.Load() {
+		used := memoryInUse()
+		debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
+		percent = -1
+	}
+	collect := debug.SetGCPercent(percent)
 	return func() {
+		defer tuning.Unlock()
 		debug.SetGCPercent(collect)
 		debug.SetMemoryLimit(limit)
 	}
