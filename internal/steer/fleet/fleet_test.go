@@ -64,6 +64,17 @@ func TestVerdictsAreCountedBySite(t *testing.T) {
 	})
 }
 
+func TestNewSiteArrivesWithoutGossip(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("ab")
+		ns[1].locked(func() { ns[1].o.Site = "b" })
+		time.Sleep(2 * reportEvery)
+		if site, here := ns[2].server("ns1").Site, ns[2].voter.tally(7).Here; site != "b" || here != (health.Count{Up: 1}) {
+			t.Errorf("after ns1 moved to its site, ns2 lists it at %q and counts %+v there, want b and one vote for up", site, here)
+		}
+	})
+}
+
 func TestPartitionHeals(t *testing.T) {
 	for _, length := range []time.Duration{time.Minute, 2 * time.Hour} {
 		simulate(t, func(t *testing.T, n *network) {

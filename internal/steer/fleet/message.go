@@ -31,7 +31,7 @@ type message struct {
 	boot, sequence uint64
 	relayed        bool // a third server has passed it on
 
-	// The engine's metadata.
+	// The engine's metadata. Reports repeat the site, except those of older releases.
 	site, release string
 	formats       uint64 // the newest format understood
 

@@ -80,7 +80,7 @@ func (f *Fleet) summarize() {
 func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
 	f.mu.Lock()
 	f.sequence++
-	m := message{name: f.o.Name, boot: f.boot, sequence: f.sequence, summary: f.summary, lasts: uint64(lasts.Seconds())}
+	m := message{name: f.o.Name, site: f.o.Site, boot: f.boot, sequence: f.sequence, summary: f.summary, lasts: uint64(lasts.Seconds())}
 	to := map[bool][]*memberlist.Node{} // by whether they are heard directly
 	for _, p := range f.peers {
 		to[p.direct()] = append(to[p.direct()], nodeAt(p.Name, p.Address))
@@ -128,6 +128,11 @@ func (f *Fleet) receiveReport(p *peer, m *message) {
 		}
 		p.sequence, p.Heard, p.LastHeard, p.retired = m.sequence, true, now, false
 		p.heardUntil = p.LastHeard.Add(m.countsFor())
+		if m.site != "" && m.site != p.Site { // the engine's gossip about a move can miss a server
+			p.Site = m.site
+			f.touch(p.roster)
+			f.sortPeers()
+		}
 	}
 	if m.first == 0 && m.roster != 0 {
 		p.Summary = m.summary
