@@ -35,13 +35,24 @@ func (w *Watcher) logDifference(p *pair) []func() {
 	}}
 }
 
-// Agrees records that a peer has just reported the same digest of all zones as this server.
+// Agrees records that a peer has just reported the same digest of all zones as this server. If that is new,
+// its pending polls are due at once, because those for many missing zones are far apart.
 func (w *Watcher) Agrees(peer netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p := w.peers[peer]; p != nil {
-		p.agreed = time.Now()
+	state, now := w.peers[peer], time.Now()
+	if state == nil {
+		return
 	}
+	if state.needsPoll > 0 && now.Sub(state.agreed) >= agreesFor {
+		for _, p := range w.ring {
+			if p.peer == state && p.Scheduled() {
+				w.agenda.Set(&p.Item, now)
+			}
+		}
+		w.loop.Wake()
+	}
+	state.agreed = now
 }
 
 // vouched reports whether the peer's digest makes a routine poll unnecessary.

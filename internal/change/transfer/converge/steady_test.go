@@ -102,3 +102,20 @@ func TestAgreeingPeerIsOnlySpotChecked(t *testing.T) {
 		}
 	})
 }
+
+func TestAgreementEndsTheWaitForMissingZones(t *testing.T) {
+	const zones = 100
+	run(t, 1, Options{SweepRate: 1}, func(h *house, s []*server) {
+		h.change(func() { s[0].lost = true })
+		for i := range zones {
+			h.Published(apexOf(fmt.Sprint("z", i)), 0)
+		}
+		h.sleep(5 * time.Second)
+		h.change(func() { s[0].lost = false })
+		h.Agrees(s[0].addr)
+		h.sleep(time.Second)
+		if got := h.status(s[0]).InSync; got != zones {
+			h.t.Errorf("a second after the peer's digest showed that all zones have arrived, %d are in sync, want %d", got, zones)
+		}
+	})
+}
