@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/daemon/process"
 	"geodns/internal/server"
@@ -268,10 +269,7 @@ func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report
 		d.upgrade.stuck.Store(true)
 		report(fmt.Errorf("%s: %w", text, err))
 		report = func(error) {}
-		select {
-		case <-ctx.Done():
-		case <-time.After(resumeRetry):
-		}
+		due.Sleep(ctx, resumeRetry)
 	}
 	report(nil)
 	sockets.Close()

@@ -129,7 +129,7 @@ func TestWatch(t *testing.T) {
 			case <-a.stop:
 				return
 			case b := <-w.Batches():
-				follow(b.ScanOptions)
+				follow(b)
 			}
 		}
 	})

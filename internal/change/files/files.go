@@ -142,7 +142,7 @@ func (ld *Loader) Run(ctx context.Context) {
 		case <-ld.secondary.Listed:
 			ld.reviewAbsent()
 		case b := <-ld.watcher.Batches():
-			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(b.ScanOptions) })
+			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(b) })
 			if r.Error != "" {
 				ld.Log.Error("cannot read zone files: still serving the previous versions",
 					"event", "zone-files-read-failed", "error", r.Error)

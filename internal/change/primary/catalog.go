@@ -1,7 +1,6 @@
 package primary
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -31,7 +30,7 @@ type Catalog struct {
 	*change.Parts
 	store    *persist.Store
 	outdated due.Signal
-	held     atomic.Pointer[[]plain.Problem] // why the newest version was refused
+	held     atomic.Pointer[plain.Problem] // why the newest version was refused
 
 	mu       sync.Mutex      // held while building the catalog
 	name     string          // of the last produced catalog
@@ -42,11 +41,6 @@ type Catalog struct {
 
 // Refresh schedules a call of Produce.
 func (ct *Catalog) Refresh() { ct.outdated.Wake() }
-
-// problems explains why the catalog is out of date, if it is.
-func (ct *Catalog) problems() []plain.Problem {
-	return *cmp.Or(ct.held.Load(), new([]plain.Problem))
-}
 
 // Produce updates the catalog of local zones. If force is set, it ignores shrink-limit.
 func (ct *Catalog) Produce(force bool) {
@@ -94,7 +88,7 @@ func (ct *Catalog) Produce(force bool) {
 	}
 	if err != nil {
 		text := "catalog " + name + " was not updated: " + err.Error()
-		ct.held.Store(&[]plain.Problem{{Code: "catalog-update-failed", Zone: name, Text: text, Unready: true}})
+		ct.held.Store(&plain.Problem{Code: "catalog-update-failed", Zone: name, Text: text, Unready: true})
 		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
 	} else {

@@ -10,7 +10,10 @@ import (
 // Problems lists diverged zones and an outdated catalog. Its warnings are about changes that do not reach the
 // secondaries or come back from them.
 func (pr *Primary) Problems(scope plain.Scope) []plain.Problem {
-	list := append(pr.divergedProblems(), pr.Catalog.problems()...)
+	list := pr.divergedProblems()
+	if p := pr.Catalog.held.Load(); p != nil {
+		list = append(list, *p)
+	}
 	if scope == plain.OnlyUnready {
 		return list
 	}

@@ -119,7 +119,7 @@ func TestShortCheckoutScansOnlyItsFiles(t *testing.T) {
 		for w.touch(); !w.due(); w.checkGit() {
 			<-w.settled.C
 		}
-		f.expect(w.batch().ScanOptions, "b.test.zone b.test. 2")
+		f.expect(w.batch(), "b.test.zone b.test. 2")
 	})
 }
 

@@ -44,7 +44,7 @@ type WatchOptions struct {
 	// Interval is the polling interval when file events are unavailable. Large directories are
 	// polled less often, to use at most 5% of one CPU.
 	Interval time.Duration
-	// Settle is the quiet period required before a Batch is sent. Most is the maximum delay if
+	// Settle is the quiet period required before a batch is sent. Most is the maximum delay if
 	// changes keep arriving.
 	Settle, Most time.Duration
 	// Sweep is the polling interval when file events are available. Polling catches changes that
@@ -59,17 +59,11 @@ type WatchOptions struct {
 	open func() (notifier, error)
 }
 
-// Batch is a set of files to scan with d.Scan(batch.ScanOptions).
-type Batch struct {
-	// ScanOptions names the zone files that may have changed.
-	ScanOptions
-}
-
 // Watcher signals when a Dir needs scanning.
 type Watcher struct {
 	dir     *Dir
 	o       WatchOptions
-	batches chan Batch
+	batches chan ScanOptions
 	close   chan struct{}
 	closed  sync.WaitGroup
 	once    sync.Once
@@ -87,13 +81,13 @@ type Watcher struct {
 	pollTimer *time.Timer
 }
 
-// Watch starts watching the directory until the Watcher is closed. Changes produce a Batch, for
+// Watch starts watching the directory until the Watcher is closed. Changes produce a batch, for
 // which the receiver should call Scan. Call Watch before the first Scan, so that no change is
 // missed. If file events are unavailable, the Watcher logs a warning and polls instead. A Dir has at most
 // one Watcher at a time.
 func (d *Dir) Watch(o WatchOptions) *Watcher {
 	w := &Watcher{
-		dir: d, o: o.withDefaults(), batches: make(chan Batch),
+		dir: d, o: o.withDefaults(), batches: make(chan ScanOptions),
 		close: make(chan struct{}), pending: map[string]bool{},
 	}
 	w.setHow("off")
@@ -118,15 +112,15 @@ func (o WatchOptions) withDefaults() WatchOptions {
 	return o
 }
 
-// Batches returns the channel on which batches are sent.
-func (w *Watcher) Batches() <-chan Batch { return w.batches }
+// Batches returns the channel on which batches are sent. Each names the zone files that may have changed.
+func (w *Watcher) Batches() <-chan ScanOptions { return w.batches }
 
 // How describes how the directory is watched, for status output.
 func (w *Watcher) How() string { return *w.how.Load() }
 
 func (w *Watcher) setHow(how string) { w.how.Store(&how) }
 
-// Close stops watching. No Batch is sent after it returns.
+// Close stops watching. No batch is sent after it returns.
 func (w *Watcher) Close() {
 	w.once.Do(func() { close(w.close) })
 	w.closed.Wait()
@@ -157,7 +151,7 @@ func (w *Watcher) run() {
 		if w.set != nil {
 			events, errs = w.set.Events(), w.set.Errors()
 		}
-		var out chan Batch
+		var out chan ScanOptions
 		if w.due() {
 			out = w.batches
 		}
@@ -265,11 +259,11 @@ func (w *Watcher) due() bool {
 }
 
 // batch returns the pending batch. It runs on every event, so it must be cheap.
-func (w *Watcher) batch() Batch {
+func (w *Watcher) batch() ScanOptions {
 	if w.all {
-		return Batch{}
+		return ScanOptions{}
 	}
-	b := Batch{ScanOptions{Names: w.names}}
+	b := ScanOptions{Names: w.names}
 	if !w.quiet.IsZero() && !time.Now().Before(w.quiet) {
 		b.index = w.index
 	}

@@ -28,7 +28,7 @@ type watched struct {
 	*folder
 	w *Watcher
 	// batches holds the batches received so far.
-	batches []Batch
+	batches []ScanOptions
 }
 
 // quick returns options with short delays and effectively no polling.
@@ -45,12 +45,12 @@ func (f *folder) watch(o WatchOptions) *watched {
 }
 
 // next receives a batch and scans it.
-func (f *watched) next() Batch {
+func (f *watched) next() ScanOptions {
 	f.Helper()
 	select {
 	case b := <-f.w.Batches():
 		f.batches = append(f.batches, b)
-		results, err := f.dir.Scan(b.ScanOptions)
+		results, err := f.dir.Scan(b)
 		if err != nil {
 			f.Log(err) // The directory may be missing briefly.
 		}
@@ -59,7 +59,7 @@ func (f *watched) next() Batch {
 	case <-time.After(patience):
 		f.Fatalf("no batch within %v; serving %s, watching %q", patience, f.serials(), f.dir.places.watched())
 	}
-	return Batch{}
+	return ScanOptions{}
 }
 
 // serials lists the served zones and their serials.

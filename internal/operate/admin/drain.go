@@ -113,18 +113,10 @@ func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainRes
 	now := time.Now()
 	list, _ := ad.Conditions.Drains()
 	r := control.DrainResult{
-		Drains: []control.Drain{}, Others: []control.Drain{}, Places: []control.Place{}, Changed: []control.NameChange{},
+		Drains: drainsOf(out.Drains, nil, now), Others: drainsOf(out.Others, nil, now),
+		Places: placesOf(out.Places, list, now), Changed: []control.NameChange{},
 		ChangedAll: len(out.Effects), Refused: out.Refused, DryRun: dry, Unstored: out.Unstored,
 		Withheld: append(ad.withheldWarnings(out, dry), ad.unsignedWarnings(out)...),
-	}
-	for i := range out.Drains {
-		r.Drains = append(r.Drains, drainOf(&out.Drains[i], now))
-	}
-	for i := range out.Others {
-		r.Others = append(r.Others, drainOf(&out.Others[i], now))
-	}
-	for i := range out.Places {
-		r.Places = append(r.Places, placeOf(&out.Places[i], list, now))
 	}
 	slices.SortStableFunc(out.Effects, func(a, b conditions.Effect) int {
 		return cmp.Compare(lostFirst(a.Lost), lostFirst(b.Lost))
@@ -138,8 +130,7 @@ func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainRes
 			before, after := nameOf(e.Zone, e.Name, e.Policy, &e.Before), nameOf(e.Zone, e.Name, e.Policy, &e.After)
 			one := control.NameChange{Before: before, After: after, Lost: e.Lost}
 			if e.Failover != nil {
-				f := failbackOf(e.Failover)
-				one.Failover = &f
+				one.Failover = new(failbackOf(e.Failover))
 			}
 			r.Changed = append(r.Changed, one)
 		}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"net/netip"
 	"strings"
 
 	"geodns/internal/dns/wire"
@@ -64,10 +65,7 @@ func failbackOf(x *conditions.Failback) control.Failback {
 }
 
 func answeredOf(a *conditions.Answered) control.AnswerSet {
-	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: []string{}}
-	for _, addr := range a.Addresses {
-		out.Addresses = append(out.Addresses, addr.String())
-	}
+	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: convert(a.Addresses, (*netip.Addr).String)}
 	if a.Host != "" {
 		out.Addresses = append(out.Addresses, a.Host)
 	}
@@ -98,8 +96,5 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 // addFailovers adds the failovers to n, most urgent first.
 func (ad *Admin) addFailovers(n *control.Nodes, limit int) {
 	list, all := ad.Conditions.UrgentSteps(limit)
-	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, all, ad.Conditions.Unstored()
-	for i := range list {
-		n.Sides = append(n.Sides, sideOf(&list[i]))
-	}
+	n.Sides, n.SidesAll, n.SidesUnstored = convert(list, sideOf), all, ad.Conditions.Unstored()
 }

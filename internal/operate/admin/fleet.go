@@ -21,11 +21,8 @@ func (ad *Admin) FleetStatus(limit int) *control.Fleet {
 	status := ad.Fleet.Status()
 	f := fleetOf(&status)
 	ad.addSerials(f, status.Servers)
-	var disputes []monitor.Target
-	disputes, f.DisputesAll = ad.Monitor.Disputes(limit)
-	for i := range disputes {
-		f.Disputes = append(f.Disputes, ad.voteOn(&disputes[i]))
-	}
+	disputes, all := ad.Monitor.Disputes(limit)
+	f.Disputes, f.DisputesAll = convert(disputes, ad.voteOn), all
 	return f
 }
 

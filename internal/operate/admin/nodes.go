@@ -32,30 +32,16 @@ func (ad *Admin) nodes(all bool) control.Nodes {
 	now := time.Now()
 	list, foreign := ad.Conditions.Drains()
 	places := ad.Conditions.Places()
-	n := control.Nodes{
-		Drains: []control.Drain{}, Unstored: ad.Conditions.Unstored(), Places: []control.Place{}, Targets: []control.Target{},
-	}
+	n := control.Nodes{Drains: drainsOf(list, foreign, now), Unstored: ad.Conditions.Unstored()}
 	for i := range list {
-		one := drainOf(&list[i], now)
-		one.Unmatched = !ad.matchesAny(places, &list[i])
-		n.Drains = append(n.Drains, one)
-	}
-	// Distinguish drains received from a primary from local ones, which other servers may not know
-	// about.
-	for i := range foreign {
-		f := drainOf(&foreign[i], now)
-		f.Primary = true
-		n.Drains = append(n.Drains, f)
+		n.Drains[i].Unmatched = !ad.matchesAny(places, &list[i])
 	}
 	list = append(list, foreign...)
 	targets, counts := ad.Monitor.Targets(limit)
-	n.TargetsAll = counts.Targets
+	n.Targets, n.TargetsAll = convert(targets, TargetOf), counts.Targets
 	n.Counts = control.Counts{
 		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
 		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Probes: ad.Monitor.Stats().InFlight,
-	}
-	for i := range targets {
-		n.Targets = append(n.Targets, TargetOf(&targets[i]))
 	}
 	if list := ad.Monitor.Unprobed(); len(list) > 0 {
 		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(ad.Settings.Config().ProbeAllow, list)}
@@ -79,11 +65,25 @@ func (ad *Admin) matchesAny(places []conditions.Place, drain *health.Drain) bool
 	return slices.ContainsFunc(places, func(p conditions.Place) bool { return drain.Covers(p.Zone, p.Name) })
 }
 
-func drainOf(d *health.Drain, now time.Time) control.Drain {
-	return control.Drain{
-		Name: d.Name, Zone: d.Zone, Owner: d.Owner, Active: d.Active(now), From: d.From, Until: d.Until,
-		Reason: d.Reason, Token: d.Token, Isolated: d.Isolated,
+// drainsOf converts the local drains, which other servers may not know about, and then those from a primary.
+func drainsOf(own, foreign health.Drains, now time.Time) []control.Drain {
+	list := []control.Drain{}
+	for i, d := range slices.Concat(own, foreign) {
+		list = append(list, control.Drain{
+			Name: d.Name, Zone: d.Zone, Owner: d.Owner, Active: d.Active(now), From: d.From, Until: d.Until,
+			Reason: d.Reason, Token: d.Token, Isolated: d.Isolated, Primary: i >= len(own),
+		})
 	}
+	return list
+}
+
+// convert applies f to each element. The result is never nil, so its JSON is always a list.
+func convert[T, U any](list []T, f func(*T) U) []U {
+	out := make([]U, len(list))
+	for i := range list {
+		out[i] = f(&list[i])
+	}
+	return out
 }
 
 // TargetOf converts the state of a probe target.
@@ -110,17 +110,19 @@ func RecordsOf(c report.Count) control.Records {
 	return control.Records{Live: c.Live, Drained: c.Drained, All: c.All}
 }
 
-func placeOf(p *conditions.Place, list health.Drains, now time.Time) control.Place {
-	out := control.Place{Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Records: RecordsOf(p.Count)}
-	switch {
-	case p.Declared:
-		out.Drained = "by the zone"
-	case p.Commanded || slices.ContainsFunc(list, func(d health.Drain) bool {
-		return d.Owner == "" && d.Covers(p.Zone, p.Name) && d.Active(now)
-	}):
-		out.Drained = "by command"
-	}
-	return out
+func placesOf(places []conditions.Place, list health.Drains, now time.Time) []control.Place {
+	return convert(places, func(p *conditions.Place) control.Place {
+		out := control.Place{Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Records: RecordsOf(p.Count)}
+		switch {
+		case p.Declared:
+			out.Drained = "by the zone"
+		case p.Commanded || slices.ContainsFunc(list, func(d health.Drain) bool {
+			return d.Owner == "" && d.Covers(p.Zone, p.Name) && d.Active(now)
+		}):
+			out.Drained = "by command"
+		}
+		return out
+	})
 }
 
 // addPlaces adds sites and then nodes, unhealthy ones first.
@@ -137,9 +139,7 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 		return r
 	}
 	slices.SortStableFunc(places, func(a, b conditions.Place) int { return cmp.Compare(rank(&a), rank(&b)) })
-	for i := range places[:min(len(places), limit)] {
-		n.Places = append(n.Places, placeOf(&places[i], list, now))
-	}
+	n.Places = placesOf(places[:min(len(places), limit)], list, now)
 }
 
 // nameList collects the steered names for the status. It formats only those that may be listed.
@@ -208,10 +208,7 @@ func (ad *Admin) addLoads(n *control.Nodes, limit int) {
 	slices.SortStableFunc(places, func(a, b conditions.Load) int {
 		return cmp.Or(cmp.Compare(b.Spill, a.Spill), cmp.Compare(b.Utilisation(), a.Utilisation()))
 	})
-	n.Loads, n.LoadsAll = []control.Load{}, len(places)
-	for i := range places[:min(len(places), limit)] {
-		n.Loads = append(n.Loads, loadOf(&places[i]))
-	}
+	n.Loads, n.LoadsAll = convert(places[:min(len(places), limit)], loadOf), len(places)
 	ramps := ad.Conditions.Ramping()
 	n.Ramps, n.RampsAll = []control.Ramp{}, len(ramps)
 	for i := range ramps[:min(len(ramps), limit)] {

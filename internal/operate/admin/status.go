@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"math"
+	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -42,8 +43,8 @@ func (ad *Admin) status(all bool) control.Status {
 		PID:       os.Getpid(),
 		Started:   ad.Started,
 		Config:    ad.ConfigFile,
-		Listen:    []string{},
-		TLS:       []string{},
+		Listen:    convert(ad.Server.Addrs(), (*netip.AddrPort).String),
+		TLS:       convert(ad.Server.TLSAddrs(), (*netip.AddrPort).String),
 		Watch:     ad.Files.Watching(),
 		HTTP:      ad.HTTPAddr(),
 		Draining:  ad.Stopping.Load(),
@@ -77,14 +78,8 @@ func (ad *Admin) status(all bool) control.Status {
 	}
 	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
 	s.Queries.PerSecond, s.Queries.Seconds = ad.meter.Rate()
-	for _, a := range ad.Server.Addrs() {
-		s.Listen = append(s.Listen, a.String())
-	}
 	for _, x := range ad.Server.XDP() {
 		s.XDP = append(s.XDP, control.XDP(x))
-	}
-	for _, a := range ad.Server.TLSAddrs() {
-		s.TLS = append(s.TLS, a.String())
 	}
 	ad.addProblems(&s)
 	return s
@@ -115,13 +110,8 @@ func (ad *Admin) Inventory(limit int) overview.Inventory {
 
 // briefInput is like overviewInput, with a status that has only the drill and the drains.
 func (ad *Admin) briefInput() *overview.Input {
-	s := &control.Status{Drill: ad.drillState()}
 	own, foreign := ad.Conditions.Drains()
-	for i, d := range slices.Concat(own, foreign) {
-		s.Nodes.Drains = append(s.Nodes.Drains, drainOf(&d, time.Now()))
-		s.Nodes.Drains[i].Primary = i >= len(own)
-	}
-	return ad.overviewInput(s)
+	return ad.overviewInput(&control.Status{Drill: ad.drillState(), Nodes: control.Nodes{Drains: drainsOf(own, foreign, time.Now())}})
 }
 
 // Records counts the records of the served zones, except for the produced catalog.
