@@ -81,3 +81,41 @@ func TestSummaryOfManyZonesIsKeptUntilAChange(t *testing.T) {
 		contains(t, warnings, "a restart would stop signing")
 	})
 }
+
+// crowd adds enough idle entries to stretch the pause between routine checks to 100 seconds.
+func (m *machine) crowd() {
+	for i := range 2000 {
+		m.state(fmt.Sprintf("z%d.test.", i))
+	}
+}
+
+func TestManyZonesDoNotDelayTheWithdrawalOfAWrongKey(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		n.secure().stop()
+		n.silent[resolverAddr], n.silent[secondaryAddr] = true, true
+		m := n.newMachine(on)
+		m.open()
+		m.crowd()
+		m.load()
+		m.run()
+		if time.Sleep(5 * time.Second); m.serving(example) == nil {
+			t.Fatal("the zone is not served while nobody answers, want it signed with a new key")
+		}
+		n.locked(func() { clear(n.silent) })
+		if time.Sleep(30 * time.Second); m.serving(example) != nil {
+			t.Error("the zone is still served 30 s after the resolver came back with another key's DS, want it withdrawn")
+		}
+	})
+}
+
+func TestManyZonesDoNotDelayARollOver(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		m.crowd()
+		must(m.RollAlgorithm(example, ""))
+		n.observe()
+		if time.Sleep(30 * time.Second); !m.state(example).Waiting {
+			t.Error("the wait for caches has not begun 30 s after the secondary got the new key, want it running")
+		}
+	})
+}

@@ -14,7 +14,7 @@ import (
 // restPause if the zone is secure or only waits for caches.
 const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 
-// pausePerZone lengthens the first pauses of zones in service, so that many new zones together cause about 20
+// pausePerZone lengthens the first pauses of routine checks, so that many new zones together cause about 20
 // repeated checks a second. The waits that these checks start take over an hour.
 const pausePerZone = 50 * time.Millisecond
 
@@ -67,13 +67,25 @@ func (r *roster) refreshParents(name string) {
 	}
 }
 
+// unconfirmed reports whether the next answer could show that the zone is served with wrong keys.
+func (e *entry) unconfirmed() bool {
+	return e.state.Doubt != "" || e.gate.seen != nil && !e.gate.seen.answered()
+}
+
+// routine reports whether a zone's next check can wait: nothing is wrong, and its keys are not being changed.
+func (e *entry) routine() bool {
+	p := e.state.Phase
+	return (p == control.KeysPublishing || p == control.KeysAwaitingDS || p == control.KeysSecure) &&
+		e.refusal == nil && e.unsaved == nil && !e.unconfirmed() && len(e.gate.withheld()) == 0
+}
+
 func (r *roster) schedule(e *entry, local bool) {
 	s := &e.state
 	if e.item.Scheduled() && e.pause == 0 || len(s.with(key.signs)) == 0 && e.refusal == nil {
 		return
 	}
 	least := firstPause
-	if e.refusal == nil && len(e.gate.withheld()) == 0 {
+	if e.routine() {
 		least = max(least, time.Duration(len(r.byName))*pausePerZone)
 	}
 	e.pause = min(max(least, 2*e.pause), restPause)
@@ -83,7 +95,7 @@ func (r *roster) schedule(e *entry, local bool) {
 	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.is != no || !local {
 		pause = restPause
 	}
-	if seen := e.gate.seen; s.Doubt != "" || seen != nil && !seen.answered() {
+	if e.unconfirmed() {
 		pause = min(pause, maxPause)
 	}
 	r.queue.Set(&e.item, time.Now().Add(pause))
