@@ -22,7 +22,7 @@ func (l *locks) stripe(apex []byte) uint64 { return maphash.Bytes(l.seed, apex) 
 func (l *locks) lock(apexes ...[]byte) (unlock func()) {
 	var wanted [stripes]bool
 	for _, a := range apexes {
-		wanted[maphash.Bytes(l.seed, a)%stripes] = true
+		wanted[l.stripe(a)] = true
 	}
 	for i, w := range wanted {
 		if w {

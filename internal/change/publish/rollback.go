@@ -28,15 +28,11 @@ func Rollback(cur *zone.Zone, undo *zone.Changeset) (*zone.Zone, *zone.Changeset
 	}
 	soa := cur.SOA()
 	again := soa
-	c := &zone.Changeset{Del: []wire.RR{soa}}
-	c.Del = append(c.Del, content(cur, undo.Del, nil)...)
-	rest := content(cur, undo.Add, &again)
-	next := again.WithSerial(cur.Serial() + 1)
-	c.Add = append([]wire.RR{next}, rest...)
-	if same := again.WithSerial(cur.Serial()); len(c.Del) == 1 && len(rest) == 0 &&
-		bytes.Equal(same.Data, soa.Data) && same.TTL == soa.TTL {
+	c := &zone.Changeset{Del: content(cur, undo.Del, nil), Add: content(cur, undo.Add, &again)}
+	if c.Empty() && again.TTL == soa.TTL && bytes.Equal(again.WithSerial(cur.Serial()).Data, soa.Data) {
 		return nil, nil, nil
 	}
+	c.Del, c.Add = slices.Insert(c.Del, 0, soa), slices.Insert(c.Add, 0, again.WithSerial(cur.Serial()+1))
 	if err := alias.Release(cur, c); err != nil {
 		return nil, nil, err
 	}

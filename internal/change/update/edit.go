@@ -25,8 +25,6 @@ type name struct {
 	sets  []rrset
 }
 
-func newEdit(z *zone.Zone) *edit { return &edit{z: z, names: map[string]*name{}} }
-
 // touch returns the working state of a name, loading it on first use.
 func (e *edit) touch(owner []byte) *name {
 	if n := e.names[string(owner)]; n != nil {

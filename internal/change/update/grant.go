@@ -47,13 +47,10 @@ func (p *Pattern) matches(name []byte) bool {
 
 // ParsePattern parses a pattern for a zone, using parse for the name after any leading "*.".
 func ParsePattern(text string, apex []byte, parse func(text string, origin []byte) ([]byte, error)) (Pattern, error) {
-	rest, below := text, false
-	switch {
-	case text == "*":
+	if text == "*" {
 		return Pattern{Below: true}, nil
-	case strings.HasPrefix(text, "*."):
-		rest, below = text[2:], true
 	}
+	rest, below := strings.CutPrefix(text, "*.")
 	name, err := parse(rest, apex)
 	if err == nil && !wire.HasSuffix(name, apex) {
 		err = refuse(wire.RcodeNotZone, name, "the name is not in zone %s", wire.NameString(apex))
@@ -86,9 +83,7 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 			if err := g.allowAll(z, rr.Name); err != nil {
 				return err
 			}
-			continue
-		}
-		if !g.cover(z, rr.Name, rr.Type) {
+		} else if !g.cover(z, rr.Name, rr.Type) {
 			return notGranted(rr.Name, rr.Type)
 		}
 	}

@@ -69,7 +69,7 @@ func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zo
 	if err := keepAliasAddresses(z, updates); err != nil {
 		return nil, nil, err
 	}
-	e := newEdit(z)
+	e := &edit{z: z, names: map[string]*name{}}
 	for i := range updates {
 		if rr := &updates[i]; !ignored(z, rr) {
 			e.do(rr)

@@ -99,11 +99,10 @@ func (n *change) toCancel(all health.Drains, owners []string) (health.Drains, er
 	all = slices.DeleteFunc(all, func(d health.Drain) bool {
 		return len(owners) > 0 && !slices.ContainsFunc(names, func(name string) bool { return wire.NameString([]byte(name)) == d.Owner })
 	})
-	for _, keep := range []func(health.Drain) bool{
-		func(d health.Drain) bool { return d.Active(n.clock) && d.Owner == "" },
-		func(d health.Drain) bool { return d.Active(n.clock) },
-	} {
-		if some := slices.DeleteFunc(slices.Clone(all), func(d health.Drain) bool { return !keep(d) }); len(some) > 0 {
+	active := slices.DeleteFunc(slices.Clone(all), func(d health.Drain) bool { return !d.Active(n.clock) })
+	unlimited := slices.DeleteFunc(slices.Clone(active), func(d health.Drain) bool { return d.Owner != "" })
+	for _, some := range []health.Drains{unlimited, active} {
+		if len(some) > 0 {
 			return some, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -235,9 +234,7 @@ func (k *Keeper) Loads() []Load {
 		}
 		list = append(list, one)
 	}
-	slices.SortFunc(list, func(a, b Load) int {
-		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(list, func(a, b Load) int { return comparePairs(a.Zone, a.Name, b.Zone, b.Name) })
 	return list
 }
 
@@ -269,8 +266,7 @@ func (k *Keeper) Ramping() (list []Ramping) {
 		}
 	}
 	slices.SortFunc(list, func(a, b Ramping) int {
-		return cmp.Or(strings.Compare(a.Zone, b.Zone), strings.Compare(a.Name, b.Name),
-			strings.Compare(a.Site, b.Site), strings.Compare(a.Address, b.Address))
+		return cmp.Or(comparePairs(a.Zone, a.Name, b.Zone, b.Name), comparePairs(a.Site, a.Address, b.Site, b.Address))
 	})
 	return list
 }
