@@ -162,6 +162,14 @@ func (x slip) try(c *cluster, refuse bool) {
 			c.Errorf("ns3 reports %s, want the name of the server that can end the warning", got)
 		}
 	}
+	if x.partial {
+		c.await("the loss is the headline", func(s *server) error {
+			if err := reported(s); err != nil {
+				return err
+			}
+			return unless(strings.Contains(headline, "is being served"), headline)
+		})
+	}
 	c.Logf("after %.1f s: %s", time.Since(begin).Seconds(), headline)
 	if refuse && !x.partial {
 		c.await("the zones are as before", unchanged)
@@ -172,6 +180,7 @@ func (x slip) try(c *cluster, refuse bool) {
 		}
 		c.await(undo+" has undone the slip", unchanged)
 		c.awaitProblem(c.servers[2], "risky-change", false)
+		c.awaitProblem(c.servers[2], "risky-update-refused", false)
 	}
 }
 

@@ -59,6 +59,8 @@ type harm struct {
 	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
 	lasts func(*world.Served) bool
+	// earlier is the part of a loss that is already served, or nil.
+	earlier *harm
 }
 
 // Review implements publish.Judge.
@@ -88,21 +90,29 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 
 // loss applies shrink-limit to a change that leaves size records.
 func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
-	before := p.Before.Zone.Serial()
+	before, current := p.Before.Zone.Serial(), int(t.size.Load())
 	top, limit := t.highest(before), j.Settings.Config().ShrinkLimit
 	had := t.oldestSize() // so temporary records may go again
 	if had < zonedir.ShrinkFrom {
 		had = top.size // the zone has just been filled
 	}
-	if size >= int(t.size.Load()) || !zonedir.Shrinks(had, size, limit) {
+	if size < had {
+		had = max(had, current) // more than temporary records go
+	}
+	if size >= current || !zonedir.Shrinks(had, size, limit) {
 		return nil
 	}
 	text := fmt.Sprintf("removes %d of %d records", top.size-size, top.size)
+	var earlier *harm
 	if top.serial != before {
 		text += ", together with other updates in the last ten minutes"
+		earlier = &harm{
+			id: fmt.Sprint(top.serial), text: fmt.Sprintf("removed at least %d of %d records", top.size-current, top.size),
+			lasts: func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < top.size },
+		}
 	}
 	return &harm{
-		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial,
+		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial, earlier: earlier,
 		lasts: func(s *world.Served) bool {
 			return s != nil && s.Zone != nil && zonedir.Shrinks(had, j.sizeOf(s.Zone), limit)
 		},
@@ -153,11 +163,8 @@ func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
 		e.Remedy = "if that is intended, add --force"
 	default:
 		e.Remedy = `if it is intended, set "risky-changes: warn" in the configuration, reload or push it, and send the update again`
-		if h.good != p.Before.Zone.Serial() {
-			e.Remedy = "to undo the earlier updates, " + j.undo(p, h) + "; " + e.Remedy
-		}
 		if len(p.By) == 1 { // a batch is split and tried again
-			j.warnRefused(p.After.Zone.Apex(), author(p), e)
+			j.warnRefused(p, h, e)
 		}
 	}
 	return e

@@ -77,9 +77,15 @@ func (j *Judge) problem(w *warning) plain.Problem {
 	return p
 }
 
-func (j *Judge) warnRefused(apex []byte, author string, e *publish.RiskError) {
-	h := &harm{id: author, lasts: func(s *world.Served) bool { return s != nil }}
-	j.report(apex, h, control.CodeRiskyRefused, author+" was refused because it "+e.Harm, e.Remedy)
+// warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
+func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
+	apex, by := p.After.Zone.Apex(), author(p)
+	refusal := &harm{id: by, lasts: func(s *world.Served) bool { return s != nil }}
+	if h.earlier != nil {
+		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
+		refusal.lasts = h.earlier.lasts
+	}
+	j.report(apex, refusal, control.CodeRiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
 }
 
 func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {

@@ -1,0 +1,42 @@
+package inspect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestGrownZoneIsProtected(t *testing.T) {
+	const challenges = "$GENERATE 1-40 _acme-challenge.h$ TXT token"
+	for refuse, refusal := range map[bool]string{true: "24 of 31 records", false: ""} {
+		r := serveZone(t, hosts(1, 8), "", refuse)
+		r.update("", challenges, "")
+		r.update(challenges+"\n"+hosts(8, 8), "", "")
+		if got := r.judge.Problems(); got != nil {
+			t.Errorf("after deleting challenges and one host: got %v, want no warning", got)
+		}
+		r.update("", hosts(8, 28), "")
+		r.update(hosts(5, 28), "", refusal)
+		if got := r.judge.Problems(); len(got) != 1 {
+			t.Errorf("after deleting 24 of 31 records (refuse: %t): got %v, want one warning", refuse, got)
+		}
+	}
+}
+
+func TestLossBeforeRefusal(t *testing.T) {
+	r := serveZone(t, hosts(1, 96), "", true)
+	for i := 1; i < 45; i += 5 {
+		r.update(hosts(i, i+4), "", "")
+	}
+	r.update(hosts(46, 50), "", "50 of 99 records")
+	r.update("", hosts(101, 101), "")
+	for _, want := range []string{"45 of 99 records", "zone rollback example. 1,"} {
+		if got := fmt.Sprint(r.judge.Lines("")); !strings.Contains(got, want) {
+			t.Errorf("the warnings about served changes are %s, want %q", got, want)
+		}
+	}
+	r.update("", hosts(1, 45), "")
+	if got := r.judge.Problems(); got != nil {
+		t.Errorf("after the repair: got %v, want no warning", got)
+	}
+}
