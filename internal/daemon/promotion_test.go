@@ -9,7 +9,7 @@ import (
 	"geodns/internal/server/control"
 )
 
-// Drains and active failover targets survive when a secondary is promoted by a reload or restart,
+// Drains and active failover steps survive when a secondary is promoted by a reload or restart,
 // and are replicated from the new primary, so that clients are not sent back to the failed site.
 func TestPromotionKeepsCommands(t *testing.T) {
 	for _, how := range []string{"reload", "restart", "restore"} {

@@ -95,7 +95,7 @@ func (s remote) as(token string, code int, command string, words ...string) {
 	}
 }
 
-// commanded lists the drains and the active failover target.
+// commanded lists the drains and the active failover step.
 func (s remote) commanded() (text string) {
 	s.t.Helper()
 	var status control.Status

@@ -7,7 +7,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// With failback=DURATION, each failover target has its own timer. The first target waits for the
+// With failback=DURATION, each failover step has its own timer. The first target waits for the
 // whole duration, even if another preferred target has been up for longer.
 func TestStepsWaitForThemselves(t *testing.T) {
 	t.Parallel()

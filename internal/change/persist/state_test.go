@@ -18,7 +18,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// Drains and failover targets are stored compatibly with older releases, in both directions.
+// Drains and failover steps are stored compatibly with older releases, in both directions.
 // This release loses no targets even if there are too many to store as commands.
 func TestKnownOfOtherReleases(t *testing.T) {
 	s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
@@ -82,7 +82,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	}
 }
 
-// If only one of Save's two writes succeeds, the old failover target must not come back with a
+// If only one of Save's two writes succeeds, the old failover step must not come back with a
 // higher rank.
 func TestPartialSaveInventsNoDecision(t *testing.T) {
 	s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
@@ -108,7 +108,7 @@ func TestPartialSaveInventsNoDecision(t *testing.T) {
 }
 
 // Regression: a zone that had many failovers and sorted first used up the whole quota of stored
-// failover targets.
+// failover steps.
 func TestSidesTakeTurns(t *testing.T) {
 	zones := map[string][]steer.SavedRule{}
 	add := func(zone string, n int) {

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// Regression: if a failover was removed while the server was stopped, its active target was kept
+// Regression: if a failover was removed while the server was stopped, its active step was kept
 // forever. Recreated months later, the failover pointed to the wrong database.
 func TestFailoverRemovedWhileStopped(t *testing.T) { synctest.Test(t, failoverRemovedWhileStopped) }
 
@@ -30,7 +30,7 @@ func failoverRemovedWhileStopped(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.1")
 }
 
-// Regression: a failed write of the active failover target was never retried.
+// Regression: a failed write of the active failover step was never retried.
 func TestSideStoredLater(t *testing.T) {
 	f := &stored{full: true}
 	s := newServerOf(t, f)

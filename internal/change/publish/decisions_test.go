@@ -97,7 +97,7 @@ func TestForceSurvivesGathering(t *testing.T) {
 	p.primary.want("a.example.", "db", "192.0.2.2")
 }
 
-// The version that removes the active failover target still names it in _state.
+// The version that removes the active failover step still names it in _state.
 func TestSecondaryFollowsWhenActiveStepIsRemoved(t *testing.T) {
 	three := "db A 192.0.2.3\n" + strings.Replace(dbManual, "192.0.2.2;", "192.0.2.2,192.0.2.3;", 1)
 	p := newPair(t, &stored{})

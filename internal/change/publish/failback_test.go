@@ -32,7 +32,7 @@ func (f *stored) Save(known conditions.SavedState) error {
 	return nil
 }
 
-// side stores step as the active target of a failover in a.example.
+// side stores step as the active step of a failover in a.example.
 func (f *stored) side(owner, step string) {
 	if f.known.Zones == nil {
 		f.known.Zones = map[string][]steer.SavedRule{}
@@ -41,7 +41,7 @@ func (f *stored) side(owner, step string) {
 	f.known.Zones["a.example."] = append(f.known.Zones["a.example."], steer.SavedRule{Rule: rule, Side: steer.FailoverState{Step: step}})
 }
 
-// sides returns the stored failover targets, without timestamps.
+// sides returns the stored failover steps, without timestamps.
 func (f *stored) sides(s *server) string {
 	s.Save()
 	var list []string
@@ -56,7 +56,7 @@ func (f *stored) sides(s *server) string {
 	return strings.Join(list, "; ")
 }
 
-// A stored failover target is restored when its zone is served, regardless of earlier node health.
+// A stored failover step is restored when its zone is served, regardless of earlier node health.
 // It also survives the zone being temporarily broken.
 func TestActiveSidesOutliveProcess(t *testing.T) {
 	f := &stored{}
@@ -98,7 +98,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	}
 }
 
-// If the active target is down after a restart, node health decides. If all targets are down, the
+// If the active step is down after a restart, node health decides. If all targets are down, the
 // previous one stays active.
 func TestActiveSidesMeetVerdicts(t *testing.T) {
 	z := zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n")

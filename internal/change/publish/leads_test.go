@@ -28,7 +28,7 @@ const (
 	dbPolicy = "db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db"
 )
 
-// The active failover target survives changes to its own and other zones. It also survives removing
+// The active failover step survives changes to its own and other zones. It also survives removing
 // and re-adding the zone, because the other database is stale.
 func TestLeadIsKept(t *testing.T) {
 	s := newServer(t)
@@ -52,7 +52,7 @@ func TestLeadIsKept(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// Regression: renaming the active target made the failover return by itself to its first target, a
+// Regression: renaming the active step made the failover return by itself to its first target, a
 // stale database.
 func TestLeadIsRenamed(t *testing.T) {
 	f := &stored{}
@@ -78,7 +78,7 @@ func TestLeadIsRenamed(t *testing.T) {
 }
 
 // Regression: after a restart with all targets down, the failover stopped waiting for its last
-// active target and used whichever database recovered first.
+// active step and used whichever database recovered first.
 func TestLeadReturnsAcrossRestart(t *testing.T) {
 	f := &stored{}
 	s := newServerOf(t, f)
@@ -132,7 +132,7 @@ func TestLeadStays(t *testing.T) {
 	}
 }
 
-// After a restart, a secondary zone may load before its with= zone. The active failover target must
+// After a restart, a secondary zone may load before its with= zone. The active failover step must
 // be remembered in the meantime.
 func TestLeadWaitsForItsZone(t *testing.T) {
 	f := &stored{}

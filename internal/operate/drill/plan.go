@@ -328,7 +328,7 @@ func describeFallback(spec *steertxt.Steer, c *report.Census) string {
 	case c.Stage == steer.Nothing:
 		return "the answer is empty (empty=none)"
 	case c.Stage == steer.OtherFamily:
-		return "the answer is empty: the active failover target only has records of the other address family"
+		return "the answer is empty: the active failover step only has records of the other address family"
 	case c.Stage == steer.LastResort:
 		return "the fallback addresses are served (empty=)"
 	case spec.Empty == steertxt.EmptyHold:

@@ -62,7 +62,7 @@ func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 	})
 }
 
-// Regression: each lost probe of the only standby restarted the active target's ten-second grace
+// Regression: each lost probe of the only standby restarted the active step's ten-second grace
 // period.
 func TestLossyStandbyTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
