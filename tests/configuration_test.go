@@ -53,7 +53,7 @@ func TestKeyReference(t *testing.T) {
 		must(t, os.WriteFile("../"+page, []byte(want), 0o644))
 	}
 	if document(t, page, strings.NewReplacer()) != want {
-		t.Errorf("%s differs from the schema; run GEODNS_TEST_WRITE=1 go test ./tests -run KeyReference", page)
+		t.Errorf("%s differs from the schema; run make generate", page)
 	}
 }
 

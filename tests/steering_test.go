@@ -19,7 +19,7 @@ func TestTagTables(t *testing.T) {
 	case os.Getenv("GEODNS_TEST_WRITE") != "":
 		must(t, os.WriteFile(page, []byte(want), 0o644))
 	case string(text) != want:
-		t.Error("docs/tags.md differs from the program's tags; run GEODNS_TEST_WRITE=1 go test ./tests -run TagTables")
+		t.Error("docs/tags.md differs from the program's tags; run make generate")
 	}
 }
 

@@ -35,7 +35,7 @@ const inventoryFile = "testdata/inventory.txt"
 // commands, flags, exit codes, configuration keys, steering tags, check rules,
 // metrics and JSON fields. Nothing may be removed. After an addition:
 //
-//	GEODNS_TEST_WRITE=1 go test ./cmd/geodns -run TestInventory
+//	make generate
 func TestInventory(t *testing.T) {
 	var lines []string
 	for what, list := range map[string][]string{
@@ -65,7 +65,7 @@ func TestInventory(t *testing.T) {
 	}
 	for _, line := range lines {
 		if !slices.Contains(had, line) {
-			t.Errorf("new, and not in %s: %s; if that is intended, run this test with GEODNS_TEST_WRITE=1", inventoryFile, line)
+			t.Errorf("new, and not in %s: %s; if that is intended, run make generate", inventoryFile, line)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestReference(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(page); string(got) != want {
-		t.Errorf("docs/reference.md differs from the commands (%v); run GEODNS_TEST_WRITE=1 go test ./cmd/geodns -run Reference", err)
+		t.Errorf("docs/reference.md differs from the commands (%v); run make generate", err)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestReferenceIsDefault(t *testing.T) {
 			key := join(prefix, f.name)
 			_, given := r.places[key]
 			if !given {
-				t.Errorf("docs/geodns.yaml lacks the key %s", key)
+				t.Errorf("docs/geodns.yaml lacks the key %s; add it with its default and a comment, then run make generate", key)
 			}
 			check(key, f.keys)
 		}
@@ -136,7 +136,7 @@ func TestEmptyFileIsDefault(t *testing.T) {
 	}
 }
 
-func TestAllKeys(t *testing.T) {
+func TestManyKeys(t *testing.T) {
 	got, err := Parse("/etc/geodns/geodns.yaml", []byte(`
 listen: [192.0.2.1:53, "[2001:db8::1]:53", 0.0.0.0:5300, "[::]:5300"]
 workers: 8

@@ -47,7 +47,7 @@ func TestJSONSchema(t *testing.T) {
 		}
 	}
 	if contentsOf(t, schemaFile) != want.String() {
-		t.Error("geodns.schema.json is out of date; run GEODNS_TEST_WRITE=1 go test ./internal/config -run JSONSchema")
+		t.Error("geodns.schema.json is out of date; run make generate")
 	}
 }
 

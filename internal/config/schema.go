@@ -11,9 +11,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Each key is declared here in three parts: a Config field, a default and an entry in schema.
-// Client limits also appear in server.Config.complete, which validates them and applies these
-// defaults for a server created without a configuration.
+// Each key has a Config field, a default and an entry in schema, here or in its section's file, and a
+// description in docs/geodns.yaml. Client limits also appear in server.Config.complete, which validates
+// them and applies these defaults for a server created without a configuration.
 
 // maxString is the maximum length of a character-string, in octets (RFC 1035 3.3).
 const maxString = 255

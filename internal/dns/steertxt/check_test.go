@@ -9,23 +9,23 @@ func TestCheckProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
 			`v=check1`,
-			`0 type: the _check record has no type=; add type=http (values: tcp|http|https|smtp|imap|pop3|dns|icmp|mysql|postgres|grpc|exec|agent|file)`,
+			`0 type: the _check record has no type=; add type=http (values: ` + strings.Join(typeNames(), "|") + `)`,
 		},
 		{
 			`v=check1; port=80`,
-			`0 type: the _check record has no type=; add type=http (values: tcp|http|https|smtp|imap|pop3|dns|icmp|mysql|postgres|grpc|exec|agent|file)`,
+			`0 type: the _check record has no type=; add type=http (values: ` + strings.Join(typeNames(), "|") + `)`,
 		},
 		{
 			`v=check1; type=ftp`,
-			`15 type: type="ftp" is not a valid value; valid values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
+			`15 type: type="ftp" is not a valid value; valid values are ` + strings.Join(typeNames(), ", "),
 		},
 		{
 			`v=check1; type=htp`,
-			`15 type: type="htp" is not a valid value; did you mean http? Valid values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
+			`15 type: type="htp" is not a valid value; did you mean http? Valid values are ` + strings.Join(typeNames(), ", "),
 		},
 		{
 			`v=check1; type=icmp; port=80`,
-			`21 port: port= does not apply to type=icmp; remove the tag, which is valid only for tcp, http, https, smtp, imap, pop3, dns, mysql, postgres, grpc, agent`,
+			`21 port: port= does not apply to type=icmp; remove the tag, which is valid only for ` + listTypes("port"),
 		},
 		{
 			`v=check1; type=tcp`,
@@ -89,7 +89,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; hold=yes`,
-			`20 hold: hold= does not apply to type=dns; remove the tag, which is valid only for tcp, http, https, smtp, imap, pop3, mysql, postgres, grpc`,
+			`20 hold: hold= does not apply to type=dns; remove the tag, which is valid only for ` + listTypes("hold"),
 		},
 		{
 			`v=check1; type=http; path=healthz`,
@@ -161,7 +161,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; tls=yes`,
-			`21 tls: tls= does not apply to type=http; remove the tag, which is valid only for tcp, smtp, imap, pop3, grpc`,
+			`21 tls: tls= does not apply to type=http; remove the tag, which is valid only for ` + listTypes("tls"),
 		},
 		{
 			`v=check1; type=tcp; port=1; tls=starttls`,
@@ -248,4 +248,9 @@ func TestCheckProblems(t *testing.T) {
 			`warning 27 every: at 1% packet loss, every=5s with fall=1 would mark a healthy node down about 681 times a day; set fall=4`,
 		},
 	})
+}
+
+// listTypes returns the check types that accept a tag. The inventory in cmd/geodns pins these lists.
+func listTypes(tag string) string {
+	return strings.Join(texts(typesWith(tag), func(t CheckType) string { return string(t) }), ", ")
 }

@@ -280,8 +280,8 @@ func TestTags(t *testing.T) {
 	if Tags()[2].Tag == "changed" {
 		t.Error("Tags returns its own table, want a copy")
 	}
-	if names := typeNames(); len(names) != 14 || !slices.Contains(names, "file") {
-		t.Errorf("typeNames = %s, want 14, with file among them", names)
+	if names := typeNames(); !slices.Contains(names, "file") {
+		t.Errorf("typeNames = %s, want file among them", names)
 	}
 }
 
