@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"geodns/internal/base/plain"
@@ -32,6 +33,9 @@ func membersText(w *printer, members []control.RoleServer) {
 				s.Name, cmp.Or(s.Release, "unknown"), config, cmp.Or(s.Checkout, "-"), commit, cmp.Or(s.Keys, "-"), ready)
 		}
 	})
+	if slices.ContainsFunc(members, func(s control.RoleServer) bool { return s.Checkout == control.MatchDiffers }) {
+		w.printf("\ndiffering zone files do not prevent a takeover: the new primary serves the transferred zones\n")
+	}
 	w.printf("\n")
 }
 

@@ -38,6 +38,9 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	ns3.write(zoneFile, c.zone("new A 192.0.2.100"))
 	c.awaitAnswer("new", "192.0.2.100")
 	c.awaitReady("primary", "no: its zone files differ", "yes")
+	c.await("it explains what differing files mean", func(s *server) error {
+		return cmp.Or(s.shows("status --peers", "do not prevent a takeover"), ns2.shows("status", "run geodns pull here and on ns1"))
+	})
 
 	harness.MustRun(t, "git", "init", "-q", ns2.dir)
 	harness.MustRun(t, "git", "-C", ns2.dir, "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false",

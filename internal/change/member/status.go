@@ -27,7 +27,7 @@ func (m *Member) Role() *control.Role {
 	}
 	v, f := m.keeper.View(), m.fleet()
 	r := &control.Role{
-		Self: f.Self, Primary: v.Primary, Term: v.Term, Phase: string(v.Phase), Since: v.Since,
+		Self: f.Self, Primary: v.Primary, Term: v.Term, Phase: string(v.Phase), Since: v.Since, Former: v.Former, Replaced: v.Replaced,
 		HeardBy: append([]string{}, v.HeardBy...), LastHeard: v.PrimaryHeard, Takeover: m.takeover.status(),
 	}
 	keys := m.keysOfMembers()
@@ -150,7 +150,7 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 	add := func(zone, text string) {
 		list = append(list, plain.Problem{
 			Code: control.CodeCheckoutDiffers, Zone: zone, Text: text,
-			Remedy: "if this checkout is older, update it before you promote this server; if it is newer, see geodns status on the primary",
+			Remedy: "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there",
 		})
 	}
 	if d.err != nil {

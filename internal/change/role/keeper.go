@@ -72,6 +72,8 @@ type Keeper struct {
 	state        State
 	report       Report
 	primaryHeard time.Time
+	former       string
+	replaced     time.Time
 	obstacle     error // why the primary cannot begin to write
 }
 
@@ -115,6 +117,9 @@ type View struct {
 	Heard map[string]Report
 	// PrimaryHeard is when this server last heard the primary, or else when it started.
 	PrimaryHeard time.Time
+	// Former is the primary that this process last saw replaced, at Replaced.
+	Former   string
+	Replaced time.Time
 	// HeardBy lists the other members that hear the primary.
 	HeardBy []string
 	// Obstacle is why the primary could not compare or fetch versions, or nil.
@@ -125,7 +130,7 @@ type View struct {
 func (k *Keeper) View() View {
 	heard := k.heard()
 	k.mu.Lock()
-	v := View{State: k.state, Heard: heard, PrimaryHeard: k.primaryHeard, Obstacle: k.obstacle}
+	v := View{State: k.state, Heard: heard, PrimaryHeard: k.primaryHeard, Obstacle: k.obstacle, Former: k.former, Replaced: k.replaced}
 	k.mu.Unlock()
 	for name, r := range heard {
 		if r.HearsPrimary && r.Role == v.Role {
@@ -304,6 +309,9 @@ func (k *Keeper) enter(s State) {
 	k.mu.Lock()
 	if s.Role != was.Role {
 		k.primaryHeard = time.Now()
+	}
+	if s.Primary != was.Primary {
+		k.former, k.replaced = was.Primary, s.Since
 	}
 	k.state, k.obstacle = s, nil
 	k.mu.Unlock()

@@ -16,7 +16,7 @@ func (s *scan) compare(f *file, r *reading) {
 	if lost := had - r.Stats.Records; !s.o.Force && Shrinks(had, r.Stats.Records, s.ShrinkLimit) {
 		r.problem("shrink-limit",
 			fmt.Sprintf("the new version would remove %d of %d records (more than %d percent)", lost, had, s.ShrinkLimit),
-			"if this is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
+			"undo the edit or revert the commit; if it is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
 		r.Zone, r.Shrunk = nil, true
 	}
 }

@@ -45,6 +45,7 @@ func incidents(s *survey) []control.Incident {
 	})
 	list = first(list, maxIncidents)
 	link(s, table, list)
+	mentionTakeover(s, list)
 	return list
 }
 

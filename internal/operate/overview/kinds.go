@@ -73,8 +73,10 @@ const (
 
 // kind is what all incidents of one kind have in common.
 type kind struct {
-	level   control.Level // unless the incident sets its own
-	runbook string        // below docs/
+	// level applies unless the incident sets its own. Critical incidents and warnings are sent to all receivers
+	// of notifications. Of the rest, only kindNodesDown is: see deservesMessage in package notification.
+	level   control.Level
+	runbook string // below docs/
 	about   subject
 	// causes lists the kinds that can explain this one, best first. covers decides whether one does.
 	causes []string

@@ -251,6 +251,9 @@ func TestIncidents(t *testing.T) {
 		o := sc.overview(t)
 		fmt.Fprintf(&b, "# %s\n", sc.name)
 		for _, x := range o.Incidents {
+			if kinds()[x.Kind].level == "" {
+				t.Fatalf("%s: the kind %q has no level; add a row for it to kinds() in kinds.go", sc.name, x.Kind)
+			}
 			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("%s: %s %s", x.Level, x.Headline, x.Detail)))
 			for _, a := range x.Advice {
 				lines := append([]string{strings.TrimSpace(a.Question + " " + a.Short + " " + a.Long)}, a.Commands...)
@@ -272,7 +275,7 @@ func TestIncidents(t *testing.T) {
 	}
 	want, _ := os.ReadFile(golden)
 	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", golden, diff)
+		t.Errorf("%s differs; if that is intended, run this test with -update (-want +got):\n%s", golden, diff)
 	}
 }
 

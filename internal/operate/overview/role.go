@@ -48,6 +48,24 @@ func noPrimary(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
+// mentionTakeover names the new primary if the former one has been silent since it was replaced. That goes into
+// a headline too, because notifications omit what geodns did.
+func mentionTakeover(s *survey, list []control.Incident) {
+	r, i := s.Status.Role, slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindSilent })
+	replaced := func(x control.FleetServer) bool {
+		return x.Name == r.Former && x.LastHeard.Before(r.Replaced) && slices.Contains(x.Problems, control.FleetSilent)
+	}
+	if i < 0 || r == nil || r.Takeover == nil || !r.Heard || !slices.ContainsFunc(s.Status.Fleet.Servers, replaced) {
+		return
+	}
+	list[i].Headline += " " + r.Primary + " has replaced " + r.Former + " as the primary."
+	for _, x := range list {
+		if did := x.Answer(control.DoneQuestion); did != nil && x.ID == cmp.Or(list[i].Cause, list[i].ID) {
+			did.Long = sentences(did.Long, r.Primary+" took over as the primary.")
+		}
+	}
+}
+
 // etcdDown reports that this server cannot use etcd, or one of its servers.
 func etcdDown(s *survey) []control.Incident {
 	problems := s.problems(control.CodeEtcdUnusable)

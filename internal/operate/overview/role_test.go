@@ -68,3 +68,31 @@ func TestCutOffPrimary(t *testing.T) {
 		}
 	}
 }
+
+// Regression: neither the status nor a notification mentioned a takeover.
+func TestTakeoverIsMentioned(t *testing.T) {
+	for _, c := range []struct {
+		name, down, former string
+		afterSilence       time.Duration
+		want               bool
+	}{
+		{"lost primary", "", "ns1", time.Second, true},
+		{"lost site", "10.0.1.", "ns1", time.Second, true},
+		{"heard since the takeover", "", "ns1", -time.Second, false},
+		{"another server was replaced", "", "ns3", time.Second, false},
+	} {
+		o := control.Outages(scene{down: c.down, after: time.Hour, edit: func(in *Input) {
+			r := roleOf("ns2", "ns2", "kKK")
+			r.Takeover, r.Former, r.Replaced = &control.Takeover{Etcd: true}, c.former, onset().Add(c.afterSilence)
+			in.Status.Role, in.Status.Fleet = r, &control.Fleet{Heard: 2, Servers: []control.FleetServer{
+				{Name: "ns1", Site: "lon", LastHeard: onset(), Problems: []control.FleetProblem{control.FleetSilent}},
+				{Name: "ns2", Site: "nyc"},
+				{Name: "ns3", Site: "tyo"},
+			}}
+		}}.overview(t).Incidents)[0]
+		headlines, did := fmt.Sprint(o.Headline, o.Effects()), o.Answer(control.DoneQuestion).Long
+		if strings.Contains(headlines, "ns2 has replaced ns1") != c.want || strings.Contains(did, "ns2 took over") != c.want {
+			t.Errorf("%s: headlines %q, action %q; want the takeover in both: %t", c.name, headlines, did, c.want)
+		}
+	}
+}

@@ -47,6 +47,9 @@ type Role struct {
 	HeardBy []string `json:"heard-by"`
 	// LastHeard is when this server last heard the primary, or else when it learned of it.
 	LastHeard time.Time `json:"last-heard"`
+	// Former is the primary that this process last saw replaced, at Replaced. Only the overview uses them.
+	Former   string    `json:"-"`
+	Replaced time.Time `json:"-"`
 	// Servers lists fleet.servers.
 	Servers []RoleServer `json:"servers"`
 	// Takeover is nil without fleet.etcd.
