@@ -246,6 +246,15 @@ func scenes(t *testing.T) []scene {
 }
 
 func TestIncidents(t *testing.T) {
+	source, err := os.ReadFile("kinds.go") // not every kind has a scene
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`\t(kind\w+) += `).FindAllStringSubmatch(string(source), -1) {
+		if !strings.Contains(string(source), "\t"+m[1]+":") {
+			t.Errorf("%s has no level or runbook; add a row for it to kinds() in kinds.go", m[1])
+		}
+	}
 	var b strings.Builder
 	for _, sc := range scenes(t) {
 		o := sc.overview(t)
