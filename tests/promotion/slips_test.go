@@ -228,6 +228,7 @@ func TestRiskyAdviceWorks(t *testing.T) {
 	ns3.says("promote --force --dry-run", "served without a file: other.example.")
 
 	relay("mail")(c)
+	advises("stop or correct the program", ns1)
 	advises(`set "risky-changes: warn"`, ns1)
 	c.write("geodns.yaml", c.common()+c.list()+"risky-changes: warn\n")
 	for _, s := range c.servers {

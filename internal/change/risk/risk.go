@@ -162,7 +162,8 @@ func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
 	case publish.KindRollback:
 		e.Remedy = "if that is intended, add --force"
 	default:
-		e.Remedy = `if it is intended, set "risky-changes: warn" in the configuration, reload or push it, and send the update again`
+		e.Remedy = `stop or correct the program that sent it; if it is intended, set "risky-changes: warn" in the configuration, ` +
+			`reload or push it, and send the update again`
 		if len(p.By) == 1 { // a batch is split and tried again
 			j.warnRefused(p, h, e)
 		}
