@@ -17,6 +17,8 @@ const (
 	// overloadWindows consecutive windows.
 	dropShare       = 50
 	overloadWindows = 3
+	// calmFor ends an overload. After a shorter gap in a flood, a large buffer would only fill again.
+	calmFor = 100 * time.Millisecond
 	// overloadDelay is how long queries should wait during an overload.
 	overloadDelay = time.Millisecond
 	// queuedQuery is the SO_RCVBUF needed per query, in octets. The kernel doubles it.
@@ -32,6 +34,7 @@ type backlog struct {
 	busy     time.Duration // time spent answering; a mostly idle socket only loses bursts
 	drops    uint32        // the kernel's counter at the start of the window
 	windows  int           // consecutive windows with drops
+	until    time.Time     // when the overload ends, unless there are more drops
 }
 
 // endWindow returns the number of queries that the kernel dropped in the window, and the new buffer
@@ -44,10 +47,13 @@ func (b *backlog) endWindow(now time.Time, drops uint32) (dropped uint32, size i
 	switch {
 	case windows >= overloadWindows:
 		size = queuedQuery * max(2*batchSize, b.received*int(overloadDelay)/int(elapsed))
+		b.until = now.Add(calmFor)
+	case now.Before(b.until):
+		windows = b.windows
 	case b.windows >= overloadWindows:
 		size = receiveBuffer
 	}
-	*b = backlog{since: now, drops: drops, windows: windows}
+	*b = backlog{since: now, drops: drops, windows: windows, until: b.until}
 	return dropped, size
 }
 

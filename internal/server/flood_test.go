@@ -185,7 +185,22 @@ func TestVerifiedClientsGetTheirOwnSockets(t *testing.T) {
 func TestBacklog(t *testing.T) {
 	b := backlog{since: time.Now()}
 	const small = 200 * queuedQuery // 1 ms at 200,000 queries per second
-	for i, tt := range [][2]int{{0, 0}, {9000, 0}, {0, 0}, {9000, 0}, {9000, 0}, {9000, small}, {9000, small}, {10, receiveBuffer}, {0, 0}} {
+	for i, tt := range [][2]int{
+		{0, 0},
+		{9000, 0},
+		{0, 0},
+		{9000, 0},
+		{9000, 0},
+		{9000, small},
+		{0, 0}, // a short gap does not end the overload
+		{9000, small},
+		{10, 0},
+		{10, 0},
+		{10, 0},
+		{10, 0},
+		{10, receiveBuffer},
+		{0, 0},
+	} {
 		b.received, b.busy = 200*int(backlogWindow/time.Millisecond), backlogWindow
 		if dropped, size := b.endWindow(b.since.Add(backlogWindow), b.drops+uint32(tt[0])); int(dropped) != tt[0] || size != tt[1] {
 			t.Errorf("window %d: %d dropped and size %d, want %v", i, dropped, size, tt)
