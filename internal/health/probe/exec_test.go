@@ -23,7 +23,7 @@ func plugin(args []string) {
 	case "exit":
 		code, _ := strconv.Atoi(args[1])
 		fmt.Print(args[2])
-		os.Exit(code)
+		syscall.Exit(code) // under -cover, os.Exit would add a warning to the output
 	case "env":
 		fmt.Println(strings.Join(os.Environ(), " "))
 	case "flood":
