@@ -118,10 +118,10 @@ func defaultPort(c *Check) uint16 {
 
 func (c *Check) fields() []field {
 	tls := []string{"no", "yes"}
-	switch c.Type {
-	case CheckSMTP, CheckIMAP, CheckPOP3:
+	switch {
+	case c.Type.protocol().startsTLS():
 		tls = append(tls, "starttls")
-	case CheckHTTPS:
+	case c.Type == CheckHTTPS:
 		tls = nil // https always uses TLS
 	}
 	return []field{

@@ -1,6 +1,7 @@
 package steertxt
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
@@ -43,9 +44,7 @@ func (p *parser) validateTLS(c *Check) {
 		}
 		return
 	}
-	if c.SNI == "" {
-		c.SNI = c.Host
-	}
+	c.SNI = cmp.Or(c.SNI, c.Host)
 }
 
 func (p *parser) validateDNS(c *Check) {
@@ -114,12 +113,7 @@ func (p *parser) warnLoss(c *Check) {
 	if falseAlarms(c.Every, probeFails(&patient), c.Fall) < maxFalseAlarmsPerDay {
 		remedy += ", or raise timeout= above 1s so that TCP can retransmit a lost packet"
 	}
-	at := &p.tags[0]
-	for _, key := range []string{"timeout", "fall", "every"} {
-		if t := p.tag(key); t != nil {
-			at = t
-		}
-	}
+	at := cmp.Or(p.tag("every"), p.tag("fall"), p.tag("timeout"), &p.tags[0])
 	p.warn(RuleLoss, at, "at 1% packet loss, every="+durationText(c.Every)+" with fall="+strconv.Itoa(c.Fall)+
 		fmt.Sprintf(" would mark a healthy node down about %.0f times a day", math.Ceil(turns)), remedy)
 }
@@ -139,7 +133,7 @@ func probeFails(c *Check) float64 {
 	return 1 - math.Pow(1-loss, float64(packets(c)))
 }
 
-func overTCP(c *Check) bool { return c.TCP || !c.Type.protocol().datagrams }
+func overTCP(c *Check) bool { return c.TCP || c.Type.protocol().traits&datagrams == 0 }
 
 // packets estimates the number of packets in a successful probe.
 func packets(c *Check) int {

@@ -51,11 +51,16 @@ const (
 	textDrain    = "receives no new clients, regardless of health"
 )
 
+// versionDoc documents v=, which every record kind has.
+func versionDoc(record string) TagDoc {
+	return TagDoc{
+		Record: record, Tag: "v", Values: record + "1", Required: true,
+		Text: "the record kind and version; must be the first tag", Example: "v=" + record + "1",
+	}
+}
+
 var tagDocs = []TagDoc{
-	{
-		Record: site, Tag: "v", Values: "site1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=site1",
-	},
+	versionDoc(site),
 	{
 		Record: site, Tag: "net", Values: "PREFIX", Repeats: true,
 		Text:    "a network that belongs to this site; a node belongs to the site with the longest matching prefix",
@@ -102,10 +107,7 @@ var tagDocs = []TagDoc{
 	},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
-	{
-		Record: node, Tag: "v", Values: "node1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=node1",
-	},
+	versionDoc(node),
 	{
 		Record: node, Tag: "addr", Values: "ADDRESS", Repeats: true,
 		Text: "an address of the machine, as returned in answers; all its addresses share one health state. " +
@@ -150,12 +152,9 @@ var tagDocs = []TagDoc{
 	},
 	{Record: node, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=addr"},
 
-	{
-		Record: check, Tag: "v", Values: "check1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=check1",
-	},
+	versionDoc(check),
 	{Record: check, Tag: "type", Values: strings.Join(typeNames(), "|"), Required: true, Text: "the probe protocol", Example: "type=http"},
-	{Record: check, Tag: "port", Values: "NUMBER from 1 to 65535", Default: textPorts, Text: "the port to probe", Example: "port=8080"},
+	{Record: check, Tag: "port", Values: "NUMBER from 1 to 65535", Default: portsText(), Text: "the port to probe", Example: "port=8080"},
 	{
 		Record: check, Tag: "every", Values: "DURATION from 200ms to 1d", Default: "10s",
 		Text: "the interval between probes", Example: "every=5s",
@@ -199,7 +198,7 @@ var tagDocs = []TagDoc{
 	},
 	{Record: check, Tag: "http2", Values: "yes|no", Default: "no", Text: "the server must support HTTP/2", Example: "http2=yes"},
 	{
-		Record: check, Tag: "tls", Values: "no|yes|starttls (smtp, imap and pop3)", Default: "no",
+		Record: check, Tag: "tls", Values: "no|yes|starttls (" + namesWhere(protocol.startsTLS) + ")", Default: "no",
 		Text: "use implicit TLS or STARTTLS; for HTTP over TLS, use type=https", Example: "tls=yes",
 	},
 	{
@@ -263,10 +262,7 @@ var tagDocs = []TagDoc{
 	},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},
 
-	{
-		Record: siteMap, Tag: "v", Values: "map1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=map1",
-	},
+	versionDoc(siteMap),
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
 		Text:    "the sites for the clients that this record matches, best first; a+b is one step of both. Other sites follow by route",
@@ -303,10 +299,7 @@ var tagDocs = []TagDoc{
 	},
 	{Record: siteMap, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=order"},
 
-	{
-		Record: steer, Tag: "v", Values: "steer1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=steer1",
-	},
+	versionDoc(steer),
 	{
 		Record: steer, Tag: "type", Values: "A|AAAA|MX|SRV[,...]", Default: "A,AAAA",
 		Text: "the types to steer; MX and SRV are only filtered: a record whose target has no live address is left out. " +
@@ -391,10 +384,7 @@ var tagDocs = []TagDoc{
 	},
 	{Record: steer, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=policy"},
 
-	{
-		Record: state, Tag: "v", Values: "state1", Required: true,
-		Text: "the record kind and version; must be the first tag", Example: "v=state1",
-	},
+	versionDoc(state),
 	{Record: state, Tag: "drain", Values: "yes (the value may be omitted)", Bare: true, Text: textDrain, Example: "drain"},
 	{
 		Record: state, Tag: "from", Values: "TIME as in RFC 3339, whole seconds", Default: "now",

@@ -2,6 +2,7 @@ package steertxt
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"geodns/internal/dns/wire"
@@ -131,11 +132,11 @@ func escape(s string) (c byte, n int) {
 		return 0, 0
 	case !digit(s[0]):
 		return s[0], 1
-	case len(s) < 3 || !digit(s[1]) || !digit(s[2]):
+	case len(s) < 3:
 		return 0, 0
 	}
-	v := int(s[0]-'0')*100 + int(s[1]-'0')*10 + int(s[2]-'0')
-	if v > 255 {
+	v, err := strconv.ParseUint(s[:3], 10, 8)
+	if err != nil {
 		return 0, 0
 	}
 	return byte(v), 3

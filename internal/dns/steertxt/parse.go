@@ -136,7 +136,7 @@ func newParser(record string, text []byte, o Origin) *parser {
 			p.twice(t.At, t.Key, t.Key+"= appears twice", "remove the duplicate")
 		case t.Value == "" && !doc.Bare:
 			p.missingTag(t.At, t.Key, t.Key+"= has no value", "use "+doc.Example+" (values: "+doc.Values+"), or remove the tag")
-		case listed(doc) && t.Key != "check-path" && strings.Contains(t.Value, ","):
+		case listed(doc) && strings.Contains(t.Value, ","):
 			p.bad(&t, t.Key+"="+quote(t.Value)+" has several values", "use one "+t.Key+"= for each, separated by \";\"")
 		default:
 			p.tags = append(p.tags, t)
@@ -153,7 +153,7 @@ func newParser(record string, text []byte, o Origin) *parser {
 // listed reports whether a comma in this tag means that the user wrote a list instead of repeating
 // the tag.
 func listed(doc *TagDoc) bool {
-	return doc.Repeats && doc.Tag != "answer" && doc.Tag != "header" && doc.Tag != "cname"
+	return doc.Repeats && doc.Tag != "answer" && doc.Tag != "header" && doc.Tag != "cname" && doc.Tag != "check-path"
 }
 
 // done returns the problems sorted by position.

@@ -1,6 +1,8 @@
 package steertxt
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -51,32 +53,62 @@ type protocol struct {
 	// port is the default port, and securePort is the default with implicit TLS. Zero means that
 	// port= is required if the type accepts it.
 	port, securePort uint16
-	packets          int    // approximate packets per successful probe, excluding TLS
-	datagrams        bool   // uses datagrams, unless transport=tcp is set
+	packets          int // approximate packets per successful probe, excluding TLS
+	traits           trait
 	tags             string // type-specific tags
 }
 
+// trait is a set of properties that only some check types have.
+type trait uint8
+
+const (
+	datagrams  trait = 1 << iota // uses datagrams, unless transport=tcp is set
+	startTLS                     // accepts tls=starttls
+	needsEntry                   // requires use=
+)
+
 // protocols lists the check types in documentation order.
 var protocols = []protocol{
-	{CheckTCP, Prober.TCP, 0, 0, 2, false, "port hold tls sni verify cert-days send expect use vote"},
-	{CheckHTTP, Prober.HTTP, 80, 0, 4, false, "port hold path host method status body header use vote"},
-	{CheckHTTPS, Prober.HTTP, 0, 443, 4, false, "port hold path host method status body header http2 sni verify cert-days use vote"},
-	{CheckSMTP, Prober.SMTP, 25, 465, 6, false, "port hold tls sni verify cert-days expect helo use vote"},
-	{CheckIMAP, Prober.IMAP, 143, 993, 4, false, "port hold tls sni verify cert-days expect use vote"},
-	{CheckPOP3, Prober.POP3, 110, 995, 4, false, "port hold tls sni verify cert-days expect use vote"},
-	{CheckDNS, Prober.DNS, 53, 0, 2, true, "port name qtype rcode answer transport vote"},
-	{CheckICMP, Prober.ICMP, 0, 0, 2, true, "vote"},
-	{CheckMySQL, Prober.MySQL, 3306, 0, 6, false, "port hold use role lag vote"},
-	{CheckPostgres, Prober.Postgres, 5432, 0, 6, false, "port hold use role lag vote"},
-	{CheckGRPC, Prober.GRPC, 0, 0, 6, false, "port hold host tls sni verify cert-days service use vote"},
-	{CheckExec, Prober.Exec, 0, 0, 0, false, "use vote"},
-	{CheckAgent, Prober.Agent, 0, 0, 4, false, "port"},
-	{CheckFile, Prober.File, 0, 0, 0, false, "use"},
+	{CheckTCP, Prober.TCP, 0, 0, 2, 0, "port hold tls sni verify cert-days send expect use vote"},
+	{CheckHTTP, Prober.HTTP, 80, 0, 4, 0, "port hold path host method status body header use vote"},
+	{CheckHTTPS, Prober.HTTP, 0, 443, 4, 0, "port hold path host method status body header http2 sni verify cert-days use vote"},
+	{CheckSMTP, Prober.SMTP, 25, 465, 6, startTLS, "port hold tls sni verify cert-days expect helo use vote"},
+	{CheckIMAP, Prober.IMAP, 143, 993, 4, startTLS, "port hold tls sni verify cert-days expect use vote"},
+	{CheckPOP3, Prober.POP3, 110, 995, 4, startTLS, "port hold tls sni verify cert-days expect use vote"},
+	{CheckDNS, Prober.DNS, 53, 0, 2, datagrams, "port name qtype rcode answer transport vote"},
+	{CheckICMP, Prober.ICMP, 0, 0, 2, datagrams, "vote"},
+	{CheckMySQL, Prober.MySQL, 3306, 0, 6, needsEntry, "port hold use role lag vote"},
+	{CheckPostgres, Prober.Postgres, 5432, 0, 6, needsEntry, "port hold use role lag vote"},
+	{CheckGRPC, Prober.GRPC, 0, 0, 6, 0, "port hold host tls sni verify cert-days service use vote"},
+	{CheckExec, Prober.Exec, 0, 0, 0, needsEntry, "use vote"},
+	{CheckAgent, Prober.Agent, 0, 0, 4, 0, "port"},
+	{CheckFile, Prober.File, 0, 0, 0, needsEntry, "use"},
 }
 
-// textPorts lists the default ports for the documentation of port=.
-const textPorts = "http 80, https 443, smtp 25 (tls=yes: " +
-	"465), imap 143 (993), pop3 110 (995), dns 53, mysql 3306, postgres 5432; required for tcp, grpc and agent"
+func (p protocol) startsTLS() bool { return p.traits&startTLS != 0 }
+func (p protocol) needsPort() bool { return p.port == 0 && p.securePort == 0 && p.name.Knows("port") }
+
+// portsText lists the default ports for the documentation of port=.
+func portsText() string {
+	var list []string
+	legend := "tls=yes: " // explains the first brackets
+	for _, p := range protocols {
+		if p.port != 0 && p.securePort != 0 {
+			list = append(list, fmt.Sprintf("%s %d (%s%d)", p.name, p.port, legend, p.securePort))
+			legend = ""
+		} else if port := cmp.Or(p.port, p.securePort); port != 0 {
+			list = append(list, fmt.Sprintf("%s %d", p.name, port))
+		}
+	}
+	return strings.Join(list, ", ") + "; required for " + namesWhere(protocol.needsPort)
+}
+
+// namesWhere lists the two or more check types that match, as in "smtp, imap and pop3".
+func namesWhere(match func(protocol) bool) string {
+	names := slices.DeleteFunc(typeNames(), func(name string) bool { return !match(CheckType(name).protocol()) })
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
 
 // protocol returns the properties of t, or the zero value for an unknown type.
 func (t CheckType) protocol() (p protocol) {
@@ -95,9 +127,7 @@ func (t CheckType) Knows(tag string) bool {
 }
 
 // NeedsEntry reports whether this check type requires use=. Others may have it for a CA or headers.
-func (t CheckType) NeedsEntry() bool {
-	return t == CheckMySQL || t == CheckPostgres || t == CheckExec || t == CheckFile
-}
+func (t CheckType) NeedsEntry() bool { return t.protocol().traits&needsEntry != 0 }
 
 // typesWith returns the check types that accept a tag, or nil if all do.
 func typesWith(tag string) (out []CheckType) {

@@ -48,8 +48,13 @@ func (p *parser) validateFiltered(s *Steer) {
 	if s.Steers(wire.TypeA) || s.Steers(wire.TypeAAAA) || p.errors > 0 {
 		return
 	}
-	p.noEffect("on "+name+" records, which are only filtered by health", "remove the tag", "policy",
-		"default", "map", "country", "floor", "pick", "weight", "ramp")
+	// A tag that restates the behaviour without it is not reported.
+	defaults := map[string]string{"policy": "all", "pick": "rotate"}
+	for _, key := range []string{"policy", "default", "map", "country", "floor", "pick", "weight", "ramp"} {
+		if t := p.tag(key); t != nil && !strings.EqualFold(t.Value, defaults[key]) {
+			p.add(true, RuleNoEffect, t.At, key, key+"= has no effect on "+name+" records, which are only filtered by health", "remove the tag")
+		}
+	}
 }
 
 // validateCNAME validates policies for a CNAME owner, which can have no other data (RFC 1034 3.6.2).
@@ -79,18 +84,6 @@ func (p *parser) validateCNAME(s *Steer) {
 		if s.Order != nil && !slices.Contains(ordered, c.Site) {
 			p.add(true, RuleNoEffect, s.Tags.Find("cname", c.Site), "cname",
 				"cname= has no effect for site "+c.Site+", which is not in order=", "add the site to order=, or remove the tag")
-		}
-	}
-}
-
-// noEffect warns about those of the given tags that the record has. A tag that restates the
-// behaviour without it, such as pick=rotate, is not reported.
-func (p *parser) noEffect(why, remedy string, keys ...string) {
-	for _, key := range keys {
-		t := p.tag(key)
-		if t != nil &&
-			!slices.Contains([]string{"policy=all", "pick=rotate", "failback=auto", "lead=primary"}, key+"="+strings.ToLower(t.Value)) {
-			p.add(true, RuleNoEffect, t.At, key, key+"= has no effect "+why, remedy)
 		}
 	}
 }

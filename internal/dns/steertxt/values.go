@@ -19,7 +19,7 @@ const day = 24 * time.Hour
 // number parses a decimal number in the range [low, high].
 func (p *parser) number(t *Tag, low, high uint64) (uint64, bool) {
 	n, err := strconv.ParseUint(t.Value, 10, 64)
-	if err == nil && digit(t.Value[0]) && n >= low && n <= high {
+	if err == nil && n >= low && n <= high {
 		return n, true
 	}
 	p.bad(t, fmt.Sprintf("%s=%s is not a number from %d to %d", t.Key, quote(t.Value), low, high),
@@ -103,28 +103,22 @@ func (p *parser) duration(t *Tag, low, high time.Duration) (time.Duration, bool)
 	return 0, false
 }
 
-// readAddr parses a node address. On failure it returns a message and a remedy.
-func readAddr(s string) (a netip.Addr, text, remedy string) {
-	a, err := netip.ParseAddr(s)
+// addr parses a node address.
+func (p *parser) addr(key string, it item) (netip.Addr, bool) {
+	a, err := netip.ParseAddr(it.text)
 	switch {
 	case err != nil:
-		return a, quote(s) + " is not a valid IP address", "use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1"
+		p.fail(it.at, key, quote(it.text)+" is not a valid IP address", "use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1")
 	case a.Zone() != "":
-		return a, "the address " + quote(s) + " has an IPv6 zone ID", "remove the % suffix"
+		p.fail(it.at, key, "the address "+quote(it.text)+" has an IPv6 zone ID", "remove the % suffix")
 	case a.Is4In6():
-		return a, quote(s) + " is an IPv4 address in IPv6 form", "use " + a.Unmap().String()
+		p.fail(it.at, key, quote(it.text)+" is an IPv4 address in IPv6 form", "use "+a.Unmap().String())
 	case a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return a, a.String() + " is not a host address", "use a unicast address"
+		p.fail(it.at, key, a.String()+" is not a host address", "use a unicast address")
+	default:
+		return a, true
 	}
-	return a, "", ""
-}
-
-func (p *parser) addr(key string, it item) (netip.Addr, bool) {
-	a, text, remedy := readAddr(it.text)
-	if text != "" {
-		p.fail(it.at, key, text, remedy)
-	}
-	return a, text == ""
+	return a, false
 }
 
 // prefix parses a CIDR prefix and rejects it if host bits are set.
