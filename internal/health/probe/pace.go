@@ -2,10 +2,11 @@ package probe
 
 import (
 	"cmp"
-	"container/heap"
 	"net/netip"
 	"slices"
 	"time"
+
+	"geodns/internal/base/due"
 )
 
 // Limits on probes per second for an address, its network and the whole server. They are needed
@@ -28,7 +29,7 @@ type pace struct {
 	next    time.Time          // earliest start of the next probe; allows a one-second burst
 	waiting map[string][]*Task // queued tasks, by zone
 	turns   []string           // zones with waiting tasks, in round-robin order
-	gate    *Task              // timer that releases the next waiting task
+	gate    due.Item           // timer that releases the next waiting task
 }
 
 // join attaches a task to its rate limiters. s.mu must be held.
@@ -45,7 +46,7 @@ func (s *Schedule) join(t *Task) {
 		p := s.paces[at]
 		if p == nil {
 			p = &pace{at: at, gap: time.Second / []time.Duration{perAddress, perNetwork, perServer}[i], waiting: map[string][]*Task{}}
-			p.gate = &Task{opens: p, at: -1}
+			p.gate.Value = p
 			s.paces[at] = p
 		}
 		p.tasks++
@@ -61,13 +62,12 @@ func (s *Schedule) leave(t *Task) {
 		}
 		if p.tasks--; p.tasks == 0 {
 			delete(s.paces, p.at)
-			s.tasks.remove(p.gate)
+			s.queue.Set(&p.gate, time.Time{})
 		}
 	}
 }
 
-// pass reports whether all rate limiters admit a due task. If not, it moves the task from the heap
-// to its zone's queue.
+// pass reports whether all rate limiters admit a due task. If not, it adds the task to its zone's queue.
 func (s *Schedule) pass(t *Task, now time.Time) bool {
 	for ; t.passed < len(t.paces); t.passed++ {
 		p := t.paces[t.passed]
@@ -76,15 +76,13 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 		case len(p.turns) == 0 && !p.next.After(now):
 			p.take(now)
 		default:
-			s.tasks.remove(t)
 			zone := t.lightest(func(a account) int { return len(p.waiting[a.zone]) }).zone
 			if len(p.waiting[zone]) == 0 {
 				p.turns = append(p.turns, zone)
 			}
 			p.waiting[zone] = append(p.waiting[zone], t)
-			if p.gate.at < 0 {
-				p.gate.next = p.next
-				heap.Push(&s.tasks, p.gate)
+			if !p.gate.Scheduled() {
+				s.queue.Set(&p.gate, p.next)
 			}
 			return false
 		}
@@ -97,13 +95,10 @@ func (s *Schedule) open(p *pace, now time.Time) {
 	if t := p.turn(); t != nil {
 		p.take(now)
 		t.passed++
-		t.next = now
-		heap.Push(&s.tasks, t)
+		s.queue.Set(&t.next, now)
 	}
-	s.tasks.remove(p.gate)
 	if len(p.turns) > 0 {
-		p.gate.next = p.next
-		heap.Push(&s.tasks, p.gate)
+		s.queue.Set(&p.gate, p.next)
 	}
 }
 

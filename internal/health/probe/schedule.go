@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"container/heap"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -31,13 +30,11 @@ type Task struct {
 	// Addr is the probed address, used for rate limiting. If it is zero, there is no rate limit.
 	Addr netip.Addr
 
-	next    time.Time
-	at      int       // heap index, or -1
+	next    due.Item  // the next probe
 	zones   []account // zones that use the task; see Share
 	charged account   // account charged for the probe in flight
 	paces   [3]*pace  // rate limiters for the address, network and server
 	passed  int       // number of rate limiters passed so far
-	opens   *pace     // set only on pseudo-tasks that act as a rate limiter's timer
 	running bool      // a probe is in flight
 	again   bool      // probe again as soon as the current probe finishes
 	gone    bool
@@ -55,7 +52,7 @@ type Schedule struct {
 	slots chan struct{} // semaphore for probes in flight
 
 	mu       sync.Mutex
-	tasks    taskHeap
+	queue    due.Queue // of tasks, and of the gates of rate limiters
 	paces    map[netip.Prefix]*pace
 	inFlight map[account]int
 	loop     due.Loop
@@ -84,8 +81,8 @@ func NewSchedule(most int) *Schedule {
 // Add schedules a task. Its first probe is due immediately.
 func (s *Schedule) Add(t *Task) {
 	s.mu.Lock()
-	t.next, t.zones = time.Now(), []account{s.accountOf(t.Zone)}
-	heap.Push(&s.tasks, t)
+	t.next.Value, t.zones = t, []account{s.accountOf(t.Zone)}
+	s.queue.Set(&t.next, time.Now())
 	s.join(t)
 	s.mu.Unlock()
 	s.loop.Wake()
@@ -102,7 +99,7 @@ func (s *Schedule) Remove(t *Task) {
 		t.cancel()
 	}
 	t.gone = true
-	s.tasks.remove(t)
+	s.queue.Set(&t.next, time.Time{})
 }
 
 // Soon starts the next probe immediately, or as soon as the one in flight finishes.
@@ -111,9 +108,8 @@ func (s *Schedule) Soon(t *Task) {
 	if !t.gone {
 		if t.running {
 			t.again = true
-		} else if t.at >= 0 {
-			t.next = time.Now()
-			heap.Fix(&s.tasks, t.at)
+		} else if t.next.Scheduled() {
+			s.queue.Set(&t.next, time.Now())
 		}
 	}
 	s.mu.Unlock()
@@ -128,7 +124,7 @@ func (s *Schedule) Next(t *Task) time.Time {
 	if t.running {
 		return time.Time{}
 	}
-	return t.next
+	return t.next.At
 }
 
 // Run starts probes until the context ends, then waits for the cancelled probes to return.
@@ -141,40 +137,39 @@ func (s *Schedule) Run(ctx context.Context) {
 func (s *Schedule) start(ctx context.Context) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.tasks) > 0 {
-		t := s.tasks[0]
+	for {
 		now := time.Now()
-		if wait := t.next.Sub(now); wait > 0 {
-			return wait
+		item := s.queue.Take(now)
+		if item == nil {
+			return s.queue.Wait(now)
 		}
-		if t.opens != nil {
-			s.open(t.opens, now)
+		if p, gate := item.Value.(*pace); gate {
+			s.open(p, now)
 			continue
 		}
+		t := item.Value.(*Task)
 		if !s.pass(t, now) {
 			s.Reached.Add(limit.ProbeRate)
 			continue
 		}
 		if s.crowded(t) {
 			s.Reached.Add(limit.ProbesInFlight)
-			t.next = now.Add(max(crowdedFor, t.Timeout/10))
-			heap.Fix(&s.tasks, 0)
+			s.queue.Set(item, now.Add(max(crowdedFor, t.Timeout/10)))
 			continue
 		}
 		select {
 		case s.slots <- struct{}{}:
 		default:
 			s.Reached.Add(limit.ProbesInFlight)
+			s.queue.Set(item, item.At)
 			return restart
 		}
-		heap.Pop(&s.tasks)
 		t.running, t.passed = true, 0
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
 		s.probing.Go(func() { s.probe(removable, t, now) })
 	}
-	return time.Hour
 }
 
 func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
@@ -206,11 +201,11 @@ func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
 	if t.gone {
 		return
 	}
-	t.next = began.Add(t.Every - time.Duration(rand.Int64N(int64(t.Every)/jitter+1)))
+	next := began.Add(t.Every - time.Duration(rand.Int64N(int64(t.Every)/jitter+1)))
 	if t.again {
-		t.next, t.again = time.Now(), false
+		next, t.again = time.Now(), false
 	}
-	heap.Push(&s.tasks, t)
+	s.queue.Set(&t.next, next)
 	s.loop.Wake()
 }
 
@@ -247,32 +242,4 @@ func discountStall(r Result, late, timeout time.Duration) Result {
 		r.Reason = clean(fmt.Sprintf("result ignored because this machine stalled for %s: %s", late.Round(time.Millisecond), r.Reason))
 	}
 	return r
-}
-
-// taskHeap is a min-heap ordered by due time.
-type taskHeap []*Task
-
-func (h taskHeap) Len() int           { return len(h) }
-func (h taskHeap) Less(i, j int) bool { return h[i].next.Before(h[j].next) }
-func (h taskHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i]; h[i].at, h[j].at = i, j }
-
-func (h *taskHeap) remove(t *Task) {
-	if t.at >= 0 {
-		heap.Remove(h, t.at)
-	}
-}
-
-func (h *taskHeap) Push(x any) {
-	t := x.(*Task)
-	t.at = len(*h)
-	*h = append(*h, t)
-}
-
-func (h *taskHeap) Pop() any {
-	old := *h
-	t := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	t.at = -1
-	return t
 }
