@@ -67,7 +67,7 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 		return t.switchRole(Up, at), true
 	case t.unjudged() && (ok || !t.Served || t.Fails >= r.Fall):
 		return t.take(stateOf(ok), at), true
-	case ok && t.State != Up && t.Successes >= t.rise(r, at):
+	case ok && t.State != Up && t.Successes >= t.SuccessesNeeded(r, at):
 		return t.turn(Up, at), true
 	case !ok && !t.Dead() && t.Fails >= r.Fall:
 		return t.turn(Down, at), true
@@ -85,7 +85,7 @@ func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 		t = t.take(Down, at)
 	case t.State != Down:
 		t = t.switchRole(Down, at)
-	case t.Successes >= t.rise(r, at):
+	case t.Successes >= t.SuccessesNeeded(r, at):
 		t = t.turn(Down, at)
 	default:
 		return t, false
@@ -163,25 +163,20 @@ func (t Target) switchRole(s State, at time.Time) Target {
 	return t.take(s, at)
 }
 
-// rise returns the number of consecutive successes required, including damping.
-func (t *Target) rise(r Rule, at time.Time) int {
-	if !t.Turned.IsZero() && at.Sub(t.Turned) >= DampingWindow {
-		return r.Rise
-	}
-	return r.Rise << t.Damping
-}
-
 // LongestRecovery returns how long a target can stay down while its probes pass, with the most damping.
 func (r Rule) LongestRecovery() time.Duration {
 	return time.Duration(r.Rise<<maxDamping)*r.Every + r.Timeout
 }
 
-// SuccessesNeeded returns the number of consecutive successes the target needs to recover.
+// SuccessesNeeded returns the number of consecutive successes the target needs to recover, including damping.
 func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	if t.Demoted {
 		return 1
 	}
-	return t.rise(r, at)
+	if !t.Turned.IsZero() && at.Sub(t.Turned) >= DampingWindow {
+		return r.Rise
+	}
+	return r.Rise << t.Damping
 }
 
 // Expire handles a target that has no recent probe results. If it was up, it becomes unknown; if it

@@ -92,7 +92,7 @@ func (r *attempt) dnsUDP(q *dns.Msg, wire []byte) (*dns.Msg, error) {
 		if n < 12 || uint16(buf[0])<<8|uint16(buf[1]) != q.Id {
 			continue
 		}
-		return r.unpack(q, buf[:n])
+		return unpack(q, buf[:n])
 	}
 	return nil, fmt.Errorf("received %d datagrams that do not match the query", maxStray)
 }
@@ -110,7 +110,7 @@ func (r *attempt) dnsTCP(q *dns.Msg, wire []byte) (string, error) {
 	if err != nil && !errors.Is(err, dns.ErrShortRead) {
 		return "", r.failed("waiting for the response", err)
 	}
-	in, err := r.unpack(q, data)
+	in, err := unpack(q, data)
 	if err != nil {
 		return "", err
 	}
@@ -118,7 +118,7 @@ func (r *attempt) dnsTCP(q *dns.Msg, wire []byte) (string, error) {
 }
 
 // unpack parses a response and verifies that it matches q.
-func (r *attempt) unpack(q *dns.Msg, data []byte) (*dns.Msg, error) {
+func unpack(q *dns.Msg, data []byte) (*dns.Msg, error) {
 	in := new(dns.Msg)
 	if err := in.Unpack(data); err != nil {
 		return nil, fmt.Errorf("the response is not a valid DNS message: %w", err)

@@ -46,17 +46,15 @@ func (r *attempt) Exec() (string, error) {
 		return "", local("entry %q in the \"checks\" section of geodns.yaml needs a command with an absolute path", r.c.Use)
 	}
 	if len(e.Networks) > 0 && !e.holds(r.t.Addr) {
-		return "",
-			local("entry %q in geodns.yaml does not allow running its command for %s: "+
-				"add the address to the entry's networks, or correct the zone", r.c.Use, r.t.Addr)
+		return "", r.t.outsideNetworks("running its command for")
 	}
 	if n := e.running.Load(); n >= MaxRunning {
 		r.t.Reached.Add(limit.ProbeProcesses)
 		return "",
 			local("%d instances of %q are still running; either they are hung or too many targets are being probed at once", n, r.c.Use)
 	}
-	if err := r.guarded(); err != nil {
-		return "", err
+	if refusal := r.t.Guard.Check(r.t.Addr); refusal != nil {
+		return "", refusal
 	}
 	out, in, err := os.Pipe()
 	if err != nil {
@@ -113,15 +111,11 @@ func (r *attempt) reap(cmd *exec.Cmd, out *os.File) (string, error) {
 // environment returns the program's entire environment. The server's is not inherited, because it
 // may contain secrets.
 func (r *attempt) environment(e *Entry) []string {
-	family := "6"
-	if r.t.Addr.Is4() {
-		family = "4"
-	}
 	env := []string{
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"LANG=C.UTF-8",
 		"GEODNS_ADDR=" + r.t.Addr.String(),
-		"GEODNS_FAMILY=" + family,
+		"GEODNS_FAMILY=" + strings.TrimPrefix(family(r.t.Addr), "IPv"),
 		"GEODNS_CHECK=" + e.Name,
 	}
 	if at, ok := r.ctx.Deadline(); ok {

@@ -29,8 +29,8 @@ const (
 // ICMP sends an echo request and waits for the reply. The socket is connected, so it receives no
 // messages from other hosts, however many probes are in flight.
 func (r *attempt) ICMP() (string, error) {
-	if err := r.guarded(); err != nil {
-		return "", err
+	if refusal := r.t.Guard.Check(r.t.Addr); refusal != nil {
+		return "", refusal
 	}
 	f, raw, err := r.icmpSocket()
 	if err != nil {

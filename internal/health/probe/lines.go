@@ -33,14 +33,11 @@ func (r *attempt) openDialog() (*dialog, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dialog{r: r, c: c}
+	d := &dialog{r: r, c: c, br: bufio.NewReaderSize(c, maxLine)}
 	if r.c.TLS == steertxt.TLSYes {
-		if d.c, err = r.secure(c); err != nil {
-			return nil, err
-		}
+		err = d.startTLS()
 	}
-	d.br = bufio.NewReaderSize(d.c, maxLine)
-	return d, nil
+	return d, err
 }
 
 // line reads a line and strips its terminator. The end of the stream also ends a line.
@@ -69,7 +66,7 @@ func (d *dialog) expect(banner string) error {
 	return nil
 }
 
-// startTLS upgrades the connection after the server has agreed.
+// startTLS secures the connection, at its start or after the server has agreed.
 func (d *dialog) startTLS() error {
 	// RFC 3207 4.2, RFC 9051 11.1: buffered plain text must not be treated as TLS data.
 	if d.br.Buffered() > 0 {

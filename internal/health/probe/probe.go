@@ -241,15 +241,6 @@ func (r *attempt) close() {
 	}
 }
 
-// guarded returns an error if the target must not be contacted. It is for check types that don't
-// use a net.Dialer.
-func (r *attempt) guarded() error {
-	if refusal := r.t.Guard.Check(r.t.Addr); refusal != nil {
-		return refusal
-	}
-	return nil
-}
-
 func (r *attempt) addrPort() netip.AddrPort { return netip.AddrPortFrom(r.t.Addr, r.c.Port) }
 
 func (t *Target) entry() (*Entry, error) {
@@ -268,9 +259,13 @@ func (r *attempt) login() (*Entry, error) {
 		return nil, err
 	}
 	if e.Password != "" && !e.holds(r.t.Addr) {
-		return nil,
-			local("entry %q in geodns.yaml does not allow sending its password to %s: "+
-				"add the address to the entry's networks, or correct the zone", r.c.Use, r.t.Addr)
+		return nil, r.t.outsideNetworks("sending its password to")
 	}
 	return e, nil
+}
+
+// outsideNetworks returns the error for an act that the entry's networks do not allow at this address.
+func (t *Target) outsideNetworks(act string) error {
+	return local("entry %q in geodns.yaml does not allow %s %s: add the address to the entry's networks, or correct the zone",
+		t.Check.Use, act, t.Addr)
 }

@@ -120,8 +120,8 @@ func (t *describedError) Unwrap() error { return t.err }
 // elapsed returns the probe's duration so far, rounded for display.
 func (r *attempt) elapsed() time.Duration {
 	d := time.Since(r.start)
-	if at, ok := r.ctx.Deadline(); ok && d > at.Sub(r.start) {
-		d = at.Sub(r.start)
+	if at, ok := r.ctx.Deadline(); ok {
+		d = min(d, at.Sub(r.start))
 	}
 	return max(d.Round(time.Millisecond), time.Millisecond)
 }

@@ -38,8 +38,7 @@ func (t *Target) permitted() error {
 		return local("entry %q in geodns.yaml has no ca-file or headers that this check can use: "+
 			"correct the entry or the check's use= tag", c.Use)
 	case secrets && !e.holds(t.Addr):
-		return local("entry %q in geodns.yaml does not allow sending its headers to %s: "+
-			"add the address to the entry's networks, or correct the zone", c.Use, t.Addr)
+		return t.outsideNetworks("sending its headers to")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package probe
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -31,7 +32,7 @@ var (
 )
 
 // stateLines yields the numbers and texts of the lines that are more than comments.
-func stateLines(text string) func(yield func(int, string) bool) {
+func stateLines(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		number := 0
 		for line := range strings.Lines(text) {
