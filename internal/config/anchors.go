@@ -16,7 +16,7 @@ type Anchor struct {
 	Addr netip.AddrPort
 }
 
-// AnchorKind is the protocol used to probe an anchor.
+// AnchorKind is the protocol used to probe an anchor. Its values are also those of a check's type=.
 type AnchorKind string
 
 // Supported protocols for connectivity checks.

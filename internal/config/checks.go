@@ -124,7 +124,8 @@ func checks(name string, dst *[]Check) field {
 				continue
 			}
 			e := checkEntry{prefix: checkPrefix(key, name.Value), Check: Check{Name: name.Value}}
-			if r.checkEntry(&e, kv.Value) {
+			r.places[e.prefix] = placeOf(kv.Value)
+			if r.secretMapping(e.prefix, kv.Value, checkFields(&e), checkExample) && r.validateCheck(&e, kv.Value.(*ast.MappingNode)) {
 				r.checks = append(r.checks, e)
 			}
 		}
@@ -149,14 +150,6 @@ func checkPrefix(key, name string) string {
 	return join(key, name)
 }
 
-// checkEntry reads one entry and reports whether it is usable. Referenced files are checked later.
-func (r *reader) checkEntry(e *checkEntry, n ast.Node) bool {
-	before := len(r.errs)
-	r.places[e.prefix] = placeOf(n)
-	r.secretMapping(e.prefix, n, checkFields(e), checkExample)
-	return len(r.errs) == before && r.validateCheck(e, n.(*ast.MappingNode))
-}
-
 func checkFields(e *checkEntry) []field {
 	return []field{
 		command("command", &e.Command),
@@ -178,19 +171,19 @@ func checkFields(e *checkEntry) []field {
 }
 
 // secretMapping is like mapping, but shows no unknown key, because a missing colon turns a password into a key.
-func (r *reader) secretMapping(prefix string, n ast.Node, fields []field, example string) {
+func (r *reader) secretMapping(prefix string, n ast.Node, fields []field, example string) bool {
 	m, ok := n.(*ast.MappingNode)
 	if !ok {
 		r.fail(prefix, n, "must be a mapping such as %s", example)
-		return
+		return false
 	}
 	for _, kv := range m.Values {
 		if s, ok := kv.Key.(*ast.StringNode); !ok || find(fields, s.Value) == nil {
 			r.fail(prefix, kv.Key, "unknown key (not shown, it may be a secret); valid keys: %s", namesOf(fields))
-			return
+			return false
 		}
 	}
-	r.mapping(prefix, m, fields)
+	return r.mapping(prefix, m, fields)
 }
 
 // validateCheck reports missing and conflicting keys in an entry.
@@ -310,7 +303,7 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 			e.Password = newSecret([]byte(e.password))
 		}
 		if withFiles {
-			r.checkProgram(e)
+			r.checkProgram(e.prefix, e.Command)
 			r.checkDirectory(e)
 			r.readPassword(e)
 			r.readServerKey(e)
@@ -335,11 +328,11 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 }
 
 // checkProgram reports a command that is not executable and warns if it is world-writable.
-func (r *reader) checkProgram(e *checkEntry) {
-	if len(e.Command) == 0 {
+func (r *reader) checkProgram(prefix string, command []string) {
+	if len(command) == 0 {
 		return
 	}
-	key, file := item(join(e.prefix, "command"), 0), e.Command[0]
+	key, file := item(join(prefix, "command"), 0), command[0]
 	if skips(r, key, file) {
 		return
 	}

@@ -131,8 +131,8 @@ func (r *reader) syntaxError(data []byte, err error) {
 	if tabs > 0 {
 		return
 	}
-	var yamlErr yaml.Error
-	if !errors.As(err, &yamlErr) || yamlErr.GetToken() == nil {
+	yamlErr, ok := errors.AsType[yaml.Error](err)
+	if !ok || yamlErr.GetToken() == nil {
 		r.errs = append(r.errs, Error{File: r.name, Message: "invalid YAML: " + err.Error()})
 		return
 	}

@@ -36,6 +36,13 @@ func single[T any](name string, dst *T, read valueReader[T]) field {
 	}}
 }
 
+// items returns a field for a list of the given shape. read parses and stores each item. value is as in field.
+func items(name string, value any, form *shape, example string, read func(r *reader, key string, n ast.Node)) field {
+	return field{name: name, value: value, shape: form, read: func(r *reader, key string, n ast.Node) {
+		r.each(key, n, example, func(key string, n ast.Node) { read(r, key, n) })
+	}}
+}
+
 // listOf returns a field for a list that must not contain duplicates. read parses each item.
 func listOf[T any](name string, dst *[]T, example string, read valueReader[T]) field {
 	return field{name: name, value: dst, shape: aList(aString()), read: func(r *reader, key string, n ast.Node) {
@@ -364,11 +371,9 @@ func sizeText(n int64) string {
 
 // words returns a field for a list of strings, each validated by check.
 func words(name string, dst *[]string, example string, check func(string) error) field {
-	return field{name: name, value: dst, shape: aList(aString()), read: func(r *reader, key string, n ast.Node) {
-		r.each(key, n, example, func(key string, n ast.Node) {
-			if s, ok := r.str(key, n); ok && r.valid(key, n, check(s)) {
-				*dst = append(*dst, s)
-			}
-		})
-	}}
+	return items(name, dst, aList(aString()), example, func(r *reader, key string, n ast.Node) {
+		if s, ok := r.str(key, n); ok && r.valid(key, n, check(s)) {
+			*dst = append(*dst, s)
+		}
+	})
 }

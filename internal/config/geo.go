@@ -130,9 +130,7 @@ func feeds(name string, dst *[]Feed) field {
 	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
 		r.each(key, n, `[{file: feed.csv, url: "https://example.net/geofeed.csv"}]`, func(key string, n ast.Node) {
 			var f Feed
-			before := len(r.errs)
-			r.mapping(key, n, feedFields(&f))
-			if f.File == "" && len(r.errs) == before {
+			if r.mapping(key, n, feedFields(&f)) && f.File == "" {
 				r.fail(key, n, "\"file\" is missing; specify where to store the feed")
 			}
 			*dst = append(*dst, f)

@@ -72,18 +72,21 @@ func keys(name string, dst *[]Key) field {
 
 // keyEntry reads one entry and reports whether it is usable. The key itself is validated later.
 func (r *reader) keyEntry(e *keyEntry, n ast.Node) bool {
-	before := len(r.errs)
 	m, ok := n.(*ast.MappingNode)
 	if !ok {
 		r.fail(e.prefix, n, "must be a mapping such as {name: xfer., algorithm: hmac-sha256, secret-file: xfer.secret}")
 		return false
 	}
 	fields := keyFields(e)
-	if !r.rejectLongKeys(e.prefix, m, fields) {
-		return false
+	// A missing colon turns a secret into a key, so keys that are too long to be typos are not shown.
+	const longest = len("secret-file") + 4
+	for _, kv := range m.Values {
+		if s, ok := kv.Key.(*ast.StringNode); !ok || len(s.Value) > longest {
+			r.fail(e.prefix, kv.Key, "unknown key (not shown, it may be a secret); valid keys for %s: %s", e.prefix, namesOf(fields))
+			return false
+		}
 	}
-	r.mapping(e.prefix, m, fields)
-	return len(r.errs) == before && r.valid(e.prefix, n, e.validate())
+	return r.mapping(e.prefix, m, fields) && r.valid(e.prefix, n, e.validate())
 }
 
 func keyFields(e *keyEntry) []field {
@@ -95,19 +98,6 @@ func keyFields(e *keyEntry) []field {
 		path("file", &e.file, false),
 		boolean("allow-md5", &e.allowMD5),
 	}
-}
-
-// rejectLongKeys rejects mapping keys that are too long to be typos. It does not show them, because a
-// missing colon turns a secret into a key.
-func (r *reader) rejectLongKeys(prefix string, m *ast.MappingNode, fields []field) bool {
-	const longest = len("secret-file") + 4
-	for _, kv := range m.Values {
-		if s, ok := kv.Key.(*ast.StringNode); !ok || len(s.Value) > longest {
-			r.fail(prefix, kv.Key, "unknown key (not shown, it may be a secret); valid keys for %s: %s", prefix, namesOf(fields))
-			return false
-		}
-	}
-	return true
 }
 
 // validate returns an error if the entry has missing or conflicting keys.

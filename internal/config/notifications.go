@@ -49,16 +49,16 @@ func receiverFields(to *Receiver) []field {
 }
 
 func readReceiver(r *reader, key string, n ast.Node) (to Receiver, ok bool) {
-	before := len(r.errs)
-	r.secretMapping(key, n, receiverFields(&to), receiverExample)
-	switch {
-	case len(r.errs) > before:
+	switch valid := r.secretMapping(key, n, receiverFields(&to), receiverExample); {
+	case !valid:
 	case !isCheckName(to.Name):
 		r.fail(key, n, "needs a name of letters, digits, hyphens, underscores or dots, as in %s", receiverExample)
 	case (to.URLFile == "") == (to.Command == nil):
 		r.fail(key, n, `must set either "url-file" or "command"`)
+	default:
+		return to, true
 	}
-	return to, len(r.errs) == before
+	return to, false
 }
 
 // readReceivers reads the URLs and checks the programs.
@@ -71,7 +71,7 @@ func readReceivers(r *reader, list []Receiver) {
 	for i, to := range list {
 		key := item("notifications.receivers", i)
 		if to.Command != nil {
-			r.checkProgram(&checkEntry{prefix: key, Check: Check{Command: to.Command}})
+			r.checkProgram(key, to.Command)
 		} else if data, ok := r.secretFile(key+".url-file", to.URLFile, remedy); ok {
 			if text := strings.TrimSpace(string(data)); isWebURL(text) {
 				list[i].URL = newSecret([]byte(text))

@@ -167,9 +167,9 @@ type field struct {
 	shape *shape
 }
 
-// mapping reads the fields of n. prefix is the key path of n, or "" for the root. A key with a null
-// value keeps its default.
-func (r *reader) mapping(prefix string, n ast.Node, fields []field) {
+// mapping reads the fields of n, and reports whether all are valid. prefix is the key path of n, or "" for
+// the root. A key with a null value keeps its default.
+func (r *reader) mapping(prefix string, n ast.Node, fields []field) bool {
 	m, ok := n.(*ast.MappingNode)
 	if !ok {
 		want := "the configuration must consist of \"key: value\" lines"
@@ -177,8 +177,9 @@ func (r *reader) mapping(prefix string, n ast.Node, fields []field) {
 			want = fmt.Sprintf("must be a mapping such as {%s: ..}", fields[0].name)
 		}
 		r.fail(prefix, n, "%s, not %s", want, kindOf(n))
-		return
+		return false
 	}
+	before := len(r.errs)
 	seen := map[string]place{}
 	for _, kv := range m.Values {
 		name, ok := kv.Key.(*ast.StringNode)
@@ -202,6 +203,7 @@ func (r *reader) mapping(prefix string, n ast.Node, fields []field) {
 			f.read(r, key, kv.Value)
 		}
 	}
+	return len(r.errs) == before
 }
 
 func join(prefix, name string) string {

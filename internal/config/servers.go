@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -47,28 +48,25 @@ const memberExample = "{name: ns1, address: 192.0.2.53, site: fra}"
 
 func members(name string, dst *[]Member) field {
 	form := aList(aMapping(memberFields(&Member{}), "name", "address", "site"))
-	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		r.each(key, n, "["+memberExample+"]", func(key string, n ast.Node) {
-			if m, ok := r.member(key, n); ok && r.distinct(key, n, m, *dst) {
-				*dst = append(*dst, m)
-			}
-		})
-	}}
+	return items(name, dst, form, "["+memberExample+"]", func(r *reader, key string, n ast.Node) {
+		if m, ok := r.member(key, n); ok && r.distinct(key, n, m, *dst) {
+			*dst = append(*dst, m)
+		}
+	})
 }
 
 func (r *reader) member(key string, n ast.Node) (m Member, ok bool) {
-	before := len(r.errs)
-	r.mapping(key, n, memberFields(&m))
-	switch {
-	case len(r.errs) > before:
+	switch valid := r.mapping(key, n, memberFields(&m)); {
+	case !valid:
 	case m.Name == "", !m.Address.IsValid(), m.Site == "":
 		r.fail(key, n, "needs a name, an address and a site, as in %s", memberExample)
 	case strings.ContainsFunc(m.Name, func(c rune) bool { return c != '.' && !isLabelRune(c) }):
 		r.fail(key, n, "%s is not a valid name; use letters, digits, hyphens and dots", quote(m.Name))
-	case !m.Fleet.IsValid():
-		m.Fleet = netip.AddrPortFrom(m.Address.Addr(), fleetPort)
+	default:
+		m.Fleet = cmp.Or(m.Fleet, netip.AddrPortFrom(m.Address.Addr(), fleetPort))
+		return m, true
 	}
-	return m, len(r.errs) == before
+	return m, false
 }
 
 func memberFields(m *Member) []field {

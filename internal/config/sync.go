@@ -98,19 +98,17 @@ const secondaryExample = "[{zone: example.org, primaries: [\"192.0.2.53:53\"], k
 
 func secondaryZones(name string, dst *[]Secondary) field {
 	form := aList(aMapping(secondaryFields(&Secondary{}, nil, &Primary{}), "zone", "primaries"))
-	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
-		r.each(key, n, secondaryExample, func(key string, n ast.Node) {
-			s, ok := r.secondary(key, n)
-			if !ok {
-				return
-			}
-			if slices.ContainsFunc(*dst, func(o Secondary) bool { return o.Zone == s.Zone }) {
-				r.fail(key, n, "%s is listed twice; merge its primaries into one entry", s.Zone)
-				return
-			}
-			*dst = append(*dst, s)
-		})
-	}}
+	return items(name, dst, form, secondaryExample, func(r *reader, key string, n ast.Node) {
+		s, ok := r.secondary(key, n)
+		if !ok {
+			return
+		}
+		if slices.ContainsFunc(*dst, func(o Secondary) bool { return o.Zone == s.Zone }) {
+			r.fail(key, n, "%s is listed twice; merge its primaries into one entry", s.Zone)
+			return
+		}
+		*dst = append(*dst, s)
+	})
 }
 
 func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
@@ -142,15 +140,14 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 
 func secondaryFields(s *Secondary, own *[]Primary, all *Primary) []field {
 	primary := aMapping(primaryFields(&Primary{}), "at").orText(anAddress(""))
+	const example = `["192.0.2.53:53", {at: "192.0.2.54:853", tls: verify}]`
 	return append([]field{
 		domain("zone", &s.Zone, false),
-		{name: "primaries", shape: aList(primary), read: func(r *reader, key string, n ast.Node) {
-			r.each(key, n, "[\"192.0.2.53:53\", {at: \"192.0.2.54:853\", tls: verify}]", func(key string, n ast.Node) {
-				var p Primary
-				r.server(key, n, &p.Addr, primaryFields(&p), "192.0.2.53:53")
-				*own = append(*own, p)
-			})
-		}},
+		items("primaries", nil, aList(primary), example, func(r *reader, key string, n ast.Node) {
+			var p Primary
+			r.server(key, n, &p.Addr, primaryFields(&p), "192.0.2.53:53")
+			*own = append(*own, p)
+		}),
 	}, connectionFields(all)...)
 }
 
@@ -180,35 +177,32 @@ func primaryFields(p *Primary) []field {
 }
 
 func oneAddress(name string, dst *netip.AddrPort) field {
-	return field{name: name, value: dst, shape: anAddress(""), read: func(r *reader, key string, n ast.Node) {
-		if a, ok := r.address(key, n, 53); ok {
-			*dst = a
-		}
-	}}
+	return single(name, dst, func(r *reader, key string, n ast.Node) (netip.AddrPort, bool) {
+		return r.address(key, n, 53)
+	}).as(anAddress(""))
 }
 
 // notifyTargets returns the field for transfer.notify. The special entry "ns" sets *ns.
 func notifyTargets(name string, dst *[]Target, ns *bool) field {
 	form := aList(aMapping(targetFields(&Target{}), "to").orText(anAddress("|ns")))
-	return field{name: name, value: []any{dst, ns}, shape: form, read: func(r *reader, key string, n ast.Node) {
-		r.each(key, n, "[\"192.0.2.1:53\", {to: \"192.0.2.2:53\", key: xfer.}]", func(key string, n ast.Node) {
-			var t Target
-			if s, ok := n.(*ast.StringNode); ok && s.Value == "ns" {
-				*ns = true
-				return
-			}
-			r.server(key, n, &t.Addr, targetFields(&t), "192.0.2.1:53")
-			switch {
-			case !t.Addr.IsValid():
-			case t.Addr.Addr().IsUnspecified():
-				r.fail(key, n, "%s is the unspecified address; use the address of a secondary", t.Addr)
-			case slices.ContainsFunc(*dst, func(o Target) bool { return o.Addr == t.Addr }):
-				r.fail(key, n, "%s is specified twice", t.Addr)
-			default:
-				*dst = append(*dst, t)
-			}
-		})
-	}}
+	const example = `["192.0.2.1:53", {to: "192.0.2.2:53", key: xfer.}]`
+	return items(name, []any{dst, ns}, form, example, func(r *reader, key string, n ast.Node) {
+		var t Target
+		if s, ok := n.(*ast.StringNode); ok && s.Value == "ns" {
+			*ns = true
+			return
+		}
+		r.server(key, n, &t.Addr, targetFields(&t), "192.0.2.1:53")
+		switch {
+		case !t.Addr.IsValid():
+		case t.Addr.Addr().IsUnspecified():
+			r.fail(key, n, "%s is the unspecified address; use the address of a secondary", t.Addr)
+		case slices.ContainsFunc(*dst, func(o Target) bool { return o.Addr == t.Addr }):
+			r.fail(key, n, "%s is specified twice", t.Addr)
+		default:
+			*dst = append(*dst, t)
+		}
+	})
 }
 
 func targetFields(t *Target) []field {

@@ -107,9 +107,7 @@ func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
 		r.fail(key, m, "must be a string; put IPv6 addresses, IPv6 prefixes and \"key:NAME\" in quotes")
 		return p, false
 	}
-	before := len(r.errs)
-	r.mapping(key, m, fields)
-	if !ok && len(r.errs) == before {
+	if valid := r.mapping(key, m, fields); valid && !ok {
 		r.fail(key, m, "\"peer\" is missing; add it, as in {peer: 192.0.2.1, strip: true}")
 	}
 	p.Strip = strip

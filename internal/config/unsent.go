@@ -28,10 +28,7 @@ func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefil
 			remedy = "if the following addresses are your database servers, add this line to the entry: networks: [" +
 				strings.Join(list, ", ") + "]"
 		}
-		at := zonefile.Pos{File: u.File, Line: max(u.Line, 1), Column: max(u.Column, 1)}
-		found = append(found, zonefile.Finding{
-			Pos: at, Severity: zonefile.Error, Rule: "configuration", Message: u.Message, Remedy: remedy,
-		})
+		found = append(found, u.finding(zonefile.Error, "", remedy))
 	}
 	for _, u := range c.Limited {
 		entry := c.Check(u.Name)
@@ -42,14 +39,14 @@ func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefil
 			}
 		}
 		if len(outside) > 0 {
-			found = append(found, zonefile.Finding{
-				Pos:      zonefile.Pos{File: u.File, Line: max(u.Line, 1), Column: max(u.Column, 1)},
-				Severity: zonefile.Warning, Rule: "configuration",
-				Message: u.Message + `: "networks" omits ` + plain.List(outside, 5) +
-					", so checks that need the entry's secrets or command do not run there",
-				Remedy: "add the addresses if they are your nodes, or correct the zone",
-			})
+			detail := `: "networks" omits ` + plain.List(outside, 5) + ", so checks that need the entry's secrets or command do not run there"
+			found = append(found, u.finding(zonefile.Warning, detail, "add the addresses if they are your nodes, or correct the zone"))
 		}
 	}
 	return found
+}
+
+func (u *Unsent) finding(severity zonefile.Severity, detail, remedy string) zonefile.Finding {
+	at := zonefile.Pos{File: u.File, Line: max(u.Line, 1), Column: max(u.Column, 1)}
+	return zonefile.Finding{Pos: at, Severity: severity, Rule: "configuration", Message: u.Message + detail, Remedy: remedy}
 }

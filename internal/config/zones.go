@@ -138,7 +138,7 @@ func (r *reader) zoneEntries(key string, entries map[string]*ast.MappingValueNod
 		if kv := entries[name]; kv != nil {
 			z.Name = name
 			if kv.Value.Type() != ast.NullType {
-				r.zone(key+"."+kv.Key.(*ast.StringNode).Value, kv.Value, &z)
+				r.mapping(key+"."+kv.Key.(*ast.StringNode).Value, kv.Value, zoneFields(kv.Value, &z))
 			}
 		}
 		read[name] = z
@@ -169,17 +169,12 @@ func (r *reader) checkUniqueFiles(key string, zones []Zone) {
 	}
 }
 
-func (r *reader) zone(key string, n ast.Node, z *Zone) {
-	inherited := z.Updates
-	z.Updates = nil
-	r.mapping(key, n, zoneFields(n, z))
-	// A key without a value counts too, or removing a zone's last grant would open it to other keys.
-	if !hasKey(n, "updates") {
-		z.Updates = inherited
-	}
-}
-
+// zoneFields returns the fields of the entry n, and clears the inherited lists that it replaces.
 func zoneFields(n ast.Node, z *Zone) []field {
+	// A key without a value counts too, or removing a zone's last grant would open it to other keys.
+	if hasKey(n, "updates") {
+		z.Updates = nil
+	}
 	return append([]field{
 		choice("serial", &z.Serial, "auto, strict", SerialAuto, SerialStrict),
 		{name: "file", read: func(r *reader, key string, n ast.Node) {
@@ -197,13 +192,7 @@ func zoneFields(n ast.Node, z *Zone) []field {
 		choice("zonemd", &z.ZONEMD, "off, make", false, true),
 		signing("dnssec", z.Name, &z.DNSSEC),
 		boolean("shared", &z.Shared),
-		{name: "updates", shape: aList(aMapping(updatesFields(&Updates{}, ""), "key")), read: func(r *reader, key string, n ast.Node) {
-			r.each(key, n, "[{key: farm., names: [\"*.farm\"], types: [A, AAAA]}]", func(key string, n ast.Node) {
-				if u, ok := r.updates(key, n, z.Name); ok {
-					z.Updates = append(z.Updates, u)
-				}
-			})
-		}},
+		updates("updates", z),
 	}, zoneAccess(n, z)...)
 }
 
@@ -212,17 +201,20 @@ func hasKey(n ast.Node, key string) bool {
 	return ok && slices.ContainsFunc(m.Values, func(kv *ast.MappingValueNode) bool { return kv.Key.GetToken().Value == key })
 }
 
-func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok bool) {
-	before := len(r.errs)
-	r.mapping(key, n, updatesFields(&u, zone))
-	if len(r.errs) == before && u.Key == "" {
-		r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
-	}
-	if len(r.errs) > before {
-		return u, false
-	}
-	r.warnLiteralStars(key+".names", u.Names)
-	return u, true
+// updates returns the field for a zone's grants.
+func updates(name string, z *Zone) field {
+	form := aList(aMapping(updatesFields(&Updates{}, ""), "key"))
+	return items(name, nil, form, `[{key: farm., names: ["*.farm"], types: [A, AAAA]}]`, func(r *reader, key string, n ast.Node) {
+		var u Updates
+		switch valid := r.mapping(key, n, updatesFields(&u, z.Name)); {
+		case !valid:
+		case u.Key == "":
+			r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
+		default:
+			r.warnLiteralStars(key+".names", u.Names)
+			z.Updates = append(z.Updates, u)
+		}
+	})
 }
 
 func updatesFields(u *Updates, zone string) []field {
