@@ -393,25 +393,23 @@ func (d *instance) bind() error {
 	if d.server != nil {
 		return nil
 	}
+	cfg := d.Settings.Start
 	var err error
 	d.server, err = server.Listen(server.Config{
-		Listen:    d.Settings.Start.Listen,
-		Workers:   d.Settings.Start.Workers,
-		XDP:       d.Settings.Start.XDP,
+		Listen:    cfg.Listen,
+		Workers:   cfg.Workers,
+		XDP:       cfg.XDP,
 		Inherited: d.inherited,
 
-		RRL: d.Settings.Start.RRL, Cookies: d.Settings.Start.Cookies, PreferVerified: !d.o.Embedded,
-		Balancers: d.Settings.Start.ProxyAllow, Dnstap: d.Settings.Start.Dnstap, Name: d.Settings.Start.ServerName(), Version: d.o.Version,
+		RRL: cfg.RRL, Cookies: cfg.Cookies, PreferVerified: !d.o.Embedded,
+		Balancers: cfg.ProxyAllow, Dnstap: cfg.Dnstap, Name: cfg.ServerName(), Version: d.o.Version,
 
-		ListenTLS: d.Settings.Start.TLS.Listen, Certificate: d.shared.certificates.Get(),
-		Limits: d.Settings.Start.Limits,
-		Identity: server.Identity{
-			NSID: []byte(d.Settings.Start.Identity.NSID), Version: d.Settings.Start.Identity.Version,
-			ID: d.Settings.Start.Identity.IDServer,
-		},
-		Live:    d.World,
-		Reached: d.Reached,
-		Log:     d.Log,
+		ListenTLS: cfg.TLS.Listen, Certificate: d.shared.certificates.Get(),
+		Limits:   cfg.Limits,
+		Identity: server.Identity{NSID: []byte(cfg.Identity.NSID), Version: cfg.Identity.Version, ID: cfg.Identity.IDServer},
+		Live:     d.World,
+		Reached:  d.Reached,
+		Log:      d.Log,
 
 		Exchanges:        d.gate,
 		Permissions:      d.Settings,

@@ -58,9 +58,6 @@ type carriedState struct {
 
 // run serves until the server stops or another process takes over.
 func (d *instance) run(ctx context.Context) error {
-	if ctx == nil {
-		ctx = context.Background()
-	}
 	signals, release := process.CatchHangup()
 	defer release()
 	p := &shared{ctx: ctx, signals: signals, started: time.Now()}

@@ -194,12 +194,9 @@ func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
 }
 
 func (p *Probes) anchors(cfg *config.Config) (list []monitor.Anchor) {
-	how := map[config.AnchorKind]steertxt.CheckType{
-		config.AnchorDNS: steertxt.CheckDNS, config.AnchorTCP: steertxt.CheckTCP, config.AnchorICMP: steertxt.CheckICMP,
-	}
 	for _, a := range cfg.Anchors {
 		list = append(list, monitor.Anchor{Name: a.String(), Probe: func(ctx context.Context) probe.Result {
-			return probe.Reach(ctx, how[a.Kind], p.source(a.Addr.Addr()), a.Addr)
+			return probe.Reach(ctx, steertxt.CheckType(a.Kind), p.source(a.Addr.Addr()), a.Addr)
 		}})
 	}
 	return list

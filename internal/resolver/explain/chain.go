@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
@@ -180,9 +181,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 		}
 		why += fmt.Sprintf("%scheck %s of %s is %s", sep, p.Check, p.Target, p.State)
 		if p.State == health.Down && ch.failure != nil {
-			if reason := ch.failure(p.Slot); reason != "" {
-				why += " (" + reason + ")"
-			}
+			why += plain.Aside(ch.failure(p.Slot))
 		}
 	}
 	return why
@@ -286,7 +285,9 @@ func (ch *chain) nothingWhy() string {
 func (ch *chain) pick(candidates, taken []uint16) Step {
 	s := newStep("pick", "")
 	n := len(candidates)
-	shares := make([]*float64, n)
+	for _, i := range candidates {
+		s.In = append(s.In, itemOf(&ch.members[i]))
+	}
 	switch {
 	case n < 2:
 		s.Note = "only one candidate"
@@ -301,18 +302,13 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 		s.Note = "sticky: chosen by hashing the client network " + prefixOf(at, int(steer.StickyScope(&ch.m.Client)))
 	default:
 		ch.drawn = true
-		s.Note = ch.chances(candidates, shares)
-	}
-	for j, i := range candidates {
-		it := itemOf(&ch.members[i])
-		it.Share = shares[j]
-		s.In = append(s.In, it)
+		s.Note = ch.chances(candidates, s.In)
 	}
 	return s
 }
 
 // chances fills in each candidate's probability of coming first.
-func (ch *chain) chances(candidates []uint16, shares []*float64) string {
+func (ch *chain) chances(candidates []uint16, items []Item) string {
 	note, chances := "in rotation: each record is equally likely to come first", []float64(nil)
 	if ch.r.Spec.Pick == steertxt.PickWeighted {
 		note = "weighted, but all weights are 0: each record is equally likely"
@@ -320,12 +316,12 @@ func (ch *chain) chances(candidates []uint16, shares []*float64) string {
 			note = "weighted: the percentage is each record's chance of coming first"
 		}
 	}
-	for j := range shares {
-		share := 100 / float64(len(shares))
+	for j := range items {
+		share := 100 / float64(len(items))
 		if chances != nil {
 			share = 100 * chances[j]
 		}
-		shares[j] = &share
+		items[j].Share = &share
 	}
 	return note
 }

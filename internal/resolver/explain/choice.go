@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -123,15 +122,14 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 
 // answered returns the RRset in the response that corresponds to steering choice c, or nil.
 func (e *explainer) answered(c *resolver.Choice) *wire.Set {
-	i := slices.IndexFunc(e.reply.Answer, func(s wire.Set) bool {
+	for i, s := range e.reply.Answer {
 		owner := s.Owner
 		if owner == nil {
 			owner = e.query.Name.Bytes()
 		}
-		return s.Type == c.Type && wire.EqualFold(owner, c.Owner)
-	})
-	if i < 0 {
-		return nil
+		if s.Type == c.Type && wire.EqualFold(owner, c.Owner) {
+			return &e.reply.Answer[i]
+		}
 	}
-	return &e.reply.Answer[i]
+	return nil
 }

@@ -23,14 +23,6 @@ func (e *explainer) why() string {
 	return strings.Join(append(parts, e.end()), "; ")
 }
 
-// last returns the final lookup step, or nil.
-func (e *explainer) last() *resolver.Step {
-	if len(e.trace.Path) == 0 {
-		return nil
-	}
-	return &e.trace.Path[len(e.trace.Path)-1]
-}
-
 // indirection describes the wildcard or alias followed at step i, if any.
 func (e *explainer) indirection(i int) string {
 	s := &e.trace.Path[i]
@@ -53,7 +45,10 @@ func (e *explainer) next(i int) string { return wire.NameString(e.trace.Path[i+1
 
 // end describes how the lookup ended.
 func (e *explainer) end() string {
-	s := e.last()
+	var s *resolver.Step // the final lookup, if any
+	if n := len(e.trace.Path); n > 0 {
+		s = &e.trace.Path[n-1]
+	}
 	typ := wire.TypeString(e.asked.Type)
 	switch e.outcome {
 	case resolver.NotOurs:

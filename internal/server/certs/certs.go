@@ -49,29 +49,26 @@ func Load(c config.TLS) (*tls.Certificate, error) {
 	}
 	block, _ := pem.Decode(chain)
 	if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-		return nil, config.Errors{{
-			File:    c.Certificate,
-			Message: fmt.Sprintf("cannot parse the first certificate: %v; use a PEM file that starts with the server's certificate", err),
-		}}
+		return nil, fileError(c.Certificate, "cannot parse the first certificate: %v; use a PEM file that starts with the server's certificate", err)
 	}
 	cert, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return nil,
-			config.Errors{{
-				File: c.Key,
-				Message: fmt.Sprintf("private key does not match the certificate in %s: %s; "+
-					"use the key that the certificate was issued for, and update both files at the same time",
-					c.Certificate, strings.TrimPrefix(err.Error(), "tls: ")),
-			}}
+		return nil, fileError(c.Key, "private key does not match the certificate in %s: %s; "+
+			"use the key that the certificate was issued for, and update both files at the same time",
+			c.Certificate, strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return &cert, nil
+}
+
+func fileError(file, format string, args ...any) error {
+	return config.Errors{{File: file, Message: fmt.Sprintf(format, args...)}}
 }
 
 // readPEM returns a file's PEM blocks of the given kind. The last argument describes the expected
 // contents in errors.
 func readPEM(file, kind, what string) ([]byte, error) {
 	fail := func(format string, args ...any) ([]byte, error) {
-		return nil, config.Errors{{File: file, Message: fmt.Sprintf(format, args...) + "; it must contain " + what}}
+		return nil, fileError(file, "%s; it must contain %s", fmt.Sprintf(format, args...), what)
 	}
 	f, err := os.Open(file)
 	if err != nil {
@@ -108,7 +105,6 @@ func readPEM(file, kind, what string) ([]byte, error) {
 
 // Validity returns a warning if a certificate is expired, not yet valid or about to expire.
 func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
-	const day = "2006-01-02T15:04:05Z"
 	if cert == nil {
 		return ""
 	}
@@ -122,11 +118,11 @@ func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
 	effect := ": " + strings.Join(effects, ", and ")
 	switch leaf := cert.Leaf; {
 	case now.After(leaf.NotAfter):
-		return "the certificate expired at " + leaf.NotAfter.UTC().Format(day) + effect + "; renew it and run geodns reload"
+		return "the certificate expired at " + leaf.NotAfter.UTC().Format(time.RFC3339) + effect + "; renew it and run geodns reload"
 	case now.Before(leaf.NotBefore):
-		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(day) + effect + "; check this machine's clock, or wait"
+		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339) + effect + "; check this machine's clock, or wait"
 	case now.After(leaf.NotAfter.Add(-renewal)):
-		return "the certificate expires at " + leaf.NotAfter.UTC().Format(day) + "; renew it and run geodns reload"
+		return "the certificate expires at " + leaf.NotAfter.UTC().Format(time.RFC3339) + "; renew it and run geodns reload"
 	}
 	return ""
 }
