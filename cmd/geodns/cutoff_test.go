@@ -69,7 +69,7 @@ func TestDrainOfFailover(t *testing.T) {
 	}
 }
 
-// A failover keeps its active target when its zone file is removed and restored.
+// A failover keeps its active step when its zone file is removed and restored.
 func TestSideOfRemovedZone(t *testing.T) {
 	needs.Programs(t, "dig")
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"

@@ -122,8 +122,10 @@ func signingsText(w *printer, list []control.Signing, now time.Time) {
 		return t.UTC().Format("2006-01-02 15:04 UTC") + " (in " + plain.Age(t.Sub(now)) + ")"
 	}
 	line := func(label string, texts ...string) {
-		for _, text := range slices.DeleteFunc(slices.Clone(texts), func(s string) bool { return s == "" }) {
-			w.printf("  %-11s %s\n", label, text)
+		for _, text := range texts {
+			if text != "" {
+				w.printf("  %-11s %s\n", label, text)
+			}
 		}
 	}
 	for i, s := range list {

@@ -104,14 +104,13 @@ func planTable(w *printer, p *drill.Plan) {
 	var rows []row
 	for i := range p.Names {
 		n := &p.Names[i]
-		moved := 0
+		before := len(rows)
 		for j := range n.Moves {
 			if m := &n.Moves[j]; m.Moved {
 				rows = append(rows, row{n, m})
-				moved++
 			}
 		}
-		if moved == 0 {
+		if len(rows) == before {
 			rows = append(rows, row{n, nil})
 		}
 	}

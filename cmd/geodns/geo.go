@@ -33,7 +33,6 @@ func newGeo() *cobra.Command {
 // lookup holds the flags for "geodns geo lookup".
 type lookup struct {
 	config    string
-	named     bool // --config was given
 	databases fileList
 	networks  string
 	output    string
@@ -65,10 +64,7 @@ and the data source.
 
 It uses the configured geolocation sources. If no database is configured, it falls back
 to the built-in data.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			l.named = cmd.Flags().Changed("config")
-			return l.run(cmd, args)
-		},
+		RunE: l.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&l.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
@@ -85,18 +81,21 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usagef("missing address")
 	}
-	addrs := make([]netip.Addr, len(args))
-	for i, arg := range args {
-		a, err := netip.ParseAddr(arg)
-		if err != nil || a.Zone() != "" {
-			return usagef("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)
-		}
+	addrs, err := parseAddresses(args)
+	if err != nil {
+		return usageError{err}
+	}
+	for i, a := range addrs {
 		addrs[i] = a.Unmap()
 	}
-	cfg, err := l.sources()
+	cfg, err := geoConfig(l.config, cmd.Flags().Changed("config"))
 	if err != nil {
 		return err
 	}
+	if len(l.databases) > 0 {
+		cfg.Geo.Databases = l.databases
+	}
+	cfg.Geo.Networks = cmp.Or(l.networks, cfg.Geo.Networks)
 	t, err := geo.Load(geography.Options(cfg))
 	if err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
@@ -124,27 +123,29 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	return printFound(cmd.OutOrStdout(), found)
 }
 
-// sources loads the configuration for its geo settings. Other files that it refers to need not
-// exist.
-func (l *lookup) sources() (*config.Config, error) {
-	cfg := config.Default()
-	data, err := os.ReadFile(l.config)
+func parseAddresses(args []string) (addrs []netip.Addr, err error) {
+	for _, arg := range args {
+		a, err := netip.ParseAddr(arg)
+		if err != nil || a.Zone() != "" {
+			return nil, fmt.Errorf("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)
+		}
+		addrs = append(addrs, a)
+	}
+	return addrs, nil
+}
+
+// geoConfig loads a configuration for its geo settings. Other files that it refers to need not exist.
+func geoConfig(path string, required bool) (*config.Config, error) {
+	data, err := os.ReadFile(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !l.named:
+	case errors.Is(err, fs.ErrNotExist) && !required:
+		return config.Default(), nil
 	case err != nil:
 		return nil, config.Errors{{
-			File: l.config, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", osfile.WithoutPath(err)),
+			File: path, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", osfile.WithoutPath(err)),
 		}}
-	default:
-		if cfg, err = config.Parse(l.config, data); err != nil {
-			return nil, err
-		}
 	}
-	if len(l.databases) > 0 {
-		cfg.Geo.Databases = l.databases
-	}
-	cfg.Geo.Networks = cmp.Or(l.networks, cfg.Geo.Networks)
-	return cfg, nil
+	return config.Parse(path, data)
 }
 
 // printFileError prints errors that start with a file position. It adds no prefix, so that an
@@ -263,10 +264,7 @@ func (f *foundJSON) place() string {
 	if name := country.ContinentName(f.Continent); name != "" && f.Country != "EU" {
 		parts = append(parts, name+" ("+f.Continent+")")
 	}
-	if len(parts) == 0 {
-		return "unknown"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "unknown")
 }
 
 // degrees formats a latitude or longitude.

@@ -171,15 +171,12 @@ func parseSite(arg string) (coverage.Site, error) {
 
 func printGeoReport(out io.Writer, r *coverage.Report, all, policy bool) error {
 	w := newPrinter(out)
-	w.columns(func() {
-		w.printf("SITE\tAT\tIN\tCOUNTRIES\tUSERS\tSHARE\n")
-		for _, s := range r.Sites {
-			at := fmt.Sprintf("%.2f,%.2f", s.Lat, s.Lon)
-			if s.Unplaced {
-				at = "-"
-			}
-			w.printf("%s\t%s\t%s\t%9d\t%4.0f M\t%4.1f %%\n", s.Name, at, s.Country, s.Countries, s.Users, s.Percent)
+	grid(w, "SITE\tAT\tIN\tCOUNTRIES\tUSERS\tSHARE", r.Sites, func(s *coverage.Site) {
+		at := fmt.Sprintf("%.2f,%.2f", s.Lat, s.Lon)
+		if s.Unplaced {
+			at = "-"
 		}
+		w.printf("%s\t%s\t%s\t%9d\t%4.0f M\t%4.1f %%\n", s.Name, at, s.Country, s.Countries, s.Users, s.Percent)
 	})
 	rows := slices.DeleteFunc(slices.Clone(r.Countries), func(c coverage.Country) bool {
 		return !all && c.Users < 30 && (c.Doubt == "" || c.Users < 5)

@@ -51,7 +51,7 @@ func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 	if u.timeout <= 0 {
 		return usagef("--timeout must be positive")
 	}
-	cfg, err := (&lookup{config: u.config, named: true}).sources()
+	cfg, err := geoConfig(u.config, true)
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (w *geoWhois) run(cmd *cobra.Command, args []string) error {
 	if err := cmp.Or(w.arguments(args), w.servers()); err != nil {
 		return usageError{err}
 	}
-	cfg, err := (&lookup{config: w.config, named: cmd.Flags().Changed("config")}).sources()
+	cfg, err := geoConfig(w.config, cmd.Flags().Changed("config"))
 	if err != nil {
 		return err
 	}
@@ -86,13 +86,9 @@ func (w *geoWhois) run(cmd *cobra.Command, args []string) error {
 	return w.ask(cmd, clients)
 }
 
-func (w *geoWhois) arguments(args []string) error {
-	for _, arg := range args {
-		a, err := netip.ParseAddr(arg)
-		if err != nil || a.Zone() != "" {
-			return fmt.Errorf("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)
-		}
-		w.addrs = append(w.addrs, a)
+func (w *geoWhois) arguments(args []string) (err error) {
+	if w.addrs, err = parseAddresses(args); err != nil {
+		return err
 	}
 	for i, code := range w.doubt {
 		w.doubt[i] = strings.ToUpper(code)

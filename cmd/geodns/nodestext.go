@@ -32,7 +32,7 @@ func nodesText(w *printer, n *control.Nodes, now time.Time) {
 		w.remark(code, drainLine(&d, now))
 	}
 	if len(n.Drains) > 0 && n.Unstored != "" {
-		w.printf("%s the drains will be lost on restart: %s\n", w.paint(yellow, "!"), n.Unstored)
+		w.remark(yellow, "the drains will be lost on restart: "+n.Unstored)
 	}
 	namesTable(w, n)
 	placesTable(w, n)

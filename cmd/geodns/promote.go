@@ -32,7 +32,7 @@ it has. If other servers hear the primary but this one does not, --force is requ
 					return err
 				}
 				if len(plan.Keyless) > 0 && plan.Kind != "none" {
-					fmt.Fprintln(cmd.ErrOrStderr(), plain.Text("warning: "+keylessText(plan.Keyless)))
+					notef(cmd.ErrOrStderr(), "warning: %s\n", keylessText(plan.Keyless))
 				}
 			}
 			res, err := r.server.Promote(cmd.Context(), o)
@@ -54,7 +54,7 @@ func keylessText(zones []string) string {
 
 func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 	if p.Refused != "" {
-		fmt.Fprintln(stderr, plain.Text("refused (no changes made): "+p.Refused+"; use --force to go ahead anyway"))
+		notef(stderr, "refused (no changes made): %s; use --force to go ahead anyway\n", p.Refused)
 		return
 	}
 	w.printf("%s\n", promotionHeadline(p))

@@ -266,11 +266,8 @@ func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
 	if x.top == "zones" {
 		unknown = "(no zone)"
 	}
-	p.columns(func() {
-		p.printf("QUERIES\tSHARE\t%s\n", strings.ToUpper(x.top))
-		for _, r := range top.Rows {
-			p.printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, unknown))
-		}
+	grid(p, "QUERIES\tSHARE\t"+strings.ToUpper(x.top), top.Rows, func(r *querylog.Row) {
+		p.printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, unknown))
 	})
 	p.more(top.More, "rows; --limit 0 lists them")
 	if x.search.Read > 0 {

@@ -15,23 +15,19 @@ func membersText(w *printer, members []control.RoleServer) {
 	if len(members) == 0 {
 		return
 	}
-	w.columns(func() {
-		w.printf("SERVER\tRELEASE\tCONFIGURATION\tCHECKOUT\tCOMMIT\tKEYS\tREADY TO TAKE OVER\n")
-		for i := range members {
-			s := &members[i]
-			config, commit, ready := string(s.Config), cmp.Or(plain.Clip(s.Commit, 8, ""), "-"), w.paint(green, s.Ready)
-			if s.Unreloaded {
-				config = "not reloaded"
-			}
-			if s.PullFailure != "" {
-				commit += " (pull fails)"
-			}
-			if s.Why != "" {
-				ready = w.paint(yellow, s.Ready+": "+s.Why)
-			}
-			w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-				s.Name, cmp.Or(s.Release, "unknown"), config, cmp.Or(s.Checkout, "-"), commit, cmp.Or(s.Keys, "-"), ready)
+	grid(w, "SERVER\tRELEASE\tCONFIGURATION\tCHECKOUT\tCOMMIT\tKEYS\tREADY TO TAKE OVER", members, func(s *control.RoleServer) {
+		config, commit, ready := string(s.Config), cmp.Or(plain.Clip(s.Commit, 8, ""), "-"), w.paint(green, s.Ready)
+		if s.Unreloaded {
+			config = "not reloaded"
 		}
+		if s.PullFailure != "" {
+			commit += " (pull fails)"
+		}
+		if s.Why != "" {
+			ready = w.paint(yellow, s.Ready+": "+s.Why)
+		}
+		w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			s.Name, cmp.Or(s.Release, "unknown"), config, cmp.Or(s.Checkout, "-"), commit, cmp.Or(s.Keys, "-"), ready)
 	})
 	if slices.ContainsFunc(members, func(s control.RoleServer) bool { return s.Checkout == control.MatchDiffers }) {
 		w.printf("\ndiffering zone files do not prevent a takeover: the new primary serves the transferred zones\n")
