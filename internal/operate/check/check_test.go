@@ -310,3 +310,15 @@ func TestOrder(t *testing.T) {
 		t.Errorf("checking all test zones gave %d findings, want at least %d, sorted by position", len(r.Findings), len(rules))
 	}
 }
+
+// The parser warns about truncated text even if it has dropped the record, which may be the first.
+func TestCutTextWithoutTTL(t *testing.T) {
+	path := write(t, "example.zone", "_dmarc TXT v=DMARC1; p=none\n")
+	var got []string
+	for _, f := range Files([]string{path}, Options{Now: today()}).Findings {
+		got = append(got, f.Rule)
+	}
+	if want := []string{"ttl-missing", zonefile.RuleCut}; !slices.Equal(got, want) {
+		t.Errorf("got the rules %q, want %q", got, want)
+	}
+}

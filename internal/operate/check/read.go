@@ -68,8 +68,8 @@ func (c *checker) read(path string) {
 // steering records to errors. The server would still load such a zone, but its steering would not
 // work as intended.
 func (c *checker) addParserFinding(f zonefile.Finding) {
-	last := len(c.z.records)
-	if f.Rule == steer.RuleMisplaced || f.Rule == zonefile.RuleCut && c.places.Knows(c.z.owner(c.z.rec(recID(last)).owner)) {
+	last := recID(len(c.z.records))
+	if f.Rule == steer.RuleMisplaced || f.Rule == zonefile.RuleCut && last != 0 && c.places.Knows(c.z.owner(c.z.rec(last).owner)) {
 		f.Severity = zonefile.Error
 	}
 	if !c.ignores(&f) {
