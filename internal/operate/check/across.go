@@ -170,14 +170,14 @@ func (zs *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	p.at("ds-no-key", first, what, "add a DS record for a key that signs the zone, or remove the DS records")
 }
 
-// dsMatchesKey reports whether a DS record matches a key, and whether the digest type is supported (RFC
-// 4034 5.1.4, RFC 4509, RFC 6605).
-func dsMatchesKey(ds, owner, key []byte) (fits, known bool) {
+// dsMatchesKey reports whether a DS record matches a key (RFC 4034 5.1.4, RFC 4509, RFC 6605). An
+// unsupported digest type counts as a match.
+func dsMatchesKey(ds, owner, key []byte) bool {
 	if len(ds) < 4 || len(key) < 4 {
-		return false, true
+		return false
 	}
 	want := dnskey(owner, key).ToDS(ds[3])
-	return want != nil && ds[2] == key[3] && want.Digest == hex.EncodeToString(ds[4:]), want != nil
+	return want == nil || ds[2] == key[3] && want.Digest == hex.EncodeToString(ds[4:])
 }
 
 // dnskey converts DNSKEY RDATA to a record.
@@ -194,7 +194,7 @@ func (zs *zoneSet) targets(c *checker) {
 		typ := c.z.rec(r).typ
 		target := wire.Target(typ, c.z.data(r))
 		other, k, n := zs.resolve(target)
-		if other == nil || other == c || isRoot(target) || in(target, c.z.apex) {
+		if other == nil || other == c || isRoot(target) || wire.Below(target, c.z.apex) {
 			continue
 		}
 		what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
@@ -236,7 +236,7 @@ func (zs *zoneSet) forward(c *checker, r recID) {
 	want, ok := addressOf(c.z.owner(c.z.rec(r).owner))
 	target := c.z.data(r)
 	other, k, n := zs.resolve(target)
-	if !ok || other == nil || in(target, c.z.apex) {
+	if !ok || other == nil || wire.Below(target, c.z.apex) {
 		return
 	}
 	if k.found() && n.HasCNAME() {

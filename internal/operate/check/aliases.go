@@ -7,6 +7,7 @@ import (
 
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
@@ -72,7 +73,7 @@ type aliasUse struct {
 
 // atAlias moves a problem about the addresses of an alias to its ALIAS record, and names its targets.
 func (c *checker) atAlias(p *steer.Problem) {
-	if c.aliasUse.names == nil || !in(p.Owner, c.z.apex) {
+	if c.aliasUse.names == nil || !wire.Below(p.Owner, c.z.apex) {
 		return
 	}
 	p.Text = c.aliasUse.names.Replace(p.Text)

@@ -275,8 +275,7 @@ func (c *checker) at(rule string, rec recID, message, remedy string) {
 }
 
 func (c *checker) atPos(rule string, pos zonefile.Pos, message, remedy string) {
-	r, _ := ruleOf(rule)
-	c.addBounded(zonefile.Finding{Pos: pos, Severity: r.Severity, Rule: rule, Message: message, Remedy: remedy})
+	c.addBounded(zonefile.Finding{Pos: pos, Severity: ruleOf(rule).Severity, Rule: rule, Message: message, Remedy: remedy})
 }
 
 // addBounded adds a finding unless its rule has reached maxPerRule.
@@ -326,7 +325,6 @@ func reportOf(checks []*checker) Report {
 		for use, addrs := range c.steering.cited {
 			r.Cited[use] = append(r.Cited[use], addrs...)
 		}
-		slices.SortStableFunc(c.found, byPosition)
 		r.Zones = append(r.Zones, c.summary())
 		r.Findings = append(r.Findings, c.found...)
 		r.Nodes = append(r.Nodes, c.steering.nodes...)
@@ -337,16 +335,7 @@ func reportOf(checks []*checker) Report {
 	return r
 }
 
-// same reports whether two names are equal, ignoring case.
-func same(a, b []byte) bool { return wire.EqualFold(a, b) }
-
 func text(name []byte) string { return wire.NameString(name) }
-
-// in reports whether name is at or below apex, ignoring the case of name.
-func in(name, apex []byte) bool {
-	var lower [wire.MaxName]byte
-	return wire.HasSuffix(wire.AppendLower(lower[:0], name), apex)
-}
 
 // lowered returns name with only A-Z converted to lower case (RFC 4343 3).
 func lowered(name []byte) []byte { return wire.AppendLower(nil, name) }

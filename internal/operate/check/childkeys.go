@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"slices"
 
 	"geodns/internal/dns/wire"
 )
@@ -48,14 +49,10 @@ func isDeleteRequest(t wire.Type, data []byte) bool {
 
 // fitsKey reports whether a DS, CDS or CDNSKEY matches a key at the apex.
 func (c *checker) fitsKey(t wire.Type, data []byte) bool {
-	for _, k := range c.apexNode.get(wire.TypeDNSKEY) {
+	return slices.ContainsFunc(c.apexNode.get(wire.TypeDNSKEY), func(key recID) bool {
 		if t == wire.TypeCDNSKEY {
-			if bytes.Equal(data, c.z.data(k)) {
-				return true
-			}
-		} else if fits, known := dsMatchesKey(data, c.z.apex, c.z.data(k)); fits || !known {
-			return true
+			return bytes.Equal(data, c.z.data(key))
 		}
-	}
-	return false
+		return dsMatchesKey(data, c.z.apex, c.z.data(key))
+	})
 }

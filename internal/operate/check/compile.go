@@ -74,7 +74,7 @@ func placeholders(apex []byte) (soa, ns wire.RR) {
 // addRecords adds a name's records to b and unlinks those that b rejects.
 func (c *checker) addRecords(b *zone.Builder, n nameID) {
 	z := c.z
-	cut := len(z.owner(n)) > len(z.apex) && in(z.owner(n), z.apex) && z.set(n, wire.TypeNS) != 0
+	cut := len(z.owner(n)) > len(z.apex) && wire.Below(z.owner(n), z.apex) && z.set(n, wire.TypeNS) != 0
 	add := b.Add
 	if cut && z.set(n, wire.TypeDNAME) != 0 {
 		add = withoutDNAME(b)

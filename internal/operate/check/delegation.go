@@ -15,8 +15,7 @@ func (c *checker) hidden(n *node) bool {
 	}
 	k, at := c.z.resolve(n.owner)
 	top := text(c.z.nameOf(at))
-	for i := range n.sets {
-		s := &n.sets[i]
+	for _, s := range n.sets {
 		switch {
 		case k == redirected:
 			c.at("occluded-by-dname", s.recs[0], "this "+wire.TypeString(s.typ)+" record is never served: the DNAME at "+top+
@@ -34,7 +33,7 @@ func (c *checker) hidden(n *node) bool {
 }
 
 // glue reports whether an RRset holds name server addresses.
-func (c *checker) glue(n *node, s *set) bool {
+func (c *checker) glue(n *node, s set) bool {
 	return (s.typ == wire.TypeA || s.typ == wire.TypeAAAA) && n.nsTarget
 }
 
@@ -52,8 +51,8 @@ func (c *checker) delegation(n *node) {
 	if !n.cut {
 		return
 	}
-	for i := range n.sets {
-		switch s := &n.sets[i]; s.typ {
+	for _, s := range n.sets {
+		switch s.typ {
 		case wire.TypeNS, wire.TypeDS, wire.TypeNSEC, wire.TypeRRSIG:
 		case wire.TypeDNAME: // already reported as dname-ns
 		default:
@@ -76,7 +75,7 @@ func (c *checker) delegate(n *node, r recID) {
 	switch {
 	case k == delegated && len(z.addressesOf(target)) > 0:
 		c.checkTargetSyntax(r, nsPointer.what)
-	case in(target, n.owner) && k == delegated && len(n.owner) > len(z.apex):
+	case wire.Below(target, n.owner) && k == delegated && len(n.owner) > len(z.apex):
 		if !c.rejectAddress(r, target, nsPointer.what) {
 			// RFC 9471 2.1: without glue, resolvers cannot reach the child zone to look up its
 			// servers.
@@ -115,7 +114,7 @@ func (c *checker) oneAddress(recs []recID) bool {
 	for _, r := range recs {
 		target := c.z.data(r)
 		addrs := c.z.addressesOf(target)
-		if !in(target, c.z.apex) || len(addrs) == 0 {
+		if !wire.Below(target, c.z.apex) || len(addrs) == 0 {
 			return false
 		}
 		all = append(all, addrs...)

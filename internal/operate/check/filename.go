@@ -11,10 +11,10 @@ func (c *checker) fileName() {
 	_, name := c.o.locate(c.z.file)
 	apex := c.z.apex
 	wanted, _ := c.o.Layout.Origin(name)
-	if c.o.Origin != nil || wanted == nil || c.z.soa == 0 || same(wanted, apex) {
+	if c.o.Origin != nil || wanted == nil || c.z.soa == 0 || wire.EqualFold(wanted, apex) {
 		return
 	}
-	if c.o.Layout.Names[name] != "" || wire.Labels(wanted) > 1 || wire.Labels(apex) == 1 || in(apex, wanted) {
+	if c.o.Layout.Names[name] != "" || wire.Labels(wanted) > 1 || wire.Labels(apex) == 1 || wire.Below(apex, wanted) {
 		c.at(zonedir.RuleOtherZone, c.z.soa, "the file is named after the zone "+text(wanted)+", but defines "+text(apex),
 			zonedir.OtherZoneRemedy(name, wanted, apex))
 	}

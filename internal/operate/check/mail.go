@@ -69,7 +69,7 @@ func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 // resolvesTo reports whether name resolves to the address a. It also returns true if the lookup
 // leaves the checked zones, since the result is then unknown.
 func (zs *zoneSet) resolvesTo(name []byte, a netip.Addr) bool {
-	for range 8 { // resolvers follow at least this many aliases
+	for range maxAliases {
 		c, k, n := zs.resolve(name)
 		switch {
 		case k == missing:

@@ -55,7 +55,7 @@ func isHostName(name []byte) bool {
 // exemptOwner reports whether owner is exempt from hostname rules because it belongs to Active
 // Directory's global catalog or SPF's exists: mechanism.
 func exemptOwner(owner []byte) bool {
-	return same(labelAt(owner, 0), []byte("gc")) && same(labelAt(owner, 1), []byte("_msdcs")) ||
+	return wire.EqualFold(labelAt(owner, 0), []byte("gc")) && wire.EqualFold(labelAt(owner, 1), []byte("_msdcs")) ||
 		anyLabel(owner, func(l []byte) bool { return bytes.HasPrefix(l, []byte("_spf")) })
 }
 
@@ -86,7 +86,7 @@ func (c *checker) hostNames(n *node) {
 
 // ownerName checks the owner for a missing trailing dot and for wildcard mistakes.
 func (c *checker) ownerName(n *node) {
-	rel := n.owner[:len(n.owner)-len(c.z.apex)]
+	rel := c.z.zone.Relative(n.owner)
 	if c.repeatsApex(n.owner) {
 		c.at("final-dot", n.recs[0], "the owner name "+text(n.owner)+" contains the zone name twice",
 			"add a trailing dot, or omit the zone name")
@@ -118,17 +118,17 @@ func (c *checker) ownerName(n *node) {
 // a trailing dot is missing.
 func (c *checker) repeatsApex(name []byte) bool {
 	apex := c.z.apex
-	if wire.Labels(apex) < 2 || len(name) < 2*len(apex)-1 || !in(name, apex) {
+	if wire.Labels(apex) < 2 || len(name) < 2*len(apex)-1 || !wire.Below(name, apex) {
 		return false
 	}
-	return in(append(bytes.Clone(name[:len(name)-len(apex)]), 0), apex)
+	return wire.Below(append(bytes.Clone(name[:len(name)-len(apex)]), 0), apex)
 }
 
 // intendedName returns target without the appended zone name if it appears to be missing its
 // trailing dot. k is the result of looking up target.
 func (c *checker) intendedName(target []byte, k kind) (meant []byte, ok bool) {
 	apex := c.z.apex
-	if len(apex) == 1 || len(target) <= len(apex) || !in(target, apex) {
+	if len(apex) == 1 || len(target) <= len(apex) || !wire.Below(target, apex) {
 		return nil, false
 	}
 	meant = append(bytes.Clone(target[:len(target)-len(apex)]), 0)
@@ -166,7 +166,7 @@ func looksLikeAddress(name, apex []byte) bool {
 		return true
 	}
 	n := wire.Labels(name)
-	if n != 4 && (n != 4+wire.Labels(apex) || !in(name, apex) || inReverse(apex)) {
+	if n != 4 && (n != 4+wire.Labels(apex) || !wire.Below(name, apex) || inReverse(apex)) {
 		return false
 	}
 	for i, l := range labels(name) {

@@ -29,7 +29,7 @@ func (k kind) found() bool { return k == exists || k == wildcard }
 // wildcard, zone cut or DNAME at which the lookup ended.
 func (z *zoneData) resolve(text []byte) (kind, zone.Node) {
 	var name wire.Name
-	if !in(text, z.apex) || !name.Set(text) {
+	if !wire.Below(text, z.apex) || !name.Set(text) {
 		return outside, zone.Node{}
 	}
 	m := z.zone.Lookup(&name)

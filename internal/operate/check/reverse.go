@@ -18,7 +18,9 @@ const (
 	ip6Arpa    = "\x03ip6\x04arpa\x00"
 )
 
-func inReverse(name []byte) bool { return in(name, []byte(inAddrArpa)) || in(name, []byte(ip6Arpa)) }
+func inReverse(name []byte) bool {
+	return wire.Below(name, []byte(inAddrArpa)) || wire.Below(name, []byte(ip6Arpa))
+}
 
 // reverse checks for PTR records outside reverse zones and for suspicious records inside them.
 func (c *checker) reverse(n *node) {
@@ -46,7 +48,7 @@ func (c *checker) reverse(n *node) {
 }
 
 func addressParts(owner []byte) string {
-	if in(owner, []byte(ip6Arpa)) {
+	if wire.Below(owner, []byte(ip6Arpa)) {
 		return "all 32 hexadecimal digits"
 	}
 	return "all four octets"
@@ -61,7 +63,7 @@ func hasUnderscore(name []byte) bool {
 // including RFC 2317 forms.
 func reverseNameError(owner []byte) string {
 	top := wire.Labels(owner) - 2 // index of the "in-addr" or "ip6" label
-	six := in(owner, []byte(ip6Arpa))
+	six := wire.Below(owner, []byte(ip6Arpa))
 	for i, l := range labels(owner) {
 		switch {
 		case i >= top:
@@ -99,7 +101,7 @@ func addressOf(owner []byte) (a netip.Addr, ok bool) {
 		}
 		a, _ = netip.ParseAddr(digits)
 	}
-	return a, a.IsValid() && same(reverseOf(a), owner)
+	return a, a.IsValid() && wire.EqualFold(reverseOf(a), owner)
 }
 
 // reverseOf returns the reverse name of an address.

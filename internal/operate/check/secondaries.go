@@ -37,7 +37,7 @@ func (zs *zoneSet) plainSecondaries(c *checker) {
 		switch {
 		case slices.ContainsFunc(dnsHosts[:], func(d string) bool { return strings.HasSuffix("."+text(host), d) }):
 			why = "belongs to a DNS service that does not steer"
-		case steering >= max(plain, 0), same(host, soa.Primary):
+		case steering >= max(plain, 0), wire.EqualFold(host, soa.Primary):
 			continue
 		case plain >= 0:
 			why = `gets the zone without steering ("strip: true")`

@@ -81,7 +81,7 @@ func (c *checker) svcb(n *node, t wire.Type) {
 			continue
 		case data[0]|data[1] == 0: // RFC 9460 2.4.2: AliasMode
 			alias = r
-			if same(target, n.owner) {
+			if wire.EqualFold(target, n.owner) {
 				c.at("svcb-loop", r, "the "+wire.TypeString(t)+" alias points to itself",
 					"point the alias to a different name (RFC 9460 2.4.2)")
 			} else if !isRoot(target) && !c.hasType(target, t) {
@@ -112,7 +112,7 @@ func (c *checker) hasType(name []byte, t wire.Type) bool {
 
 // checkServiceTarget checks the target of a ServiceMode record.
 func (c *checker) checkServiceTarget(n *node, r recID, target []byte) {
-	if !same(target, n.owner) {
+	if !wire.EqualFold(target, n.owner) {
 		c.follow(r, target, svcbPointer)
 		return
 	}

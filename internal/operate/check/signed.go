@@ -15,6 +15,8 @@ import (
 
 const expiryWarning = 3 * day // seconds
 
+const reSign = "re-sign the zone"
+
 // tally merges many records into one finding, so that expired signatures are not reported thousands
 // of times.
 type tally struct {
@@ -46,16 +48,15 @@ func (c *checker) signatures() {
 		c.cur.load(c.z, nameID(i+1))
 		s.name(&c.cur)
 	}
-	const remedy = "re-sign the zone"
 	c.reportTally("rrsig-expired", s.expired, "signature", "expired, the earliest on "+stamp(s.expired.when)+
-		": validating resolvers reject the covered records", remedy)
+		": validating resolvers reject the covered records", reSign)
 	c.reportTally("rrsig-expires", s.expires, "signature", "will expire within three days, the earliest on "+stamp(s.expires.when),
-		remedy+" before then")
+		reSign+" before then")
 	c.reportTally("rrsig-future", s.future, "signature", "not valid yet; the earliest becomes valid on "+stamp(s.future.when),
 		"check the clock on the signing machine")
-	c.reportTally("rrsig-key", s.foreign, "signature", "generated with a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
-	c.reportTally("rrset-unsigned", s.unsigned, "unsigned RRset", "in a signed zone: records were added after signing", remedy)
-	c.reportTally("rrsig-orphan", s.orphan, "signature", "for RRsets that do not exist: records were removed after signing", remedy)
+	c.reportTally("rrsig-key", s.foreign, "signature", "generated with a key that has no DNSKEY at the apex", reSign+", or add the DNSKEY")
+	c.reportTally("rrset-unsigned", s.unsigned, "unsigned RRset", "in a signed zone: records were added after signing", reSign)
+	c.reportTally("rrsig-orphan", s.orphan, "signature", "for RRsets that do not exist: records were removed after signing", reSign)
 	c.nsecs()
 	c.nsec3s()
 }
@@ -88,8 +89,7 @@ func (s *signing) name(n *node) {
 	if n.hidden {
 		return
 	}
-	for i := range n.sets {
-		set := &n.sets[i]
+	for _, set := range n.sets {
 		// RFC 4035 2.2: signatures and delegated data are not signed.
 		if set.typ == wire.TypeRRSIG || n.cut && set.typ != wire.TypeDS && set.typ != wire.TypeNSEC {
 			continue
@@ -159,7 +159,7 @@ func (c *checker) nsecs() {
 		return
 	}
 	if without != 0 {
-		c.at("nsec-chain", without, "the name "+text(z.owner(z.rec(without).owner))+" is missing from the NSEC chain", "re-sign the zone")
+		c.at("nsec-chain", without, "the name "+text(z.owner(z.rec(without).owner))+" is missing from the NSEC chain", reSign)
 	}
 	c.walk(wire.TypeNSEC, z.find(z.apex), total, func(r recID) nameID { return z.lookup(z.data(r)[:wire.NameLen(z.data(r))]) })
 }
@@ -201,7 +201,6 @@ func nextHash(data []byte) []byte {
 // walk checks that an NSEC or NSEC3 chain visits all of its records before returning to the start.
 func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nameID) {
 	z := c.z
-	const remedy = "re-sign the zone"
 	steps := 0
 	for at := from; ; {
 		r := z.set(at, t)
@@ -212,13 +211,13 @@ func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nam
 		to := next(r)
 		switch {
 		case z.set(to, t) == 0:
-			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no "+wire.TypeString(t)+" record", remedy)
+			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no "+wire.TypeString(t)+" record", reSign)
 			return
 		case to == from && steps == total:
 			return
 		case to == from || steps > total:
 			c.at("nsec-chain", r, fmt.Sprintf("the %s chain ends here after %d of %d records",
-				wire.TypeString(t), min(steps, total), total), remedy)
+				wire.TypeString(t), min(steps, total), total), reSign)
 			return
 		}
 		at = to
@@ -237,7 +236,7 @@ func (c *checker) bitmap(n nameID, r recID) {
 		}
 	}
 	if !maps.Equal(listed, has) {
-		c.at("nsec-types", r, "the NSEC type bitmap does not match the records at "+text(z.owner(n)), "re-sign the zone")
+		c.at("nsec-types", r, "the NSEC type bitmap does not match the records at "+text(z.owner(n)), reSign)
 	}
 }
 

@@ -22,8 +22,7 @@ func (c *checker) sizes(n *node) {
 		c.referral(n)
 		return
 	}
-	for i := range n.sets {
-		s := &n.sets[i]
+	for _, s := range n.sets {
 		if s.typ == wire.TypeRRSIG || s.typ == wire.TypeNSEC3 {
 			continue // never queried as a whole RRset
 		}
@@ -51,7 +50,7 @@ func (c *checker) sizes(n *node) {
 
 // unserved reports whether all the records are steering records, which resolvers never get.
 func (c *checker) unserved(n *node, recs []recID) bool {
-	rel := n.owner[:len(n.owner)-len(c.z.apex)]
+	rel := c.z.zone.Relative(n.owner)
 	return !slices.ContainsFunc(recs, func(r recID) bool { return !steer.HiddenRecord(rel, c.z.rec(r).typ, c.z.data(r)) })
 }
 
@@ -93,7 +92,7 @@ func (c *checker) referral(n *node) {
 	recs := n.get(wire.TypeNS)
 	size := c.compressed(n, recs)
 	for _, r := range recs {
-		if !in(z.data(r), n.owner) {
+		if !wire.Below(z.data(r), n.owner) {
 			continue
 		}
 		for a := range z.of(z.lookup(z.data(r)), wire.TypeA, wire.TypeAAAA) {

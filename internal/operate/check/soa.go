@@ -72,7 +72,7 @@ func (c *checker) soaNames(rec recID, s *wire.SOA) {
 	case wire.Labels(s.Mailbox) < 2 && len(c.z.apex) > 1:
 		c.at("soa-rname", rec, "the SOA contact address "+text(s.Mailbox)+" has no domain",
 			"use a full address in DNS form, such as hostmaster.example.org. (RFC 1035 8)")
-	case same(s.Mailbox, c.z.apex):
+	case wire.EqualFold(s.Mailbox, c.z.apex):
 		c.at("soa-rname", rec, "the SOA contact address "+text(s.Mailbox)+" is just the zone name",
 			"prepend a mailbox name, such as hostmaster (RFC 2142 7)")
 	case c.repeatsApex(s.Mailbox):
@@ -103,8 +103,7 @@ func formatDuration(seconds uint32) string {
 }
 
 func (c *checker) ttls(n *node) {
-	for i := range n.sets {
-		s := &n.sets[i]
+	for _, s := range n.sets {
 		r := s.recs[0]
 		if s.typ == wire.TypeRRSIG || s.typ == wire.TypeNSEC3PARAM {
 			continue // an RRSIG inherits its RRset's TTL, and a TTL of 0 is normal for NSEC3PARAM

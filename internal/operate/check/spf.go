@@ -13,7 +13,7 @@ import (
 // isSPF reports whether a text is an SPF record: the version is followed by a space or the end of
 // the text (RFC 7208 4.5).
 func isSPF(text []byte) bool {
-	return same(text, []byte("v=spf1")) || len(text) > 6 && same(text[:7], []byte("v=spf1 "))
+	return wire.EqualFold(text, []byte("v=spf1")) || len(text) > 6 && wire.EqualFold(text[:7], []byte("v=spf1 "))
 }
 
 // sender is an address that an SPF mechanism stands for, or else a host outside the checked zones.

@@ -85,8 +85,8 @@ func (zs *zoneSet) leadsTo(name, owner []byte, seen map[string]bool) bool {
 		return false
 	}
 	at := c.z.nameOf(n)
-	if same(at, owner) || seen[string(at)] || len(seen) == maxChainWalk {
-		return same(at, owner)
+	if wire.EqualFold(at, owner) || seen[string(at)] || len(seen) == maxChainWalk {
+		return wire.EqualFold(at, owner)
 	}
 	seen[string(at)] = true
 	return slices.ContainsFunc(c.aliasTargets(n), func(next []byte) bool { return zs.leadsTo(next, owner, seen) })

@@ -97,7 +97,7 @@ func (c *checker) compileSteering(zs *zoneSet, o *Options) {
 		switch {
 		case p.Rule == steer.RuleUnused:
 			s.unused = append(s.unused, *p)
-		case !s.incomplete || isTextRule(p.Rule):
+		case !s.incomplete || ruleOf(p.Rule).Subject == steeringText:
 			c.addSteeringProblem(p)
 		}
 	}
@@ -157,18 +157,12 @@ func blankZone() *zone.Zone {
 	return z
 }
 
-// isTextRule reports whether a rule checks only the text of a single steering record.
-func isTextRule(id string) bool {
-	r, _ := ruleOf(id)
-	return r.Subject == steeringText
-}
-
-func ruleOf(id string) (r Rule, ok bool) {
-	i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })
-	if i < 0 {
-		return r, false
+// ruleOf returns the rule with an ID, or the zero Rule.
+func ruleOf(id string) Rule {
+	if i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id }); i >= 0 {
+		return rules[i]
 	}
-	return rules[i], true
+	return Rule{}
 }
 
 // addSteeringProblem adds a steering problem at its position in the file.
@@ -258,10 +252,9 @@ func (zs *zoneSet) unused(checks []*checker) {
 // rest in presentation form. A map's record may be further down, at a name that continues the map.
 func plainName(owner, apex []byte) string {
 	for wire.Labels(owner) > wire.Labels(apex)+2 {
-		owner = owner[1+int(owner[0]):]
+		owner = wire.Parent(owner)
 	}
-	n := 1 + int(owner[0])
-	return string(owner[1:n]) + "." + text(owner[n:])
+	return string(labelAt(owner, 0)) + "." + text(wire.Parent(owner))
 }
 
 // dropSizeWarnings removes answer-large findings where answers= keeps the response small enough.
@@ -271,7 +264,7 @@ func (c *checker) dropSizeWarnings(p *steer.Program) {
 	}
 	fitsUDP := map[zonefile.Pos]bool{}
 	for _, r := range p.Rules() {
-		n := c.z.find(append(slices.Clone(r.Owner), c.z.apex...))
+		n := c.z.find(slices.Concat(r.Owner, c.z.apex))
 		for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
 			rec := c.z.set(n, t)
 			if rec == 0 || r.Spec.Answers == 0 || !r.Spec.Steers(t) {

@@ -153,7 +153,7 @@ func TestSteeringRules(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile(`Rule\w+ += "([a-z-]+)"`).FindAllStringSubmatch(string(data), -1) {
 			kinds++
-			if _, ok := ruleOf(m[1]); !ok {
+			if ruleOf(m[1]).ID != m[1] {
 				t.Errorf("%s has %s, which the table of rules lacks", dir, m[1])
 			}
 		}

@@ -27,8 +27,7 @@ func isRoot(name []byte) bool { return len(name) == 1 }
 
 // targets checks the hosts that a name's records point to.
 func (c *checker) targets(n *node) {
-	for i := range n.sets {
-		s := &n.sets[i]
+	for _, s := range n.sets {
 		switch s.typ {
 		case wire.TypeMX:
 			c.pointers(s, mxPointer)
@@ -46,7 +45,7 @@ func (c *checker) targets(n *node) {
 	}
 }
 
-func (c *checker) pointers(s *set, p pointer) {
+func (c *checker) pointers(s set, p pointer) {
 	for _, r := range s.recs {
 		target := wire.Target(s.typ, c.z.data(r))
 		if len(target) > 0 && !isRoot(target) {
@@ -56,7 +55,7 @@ func (c *checker) pointers(s *set, p pointer) {
 }
 
 // nullAlone adds a finding if a record with the null target "." is not the only one in its RRset.
-func (c *checker) nullAlone(s *set, r string, message, remedy string) {
+func (c *checker) nullAlone(s set, r string, message, remedy string) {
 	for _, rec := range s.recs {
 		if len(s.recs) > 1 && isRoot(wire.Target(s.typ, c.z.data(rec))) {
 			c.at(r, rec, message, remedy)
@@ -140,7 +139,7 @@ func (c *checker) aliases(n *node) {
 		target := c.z.data(recs[0])
 		switch {
 		case c.rejectAddress(recs[0], target, "DNAME target"):
-		case in(target, n.owner) && len(n.owner) > 1:
+		case wire.Below(target, n.owner) && len(n.owner) > 1:
 			// RFC 6672 2.2: each substitution would make the name longer.
 			c.at("dname-loop", recs[0], "the DNAME points to "+text(target)+", which is at or below "+text(n.owner)+" itself",
 				"point the DNAME to a name outside its own subtree")
@@ -165,7 +164,7 @@ func (c *checker) alias(n *node, r recID) {
 		if !k.found() || !next.HasCNAME() {
 			break
 		}
-		if same(z.nameOf(next), n.owner) {
+		if wire.EqualFold(z.nameOf(next), n.owner) {
 			c.at("cname-loop", r, "the CNAME points back to itself"+afterHops(steps), "point the CNAME to a name outside the loop")
 			return
 		}

@@ -28,7 +28,7 @@ func (c *checker) texts(n *node) {
 	isDKIM := wire.EqualFold(labelAt(n.owner, 1), []byte("_domainkey"))
 	for _, r := range recs {
 		t, _ := wire.JoinText(c.z.data(r))
-		if !steer.HiddenRecord(n.owner[:len(n.owner)-len(c.z.apex)], wire.TypeTXT, c.z.data(r)) {
+		if !steer.HiddenRecord(c.z.zone.Relative(n.owner), wire.TypeTXT, c.z.data(r)) {
 			c.textSlips(r, t)
 		}
 		if isSPF(t) {
@@ -56,7 +56,7 @@ func (c *checker) textSlips(r recID, t []byte) {
 	if first, _, _ := bytes.Cut(t, []byte(" ")); ok &&
 		(odd.At == 0 || bytes.Contains(first, []byte("=")) || len(first) == len(t) && t[0] < utf8.RuneSelf) {
 		c.at("text-typography", r, "the text contains "+odd.Found+", which is served as part of it", odd.Remedy)
-	} else if len(t) > 6 && same(t[:6], []byte("v=spf1")) && !isSPF(t) && !isNumber(t[6:7]) {
+	} else if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !isSPF(t) && !isNumber(t[6:7]) {
 		c.at("spf-spaces", r, "receivers ignore this SPF record, because no space follows v=spf1",
 			"put the whole text in one pair of quotes: strings are joined without spaces (RFC 7208 3.3)")
 	}

@@ -41,7 +41,7 @@ func Names(z *zone.Zone, names []string) (found []zonefile.Finding) {
 
 // copyName adds a name's records from the compiled zone, once.
 func (z *zoneData) copyName(name []byte) {
-	if !in(name, z.apex) || z.find(name) != 0 {
+	if !wire.Below(name, z.apex) || z.find(name) != 0 {
 		return
 	}
 	for _, rr := range RecordsAt(z.zone, name) {
@@ -53,9 +53,7 @@ func (z *zoneData) copyName(name []byte) {
 func RecordsAt(z *zone.Zone, name []byte) (list []wire.RR) {
 	if n, ok := z.Find(name); ok {
 		for it := n.All(); it.Next(); {
-			for data := range wire.Records(it.Set.Records) {
-				list = append(list, wire.RR{Owner: name, Type: it.Set.Type, TTL: it.Set.TTL, Data: data})
-			}
+			list = it.Set.AppendTo(list, name)
 		}
 	}
 	return list
