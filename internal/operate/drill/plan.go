@@ -57,6 +57,8 @@ type Plan struct {
 	Log     *querylog.Summary `json:"log"` // null without a query log
 	// Gaps lists the input that the plan does not cover. The command that read the input sets it.
 	Gaps plain.Gaps `json:"gaps,omitempty"`
+
+	scene *scene
 }
 
 // MaxNames is the maximum number of names in a Plan.
@@ -148,7 +150,7 @@ func Make(o *Options) (*Plan, error) {
 	p.plan = &Plan{
 		Site: o.Site.Name, Zone: o.Site.Zone, Zones: []string{}, Nets: []string{}, At: o.Now, Targets: s.targets,
 		Names: []Name{}, Sites: []Load{}, PerSecond: o.PerSecond, RateOf: "measured at this server",
-		Weighed: "address count per country",
+		Weighed: "address count per country", scene: s,
 	}
 	by := cmp.Or(o.Weighting, forecast.ByAddresses)
 	if by == forecast.ByUsers {

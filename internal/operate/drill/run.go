@@ -78,17 +78,12 @@ func NewRunner(l *Loss, s Server) *Runner { return &Runner{loss: l, server: s} }
 
 // Plan forecasts the effect of losing a site now.
 func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *querylog.Log) (*Plan, error) {
-	p, err := Make(&Options{
-		Input: r.input(), Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log,
-	})
+	in := Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
+	p, err := Make(&Options{Input: in, Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log})
 	if p != nil {
 		p.Source = "server"
 	}
 	return p, err
-}
-
-func (r *Runner) input() Input {
-	return Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
 }
 
 // Now returns the state of the running drill, or false if none is running.
@@ -139,10 +134,6 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 	if err := o.check(); err != nil {
 		return err
 	}
-	scene, err := newScene(new(r.input()), o.Site, false)
-	if err != nil {
-		return err
-	}
 	plan, err := r.Plan(o.Site, nil, o.Weighting, nil)
 	if err != nil {
 		return err
@@ -158,7 +149,7 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 		plan: plan, sampler: *newSampler(plan), stop: make(chan string, 2), events: make(chan Event, 4),
 		state: State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How},
 	}
-	lost := scene.lose(o.How)
+	lost := plan.scene.lose(o.How)
 	if err := r.begin(d, lost, o.For); err != nil {
 		return err
 	}

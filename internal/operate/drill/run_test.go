@@ -332,11 +332,11 @@ func TestRunDeaf(t *testing.T) {
 		}()
 		time.Sleep(3*time.Second + lookEvery)
 		if th.loss.Lost("192.0.2.10") {
-			t.Error("the site is still lost after the drill's time, want it restored although nobody reads the events")
+			t.Error("with the events unread, Lost = true after the drill's end, want false")
 		}
 		time.Sleep(time.Minute)
-		if _, on := th.runner.Now(); on {
-			t.Error("the drill is still running, want it to end although nobody reads the events")
+		if state, on := th.runner.Now(); on {
+			t.Errorf("with the events unread, Now = %+v a minute after the drill's end, want no drill", state)
 		}
 		close(deaf)
 		if err := <-done; err == nil {

@@ -86,12 +86,7 @@ func (x *subject) touched() bool {
 }
 
 // set returns the name's records, of which there may be none.
-func (x *subject) set() (s zone.RRset) {
-	if n, ok := x.Zone.Zone.Find(x.owner); ok {
-		s, _ = n.Set(x.typ)
-	}
-	return s
-}
+func (x *subject) set() zone.RRset { return x.Zone.Zone.Set(x.owner, x.typ) }
 
 // siteName returns a site's label, or "" for no site.
 func (x *subject) siteName(site int) string {
