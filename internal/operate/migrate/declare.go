@@ -60,10 +60,10 @@ type site struct {
 func declare(im *Import) *declared {
 	d := &declared{
 		im: im, specs: map[*Policy]steertxt.Steer{}, units: map[string]*unit{}, byName: map[string][]*site{},
-		labels: names{}, mapped: map[string]string{},
+		labels: names{}, mapped: map[string]string{}, lastResorts: map[[2]string]steertxt.Name{},
+		resources: map[resourceKey][]byte{}, firstResources: map[*Policy][]byte{}, groupNodes: map[*Policy]bool{},
+		soleUsers: map[*Policy]*Zone{}, resourceText: map[*Zone]*strings.Builder{},
 	}
-	d.lastResorts = map[[2]string]steertxt.Name{}
-	d.resources, d.firstResources, d.groupNodes = map[resourceKey][]byte{}, map[*Policy][]byte{}, map[*Policy]bool{}
 	var policies []*Policy
 	most := 0
 	for _, z := range im.zones {
@@ -85,7 +85,6 @@ func declare(im *Import) *declared {
 			d.home, most = z, n
 		}
 	}
-	d.soleUsers, d.resourceText = map[*Policy]*Zone{}, map[*Zone]*strings.Builder{}
 	d.home = cmp.Or(d.findUsers(), d.home)
 	for _, u := range d.collect(policies) {
 		d.place(u)
@@ -347,18 +346,18 @@ func (d *declared) ownDrain(g *Group) bool {
 // order returns the value of order= for a list of groups. A group that is disabled without being
 // drained comes last.
 func (d *declared) order(p *Policy, steps [][]string, groups []int) (order []string) {
-	var late []int
-	groups = slices.DeleteFunc(slices.Clone(groups), func(i int) bool {
+	var early, late []int
+	for _, i := range groups {
 		if g := &p.Groups[i]; d.undrained(p, g) {
 			d.im.Note(p.Pos, "%s is disabled here but not for all names, so it comes last in order= instead of being drained",
 				cmp.Or(g.Name, g.Members[0].String()))
 			late = append(late, i)
-			return true
+		} else {
+			early = append(early, i)
 		}
-		return false
-	})
+	}
 	seen := map[string]bool{}
-	for _, i := range append(groups, late...) {
+	for _, i := range append(early, late...) {
 		fresh := slices.DeleteFunc(slices.Clone(steps[i]), func(word string) bool { had := seen[word]; seen[word] = true; return had })
 		if len(fresh) > 0 {
 			order = append(order, strings.Join(fresh, "+"))

@@ -170,7 +170,7 @@ func (d *declared) records(b *strings.Builder, z *Zone, s *Steered) {
 		origin = z.Apex
 	}
 	if s.shared() {
-		d.alias(b, z, s, origin)
+		d.alias(b, s, origin)
 		return
 	}
 	d.policies(b, z, s, origin)

@@ -71,7 +71,7 @@ func (d *declared) hasGroupNodes(p *Policy) bool {
 }
 
 // alias writes a name as an ALIAS of its resource.
-func (d *declared) alias(b *strings.Builder, z *Zone, s *Steered, origin []byte) {
+func (d *declared) alias(b *strings.Builder, s *Steered, origin []byte) {
 	key := resourceKey{first: s.Policies[0]}
 	if s.MinTTL < s.TTL && slices.ContainsFunc(s.Policies, func(p *Policy) bool { return len(p.Steer.Check) > 0 }) {
 		key.minTTL, key.ttl = s.MinTTL, s.TTL

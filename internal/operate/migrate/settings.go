@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"geodns/internal/operate/offline"
 )
 
 // Settings collects the keys of geodns.yaml. Values are YAML: use Quote and List for text from the
@@ -118,7 +120,7 @@ func (im *Import) Database(path string, at Pos) {
 		return
 	}
 	name, _ := filepath.Abs(path)
-	if Inside(im.Source.Dir, path) {
+	if offline.Inside(im.Source.Dir, path) {
 		if slices.ContainsFunc(im.files, func(f file) bool { return f.from == path }) {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/operate/offline"
 )
 
 // Limits on a source. A file counts each time it is read.
@@ -130,7 +131,7 @@ func (s *Source) Locate(base, path string, at Pos) string {
 	dir, _ := filepath.Abs(s.Dir)
 	// This machine's /etc may hold another server's files.
 	foreign := strings.HasPrefix(filepath.ToSlash(path), "/etc/") && !strings.HasPrefix(dir+"/", "/etc/")
-	if exists(path) && !foreign || Inside(s.Dir, path) {
+	if exists(path) && !foreign || offline.Inside(s.Dir, path) {
 		return path
 	}
 	parts := strings.Split(strings.TrimLeft(filepath.ToSlash(path), "/"), "/")
@@ -162,14 +163,6 @@ func Glob(pattern string) []string {
 	}
 	list, _ := filepath.Glob(pattern)
 	return slices.DeleteFunc(list, func(path string) bool { return filepath.Base(path)[0] == '.' })
-}
-
-// Inside reports whether path is dir or below it.
-func Inside(dir, path string) bool {
-	dir, _ = filepath.Abs(dir)
-	path, _ = filepath.Abs(path)
-	rel, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(rel)
 }
 
 var templateMark = regexp.MustCompile(`\{\{[- ]*[A-Za-z_.$][^;{}\n]*\}\}|\{%|\{#|<%`)

@@ -55,7 +55,7 @@ func (n Candidate) adopt(root *os.Root, name, zones string) error {
 	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
-	if !isIn(zones, to) {
+	if !Inside(zones, to) {
 		return root.Symlink(from, name)
 	}
 	// $INCLUDE follows no link out of the zones directory.
@@ -73,7 +73,7 @@ func (n Candidate) locate(path string) string {
 			return filepath.Join(dir, filepath.Base(path))
 		}
 	}
-	if target, err := filepath.EvalSymlinks(path); err == nil && isIn(n.c.top, target) {
+	if target, err := filepath.EvalSymlinks(path); err == nil && Inside(n.c.top, target) {
 		return n.c.own(target)
 	}
 	return path

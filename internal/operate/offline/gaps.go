@@ -32,8 +32,8 @@ func (v *Version) displayGaps(gaps plain.Gaps) plain.Gaps {
 	return gaps
 }
 
-// isIn reports whether path is dir or below it.
-func isIn(dir, path string) bool {
+// Inside reports whether path is dir or below it.
+func Inside(dir, path string) bool {
 	dir, _ = filepath.Abs(dir)
 	path, _ = filepath.Abs(path)
 	rel, err := filepath.Rel(dir, path)
@@ -43,7 +43,7 @@ func isIn(dir, path string) bool {
 // mayHoldZones reports whether a path that cannot be read may be, or contain, a part of the zones directory.
 func mayHoldZones(cfg *config.Config, path string) bool {
 	ext := filepath.Ext(path)
-	return isIn(path, cfg.Zones) || isIn(cfg.Zones, path) && (cfg.DetectZones || ext == zonedir.Suffix || ext == zonedir.ExpectSuffix)
+	return Inside(path, cfg.Zones) || Inside(cfg.Zones, path) && (cfg.DetectZones || ext == zonedir.Suffix || ext == zonedir.ExpectSuffix)
 }
 
 var submodulePath = regexp.MustCompile(`(?m)^\s*path\s*=\s*(.*?)\s*$`)

@@ -107,7 +107,7 @@ func (c *checkout) cutLinks() error {
 }
 
 // contains reports whether a path is in the copy.
-func (c *checkout) contains(path string) bool { return isIn(c.tree, path) }
+func (c *checkout) contains(path string) bool { return Inside(c.tree, path) }
 
 // load reads a configuration in the revision, without the secrets and other files that only a server
 // needs.

@@ -165,8 +165,8 @@ func (a *acls) element(s *statement, depth int) element {
 				field, value)
 		}
 		for i, selector := range selectors {
-			e.nested.elements, e.nested.others = append(e.nested.elements, element{selector: selector, comment: s.comment}),
-				append(e.nested.others, i)
+			e.nested.elements = append(e.nested.elements, element{selector: selector, comment: s.comment})
+			e.nested.others = append(e.nested.others, i)
 		}
 	case a.named[name] != nil:
 		a.named[name].used = true
@@ -333,9 +333,8 @@ func clients(lists ...*acl) []*client {
 			walk(e.nested)
 			if e.prefix.IsValid() && !prefixes[e.prefix] || !selectors[e.selector] {
 				prefixes[e.prefix], selectors[e.selector] = true, true
-				all, lengths = append(all, &client{
-					prefix: e.prefix, selector: e.selector, comment: e.comment,
-				}), append(lengths, e.prefix.Bits())
+				all = append(all, &client{prefix: e.prefix, selector: e.selector, comment: e.comment})
+				lengths = append(lengths, e.prefix.Bits())
 			}
 		}
 	}

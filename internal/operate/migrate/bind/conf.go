@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"path"
 	"path/filepath"
 	"slices"
@@ -89,9 +90,7 @@ type scope []*statement
 
 func (s scope) get(names ...string) (found *statement) {
 	for _, block := range slices.Backward(s) {
-		if inner := block.get(names...); inner != nil {
-			found = inner
-		}
+		found = cmp.Or(block.get(names...), found)
 	}
 	return found
 }

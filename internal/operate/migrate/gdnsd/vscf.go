@@ -1,6 +1,7 @@
 package gdnsd
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,9 +80,7 @@ type scope []*value
 
 func (s scope) get(key string) (found *value) {
 	for _, v := range slices.Backward(s) {
-		if inner := v.get(key); inner != nil {
-			found = inner
-		}
+		found = cmp.Or(v.get(key), found)
 	}
 	return found
 }

@@ -94,7 +94,7 @@ func (l *listing) read(path, text string) error {
 		case errors.As(err, new(migrate.Finding)):
 			return err
 		case err != nil:
-			if e, ok := errors.AsType[*json.SyntaxError](err); ok && e.Offset > l.counted {
+			if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 				l.position(min(e.Offset, int64(len(text))))
 			}
 			return l.at.Errorf("invalid JSON: %v; save the output of the aws command with --output json", err)

@@ -32,9 +32,8 @@ func Read(im *migrate.Import, healthChecks string) error {
 
 func convert(l *listing) error {
 	if len(l.zones) == 0 {
-		return migrate.Pos{
-			File: l.im.Source.Path,
-		}.Errorf("the file has no ResourceRecordSets; save the output of aws route53 list-resource-record-sets")
+		at := migrate.Pos{File: l.im.Source.Path}
+		return at.Errorf("the file has no ResourceRecordSets; save the output of aws route53 list-resource-record-sets")
 	}
 	h, s := &health{im: l.im, source: l.checks, labels: map[string]string{}}, &sites{regions: map[string]string{}}
 	// Of two zones with one name, the first is served.

@@ -108,10 +108,11 @@ func (z *zone) steer(keys []key) {
 func (z *zone) ttl(k key, p *plan) uint32 {
 	var list []uint32
 	for _, m := range p.members() {
-		list = append(list, min(m.from.TTL, wire.MaxTTL))
+		ttl := min(m.from.TTL, wire.MaxTTL)
 		if m.from.AliasTarget != nil {
-			list[len(list)-1] = aliasTTL
+			ttl = aliasTTL
 		}
+		list = append(list, ttl)
 	}
 	if slices.Min(list) != slices.Max(list) {
 		z.Differs(z.sets[k][0].at, "the records of %s have different TTLs; all get the lowest, %d", k, slices.Min(list))
