@@ -49,9 +49,8 @@ func readDatabase(name string, source Source, content []byte, o Options) (t *Tab
 	} else {
 		err = tree.walk6()
 	}
-	var kind mmdbdata.UnexpectedKindError
-	switch {
-	case errors.As(err, &kind):
+	switch _, otherLayout := errors.AsType[mmdbdata.UnexpectedKindError](err); {
+	case otherLayout:
 		return nil, fmt.Errorf("the database (type %q) has an unknown record layout (%w)%s",
 			clip(reader.Metadata.DatabaseType), err, remedyLayout)
 	case err != nil:

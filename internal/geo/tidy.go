@@ -42,9 +42,7 @@ func (o Options) normalise(p Place) Place {
 		p.Located = false
 	}
 	if p.Country != "" && p.Continent == "" && o.Continent != nil {
-		if c := o.Continent(p.Country); isContinent(c) {
-			p.Continent = c
-		}
+		p.Continent = o.Continent(p.Country)
 	}
 	if p.Country != "" && !p.Located && o.Centre != nil {
 		p.Lat, p.Lon, p.Located = o.Centre(p.Country)

@@ -1,6 +1,7 @@
 package geo
 
 import (
+	"encoding/binary"
 	"errors"
 
 	"geodns/internal/geo/place"
@@ -101,5 +102,5 @@ func (t *tree) children(node uint32) (left, right uint32) {
 	case 28:
 		return three(b) | uint32(b[3]>>4)<<24, three(b[4:]) | uint32(b[3]&15)<<24
 	}
-	return three(b)<<8 | uint32(b[3]), three(b[4:])<<8 | uint32(b[7])
+	return binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])
 }

@@ -39,7 +39,7 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 
 // Warnings returns the warnings for the current Table.
 func (k *Keeper) Warnings(now time.Time) []Error {
-	t := k.last.Load().table
+	t := k.Loaded()
 	if t == nil {
 		return nil
 	}

@@ -59,5 +59,5 @@ func split(line string, sep byte, into []geo.Field) []geo.Field {
 
 // printable reports whether text is valid UTF-8 without ASCII control characters.
 func printable(text string) bool {
-	return utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) < 0
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f })
 }

@@ -149,7 +149,7 @@ func (r *reader) registered(code geo.Field) (p Place, ok bool) {
 }
 
 func alphanumeric(s string) bool {
-	return strings.IndexFunc(s, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '0' || c > '9') }) < 0
+	return !strings.ContainsFunc(s, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '0' || c > '9') })
 }
 
 // prefix parses a prefix that an .mmdb file can hold.

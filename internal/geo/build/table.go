@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"strings"
@@ -204,10 +205,6 @@ func (r *reader) unique(all []span, begun int, four bool) []span {
 
 // prefixOf returns the prefix that a span was created from.
 func prefixOf(s span, four bool) netip.Prefix {
-	a := s.first.Addr(four)
-	length := 0
-	for length < a.BitLen() && place.LastOf(netip.PrefixFrom(a, length)) != s.last {
-		length++
-	}
-	return netip.PrefixFrom(a, length)
+	a, hostMask := s.first.Addr(four), s.size()
+	return netip.PrefixFrom(a, a.BitLen()-bits.OnesCount64(hostMask.Hi)-bits.OnesCount64(hostMask.Lo))
 }

@@ -233,15 +233,13 @@ func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err 
 	if four {
 		limit = place.Key{Lo: 1<<32 - 1}
 	}
-	read, done := uint64(0), place.Key{}
+	begun, done := false, place.Key{}
 	used := c.each(func(first, last place.Key, country byte) bool {
-		ok := !last.Less(first) && !limit.Less(last) && int(country) < countries && (read == 0 || done.Less(first))
-		done = last
-		read++
+		ok := !last.Less(first) && !limit.Less(last) && int(country) < countries && (!begun || done.Less(first))
+		begun, done = true, last
 		return ok
 	})
-	// Check used as well, because read also equals n if only the last segment is invalid.
-	if read != n || used < 0 {
+	if used < 0 {
 		return nil, errCorrupt
 	}
 	c.lengths = c.lengths[:used]

@@ -38,24 +38,15 @@ func Territory(code, subdivision string) (Country, bool) {
 		"NL-AW", "NL-BQ1", "NL-BQ2", "NL-BQ3", "NL-CW", "NL-SX":
 		return Lookup(subdivision[:2])
 	}
-	for _, t := range [...][3]string{
-		{"CN", "71", "TW"},
-		{"CN", "91", "HK"},
-		{"CN", "92", "MO"},
-		{"FI", "01", "AX"},
-		{"NO", "21", "SJ"},
-		{"NO", "22", "SJ"},
-		{"FR", "971", "GP"},
-		{"FR", "972", "MQ"},
-		{"FR", "973", "GF"},
-		{"FR", "974", "RE"},
-		{"FR", "976", "YT"},
-	} {
-		if t[0] == code && t[1] == subdivision {
-			return Lookup(t[2])
-		}
-	}
-	return Country{}, false
+	return Lookup(numberedTerritories[code+"-"+subdivision])
+}
+
+// numberedTerritories holds the country codes of the territories whose subdivision code is a number.
+var numberedTerritories = map[string]string{
+	"CN-71": "TW", "CN-91": "HK", "CN-92": "MO",
+	"FI-01":  "AX",
+	"FR-971": "GP", "FR-972": "MQ", "FR-973": "GF", "FR-974": "RE", "FR-976": "YT",
+	"NO-21": "SJ", "NO-22": "SJ",
 }
 
 // Centre returns the coordinates of a country's centre. They serve as a placeholder until
@@ -72,24 +63,10 @@ func Continent(code string) string {
 }
 
 // ContinentName returns the English name for a continent code, or "" for an unknown code.
-func ContinentName(code string) string {
-	switch code {
-	case "AF":
-		return "Africa"
-	case "AN":
-		return "Antarctica"
-	case "AS":
-		return "Asia"
-	case "EU":
-		return "Europe"
-	case "NA":
-		return "North America"
-	case "OC":
-		return "Oceania"
-	case "SA":
-		return "South America"
-	}
-	return ""
+func ContinentName(code string) string { return continentNames[code] }
+
+var continentNames = map[string]string{
+	"AF": "Africa", "AN": "Antarctica", "AS": "Asia", "EU": "Europe", "NA": "North America", "OC": "Oceania", "SA": "South America",
 }
 
 // All yields all countries, sorted by code.

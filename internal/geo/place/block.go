@@ -97,7 +97,5 @@ func (t *Table) ByBlock() *Table {
 		}
 		b.AddIPv6(c.start, c.class)
 	}
-	out := Table{places: t.places, cities: t.cities, codes: t.codes, infos: t.infos}
-	out.all = b.Table().all
-	return &out
+	return &Table{all: b.Table().all, places: t.places, cities: t.cities, codes: t.codes, infos: t.infos}
 }

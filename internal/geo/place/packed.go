@@ -3,6 +3,7 @@ package place
 import (
 	"maps"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -48,7 +49,7 @@ func newGazetteer() *gazetteer {
 // extend returns a gazetteer that appends to an existing list of places without renumbering them.
 func extend(places []packed, cities []locality, c codes) *gazetteer {
 	g := &gazetteer{
-		codes: maps.Clone(c), places: places[:len(places):len(places)], cities: cities[:len(cities):len(cities)],
+		codes: maps.Clone(c), places: slices.Clip(places), cities: slices.Clip(cities),
 		numbers: map[packed]uint32{}, cityNumber: map[locality]uint32{},
 	}
 	for i, name := range cities {

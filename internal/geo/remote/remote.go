@@ -84,8 +84,8 @@ func Follow(u *url.URL, send func(*url.URL) (*http.Response, error)) (*http.Resp
 func (c *Client) Send(ctx context.Context, u *url.URL, header http.Header, named bool) (*http.Response, error) {
 	req := (&http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"User-Agent": {"geodns"}}}).WithContext(ctx)
 	maps.Copy(req.Header, header)
-	password, _ := u.User.Password()
 	if u.User != nil {
+		password, _ := u.User.Password()
 		req.SetBasicAuth(u.User.Username(), password)
 	}
 	proxy, err := c.proxyFor(req, named)

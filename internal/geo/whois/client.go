@@ -74,8 +74,7 @@ func (c *Client) lookup(ctx context.Context, a netip.Addr) (record, error) {
 	case found.next.address == "":
 		return found, nil
 	}
-	detail, err := c.follow(ctx, a, found.next)
-	return found.refine(detail, err)
+	return found.refine(c.follow(ctx, a, found.next))
 }
 
 // exchange runs one request with rate limiting and a timeout. It skips servers that keep failing.
