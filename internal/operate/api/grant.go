@@ -94,8 +94,8 @@ func (g *grant) Undrain(o control.UndrainRequest) (r control.DrainResult, err er
 	}
 	o.Token, o.OwnOnly = g.token.Name, !g.token.Force
 	r, err = g.Backend.Undrain(o)
-	if refusal := new(*control.Refusal); errors.As(err, refusal) {
-		g.logged(*refusal)
+	if refusal, ok := errors.AsType[*control.Refusal](err); ok {
+		g.logged(refusal)
 	}
 	return r, err
 }

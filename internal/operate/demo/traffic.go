@@ -16,14 +16,13 @@ const queriesPerSecond = 25
 
 // sendTraffic queries the server until ctx is done.
 func sendTraffic(ctx context.Context, server netip.AddrPort) {
-	tick := time.NewTicker(time.Second / queriesPerSecond)
-	defer tick.Stop()
+	tick := time.Tick(time.Second / queriesPerSecond)
 	client := dns.Client{Timeout: time.Second}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 			_, _, _ = client.ExchangeContext(ctx, randomQuery(), server.String()) // the query only exists to generate statistics
 		}
 	}

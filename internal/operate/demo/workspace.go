@@ -116,12 +116,10 @@ func (w *workspace) acquire() (err error) {
 // clear deletes the demo's state, because stale drains and node health would make answers differ
 // from the walkthrough.
 func (w *workspace) clear() {
-	for _, file := range []string{
-		w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(storeFile + ".answers"), w.path(demoSocket),
-	} {
-		_ = os.Remove(file) // the file may not exist
+	_ = os.Remove(w.zone()) // the file may not exist
+	for _, name := range []string{storeFile, storeFile + ".serials", storeFile + ".answers", demoSocket, "keys", "exported"} {
+		_ = os.RemoveAll(w.path(name))
 	}
-	_, _ = os.RemoveAll(w.path("keys")), os.RemoveAll(w.path("exported"))
 	for _, s := range nameServers() {
 		_ = os.RemoveAll(w.path(s.Name))
 	}

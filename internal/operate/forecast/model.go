@@ -96,12 +96,8 @@ func Steered(s *world.Served) (list []Question) {
 	}
 	for _, r := range s.Steering.Rules() {
 		owner := slices.Concat(r.Owner, s.Apex())
-		node, found := s.Zone.Find(owner)
-		if !found {
-			continue
-		}
 		for _, t := range r.TypeList() {
-			if _, has := node.Set(t); has {
+			if s.Zone.Set(owner, t).Records != nil {
 				list = append(list, Question{string(owner), t})
 			}
 		}

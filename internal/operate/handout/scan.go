@@ -162,12 +162,8 @@ func (s *scan) addRule(z *zone.Zone, m *steer.Inputs, r *steer.Rule) {
 	s.rules++
 	in := wire.NameString(z.Apex())
 	owner := slices.Concat(r.Owner, z.Apex())
-	node, _ := z.Find(owner)
 	for _, census := range report.CensusOf(m.LiveProgram, r, m.Verdicts, s.chooser) {
-		var set zone.RRset
-		if node.Valid() {
-			set, _ = node.Set(census.Type)
-		}
+		set := z.Set(owner, census.Type)
 		o := Offer{Key: Key{Zone: in, Name: wire.NameString(owner), Type: census.Type}, TTL: r.TTL(set.TTL, false)}
 		if m.Until.Len() > 0 && m.Until.At(r.Number) != 0 {
 			o.Until = time.UnixMilli(m.Until.At(r.Number))
@@ -264,7 +260,7 @@ func (s *scan) add(o Offer) {
 }
 
 func steers(z *world.Served, owner []byte, t wire.Type) bool {
-	rel := owner[:len(owner)-len(z.Apex())]
+	rel := z.Zone.Relative(owner)
 	return z.Steering != nil && z.Steering.Find(z.Zone.Hash(rel), rel, t) != nil
 }
 

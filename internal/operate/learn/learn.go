@@ -58,7 +58,7 @@ func Learn(s *Samples, t *Today, minSamples int) (*Result, error) {
 	if len(t.countries)+len(t.networks) > 0 {
 		l.caution = 2
 	}
-	for prefix, stats := range s.networks() {
+	for prefix, stats := range s.networks {
 		l.collect(prefix, stats)
 	}
 	// A country can span continents, and so match several of the operator's records.

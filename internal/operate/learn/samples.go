@@ -2,7 +2,6 @@ package learn
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"math"
 	"net/netip"
@@ -79,30 +78,28 @@ func summariseTimes(list []float32) stat {
 }
 
 // networks yields each network in order, with a stat for each of sites(). The slice is reused.
-func (s *Samples) networks() iter.Seq2[netip.Prefix, []stat] {
-	return func(yield func(netip.Prefix, []stat) bool) {
-		var lists [][]sample
-		for _, site := range s.sites() {
-			slices.Sort(*s.bySite[site])
-			lists = append(lists, *s.bySite[site])
+func (s *Samples) networks(yield func(netip.Prefix, []stat) bool) {
+	var lists [][]sample
+	for _, site := range s.sites() {
+		slices.Sort(*s.bySite[site])
+		lists = append(lists, *s.bySite[site])
+	}
+	for stats := make([]stat, len(lists)); ; {
+		last, found := sample(math.MaxUint64), false
+		for _, l := range lists {
+			if len(l) > 0 {
+				last, found = min(last, l[0]|timeMask), true
+			}
 		}
-		for stats := make([]stat, len(lists)); ; {
-			last, found := sample(math.MaxUint64), false
-			for _, l := range lists {
-				if len(l) > 0 {
-					last, found = min(last, l[0]|timeMask), true
-				}
+		for i, l := range lists {
+			n := 0
+			for n < len(l) && l[n] <= last {
+				n++
 			}
-			for i, l := range lists {
-				n := 0
-				for n < len(l) && l[n] <= last {
-					n++
-				}
-				stats[i], lists[i] = summarise(l[:n], sample.ms), l[n:]
-			}
-			if !found || !yield(last.network(), stats) {
-				return
-			}
+			stats[i], lists[i] = summarise(l[:n], sample.ms), l[n:]
+		}
+		if !found || !yield(last.network(), stats) {
+			return
 		}
 	}
 }

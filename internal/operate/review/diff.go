@@ -174,10 +174,8 @@ func (d *Diff) compareRecords(before, after Version) (aliases []forecast.Questio
 		d.Unresolved = append(d.Unresolved, outsideTargets(after, now, c.Add)...)
 		z := cmp.Or(now, old)
 		for _, rr := range slices.Concat(c.Del, c.Add) {
-			if rr.Type == wire.TypeTXT {
-				if owner, ok := alias.Declaration(z, &rr); ok {
-					aliases = append(aliases, forecast.Question{Name: string(owner) + string(z.Apex()), Type: wire.TypeA})
-				}
+			if owner, ok := alias.Declaration(z, &rr); ok {
+				aliases = append(aliases, forecast.Question{Name: string(owner) + string(z.Apex()), Type: wire.TypeA})
 			}
 			if rr.Type == wire.TypeCNAME {
 				aliases = append(aliases, forecast.Question{Name: string(wire.AppendLower(nil, rr.Owner)), Type: wire.TypeA})
@@ -216,9 +214,7 @@ func outsideTargets(v Version, z *zone.Zone, added []wire.RR) (hosts []string) {
 func allRecords(z *zone.Zone) (list []wire.RR) {
 	if z != nil {
 		z.Each(func(owner []byte, s *zone.RRset) bool {
-			for data := range wire.Records(s.Records) {
-				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: slices.Clone(data)})
-			}
+			list = s.AppendTo(list, slices.Clone(owner))
 			return true
 		})
 	}

@@ -19,8 +19,7 @@ func (d *Diff) SVG(after *forecast.Model) []byte {
 		return coverage.MovesSVG("No clients move", nil, nil)
 	}
 	n := &d.Names[0]
-	owner, _ := zonefile.ParseName(n.Name, nil) // it was made from a valid name
-	program := after.ZoneOf(string(owner)).Program()
+	program := after.ZoneOf(zonefile.Apex(n.Name)).Program()
 	var sites []coverage.Site
 	shades, largest := map[string]coverage.Shade{}, map[string]float64{}
 	for _, m := range n.Moves {
