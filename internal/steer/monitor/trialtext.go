@@ -19,7 +19,7 @@ type Trial struct {
 	Zone, Check, Edit string
 	Previous          string // the check before the edit, in canonical form; it can hold secrets
 	Node, Failure     string // one node, and why it fails
-	Since, Until      time.Time
+	Until             time.Time
 	Expired           bool // the edited check decides now
 }
 
