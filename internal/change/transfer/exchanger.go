@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -122,7 +123,7 @@ func New(o Options) *Exchanger { return &Exchanger{o: o, sending: newSlots(o.Max
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
-	apex := append([]byte(nil), x.Query.Name.Bytes()...)
+	apex := bytes.Clone(x.Query.Name.Bytes())
 	switch x.Query.Opcode {
 	case wire.OpcodeNotify:
 		e.notify(x, apex)
@@ -336,7 +337,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	case s.Zone == nil:
 		e.refuseAndRemember(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
 	case err != nil:
-		e.refuseAndRemember(x, apex, rcodeOf(err), err)
+		e.refuseAndRemember(x, apex, update.RcodeOf(err), err)
 	default:
 		e.apply(x, apex, s.Zone, req, grants)
 	}
@@ -353,8 +354,7 @@ func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *up
 		err   error
 	}
 	r := result{err: errDuplicate}
-	mac, signed := x.Session.Request()
-	rcode, ok := e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode {
+	rcode, ok := e.once(x, func() wire.Rcode {
 		if !e.withinRate(x) {
 			return wire.RcodeServFail
 		}
@@ -403,18 +403,16 @@ func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request)
 	return nil
 }
 
-func rcodeOf(err error) wire.Rcode {
-	if r, ok := errors.AsType[*update.Refusal](err); ok {
-		return r.Rcode
-	}
-	return wire.RcodeServFail
+// once is update.Replays.Once for a signed request.
+func (e *Exchanger) once(x *server.Exchange, do func() wire.Rcode) (wire.Rcode, bool) {
+	mac, signed := x.Session.Request()
+	return e.o.Replays.Once(signer(x), mac, signed, time.Now(), do)
 }
 
 // refuseAndRemember refuses an update so that it cannot be replayed once the cause has gone.
 func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
 	if x.Session != nil {
-		mac, signed := x.Session.Request()
-		e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode { return rcode })
+		e.once(x, func() wire.Rcode { return rcode })
 	}
 	e.refuseUpdate(x, apex, rcode, err)
 }

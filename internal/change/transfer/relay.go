@@ -24,8 +24,7 @@ type Relay interface {
 // relay answers a signed update with the primary's response. The primary judges the key's grants.
 func (e *Exchanger) relay(x *server.Exchange, apex []byte) {
 	// If this server becomes the primary, it must not apply the same message again.
-	mac, signed := x.Session.Request()
-	e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode { return wire.RcodeServFail })
+	e.once(x, func() wire.Rcode { return wire.RcodeServFail })
 
 	response, err := e.o.Relay.Relay(x.Msg, x.Session.OriginalID())
 	if err != nil {

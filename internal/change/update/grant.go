@@ -76,7 +76,7 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 			return refuse(wire.RcodeRefused, rr.Name,
 				"records below _state cannot be changed by dynamic update; use the geodns drain, undrain or failback command")
 		}
-		if changesMap(z, rr) && !g.Steers(z, rr.Name[:len(rr.Name)-len(z.Apex())]) {
+		if changesMap(z, rr) && !g.Steers(z, z.Relative(rr.Name)) {
 			return refuse(wire.RcodeRefused, rr.Name, "the key is not authorised to change the records of a map")
 		}
 		if rr.Class == wire.ClassANY && rr.Type == wire.TypeANY {
@@ -108,7 +108,7 @@ func changesMap(z *zone.Zone, rr *Record) bool {
 	if rr.Class == wire.ClassANY {
 		return (rr.Type == wire.TypeTXT || rr.Type == wire.TypeANY) && steer.HoldsMap(z, rr.Name)
 	}
-	return steertxt.IsMapRecord(rr.Name[:len(rr.Name)-len(z.Apex())], rr.Type, rr.Data)
+	return steertxt.IsMapRecord(z.Relative(rr.Name), rr.Type, rr.Data)
 }
 
 // allowPrerequisites checks that the prerequisites are permitted. Only keys with a steering grant may test
@@ -116,7 +116,7 @@ func changesMap(z *zone.Zone, rr *Record) bool {
 func (g Grants) allowPrerequisites(z *zone.Zone, list []Record) error {
 	steers := slices.ContainsFunc(g, func(x Grant) bool { return x.Steering })
 	for i := range list {
-		if name := list[i].Name; !steers && z.Contains(name) && (steer.Hidden(name[:len(name)-len(z.Apex())]) || steer.HoldsMap(z, name)) {
+		if name := list[i].Name; !steers && z.Contains(name) && (steer.Hidden(z.Relative(name)) || steer.HoldsMap(z, name)) {
 			return refuse(wire.RcodeRefused, name, "the key is not authorised to read steering records")
 		}
 	}
@@ -167,12 +167,12 @@ func (g Grants) allowAll(z *zone.Zone, name []byte) error {
 
 // cover reports whether any grant covers type t at name.
 func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
-	rel := name[:len(name)-len(z.Apex())]
+	rel := z.Relative(name)
 	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, rel, g) && x.coversName(z, name) })
 }
 
 func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
-	name = name[:len(name)-len(z.Apex())]
+	name = z.Relative(name)
 	if !g.Steering && steer.Hidden(name) {
 		return false
 	}

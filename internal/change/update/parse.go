@@ -1,6 +1,7 @@
 package update
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -60,7 +61,7 @@ func readZone(r *message.Reader) ([]byte, error) {
 	if q.Class != wire.ClassIN {
 		return nil, refuse(wire.RcodeNotAuth, q.Name, "class %d is not supported", q.Class)
 	}
-	return append([]byte(nil), q.Name...), nil
+	return bytes.Clone(q.Name), nil
 }
 
 // copier copies records out of a message, so that a Request does not alias the message buffer.

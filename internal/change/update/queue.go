@@ -1,6 +1,7 @@
 package update
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -38,7 +39,7 @@ type Updater struct {
 	Reached *limit.Counts
 
 	edit   Edit
-	failed Failed       // may be nil
+	failed Failed
 	most   func() int64 // zone size limit (see zone.Zone.Size)
 
 	mu     sync.Mutex
@@ -79,7 +80,7 @@ func (u *Updater) Submit(apex []byte, req *Request, by string, grants Grants, do
 	}
 	u.Reached.Add(limit.UpdateQueue)
 	if first {
-		u.reportFailure(apex, 1, ErrBusy)
+		u.failed(apex, 1, ErrBusy)
 	}
 	done(wire.RcodeServFail, ErrBusy)
 }
@@ -91,7 +92,7 @@ func (u *Updater) enqueue(apex []byte, j *job) (first, ok bool) {
 	defer u.mu.Unlock()
 	q := u.queues[string(apex)]
 	if q == nil {
-		q = &queue{apex: append([]byte(nil), apex...)}
+		q = &queue{apex: bytes.Clone(apex)}
 		u.queues[string(apex)] = q
 		go u.run(q)
 	}
@@ -149,7 +150,7 @@ func (u *Updater) do(apex []byte, batch []*job) {
 	failed := 0
 	for _, j := range batch {
 		switch {
-		case err != nil && j.depends && steering:
+		case j.depends && steering:
 			j.done(wire.RcodeRefused, refuse(wire.RcodeRefused, nil, "the zone's steering records would be invalid: %v", err))
 		case j.depends && risky:
 			j.done(wire.RcodeRefused, err)
@@ -157,23 +158,11 @@ func (u *Updater) do(apex []byte, batch []*job) {
 			failed++
 			j.done(wire.RcodeServFail, err)
 		default:
-			j.answer()
+			j.done(RcodeOf(j.refusal), j.refusal)
 		}
 	}
 	if failed > 0 {
-		u.reportFailure(apex, failed, err)
-	}
-}
-
-// answer reports the job's result.
-func (j *job) answer() {
-	switch r, refused := errors.AsType[*Refusal](j.refusal); {
-	case j.refusal == nil:
-		j.done(wire.RcodeNoError, nil)
-	case refused:
-		j.done(r.Rcode, j.refusal)
-	default:
-		j.done(wire.RcodeServFail, j.refusal)
+		u.failed(apex, failed, err)
 	}
 }
 
@@ -216,10 +205,4 @@ func (u *Updater) fits(cur, next *zone.Zone) error {
 		return refuse(wire.RcodeRefused, next.Apex(), "the zone would exceed %d MiB; delete records, or raise limits.zone-file", most>>20)
 	}
 	return nil
-}
-
-func (u *Updater) reportFailure(apex []byte, updates int, err error) {
-	if u.failed != nil {
-		u.failed(apex, updates, err)
-	}
 }

@@ -343,6 +343,8 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
+func ignoreFailure([]byte, int, error) {}
+
 // Zones do not block each other.
 func TestZonesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -351,7 +353,7 @@ func TestZonesApart(t *testing.T) {
 			edit(z)
 			time.Sleep(5 * time.Millisecond)
 			return nil
-		}, nil, unbounded)
+		}, ignoreFailure, unbounded)
 		start := time.Now()
 		var wg sync.WaitGroup
 		for i := range 100 {
@@ -374,7 +376,7 @@ func TestZonesApart(t *testing.T) {
 // zone, with a store that takes 5 ms per write.
 func BenchmarkUpdater(b *testing.B) {
 	s := &store{cur: zoneOf(b, some...), takes: 5 * time.Millisecond}
-	u := NewUpdater(s.edit, nil, unbounded)
+	u := NewUpdater(s.edit, ignoreFailure, unbounded)
 	apex := nameOf(b, "example.")
 	var messages [][]byte
 	for i := range 100_000 {

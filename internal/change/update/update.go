@@ -1,6 +1,7 @@
 package update
 
 import (
+	"errors"
 	"fmt"
 
 	"geodns/internal/dns/alias"
@@ -37,6 +38,16 @@ type Refusal struct {
 
 // Error returns the reason for the refusal.
 func (r *Refusal) Error() string { return r.Why }
+
+// RcodeOf returns the response code for the result of an update.
+func RcodeOf(err error) wire.Rcode {
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		return r.Rcode
+	} else if err != nil {
+		return wire.RcodeServFail
+	}
+	return wire.RcodeNoError
+}
 
 func refuse(rcode wire.Rcode, name []byte, format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)

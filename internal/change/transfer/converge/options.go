@@ -16,11 +16,9 @@ type Peer = config.Target
 
 // Default values for Options.
 const (
-	DefaultWorkers   = 64
 	DefaultRate      = 1000
 	DefaultSweepRate = 200
 	DefaultPeriod    = 5 * time.Minute
-	DefaultTimeout   = 5 * time.Second
 )
 
 // Peers finds and queries secondaries.
@@ -53,24 +51,18 @@ type Options struct {
 	// Log, if not nil, records peers that stop responding, recover or lose a zone.
 	Log *slog.Logger
 
-	// Workers is the maximum number of queries in flight.
-	Workers int
 	// Rate is the maximum number of queries per second. SweepRate is a tighter limit that applies to
 	// routine polls, for copies that were in sync or have never been queried.
 	Rate, SweepRate int
 	// Period is the target duration of a sweep over all zone-peer pairs. SweepRate may make it
 	// longer; see control.Peers.SweepSeconds.
 	Period time.Duration
-	// Timeout is the time limit for one query.
-	Timeout time.Duration
 }
 
 func (o Options) withDefaults() Options {
-	o.Workers = cmp.Or(o.Workers, DefaultWorkers)
 	o.Rate = cmp.Or(o.Rate, DefaultRate)
 	o.SweepRate = cmp.Or(o.SweepRate, DefaultSweepRate)
 	o.Period = cmp.Or(o.Period, DefaultPeriod)
-	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return o
 }
@@ -94,8 +86,11 @@ const (
 	// which shows whether it still answers.
 	agreesFor = 5 * time.Second
 	spotCheck = time.Second
-	// maxPerPeer is the maximum number of concurrent queries to one peer.
-	maxPerPeer = 16
+	// maxInFlight limits the concurrent queries, and maxPerPeer those to one peer.
+	maxInFlight = 64
+	maxPerPeer  = 16
+	// queryTimeout is the time limit for one query.
+	queryTimeout = 5 * time.Second
 	// burst is the number of queries that may start at once.
 	burst = 50
 	// missingGrace is how long a zone may be missing without a warning. A new catalog member is

@@ -28,8 +28,8 @@ func classify(err error) (queryResult, string) {
 	if err == nil {
 		return answer, ""
 	}
-	var e *fetch.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*fetch.Error](err)
+	if !ok {
 		return notSent, "cannot send the query: " + err.Error()
 	}
 	switch e.Cause {

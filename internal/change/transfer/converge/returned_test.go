@@ -44,7 +44,7 @@ func TestReturned(t *testing.T) {
 			}
 			// Zone c is unchanged.
 			h.change(func() { s[0].dead = false; s[0].serials["a"], s[0].serials["b"] = 0, 0 })
-			h.sleep(DefaultTimeout + maxBackoff)
+			h.sleep(queryTimeout + maxBackoff)
 			if got := take(); len(got) != 2 || got["a. 192.0.2.1"] != 1 || got["b. 192.0.2.1"] != 1 {
 				t.Errorf("NOTIFYs after the peer returned = %v, want one for each zone", got)
 			}
@@ -57,7 +57,7 @@ func TestReturned(t *testing.T) {
 		h.Published(apexOf("a"), 3)
 		h.sleep(time.Hour)
 		h.change(func() { s[0].dead, s[0].lost = false, true })
-		h.sleep(DefaultTimeout + maxBackoff)
+		h.sleep(queryTimeout + maxBackoff)
 		if got := take(); got["a. 192.0.2.1"] != 1 {
 			t.Errorf("back without the zone: %v", got)
 		}

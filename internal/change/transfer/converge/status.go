@@ -35,8 +35,8 @@ func (w *Watcher) Status(limit int) control.Peers {
 	s, samples := w.status(max(0, limit))
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		slices.Sort(samples[p.Address])
-		p.Convergence.P50, p.Convergence.P99 = percentile(samples[p.Address], 50), percentile(samples[p.Address], 99)
+		slices.Sort(samples[i])
+		p.Convergence.P50, p.Convergence.P99 = percentile(samples[i], 50), percentile(samples[i], 99)
 	}
 	slices.SortFunc(s.Peers, func(a, b control.Peer) int {
 		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), netip.MustParseAddrPort(a.Address).Compare(netip.MustParseAddrPort(b.Address)))
@@ -60,11 +60,11 @@ func percentile(sorted []time.Duration, percent int) float64 {
 	return sorted[(len(sorted)*percent+99)/100-1].Seconds()
 }
 
-func (w *Watcher) status(limit int) (control.Peers, map[string][]time.Duration) {
+func (w *Watcher) status(limit int) (control.Peers, [][]time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	samples := make(map[string][]time.Duration, len(w.peers))
+	var samples [][]time.Duration // in the order of s.Peers
 	index := make(map[*peerState]*control.Peer, len(w.peers))
 	s := control.Peers{
 		Pairs: len(w.ring), SweepSeconds: (w.every() * time.Duration(len(w.ring))).Seconds(), Peers: make([]control.Peer, 0, len(w.peers)),
@@ -75,7 +75,7 @@ func (w *Watcher) status(limit int) (control.Peers, map[string][]time.Duration) 
 		}
 		s.Peers = append(s.Peers, p.status())
 		index[p] = &s.Peers[len(s.Peers)-1]
-		samples[p.addr.String()] = slices.Clone(p.samples)
+		samples = append(samples, slices.Clone(p.samples))
 	}
 	wrong := map[*control.Peer][]*pair{}
 	for _, p := range w.ring {

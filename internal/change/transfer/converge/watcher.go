@@ -67,13 +67,12 @@ func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
 		z.append(serial, now)
 	}
 	w.setPeers(z, peers)
-	for _, p := range z.pairs {
-		if !news {
-			break
-		}
-		w.change(p, func() { p.published(fresh, now) })
-		if fresh && !p.behindSince.IsZero() || p.uncompared {
-			w.pollSoon(p, now)
+	if news {
+		for _, p := range z.pairs {
+			w.change(p, func() { p.published(fresh, now) })
+			if fresh && !p.behindSince.IsZero() || p.uncompared {
+				w.pollSoon(p, now)
+			}
 		}
 	}
 	z.prune()
@@ -316,13 +315,13 @@ func (w *Watcher) list(p *peerState, now time.Time) {
 // share returns the concurrency limit per peer, chosen so that every peer still gets workers if all
 // the others hang.
 func (w *Watcher) share() int {
-	return min(maxPerPeer, max(1, w.o.Workers/max(1, len(w.peers))))
+	return min(maxPerPeer, max(1, maxInFlight/max(1, len(w.peers))))
 }
 
 // dispatch starts queries while workers are available. It returns the delay imposed by the rate
 // limit, or 0.
 func (w *Watcher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time.Time) time.Duration {
-	for w.active < w.o.Workers && len(w.turn) > 0 {
+	for w.active < maxInFlight && len(w.turn) > 0 {
 		if wait := w.tokens.wait(now); wait > 0 {
 			return wait
 		}
@@ -349,7 +348,7 @@ func (w *Watcher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time.T
 
 // ask queries a peer for a zone's serial.
 func (w *Watcher) ask(ctx context.Context, p *pair, target Peer) {
-	limit, cancel := context.WithTimeout(ctx, w.o.Timeout)
+	limit, cancel := context.WithTimeout(ctx, queryTimeout)
 	seen, err := w.o.Peers.Poll(limit, target, p.zone.apex)
 	cancel()
 	w.mu.Lock()

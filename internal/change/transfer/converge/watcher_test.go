@@ -392,12 +392,12 @@ func TestDeadPeer(t *testing.T) {
 			t.Errorf("the dead peer was polled %d times in ten minutes, want 70 to 120", n)
 		}
 		h.change(func() {
-			if h.most > DefaultWorkers || s[0].most > maxPerPeer || s[1].most > maxPerPeer {
-				t.Errorf("polls in flight: %d in all, %d to the dead peer, %d to the other; want at most %d, and %d for each", h.most, s[0].most, s[1].most, DefaultWorkers, maxPerPeer)
+			if h.most > maxInFlight || s[0].most > maxPerPeer || s[1].most > maxPerPeer {
+				t.Errorf("polls in flight: %d in all, %d to the dead peer, %d to the other; want at most %d, and %d for each", h.most, s[0].most, s[1].most, maxInFlight, maxPerPeer)
 			}
 			s[0].dead, s[0].serial = false, 2
 		})
-		h.sleep(maxBackoff + DefaultTimeout + 12*time.Second)
+		h.sleep(maxBackoff + queryTimeout + 12*time.Second)
 		if p := h.status(s[0]); p.InSync != zones || duration(p.LagSeconds) != 0 || p.Error != "" || !p.Silent.IsZero() || duration(p.Convergence.Seconds) < 10*time.Minute {
 			t.Errorf("peer that returned = %+v, want all zones in sync, after a delay of over ten minutes", p)
 		}
@@ -414,7 +414,7 @@ func TestManyDead(t *testing.T) {
 		for i := range 200 {
 			h.Published(apexOf(fmt.Sprint("z", i)), 2)
 		}
-		h.sleep(DefaultTimeout - time.Second) // no query to a dead peer has timed out yet
+		h.sleep(queryTimeout - time.Second) // no query to a dead peer has timed out yet
 		if p := h.status(s[7]); p.InSync != 200 {
 			t.Errorf("responding peer after %v = %+v, want 200 zones in sync", time.Since(begin), p)
 		}

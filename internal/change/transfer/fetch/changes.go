@@ -136,9 +136,8 @@ func (in *intake) apply(ctx context.Context) (*Result, error) {
 		dropExisting(z, c)
 		next, err := z.Apply(c)
 		if err != nil {
-			e := fault(OutOfSync, "", "the changeset starting at serial %d does not apply to the local copy: %v", from, err)
-			e.err = err
-			return nil, e
+			return nil, withCause(err,
+				fault(OutOfSync, "", "the changeset starting at serial %d does not apply to the local copy: %v", from, err))
 		}
 		// Many small changes can grow a zone beyond the limit. z.Size can be up to twice the
 		// estimate used during an AXFR, so allow for that; the AXFR fallback then applies the exact
@@ -179,12 +178,8 @@ func dropExisting(z *zone.Zone, c *zone.Changeset) {
 
 // holds reports whether z contains an exact match for rr.
 func holds(z *zone.Zone, rr *wire.RR) bool {
-	n, ok := z.Find(rr.Owner)
-	if !ok {
-		return false
-	}
-	set, ok := n.Set(rr.Type)
-	if !ok || set.TTL != rr.TTL {
+	set := z.Set(rr.Owner, rr.Type)
+	if set.TTL != rr.TTL {
 		return false
 	}
 	for data := range wire.Records(set.Records) {

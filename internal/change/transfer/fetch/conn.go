@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/dns/wire"
 )
 
 const dialTimeout = 5 * time.Second
@@ -169,9 +170,7 @@ func (s *stream) send(ctx context.Context, msg []byte) error {
 	if err := s.meter.SetWriteDeadline(time.Now().Add(s.meter.window)); err != nil {
 		return s.fault(ctx, err)
 	}
-	out := binary.BigEndian.AppendUint16(make([]byte, 0, 2+len(msg)), uint16(len(msg)))
-	_, err := s.conn.Write(append(out, msg...))
-	if err != nil {
+	if _, err := s.conn.Write(wire.AppendRecord(nil, msg)); err != nil {
 		return s.fault(ctx, err)
 	}
 	s.meter.open()

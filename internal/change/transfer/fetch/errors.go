@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 
 	"geodns/internal/dns/wire"
 )
@@ -53,12 +52,11 @@ type Error struct {
 
 // Error returns a message with the request, the primary, the problem and the remedy.
 func (e *Error) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s of %s from %s: %s", e.Request, wire.NameString(e.Apex), e.From, e.Problem)
+	text := fmt.Sprintf("%s of %s from %s: %s", e.Request, wire.NameString(e.Apex), e.From, e.Problem)
 	if e.Remedy != "" {
-		b.WriteString("; " + e.Remedy)
+		text += "; " + e.Remedy
 	}
-	return b.String()
+	return text
 }
 
 // Unwrap returns the underlying system, TSIG or zone error, if any.

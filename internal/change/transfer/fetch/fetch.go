@@ -46,17 +46,16 @@ func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
+	whole := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeAXFR}
 	if have == nil {
-		f := attempt{p: &p, apex: apex, o: &o, kind: wire.TypeAXFR}
-		return f.run(ctx)
+		return whole.run(ctx)
 	}
 	f := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeIXFR}
 	got, err := f.run(ctx)
 	if err == nil || !f.fallback(asError(err)) {
 		return got, err
 	}
-	g := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeAXFR}
-	got, again := g.run(ctx)
+	got, again := whole.run(ctx)
 	if again != nil {
 		e := asError(again)
 		e.Problem += fmt.Sprintf(" (the preceding IXFR failed: %s)", asError(err).Problem)

@@ -1,8 +1,6 @@
 package fetch
 
 import (
-	"encoding/binary"
-
 	"geodns/internal/dns/message"
 	"geodns/internal/dns/wire"
 )
@@ -67,12 +65,4 @@ func (r *reader) next(rr *wire.RR) (more bool, err error) {
 	}
 	rr.Data, err = r.Data(&rec)
 	return err == nil, err
-}
-
-// expireOption finds the EXPIRE option in OPT RDATA (RFC 7314 3).
-func expireOption(o []byte) (seconds uint32, ok bool) {
-	if value, _ := message.Option(o, optExpire); len(value) == 4 { // RFC 7314 3.1
-		return binary.BigEndian.Uint32(value), true
-	}
-	return 0, false
 }

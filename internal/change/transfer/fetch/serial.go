@@ -233,7 +233,9 @@ func (q *soaQuery) read(r *reader) (SOAResult, error) {
 			"the primary's response has no SOA for the zone")
 	}
 	opt, err := r.End()
-	seen.Expire, seen.HasExpire = expireOption(opt)
+	if value, _ := message.Option(opt, optExpire); len(value) == 4 { // RFC 7314 3.1
+		seen.Expire, seen.HasExpire = binary.BigEndian.Uint32(value), true
+	}
 	seen.Match = match(opt, seen.Serial, q.ours)
 	return seen, err
 }

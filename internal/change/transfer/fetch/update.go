@@ -27,7 +27,7 @@ func Update(ctx context.Context, p Primary, apex []byte, records []wire.RR, keys
 			msg = binary.BigEndian.AppendUint16(append(msg, rr.Owner...), rr.Type)
 			msg = binary.BigEndian.AppendUint16(msg, wire.ClassIN)
 			msg = binary.BigEndian.AppendUint32(msg, rr.TTL)
-			msg = append(binary.BigEndian.AppendUint16(msg, uint16(len(rr.Data))), rr.Data...)
+			msg = wire.AppendRecord(msg, rr.Data)
 			binary.BigEndian.PutUint16(msg[8:], n) // UPCOUNT
 			records = records[1:]
 		}

@@ -41,8 +41,7 @@ func (n *Notifier) signed(t *target, hint bool) ([]byte, *tsig.Exchange, error) 
 		msg[7] = 1
 		msg = append(msg, 0xc0, wire.HeaderLen, 0, byte(wire.TypeSOA), 0, byte(wire.ClassIN))
 		msg = binary.BigEndian.AppendUint32(msg, z.ttl)
-		msg = binary.BigEndian.AppendUint16(msg, uint16(len(z.soa)))
-		msg = append(msg, z.soa...)
+		msg = wire.AppendRecord(msg, []byte(z.soa))
 	}
 	if t.peer.Value().Key == "" {
 		return msg, nil, nil

@@ -79,7 +79,9 @@ type Notifier struct {
 	warned   map[netip.AddrPort]time.Time
 	failures []failure
 
-	socks sockets
+	// There is one socket and reader per source address. Only Run's goroutine opens and closes them.
+	conns   map[netip.Addr]Conn
+	readers sync.WaitGroup
 }
 
 // zoneState is a version of a zone whose peers are notified.
@@ -148,7 +150,7 @@ func New(o Options) *Notifier {
 	}
 	return &Notifier{
 		o: o, loop: due.NewLoop(), zones: map[string]*zoneState{}, asked: map[question]*target{},
-		warned: map[netip.AddrPort]time.Time{}, windows: map[netip.AddrPort]*window{},
+		warned: map[netip.AddrPort]time.Time{}, windows: map[netip.AddrPort]*window{}, conns: map[netip.Addr]Conn{},
 	}
 }
 
@@ -234,8 +236,7 @@ func (n *Notifier) Forget(apex []byte) {
 	}
 }
 
-// Status returns the state of a zone's peers in the order they were listed, or nil for an unknown
-// zone.
+// Status returns the state of a zone's peers in the order they were listed. It is never nil.
 func (n *Notifier) Status(apex []byte) []control.NotifyStatus {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -245,7 +246,7 @@ func (n *Notifier) Status(apex []byte) []control.NotifyStatus {
 	}
 	for _, t := range z.targets {
 		list = append(list, control.NotifyStatus{
-			Server: t.peer.Value().Addr.String(), Key: t.peer.Value().Key, Serial: z.serial,
+			Server: t.addr().String(), Key: t.peer.Value().Key, Serial: z.serial,
 			Since: t.since.time(), Attempts: int(t.attempts), Sent: t.sent.time(),
 			Pending: t.Scheduled() || t.waiting != nil, Known: t.ackedAt != 0, Acknowledged: t.acked, At: t.ackedAt.time(), Error: t.err,
 		})

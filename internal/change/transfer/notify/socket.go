@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"sync"
 	"time"
 
 	"geodns/internal/base/guard"
@@ -20,13 +19,6 @@ type Conn interface {
 
 func listen(network string, source netip.AddrPort) (Conn, error) {
 	return net.ListenUDP(network, net.UDPAddrFromAddrPort(source))
-}
-
-// sockets holds one socket and reader per source address. Only Run's goroutine opens and closes
-// them.
-type sockets struct {
-	conn    map[netip.Addr]Conn
-	readers sync.WaitGroup
 }
 
 // post sends a message. A failure is recorded in the status and retried like a timeout.
@@ -57,18 +49,15 @@ func (n *Notifier) conn(to netip.Addr) (Conn, error) {
 		network, unspecified = "udp6", netip.IPv6Unspecified()
 	}
 	source := cmp.Or(n.o.Settings.SourceFor(to), unspecified)
-	if c := n.socks.conn[source]; c != nil {
+	if c := n.conns[source]; c != nil {
 		return c, nil
 	}
 	c, err := n.o.listen(network, netip.AddrPortFrom(source, 0))
 	if err != nil {
 		return nil, guard.NameSource(err, source)
 	}
-	if n.socks.conn == nil {
-		n.socks.conn = map[netip.Addr]Conn{}
-	}
-	n.socks.conn[source] = c
-	n.socks.readers.Go(func() { n.read(c) })
+	n.conns[source] = c
+	n.readers.Go(func() { n.read(c) })
 	return c, nil
 }
 
@@ -97,8 +86,8 @@ const maxAnswer = 4096
 
 // close closes the sockets and waits for their readers.
 func (n *Notifier) close() {
-	for _, c := range n.socks.conn {
+	for _, c := range n.conns {
 		_ = c.Close()
 	}
-	n.socks.readers.Wait()
+	n.readers.Wait()
 }

@@ -181,7 +181,10 @@ func (a *attempt) recordSerial(serial uint32) {
 // other primaries are still checked for a newer version.
 func (a *attempt) compare(have *zone.Zone, seen *fetch.SOAResult) (ok, done bool, err error) {
 	if seen.Serial != have.Serial() {
-		return false, false, older(a.primary, a.e.apex, seen.Serial, have.Serial())
+		return false, false, fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; "+
+			"keeping the local copy. If the primary has the correct data, raise its serial above %[4]d, "+
+			"or force a transfer with 'geodns zone retransfer --full %[3]s'",
+			a.primary.Addr, seen.Serial, wire.NameString(a.e.apex), have.Serial())
 	}
 	a.e.serving.Lock()
 	there := a.r.markFresh(a, have, seen, "")
@@ -190,12 +193,6 @@ func (a *attempt) compare(have *zone.Zone, seen *fetch.SOAResult) (ok, done bool
 		return a.try() // the copy expired in the meantime
 	}
 	return true, false, nil
-}
-
-func older(p fetch.Primary, apex []byte, there, here uint32) error {
-	return fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; keeping the local copy. "+
-		"If the primary has the correct data, raise its serial above %d, or force a transfer with 'geodns zone retransfer --full %s'",
-		p.Addr, there, wire.NameString(apex), here, here, wire.NameString(apex))
 }
 
 // install serves a new version. The round continues if another primary has an even newer one.

@@ -132,9 +132,7 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 		return
 	}
 	// A wrong clock must not extend the copy's lifetime.
-	if t.Expire.Before(e.expires) {
-		e.expires = t.Expire
-	}
+	e.expires = earlier(t.Expire, e.expires)
 	e.state.LastOK = t.Refreshed
 	if addr, err := netip.ParseAddrPort(t.Primary); err == nil {
 		e.state.Primary, e.supplier = addr, addr

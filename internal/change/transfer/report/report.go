@@ -111,8 +111,8 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 
 // refused reports whether err is permanent, so that retrying would not help.
 func refused(err error) bool {
-	var e *fetch.Error
-	return errors.As(err, &e) && (e.Cause == fetch.Local || e.Cause == fetch.Denied && e.Rcode != wire.RcodeServFail)
+	e, ok := errors.AsType[*fetch.Error](err)
+	return ok && (e.Cause == fetch.Local || e.Cause == fetch.Denied && e.Rcode != wire.RcodeServFail)
 }
 
 // pool runs a bounded number of jobs at once.

@@ -29,41 +29,45 @@ func (s *Sender) changes(t *stream) error {
 	if req.UDP {
 		return t.onlySOA(UseTCP)
 	}
-	c, why := s.collect(t)
-	var err error
-	switch {
-	case why != "":
-	case c == nil:
-		err = s.streamJournal(t)
-	default:
-		err = t.delta(c)
+	err := s.incremental(t)
+	if err == nil || t.out.Messages > 0 || t.broken {
+		return err
 	}
-	if why == "" && err == nil {
-		return nil
-	}
-	if err != nil {
-		if t.out.Messages > 0 || t.broken {
-			return err
-		}
-		why = err.Error()
-	}
-	t.out.Why = why
-	t.restart()
+
+	// Nothing has been sent, so discard the partly built response.
+	t.out.Why, t.out.Records = err.Error(), 0
+	t.next()
 	return t.whole()
 }
 
+// incremental sends one condensed change (RFC 1995 4 and 5): our SOA, the client's SOA and the deletions,
+// our SOA and the additions, and our SOA again. If there are too many to condense, it streams the journal.
+func (s *Sender) incremental(t *stream) error {
+	all, err := s.collect(t)
+	if err != nil {
+		return err
+	}
+	t.out.Kind = Changes
+	return t.framed(func() error {
+		if all != nil {
+			return t.change(all.Del, all.Add)
+		}
+		return s.walk(t, func(c *Change) error { return t.change(t.visible(c.Del), t.visible(c.Add)) })
+	})
+}
+
 // collect reads and condenses the changes from the client's version to the current one (RFC 1995
-// 5). It returns a nil changeset if they exceed maxHeld, and a reason if they are unavailable or
+// 5). It returns a nil changeset if they exceed maxHeld, and an error if they are unavailable or
 // larger than the zone.
-func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
+func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 	if s.journal == nil {
-		return nil, "no journal available"
+		return nil, errors.New("no journal available")
 	}
 	if t.req.Omit != nil {
-		return nil, "the peer gets only a part of the zone"
+		return nil, errors.New("the peer gets only a part of the zone")
 	}
 	if t.otherView {
-		return nil, errOtherView.Error()
+		return nil, errOtherView
 	}
 	net, octets := new(zone.Net), 0 // net is set to nil when buffering stops
 	most := max(t.req.Zone.Bytes(), smallDelta)
@@ -90,15 +94,14 @@ func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 		}
 		return nil
 	})
-	if err == nil && net != nil {
-		if all = net.Changes(); t.size(all) > most {
-			err = tooMuch
-		}
+	if err != nil || net == nil {
+		return nil, err
 	}
-	if err != nil {
-		return nil, err.Error()
+	all := net.Changes()
+	if t.size(all) > most {
+		return nil, tooMuch
 	}
-	return all, ""
+	return all, nil
 }
 
 // visible returns the records in list that are not hidden.
@@ -144,21 +147,6 @@ func (s *Sender) walk(t *stream, f func(c *Change) error) error {
 		return err
 	}
 	return fmt.Errorf("the journal covers serials %d to %d but does not reach %d", t.req.Serial, at, to)
-}
-
-// delta sends one condensed change (RFC 1995 4 and 5): our SOA, the client's SOA and the deletions,
-// our SOA and the additions, and our SOA again.
-func (t *stream) delta(c *zone.Changeset) error {
-	t.out.Kind = Changes
-	return t.framed(func() error { return t.change(c.Del, c.Add) })
-}
-
-// streamJournal streams changes straight from the journal when there are too many to condense.
-func (s *Sender) streamJournal(t *stream) error {
-	t.out.Kind = Changes
-	return t.framed(func() error {
-		return s.walk(t, func(c *Change) error { return t.change(t.visible(c.Del), t.visible(c.Add)) })
-	})
 }
 
 // framed wraps the output of send in the opening and closing SOA.

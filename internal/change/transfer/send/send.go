@@ -108,7 +108,7 @@ const maxMessage = 65535
 func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, error) {
 	t := s.streams.Get().(*stream)
 	defer s.release(t)
-	if req.Strip && s.hidden != nil {
+	if req.Strip {
 		t.hidden = s.hidden
 	}
 	wants, holds := clientView(req)

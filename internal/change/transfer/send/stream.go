@@ -91,10 +91,7 @@ func (t *stream) add(owner []byte, typ wire.Type, ttl uint32, data []byte) error
 			return err
 		}
 		t.next()
-		if t.m.add(owner, typ, ttl, data) {
-			t.out.Records++
-			return nil
-		}
+		return t.add(owner, typ, ttl, data)
 	}
 	return fmt.Errorf("%s: the %s record (%d bytes) is too large for a DNS message; shorten the record",
 		wire.NameString(owner), wire.TypeString(typ), len(data))
@@ -161,33 +158,34 @@ func (t *stream) whole() error {
 }
 
 // contents sends every record except the SOA.
-func (t *stream) contents() (err error) {
-	apex := t.req.Zone.Apex()
-	for it := t.req.Zone.ApexNode().All(); err == nil && it.Next(); {
-		if it.Set.Type != wire.TypeSOA && !t.hides(apex, it.Set.Type) {
-			err = t.set(apex, &it.Set)
+func (t *stream) contents() error {
+	z := t.req.Zone
+	for it := z.ApexNode().All(); it.Next(); {
+		if it.Set.Type != wire.TypeSOA && !t.hides(z.Apex(), it.Set.Type) {
+			if err := t.set(z.Apex(), &it.Set); err != nil {
+				return err
+			}
 		}
 	}
-	if err != nil {
-		return err
-	}
-	t.req.Zone.Each(func(owner []byte, s *zone.RRset) bool {
-		if len(owner) == len(apex) || t.hides(owner, s.Type) {
-			return true
+	for owner, s := range z.Each {
+		rel := z.Relative(owner)
+		if len(rel) == 0 || t.hides(owner, s.Type) {
+			continue
 		}
-		if rel := owner[:len(owner)-len(apex)]; t.hidden != nil && steertxt.InMaps(rel) && !t.edits(rel) {
+		if t.hidden != nil && steertxt.InMaps(rel) && !t.edits(rel) {
 			s = new(dnssec.Public(rel, *s))
 		}
-		err = t.set(owner, s)
-		return err == nil
-	})
-	return err
+		if err := t.set(owner, s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hides reports whether a record is omitted from the transfer. Hidden names are omitted, and so is
 // ZONEMD if its digest covers them.
 func (t *stream) hides(owner []byte, typ wire.Type) bool {
-	rel := owner[:len(owner)-len(t.soa.Owner)]
+	rel := t.req.Zone.Relative(owner)
 	return t.hidden != nil && (typ == wire.TypeZONEMD && !t.signed || t.hidden(rel) && !t.edits(rel))
 }
 
@@ -197,7 +195,7 @@ func (t *stream) edits(rel []byte) bool { return t.editable != nil && t.editable
 // hidesMap reports whether a record is omitted because it belongs to a map. Other records of the same
 // RRset are not.
 func (t *stream) hidesMap(owner []byte, typ wire.Type, data []byte) bool {
-	rel := owner[:len(owner)-len(t.soa.Owner)]
+	rel := t.req.Zone.Relative(owner)
 	return t.hidden != nil && steertxt.IsMapRecord(rel, typ, data) && !t.edits(rel)
 }
 
@@ -208,10 +206,4 @@ func (t *stream) onlySOA(kind Kind) error {
 		return err
 	}
 	return t.flush()
-}
-
-// restart discards a partly built response. It must not be called after a message has been sent.
-func (t *stream) restart() {
-	t.out.Records = 0
-	t.next()
 }
