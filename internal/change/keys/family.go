@@ -105,7 +105,7 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 		own, p.ttl = dsRecords(z, apexOf(name)), seconds(z.Set(apexOf(name), wire.TypeDS).TTL)
 	}
 	var mu sync.Mutex
-	others := ob.each(ctx, z, func(to netip.AddrPort) verdict {
+	p.others = ob.each(ctx, z, func(to netip.AddrPort) verdict {
 		r, v := ob.askServer(ctx, to, name, dns.TypeDS)
 		if v.is != yes {
 			return v
@@ -130,8 +130,7 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 		}
 		return v
 	})
-	p.others = others
-	if others.is == declined {
+	if p.others.is == declined {
 		p.others.is = unknown
 	}
 	p.ds = slices.Concat(own, slices.DeleteFunc(slices.Clone(p.theirs), func(ds *dns.DS) bool { return hasDS(own, ds) }))

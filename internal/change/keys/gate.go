@@ -47,7 +47,7 @@ type gate struct {
 type doubt string
 
 const (
-	unanswered   doubt = "unanswered"   // they are in use, although nobody has answered
+	unanswered   doubt = "unanswered"   // they are in use, although no server has answered
 	contradicted doubt = "contradicted" // they were withdrawn
 )
 
@@ -74,7 +74,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 		return nil
 	case inService && s.active() && slices.ContainsFunc(keysOf(last), s.publishes):
 	default:
-		k.observer.held.Edit(last.Apex(), func(z **zone.Zone) { *z = last })
+		k.observer.hold(last.Apex(), last)
 		k.inquiries.askSoon(e)
 		if g.seen == nil && s.Doubt == contradicted {
 			return contradiction{publish.ErrPending}
@@ -85,7 +85,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 		}
 	}
 	g.open = true
-	k.observer.held.Edit(last.Apex(), func(z **zone.Zone) { *z = nil })
+	k.observer.hold(last.Apex(), nil)
 	k.inquiries.askSoon(e)
 	return nil
 }
@@ -94,7 +94,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 func (k *Keeper) resetGate(e *entry) {
 	e.gate.finish()
 	e.gate = gate{}
-	k.observer.held.Edit(apexOf(e.state.Zone), func(z **zone.Zone) { *z = nil })
+	k.observer.hold(apexOf(e.state.Zone), nil)
 }
 
 // finish releases those who wait for the first answers.

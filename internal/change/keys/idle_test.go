@@ -99,7 +99,7 @@ func TestManyZonesDoNotDelayTheWithdrawalOfAWrongKey(t *testing.T) {
 		m.load()
 		m.run()
 		if time.Sleep(5 * time.Second); m.serving(example) == nil {
-			t.Fatal("the zone is not served while nobody answers, want it signed with a new key")
+			t.Fatal("served zone after all queries timed out = nil, want it signed with a new key")
 		}
 		n.locked(func() { clear(n.silent) })
 		if time.Sleep(30 * time.Second); m.serving(example) != nil {

@@ -271,7 +271,7 @@ func (u *unplugged) exchange(context.Context, dnsclient.Client, netip.AddrPort, 
 	return nil, dnsclient.ErrTimeout
 }
 
-// Start signs the zones about which there is nobody to ask, so that they are served from the first
+// Start signs the zones about which there is no server to ask, so that they are served from the first
 // query on. Call it between loading the zones and Run.
 func (k *Keeper) Start() {
 	list := k.entries()
@@ -298,12 +298,8 @@ func (k *Keeper) Await() (warnings []string) {
 		k.mu.Lock()
 		refused := e.refusal != nil && !e.gate.open || e.gate.seen != nil && k.Publisher.Serving(apexOf(e.state.Zone)) == nil
 		k.mu.Unlock()
-		if !refused {
-			continue
-		}
-		s := k.status(e, false)
-		for _, text := range s.Problems {
-			warnings = append(warnings, warning(&s, text))
+		if refused {
+			warnings = append(warnings, k.warnings(e)...)
 		}
 	}
 	return plain.Top(warnings)

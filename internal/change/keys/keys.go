@@ -229,10 +229,10 @@ func (k *Keeper) set(e *entry, s state) {
 	if !s.active() && s.Phase != was.Phase {
 		last := k.observer.held.Get(apexOf(s.Zone))
 		k.resetGate(e)
-		k.observer.held.Edit(apexOf(s.Zone), func(z **zone.Zone) { *z = last }) // the next inquiry needs it
+		k.observer.hold(apexOf(s.Zone), last) // the next inquiry needs it
 	}
 	e.state = s
-	if s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys) && s.Withdrawn == was.Withdrawn {
+	if s.sameStep(&was) && s.Withdrawn == was.Withdrawn {
 		return
 	}
 	e.value, e.serial, e.seen.servers = nil, nil, verdict{}

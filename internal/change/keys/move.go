@@ -160,7 +160,7 @@ func (s *state) describeMove(o *observation) (waits, todo string) {
 			"if it cannot do that, run "+confirm+", but some resolvers may then fail for up to its DNSKEY TTL when the NS records change"
 	}
 	if !p.known && p.why != "" {
-		todo += "; the parent cannot be checked (" + p.why + "); if you have checked it yourself, run " + confirm
+		todo += "; the parent cannot be checked (" + p.why + ")" + s.confirmHint()
 	}
 	if o.servers.is == no && o.servers.why != stillSigning {
 		todo += "; " + o.servers.String()

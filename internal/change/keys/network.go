@@ -64,6 +64,11 @@ func (ob *observer) zone(apex []byte) *zone.Zone {
 	return ob.held.Get(apex)
 }
 
+// hold sets the version with which a zone waits at the gate, or nil.
+func (ob *observer) hold(apex []byte, z *zone.Zone) {
+	ob.held.Edit(apex, func(held **zone.Zone) { *held = z })
+}
+
 // closest is like zone, for the closest zone at or above a name.
 func (ob *observer) closest(name []byte) *zone.Zone {
 	for ; ; name = wire.Parent(name) {

@@ -69,7 +69,8 @@ func TestNobodyAnswers(t *testing.T) {
 			m.start()
 			m.restart()
 			if n.pass(day); !dnssec.Managed(m.serving(example)) || n.secondary != valid {
-				t.Fatalf("status while nobody answers = %+v, want the zone signed here and the secondary's copy unchanged", m.status(example))
+				t.Fatalf("with the resolver and the secondary silent: signed here = %t, secondary's copy unchanged = %t, want both true; status: %+v",
+					dnssec.Managed(m.serving(example)), n.secondary == valid, m.status(example))
 			}
 			contains(t, m.problems(), "transfers to 192.0.2.2 are withheld", "geodns dnssec confirm example.org")
 			contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", false), "withheld")

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,11 +61,11 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 	}
 	k.checkFiles(e)
 	k.mu.Lock()
-	if local && !gated && e.state.Phase == s.Phase && slices.Equal(e.state.Keys, s.Keys) { // else a command came first
+	if local && !gated && e.state.sameStep(&s) { // else a command came first
 		k.advance(e, &o)
 	}
 	k.zones.schedule(e, local)
-	changed := e.state.Phase != s.Phase || !slices.Equal(e.state.Keys, s.Keys)
+	changed := !e.state.sameStep(&s)
 	k.mu.Unlock()
 	if changed {
 		_ = k.Publisher.Signer.Sync(apex) // the error is part of the signer's status
@@ -152,7 +151,7 @@ func (k *Keeper) advance(e *entry, o *observation) {
 	was := e.state
 	s := was.step(o)
 	e.seen = *o
-	same := s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys)
+	same := s.sameStep(&was)
 	if !same || s.Waiting != was.Waiting || s.Waited/saveEvery != was.Waited/saveEvery || e.unsaved != nil ||
 		s.TTL != was.TTL || s.HasDS != was.HasDS || s.Exposed != was.Exposed || s.DSTTL != was.DSTTL {
 		e.unsaved = k.commit(e, s)
@@ -217,10 +216,7 @@ func (k *Keeper) Reconfigure() (warnings []string) {
 	}
 	for _, e := range k.entries() {
 		k.checkFiles(e)
-		s := k.status(e, false)
-		for _, text := range s.Problems {
-			warnings = append(warnings, warning(&s, text))
-		}
+		warnings = append(warnings, k.warnings(e)...)
 	}
 	return plain.Top(warnings)
 }

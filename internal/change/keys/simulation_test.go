@@ -122,7 +122,7 @@ func playDisasters(t *testing.T, n *internet, seed uint64) {
 		}
 		d := disasters[(seed*6+round)%uint64(len(disasters))]
 		d.strike(n, m, old)
-		// A server that nobody answers signs as best it can, and can only protect its secondaries.
+		// A server that gets no answers signs as best it can, and can only protect its secondaries.
 		n.locked(func() { n.silent[resolverAddr], n.silent[secondaryAddr] = r.IntN(3) == 0, r.IntN(3) == 0 })
 		n.cutOff = n.silent[resolverAddr] && n.silent[secondaryAddr]
 		n.stalled = n.cutOff && (d.name == "restored disk" || d.name == "promotion")

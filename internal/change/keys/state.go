@@ -128,6 +128,9 @@ func (s *state) active() bool {
 	return s.Phase != "" && s.Phase != control.KeysOff && s.Phase != control.KeysStandby && s.Phase != control.KeysMoveDS
 }
 
+// sameStep reports whether two states have the same phase and keys.
+func (s *state) sameStep(o *state) bool { return s.Phase == o.Phase && slices.Equal(s.Keys, o.Keys) }
+
 // algorithm returns the algorithm of the CSK or ZSK.
 func (s *state) algorithm() uint8 { return s.Keys[slices.IndexFunc(s.Keys, key.signsData)].Algorithm }
 

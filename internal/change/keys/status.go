@@ -343,6 +343,15 @@ func warning(s *control.Signing, problem string) string {
 	return "DNSSEC of " + s.Zone + ": " + problem
 }
 
+// warnings returns a line for each of a zone's problems.
+func (k *Keeper) warnings(e *entry) (list []string) {
+	s := k.status(e, false)
+	for _, text := range s.Problems {
+		list = append(list, warning(&s, text))
+	}
+	return list
+}
+
 // summary is a result of Summary, and what it depends on.
 type summary struct {
 	sum      *control.SigningSummary

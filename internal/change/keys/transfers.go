@@ -38,7 +38,7 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy b
 	defer cancel()
 	k.awaitAnswers(ctx, e)
 	silent := false
-	theirs, v := k.observer.copyAt(name, func(t uint16) (*dns.Msg, verdict) {
+	theirs, v := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
 		// The address is in transfer.allow, and not from a zone's data, so probe-allow does not apply.
 		r, err := k.observer.ask(context.Background(), to, name, t, trusted)
 		silent = errors.Is(err, dnsclient.ErrTimeout)
@@ -91,7 +91,7 @@ func (e *entry) inDoubt() bool {
 // a member sends from an address that is not listed, so its request may come from any of them.
 func (ob *observer) members(s *state) verdict {
 	for _, m := range ob.settings.Config().Fleet.Others() {
-		theirs, v := ob.copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
+		theirs, v := copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
 			r, err := ob.ask(context.Background(), m.Address, s.Zone, t, trusted)
 			return r, served(r, err)
 		})

@@ -89,7 +89,7 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 		ev.complete = unknown != ob.each(ctx, z, func(to netip.AddrPort) verdict {
 			w, v := z, verdict{is: yes}
 			if !z.Signed() || !ob.mirrors(to, z) {
-				w, v = ob.copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
+				w, v = copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -122,7 +122,7 @@ func (ob *observer) private(name string) bool {
 
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
 func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
-	z, _ := ob.copyAt(name, func(t uint16) (*dns.Msg, verdict) {
+	z, _ := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
 		r, err := ob.resolve(ctx, name, t, recursive)
 		if err != nil {
 			return nil, verdict{}
@@ -140,7 +140,7 @@ func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
 
 // copyAt returns the apex of a zone as one server answers it, or nil if that has no keys. The verdict is
 // yes if the server has the zone.
-func (ob *observer) copyAt(name string, ask func(t uint16) (*dns.Msg, verdict)) (*zone.Zone, verdict) {
+func copyAt(name string, ask func(t uint16) (*dns.Msg, verdict)) (*zone.Zone, verdict) {
 	r, v := ask(dns.TypeDNSKEY)
 	if v.is != yes || !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeDNSKEY }) {
 		return nil, v
