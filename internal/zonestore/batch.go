@@ -327,19 +327,15 @@ func (s *Store) drop(gen uint64) error {
 	prefix := binary.BigEndian.AppendUint64(nil, gen)
 	for _, name := range []string{bucketContents, bucketChanges} {
 		for more := true; more; {
-			var keys [][]byte
-			read := func(tx *bolt.Tx) error {
-				keys = keysOf(tx.Bucket([]byte(name)), prefix, dropBatch)
-				return nil
-			}
-			if err := s.view(read); err != nil {
+			keys, err := viewValue(s, func(tx *bolt.Tx) ([][]byte, error) { return keysOf(tx.Bucket([]byte(name)), prefix, dropBatch), nil })
+			if err != nil {
 				return err
 			}
 			more = len(keys) == dropBatch
 			if len(keys) == 0 {
 				break
 			}
-			err := s.commit(len(keys)*perChange, func(b *batch) error {
+			err = s.commit(len(keys)*perChange, func(b *batch) error {
 				for _, key := range keys {
 					b.delete(name, key)
 				}

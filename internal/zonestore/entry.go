@@ -50,13 +50,7 @@ const (
 )
 
 // Entries returns the stored commands, sorted by key.
-func (s *Store) Entries() (all []Entry, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		all, err = readEntries(tx)
-		return err
-	})
-	return all, err
-}
+func (s *Store) Entries() ([]Entry, error) { return viewValue(s, readEntries) }
 
 // ReplaceEntries atomically deletes the commands in forget and stores those in keep, replacing any
 // with the same keys.

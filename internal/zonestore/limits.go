@@ -84,13 +84,9 @@ func (s *Store) limits(h *head) bounds {
 // costly. Append starts to fail if the backlog grows to several times this threshold.
 func (s *Store) NeedsCompaction(apex []byte) (bool, error) {
 	h, err := s.lookup(apex)
-	return s.due(&h), err
-}
-
-func (s *Store) due(h *head) bool {
-	l := s.limits(h)
+	l := s.limits(&h)
 	return h.has(Current) && (h.behind > min(max(4<<20, h.contents[Current].Octets), l.octets/2) ||
-		h.next-h.replay > max(20_000, l.changes/2) || h.tail.Serial-h.contents[Current].Serial >= 1<<30)
+		h.next-h.replay > max(20_000, l.changes/2) || h.tail.Serial-h.contents[Current].Serial >= 1<<30), err
 }
 
 // trim drops the oldest changes until the journal is within its limits, but keeps the changes

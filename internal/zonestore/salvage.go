@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -146,17 +147,14 @@ func (w *salvageIndex) commands() []byte {
 
 // zones returns the names of the zones found in the corrupt store or the serials file.
 func (w *salvageIndex) zones() []string {
-	names := map[string]bool{}
-	for name := range w.noted {
-		names[name] = name != notedCommands
-	}
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(w.noted)), func(name string) bool { return name == notedCommands })
 	for name := range w.blobs {
-		if bucket, apex, _ := bytes.Cut([]byte(name), []byte{0}); string(bucket) == bucketZones {
-			names[string(apex)] = true
+		if apex, ok := strings.CutPrefix(name, blobKey(bucketZones, nil)); ok {
+			names = append(names, apex)
 		}
 	}
-	maps.DeleteFunc(names, func(_ string, zone bool) bool { return !zone })
-	return slices.Sorted(maps.Keys(names))
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // head returns a zone's newest surviving head, updated with any later changes found, or nil if no
@@ -303,8 +301,7 @@ func (s *Store) salvageRecords(w *salvageIndex, apex []byte, h *head) error {
 	serial, _ := wire.SOASerial(soa.Data)
 	g, err := s.gather(apex, func(yield func(*wire.RR) error) error {
 		for _, k := range slices.Sorted(maps.Keys(records)) {
-			rr := records[k]
-			if err := yield(&rr); err != nil {
+			if err := yield(new(records[k])); err != nil {
 				return err
 			}
 		}

@@ -160,6 +160,15 @@ func (s *Store) view(f func(*bolt.Tx) error) error {
 	return nil
 }
 
+// viewValue is like Store.view for a function with a result.
+func viewValue[T any](s *Store, f func(*bolt.Tx) (T, error)) (v T, err error) {
+	err = s.view(func(tx *bolt.Tx) error {
+		v, err = f(tx)
+		return err
+	})
+	return v, err
+}
+
 // update runs a write transaction and syncs it to disk. If the store is full, it trims history and
 // calls f again.
 func (s *Store) update(f func(*bolt.Tx) error) error {

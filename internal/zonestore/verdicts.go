@@ -47,13 +47,7 @@ const (
 )
 
 // Verdicts returns the verdicts last passed to SetVerdicts, as changed by AmendVerdicts.
-func (s *Store) Verdicts() (all []Verdict, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		all, err = readVerdicts(tx)
-		return err
-	})
-	return all, err
-}
+func (s *Store) Verdicts() ([]Verdict, error) { return viewValue(s, readVerdicts) }
 
 func readVerdicts(tx *bolt.Tx) ([]Verdict, error) {
 	payload, err := get(tx, bucketVerdicts, keyAll)

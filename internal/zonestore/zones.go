@@ -26,8 +26,6 @@ type ZoneInfo struct {
 	Changes int
 	Octets  int64
 	Oldest  uint32
-	// Due means that the zone should be compacted.
-	Due bool
 	// Removed is when the zone stopped being served, or zero if it is still served.
 	Removed time.Time
 	Member  Member
@@ -88,7 +86,7 @@ func (s *Store) info(apex []byte, h *head) ZoneInfo {
 	z := ZoneInfo{
 		Apex: slices.Clone(apex), Newest: h.tail, Source: h.source,
 		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
-		Due: s.due(h), Removed: h.removed, Member: h.member,
+		Removed: h.removed, Member: h.member,
 	}
 	if h.has(Current) {
 		z.Current = &h.contents[Current].Content

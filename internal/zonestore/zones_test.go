@@ -330,8 +330,11 @@ func TestBegin(t *testing.T) {
 	must(t, s.Begin(apex, v, Hash{2}))
 	s = reopen(t, s, path)
 	z, err := s.Zone(apex)
-	if err != nil || z.Newest.Serial != 6 || z.Source != (Hash{2}) || z.Changes != 1 || z.Current != nil || z.Due {
+	if err != nil || z.Newest.Serial != 6 || z.Source != (Hash{2}) || z.Changes != 1 || z.Current != nil {
 		t.Errorf("Zone = %+v, %v; want serial 6 from source 2, one change and no snapshot", z, err)
+	}
+	if due, err := s.NeedsCompaction(apex); due || err != nil {
+		t.Errorf("NeedsCompaction = %t, %v; want false without a snapshot", due, err)
 	}
 	_, err = s.Load(apex, ignoreRecord, ignoreChange)
 	expect(t, "loading", err, ErrNotFound, "example.org.")
