@@ -91,8 +91,8 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		case isDrain(st):
 			d := health.Drain{
 				Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason, Immediate: st.Value == valueImmediate,
+				Token: st.By,
 			}
-			d.Token = st.By
 			if strings.HasPrefix(st.Kind, kindNameDrain) {
 				d.Owner = st.Subject
 			}

@@ -74,7 +74,6 @@ func (st *Store) Open() {
 		return
 	}
 	if st.DB, err = zonestore.Open(st.Settings.Start.Store, st.Log); err != nil {
-		st.DB = nil
 		st.CountError()
 		takesUpdates := slices.ContainsFunc(st.Settings.Start.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
 		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {

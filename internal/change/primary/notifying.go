@@ -102,15 +102,13 @@ func (pr *Primary) unnotified() (servers []netip.Addr) {
 		return nil
 	}
 	own := pr.Settings.OwnAddresses()
-	seen := map[netip.Addr]bool{}
 	for s := range pr.World.Load().Zones.Each {
 		rules := r.Zone(s.Apex())
 		if s.Zone == nil || r.Secondary(s.Apex()) || len(rules.Allow) == 0 {
 			continue
 		}
 		for _, a := range pr.nameServers(s.Zone, own) {
-			if !seen[a] && (!rules.NotifyNS || pr.Settings.Guard.Check(a) != nil) {
-				seen[a] = true
+			if !slices.Contains(servers, a) && (!rules.NotifyNS || pr.Settings.Guard.Check(a) != nil) {
 				servers = append(servers, a)
 			}
 		}

@@ -53,7 +53,7 @@ func (p *Publisher) expand(z, last *zone.Zone, owners []string, contents map[str
 }
 
 // expandFile adds the records of its aliases to a version from a file.
-func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) (err error) {
+func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) error {
 	if !alias.Present(d.zone) {
 		return nil
 	}
@@ -61,14 +61,10 @@ func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) (err er
 		d.cur = p.Storage.loadNewest(d.Apex) // it has the last addresses
 	}
 	d.aliases = p.expand(d.zone, d.cur, alias.Owners(d.zone), contents)
-	if err := Failure(steer.AliasProblems(d.aliases.Problems)); err != nil || d.aliases.Changes.Empty() {
+	if err := Failure(steer.AliasProblems(d.aliases.Problems)); err != nil {
 		return err
 	}
-	next, err := d.zone.Apply(d.aliases.Changes)
-	if err == nil {
-		d.zone = next
-	}
-	return err
+	return d.apply(d.aliases.Changes)
 }
 
 // expandInstalled adds the records of its aliases to a restored version. A name with an error stays as it is.

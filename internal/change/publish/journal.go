@@ -97,8 +97,7 @@ func (st *Storage) Dynamic(z *zone.Zone, list []wire.RR) []wire.RR {
 	origins, _ := st.origins(z.Apex(), list)
 	oldest, member := st.oldestOrigin(z.Apex()), st.o.Rules.ZoneSettings(z.Apex()).Member
 	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
-		_, inFile := find(seed, &rr)
 		origin := cmp.Or(origins[zone.RecordKey(&rr)], oldest)
-		return inFile && origin != zonestore.FromUpdate && (member || origin != zonestore.FromTransfer)
+		return has(seed, &rr) && origin != zonestore.FromUpdate && (member || origin != zonestore.FromTransfer)
 	})
 }

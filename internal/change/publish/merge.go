@@ -116,7 +116,7 @@ func remaining(cur *zone.Zone, edit *zone.Changeset) *zone.Changeset {
 			c.Del, c.Add = append(c.Del, cur.SOA()), append(c.Add, rr.WithSerial(cur.Serial()))
 			continue
 		}
-		if _, there := find(cur, &rr); there == replaced[zone.RecordKey(&rr)] && !dnssec.Generated(cur, rr.Owner, rr.Type) {
+		if has(cur, &rr) == replaced[zone.RecordKey(&rr)] && !dnssec.Generated(cur, rr.Owner, rr.Type) {
 			c.Add = append(c.Add, rr)
 		}
 	}

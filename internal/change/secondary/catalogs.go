@@ -34,18 +34,17 @@ func (sec *Secondary) edit(apex string, change func(*consumed)) {
 	sec.catalogs[apex] = c
 }
 
-// parseCatalog reads a new version of a consumed catalog.
-func (sec *Secondary) parseCatalog(z *zone.Zone) (*catalog.Catalog, []catalog.Problem) {
+// lastCatalog returns the latest version of a consumed catalog, or nil.
+func (sec *Secondary) lastCatalog(apex []byte) *catalog.Catalog {
 	sec.mu.Lock()
-	last := sec.catalogs[string(z.Apex())].last
-	sec.mu.Unlock()
-	return last.Next(z)
+	defer sec.mu.Unlock()
+	return sec.catalogs[string(apex)].last
 }
 
 // acceptCatalog validates a new version of a consumed catalog. On error, the last good version
 // stays in use (RFC 9432 5.1), and stays in the store so that it survives a restart.
 func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
-	c, problems := sec.parseCatalog(z)
+	c, problems := sec.lastCatalog(z.Apex()).Next(z)
 	if c == nil {
 		return fmt.Errorf("invalid catalog: %w; fix it on the primary", problems[0])
 	}
@@ -115,7 +114,7 @@ func (sec *Secondary) Force() (fetched []string) {
 
 // readCatalog records a version of a consumed catalog and returns the changes to its members.
 func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
-	c, problems := sec.parseCatalog(z)
+	c, problems := sec.lastCatalog(z.Apex()).Next(z)
 	for _, p := range problems[:min(len(problems), plain.MaxListed)] {
 		sec.Log.Error("catalog zone has errors: fix it on the primary", "event", "catalog-invalid",
 			"catalog", wire.NameString(z.Apex()), "problem", p.Error())
@@ -144,10 +143,7 @@ func (sec *Secondary) readServed(cfg *config.Config) {
 		if z == nil || !sec.Settings.Secondary(apex) || !sec.storedCopy(apex) {
 			continue
 		}
-		sec.mu.Lock()
-		last := sec.catalogs[string(apex)].last
-		sec.mu.Unlock()
-		if last == nil || last.Serial != z.Serial() {
+		if last := sec.lastCatalog(apex); last == nil || last.Serial != z.Serial() {
 			sec.readCatalog(z)
 		}
 	}

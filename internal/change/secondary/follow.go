@@ -92,10 +92,8 @@ func (sec *Secondary) restoreOwners(cfg *config.Config) map[string]catalog.Owner
 // member never overrides an existing zone (RFC 9432 5.2) or the names below it.
 func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[string]catalog.Owner) []config.Secondary {
 	list := cfg.Secondaries()
-	taken := map[string]bool{cfg.Catalog.Produce: true}
-	for i := range list {
-		taken[list[i].Zone] = true
-	}
+	taken := namesOf(list)
+	taken[cfg.Catalog.Produce] = true
 	primaries := map[string][]config.Primary{}
 	for _, from := range cfg.Catalog.Consume {
 		primaries[zonefile.Apex(from.Zone)] = from.Primaries

@@ -118,8 +118,8 @@ func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte,
 
 // isLocal reports whether this server is the primary of a zone. In fleet.servers, that needs no file.
 func (sec *Secondary) isLocal(cfg *config.Config, name string) bool {
-	if sec.Dir.HasZone(name) || !cfg.Fleet.Leads {
-		return sec.Dir.HasZone(name)
+	if hasFile := sec.Dir.HasZone(name); hasFile || !cfg.Fleet.Leads {
+		return hasFile
 	}
 	apex := []byte(zonefile.Apex(name))
 	return sec.Settings.FromMembers(apex) && (sec.Publisher.Serving(apex) != nil || sec.store.Lost(apex) != nil)
@@ -136,10 +136,7 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary) (mor
 	if catalog := []byte(zonefile.Apex(cfg.Fleet.Catalog)); sec.Publisher.Serving(catalog) != nil && sec.storedCopy(catalog) {
 		return nil
 	}
-	listed := make(map[string]bool, len(list))
-	for i := range list {
-		listed[list[i].Zone] = true
-	}
+	listed := namesOf(list)
 	for s := range sec.World.Load().Zones.Each {
 		name := wire.NameString(s.Apex())
 		if listed[name] || !sec.Settings.FromMembers(s.Apex()) {

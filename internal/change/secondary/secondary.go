@@ -212,12 +212,18 @@ func (sec *Secondary) restoreCopy(s *config.Secondary) {
 	}
 }
 
+// namesOf returns the set of the zones' names.
+func namesOf(list []config.Secondary) map[string]bool {
+	names := make(map[string]bool, len(list))
+	for i := range list {
+		names[list[i].Zone] = true
+	}
+	return names
+}
+
 // setSecondaries replaces the set of secondary zones.
 func (sec *Secondary) setSecondaries(list []config.Secondary) {
-	was := map[string]bool{}
-	for _, s := range sec.zones {
-		was[s.Zone] = true
-	}
+	was := namesOf(sec.zones)
 	var zones []refresh.Zone
 	var back, vacant [][]byte
 	sec.primaries = map[config.Primary]fetch.Primary{}
@@ -246,10 +252,7 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 // dropSecondaries stops serving secondary zones that are no longer wanted. Zones selected by keep
 // stay in the store as removed zones, and are returned.
 func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(apex []byte) bool) (removed [][]byte) {
-	wanted := make(map[string]bool, len(now))
-	for _, s := range now {
-		wanted[s.Zone] = true
-	}
+	wanted := namesOf(now)
 	for _, s := range old {
 		if wanted[s.Zone] {
 			continue

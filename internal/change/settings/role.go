@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"geodns/internal/change/publish"
 	"geodns/internal/change/role"
 )
 
@@ -79,11 +78,4 @@ func (c *Current) PrimaryOf(apex []byte) string {
 		return f.Primary
 	}
 	return ""
-}
-
-func (c *Current) standing() publish.Standing {
-	s := c.Role()
-	return publish.Standing{
-		Writer: s.Writer, Exact: s.Exact, NoEdits: !s.Phase.Writes(), NoVersions: !s.MakesVersions(),
-	}
 }

@@ -74,7 +74,8 @@ func (c *Current) UpdateRate() int { return c.Config().Limits.UpdateRate }
 func (c *Current) ZoneSettings(apex []byte) publish.ZoneSettings {
 	s := c.Zones().Settings(apex)
 	s.Leaving = c.IsUnwanted(apex)
-	s.Standing = c.standing()
+	r := c.Role()
+	s.Standing = publish.Standing{Writer: r.Writer, Exact: r.Exact, NoEdits: !r.Phase.Writes(), NoVersions: !r.MakesVersions()}
 	s.Member = len(c.Config().Fleet.Servers) > 0
 	return s
 }

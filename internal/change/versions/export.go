@@ -36,7 +36,7 @@ type exportFilter struct{ stripped, all bool }
 func (e exportFilter) takes(z *zone.Zone, owner []byte, t wire.Type) bool {
 	switch {
 	case e.stripped:
-		return !steer.Hidden(owner[:len(owner)-len(z.Apex())])
+		return !steer.Hidden(z.Relative(owner))
 	case e.all:
 		return true
 	}
@@ -103,7 +103,7 @@ func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err err
 		for i := range sets {
 			s := &sets[i]
 			for data := range wire.Records(s.Records) {
-				if which.stripped && steer.HiddenRecord(owner[:len(owner)-len(z.Apex())], s.Type, data) {
+				if which.stripped && steer.HiddenRecord(z.Relative(owner), s.Type, data) {
 					continue
 				}
 				if err := which.addRecord(f, z, &wire.RR{Owner: owner, Type: s.Type, TTL: s.TTL, Data: data}); err != nil {

@@ -26,7 +26,7 @@ import (
 func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (control.RestoreResult, error) {
 	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile}
 	apex, kept, err := vs.Find(name)
-	if e := new(control.NotServedError); errors.As(err, &e) && len(vs.Settings.Config().Catalog.Consume) > 0 {
+	if e, ok := errors.AsType[*control.NotServedError](err); ok && len(vs.Settings.Config().Catalog.Consume) > 0 {
 		return res,
 			fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
 	}
@@ -148,7 +148,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 		return res, nil
 	}
 	var text bytes.Buffer
-	if _, err := export(&text, z, exportFilter{}); err != nil {
+	if err := Write(&text, z); err != nil {
 		return res, err
 	}
 	_ = os.MkdirAll(filepath.Dir(res.File), 0o755) // writeAtomically reports a failure

@@ -93,6 +93,6 @@ func (r *Result) Refuse(rule, message, remedy string) {
 
 // Warn adds a warning about the file as a whole.
 func (r *Result) Warn(rule, message, remedy string) {
-	pos := zonefile.Pos{File: r.File, Line: 1, Column: 1}
-	r.Findings = append(r.Findings, zonefile.Finding{Pos: pos, Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
+	r.Findings = append(r.Findings,
+		zonefile.Finding{Pos: r.start(), Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
 }

@@ -106,10 +106,11 @@ func (a *attempt) unsteady(name string) reading {
 
 // problem adds an error that concerns the file as a whole.
 func (r *Result) problem(rule, message, remedy string) {
-	r.Findings = append(r.Findings, zonefile.Finding{
-		Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Rule: rule, Message: message, Remedy: remedy,
-	})
+	r.Findings = append(r.Findings, zonefile.Finding{Pos: r.start(), Rule: rule, Message: message, Remedy: remedy})
 }
+
+// start returns the position for findings about the file as a whole.
+func (r *Result) start() zonefile.Pos { return zonefile.Pos{File: r.File, Line: 1, Column: 1} }
 
 // open opens one file and compiles its zone.
 func (a *attempt) open(name string) {
@@ -220,10 +221,8 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	}, report)
 	r.Stats = stats
 	if err != nil {
-		report(zonefile.Finding{
-			Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Rule: "unreadable",
-			Message: osfile.WithoutPath(err).Error(), Remedy: "fix the read error and reload",
-		})
+		r.problem("unreadable", osfile.WithoutPath(err).Error(), "fix the read error and reload")
+		broken = true
 	}
 	if apex := b.Apex(); apex != nil {
 		r.Apex = apex
@@ -236,7 +235,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	z, problems := b.Finish()
 	for _, p := range problems {
 		if !stats.MayLackApex || p.Rule != "no-soa" && p.Rule != "no-ns" {
-			report(finding(zonefile.Pos{File: r.File, Line: 1, Column: 1}, p))
+			report(finding(r.start(), p))
 		}
 	}
 	if had := a.displacedZone(r.Name, origin, r.Apex); had != nil && !broken {

@@ -95,15 +95,6 @@ func (s *scan) readChanged() (there []string, readings []reading, err error) {
 	}
 }
 
-// list returns the existing zone files that the scan covers, sorted.
-func (s *scan) list() ([]string, error) {
-	names, err := s.listBetweenCheckouts()
-	if err != nil {
-		return nil, err
-	}
-	return s.confirm(names)
-}
-
 // listBetweenCheckouts lists the files while git is idle, because git replaces a file by deleting
 // it first. If git stays busy, missing files are left to a later scan.
 func (s *scan) listBetweenCheckouts() ([]string, error) {
@@ -139,9 +130,13 @@ func (s *scan) listOnce() (names []string, err error) {
 	return s.Finder.files(s.files)
 }
 
-// confirm lists the files again if some have only just disappeared, because many programs delete a
-// file before writing its replacement.
-func (s *scan) confirm(names []string) ([]string, error) {
+// list returns the existing zone files that the scan covers, sorted. It lists them again if some have only
+// just disappeared, because many programs delete a file before writing its replacement.
+func (s *scan) list() ([]string, error) {
+	names, err := s.listBetweenCheckouts()
+	if err != nil {
+		return nil, err
+	}
 	var wait time.Duration
 	for _, name := range s.missingFiles(names) {
 		if info, err := os.Stat(nearest(filepath.Dir(filepath.Join(s.path, name)))); err == nil {

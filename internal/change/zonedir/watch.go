@@ -179,7 +179,7 @@ func (w *Watcher) run() {
 
 func (w *Watcher) stop() {
 	if w.set != nil {
-		w.set.close()
+		_ = w.set.Close()
 	}
 }
 
@@ -288,7 +288,7 @@ func (w *Watcher) follow() {
 	}
 	news, err := w.set.sync(w.dir.places.watched())
 	if err != nil {
-		w.set.close()
+		_ = w.set.Close()
 		w.set = nil
 		w.fallBackToPolling(err)
 		w.everything()
@@ -301,15 +301,11 @@ func (w *Watcher) follow() {
 	if w.set.unsure {
 		w.pollTimer.Reset(w.o.Settle)
 	}
-	w.describe()
-}
-
-func (w *Watcher) describe() {
 	if fs := w.set.blind; fs != "" {
 		w.setHow(fmt.Sprintf("events plus polling every %v, because %s may not report all changes", w.o.Interval, fs))
-		return
+	} else {
+		w.setHow("events")
 	}
-	w.setHow("events")
 }
 
 // fallBackToPolling reports the fallback to polling and its cause.

@@ -96,8 +96,6 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 	return news, nil
 }
 
-func (s *watchSet) close() { _ = s.Close() }
-
 // remedyFor suggests a fix for an inotify error.
 func remedyFor(err error) string {
 	switch {
