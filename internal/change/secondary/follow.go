@@ -215,7 +215,7 @@ func (sec *Secondary) logClashes(now catalog.Ownership) {
 		if slices.Contains(sec.clashes, name) {
 			continue
 		}
-		if i == plain.MaxListed {
+		if i >= plain.MaxListed {
 			break
 		}
 		sec.Log.Error("zone is listed in multiple catalogs and stays in its current one: "+
