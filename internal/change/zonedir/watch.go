@@ -130,14 +130,13 @@ func (w *Watcher) Close() {
 func (w *Watcher) start() {
 	w.settled, w.pollTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	w.settled.Stop()
-	if w.o.Mode != Poll {
-		n, err := w.o.open()
-		if err != nil {
-			w.fallBackToPolling(err)
-		} else {
-			w.set = newWatchSet(n)
-			w.follow()
-		}
+	if w.o.Mode == Poll {
+		w.setHow(fmt.Sprintf("polling every %v", w.o.Interval))
+	} else if n, err := w.o.open(); err != nil {
+		w.fallBackToPolling(err)
+	} else {
+		w.set = newWatchSet(n)
+		w.follow()
 	}
 	w.schedule()
 }

@@ -311,6 +311,9 @@ func TestWatchPolls(t *testing.T) {
 	f.dir.ShrinkLimit = 0
 	f.write("a.test.zone", text(1, 1))
 	w := f.watch(WatchOptions{Mode: Poll, Interval: 10 * time.Millisecond})
+	if got, want := w.w.How(), "polling every 10ms"; got != want {
+		t.Errorf("How() = %q, want %q", got, want)
+	}
 	f.write("a.test.zone", text(2, 1))
 	w.until("a.test. 2")
 	f.remove("a.test.zone")
