@@ -94,7 +94,7 @@ func newTally(z *zone.Zone, only nameSet) *tally {
 func counted(z *zone.Zone, owner []byte, s *zone.RRset, aliases bool) (n int) {
 	if s.Type == wire.TypeZONEMD || dnssec.IsProof(s.Type) || dnssec.Generated(z, owner, s.Type) ||
 		aliases && alias.Generated(z, owner, s.Type) ||
-		steer.Hidden(owner[:len(owner)-len(z.Apex())]) && publish.IsStateName(z, owner) {
+		steer.Hidden(z.Relative(owner)) && publish.IsStateName(z, owner) {
 		return 0
 	}
 	for data := range wire.Records(s.Records) {
@@ -210,7 +210,7 @@ func (t *tally) scope(p *publish.Proposal, changed nameSet) Scope {
 	}
 	for i := 0; i < len(s.Names); i++ {
 		name := s.Names[i]
-		rel := []byte(name[:len(name)-len(p.After.Zone.Apex())])
+		rel := p.After.Zone.Relative([]byte(name))
 		s.AllAnswers = s.AllAnswers || steer.Hidden(rel) || steertxt.InMaps(rel)
 		for owner := range t.pointers[name] {
 			add(owner)

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"geodns/internal/change/risk"
 )
 
 func TestGrownZoneIsProtected(t *testing.T) {
@@ -38,5 +41,22 @@ func TestLossBeforeRefusal(t *testing.T) {
 	r.update("", hosts(1, 45), "")
 	if got := r.judge.Problems(); got != nil {
 		t.Errorf("after the repair: got %v, want no warning", got)
+	}
+}
+
+// The text of a notice is clipped to fit a message.
+func TestAdoptedRemovalNeedsNoText(t *testing.T) {
+	const gone = "\x04gone\x00"
+	n := risk.Notice{At: time.Now().Unix(), Removed: true}
+	n.Code, n.Remedy = "risky-change", "restore it"
+	for takeover := range 2 {
+		r := serveZone(t, "", "", false)
+		n.Text = "gone.: deleting or ..."
+		r.judge.Adopt([]byte(gone), n)
+		got := r.judge.Notices()
+		if len(got) != 1 || strings.Count(fmt.Sprint(r.judge.Problems()), "--force") != 1 {
+			t.Fatalf("after takeover %d: got %v, want one warning with one way to accept it", takeover+1, r.judge.Problems())
+		}
+		n = got[0]
 	}
 }
