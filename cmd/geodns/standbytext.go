@@ -30,7 +30,7 @@ func membersText(w *printer, members []control.RoleServer) {
 			s.Name, cmp.Or(s.Release, "unknown"), config, cmp.Or(s.Checkout, "-"), commit, cmp.Or(s.Keys, "-"), ready)
 	})
 	if slices.ContainsFunc(members, func(s control.RoleServer) bool { return s.Checkout == control.MatchDiffers }) {
-		w.printf("\ndiffering zone files do not prevent a takeover: the new primary serves the transferred zones\n")
+		w.printf("\na ready member is the better choice, but differing zone files do not prevent a takeover:\nthe new primary then serves the transferred zones\n")
 	}
 	w.printf("\n")
 }

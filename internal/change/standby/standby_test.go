@@ -234,3 +234,30 @@ func TestLargestValuesFit(t *testing.T) {
 		t.Errorf("the report lacks the beginning of the error: %s", report)
 	}
 }
+
+// Regression: a primary that had missed a pull said "Nothing to do" for ten minutes.
+func TestPrimaryNoticesAnotherCommit(t *testing.T) {
+	for _, c := range []struct {
+		name, self string
+		ns2        control.Standby
+		want       string
+	}{
+		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, control.CodeCheckoutDiffers},
+		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, control.CodeCheckoutDiffers},
+		{"a commit without effect", "ns1", control.Standby{Commit: "b"}, ""},
+		{"the same commit", "ns1", control.Standby{Commit: "a", Checkout: control.MatchDiffers}, ""},
+		{"no git", "ns1", control.Standby{Checkout: control.MatchDiffers}, ""},
+		{"on a secondary", "ns3", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, ""},
+		{"a known cause", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, PullFailure: "x"}, control.CodeMemberPullFailed},
+		{"ten minutes later", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 600}, control.CodeMemberDrifted},
+	} {
+		servers := []control.RoleServer{{Name: "ns1", Standby: control.Standby{Commit: "a"}}, {Name: "ns2", Standby: c.ns2}}
+		got := ""
+		for _, p := range Problems(&control.Role{Self: c.self, Primary: "ns1", Servers: servers}) {
+			got += p.Code
+		}
+		if got != c.want {
+			t.Errorf("%s: got the warnings %q, want %q", c.name, got, c.want)
+		}
+	}
+}

@@ -54,14 +54,25 @@ func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why 
 	return control.ReadyYes, ""
 }
 
-// Problems lists the members that have differed for long, and the others whose pull job fails. r has passed Describe.
+// Problems lists the members that have differed for long, and the others whose pull job fails. The primary lists
+// those with another commit at once, because it may be the one that is behind. r has passed Describe.
 func Problems(r *control.Role) (list []plain.Problem) {
+	primary := control.RoleServer{Name: r.Primary}
+	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Primary }); i >= 0 {
+		primary = r.Servers[i]
+	}
+	pulls := func(s *control.RoleServer) bool { return s.Commit != "" && s.PullFailure == "" }
 	for i := range r.Servers {
 		s := &r.Servers[i]
 		if drift := time.Duration(s.DriftSeconds) * time.Second; drift >= warnAfter {
 			list = append(list, plain.Problem{
-				Code: control.CodeMemberDrifted, Remedy: remedy(s, r),
+				Code: control.CodeMemberDrifted, Remedy: remedy(s, &primary),
 				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
+			})
+		} else if r.Self == r.Primary && s.Drift() != nil && pulls(s) && pulls(&primary) && s.Commit != primary.Commit {
+			list = append(list, plain.Problem{
+				Code: control.CodeCheckoutDiffers, Remedy: "run geodns pull here and on " + s.Name,
+				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
@@ -75,15 +86,15 @@ func Problems(r *control.Role) (list []plain.Problem) {
 }
 
 // remedy does not assume that the primary is right: it may be the one that missed a change.
-func remedy(s *control.RoleServer, r *control.Role) string {
+func remedy(s, primary *control.RoleServer) string {
 	var steps []string
-	both := s.Name + " and " + r.Primary
+	both := s.Name + " and " + primary.Name
 	switch {
 	case s.Unreloaded:
 		steps = append(steps, "run geodns reload on "+s.Name)
 	case s.Config != control.MatchDiffers:
-	case slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == r.Primary && x.Unreloaded }):
-		steps = append(steps, "run geodns reload on "+r.Primary)
+	case primary.Unreloaded:
+		steps = append(steps, "run geodns reload on "+primary.Name)
 	default:
 		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both")
 	}

@@ -14,6 +14,9 @@ import (
 func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		if k := table[name]; k.headline != "" {
+			if name == kindPull && failingPulls(s) != nil {
+				k.headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
+			}
 			list = append(list, problemIncident(name, k.headline, k.affected, s.problems(k.explains...))...)
 		}
 	}

@@ -32,9 +32,13 @@ func driftedServers(s *survey) []string {
 	return members(s, func(x control.RoleServer) bool { return x.DriftSeconds > 0 })
 }
 
+func failingPulls(s *survey) []string {
+	return members(s, func(x control.RoleServer) bool { return x.PullFailure != "" })
+}
+
 // withoutCommits returns the servers that a failing pull puts out of step with the primary.
 func withoutCommits(s *survey) []string {
-	stuck := members(s, func(x control.RoleServer) bool { return x.PullFailure != "" })
+	stuck := failingPulls(s)
 	return members(s, func(x control.RoleServer) bool {
 		return slices.Contains(stuck, x.Name) || slices.Contains(stuck, s.Status.Role.Primary)
 	})

@@ -181,7 +181,7 @@ func kinds() map[string]kind {
 		},
 		kindPull: {
 			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []string{"pull-failed", control.CodeMemberPullFailed},
-			headline: "A server gets no new commits.", affected: "No. But the latest edits may not be served.", servers: withoutCommits,
+			headline: "geodns pull is failing on this server.", affected: "No. But the latest edits may not be served.", servers: withoutCommits,
 		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},

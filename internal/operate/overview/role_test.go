@@ -96,3 +96,17 @@ func TestTakeoverIsMentioned(t *testing.T) {
 		}
 	}
 }
+
+func TestPullHeadlineNamesTheServers(t *testing.T) {
+	for failing, want := range []string{"this server", "ns1", "ns1 and ns2", "ns1, ns2 and ns3"} {
+		got := scene{edit: func(in *Input) {
+			member("ns1", "KKK", "pull-failed")(in)
+			for i := range failing {
+				in.Status.Role.Servers[i].PullFailure = "rejected"
+			}
+		}}.overview(t).Incidents[0].Headline
+		if want = "geodns pull is failing on " + want + "."; got != want {
+			t.Errorf("got the headline %q, want %q", got, want)
+		}
+	}
+}
