@@ -130,8 +130,7 @@ func (e *expander) visit(host steertxt.Name) *result {
 	}
 	if m.Kind == zone.Redirected { // RFC 6672 2.2
 		dname, _ := m.Node.Set(wire.TypeDNAME)
-		target, _, _ := wire.NextRecord(dname.Records)
-		return e.hop(host, slices.Concat(name.Buf[:name.Labels[m.Label]], target))
+		return e.hop(host, slices.Concat(name.Buf[:name.Labels[m.Label]], dname.First()))
 	}
 	rel, ok := match(s.Zone, s.Zone.Relative([]byte(host)))
 	if !ok {

@@ -34,10 +34,7 @@ var generatedTypes = [...]wire.Type{wire.TypeA, wire.TypeAAAA, TypePlaceholder}
 // node returns the node of a relative name followed by labels. It is invalid if there is none.
 func node(z *zone.Zone, rel []byte, labels string) zone.Node {
 	var buf [2 * wire.MaxName]byte
-	n, ok := z.Find(append(append(append(buf[:0], rel...), labels...), z.Apex()...))
-	if !ok {
-		return zone.Node{}
-	}
+	n, _ := z.Find(append(append(append(buf[:0], rel...), labels...), z.Apex()...))
 	return n
 }
 
@@ -67,12 +64,10 @@ func notes(z *zone.Zone, owner []byte) [][]byte {
 
 // OwnerOf returns the owner that a relative name belongs to, if that ends in labels.
 func OwnerOf(rel []byte, labels string) (owner []byte, ok bool) {
-	for i := 0; i < len(rel); i += 1 + int(rel[i]) {
-		if string(rel[i:]) == labels {
-			return rel[:i], true
-		}
+	if !wire.HasSuffix(rel, []byte(labels)) {
+		return nil, false
 	}
-	return nil, false
+	return rel[:len(rel)-len(labels)], true
 }
 
 // Declaration returns the owner, relative to the apex, if a record is an ALIAS.
@@ -123,14 +118,13 @@ func Owners(z *zone.Zone) (owners []string) {
 	if !Present(z) {
 		return nil
 	}
-	z.Each(func(name []byte, s *zone.RRset) bool {
+	for name, s := range z.Each {
 		for _, labels := range [...]string{steertxt.AliasLabels, steertxt.NoteLabels} {
 			if owner, ok := OwnerOf(z.Relative(name), labels); ok && s.Type == wire.TypeTXT {
 				owners = append(owners, string(owner))
 			}
 		}
-		return true
-	})
+	}
 	slices.Sort(owners)
 	return slices.Compact(owners)
 }
@@ -164,13 +158,8 @@ func Notes(z *zone.Zone, owner []byte) (found []steertxt.Found, copies []steertx
 }
 
 // addresses returns the A and AAAA records of a relative name, sorted.
-func addresses(z *zone.Zone, rel []byte) (list []netip.Addr) {
-	for _, t := range generatedTypes[:2] {
-		for data := range wire.Records(set(z, rel, "", t).Records) {
-			a, _ := netip.AddrFromSlice(data)
-			list = append(list, a)
-		}
-	}
+func addresses(z *zone.Zone, rel []byte) []netip.Addr {
+	list := node(z, rel, "").Addresses()
 	slices.SortFunc(list, netip.Addr.Compare)
 	return list
 }
@@ -192,10 +181,7 @@ func written(list []wire.RR, z *zone.Zone, owner []byte) []wire.RR {
 	}
 	name = slices.Concat(owner, z.Apex())
 	for _, t := range generatedTypes {
-		s := set(z, owner, "", t)
-		for data := range wire.Records(s.Records) {
-			list = append(list, wire.RR{Owner: name, Type: t, TTL: s.TTL, Data: data})
-		}
+		list = set(z, owner, "", t).AppendTo(list, name)
 	}
 	return list
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -89,7 +88,7 @@ func hashLabel(name []byte, attempt int) string {
 }
 
 func nameText(name []byte) string {
-	if n := wire.NameLen(name); n == 0 || n != len(name) {
+	if !validName(name) {
 		return fmt.Sprintf("%q", name)
 	}
 	return wire.NameString(name)
@@ -109,7 +108,7 @@ type maker struct {
 
 // prepare validates and sorts the input.
 func (m *maker) prepare(members []Member) error {
-	if n := wire.NameLen(m.apex); n == 0 || n != len(m.apex) {
+	if !validName(m.apex) {
 		return errors.New("invalid catalog name")
 	}
 	if room := wire.MaxName - len(group) - 1 - labelLen - len(zones); len(m.apex) > room {
@@ -146,7 +145,7 @@ func (m *maker) prepare(members []Member) error {
 // normalise returns a validated, lower-case copy of a member with its groups sorted.
 func normalise(in *Member) (Member, error) {
 	for _, name := range [][]byte{in.Name, in.Coo} {
-		if n := wire.NameLen(name); len(name) > 0 && (n == 0 || n != len(name)) || len(in.Name) == 0 {
+		if len(name) > 0 && !validName(name) || len(in.Name) == 0 {
 			return Member{}, fmt.Errorf("%q is not a valid name in wire form", name)
 		}
 	}
@@ -205,18 +204,17 @@ func (m *maker) labels() map[string]string {
 		return nil
 	}
 	had := make(map[string]string, len(m.wanted))
-	m.old.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range m.old.Each {
 		if s.Type != wire.TypePTR || !isMemberNode(owner, m.zones) || s.Count() != 1 {
-			return true
+			continue
 		}
-		if name, ok := target(s); ok {
-			id := string(owner[1 : 1+owner[0]])
-			if other, twice := had[string(name)]; !twice || strings.Compare(id, other) < 0 {
+		if name := target(s); name != nil {
+			id := memberID(owner)
+			if other, twice := had[string(name)]; !twice || id < other {
 				had[string(name)] = id
 			}
 		}
-		return true
-	})
+	}
 	return had
 }
 

@@ -26,19 +26,19 @@ func (c *Catalog) Next(z *zone.Zone) (*Catalog, []Problem) {
 	list := append(make([]Member, 0, len(c.Members)+len(added)), c.Members...)
 	for _, rr := range added {
 		_, existed := c.zone.Find(rr.Owner) // if so, it may have properties
-		set, ok := setOf(z, rr.Owner, wire.TypePTR)
-		if existed || !ok || rr.Type != wire.TypePTR || set.Count() != 1 || !isMemberNode(rr.Owner, parent) {
+		set := z.Set(rr.Owner, wire.TypePTR)
+		if existed || rr.Type != wire.TypePTR || set.Count() != 1 || !isMemberNode(rr.Owner, parent) {
 			return Members(z)
 		}
-		name, ok := target(&set)
-		if !ok || bytes.Equal(name, c.Apex) {
+		name := target(&set)
+		if name == nil || bytes.Equal(name, c.Apex) {
 			return Members(z)
 		}
 		i, listed := search(list, name)
 		if listed {
 			return Members(z)
 		}
-		list = slices.Insert(list, i, Member{Name: name, ID: string(rr.Owner[1 : 1+rr.Owner[0]])})
+		list = slices.Insert(list, i, Member{Name: name, ID: memberID(rr.Owner)})
 	}
 	return &Catalog{Apex: c.Apex, Serial: z.Serial(), Members: list, zone: z}, nil
 }

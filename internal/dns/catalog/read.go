@@ -102,51 +102,36 @@ func (r *reader) addProblem(owner []byte, format string, args ...any) {
 func (r *reader) version() bool {
 	owner := append([]byte(version), r.apex...)
 	const remedy = `publish a single record "version TXT 2" (RFC 9432 4.3.1)`
-	set, ok := setOf(r.z, owner, wire.TypeTXT)
-	switch {
-	case !ok:
+	switch set := r.z.Set(owner, wire.TypeTXT); {
+	case set.Records == nil:
 		r.fail(owner, "no TXT record found, so the zone is not a catalog; %s", remedy)
 	case set.Count() > 1:
 		r.fail(owner, "found %d TXT records; %s", set.Count(), remedy)
-	default:
-		data, _, _ := wire.NextRecord(set.Records)
-		text, _ := wire.JoinText(data)
-		if string(data) != "\x012" {
-			r.fail(owner, "version %q is not supported; %s", text, remedy)
-		}
+	case string(set.First()) != "\x012":
+		text, _ := wire.JoinText(set.First())
+		r.fail(owner, "version %q is not supported; %s", text, remedy)
 	}
 	return !r.broken
 }
 
-// setOf looks up an RRset. An owner name that is too long is treated as not found.
-func setOf(z *zone.Zone, owner []byte, t wire.Type) (s zone.RRset, ok bool) {
-	if len(owner) <= wire.MaxName {
-		if n, found := z.Find(owner); found {
-			return n.Set(t)
-		}
-	}
-	return s, false
-}
-
 // collect finds the member nodes: the names directly below zones.<catalog> that have a PTR record.
 func (r *reader) collect() {
-	r.z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range r.z.Each {
 		if s.Type != wire.TypePTR || !isMemberNode(owner, r.zones) {
-			return true
+			continue
 		}
 		// RFC 9432 4.2: multiple PTR records invalidate the catalog.
 		if n := s.Count(); n > 1 {
 			r.fail(owner, "the member has %d PTR records; remove all but one (RFC 9432 4.2)", n)
-			return true
+			continue
 		}
-		name, ok := target(s)
-		if !ok {
+		name := target(s)
+		if name == nil {
 			r.fail(owner, "invalid PTR target; republish the catalog")
-			return true
+			continue
 		}
-		r.members = append(r.members, Member{Name: name, ID: string(owner[1 : 1+owner[0]])})
-		return true
-	})
+		r.members = append(r.members, Member{Name: name, ID: memberID(owner)})
+	}
 }
 
 // isMemberNode reports whether owner is a direct child of zones.<catalog>.
@@ -155,14 +140,25 @@ func isMemberNode(owner, zones []byte) bool {
 	return at > 0 && at == 1+int(owner[0]) && bytes.Equal(owner[at:], zones)
 }
 
-// target returns the lower-case target of the first PTR record in s.
-func target(s *zone.RRset) ([]byte, bool) {
-	data, _, ok := wire.NextRecord(s.Records)
-	if n := wire.NameLen(data); !ok || n == 0 || n != len(data) {
-		return nil, false
+// memberNode returns the <ID>.zones.<catalog> that a name is at or below, or nil.
+func memberNode(name, zones []byte) []byte {
+	for name != nil && !isMemberNode(name, zones) {
+		name = wire.Parent(name)
 	}
-	return wire.AppendLower(nil, data), true
+	return name
 }
+
+func memberID(node []byte) string { return string(node[1 : 1+node[0]]) }
+
+// target returns the first PTR target in lower case, or nil if it is invalid.
+func target(s *zone.RRset) []byte {
+	if !validName(s.First()) {
+		return nil
+	}
+	return wire.AppendLower(nil, s.First())
+}
+
+func validName(name []byte) bool { return len(name) > 0 && wire.NameLen(name) == len(name) }
 
 // propertyOwner returns the owner name of a member's property, or of the member itself if property is
 // empty. The result is valid until the next call.
@@ -177,23 +173,20 @@ func (r *reader) properties() {
 	for i := range r.members {
 		m := &r.members[i]
 		owner := r.propertyOwner(coo, m.ID)
-		if s, ok := setOf(r.z, owner, wire.TypePTR); ok {
+		if s := r.z.Set(owner, wire.TypePTR); s.Records != nil {
 			// RFC 9432 4.4.1: the coo property must have exactly one PTR record.
 			if n := s.Count(); n > 1 {
 				r.fail(owner, "the coo property has %d PTR records; remove all but one (RFC 9432 4.4.1)", n)
 			}
-			if m.Coo, ok = target(&s); !ok {
+			if m.Coo = target(&s); m.Coo == nil {
 				r.fail(owner, "invalid PTR target; republish the catalog")
 			}
 		}
-		owner = r.propertyOwner(group, m.ID)
-		if s, ok := setOf(r.z, owner, wire.TypeTXT); ok {
-			m.Groups = groups(&s)
-		}
+		m.Groups = groups(r.z.Set(r.propertyOwner(group, m.ID), wire.TypeTXT))
 	}
 }
 
-func groups(s *zone.RRset) (list []string) {
+func groups(s zone.RRset) (list []string) {
 	for data := range wire.Records(s.Records) {
 		text, _ := wire.JoinText(data)
 		list = append(list, string(text))

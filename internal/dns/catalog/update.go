@@ -36,10 +36,8 @@ func (m *maker) changes() {
 	m.kept = make([]bool, len(m.wanted))
 	for i := range m.wanted {
 		w := &m.wanted[i]
-		if s, ok := setOf(m.old, m.node("", w), wire.TypePTR); ok && s.Count() == 1 {
-			name, _ := target(&s)
-			m.kept[i] = bytes.Equal(name, w.Name)
-		}
+		s := m.old.Set(m.node("", w), wire.TypePTR)
+		m.kept[i] = s.Count() == 1 && bytes.Equal(target(&s), w.Name)
 	}
 	m.remove()
 	m.diffRRset(m.versionOwner(), wire.TypeTXT, [][]byte{[]byte("\x012")})
@@ -61,39 +59,20 @@ func (m *maker) changes() {
 // remove deletes the subtrees of members that were removed or whose label now belongs to another
 // zone.
 func (m *maker) remove() {
-	m.old.Each(func(owner []byte, s *zone.RRset) bool {
-		id, ok := memberLabel(owner, m.zones)
-		if !ok {
-			return true
+	for owner, s := range m.old.Each {
+		node := memberNode(owner, m.zones)
+		if node == nil {
+			continue
 		}
-		if i, wanted := m.byID[string(id)]; wanted && m.kept[i] {
-			return true
-		}
-		o := bytes.Clone(owner)
-		for data := range wire.Records(s.Records) {
-			m.c.Del = append(m.c.Del, wire.RR{Owner: o, Type: s.Type, TTL: s.TTL, Data: data})
-		}
-		return true
-	})
-}
-
-// memberLabel extracts the member ID from a name at or below <ID>.zones.<catalog>.
-func memberLabel(owner, zones []byte) (id []byte, ok bool) {
-	if len(owner) <= len(zones) || !bytes.HasSuffix(owner, zones) {
-		return nil, false
-	}
-	end := len(owner) - len(zones)
-	for at := 0; at < end; at += 1 + int(owner[at]) {
-		if next := at + 1 + int(owner[at]); next == end {
-			return owner[at+1 : end], true
+		if i, wanted := m.byID[memberID(node)]; !wanted || !m.kept[i] {
+			m.c.Del = s.AppendTo(m.c.Del, bytes.Clone(owner))
 		}
 	}
-	return nil, false
 }
 
 // diffRRset records the changes that make an RRset equal to want.
 func (m *maker) diffRRset(owner []byte, t wire.Type, want [][]byte) {
-	s, _ := setOf(m.old, owner, t)
+	s := m.old.Set(owner, t)
 	have := slices.Collect(wire.Records(s.Records))
 	same := func(list [][]byte, data []byte) bool {
 		return slices.ContainsFunc(list, func(d []byte) bool { return wire.SameData(t, d, data) })

@@ -134,7 +134,7 @@ func (s *signing) signName(owner, next []byte, changed []wire.Type) (inChain boo
 	if inChain = len(types) > 0; inChain {
 		types = append(types, wire.TypeRRSIG, wire.TypeNSEC)
 		slices.Sort(types)
-		nsec = [][]byte{appendBitmap(append(make([]byte, 0, len(next)+8), next...), types)}
+		nsec = [][]byte{wire.AppendBitmap(append(make([]byte, 0, len(next)+8), next...), types)}
 		sets = append(sets, zone.RRset{Type: wire.TypeNSEC, TTL: s.times.negative, Records: wire.AppendRecord(nil, nsec[0])})
 	}
 	if have, _ := n.Set(wire.TypeNSEC); replace(&s.step, owner, wire.TypeNSEC, &have, s.times.negative, nsec...) {

@@ -311,7 +311,7 @@ func (spec *TableSpec) hashes() (list [][8]byte) {
 // and its twin change places when the new algorithm takes over.
 func (s *signing) keptTable(spec *TableSpec, key *Key) []byte {
 	for _, name := range [][]byte{spec.Name, Twin(spec.Name)} {
-		data, _, _ := wire.NextRecord(s.Zone.Set(name, TypeTable).Records)
+		data := s.Zone.Set(name, TypeTable).First()
 		if t, ok := ParseTable(data); ok && t.Head.Algorithm() == key.algorithm() && s.keeps(name, t.Head) &&
 			t.Head.Covered() == spec.Type && t.Head.TTL() == spec.TTL && slices.Equal(t.Hashes, spec.hashes()) {
 			return data

@@ -133,20 +133,5 @@ func WithoutType(nsec []byte, t wire.Type) []byte {
 			}
 		}
 	}
-	return appendBitmap(append([]byte(nil), nsec[:end]...), types)
-}
-
-// appendBitmap appends the bitmap of types, which must be sorted (RFC 4034 4.1.2).
-func appendBitmap(dst []byte, types []wire.Type) []byte {
-	window := -1 // the offset of the current window in dst
-	for _, t := range types {
-		if window < 0 || dst[window] != byte(t>>8) {
-			window, dst = len(dst), append(dst, byte(t>>8), 0)
-		}
-		for ; dst[window+1] <= byte(t)/8; dst[window+1]++ {
-			dst = append(dst, 0)
-		}
-		dst[len(dst)-1] |= 0x80 >> (t % 8)
-	}
-	return dst
+	return wire.AppendBitmap(append([]byte(nil), nsec[:end]...), types)
 }

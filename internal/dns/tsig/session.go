@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/miekg/dns"
@@ -121,9 +122,7 @@ func (s *Session) digest(msg []byte, rr *dns.TSIG) []byte {
 // appendRecord appends a record of size octets to msg.
 func appendRecord(msg []byte, rr dns.RR, size int) ([]byte, error) {
 	n := len(msg)
-	if cap(msg) < n+size {
-		msg = append(make([]byte, 0, n+size), msg...)
-	}
+	msg = slices.Grow(msg, size)
 	end, err := dns.PackRR(rr, msg[:n+size], n, nil, false)
 	if err != nil {
 		return nil, err

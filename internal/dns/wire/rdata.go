@@ -132,3 +132,22 @@ func NextServiceKey(keys []byte) (one, rest []byte) {
 	end := min(4+int(be16(keys, 2)), len(keys))
 	return keys[:end:end], keys[end:]
 }
+
+// AppendBitmap appends the type bitmap for types, which must be sorted (RFC 4034 4.1.2).
+func AppendBitmap(dst []byte, types []Type) []byte {
+	window, length := -1, 0 // the current window and the offset of its length octet
+	for _, t := range types {
+		if int(t>>8) != window {
+			window = int(t >> 8)
+			dst = append(dst, byte(window), 0)
+			length = len(dst) - 1
+		}
+		octet := int(t&0xff) / 8
+		for int(dst[length]) <= octet {
+			dst = append(dst, 0)
+			dst[length]++
+		}
+		dst[length+1+octet] |= 0x80 >> (t & 7)
+	}
+	return dst
+}

@@ -2,6 +2,7 @@ package zone
 
 import (
 	"encoding/binary"
+	"net/netip"
 
 	"geodns/internal/dns/wire"
 )
@@ -88,6 +89,12 @@ func (s *RRset) Covered() wire.Type {
 	return wire.Covered(s.Type, data)
 }
 
+// First returns the RDATA of the first record, or nil if the set is empty.
+func (s RRset) First() []byte {
+	data, _, _ := wire.NextRecord(s.Records)
+	return data
+}
+
 // Count returns the number of records in the set.
 func (s *RRset) Count() int {
 	n := 0
@@ -118,6 +125,21 @@ func (n Node) Set(t wire.Type) (s RRset, ok bool) {
 		}
 		b = b[setHeader+size:]
 	}
+}
+
+// Addresses returns the A and then the AAAA records. The zero Node has none.
+func (n Node) Addresses() (list []netip.Addr) {
+	if !n.Valid() {
+		return nil
+	}
+	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
+		s, _ := n.Set(t)
+		for data := range wire.Records(s.Records) {
+			a, _ := netip.AddrFromSlice(data)
+			list = append(list, a)
+		}
+	}
+	return list
 }
 
 // Signatures returns the node's RRSIGs that cover a type.

@@ -213,28 +213,9 @@ func (p *parser) bitmapField(kind byte, at int) bool {
 	}
 	slices.Sort(types)
 	start := len(p.data)
-	p.data = appendBitmap(p.data, types)
+	p.data = wire.AppendBitmap(p.data, types)
 	if kind == 'M' && len(types) > 0 {
 		p.data = slices.Delete(p.data, start, start+2) // NXT has no window number or length
 	}
 	return true
-}
-
-// appendBitmap appends the type bitmap for types, which must be sorted.
-func appendBitmap(dst []byte, types []wire.Type) []byte {
-	window, length := -1, 0 // the current window and the offset of its length octet
-	for _, t := range types {
-		if int(t>>8) != window {
-			window = int(t >> 8)
-			dst = append(dst, byte(window), 0)
-			length = len(dst) - 1
-		}
-		octet := int(t&0xff) / 8
-		for int(dst[length]) <= octet {
-			dst = append(dst, 0)
-			dst[length]++
-		}
-		dst[length+1+octet] |= 0x80 >> (t & 7)
-	}
-	return dst
 }

@@ -36,7 +36,7 @@ func (s *Strings) Stretches() (out []Stretch) {
 	for i := s.first; i < len(p.lx.toks); i++ {
 		t := &p.lx.toks[i]
 		text := p.text(t)
-		if i == s.first && !t.quoted && string(text) == `\#` {
+		if i == s.first && p.isGeneric(t) {
 			return nil
 		}
 		pos := p.place(t, 0)

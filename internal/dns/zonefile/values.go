@@ -30,28 +30,25 @@ func parseDuration(b []byte) (v uint64, ok, tooLarge bool) {
 	if len(b) == 0 || !isDigit(b[0]) {
 		return 0, false, false
 	}
+	const over = 1 << 32 // larger values stop here, so that they cannot overflow
 	var n uint64
 	digits, units := false, false
 	for _, c := range b {
 		if isDigit(c) {
-			n, digits = n*10+uint64(c-'0'), true
-			tooLarge = tooLarge || n > 1<<32-1
-			n = min(n, 1<<32)
+			n, digits = min(n*10+uint64(c-'0'), over), true
 			continue
 		}
 		unit := unitSeconds(c)
 		if unit == 0 || !digits {
 			return 0, false, false
 		}
-		v, n, digits, units = v+n*unit, 0, false, true
-		tooLarge = tooLarge || v > 1<<32-1
-		v = min(v, 1<<32)
+		v, n, digits, units = min(v+n*unit, over), 0, false, true
 	}
 	if digits && units {
 		return 0, false, false
 	}
 	v += n
-	return v, true, tooLarge || v > 1<<32-1
+	return v, true, v >= over
 }
 
 func unitSeconds(c byte) uint64 {

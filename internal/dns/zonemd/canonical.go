@@ -3,6 +3,7 @@ package zonemd
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"hash"
 	"slices"
 
@@ -96,10 +97,10 @@ func (d *digester) rrset(owner []byte, sets []zone.RRset) {
 
 // record digests one record in canonical form (RFC 4034 6.2).
 func (d *digester) record(owner []byte, t wire.Type, r record) {
-	d.buf = append(d.buf, owner...)
-	d.buf = append(d.buf, byte(t>>8), byte(t), byte(wire.ClassIN>>8), byte(wire.ClassIN),
-		byte(r.ttl>>24), byte(r.ttl>>16), byte(r.ttl>>8), byte(r.ttl), byte(len(r.data)>>8), byte(len(r.data)))
-	d.buf = append(d.buf, r.data...)
+	d.buf = binary.BigEndian.AppendUint16(append(d.buf, owner...), t)
+	d.buf = binary.BigEndian.AppendUint16(d.buf, wire.ClassIN)
+	d.buf = binary.BigEndian.AppendUint32(d.buf, r.ttl)
+	d.buf = wire.AppendRecord(d.buf, r.data)
 	if len(d.buf) >= flushAt {
 		d.flush()
 	}

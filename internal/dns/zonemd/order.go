@@ -83,14 +83,13 @@ func sortedNames(z *zone.Zone) *names {
 	ns := &names{entries: make([]entry, 0, z.Names()), keys: make([]byte, 0, 16*z.Names())}
 	var last [wire.MaxName + 1]byte
 	lastLen := -1
-	z.Each(func(owner []byte, _ *zone.RRset) bool {
+	for owner := range z.Each {
 		// A name's RRsets are consecutive.
 		if rel := z.Relative(owner); lastLen != len(rel) || !bytes.Equal(last[:lastLen], rel) {
 			lastLen = copy(last[:], rel)
 			ns.add(rel)
 		}
-		return true
-	})
+	}
 	slices.SortFunc(ns.entries, func(a, b entry) int {
 		if a.first != b.first {
 			return cmp.Compare(a.first, b.first)
