@@ -181,7 +181,7 @@ func (x *member) hostUp(in *Inputs, r *Rule, stage Stage) bool {
 	var all, live [families]int
 	for i := range x.addresses() {
 		a := &x.alias.addresses[i]
-		f := familyOfAddr(a.addr)
+		f := FamilyOfAddr(a.addr)
 		all[f]++
 		if r.eligible(in, a, stage).counts() {
 			live[f]++

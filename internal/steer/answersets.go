@@ -68,11 +68,7 @@ func tablesAt(z *zone.Zone, owner []byte, label string, twins bool) (list []dnss
 		if set.Records == nil {
 			break
 		}
-		data, _, _ := wire.NextRecord(set.Records)
-		table, ok := dnssec.ParseTable(data)
-		if !ok {
-			table = dnssec.Table{}
-		}
+		table, _ := dnssec.ParseTable(set.First()) // zero if it is malformed
 		list = append(list, table)
 	}
 	return list
@@ -197,12 +193,11 @@ func SignedOwners(p *Program, changed []wire.RR) map[string]bool {
 		}
 	}
 	if changed == nil {
-		p.zone.Each(func(owner []byte, s *zone.RRset) bool {
+		for owner, s := range p.zone.Each {
 			if s.Type == wire.TypeHTTPS || s.Type == wire.TypeSVCB {
 				owners[string(p.zone.Relative(owner))] = true
 			}
-			return true
-		})
+		}
 	} else if p.revision != nil {
 		for _, r := range slices.Concat(p.revision.Old, p.revision.New) {
 			owners[string(r.Owner)] = true

@@ -73,14 +73,14 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 		return nil
 	}
 	if r.hosts == nil {
-		return addressesOf(node)
+		return node.Addresses()
 	}
 	s, _ := node.Set(r.filteredType)
 	for data := range wire.Records(s.Records) {
 		if len(list) > MaxTargets {
 			break
 		}
-		list = append(list, addressesOf(hostNode(z, wire.Target(r.filteredType, data)))...)
+		list = append(list, hostNode(z, wire.Target(r.filteredType, data)).Addresses()...)
 	}
 	return list
 }
@@ -102,21 +102,6 @@ func (in *Inputs) recall(z *zone.Zone, r *Rule, had map[string]bool) {
 			})
 		}
 	}
-}
-
-// addressesOf returns a zone node's addresses, or nil if the node is invalid.
-func addressesOf(n zone.Node) (list []netip.Addr) {
-	if !n.Valid() {
-		return nil
-	}
-	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		s, _ := n.Set(t)
-		for data := range wire.Records(s.Records) {
-			a, _ := netip.AddrFromSlice(data)
-			list = append(list, a)
-		}
-	}
-	return list
 }
 
 // hostNode looks up the target of an MX or SRV record. The result is invalid if the target is not

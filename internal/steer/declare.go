@@ -69,12 +69,11 @@ func inSigs(rel []byte) bool { _, top := splitTop(rel); return top == dnssec.Lab
 // setsWhere returns the RRsets whose relative names match. They are sorted by name, to keep the order
 // of messages stable.
 func setsWhere(z *zone.Zone, match func(rel []byte) bool) (found []raw) {
-	z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range z.Each {
 		if rel := z.Relative(owner); match(rel) {
 			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
 		}
-		return true
-	})
+	}
 	slices.SortFunc(found, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
 	return found
 }
@@ -226,12 +225,8 @@ func (c *compiler) forOthers(z *zone.Zone, r *raw, owner, data []byte) bool {
 	// The name that holds the policies must have the records, unless the apex is the one that does.
 	c.read(owner, input{name: steerLabel})
 	c.read(owner, input{})
-	var shares zone.RRset
-	if _, n, ok := policyNode(z, nil); ok {
-		shares, _ = n.Set(wire.TypeCNAME)
-	}
-	target, _, _ := wire.NextRecord(shares.Records)
-	return wire.EqualFold(target, r.owner) && has(nil)
+	shares := z.Set(append([]byte(steerLabel), z.Apex()...), wire.TypeCNAME)
+	return wire.EqualFold(shares.First(), r.owner) && has(nil)
 }
 
 // shared follows the CNAME of a _steer name and returns the target's TXT records.

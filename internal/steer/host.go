@@ -43,7 +43,7 @@ func (b *ruleBuilder) followHost(host []byte) (last []byte, addrs []netip.Addr) 
 	for i := 0; i < MaxAliases && b.z.Contains(name.Bytes()); i++ {
 		b.readHost(name.Bytes())
 		if n, alias := Follow(b.z, &name); alias.Records == nil {
-			addrs = addressesOf(n)
+			addrs = n.Addresses()
 			break
 		}
 	}

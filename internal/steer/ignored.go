@@ -2,7 +2,6 @@ package steer
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
@@ -114,7 +113,7 @@ func (b *ruleBuilder) warnIgnored() {
 		aliasBuilder{b}.warnPerSite()
 	}
 	for _, a := range b.spec.EmptyAddrs {
-		if f := familyOfAddr(a); !r.family[f].present {
+		if f := FamilyOfAddr(a); !r.family[f].present {
 			b.problemAtValue(steertxt.RuleNoEffect, "empty", a.String(),
 				fmt.Sprintf("empty= has no effect for %s: the policy steers no %s records", a, familyNames[f]), "remove the address", true)
 		}
@@ -175,11 +174,4 @@ func (b *ruleBuilder) warnEmptySite(tag, label string) {
 		b.problemAtValue(RuleSiteEmpty, tag, label, fmt.Sprintf("the name has no record at site %q", label),
 			"add a record at that site, or use another site", true)
 	}
-}
-
-func familyOfAddr(a netip.Addr) Family {
-	if a.Is4() {
-		return V4
-	}
-	return V6
 }

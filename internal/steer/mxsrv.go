@@ -143,7 +143,7 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 func (b *ruleBuilder) host(target []byte, checks []int) host {
 	b.readHost(target)
 	h := host{name: slices.Clone(target)}
-	for _, a := range addressesOf(hostNode(b.z, target)) {
+	for _, a := range hostNode(b.z, target).Addresses() {
 		h.members = append(h.members, b.member(a, checks, nil))
 	}
 	h.foreign = len(h.members) == 0

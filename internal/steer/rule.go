@@ -349,7 +349,7 @@ func (b *ruleBuilder) enter(f, i int) {
 func (b *ruleBuilder) last() {
 	r := b.rule
 	for _, a := range b.spec.EmptyAddrs {
-		f := familyOfAddr(a)
+		f := FamilyOfAddr(a)
 		r.lastResort[f] = wire.AppendRecord(r.lastResort[f], a.AsSlice())
 	}
 	if b.spec.Empty == steertxt.EmptyHost && r.aliases {

@@ -168,15 +168,14 @@ func (all *Remembered) Recall() map[string][]*RuleState {
 // steeringOf returns a zone's steering records, plus the SOA and NS records that make it a valid
 // zone.
 func steeringOf(z *zone.Zone) (list []wire.RR) {
-	z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range z.Each {
 		rel := z.Relative(owner)
 		for data := range wire.Records(s.Records) {
 			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) && !inSigs(rel) {
 				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})
 			}
 		}
-		return true
-	})
+	}
 	return list
 }
 

@@ -132,10 +132,8 @@ func (s AnswerSet) read(z *zone.Zone, owner []byte) *SignedSet {
 		return nil
 	}
 	if s.Deny {
-		n, _ := z.Find(slices.Concat(owner, z.Apex()))
-		nsec, _ := n.Set(wire.TypeNSEC)
-		data, _, ok := wire.NextRecord(nsec.Records)
-		if !ok {
+		data := z.Set(slices.Concat(owner, z.Apex()), wire.TypeNSEC).First()
+		if data == nil {
 			return nil
 		}
 		out.typ, out.Records = wire.TypeNSEC, wire.AppendRecord(nil, dnssec.WithoutType(data, s.Type))

@@ -84,7 +84,7 @@ func (m *mapReader) read(r *raw, data, apex []byte) {
 		m.Fallback = n
 	}
 	for _, p := range spec.Nets {
-		f := familyOfAddr(p.Addr())
+		f := FamilyOfAddr(p.Addr())
 		m.Nets[f] = append(m.Nets[f], place.Network{First: place.KeyOf(p.Addr()), Place: n, Line: n, Bits: uint8(p.Bits())})
 	}
 	for _, asn := range spec.ASNs {

@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"net/netip"
 	"strings"
 
 	"geodns/internal/dns/wire"
@@ -24,17 +25,17 @@ var steeredTypes = [...]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.T
 // String formats the set as in type=, such as "A,AAAA".
 func (t TypeSet) String() string {
 	var names []string
-	for i, typ := range steeredTypes {
-		if t>>i&1 != 0 {
-			names = append(names, wire.TypeString(typ))
-		}
+	for _, typ := range t.list() {
+		names = append(names, wire.TypeString(typ))
 	}
 	return strings.Join(names, ",")
 }
 
 // Addresses returns the address types (A and AAAA) in the set.
-func (t TypeSet) Addresses() (list []wire.Type) {
-	for i, typ := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
+func (t TypeSet) Addresses() []wire.Type { return (t & (HasA | HasAAAA)).list() }
+
+func (t TypeSet) list() (list []wire.Type) {
+	for i, typ := range steeredTypes {
 		if t>>i&1 != 0 {
 			list = append(list, typ)
 		}
@@ -69,4 +70,12 @@ func familyFor(r *Rule, t wire.Type) (f Family, ok bool) {
 		return V4, t == wire.TypeCNAME
 	}
 	return FamilyOf(t)
+}
+
+// FamilyOfAddr returns the family of an address.
+func FamilyOfAddr(a netip.Addr) Family {
+	if a.Is4() {
+		return V4
+	}
+	return V6
 }

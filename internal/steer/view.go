@@ -3,7 +3,6 @@ package steer
 import (
 	"iter"
 	"net/netip"
-	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -23,9 +22,7 @@ func (p *Program) RulesAt(owner []byte) iter.Seq[*Rule] {
 }
 
 // TypeList returns the types that the rule steers.
-func (r *Rule) TypeList() []wire.Type {
-	return slices.DeleteFunc(slices.Clone(steeredTypes[:]), func(t wire.Type) bool { return !r.Steers(t) })
-}
+func (r *Rule) TypeList() []wire.Type { return r.Types().list() }
 
 // Maps returns the full names of the maps in use, such as "world._map.example.".
 func (p *Program) Maps() []string { return p.maps }

@@ -118,9 +118,9 @@ func LikelyMistake(z *zone.Zone, p *steer.Program) (text string) {
 	if z.Names() > maxSearched {
 		return ""
 	}
-	z.Each(func(owner []byte, s *zone.RRset) bool {
+	for owner, s := range z.Each {
 		if s.Type != wire.TypeTXT {
-			return true
+			continue
 		}
 		for data := range wire.Records(s.Records) {
 			if name, ok := Misplaced(wire.AppendLower(nil, owner), z.Apex(), data); ok {
@@ -129,8 +129,7 @@ func LikelyMistake(z *zone.Zone, p *steer.Program) (text string) {
 				text = min(cmp.Or(text, one), one)
 			}
 		}
-		return true
-	})
+	}
 	return text
 }
 

@@ -22,8 +22,7 @@ func (b *policy) adviseTTL() {
 	}
 	for _, t := range b.TypeList() {
 		if s := b.set(t); s.TTL > steer.MaxTTL {
-			first, _, _ := wire.NextRecord(s.Records)
-			b.draft.Warn(steer.RuleTTL, slices.Concat(b.Owner, b.draft.Zone().Apex()), first, 0,
+			b.draft.Warn(steer.RuleTTL, slices.Concat(b.Owner, b.draft.Zone().Apex()), s.First(), 0,
 				fmt.Sprintf("the steered records are cached for %d seconds: %s", s.TTL, effect),
 				fmt.Sprintf("lower the TTL to %d or less, or set ttl= in %s", steer.MaxTTL, b.SteerName))
 			if b.Traits().Follows {

@@ -78,9 +78,7 @@ func ownerOf(apex []byte, r *steer.Rule) string { return fullName(apex, r.Owner)
 // PreviousPolicies returns a function that looks up the previous policies of an owner (relative to the
 // apex). They come from the most recently served version or from the store.
 func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.FallbackPolicy {
-	k.mu.Lock()
-	x := k.known(apex)
-	k.mu.Unlock()
+	x := k.snapshot(apex)
 	stored := map[string][]steer.FallbackPolicy{}
 	for _, state := range x.states {
 		if owner, f := state.Former(); f.Text != "" {
@@ -130,15 +128,14 @@ func (k *Keeper) noteTurn(t turn) bool {
 
 func (k *Keeper) logTurn(id ruleID, t turn) {
 	was, s, log := t.was.Serves(), t.is.Serves(), k.o.Log
-	name, types := fullName(t.apex, []byte(id.owner)), id.types.String()
+	name := fullName(t.apex, []byte(id.owner))
+	about := []any{"name", name, "zone", wire.NameString(t.apex), "type", id.types.String()}
 	if t.is == nil {
 		if !was.Alarm.IsZero() {
-			log.Info("writer alarm cleared: the failover no longer exists", "event", "writer-alarm-ended",
-				"name", name, "zone", wire.NameString(t.apex), "type", types)
+			log.With("event", "writer-alarm-ended").Info("writer alarm cleared: the failover no longer exists", about...)
 		}
 		return
 	}
-	about := []any{"name", name, "zone", wire.NameString(t.apex), "type", types}
 	renamed := !s.Since.IsZero() && s.Since.Equal(was.Since) && s.Server == was.Server && s.Commands == was.Commands && s.Turns == was.Turns
 	undecided := s.Step == "" && s.Since.IsZero() && !s.Role // the choice waits for an ALIAS target
 	if was.Step != "" && was.Step != s.Step && !renamed && !undecided {

@@ -259,6 +259,13 @@ func (k *Keeper) known(apex []byte) zoneState {
 	return x
 }
 
+// snapshot locks k.mu and returns the result of known.
+func (k *Keeper) snapshot(apex []byte) zoneState {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.known(apex)
+}
+
 // awayState returns the state retained for a zone in k.away, excluding expired failover decisions.
 // k.mu is held.
 func (k *Keeper) awayState(apex []byte) zoneState {

@@ -62,9 +62,7 @@ func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
 		return nil
 	}
 	apex := program.Zone().Apex()
-	k.mu.Lock()
-	x := k.known(apex)
-	k.mu.Unlock()
+	x := k.snapshot(apex)
 	if x.program != program {
 		x.states = program.Inherit(x.states)
 	}
@@ -101,9 +99,7 @@ func (k *Keeper) TakeUnpublished() (apexes map[string]bool, all bool) {
 
 // Decisions returns a zone's current failover decisions, even if the zone has expired.
 func (k *Keeper) Decisions(apex []byte) []wire.RR {
-	k.mu.Lock()
-	x := k.known(apex)
-	k.mu.Unlock()
+	x := k.snapshot(apex)
 	return k.records(apex, x.states, func(s *steer.FailoverState) bool { return s.Step != "" })
 }
 
@@ -215,8 +211,7 @@ func readDecisions(apex []byte, records []wire.RR) (steer.Decisions, error) {
 	for _, rr := range records {
 		text, ok := wire.JoinText(rr.Data)
 		s, problems := steertxt.ParseState(text, steertxt.Origin{Apex: apex, Lenient: true})
-		if !ok || rr.Type != wire.TypeTXT || !wire.HasSuffix(rr.Owner, subtree) || s.Active == "" || s.Drain ||
-			slices.ContainsFunc(problems, func(p steertxt.Problem) bool { return !p.Warning }) {
+		if !ok || rr.Type != wire.TypeTXT || !wire.HasSuffix(rr.Owner, subtree) || s.Active == "" || s.Drain || steertxt.Failed(problems) {
 			return nil, fmt.Errorf("%s: not a valid failover decision", wire.NameString(rr.Owner))
 		}
 		owner := string(rr.Owner[:len(rr.Owner)-len(subtree)])

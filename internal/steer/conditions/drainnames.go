@@ -15,17 +15,17 @@ import (
 // maxOwners limits the names in one drain command.
 const maxOwners = 100
 
-// parseOwners returns the names of --name in lower case and wire form, without duplicates.
+// parseOwners returns the names of --name in lower case and with a final dot, without duplicates.
 func parseOwners(list []string) (names []string, err error) {
 	if len(list) > maxOwners {
 		return nil, fmt.Errorf("too many names (limit %d); use several commands, or --zone", maxOwners)
 	}
 	for _, text := range list {
-		name, err := zonefile.ParseName(text, []byte{0})
+		name, err := zonefile.ParseNameLower(text, []byte{0})
 		if err != nil || text == "" {
 			return nil, fmt.Errorf("--name %q is not a valid domain name; give one steered name for each --name", text)
 		}
-		names = appendUnique(names, string(wire.AppendLower(nil, name)))
+		names = appendUnique(names, wire.NameString(name))
 	}
 	return names, nil
 }
@@ -37,7 +37,7 @@ func limitTo(w *world.World, d health.Drain, owners []string) (list health.Drain
 		return health.Drains{d}, err
 	}
 	for _, name := range names {
-		d.Owner = wire.NameString([]byte(name))
+		d.Owner = name
 		some, err := ForOwner(w, d)
 		if err != nil {
 			return nil, err
@@ -96,9 +96,7 @@ func declaring(p *steer.LiveProgram, r *steer.Rule, name string) (zones []string
 // those for all names before limited ones, so that ending an emergency cancels no other plans.
 func (n *change) toCancel(all health.Drains, owners []string) (health.Drains, error) {
 	names, err := parseOwners(owners)
-	all = slices.DeleteFunc(all, func(d health.Drain) bool {
-		return len(owners) > 0 && !slices.ContainsFunc(names, func(name string) bool { return wire.NameString([]byte(name)) == d.Owner })
-	})
+	all = slices.DeleteFunc(all, func(d health.Drain) bool { return len(owners) > 0 && !slices.Contains(names, d.Owner) })
 	active := slices.DeleteFunc(slices.Clone(all), func(d health.Drain) bool { return !d.Active(n.clock) })
 	unlimited := slices.DeleteFunc(slices.Clone(active), func(d health.Drain) bool { return d.Owner != "" })
 	for _, some := range []health.Drains{unlimited, active} {

@@ -10,9 +10,7 @@ import (
 // ManualSteps returns the active step of each failover with failback=manual, by relative owner name.
 // The program need not be served yet; a failover without a stored step is on its first.
 func (k *Keeper) ManualSteps(program *steer.Program) map[string]string {
-	k.mu.Lock()
-	x := k.known(program.Zone().Apex())
-	k.mu.Unlock()
+	x := k.snapshot(program.Zone().Apex())
 	states, steps := program.Inherit(x.states), map[string]string{}
 	for _, r := range program.Rules() {
 		active := r.ActiveStep(states[r.Number])

@@ -65,19 +65,17 @@ func (m *Map) Unmatched(has *place.Contents) (list []UnmatchedTag) {
 // examineSelector reports whether a tag matches some client, and otherwise explains why not.
 func examineSelector(w Selector, has *place.Contents) (u UnmatchedTag, matches bool) {
 	const add = "add its networks to geo.networks, or remove the tag"
-	u = UnmatchedTag{
-		Policy: w.Class == ByOverride, Tag: "country", Value: w.Name, lacks: "no such clients", Remedy: "correct the value, " + add,
-	}
+	u = UnmatchedTag{Policy: w.Class == ByOverride, lacks: "no such clients", Remedy: "correct the value, " + add}
+	u.Tag, u.Value = w.Tag()
 	switch w.Class {
 	case ByContinent:
-		u.Tag, matches = "continent", has.Continents[w.Name]
+		matches = has.Continents[w.Name]
 	case ByASN:
-		u.Tag, u.Value, matches = "asn", fmt.Sprint(w.ASN), has.ASNs[w.ASN]
+		matches = has.ASNs[w.ASN]
 		if len(has.ASNs) == 0 {
 			u.lacks, u.Remedy = "no AS numbers", "list an ASN database in geo.database, "+add
 		}
 	case BySubdivision:
-		u.Tag, u.Value = "subdivision", w.Name+"-"+w.Subdivision
 		matches = has.Subdivisions[u.Value]
 		if c, ok := country.Territory(w.Name, w.Subdivision); ok {
 			u.lacks, u.Remedy = "this territory as a country", "use country="+c.Code

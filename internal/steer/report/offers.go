@@ -82,8 +82,7 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 	if res.Stage == steer.LastResort {
 		fallback, _, _ = wire.NextRecord(active)
 	} else if res.Stage < steer.LastResort && active == nil || unplaced {
-		set := m.Zone().Set(slices.Concat(r.Owner, m.Zone().Apex()), wire.TypeCNAME)
-		fallback, _, _ = wire.NextRecord(set.Records)
+		fallback = m.Zone().Set(slices.Concat(r.Owner, m.Zone().Apex()), wire.TypeCNAME).First()
 	}
 	if fallback != nil {
 		list = append(list, Offer{Host: fallback})

@@ -61,12 +61,11 @@ func Needed(p *steer.Program, previous *zone.Zone, changed []wire.RR, size int) 
 func storedTables(z *zone.Zone, owners []string, all bool) (names [][]byte) {
 	if all {
 		subtree := slices.Concat([]byte(dnssec.Label), z.Apex())
-		z.Each(func(name []byte, s *zone.RRset) bool {
+		for name, s := range z.Each {
 			if s.Type == dnssec.TypeTable && wire.HasSuffix(name, subtree) && name[1] == 'g' {
 				names = append(names, slices.Clone(name))
 			}
-			return true
-		})
+		}
 		slices.SortFunc(names, bytes.Compare)
 		return names
 	}

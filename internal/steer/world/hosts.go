@@ -36,11 +36,9 @@ const maxAliases = 8
 // ok is false if its zone is configured here, but not loaded.
 func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string, ok bool) {
 	node, _, outside, ok := w.find(host)
-	for f, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		for _, data := range recordsAt(node, t) {
-			a, _ := netip.AddrFromSlice(data)
-			found[f] = append(found[f], a)
-		}
+	for _, a := range node.Addresses() {
+		f := steer.FamilyOfAddr(a)
+		found[f] = append(found[f], a)
 	}
 	return found, outside, ok
 }
@@ -48,15 +46,11 @@ func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside strin
 // Records returns the RDATA that the served zones have for a name, and its owner after any CNAMEs.
 func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byte) {
 	node, owner, _, _ := w.find(name)
-	return recordsAt(node, t), owner
-}
-
-func recordsAt(node zone.Node, t wire.Type) [][]byte {
 	if !node.Valid() {
-		return nil
+		return nil, owner
 	}
 	set, _ := node.Set(t)
-	return slices.Collect(wire.Records(set.Records))
+	return slices.Collect(wire.Records(set.Records)), owner
 }
 
 // find follows CNAMEs to a host's node, which is invalid if there is none. See HostAddresses.
