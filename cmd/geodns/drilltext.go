@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/querylog"
@@ -151,10 +152,7 @@ func clientsText(m *drill.Move) string {
 	if m.Questions > 0 {
 		text = fmt.Sprintf("%d, %s", m.Questions, text)
 	}
-	var codes []string
-	for _, c := range m.Countries {
-		codes = append(codes, cmp.Or(c, "unknown"))
-	}
+	codes := lists.Map(m.Countries, func(c string) string { return cmp.Or(c, "unknown") })
 	if len(codes) > maxCountries {
 		return fmt.Sprintf("%s: %s +%d", text, strings.Join(codes[:maxCountries], " "), len(codes)-maxCountries)
 	}

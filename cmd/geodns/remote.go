@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/operate/offline"
 	"geodns/internal/server/control"
@@ -133,7 +134,7 @@ func (r *remote) client(cmd *cobra.Command, timeout time.Duration) (*control.Cli
 // checkOutput accepts text, json, and the other formats that a command has.
 func checkOutput(format string, others ...string) error {
 	if all := append([]string{"text", "json"}, others...); !slices.Contains(all, format) {
-		return usagef("--output %q is invalid: expected %s", format, alternatives(all))
+		return usagef("--output %q is invalid: expected %s", format, plain.Join(all, "or"))
 	}
 	return nil
 }

@@ -7,9 +7,11 @@ package main
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 )
 
 // run executes a command line and returns its exit code.
@@ -74,13 +76,10 @@ func newRoot() *cobra.Command {
 
 // newGroup returns a command that only groups subcommands.
 func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
-	names := make([]string, len(commands))
-	for i, c := range commands {
-		names[i] = c.Name()
-	}
+	names := lists.Map(commands, (*cobra.Command).Name)
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: unknownCommand, SuggestionsMinimumDistance: 2,
-		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", alternatives(names)) },
+		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", plain.Join(names, "or")) },
 	}
 	cmd.AddCommand(commands...)
 	return cmd
@@ -113,10 +112,4 @@ func noArgs(_ *cobra.Command, args []string) error {
 		return nil
 	}
 	return usagef("unexpected argument %q", args[0])
-}
-
-// alternatives joins words as in "a, b or c".
-func alternatives(words []string) string {
-	last := len(words) - 1
-	return strings.TrimPrefix(strings.Join(words[:last], ", ")+" or "+words[last], " or ")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -67,10 +68,8 @@ func watchZone(
 		if time.Now().After(end) {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !due.Sleep(ctx, watchEvery) {
 			return nil, ctx.Err()
-		case <-time.After(watchEvery):
 		}
 	}
 	return nil, nil

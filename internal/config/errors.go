@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 )
 
@@ -37,13 +38,7 @@ func (e Error) Error() string {
 type Errors []Error
 
 // Error returns the errors, one per line.
-func (e Errors) Error() string {
-	lines := make([]string, len(e))
-	for i := range e {
-		lines[i] = e[i].Error()
-	}
-	return strings.Join(lines, "\n")
-}
+func (e Errors) Error() string { return strings.Join(lists.Map(e, Error.Error), "\n") }
 
 func (e Errors) sort() {
 	slices.SortStableFunc(e, func(a, b Error) int {

@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"geodns/internal/base/lists"
 )
 
 // fleet.servers and the role stand for settings that could also be written by hand. Join derives those
@@ -69,9 +71,7 @@ func (c *Config) Join(name string) error {
 		f.Advertise = self.Fleet
 	}
 	for _, m := range f.Others() {
-		if at := m.Fleet.String(); !slices.Contains(f.Join, at) {
-			f.Join = append(f.Join, at)
-		}
+		f.Join = lists.AppendNew(f.Join, m.Fleet.String())
 	}
 	for _, secret := range f.Keys {
 		key := memberKey(secret)
@@ -142,10 +142,7 @@ func (c *Config) As(primary string, leads bool) *Config {
 // ownEntry finds this server in fleet.servers.
 func (c *Config) ownEntry(name string) (*Member, error) {
 	f := &c.Fleet
-	var names []string
-	for _, m := range f.Servers {
-		names = append(names, m.Name)
-	}
+	names := lists.Map(f.Servers, func(m Member) string { return m.Name })
 	host, _ := os.Hostname()
 	short, _, _ := strings.Cut(host, ".")
 	tries := []string{name}
@@ -161,7 +158,7 @@ func (c *Config) ownEntry(name string) (*Member, error) {
 	if name != "" {
 		return nil, fmt.Errorf("fleet.servers has no entry named %q; it lists %s", name, listed)
 	}
-	local := localAddresses()
+	local := LocalAddresses() // without them, the error asks for --name
 	own := slices.DeleteFunc(slices.Clone(f.Servers), func(m Member) bool { return !slices.Contains(local, m.Address.Addr()) })
 	if len(own) != 1 {
 		return nil, fmt.Errorf("cannot tell which entry of fleet.servers is this server: none is named %q, and %d have an address of "+
@@ -170,8 +167,9 @@ func (c *Config) ownEntry(name string) (*Member, error) {
 	return f.Member(own[0].Name), nil
 }
 
-func localAddresses() (list []netip.Addr) {
-	all, _ := net.InterfaceAddrs() // without them, the error asks for --name
+// LocalAddresses returns the addresses of this machine's interfaces, or nil if they cannot be listed.
+func LocalAddresses() (list []netip.Addr) {
+	all, _ := net.InterfaceAddrs()
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
 			list = append(list, p.Addr().Unmap())

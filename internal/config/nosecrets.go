@@ -4,7 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
+
+	"geodns/internal/base/lists"
 )
 
 // errSkipped means that a secret file is absent, and that this has been noted.
@@ -37,7 +38,5 @@ func skips(r *reader, key, file string) bool {
 func skip(r *reader, key, why string) {
 	note := r.errorAt(r.places[key], "skipped "+key+": "+why)
 	note.Key = key
-	if !slices.Contains(r.skipped, note) {
-		r.skipped = append(r.skipped, note)
-	}
+	r.skipped = lists.AppendNew(r.skipped, note)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 )
 
@@ -29,11 +30,7 @@ func suggest(prefix, name string, fields []field) string {
 }
 
 func namesOf(fields []field) string {
-	names := make([]string, len(fields))
-	for i, f := range fields {
-		names[i] = f.name
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Map(fields, func(f field) string { return f.name }), ", ")
 }
 
 // findKeyPath returns the path of the first key with the given name.

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/base/lists"
 )
 
 // Transfer holds the zone transfer settings in the "transfer" section.
@@ -159,10 +161,7 @@ func knownKeys(keys []Key) string {
 		return "define it in the \"keys\" section"
 	}
 	const most = 5
-	var names []string
-	for _, k := range keys[:min(len(keys), most)] {
-		names = append(names, k.Name)
-	}
+	names := lists.Map(keys[:min(len(keys), most)], func(k Key) string { return k.Name })
 	if len(keys) > most {
 		names = append(names, "..")
 	}

@@ -16,6 +16,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change"
 	"geodns/internal/change/aliases"
@@ -452,11 +453,7 @@ func (d *instance) announceShutdown() {
 }
 
 func addresses(list []netip.AddrPort) string {
-	text := make([]string, len(list))
-	for i, a := range list {
-		text[i] = a.String()
-	}
-	return strings.Join(text, " ")
+	return strings.Join(lists.Strings(list), " ")
 }
 
 // shutdownHooks stops components in reverse order of registration.

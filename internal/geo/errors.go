@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"geodns/internal/base/lists"
 )
 
 // Error describes a problem in a geolocation file.
@@ -32,13 +34,7 @@ type Errors []Error
 const maxErrors = 100
 
 // Error returns the errors, one per line.
-func (e Errors) Error() string {
-	lines := make([]string, len(e))
-	for i := range e {
-		lines[i] = e[i].Error()
-	}
-	return strings.Join(lines, "\n")
-}
+func (e Errors) Error() string { return strings.Join(lists.Map(e, Error.Error), "\n") }
 
 // maxQuote is the maximum length in bytes of a value quoted in a message.
 const maxQuote = 64

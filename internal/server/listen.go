@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/base/osfile"
 
 	"golang.org/x/sys/unix"
 )
@@ -144,12 +145,8 @@ func (b *binding) inherit(from *handover.Sockets, n int) {
 // descriptor, which the caller owns.
 func detachFD(conn *net.UDPConn) (fd int, err error) {
 	defer conn.Close()
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return -1, err
-	}
-	err = withFD(raw, func(old int) error {
-		fd, err = unix.FcntlInt(uintptr(old), unix.F_DUPFD_CLOEXEC, 0)
+	err = osfile.WithFD(conn, func(old int) error {
+		fd, err = osfile.Dup(old)
 		return err
 	})
 	if err != nil {
@@ -173,7 +170,7 @@ func network(name string, at netip.AddrPort) string {
 }
 
 func controlUDP(c syscall.RawConn, ip netip.Addr, log *slog.Logger) error {
-	return withFD(c, func(fd int) error {
+	return osfile.Control(c, func(fd int) error {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1); err != nil {
 			return fmt.Errorf("SO_REUSEPORT: %w", err)
 		}
@@ -188,14 +185,6 @@ func controlUDP(c syscall.RawConn, ip netip.Addr, log *slog.Logger) error {
 		}
 		return controlUDP6(fd, ip.IsUnspecified(), log)
 	})
-}
-
-func withFD(c syscall.RawConn, f func(fd int) error) error {
-	var err error
-	if cerr := c.Control(func(fd uintptr) { err = f(int(fd)) }); cerr != nil {
-		return cerr
-	}
-	return err
 }
 
 // setBuffer tries to exceed net.core.rmem_max or wmem_max, which needs CAP_NET_ADMIN, and falls

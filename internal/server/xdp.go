@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/base/lists"
 	"geodns/internal/server/xdp"
 )
 
@@ -237,11 +238,7 @@ func (s *Server) ExportXDP(to *handover.Sockets) {
 
 // XDP returns the state of the interfaces in Config.XDP.
 func (s *Server) XDP() []XDPStatus {
-	var list []XDPStatus
-	for _, x := range s.xdp {
-		list = append(list, *x.status.Load())
-	}
-	return list
+	return lists.Map(s.xdp, func(x *xdpInterface) XDPStatus { return *x.status.Load() })
 }
 
 func (s *Server) readXDP(sum *Counters) {

@@ -5,6 +5,8 @@ package osfile
 import (
 	"errors"
 	"io/fs"
+	"os"
+	"syscall"
 )
 
 // Identity distinguishes a file from its replacement. It is zero where the system has no such data.
@@ -17,6 +19,29 @@ type Identity struct {
 func WithoutPath(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
+	}
+	return err
+}
+
+// IsDir reports whether path leads to a directory.
+func IsDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// WithFD calls f with the descriptor of a file or socket, which stays open until f returns.
+func WithFD(c syscall.Conn, f func(fd int) error) error {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return Control(raw, f)
+}
+
+// Control is like WithFD, for a raw connection.
+func Control(c syscall.RawConn, f func(fd int) error) (err error) {
+	if closed := c.Control(func(fd uintptr) { err = f(int(fd)) }); closed != nil {
+		return closed
 	}
 	return err
 }

@@ -71,19 +71,13 @@ func RenameNew(from, to string) error {
 //
 // The lease is released immediately, so it delays a new writer by microseconds at most.
 func Writing(f *os.File) (open, known bool) {
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return false, false
-	}
-	var leased error
-	err = conn.Control(func(fd uintptr) {
-		if _, leased = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_RDLCK); leased == nil {
-			_, _ = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_UNLCK)
+	leased := WithFD(f, func(fd int) error {
+		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK)
+		if err == nil {
+			_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
 		}
+		return err
 	})
-	if err != nil {
-		return false, false
-	}
 	return errors.Is(leased, unix.EAGAIN), leased == nil || errors.Is(leased, unix.EAGAIN)
 }
 

@@ -31,6 +31,14 @@ func List(names []string, limit int) string {
 	return strings.Join(names, ", ")
 }
 
+// Join lists words with a conjunction before the last, as in "a, b or c".
+func Join(words []string, conjunction string) string {
+	if n := len(words) - 1; n > 0 {
+		return strings.Join(words[:n], ", ") + " " + conjunction + " " + words[n]
+	}
+	return strings.Join(words, "")
+}
+
 // Age formats a duration using its two largest units.
 func Age(d time.Duration) string {
 	const day = 24 * time.Hour

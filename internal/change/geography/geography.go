@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/background"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -19,10 +20,7 @@ import (
 
 // Options returns the geolocation sources configured in cfg.
 func Options(cfg *config.Config) geo.Options {
-	var feeds []geo.Feed
-	for _, f := range cfg.Geo.Feeds {
-		feeds = append(feeds, geo.Feed{File: f.File, Within: f.Within})
-	}
+	feeds := lists.Map(cfg.Geo.Feeds, func(f config.Feed) geo.Feed { return geo.Feed{File: f.File, Within: f.Within} })
 	return geo.Options{
 		Feeds: feeds, Whois: cfg.Geo.Whois, SkipBad: cfg.Geo.SkipBad,
 		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -95,10 +96,7 @@ func (k *Keeper) held(name string, z *zone.Zone) []public {
 }
 
 func tagsOf(list []public) string {
-	var tags []string
-	for _, p := range list {
-		tags = append(tags, fmt.Sprint(p.Algorithm, "+", p.tag()))
-	}
+	tags := lists.Map(list, func(p public) string { return fmt.Sprint(p.Algorithm, "+", p.tag()) })
 	slices.Sort(tags)
 	return strings.Join(tags, " ")
 }

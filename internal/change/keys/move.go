@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -44,9 +45,7 @@ func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.
 				return "", nil, 0, errors.New("the keys belong to several zones; import one zone at a time")
 			}
 			name, ttl = owner, max(ttl, seconds(min(k.Hdr.Ttl, maxFormerTTL)))
-			if !slices.Contains(list, p) {
-				list = append(list, p)
-			}
+			list = lists.AppendNew(list, p)
 		}
 		if parser.Err() != nil { // the error would quote the file, which may be a private key
 			return "", nil, 0,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/change"
 	"geodns/internal/change/settings"
 	"geodns/internal/dns/dnsclient"
@@ -404,10 +405,7 @@ func sameSet(a, b []public) bool {
 }
 
 func tagsText(list []public) string {
-	tags := make([]string, len(list))
-	for i, p := range list {
-		tags[i] = fmt.Sprint(p.tag())
-	}
+	tags := lists.Map(list, func(p public) string { return fmt.Sprint(p.tag()) })
 	slices.Sort(tags)
 	return strings.Join(tags, ", ")
 }

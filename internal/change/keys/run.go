@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -133,11 +134,8 @@ func signedOnlyBy(v *dnssec.Survey, keys *dnssec.Keys) bool {
 	return len(v.Signatures) == 2 || keys.Second == nil && len(v.Signatures) == 1
 }
 
-func publics(list []key) (all []public) {
-	for _, k := range list {
-		all = append(all, k.public)
-	}
-	return all
+func publics(list []key) []public {
+	return lists.Map(list, func(k key) public { return k.public })
 }
 
 const stillSigning, notServed = "this server is still signing", "the zone is not served here"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
@@ -382,9 +383,7 @@ func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []plain.Prob
 			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}, Failing: []string{}}
 		}
 		sum.States[s.State]++
-		if !s.Expires.IsZero() && (sum.Expires.IsZero() || s.Expires.Before(sum.Expires)) {
-			sum.Expires = s.Expires
-		}
+		sum.Expires = due.First(sum.Expires, s.Expires)
 		if s.SignedBy != "" {
 			sum.ByPrimary++
 		}

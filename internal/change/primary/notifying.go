@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/transfer/notify"
 	"geodns/internal/dns/wire"
@@ -146,10 +147,7 @@ func (pr *Primary) notifyRemedy(servers []netip.Addr) string {
 		}
 		return `add "ns" to transfer.notify`
 	}
-	var list []string
-	for _, a := range servers {
-		list = append(list, strconv.Quote(netip.AddrPortFrom(a, 53).String()))
-	}
+	list := lists.Map(servers, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, 53).String()) })
 	text := strings.Join(list, ", ")
 	if len(r.Notify) > 0 || r.NotifyNS {
 		return "add " + text + " to transfer.notify"

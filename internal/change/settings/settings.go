@@ -5,7 +5,6 @@ package settings
 import (
 	"cmp"
 	"crypto/tls"
-	"net"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -170,12 +169,7 @@ func (c *Current) OwnAddresses() func(netip.Addr) bool {
 		everywhere = everywhere || at.Addr().IsUnspecified()
 	}
 	if everywhere {
-		interfaces, _ := net.InterfaceAddrs()
-		for _, i := range interfaces {
-			if p, err := netip.ParsePrefix(i.String()); err == nil {
-				own = append(own, p.Addr())
-			}
-		}
+		own = append(own, config.LocalAddresses()...)
 	}
 	return func(a netip.Addr) bool { return slices.Contains(own, a) }
 }

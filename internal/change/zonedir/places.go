@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/osfile"
 )
 
 // places maps resolved paths to the zone files that depend on them. Scans write it and the Watcher
@@ -163,7 +164,7 @@ func (p *places) watched() (dirs []string) {
 
 // nearest returns dir if it exists, or else its closest existing ancestor.
 func nearest(dir string) string {
-	for dir != filepath.Dir(dir) && !isDir(dir) {
+	for dir != filepath.Dir(dir) && !osfile.IsDir(dir) {
 		dir = filepath.Dir(dir)
 	}
 	return dir

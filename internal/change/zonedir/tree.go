@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"geodns/internal/base/osfile"
 )
 
 // Limits on the subfolders that are searched.
@@ -75,7 +77,7 @@ func (f *Finder) walk(depth int) (t tree, err error) {
 			case e.Name()[0] == '.':
 			case strings.HasSuffix(name, ExpectSuffix) && !e.IsDir():
 				t.expectations = append(t.expectations, name)
-			case !e.IsDir() && (depth == 0 || e.Type() != fs.ModeSymlink || !isDir(filepath.Join(f.dir, name))):
+			case !e.IsDir() && (depth == 0 || e.Type() != fs.ModeSymlink || !osfile.IsDir(filepath.Join(f.dir, name))):
 				t.files = append(t.files, name)
 			case depth > 0 && len(t.folders) < maxFolders && (e.IsDir() || isNew(name)):
 				t.folders = append(t.folders, name)
@@ -95,9 +97,4 @@ func (f *Finder) walk(depth int) (t tree, err error) {
 	slices.Sort(t.files)
 	t.files = slices.Compact(t.files)
 	return t, nil
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }

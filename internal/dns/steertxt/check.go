@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 )
 
@@ -67,7 +68,7 @@ func (p *parser) dropInapplicableTags(ct CheckType) {
 		if types == nil || slices.Contains(types, ct) {
 			return false
 		}
-		names := texts(types, func(t CheckType) string { return string(t) })
+		names := lists.Map(types, func(t CheckType) string { return string(t) })
 		p.clash(t.At, t.Key, t.Key+"= does not apply to type="+string(ct), "remove the tag, which is valid only for "+strings.Join(names, ", "))
 		return true
 	})
@@ -237,7 +238,7 @@ var qtypes = []wire.Type{
 
 func (p *parser) qtype(t *Tag) wire.Type {
 	v := strings.ToUpper(t.Value)
-	if i := slices.Index(texts(qtypes, wire.TypeString), v); i >= 0 {
+	if i := slices.Index(lists.Map(qtypes, wire.TypeString), v); i >= 0 {
 		return qtypes[i]
 	}
 	// Accept the generic TYPEnnn form (RFC 3597 5).

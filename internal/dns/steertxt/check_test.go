@@ -3,6 +3,8 @@ package steertxt
 import (
 	"strings"
 	"testing"
+
+	"geodns/internal/base/lists"
 )
 
 func TestCheckProblems(t *testing.T) {
@@ -252,5 +254,5 @@ func TestCheckProblems(t *testing.T) {
 
 // listTypes returns the check types that accept a tag. The inventory in cmd/geodns pins these lists.
 func listTypes(tag string) string {
-	return strings.Join(texts(typesWith(tag), func(t CheckType) string { return string(t) }), ", ")
+	return strings.Join(lists.Map(typesWith(tag), func(t CheckType) string { return string(t) }), ", ")
 }

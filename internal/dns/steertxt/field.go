@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"geodns/internal/base/lists"
 )
 
 // field maps a tag to a struct field. read parses the tag. values formats it, returning nothing for
@@ -127,15 +129,7 @@ func eachField[V any](key string, v *[]V, read func(*parser, *Tag) (V, bool), te
 		if one, ok := read(p, t); ok && p.once(t, text(one), t.Key+"="+t.Value+" appears twice", "remove the duplicate") {
 			*v = append(*v, one)
 		}
-	}, func() []string { return texts(*v, text) }}
-}
-
-// texts returns the text of each value.
-func texts[V any](values []V, text func(V) string) (list []string) {
-	for _, v := range values {
-		list = append(list, text(v))
-	}
-	return list
+	}, func() []string { return lists.Map(*v, text) }}
 }
 
 // once reports an error and returns false if value already appeared under the same key.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 )
 
@@ -46,7 +47,7 @@ func (l TagList) Find(key, item string) int {
 
 // String returns the tags in record syntax.
 func (l TagList) String() string {
-	return strings.Join(texts(l, func(t Tag) string { return t.Key + "=" + encode(t.Value) }), "; ")
+	return strings.Join(lists.Map(l, func(t Tag) string { return t.Key + "=" + encode(t.Value) }), "; ")
 }
 
 func (l TagList) has(key string) bool {
@@ -388,7 +389,7 @@ func find(docs []TagDoc, key string) *TagDoc {
 
 // suggest returns the remedy for an unknown tag.
 func suggest(key string, docs []TagDoc) string {
-	keys := texts(docs, func(d TagDoc) string { return d.Tag })
+	keys := lists.Map(docs, func(d TagDoc) string { return d.Tag })
 	if near := Nearest(key, keys); near != "" {
 		return "did you mean " + near + "=?"
 	}

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 )
 
 // CheckType is a probe protocol, as given in type=.
@@ -106,8 +109,7 @@ func portsText() string {
 // namesWhere lists the two or more check types that match, as in "smtp, imap and pop3".
 func namesWhere(match func(protocol) bool) string {
 	names := slices.DeleteFunc(typeNames(), func(name string) bool { return !match(CheckType(name).protocol()) })
-	last := len(names) - 1
-	return strings.Join(names[:last], ", ") + " and " + names[last]
+	return plain.Join(names, "and")
 }
 
 // protocol returns the properties of t, or the zero value for an unknown type.
@@ -141,5 +143,5 @@ func typesWith(tag string) (out []CheckType) {
 
 // typeNames returns the valid values of type=.
 func typeNames() []string {
-	return texts(protocols, func(p protocol) string { return string(p.name) })
+	return lists.Map(protocols, func(p protocol) string { return string(p.name) })
 }

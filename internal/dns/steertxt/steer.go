@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 )
 
@@ -253,7 +254,7 @@ func (s *Steer) emptyText() []string {
 	case s.Empty == EmptyHost:
 		return s.EmptyHost.value()
 	case s.Empty == EmptyAddress:
-		return joined(texts(s.EmptyAddrs, netip.Addr.String))
+		return joined(lists.Strings(s.EmptyAddrs))
 	case s.Empty != policies[s.Policy].empty:
 		return []string{emptyWords[s.Empty]}
 	}
@@ -277,4 +278,4 @@ func (f Failback) value() []string {
 	return nil
 }
 
-func typesText(list []wire.Type) []string { return joined(texts(list, wire.TypeString)) }
+func typesText(list []wire.Type) []string { return joined(lists.Map(list, wire.TypeString)) }

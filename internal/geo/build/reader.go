@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/due"
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/geo"
@@ -58,12 +59,8 @@ func (r *reader) file(s Source) error {
 		r.v4 = r.unique(r.v4, begun4, true)
 		r.v6 = r.unique(r.v6, begun6, false)
 	}
-	if r.date.After(r.data.Date) {
-		r.data.Date = r.date
-	}
-	if at := info.ModTime(); at.After(r.changed) {
-		r.changed = at
-	}
+	r.data.Date = due.Later(r.data.Date, r.date)
+	r.changed = due.Later(r.changed, info.ModTime())
 	r.data.Files = append(r.data.Files, FileStats{s, r.date, r.rangeCount})
 	return nil
 }

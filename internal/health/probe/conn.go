@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/internal/base/osfile"
 )
 
 // Limits on the number of bytes a target may send in one probe.
@@ -204,18 +206,13 @@ func (c *conn) keep() error {
 	if c.kept >= 0 {
 		return nil
 	}
-	raw, err := c.tcp.SyscallConn()
-	if err != nil {
-		return bare(err)
-	}
-	var dupErr error
-	err = raw.Control(func(fd uintptr) {
-		var kept int
-		if kept, dupErr = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0); dupErr == nil {
+	return osfile.WithFD(c.tcp, func(fd int) error {
+		kept, err := osfile.Dup(fd)
+		if err == nil {
 			c.kept = kept
 		}
+		return err
 	})
-	return errors.Join(dupErr, err)
 }
 
 // take transfers ownership of the duplicated descriptor (-1 if there is none) to the caller, along

@@ -104,10 +104,7 @@ func (s *Schedule) open(p *pace, now time.Time) {
 
 // take charges one probe against the rate limit.
 func (p *pace) take(now time.Time) {
-	if least := now.Add(-time.Second); p.next.Before(least) {
-		p.next = least
-	}
-	p.next = p.next.Add(p.gap)
+	p.next = due.Later(p.next, now.Add(-time.Second)).Add(p.gap)
 }
 
 // turn dequeues the next task in round-robin zone order. It returns nil if all waiting tasks were

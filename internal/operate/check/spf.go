@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
@@ -128,9 +129,7 @@ func spfTerms(senders []sender, term string) string {
 		} else if s.addr.Is6() {
 			next = strings.TrimSuffix("ip6:"+s.addr.String()+"/"+six, "/")
 		}
-		if !slices.Contains(terms, next) {
-			terms = append(terms, next)
-		}
+		terms = lists.AppendNew(terms, next)
 	}
 	return strings.Join(terms, " ")
 }

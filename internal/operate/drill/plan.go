@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -205,27 +206,17 @@ func (p *planner) declared() {
 				continue
 			}
 			x := &st.Before.Sites[i]
-			p.plan.Zones = addNew(p.plan.Zones, x.Zone)
+			p.plan.Zones = lists.AppendNew(p.plan.Zones, x.Zone)
 			for _, n := range x.Nets {
-				p.plan.Nets = addNew(p.plan.Nets, n.String())
+				p.plan.Nets = lists.AppendNew(p.plan.Nets, n.String())
 			}
 		}
 	}
 }
 
-func addNew(list []string, one string) []string {
-	if slices.Contains(list, one) {
-		return list
-	}
-	return append(list, one)
-}
-
 // names adds the per-name forecasts to the plan and accumulates the site loads.
 func (p *planner) names(subjects []*subject) {
-	list := make([]Name, len(subjects))
-	for i, x := range subjects {
-		list[i] = p.name(x)
-	}
+	list := lists.Map(subjects, p.name)
 	slices.SortStableFunc(list, func(a, b Name) int { return cmp.Compare(a.rank(), b.rank()) })
 	asks := 0 // number of names that count towards site load
 	for i := range min(len(list), MaxNames) {

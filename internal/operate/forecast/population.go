@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 )
@@ -62,9 +63,7 @@ func (d *dependencies) add(x *resolver.Choice, c *Client, members []steer.Member
 }
 
 func (d *dependencies) addRanking(k *steer.Ranking) {
-	if !slices.Contains(d.rankings, k) {
-		d.rankings = append(d.rankings, k)
-	}
+	d.rankings = lists.AppendNew(d.rankings, k)
 }
 
 // used returns the dependencies of all models. Versions share a ranking that has not changed.

@@ -82,7 +82,7 @@ func (t terms) offer(k Key) Offer {
 func (o *Offer) expiry(at time.Time) time.Time {
 	end := at.Add(time.Duration(o.TTL) * time.Second)
 	if !o.Until.IsZero() && o.Until.Before(end) {
-		return later(at, o.Until)
+		return due.Later(at, o.Until)
 	}
 	return end
 }
@@ -275,7 +275,7 @@ func (l *Ledger) withdraw(o Offer, at time.Time) {
 	if !known && len(l.past) >= maxPast && !l.worthSaving(&o) {
 		return
 	}
-	o.Left, o.Expires, o.Open = at, later(old.Expires, o.expiry(at)), true
+	o.Left, o.Expires, o.Open = at, due.Later(old.Expires, o.expiry(at)), true
 	if old.Open && old.expiry(at).After(o.expiry(at)) {
 		o.TTL, o.Until = max(o.TTL, old.TTL), time.Time{} // a secondary may still make the earlier offer
 	}
@@ -313,12 +313,12 @@ func (l *Ledger) follow(now time.Time) {
 		if !late.IsValid() || at.IsZero() || now.Before(published) {
 			o.ExpiresIfOff = time.Time{}
 		} else if o.ExpiresIfOff.IsZero() {
-			o.ExpiresIfOff = later(o.Expires, o.expiry(now))
+			o.ExpiresIfOff = due.Later(o.Expires, o.expiry(now))
 		}
 		if late.IsValid() {
 			at = now
 		}
-		o.Expires, o.Late, o.Open = later(o.Expires, o.expiry(at)), late, late.IsValid() || now.Before(published)
+		o.Expires, o.Late, o.Open = due.Later(o.Expires, o.expiry(at)), late, late.IsValid() || now.Before(published)
 		if l.keep(o); !o.Open {
 			l.note(o)
 		}
@@ -371,11 +371,4 @@ func (l *Ledger) scanOf(w *world.World) *scan {
 		l.scanned = all
 	}
 	return all
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

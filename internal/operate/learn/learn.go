@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
 )
@@ -64,9 +65,7 @@ func Learn(s *Samples, t *Today, minSamples int) (*Result, error) {
 	// A country can span continents, and so match several of the operator's records.
 	parts := map[string][]place.Place{}
 	for _, p := range t.Table.Each() {
-		if part := (place.Place{Country: p.Country, Continent: p.Continent}); !slices.Contains(parts[p.Country], part) {
-			parts[p.Country] = append(parts[p.Country], part)
-		}
+		parts[p.Country] = lists.AppendNew(parts[p.Country], place.Place{Country: p.Country, Continent: p.Continent})
 	}
 	for code, places := range parts {
 		if _, assigned := country.Lookup(code); assigned && code != "EU" { // EU stands for an unknown country

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -132,9 +133,7 @@ func (d *declared) collect(policies []*Policy) (placed []*unit) {
 				if len(p.Groups) == 1 || p.Steer.Policy == steertxt.PolicyAll {
 					continue
 				}
-				if !slices.Contains(u.groups[p], i) {
-					u.groups[p] = append(u.groups[p], i)
-				}
+				u.groups[p] = lists.AppendNew(u.groups[p], i)
 				if u.first == nil && g.Name != "" {
 					u.first, placed = g, append(placed, u)
 				}

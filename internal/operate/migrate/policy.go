@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
@@ -148,10 +149,7 @@ func (p *Policy) fallback() []int {
 // preferred returns the host for the ordinary CNAME, which plain secondaries give to everyone: the
 // heaviest one in the first group that is in use.
 func (p *Policy) preferred() *Member {
-	var groups []Group
-	for _, i := range p.fallback() {
-		groups = append(groups, p.Groups[i])
-	}
+	groups := lists.Map(p.fallback(), func(i int) Group { return p.Groups[i] })
 	if groups == nil {
 		groups = p.Groups
 	}

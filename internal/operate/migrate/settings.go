@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/operate/offline"
 )
 
@@ -104,11 +105,7 @@ func Remark(text string) string {
 
 // List returns the texts as a YAML list on one line.
 func List(texts ...string) string {
-	quoted := make([]string, len(texts))
-	for i, text := range texts {
-		quoted[i] = Quote(text)
-	}
-	return "[" + strings.Join(quoted, ", ") + "]"
+	return "[" + strings.Join(lists.Map(texts, Quote), ", ") + "]"
 }
 
 // Database adds a geolocation database that the source names at the given place. One inside the
@@ -128,8 +125,6 @@ func (im *Import) Database(path string, at Pos) {
 		im.files = append(im.files, file{name: name, from: path, mode: 0o644})
 		im.Note(at, "the geolocation database was copied to %s; make its update job write there", name)
 	}
-	if !slices.Contains(s.databases, name) {
-		s.databases = append(s.databases, name)
-	}
+	s.databases = lists.AppendNew(s.databases, name)
 	s.Set(List(s.databases...), "geo", "database")
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -37,9 +38,7 @@ type file struct {
 // is name in the folder dir unless that is taken.
 func (im *Import) Secret(dir, name, text string) string {
 	name = im.names.unique(dir+"/"+name, "")
-	if !slices.Contains(im.secrets, dir) {
-		im.secrets = append(im.secrets, dir)
-	}
+	im.secrets = lists.AppendNew(im.secrets, dir)
 	im.files = append(im.files, file{name: name, text: text, mode: 0o600})
 	return name
 }
@@ -147,12 +146,8 @@ func (im *Import) render() (served int) {
 func (im *Import) config() file {
 	s := &im.Settings
 	var head Settings
-	var listen []string
-	for _, a := range s.Listen {
-		listen = append(listen, a.String())
-	}
-	if listen != nil {
-		head.Set(List(listen...), "listen")
+	if len(s.Listen) > 0 {
+		head.Set(List(lists.Strings(s.Listen)...), "listen")
 	}
 	head.Set("zones", "zones")
 	head.Set("detect", "zone-files")

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 )
@@ -13,7 +14,7 @@ import (
 
 // homeOf returns the directory that an argument names or is in.
 func homeOf(path string) string {
-	if isDir(path) {
+	if osfile.IsDir(path) {
 		return path
 	}
 	return filepath.Dir(path)
@@ -55,7 +56,7 @@ func SharedInputs(before, after *Version) (gaps plain.Gaps) {
 		}
 		for _, end := range endings(path) {
 			old, now := filepath.Join(before.home, end), filepath.Join(after.home, end)
-			if !exists(old) || !exists(now) || sameFile(old, now) || !isDir(path) && fileIdentity(old) == fileIdentity(now) {
+			if !exists(old) || !exists(now) || sameFile(old, now) || !osfile.IsDir(path) && fileIdentity(old) == fileIdentity(now) {
 				continue
 			}
 			unread := after.Display(now)

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/geography"
 	"geodns/internal/change/publish"
@@ -69,12 +70,7 @@ func layoutOf(cfg *config.Config) zonedir.Layout {
 	return zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}
 }
 
-func skipped(cfg *config.Config) (list []string) {
-	for _, e := range cfg.Skipped {
-		list = append(list, e.Error())
-	}
-	return list
-}
+func skipped(cfg *config.Config) []string { return lists.Map(cfg.Skipped, config.Error.Error) }
 
 // Skipped lists the parts of the configuration that were not checked.
 func (f *Files) Skipped() []string { return skipped(f.config) }
@@ -165,10 +161,7 @@ func (f *Files) World() *world.World { return f.world.Load() }
 
 // Steers returns a filter for the logged queries that one of the versions may steer.
 func Steers(versions ...*Files) querylog.Keep {
-	var models []*forecast.Model
-	for _, f := range versions {
-		models = append(models, forecast.New(f.World(), f.rankings.Table))
-	}
+	models := lists.Map(versions, func(f *Files) *forecast.Model { return forecast.New(f.World(), f.rankings.Table) })
 	return func(q *querylog.Query) bool {
 		return slices.ContainsFunc(models, func(m *forecast.Model) bool { return m.Steers(q) })
 	}

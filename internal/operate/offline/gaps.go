@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -89,7 +90,7 @@ func guessedSettings(cfg *config.Config, above string) (gaps plain.Gaps) {
 
 // isBare reports whether a path is a directory for which the default settings stand in.
 func (s Source) isBare(path string) bool {
-	return s.Path == "" && isDir(path) && !exists(filepath.Join(path, configName))
+	return s.Path == "" && osfile.IsDir(path) && !exists(filepath.Join(path, configName))
 }
 
 func (v *Version) zonesFromHome() string {

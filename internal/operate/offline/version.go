@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -138,7 +139,7 @@ func (s Source) settings(path string, c *checkout, gaps *plain.Gaps) (cfg *confi
 	if inner := filepath.Join(path, configName); s.Path == "" && exists(inner) {
 		path = inner
 	}
-	if isDir(path) {
+	if osfile.IsDir(path) {
 		cfg = config.Default()
 		if s.Path != "" {
 			if cfg, err = s.load(); err != nil {
@@ -147,7 +148,7 @@ func (s Source) settings(path string, c *checkout, gaps *plain.Gaps) (cfg *confi
 		}
 		cfg.Zones = path
 		own, _ := filepath.Glob(filepath.Join(path, "*"+zonedir.Suffix))
-		if inner := filepath.Join(path, "zones"); own == nil && isDir(inner) {
+		if inner := filepath.Join(path, "zones"); own == nil && osfile.IsDir(inner) {
 			cfg.Zones = inner
 		}
 		if s.Path == "" {
@@ -171,11 +172,6 @@ const configName = "geodns.yaml"
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }
 
 // Display replaces the temporary paths of a revision's files in a text with REVISION:PATH.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
 )
 
@@ -52,9 +53,7 @@ func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 		if stream.Flush() != nil { // also reports earlier write errors
 			return
 		}
-		select {
-		case <-time.After(min(heartbeat, max(refresh-time.Since(at), h.snapshots.budget.wait()))):
-		case <-r.Context().Done():
+		if !due.Sleep(r.Context(), min(heartbeat, max(refresh-time.Since(at), h.snapshots.budget.wait()))) {
 			return
 		}
 	}

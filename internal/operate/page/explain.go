@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/server/control"
@@ -68,10 +68,7 @@ type form struct {
 
 func (f form) Types() []string {
 	types := []string{"A", "AAAA", "CNAME", "HTTPS", "MX", "NS", "SRV", "TXT"}
-	if !slices.Contains(types, f.Type) {
-		types = append(types, f.Type)
-	}
-	return types
+	return lists.AppendNew(types, f.Type)
 }
 
 // explanation wraps a Report for use in templates.

@@ -70,14 +70,6 @@ func sentence(s string) string {
 	return strings.TrimSuffix(s, ".") + "."
 }
 
-// enumerate joins names as in "a, b and c".
-func enumerate(names []string) string {
-	if n := len(names) - 1; n > 0 {
-		return strings.Join(names[:n], ", ") + " and " + names[n]
-	}
-	return strings.Join(names, "")
-}
-
 // shorten truncates a label, because SVG text does not wrap.
 func shorten(s string, limit int) string {
 	if r := []rune(s); len(r) > limit {

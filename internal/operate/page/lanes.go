@@ -224,7 +224,7 @@ func (d *diagram) headline() string {
 			names = append(names, l.Name)
 		}
 	}
-	gets := "This client gets " + enumerate(names)
+	gets := "This client gets " + plain.Join(names, "and")
 	if len(names) > 3 {
 		gets = "This client gets " + plain.List(names, 2)
 	}

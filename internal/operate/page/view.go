@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -176,9 +178,7 @@ func (s site) Problems() folded[problem] {
 		var since time.Time
 		for _, n := range g {
 			names = append(names, n.Name)
-			if n.Since.After(since) {
-				since = n.Since
-			}
+			since = due.Later(since, n.Since)
 		}
 		p := problem{Health: g[0].Health, Nodes: plain.List(names, 6), Reason: cmp.Or(g[0].Reason, stateOf(g[0].Health))}
 		if len(g) == s.NodesAll && len(g) > 1 {
@@ -217,9 +217,6 @@ type zoneRow struct {
 }
 
 func (v *view) ZoneList() folded[zoneRow] {
-	var rows []zoneRow
-	for _, z := range v.Zones {
-		rows = append(rows, zoneRow{z, v})
-	}
+	rows := lists.Map(v.Zones, func(z control.ZoneView) zoneRow { return zoneRow{z, v} })
 	return fold(rows, shownRows)
 }

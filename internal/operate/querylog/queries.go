@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -235,12 +236,8 @@ func (l *Log) span(at time.Time) {
 	if at.IsZero() {
 		return
 	}
-	if l.First.IsZero() || at.Before(l.First) {
-		l.First = at
-	}
-	if at.After(l.Last) {
-		l.Last = at
-	}
+	l.First = due.First(l.First, at)
+	l.Last = due.Later(l.Last, at)
 }
 
 // logLine is a parsed log line.

@@ -311,9 +311,7 @@ func (s *Search) take(e *Entry) error {
 	if s.Read++; s.Read == 1 || e.Time.Before(s.First) {
 		s.First = e.Time
 	}
-	if e.Time.After(s.Last) {
-		s.Last = e.Time
-	}
+	s.Last = due.Later(s.Last, e.Time)
 	s.Sampled = s.Sampled || e.Weight > 1
 	if !s.matches(e) {
 		return nil

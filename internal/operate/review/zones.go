@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -78,11 +79,7 @@ func audience(a *world.Access) string {
 	if len(a.Networks) == 0 {
 		return "served to nobody"
 	}
-	var networks []string
-	for _, p := range a.Networks {
-		networks = append(networks, p.String())
-	}
-	return "served to " + plain.List(networks, plain.MaxListed)
+	return "served to " + plain.List(lists.Strings(a.Networks), plain.MaxListed)
 }
 
 // absorbs reports whether m answers for the names of a removed zone, as it does if they moved to the parent.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -194,11 +195,7 @@ const maxProbes = 4
 func emptyName(s *steertxt.Steer) string {
 	switch s.Empty {
 	case steertxt.EmptyAddress:
-		texts := make([]string, len(s.EmptyAddrs))
-		for i, a := range s.EmptyAddrs {
-			texts[i] = a.String()
-		}
-		return strings.Join(texts, "; empty=")
+		return strings.Join(lists.Strings(s.EmptyAddrs), "; empty=")
 	case steertxt.EmptyHost:
 		return s.EmptyHost.String()
 	}

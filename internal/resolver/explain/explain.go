@@ -3,9 +3,9 @@ package explain
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -150,9 +150,7 @@ func (e *explainer) lookupOf(s *resolver.Step) Lookup {
 		if it.Set.Type == alias.TypePlaceholder && alias.Generated(e.trace.Zone.Zone, s.At, it.Set.Type) {
 			typ = "ALIAS"
 		}
-		if !slices.Contains(l.Types, typ) { // there is one RRSIG set for each type
-			l.Types = append(l.Types, typ)
-		}
+		l.Types = lists.AppendNew(l.Types, typ) // there is one RRSIG set for each type
 	}
 	return l
 }

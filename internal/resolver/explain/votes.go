@@ -1,8 +1,7 @@
 package explain
 
 import (
-	"slices"
-
+	"geodns/internal/base/lists"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
@@ -59,9 +58,7 @@ func (ch *chain) probesOf(m *steer.Member) (list []probe) {
 		if ch.m.Slots != nil {
 			p.Slot, p.State = ch.m.Slots[local], ch.m.Verdicts.State(ch.m.Slots[local])
 		}
-		if !slices.Contains(list, p) {
-			list = append(list, p)
-		}
+		list = lists.AppendNew(list, p)
 	}
 	return list
 }

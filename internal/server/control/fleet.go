@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 )
 
@@ -106,10 +107,7 @@ func (z FleetSerial) String() string {
 
 // State returns a server's problems in a few words, or "ok".
 func (s *FleetServer) State() string {
-	var words []string
-	for _, p := range s.Problems {
-		words = append(words, strings.ReplaceAll(string(p), "-", " "))
-	}
+	words := lists.Map(s.Problems, func(p FleetProblem) string { return strings.ReplaceAll(string(p), "-", " ") })
 	if s.Heard && s.Isolated {
 		words = append(words, "isolated")
 	}

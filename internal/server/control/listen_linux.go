@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/internal/base/osfile"
 )
 
 const (
@@ -34,9 +36,7 @@ func listen(path string) (net.Listener, error) {
 	// The file inherits the mode set before bind, less the umask (unix(7)), so it is never too
 	// permissive.
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		var err error
-		cerr := c.Control(func(fd uintptr) { err = unix.Fchmod(int(fd), socketMode) })
-		return errors.Join(cerr, err)
+		return osfile.Control(c, func(fd int) error { return unix.Fchmod(fd, socketMode) })
 	}}
 	l, err := lc.Listen(context.Background(), "unix", path)
 	if err != nil {
@@ -99,15 +99,12 @@ func peerOf(c net.Conn) (peer, error) {
 	if !ok {
 		return peer{}, errors.New("not a Unix socket")
 	}
-	raw, err := u.SyscallConn()
-	if err != nil {
-		return peer{}, err
-	}
 	var cred *unix.Ucred
-	cerr := raw.Control(func(fd uintptr) {
-		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	err := osfile.WithFD(u, func(fd int) (err error) {
+		cred, err = unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
+		return err
 	})
-	if err := errors.Join(cerr, err); err != nil {
+	if err != nil {
 		return peer{}, err
 	}
 	return peer{PID: cred.Pid, UID: cred.Uid}, nil

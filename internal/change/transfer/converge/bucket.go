@@ -1,6 +1,10 @@
 package converge
 
-import "time"
+import (
+	"time"
+
+	"geodns/internal/base/due"
+)
 
 // bucket is a token bucket that limits the query rate.
 type bucket struct {
@@ -15,8 +19,5 @@ func (b *bucket) wait(now time.Time) time.Duration {
 
 // take consumes one token.
 func (b *bucket) take(now time.Time) {
-	if b.full.Before(now) {
-		b.full = now
-	}
-	b.full = b.full.Add(b.interval)
+	b.full = due.Later(b.full, now).Add(b.interval)
 }

@@ -3,6 +3,8 @@ package converge
 import (
 	"net/netip"
 	"time"
+
+	"geodns/internal/base/due"
 )
 
 // Reached reports whether all peers have the versions of a zone that were served here up to time t.
@@ -18,9 +20,7 @@ func (w *Watcher) Reached(apex []byte, t time.Time) (at time.Time, late netip.Ad
 					return at, late
 				}
 			}
-			if p.arrived.After(at) {
-				at = p.arrived
-			}
+			at = due.Later(at, p.arrived)
 		}
 	}
 	return at, late

@@ -170,10 +170,7 @@ func (w *Watcher) plan(z *zoneState, now time.Time) {
 		if p.known || p.reason != "" || p.Scheduled() || p.queued || p.running {
 			continue
 		}
-		if w.fresh.Before(now) {
-			w.fresh = now
-		}
-		w.fresh = w.fresh.Add(time.Second / time.Duration(w.o.SweepRate))
+		w.fresh = due.Later(w.fresh, now).Add(time.Second / time.Duration(w.o.SweepRate))
 		w.agenda.Set(&p.Item, w.fresh)
 	}
 }

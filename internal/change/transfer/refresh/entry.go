@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/decision"
@@ -157,10 +158,7 @@ type failure struct {
 
 // errorText formats the errors as one line. It includes the skipped primaries if the round failed.
 func (rd *round) errorText() string {
-	var texts []string
-	for _, f := range rd.errs {
-		texts = append(texts, f.err.Error())
-	}
+	texts := lists.Map(rd.errs, func(f failure) string { return f.err.Error() })
 	for _, addr := range rd.missed {
 		if !rd.ok && !slices.ContainsFunc(rd.errs, func(f failure) bool { return f.of == addr }) {
 			texts = append(texts, "waiting to retry "+addr.String()+
@@ -183,15 +181,10 @@ func (e *entry) next() time.Time {
 	if e.at == idle {
 		at = e.due
 	}
-	if !e.expires.IsZero() && !e.expired && (at.IsZero() || e.expires.Before(at)) {
-		at = e.expires
+	if !e.expired {
+		at = due.First(at, e.expires)
 	}
-	for _, t := range [...]time.Time{e.lost, e.poll} {
-		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
-			at = t
-		}
-	}
-	return at
+	return due.First(at, e.lost, e.poll)
 }
 
 // urgent reports whether the zone has priority over routine refreshes.

@@ -59,7 +59,7 @@ func (r *Refresher) queuePoll(e *entry, now time.Time) {
 
 // startPolls starts as many queued polls as the rate allows.
 func (r *Refresher) startPolls(q *pollQueue, now time.Time) {
-	for q.full = later(q.full, now); q.waiting.len() > 0; q.full = q.full.Add(pollGap) {
+	for q.full = due.Later(q.full, now); q.waiting.len() > 0; q.full = q.full.Add(pollGap) {
 		if q.full.Sub(now) >= pollBurst*pollGap {
 			r.agenda.Set(&q.Item, now.Add(10*pollGap)) // batch several polls per wake-up
 			return
@@ -115,11 +115,9 @@ func (r *Refresher) pollOrphans(now time.Time) {
 			// poll.
 			last := e.lastContact
 			for _, p := range e.primaries {
-				last = later(last, r.peer(p.Addr).alive)
+				last = due.Later(last, r.peer(p.Addr).alive)
 			}
-			if lost := last.Add(lostAfter); e.lost.IsZero() || lost.Before(e.lost) {
-				e.lost = lost
-			}
+			e.lost = due.First(e.lost, last.Add(lostAfter))
 		}
 		r.dueNow(e, now)
 	}

@@ -294,7 +294,7 @@ func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 	e.in.remove(e)
 	e.at, e.round, e.due = idle, nil, now
 	if e.wanted != transfer && len(e.readers) == 0 {
-		e.due = later(now, e.began.Add(notifyGap))
+		e.due = due.Later(now, e.began.Add(notifyGap))
 	}
 	r.schedule(e)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/decision"
@@ -178,11 +179,11 @@ func (z *simZone) lacks(serial uint32) bool {
 }
 
 // overdue reports whether something that was due at the given time should have happened by now.
-func (m *model) overdue(z *simZone, due time.Time) bool {
-	if slices.ContainsFunc(z.primaries, func(p *simPrimary) bool { return p.is != up || due.Sub(p.since) < late }) || due.Sub(z.repointed) < late {
-		return time.Since(later(due, m.acted)) > late
+func (m *model) overdue(z *simZone, at time.Time) bool {
+	if slices.ContainsFunc(z.primaries, func(p *simPrimary) bool { return p.is != up || at.Sub(p.since) < late }) || at.Sub(z.repointed) < late {
+		return time.Since(due.Later(at, m.acted)) > late
 	}
-	return time.Since(due) > soon
+	return time.Since(at) > soon
 }
 
 // check applies the rules and reports whether one is broken.
@@ -247,12 +248,12 @@ func (m *model) checkProgress(z *simZone, s *State) {
 		retry = maxRetry
 	}
 	for _, p := range z.primaries {
-		since := later(p.since, z.steady)
+		since := due.Later(p.since, z.steady)
 		switch {
 		case p.is != up:
 		case z.lacks(z.serials[p]) && m.overdue(z, since.Add(max(m.refresh, retry))):
 			m.fail(z, "converge", "%v has serial %d: %+v", p.addr, z.serials[p], *s)
-		case z.full && m.overdue(z, later(since, m.acted).Add(retry)):
+		case z.full && m.overdue(z, due.Later(since, m.acted).Add(retry)):
 			m.fail(z, "full", "%+v", *s)
 		case z.confirmedBy == p && !z.full && p.since.Before(z.confirmed.Add(-late)) && m.overdue(z, z.confirmed.Add(m.refresh)):
 			m.fail(z, "refresh", "%+v", *s)
@@ -262,11 +263,11 @@ func (m *model) checkProgress(z *simZone, s *State) {
 	}
 	z.notices = slices.DeleteFunc(z.notices, func(n notice) bool { return n.vague && n.from.is != up && time.Since(n.at) > soon })
 	for _, n := range z.notices {
-		due := later(n.at, m.started)
+		at := due.Later(n.at, m.started)
 		if n.from.since.After(n.at) {
-			due = later(due, n.from.since.Add(retry))
+			at = due.Later(at, n.from.since.Add(retry))
 		}
-		if n.from.is == up && m.overdue(z, due) {
+		if n.from.is == up && m.overdue(z, at) {
 			m.fail(z, "notify", "%v announced serial %d: %+v", n.from.addr, n.serial, *s)
 		}
 	}
@@ -277,13 +278,13 @@ func (m *model) checkLink(z *simZone, link decision.Link) {
 		same := z.serials[p] == z.copy.Serial()
 		if p.is == up && z.lacks(z.serials[p]) || same && (p.is == up || p.is == noTransfer) {
 			z.usable = time.Now()
-			if p.is == up && link != decision.Connected && m.overdue(z, later(p.since, z.steady)) {
+			if p.is == up && link != decision.Connected && m.overdue(z, due.Later(p.since, z.steady)) {
 				m.fail(z, "link", "%v, but %v is usable", link, p.addr)
 			}
 		}
 	}
 	// A request that was under way may still be answered, and the first poll of a change may take a pulse.
-	if since := time.Since(later(z.usable, z.repointed)); link == decision.Connected && since > lostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
+	if since := time.Since(due.Later(z.usable, z.repointed)); link == decision.Connected && since > lostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
 		m.fail(z, "link", "connected, but no primary has been usable for %v", since)
 	}
 }

@@ -105,13 +105,6 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
 // refreshDelay returns the delay after a successful round. A copy obtained from another secondary may
 // expire before the refresh interval ends (RFC 7314).
 func (r *Refresher) refreshDelay(e *entry, now time.Time) time.Duration {

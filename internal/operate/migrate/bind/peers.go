@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -110,10 +111,7 @@ func (p *peers) format(r remote, field string) string {
 
 func (p *peers) secondary(z *zone) {
 	z.all("file", "masterfile-format")
-	var from []string
-	for _, r := range p.remotesOf(z, z.get("primaries", "masters")) {
-		from = append(from, p.format(r, "at"))
-	}
+	from := lists.Map(p.remotesOf(z, z.get("primaries", "masters")), func(r remote) string { return p.format(r, "at") })
 	if from == nil {
 		p.im.Differs(z.at, "zone %s has no usable primary, and was not imported", z.name())
 		return

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/operate/migrate"
 )
 
@@ -49,11 +50,8 @@ func (v *value) list() []*value {
 	return v.items
 }
 
-func (v *value) strings() (list []string) {
-	for _, item := range v.list() {
-		list = append(list, item.text)
-	}
-	return list
+func (v *value) strings() []string {
+	return lists.Map(v.list(), func(item *value) string { return item.text })
 }
 
 func (v *value) String() string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -349,9 +350,7 @@ func (z *zone) geolocation(k key, set []*record, p *plan) {
 		}
 		var steps []int
 		for _, i := range append(order, own[""]...) {
-			if !slices.Contains(steps, i) {
-				steps = append(steps, i)
-			}
+			steps = lists.AppendNew(steps, i)
 		}
 		p.routes = append(p.routes, migrate.Route{Selector: selector, Order: steps, Only: !hasDefault || own[""] != nil})
 	}
