@@ -106,7 +106,7 @@ var mayImport = map[string][]string{
 	// What is handed readers by daemon.
 	"internal/server/control":       {"base/osfile", "base/lists", "base/handover", "base/plain", "dns/lineage", "resolver/explain"},
 	"internal/operate/handout":      {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
-	"internal/operate/overview":     {"steer/decision", "operate/handout", "server/control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
+	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/handout", "server/control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,

@@ -3,6 +3,7 @@ package overview
 import (
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -66,5 +67,5 @@ func aliasUsers(t *control.AliasTarget) string {
 	if t.Names == nil {
 		return ""
 	}
-	return "It is the ALIAS target of " + plain.List(collect(t.Names, short), 3) + "."
+	return "It is the ALIAS target of " + plain.List(lists.Map(t.Names, short), 3) + "."
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -58,7 +59,7 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	explained := s.problems(append(x.Explains, k.explains...)...)
 	x.Explains = nil
 	for _, p := range explained {
-		x.Explains = addOnce(x.Explains, p.Code)
+		x.Explains = lists.AppendNew(x.Explains, p.Code)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/paged"
 	"geodns/internal/change/transfer/converge"
 	"geodns/internal/change/transfer/fetch"
@@ -180,7 +181,7 @@ func (m *simulation) fill() map[string]bool {
 				r := m.resolve(w, client, name, t)
 				for _, a := range r.Addrs {
 					now[siteOf(a)] = true
-					m.cache[siteOf(a)] = later(m.cache[siteOf(a)], time.Now().Add(time.Duration(r.TTL)*time.Second))
+					m.cache[siteOf(a)] = due.Later(m.cache[siteOf(a)], time.Now().Add(time.Duration(r.TTL)*time.Second))
 				}
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -73,7 +75,7 @@ func DrainReports(in *Input) map[string]DrainReport {
 		e := s.exposure(nodes, sites...)
 		r := DrainReport{
 			Needed:       len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
-			CachedMillis: later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
+			CachedMillis: due.Later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
 			Unrecorded:   s.unrecorded(&d), Serves: first(s.ownNameServers(e.zones), maxServes),
 		}
 		if !d.Primary && slices.ContainsFunc(nodes, (*node).inCopy) {
@@ -100,7 +102,7 @@ func LocalDrains(role *control.Role, all map[string]map[string]DrainReport) map[
 	for _, x := range where(role.Servers, func(x control.RoleServer) bool { return x.Heard }) {
 		for _, reports := range all {
 			if name := plain.Text(reports[x.Name].Local); name != "" {
-				servers[name] = addOnce(servers[name], x.Name)
+				servers[name] = lists.AppendNew(servers[name], x.Name)
 			}
 		}
 	}
@@ -185,7 +187,7 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 			doubt = the + " has no record of its answers before the drain."
 		}
 		if reported {
-			*expires, served = later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
+			*expires, served = due.Later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
 		}
 	}
 	if e.unmonitored != nil {

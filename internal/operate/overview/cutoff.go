@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/server/control"
 )
 
@@ -38,8 +39,8 @@ func serverSites(st *control.Status) map[string]string {
 func cutOff(st *control.Status) (home string, alone bool) {
 	all, sites, heard, silent := allServers(st), []string{}, []string{}, 0
 	for _, x := range all {
-		if sites = addOnce(sites, x.Site); x.Heard || x.Self {
-			heard, home = addOnce(heard, x.Site), strings.ToLower(x.Site)
+		if sites = lists.AppendNew(sites, x.Site); x.Heard || x.Self {
+			heard, home = lists.AppendNew(heard, x.Site), strings.ToLower(x.Site)
 		} else {
 			silent++
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/handout"
 	"geodns/internal/server/control"
@@ -106,9 +107,9 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 	name := short(o.Name)
 	switch {
 	case !o.Left.IsZero():
-		e.spareExpires = later(e.spareExpires, o.Expires)
+		e.spareExpires = due.Later(e.spareExpires, o.Expires)
 		if !o.Spare {
-			e.expires = later(e.expires, o.Expires)
+			e.expires = due.Later(e.expires, o.Expires)
 		}
 		if o.Late.IsValid() {
 			e.doubt, e.late = theSecondary(s, o.Late.String())+" may not have the latest changes.", true

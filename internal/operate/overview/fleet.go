@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/server/control"
 )
 
@@ -20,7 +21,7 @@ func fleetProblems(s *survey) (list []control.Incident) {
 	}
 	for _, p := range control.FleetProblems() {
 		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) })
-		names := collect(servers, func(x control.FleetServer) string { return x.Name })
+		names := lists.Map(servers, func(x control.FleetServer) string { return x.Name })
 		if p == control.FleetSilent {
 			for _, address := range f.Unreached {
 				names = append(names, cmp.Or(s.Status.Role.NameAt(address), address))
@@ -111,7 +112,7 @@ func disputes(s *survey) []control.Incident {
 	if f == nil || len(f.Disputes) == 0 {
 		return nil
 	}
-	nodes := collect(f.Disputes, func(v control.Vote) string { return s.nodeName(v.Address) })
+	nodes := lists.Map(f.Disputes, func(v control.Vote) string { return s.nodeName(v.Address) })
 	which := join(nodes)
 	if f.DisputesAll > len(f.Disputes) {
 		which = fmt.Sprintf("%d targets", f.DisputesAll)

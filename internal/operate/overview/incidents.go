@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/server/control"
@@ -121,7 +122,7 @@ func unchecked(all []*name) []control.Incident {
 func failures(nodes []*node) (since time.Time, why string) {
 	var reasons []string
 	for _, n := range nodes {
-		since, reasons = later(since, n.Since), append(reasons, n.Reason)
+		since, reasons = due.Later(since, n.Since), append(reasons, n.Reason)
 	}
 	if len(nodes) > 0 {
 		why = fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))

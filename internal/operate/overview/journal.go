@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 )
@@ -134,7 +135,7 @@ func (j *Journal) ZoneChanged(apex []byte) {
 func (j *Journal) recentZones() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return collect(j.zones, func(apex string) string { return wire.NameString([]byte(apex)) })
+	return lists.Map(j.zones, func(apex string) string { return wire.NameString([]byte(apex)) })
 }
 
 // newest returns the changes, newest first.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/operate/handout"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -226,7 +227,7 @@ func (m *Meter) report(ids map[siteKey]string) (control.Traffic, []control.Flow)
 func (m *Meter) flows(ids map[siteKey]string) []control.Flow {
 	sum := interval{flows: map[flowKey]answers{}}
 	for _, x := range slices.Backward(m.seconds) {
-		sum.from, sum.to = x.from, later(sum.to, x.to)
+		sum.from, sum.to = x.from, due.Later(sum.to, x.to)
 		for key, a := range x.flows {
 			count(sum.flows, key, a)
 		}

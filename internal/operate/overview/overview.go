@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/handout"
 	"geodns/internal/server/control"
@@ -74,7 +75,7 @@ func Build(in *Input) control.Overview {
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: in.World.Zones.Len(),
 	}
-	o.Regions = collect(regions(), func(r region) control.Region { return r.Region })
+	o.Regions = lists.Map(regions(), func(r region) control.Region { return r.Region })
 	ids := map[siteKey]string{}
 	for _, x := range first(s.sites, maxSites) {
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID
@@ -116,21 +117,6 @@ func where[T any](list []T, keep func(T) bool) (kept []T) {
 	return kept
 }
 
-// collect returns the result of f for each item.
-func collect[T, R any](list []T, f func(T) R) (results []R) {
-	for _, x := range list {
-		results = append(results, f(x))
-	}
-	return results
-}
-
-func addOnce[T comparable](list []T, x T) []T {
-	if slices.Contains(list, x) {
-		return list
-	}
-	return append(list, x)
-}
-
 func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
@@ -139,11 +125,4 @@ func trueFirst(a, b bool) int {
 		return -1
 	}
 	return 1
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -66,7 +68,7 @@ func drainCommand(s *survey, x *site) (line, on string) {
 	in := func(zone string) string {
 		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
 	}
-	return cmp.Or(strings.Join(collect(x.Zones, in), "; "), in("")), on
+	return cmp.Or(strings.Join(lists.Map(x.Zones, in), "; "), in("")), on
 }
 
 // inForce returns the active drains. Overlapping ones of the same thing count as the one that ends last,
@@ -204,7 +206,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
 	default:
-		short = offSince + s.deadline(later(e.spareExpires, d.From)) + "."
+		short = offSince + s.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired. Check its traffic first: connections may still be open."
 		if s.Now.Sub(s.knownSince) < 24*time.Hour {
 			long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
@@ -246,7 +248,7 @@ func upcoming(s *survey) (list []control.Event) {
 	add := func(at time.Time, subject, text string) {
 		e := control.Event{At: at, Subject: subject, Text: text}
 		if at.After(s.Now) && len(list) < 10*maxEvents {
-			list = addOnce(list, e)
+			list = lists.AppendNew(list, e)
 		}
 	}
 	for _, x := range first(s.sites, maxSites) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/geo/place"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -40,7 +41,7 @@ func (s *survey) route(n *name) {
 			to := s.sitesOf(now)
 			for _, from := range where(s.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {
 				for _, x := range to {
-					from.movedTo = addOnce(from.movedTo, x)
+					from.movedTo = lists.AppendNew(from.movedTo, x)
 				}
 			}
 		}
@@ -57,7 +58,7 @@ func (s *survey) route(n *name) {
 func (s *survey) sitesOf(uses []steer.Member) (sites []*site) {
 	for _, u := range uses {
 		if u.Site != nil {
-			sites = addOnce(sites, s.site(u.Site))
+			sites = lists.AppendNew(sites, s.site(u.Site))
 		}
 	}
 	return sites

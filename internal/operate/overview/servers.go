@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
@@ -62,7 +64,7 @@ func unavailableZones(s *survey) []control.Incident {
 	if len(s.unavailable) == 0 {
 		return nil
 	}
-	names := collect(s.unavailable, short)
+	names := lists.Map(s.unavailable, short)
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
 	if lost := s.problems(control.CodeUpdatesLost); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
@@ -229,7 +231,7 @@ func nameServers(s *survey) control.NameServers {
 		} else if c.Behind {
 			n.Level, text = control.LevelWarning, "A primary has announced a version that this server does not have yet"
 		}
-		n.Details = addOnce(n.Details, text)
+		n.Details = lists.AppendNew(n.Details, text)
 	}
 	slices.Sort(unmonitored)
 	switch {
@@ -336,7 +338,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 		switch {
 		case i >= 0 && p.List[i].State != control.PeerInSync:
 			notes = append(notes, fmt.Sprintf("%s on %s for %s", p.List[i].State, p.Label(),
-				plain.Span(s.Now.Sub(later(p.List[i].Since, s.Status.Started)))))
+				plain.Span(s.Now.Sub(due.Later(p.List[i].Since, s.Status.Started)))))
 		case i >= 0 || !p.Silent.IsZero() || p.ListAll > len(p.List):
 			notes = append(notes, "unknown on "+p.Label())
 		default:

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
@@ -23,7 +24,7 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(collect(sum.Bogus, short), 3) + ".",
+		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(lists.Map(sum.Bogus, short), 3) + ".",
 		Advice: []control.Advice{
 			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 			done("It serves the last version that it has.", ""),
@@ -35,7 +36,7 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 // waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
 func waitingKeys(s *survey) []control.Incident {
 	peers := where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() })
-	silent := collect(peers, func(p control.Peer) string { return p.Name })
+	silent := lists.Map(peers, func(p control.Peer) string { return p.Name })
 	if silent == nil || s.Status.DNSSEC == nil {
 		return nil
 	}

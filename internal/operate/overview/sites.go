@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/server/control"
 )
 
@@ -14,7 +16,7 @@ import (
 func (s *survey) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
 	if len(s.byLabel[x.Label]) > 1 || s.nodeLabels[x.Label] {
-		x.Zones = collect(slices.Sorted(maps.Keys(x.zones)), short)
+		x.Zones = lists.Map(slices.Sorted(maps.Keys(x.zones)), short)
 		x.ID += "." + x.Zones[0]
 	}
 	x.Name = cmp.Or(x.Name, x.ID, "No site")
@@ -28,7 +30,7 @@ func (s *survey) judge(x *site) {
 	for _, n := range x.nodes {
 		s.judgeNode(n)
 		count[n.Health]++
-		since = later(since, n.Since)
+		since = due.Later(since, n.Since)
 		// A node can fail one name's check and pass another's.
 		partlyUp = partlyUp || n.failure != nil && slices.ContainsFunc(n.serving, (*name).checked)
 	}
