@@ -125,7 +125,7 @@ func (n *notices) problems() (list []plain.Problem) {
 			risky := p.Code == control.CodeRiskyChange || p.Code == control.CodeRiskyRefused
 			if risky && slices.Contains(heard, other.Name) || p.OutlastsSender() ||
 				p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
-				list = append(list, p.Shown())
+				list = append(list, p.Problem)
 			}
 		}
 	}

@@ -59,6 +59,24 @@ func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
 	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, "to undo it, "+undo)
 }
 
+const ifIntended = "; if it is intended, run geodns "
+
+// problem adds the narrowest command that ends a warning, which depends on this server's current role.
+func (j *Judge) problem(w *warning) plain.Problem {
+	p, where := w.Problem, ""
+	if self := j.Settings.Start.Fleet.Self; self != "" {
+		where = " on " + self // all members show the warning, but only this one can end it
+	}
+	switch {
+	case p.Code != control.CodeRiskyChange:
+	case w.rollback, j.Settings.Secondary(w.apex), j.World.Load().Zones.Get(w.apex) == nil:
+		p.Remedy += ifIntended + "reload --force" + where + ", which also accepts all refused files"
+	default:
+		p.Remedy += ifIntended + "zone reload " + p.Zone + " --force" + where
+	}
+	return p
+}
+
 // warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
 func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
 	apex, by := p.After.Zone.Apex(), author(p)
@@ -78,20 +96,19 @@ func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {
 
 func (j *Judge) raise(w *warning) {
 	if j.warnings.add(w) {
-		j.Log.With("event", w.Code).Warn(w.Text, "zone", w.Zone, "remedy", j.notice(w).Shown().Remedy)
+		j.Log.With("event", w.Code).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
 	}
 }
 
 // Problems lists the recent risky changes that have not been repaired, and the refused updates. j may be nil.
 func (j *Judge) Problems() (list []plain.Problem) {
-	for _, n := range j.Notices() {
-		list = append(list, n.Shown())
+	for _, w := range j.current() {
+		list = append(list, j.problem(w))
 	}
 	return list
 }
 
-// Notices is like Problems for the other members.
-func (j *Judge) Notices() (list []Notice) {
+func (j *Judge) current() (list []*warning) {
 	if j == nil {
 		return nil
 	}
@@ -99,7 +116,7 @@ func (j *Judge) Notices() (list []Notice) {
 		s, last := j.World.Load().Zones.Get(w.apex), w.confirmed.Load()
 		if s != nil && last != nil && s.Zone == last.Zone && s.Access == last.Access || w.lasts(s) {
 			w.confirmed.Store(s)
-			list = append(list, j.notice(w))
+			list = append(list, w)
 		} else {
 			j.warnings.remove(func(o *warning) bool { return o == w })
 		}

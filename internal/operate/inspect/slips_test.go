@@ -60,3 +60,15 @@ func TestAdoptedRemovalNeedsNoText(t *testing.T) {
 		n = got[0]
 	}
 }
+
+// Earlier builds mark a removed zone only in the text.
+func TestAdoptedRemovalOfEarlierBuild(t *testing.T) {
+	n := risk.Notice{At: time.Now().Unix()}
+	n.Code, n.Text = "risky-change", "gone.: a change removes the zone, so its clients get REFUSED"
+	n.Remedy = "restore it; if it is intended, run geodns reload --force on ns1"
+	r := serveZone(t, "", "", false)
+	r.judge.Adopt([]byte("\x04gone\x00"), n)
+	if got := r.judge.Problems(); len(got) != 1 || strings.Contains(got[0].Remedy, "ns1") {
+		t.Errorf("after a takeover: got %v, want one warning that does not name the lost ns1", got)
+	}
+}
