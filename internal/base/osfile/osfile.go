@@ -1,4 +1,4 @@
-// Package osfile owns the operations on files that differ between operating systems. The server runs
+// Package osfile owns the operations on files and descriptors that package os lacks. The server runs
 // only on Linux; elsewhere, they do just enough for the commands that work on files.
 package osfile
 

@@ -106,7 +106,7 @@ func portsText() string {
 	return strings.Join(list, ", ") + "; required for " + namesWhere(protocol.needsPort)
 }
 
-// namesWhere lists the two or more check types that match, as in "smtp, imap and pop3".
+// namesWhere lists the check types that match, as in "smtp, imap and pop3".
 func namesWhere(match func(protocol) bool) string {
 	names := slices.DeleteFunc(typeNames(), func(name string) bool { return !match(CheckType(name).protocol()) })
 	return plain.Join(names, "and")
