@@ -48,7 +48,7 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	commit, err := exec.Command("git", "-C", ns2.dir, "rev-parse", "HEAD").Output()
 	c.must(cmp.Or(err, gitdir.Record(ns2.path(".git"), "cannot fetch"+strings.Repeat(" <", 500), time.Now())))
 	c.await("it sees the failing pull of ns2", func(s *server) error {
-		return cmp.Or(s.shows("status --peers", string(commit[:8])+" (pull fails)"), s.shows("status", "failing on ns2", "cannot fetch"))
+		return cmp.Or(s.shows("status --peers", string(commit[:8])+" (pull fails)"), s.shows("status", "been failing on ns2", "cannot fetch"))
 	}, ns1, ns3)
 	scrape := append(ns2.site.Enter(), "curl", "-sS", "http://127.0.0.1:8053/metrics")
 	if out, err := exec.Command(scrape[0], scrape[1:]...).CombinedOutput(); !strings.Contains(string(out), "geodns_pull_failing 1\n") {

@@ -242,8 +242,8 @@ func TestPrimaryNoticesAnotherCommit(t *testing.T) {
 		ns2        control.Standby
 		want       string
 	}{
-		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, control.CodeCheckoutDiffers},
-		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, control.CodeCheckoutDiffers},
+		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, control.CodeCommitDiffers},
+		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, control.CodeCommitDiffers},
 		{"a commit without effect", "ns1", control.Standby{Commit: "b"}, ""},
 		{"the same commit", "ns1", control.Standby{Commit: "a", Checkout: control.MatchDiffers}, ""},
 		{"no git", "ns1", control.Standby{Checkout: control.MatchDiffers}, ""},

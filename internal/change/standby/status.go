@@ -71,7 +71,7 @@ func Problems(r *control.Role) (list []plain.Problem) {
 			})
 		} else if r.Self == r.Primary && s.Drift() != nil && pulls(s) && pulls(&primary) && s.Commit != primary.Commit {
 			list = append(list, plain.Problem{
-				Code: control.CodeCheckoutDiffers, Remedy: "run geodns pull here and on " + s.Name,
+				Code: control.CodeCommitDiffers, Remedy: "if this persists, run geodns pull here and on " + s.Name,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}

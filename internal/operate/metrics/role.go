@@ -30,7 +30,7 @@ func roleMetrics(s sink, r *control.Role, problems []plain.Problem) {
 		control.CodeNoPrimary: 0, control.CodePrimarySilent: 0, control.CodePrimaryCutOff: 0, control.CodePrimaryWaiting: 0,
 		control.CodeExported: 0, control.CodeDrainsEnded: 0, control.CodeCheckoutDiffers: 0, control.CodeKeysNotCopied: 0,
 		control.CodeKeysLeft: 0, control.CodeFileHeld: 0, control.CodeMemberDrifted: 0, control.CodeMemberPullFailed: 0,
-		control.CodeMemberExported: 0, control.CodePrimaryDamaged: 0, control.CodeHeldFileShrinks: 0,
+		control.CodeMemberExported: 0, control.CodePrimaryDamaged: 0, control.CodeHeldFileShrinks: 0, control.CodeCommitDiffers: 0,
 	}
 	if t := r.Takeover; t != nil {
 		s.gauge(protectedDesc, boolValue(t.Protected))

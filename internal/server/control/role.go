@@ -25,6 +25,7 @@ const (
 	CodeKeysNotCopied   = "keys-not-copied"
 	CodeKeysLeft        = "keys-left"
 
+	CodeCommitDiffers    = "commit-differs" // on the primary, until it becomes member-drifted
 	CodeMemberDrifted    = "member-drifted"
 	CodeMemberPullFailed = "member-pull-failed" // on another server
 )
