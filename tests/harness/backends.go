@@ -2,6 +2,7 @@ package harness
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,6 +72,9 @@ func (t Target) command(s Spec, port int, state string) ([]string, error) {
 	case Geodns:
 		file = filepath.Join(s.Dir, "geodns.yaml")
 		conf, args = geodnsConfig(s, port, state), []string{"serve", "--config", file}
+		if !strings.Contains(conf, "store:") || !strings.Contains(conf, "control:") {
+			return nil, errors.New(`set "store" and "control" in the configuration, or the test uses those of the machine's own server`)
+		}
 		if s.Relative {
 			args[2] = filepath.Base(file)
 		}
