@@ -36,6 +36,10 @@ func ended(server, id string, r record, all []control.Incident) message {
 	if rest := control.Outages(all); len(rest) > 0 {
 		x.Detail = "Status now: " + rest[0].Headline
 	}
+	if r.Kind == control.CodeRiskyChange {
+		x.Detail = strings.TrimSpace("This warning also ends after an hour and at a restart. " +
+			"Unless you have undone or accepted the change, check geodns zone history. " + x.Detail)
+	}
 	return message{Event: "ended", Server: server, Incident: x}
 }
 

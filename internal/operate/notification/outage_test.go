@@ -2,6 +2,7 @@ package notification
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,5 +40,15 @@ func TestMessageOmitsCountOfWarnings(t *testing.T) {
 	m := message{Consequences: []control.Incident{{Headline: "ns1 is silent."}, {Kind: control.KindWarnings, Headline: "3 warnings."}}}
 	if got, want := fmt.Sprint(m.lines()[1:]), "[As a result: ns1 is silent.]"; got != want {
 		t.Errorf("the consequences are %s, want %s", got, want)
+	}
+}
+
+// Regression: a restart with half a zone missing sent the same all-clear as a repair.
+func TestEndOfRiskyChangeIsNoAllClear(t *testing.T) {
+	for kind, want := range map[string]bool{control.CodeRiskyChange: true, "site-down": false} {
+		m := ended("ns1", kind, record{Kind: kind}, nil)
+		if got := strings.Join(m.lines(), "\n"); strings.Contains(got, "geodns zone history") != want {
+			t.Errorf("the end of %s reads %q; want advice to check the zone: %t", kind, got, want)
+		}
 	}
 }
