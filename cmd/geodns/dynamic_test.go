@@ -53,6 +53,19 @@ func TestCorrectionAfterRollback(t *testing.T) {
 	s.healthy()
 }
 
+// A rollback also undoes later edits that were right. The status advised only to change the file.
+func TestReloadAfterRollback(t *testing.T) {
+	s := updatedSite(t, "x A 192.0.2.1\n")
+	s.edit("x A 192.0.2.2\n")
+	s.must("zone", "rollback", "a.example", "11")
+	s.answers("x", "192.0.2.1")
+	s.says("geodns zone reload a.example", "status")
+	s.must("zone", "reload", "a.example")
+	s.answers("x", "192.0.2.2")
+	s.answers("dyn", "192.0.2.77")
+	s.healthy()
+}
+
 // A checkout after an export deleted dynamic records without a warning.
 func TestCheckoutAfterExport(t *testing.T) {
 	s := updatedSite(t, "x A 192.0.2.1\n")

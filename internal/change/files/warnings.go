@@ -110,12 +110,12 @@ func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
 	}
 	name := wire.NameString([]byte(apex))
 	text := name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited"
+	remedy := "fix the file or run geodns zone export --write " + name
 	if merged {
 		text = name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes"
+		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy
 	}
-	return []plain.Problem{{
-		Code: "zone-file-differs", Zone: name, Text: text, Remedy: "fix the file or run geodns zone export --write " + name,
-	}}
+	return []plain.Problem{{Code: "zone-file-differs", Zone: name, Text: text, Remedy: remedy}}
 }
 
 // updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
