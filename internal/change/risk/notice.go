@@ -18,6 +18,7 @@ type Notice struct {
 	Rollback bool  `json:"rollback,omitempty"`
 	// Removed says that the change removed the zone, which a clipped text no longer shows.
 	Removed bool `json:"removed,omitempty"`
+	Needs   int  `json:"needs,omitempty"` // see harm
 }
 
 // OutlastsSender reports whether the notice still applies if its sender is lost.
@@ -26,7 +27,7 @@ func (n Notice) OutlastsSender() bool { return time.Since(time.Unix(n.At, 0)) < 
 // Notices is like Problems for the other members.
 func (j *Judge) Notices() (list []Notice) {
 	for _, w := range j.current() {
-		n := Notice{Problem: j.problem(w), Rollback: w.rollback, Removed: w.lasts(nil)}
+		n := Notice{Problem: j.problem(w), Rollback: w.rollback, Removed: w.lasts(nil), Needs: w.needs}
 		if w.Code == control.CodeRiskyChange && !w.local {
 			n.At = w.at.Unix()
 		}
@@ -35,11 +36,15 @@ func (j *Judge) Notices() (list []Notice) {
 	return list
 }
 
-// Adopt continues the warning of a lost primary. The evidence is lost too, so the zone's next edit or
-// rollback counts as the repair. Members of other releases send removesZone and ifIntended, so neither may be reworded.
+// Adopt continues the warning of a lost primary. A loss of records lasts until they are back. The evidence of
+// other harm is lost too, so the zone's next edit or rollback counts as the repair.
+// Members of other releases send removesZone and ifIntended, so neither may be reworded.
 func (j *Judge) Adopt(apex []byte, n Notice) {
 	removed := n.Removed || strings.HasSuffix(n.Text, removesZone)
 	h := &harm{id: n.Text, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
+	if n.Needs > 0 {
+		h.needs, h.lasts = n.Needs, j.smallerThan(n.Needs)
+	}
 	n.Remedy, _, _ = strings.Cut(n.Remedy, ifIntended)
 	if len(apex) > 0 {
 		j.raise(&warning{Problem: n.Problem, harm: h, apex: apex, at: time.Unix(n.At, 0), adopted: true})
@@ -47,5 +52,5 @@ func (j *Judge) Adopt(apex []byte, n Notice) {
 }
 
 func (j *Judge) endAdopted(apex []byte) {
-	j.warnings.remove(func(w *warning) bool { return w.adopted && slices.Equal(w.apex, apex) })
+	j.warnings.remove(func(w *warning) bool { return w.adopted && w.needs == 0 && slices.Equal(w.apex, apex) })
 }

@@ -59,6 +59,8 @@ type harm struct {
 	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
 	lasts func(*world.Served) bool
+	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.
+	needs int
 	// earlier is the part of a loss that is already served, or nil.
 	earlier *harm
 }
@@ -108,15 +110,18 @@ func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
 		text += ", together with other updates in the last ten minutes"
 		earlier = &harm{
 			id: fmt.Sprint(top.serial), text: fmt.Sprintf("removed at least %d of %d records", top.size-current, top.size),
-			lasts: func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < top.size },
+			needs: top.size, lasts: j.smallerThan(top.size),
 		}
 	}
+	needs := had - had*limit/100
 	return &harm{
 		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial, earlier: earlier,
-		lasts: func(s *world.Served) bool {
-			return s != nil && s.Zone != nil && zonedir.Shrinks(had, j.sizeOf(s.Zone), limit)
-		},
+		needs: needs, lasts: j.smallerThan(needs),
 	}
+}
+
+func (j *Judge) smallerThan(records int) func(*world.Served) bool {
+	return func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < records }
 }
 
 // newFlaws reports the flaws that the previous version does not have.

@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/change/risk"
+	"geodns/internal/dns/zone"
 )
 
 func TestGrownZoneIsProtected(t *testing.T) {
@@ -70,5 +72,27 @@ func TestAdoptedRemovalOfEarlierBuild(t *testing.T) {
 	r.judge.Adopt([]byte("\x04gone\x00"), n)
 	if got := r.judge.Problems(); len(got) != 1 || strings.Contains(got[0].Remedy, "ns1") {
 		t.Errorf("after a takeover: got %v, want one warning that does not name the lost ns1", got)
+	}
+}
+
+// Regression: after a takeover, any edit ended the warning, and updates that restored the records did not.
+func TestAdoptedLossLastsUntilRepaired(t *testing.T) {
+	for refuse, refusal := range map[bool]string{true: "60 of 99 records", false: ""} {
+		lost, r := serveZone(t, hosts(1, 96), "", refuse), serveZone(t, hosts(61, 96), "", refuse)
+		lost.update(hosts(1, 40), "", "")
+		lost.update(hosts(41, 60), "", refusal)
+		r.judge.Adopt([]byte(apex), lost.judge.Notices()[0])
+		must(t, r.Publisher.Edit([]byte(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+			z, c, err := publish.Advance(cur, &zone.Changeset{Add: r.records(hosts(101, 101))})
+			must(t, err)
+			return []publish.Version{{Zone: z, Changes: c}}
+		}))
+		if got := r.judge.Problems(); len(got) != 1 {
+			t.Errorf("after an unrelated change (refuse: %t): got %v, want one warning", refuse, got)
+		}
+		r.update("", hosts(1, 60), "")
+		if got := r.judge.Problems(); got != nil {
+			t.Errorf("after the repair (refuse: %t): got %v, want no warning", refuse, got)
+		}
 	}
 }
