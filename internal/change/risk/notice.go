@@ -36,7 +36,7 @@ func (j *Judge) Notices() (list []Notice) {
 	return list
 }
 
-// Adopt continues the warning of a lost primary. A loss of records lasts until they are back. The evidence of
+// Adopt continues the warning of a lost primary. A loss lasts until the zone has n.Needs records. The evidence of
 // other harm is lost too, so the zone's next edit or rollback counts as the repair.
 // Members of other releases send removesZone and ifIntended, so neither may be reworded.
 func (j *Judge) Adopt(apex []byte, n Notice) {

@@ -421,7 +421,7 @@ var tagDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "force", Values: "yes|no", Default: "no",
-		Text: "the target was forced; automatic failover is suspended until that target is up", Example: "force=yes",
+		Text: "the step was forced; automatic failover is suspended until that step is up", Example: "force=yes",
 	},
 	{
 		Record: state, Tag: "by", Values: "TEXT of at most 255 bytes",

@@ -38,7 +38,7 @@ func ended(server, id string, r record, all []control.Incident) message {
 	}
 	if r.Kind == control.CodeRiskyChange {
 		x.Detail = strings.TrimSpace("This warning also ends after an hour and at a restart. " +
-			"Unless you have undone or accepted the change, check geodns zone history. " + x.Detail)
+			"Unless you have undone or accepted the change, run geodns zone history NAME for the zone in the first message. " + x.Detail)
 	}
 	return message{Event: "ended", Server: server, Incident: x}
 }
