@@ -57,7 +57,7 @@ func TestCorrectionAfterRollback(t *testing.T) {
 func TestReloadAfterRollback(t *testing.T) {
 	s := updatedSite(t, "x A 192.0.2.1\n")
 	s.edit("x A 192.0.2.2\n")
-	s.must("zone", "rollback", "a.example", "11")
+	s.says("geodns zone reload a.example", "zone", "rollback", "a.example", "11")
 	s.answers("x", "192.0.2.1")
 	s.says("geodns zone reload a.example", "status")
 	s.must("zone", "reload", "a.example")

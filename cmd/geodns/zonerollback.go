@@ -60,6 +60,7 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
 	if res.DelDynamic > 0 {
 		w.printf("this removed %s; to undo that, run geodns zone rollback %s %d\n", dynamic, name, res.Before)
+		w.printf("that undoes the whole rollback; to get only some records back, send their updates again\n")
 	}
 	for _, text := range res.Warnings {
 		w.printf("warning: %s\n", text)
@@ -69,7 +70,7 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
 	case res.Merged:
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+
-			"correct the file or run geodns zone export --write %s\n", res.File, name)
+			"if the file is right, run geodns zone reload %s; otherwise correct it or run geodns zone export --write %[2]s\n", res.File, name)
 	default:
 		w.printf(
 			"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
