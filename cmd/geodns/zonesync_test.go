@@ -149,7 +149,8 @@ func TestDrainOnSecondary(t *testing.T) {
 func TestOtherKey(t *testing.T) {
 	const keys = "keys:\n  - {name: plain., algorithm: hmac-sha256, secret: \"cGxhaW4gcGxhaW4gcGxhaW4gcGxhaW4gcGxhaW4gMzI=\"}\n" +
 		"  - {name: xfer., algorithm: hmac-sha256, secret: \"eGZlciB4ZmVyIHhmZXIgeGZlciB4ZmVyIHhmZXIgMzI=\"}\n"
-	primary := startSiteWith(t, "store: geodns.db\nhttp: \"\"\n"+unwatched+keys+"transfer: {allow: [{peer: \"key:plain.\", strip: true}, \"key:xfer.\"]}\n",
+	primary := startSiteWith(t, "store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n"+unwatched+keys+
+		"transfer: {allow: [{peer: \"key:plain.\", strip: true}, \"key:xfer.\"]}\n",
 		[2]string{"zones/a.example.zone", pairText(10, "www._steer TXT \"v=steer1; policy=all\"\n")})
 	secondary, at, from := newSite(t), harness.FreePort(t), primary.addr()
 	configure := func(key string) {
