@@ -3,7 +3,7 @@
 listen:
 workers: ~
 zones: zones
-store: null
+control: null
 zone: {cluster.example: {serial: auto, updates: []}}
 log:
 limits: {}
