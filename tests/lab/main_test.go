@@ -1,0 +1,73 @@
+package lab
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"testing"
+
+	"geodns/tests/harness"
+	"geodns/tests/needs"
+)
+
+const (
+	// envFull selects all scenarios instead of the quick ones.
+	envFull = "GEODNS_TEST_LAB"
+	// envTree names the source tree whose samples and manual are used.
+	envTree = "GEODNS_TEST_TREE"
+)
+
+// comparisonsPerCPU is high because a run mostly waits.
+const comparisonsPerCPU = 6
+
+var target harness.Target
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if insideRun() {
+		target.Binary = os.Getenv(harness.EnvBinary)
+		os.Exit(m.Run())
+	}
+	if needs.SkipsPackage() {
+		return
+	}
+	if code, done := harness.Isolate(0); done {
+		os.Exit(code)
+	}
+	raiseParallelism()
+	code := harness.Main(m, &target)
+	if testing.Verbose() {
+		fmt.Print(summary.table())
+	}
+	os.Exit(code)
+}
+
+func raiseParallelism() {
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given {
+		_ = flag.Set("test.parallel", strconv.Itoa(comparisonsPerCPU*min(runtime.NumCPU(), 4)))
+	}
+}
+
+func fullLab() bool { return os.Getenv(envFull) != "" }
+
+// readTree returns a file of the source tree under test.
+func readTree(t testing.TB, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(inTree(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func inTree(path string) string {
+	if tree := os.Getenv(envTree); tree != "" {
+		return filepath.Join(tree, path)
+	}
+	return filepath.Join("..", "..", path)
+}

@@ -1,0 +1,188 @@
+package lab
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/miekg/dns"
+)
+
+// This file configures the resolvers. They keep their defaults, except that they use the
+// laboratory's root, ask local addresses, and have no minimum TTL.
+
+// resolverKind is a resolver program with its settings.
+type resolverKind struct {
+	name    string
+	program string
+	// subnets makes one instance serve all places, and send its clients' subnets.
+	subnets bool
+	// settings are added to the configuration.
+	settings string
+	// configure writes the configuration, and returns the program's arguments.
+	configure func(r *run, i *instance) []string
+}
+
+var (
+	unbound  = &resolverKind{name: "unbound", program: "unbound", configure: configureUnbound}
+	bind     = &resolverKind{name: "bind", program: "named", configure: configureBIND}
+	powerDNS = &resolverKind{name: "powerdns", program: "pdns_recursor", configure: configurePowerDNS}
+	knot     = &resolverKind{name: "knot", program: "kresd", configure: configureKnot}
+
+	// BIND and Knot Resolver cannot send client subnets.
+	unboundECS  = unbound.with("ecs", "module-config: \"subnetcache validator iterator\"\nsend-client-subnet: 0.0.0.0/0").forAllPlaces()
+	powerDNSECS = powerDNS.with("ecs", "edns-subnet-allow-list=0.0.0.0/0\necs-add-for=0.0.0.0/0").forAllPlaces()
+
+	fourResolvers = []*resolverKind{unbound, bind, powerDNS, knot}
+	allResolvers  = []*resolverKind{unbound, bind, powerDNS, knot, unboundECS, powerDNSECS}
+)
+
+// with returns the same resolver with further settings.
+func (k resolverKind) with(suffix, settings string) *resolverKind {
+	k.name += "+" + suffix
+	k.settings += settings + "\n"
+	return &k
+}
+
+func (k resolverKind) forAllPlaces() *resolverKind {
+	k.subnets = true
+	return &k
+}
+
+// instance is one process of a resolver.
+type instance struct {
+	kind   *resolverKind
+	name   string
+	listen []netip.Addr
+	source netip.Addr
+	dir    string
+}
+
+func (r *run) startInstance(i *instance) {
+	i.dir = filepath.Join(r.dir, i.name)
+	r.must(os.Mkdir(i.dir, 0o755))
+	r.daemon(i.name, nil, append([]string{i.kind.program}, i.kind.configure(r, i)...)...)
+}
+
+// startResolvers starts the clients' resolvers, and checks that they validate exactly the signed zones.
+func (r *run) startResolvers() {
+	started := map[*instance]bool{}
+	for _, c := range r.clients {
+		if !started[c.instance] {
+			started[c.instance] = true
+			r.startInstance(c.instance)
+		}
+	}
+	for _, c := range r.clients {
+		r.awaitRecord(c.addr, r.absolute("@"), dns.TypeSOA)
+		if validated := c.lookup("@", dns.TypeSOA).AuthenticatedData; validated != r.signed {
+			r.Fatalf("%s: the AD flag of the SOA record is %v, want %v", c.name, validated, r.signed)
+		}
+	}
+}
+
+// startOwnResolver starts the resolver of geodns, which must work before the zones are served.
+func (r *run) startOwnResolver() {
+	r.addAddress(ownResolverAddr)
+	r.startInstance(&instance{
+		kind:   unbound.with("own", `module-config: "iterator"`),
+		name:   "own-resolver",
+		listen: []netip.Addr{ownResolverAddr},
+		source: ownResolverAddr,
+	})
+	r.awaitRecord(ownResolverAddr, ".", dns.TypeSOA)
+}
+
+// each formats every address, and joins the results.
+func each(format string, addrs []netip.Addr, separator string) string {
+	var parts []string
+	for _, addr := range addrs {
+		parts = append(parts, fmt.Sprintf(format, addr))
+	}
+	return strings.Join(parts, separator)
+}
+
+func configureUnbound(r *run, i *instance) []string {
+	config := fmt.Sprintf(`server:
+%s
+outgoing-interface: %s
+directory: %q
+root-hints: ../root.hints
+trust-anchor-file: ../root.key
+username: ""
+chroot: ""
+pidfile: ""
+use-syslog: no
+val-log-level: 2
+do-ip6: no
+access-control: 0.0.0.0/0 allow
+do-not-query-localhost: no
+unblock-lan-zones: yes
+local-zone: 127.in-addr.arpa. nodefault
+module-config: "validator iterator"
+%s`, each("interface: %s", i.listen, "\n"), i.source, i.dir, i.kind.settings)
+	return []string{"-d", "-c", r.write(i.name+"/unbound.conf", config)}
+}
+
+func configureBIND(r *run, i *instance) []string {
+	key := r.awaitKey(rootAddr, ".")
+	config := fmt.Sprintf(`options {
+	listen-on { %s };
+	query-source address %s;
+	directory %q;
+	pid-file none;
+	session-keyfile none;
+	allow-recursion { any; };
+	dnssec-validation yes;
+	empty-zones-enable no;
+	max-cache-size 8m;
+	%s
+};
+controls {};
+trust-anchors { . static-key %d 3 %d %q; };
+zone "." { type hint; file "../root.hints"; };
+`, each("%s;", i.listen, " "), i.source, i.dir, i.kind.settings, key.Flags, key.Algorithm, key.PublicKey)
+	return []string{"-4", "-g", "-n", "1", "-c", r.write(i.name+"/named.conf", config)}
+}
+
+func configurePowerDNS(r *run, i *instance) []string {
+	ds := r.awaitKey(rootAddr, ".").ToDS(dns.SHA256)
+	anchor := fmt.Sprintf("clearTA()\naddTA('.', '%d %d %d %s')\n", ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest)
+	r.write(i.name+"/recursor.conf", fmt.Sprintf(`local-address=%s
+query-local-address=%s
+socket-dir=%s
+lua-config-file=%s
+hint-file=root.hints
+dnssec=validate
+dnssec-log-bogus=yes
+allow-from=0.0.0.0/0
+dont-query=
+serve-rfc1918=no
+minimum-ttl-override=0
+ecs-minimum-ttl-override=0
+threads=1
+record-cache-shards=16
+security-poll-suffix=
+disable-syslog=yes
+loglevel=4
+%s`, each("%s", i.listen, ","), i.source, i.dir, r.write(i.name+"/anchor.lua", anchor), i.kind.settings))
+	return []string{"--config-dir=" + i.dir}
+}
+
+func configureKnot(r *run, i *instance) []string {
+	config := fmt.Sprintf(`%s
+net.outgoing_v4('%s')
+net.ipv6 = false
+cache.size = 10 * MB
+cache.min_ttl(0)
+modules.load('hints > iterate')
+hints.root_file('../root.hints')
+trust_anchors.remove('.')
+trust_anchors.add_file('../root.key', true)
+option('ALLOW_LOCAL', true)
+policy.add(policy.suffix(policy.PASS, {todname('in-addr.arpa.')}))
+%s`, each("net.listen('%s', 53)", i.listen, "\n"), i.source, i.kind.settings)
+	return []string{"-n", "-c", r.write(i.name+"/kresd.conf", config), i.dir}
+}

@@ -1,0 +1,184 @@
+package lab
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"geodns/tests/harness"
+	"geodns/tests/needs"
+)
+
+// scenario is a set of zones, the faults that they go through, and what steering must achieve.
+type scenario struct {
+	name  string
+	zones []source
+	// outside has the records of other people's zones, with absolute names.
+	outside []string
+	// config is appended to geodns.yaml, and zoneConfig has the settings of the first zone.
+	config     string
+	zoneConfig string
+
+	places    []place         // default: london
+	resolvers []*resolverKind // default: allResolvers
+	variants  []variant       // default: allVariants
+	// uncached sets the TTLs to 0, so that each request is an independent draw.
+	uncached bool
+	// quick scenarios run in make test.
+	quick bool
+
+	// setUp starts the hosts' servers. Name servers and resolvers start after it.
+	setUp func(r *run)
+	// play applies the faults, and counts what succeeds.
+	play func(r *run)
+
+	// better lists the phases, by prefix, in which steering must succeed more often than plain DNS.
+	better     []string
+	exceptions []exception
+}
+
+// exception lets steering do worse than plain DNS. The manual must state it at the recipe.
+type exception struct {
+	phase   string  // a prefix
+	atLeast float64 // the share of requests that must still succeed
+	why     string
+}
+
+type variant struct {
+	signed bool
+	dual   bool // hosts have IPv4 and IPv6 addresses
+}
+
+var (
+	oneFamily   = []variant{{}, {signed: true}}
+	twoFamilies = []variant{{dual: true}, {signed: true, dual: true}}
+	allVariants = append(oneFamily[:2:2], twoFamilies...)
+)
+
+func (v variant) String() string {
+	name := "unsigned"
+	if v.signed {
+		name = "signed"
+	}
+	if v.dual {
+		name += "+ipv6"
+	}
+	return name
+}
+
+// These variables tell a child process which run it is.
+const (
+	envRunDir     = "GEODNS_TEST_RUN_DIR"
+	envRunSteered = "GEODNS_TEST_RUN_STEERED"
+)
+
+// countsFile is where a run leaves its counts.
+const countsFile = "counts.json"
+
+func insideRun() bool { return os.Getenv(envRunDir) != "" }
+
+// compare runs each variant of the scenarios with and without steering, and judges the counts.
+// Each run executes the calling test again, in a process with its own namespaces.
+func compare(t *testing.T, scenarios ...scenario) {
+	for _, s := range scenarios {
+		if !s.quick && !fullLab() {
+			t.Run(s.name, func(t *testing.T) { t.Skipf("set %s=1, as make lab does", envFull) })
+			continue
+		}
+		s.setDefaults()
+		for _, v := range s.variants {
+			t.Run(s.name+"/"+v.String(), func(t *testing.T) {
+				if insideRun() {
+					perform(t, &s, v)
+					return
+				}
+				t.Parallel()
+				compareVariant(t, &s)
+			})
+		}
+	}
+}
+
+func (s *scenario) setDefaults() {
+	if s.places == nil {
+		s.places = []place{london}
+	}
+	if s.resolvers == nil {
+		s.resolvers = allResolvers
+	}
+	if s.variants == nil {
+		s.variants = allVariants
+	}
+}
+
+var noteSources = sync.OnceValue(func() error { return harness.NoteSources("../..") })
+
+func compareVariant(t *testing.T, s *scenario) {
+	needs.Root(t)
+	harness.NeedsNamespaces(t)
+	needs.Programs(t, "ip", "curl", unbound.program)
+	for _, kind := range s.resolvers {
+		needs.Programs(t, kind.program)
+	}
+	// The cache of go test does not see what a child process reads.
+	if err := noteSources(); err != nil {
+		t.Fatal(err)
+	}
+	for _, z := range s.zones {
+		z.text(t)
+	}
+
+	var steered, plain counts
+	var runs sync.WaitGroup
+	runs.Go(func() { steered = launch(t, true) })
+	runs.Go(func() { plain = launch(t, false) })
+	runs.Wait()
+	if steered == nil || plain == nil {
+		return
+	}
+	for _, problem := range judge(s, steered, plain) {
+		t.Error(problem)
+	}
+	summary.add(s.name, steered, plain)
+}
+
+// launch performs one run of the current test in a child process. It returns nil if the run did not finish.
+func launch(t *testing.T, steered bool) (result counts) {
+	// The path of t.TempDir is too long for a Unix socket.
+	dir, err := os.MkdirTemp("", "lab")
+	if err != nil {
+		t.Error(err)
+		return nil
+	}
+	defer os.RemoveAll(dir)
+
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	cmd := exec.Command(os.Args[0], "-test.run", pattern, "-test.timeout", "15m")
+	cmd.Env = append(os.Environ(),
+		envRunDir+"="+dir,
+		fmt.Sprint(envRunSteered, "=", steered),
+		harness.EnvBinary+"="+target.Binary)
+	// As process 1 of its namespace, the child takes all its servers with it when it ends.
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:   syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		Unshareflags: syscall.CLONE_NEWNS,
+		Pdeathsig:    syscall.SIGKILL,
+	}
+	output, runErr := cmd.CombinedOutput()
+	text, err := os.ReadFile(filepath.Join(dir, countsFile))
+	if err == nil {
+		err = json.Unmarshal(text, &result)
+	}
+	if runErr != nil || err != nil {
+		kind := map[bool]string{true: "steered", false: "plain"}[steered]
+		t.Errorf("the %s run failed:\n%s", kind, output)
+	}
+	return result
+}

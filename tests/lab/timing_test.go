@@ -1,0 +1,69 @@
+package lab
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// This file has all the times that the laboratory shortens, so that a fault takes seconds.
+
+const (
+	// shortTTL replaces every TTL, except those of the SOA record and the name servers. Negative
+	// answers keep their TTL too, because it decides whether an outage outlasts its repair.
+	shortTTL = 1
+	// cacheLife is how long an answer can stay in a cache: resolvers count in whole seconds.
+	cacheLife = (shortTTL+1)*time.Second + 100*time.Millisecond
+
+	probeEvery   = 200 * time.Millisecond
+	probeTimeout = probeEvery
+	// slowDelay is how long a slow host takes to respond.
+	slowDelay = probeTimeout + 100*time.Millisecond
+	// shortDelay replaces the times of failback= and ramp=.
+	shortDelay = "1s"
+)
+
+// probeFall lets the quick scenarios survive a stall of two seconds.
+func probeFall() int {
+	if fullLab() {
+		return 5
+	}
+	return 11
+}
+
+// shorten gives a zone the laboratory's times, and its records the given TTL.
+func (z *zone) shorten(ttl uint32) {
+	for _, rr := range z.records {
+		if !z.isInfrastructure(rr) {
+			rr.Header().Ttl = ttl
+		}
+	}
+	z.editTags("check1", func(_ string, t *tags) {
+		t.set("every", probeEvery.String())
+		t.set("timeout", probeTimeout.String())
+		t.set("fall", strconv.Itoa(probeFall()))
+		t.set("rise", "1")
+	})
+	z.editTags("steer1", func(_ string, t *tags) {
+		t.remove("ttl")
+		for _, name := range []string{"failback", "ramp"} {
+			value := t.get(name)
+			if value != "" && value != "manual" && value != "auto" {
+				t.set(name, shortDelay)
+			}
+		}
+	})
+}
+
+// isInfrastructure reports whether resolvers need a record to find the zone's name servers.
+func (z *zone) isInfrastructure(rr dns.RR) bool {
+	switch rr.Header().Rrtype {
+	case dns.TypeSOA, dns.TypeNS:
+		return true
+	case dns.TypeA, dns.TypeAAAA:
+		name := rr.Header().Name
+		return z.isNameServer(name) && len(z.find(z.policyName(name), dns.TypeTXT)) == 0
+	}
+	return false
+}
