@@ -88,17 +88,23 @@ func (c *client) start(cmd *exec.Cmd) {
 }
 
 func (c *client) tryStart(cmd *exec.Cmd) error {
+	return startOrdinary(cmd, func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			return err
+		}
+		return c.useResolver()
+	})
+}
+
+// startOrdinary starts a program without the raised priority that geodns and the web nodes have, so
+// that it cannot starve the probes. The program inherits what prepare does to the thread.
+func startOrdinary(cmd *exec.Cmd, prepare func() error) error {
 	result := make(chan error)
 	go func() {
-		// The program inherits this thread's mounts and priority. The thread stays locked, and so
-		// ends with the goroutine.
+		// The thread stays locked, and so ends with the goroutine.
 		runtime.LockOSThread()
-		// Clients must not starve the probes.
 		_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), 0)
-		err := unix.Unshare(unix.CLONE_NEWNS)
-		if err == nil {
-			err = c.useResolver()
-		}
+		err := prepare()
 		if err == nil {
 			err = cmd.Start()
 		}

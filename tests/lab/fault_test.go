@@ -150,6 +150,7 @@ type probeTarget struct {
 	Address string
 	Type    string
 	Verdict string
+	Reason  string
 }
 
 // awaitVerdicts waits until the verdict of each probed host matches its faults.
@@ -158,14 +159,14 @@ func (r *run) awaitVerdicts() {
 	if !r.steered {
 		return
 	}
-	r.must(harness.Retry(2*harness.Patience, 2*probeEvery, func() error {
+	r.must(harness.Retry(2*harness.Patience, probeEvery, func() error {
 		var status struct {
 			Nodes struct{ Targets []probeTarget }
 		}
 		r.must(json.Unmarshal([]byte(r.geodns("status", "--all", "-o", "json")), &status))
 		for _, got := range status.Nodes.Targets {
 			if want, known := r.expectedVerdict(got); known && got.Verdict != want {
-				return fmt.Errorf("the %s check of %s is %s, want %s", got.Type, got.Address, got.Verdict, want)
+				return fmt.Errorf("the %s check of %s is %s (%s), want %s", got.Type, got.Address, got.Verdict, got.Reason, want)
 			}
 		}
 		return nil
@@ -185,6 +186,11 @@ func (r *run) expectedVerdict(probed probeTarget) (verdict string, known bool) {
 	}
 	h := r.hosts[firstAddress(addr)]
 	if h == nil || h.server == nil {
+		return "", false
+	}
+	// A web node does not serve its host's other ports, such as SMTP.
+	_, isWeb := h.server.(*webNode)
+	if isWeb && !slices.Contains([]string{"http", "https", "tcp"}, probed.Type) {
 		return "", false
 	}
 	// A slow host still accepts connections.

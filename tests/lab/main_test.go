@@ -21,7 +21,7 @@ const (
 )
 
 // comparisonsPerCPU is high because a run mostly waits.
-const comparisonsPerCPU = 6
+const comparisonsPerCPU = 4
 
 var target harness.Target
 

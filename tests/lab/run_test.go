@@ -160,10 +160,13 @@ func (r *run) daemon(logName string, c *client, words ...string) *exec.Cmd {
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if c != nil {
+	switch {
+	case c != nil:
 		c.start(cmd)
-	} else {
+	case words[0] == target.Binary:
 		r.must(cmd.Start())
+	default:
+		r.must(startOrdinary(cmd, func() error { return nil }))
 	}
 	return cmd
 }

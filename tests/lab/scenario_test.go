@@ -47,6 +47,7 @@ type scenario struct {
 // exception lets steering do worse than plain DNS. The manual must state it at the recipe.
 type exception struct {
 	phase   string  // a prefix
+	client  string  // a prefix; empty for all clients
 	atLeast float64 // the share of requests that must still succeed
 	why     string
 }

@@ -16,7 +16,7 @@ const (
 	// cacheLife is how long an answer can stay in a cache: resolvers count in whole seconds.
 	cacheLife = (shortTTL+1)*time.Second + 100*time.Millisecond
 
-	probeEvery   = 200 * time.Millisecond
+	probeEvery   = 400 * time.Millisecond
 	probeTimeout = probeEvery
 	// slowDelay is how long a slow host takes to respond.
 	slowDelay = probeTimeout + 100*time.Millisecond
@@ -27,9 +27,9 @@ const (
 // probeFall lets the quick scenarios survive a stall of two seconds.
 func probeFall() int {
 	if fullLab() {
-		return 5
+		return 3
 	}
-	return 11
+	return 6
 }
 
 // shorten gives a zone the laboratory's times, and its records the given TTL.

@@ -77,7 +77,9 @@ func judge(s *scenario, steered, plain counts) (problems []string) {
 			report("%s, %s: one of the runs made no request", got.Phase, got.Client)
 			continue
 		}
-		excepted := slices.IndexFunc(s.exceptions, func(e exception) bool { return strings.HasPrefix(got.Phase, e.phase) })
+		excepted := slices.IndexFunc(s.exceptions, func(e exception) bool {
+			return strings.HasPrefix(got.Phase, e.phase) && strings.HasPrefix(got.Client, e.client)
+		})
 		switch {
 		case got.share() >= plain[i].share():
 		case excepted < 0:

@@ -173,6 +173,7 @@ var mayImport = map[string][]string{
 	"tests/bench":       nil,
 	"tests/bench/peers": {"server/xdp"},
 	"tests/failover":    {"tests/harness"},
+	"tests/lab":         {"tests/harness"},
 	"tests/packages":    {"tests/harness"},
 	"tests/page":        {"tests/harness"},
 	"tests/upgrade":     nil,
