@@ -26,6 +26,7 @@ type search struct {
 	depends    bool
 	lastResort bool // the search has passed an empty=
 	confined   bool // see steer.Result.Confined
+	unresolved bool // the search ended at an ALIAS whose addresses are not known yet
 	steps      int
 	tried      [steer.MaxAliases]*steer.Rule // by step
 }
@@ -82,6 +83,7 @@ func (r *Resolver) searchName(x *search, name []byte) {
 func (r *Resolver) searchNode(x *search, n zone.Node) {
 	s, ok := n.Set(x.typ)
 	if !ok {
+		x.unresolved = r.unresolved(n, x.typ)
 		return
 	}
 	rule := r.steering.Find(r.z.Hash(n.Rel()), n.Rel(), x.typ)

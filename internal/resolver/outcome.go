@@ -23,6 +23,7 @@ const (
 	BadPolicy                   // the failover policy in a copy failed to compile
 	NoListedSite                // only=yes: the client's sites have nothing to give
 	NoSignature                 // the signature table of a failover or of only=yes is missing or has expired
+	Unresolved                  // the addresses of an ALIAS are not known yet
 	Outcomes     = iota         // the number of outcomes
 )
 
@@ -31,6 +32,6 @@ func (o Outcome) String() string {
 	return [...]string{
 		"answer", "nodata", "nxdomain", "referral", "outside", "loop", "too-long", "not-ours",
 		"not-ready", "bad-class", "no-transfer", "not-allowed", "bad-key", "chaos",
-		"no-writer", "invalid-policy", "no-listed-site", "no-signature",
+		"no-writer", "invalid-policy", "no-listed-site", "no-signature", "alias-unresolved",
 	}[o]
 }

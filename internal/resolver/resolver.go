@@ -339,6 +339,8 @@ func (r *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zo
 				target, _, _ = wire.NextRecord(s.Records)
 			}
 		}
+	} else if r.unresolved(n, t) {
+		o = r.failUnresolved()
 	} else {
 		o = NoData
 	}
@@ -454,28 +456,6 @@ func holds(section []wire.Set, s *zone.RRset) bool {
 		}
 	}
 	return false
-}
-
-// negative adds the SOA with the negative caching TTL, min(TTL, MINIMUM) (RFC 2308 3).
-func (r *Resolver) negative() {
-	n := r.z.ApexNode()
-	s, ok := n.Set(wire.TypeSOA)
-	if !ok {
-		return
-	}
-	ttl := min(s.TTL, minimum(s.Records))
-	r.reply.Authority = put(r.reply.Authority, r.z.Apex(), &s, ttl)
-	if r.q.EDNS.DO {
-		r.reply.Authority = signatures(r.reply.Authority, r.z.Apex(), n, s.Type, ttl)
-	}
-}
-
-// minimum returns the MINIMUM field of a packed SOA set.
-func minimum(records []byte) uint32 {
-	if len(records) < 4 {
-		return 0
-	}
-	return binary.BigEndian.Uint32(records[len(records)-4:])
 }
 
 // referral adds a delegation's NS records and glue. If the DO bit is set, it also adds the DS

@@ -244,6 +244,9 @@ func (r *Resolver) answerLastResort(owner []byte, s *zone.RRset, rule *steer.Rul
 		r.traceOmitted(owner, s.Type)
 		return Answered
 	}
+	if x.unresolved {
+		return r.failUnresolved()
+	}
 	s.Records, s.TTL, x.res.Confined = x.records, min(s.TTL, x.ttl), x.confined
 	return r.answerResult(owner, s, x.rule, &x.res)
 }

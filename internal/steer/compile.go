@@ -92,6 +92,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 		return nil, c.signedElsewhere()
 	}
 	c.own = c.declarations(z, true)
+	c.sortUnresolved()
 	c.p.ignored = slices.DeleteFunc(slices.Clone(c.problems), func(p Problem) bool { return !p.ignoredTag() })
 	if o.Lenient {
 		c.downgradeErrors(0)

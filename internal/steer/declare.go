@@ -113,6 +113,7 @@ func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 		c.command(d.apex, r, head)
 		if owner, ok := aliases.OwnerOf(r.owner[:r.rel], steertxt.NoteLabels); ok && r.typ == wire.TypeTXT {
 			c.declareCopies(owner)
+			c.noteUnresolved(owner)
 		}
 		return
 	}

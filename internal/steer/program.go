@@ -59,6 +59,9 @@ type Program struct {
 	vacancies []Problem
 	vacant    index
 
+	// unresolved lists the aliases whose addresses are not known yet, sorted.
+	unresolved [][]byte
+
 	// maps lists the full names of the maps in use. For belowMaps, see BelowMaps.
 	maps      []string
 	belowMaps *zone.Zone

@@ -74,6 +74,7 @@ func (p *Program) Revise(z *zone.Zone, changed []wire.RR, o Options) (*Program, 
 		return nil, nil
 	}
 	c.account()
+	c.reviseUnresolved(owners)
 	n.Signatures = readSignatures(&n, changed)
 	return &n, warnings
 }

@@ -157,6 +157,14 @@ func Notes(z *zone.Zone, owner []byte) (found []steertxt.Found, copies []steertx
 	return found, copies
 }
 
+// Unresolved reports whether an owner is an alias without addresses, and with a host that has neither given
+// any nor been found to have none.
+func Unresolved(z *zone.Zone, owner []byte) bool {
+	found, _ := Notes(z, owner)
+	unknown := func(f steertxt.Found) bool { return f.Pending && f.Gone.IsZero() }
+	return slices.ContainsFunc(found, unknown) && addresses(z, owner) == nil
+}
+
 // addresses returns the A and AAAA records of a relative name, sorted.
 func addresses(z *zone.Zone, rel []byte) []netip.Addr {
 	list := node(z, rel, "").Addresses()

@@ -80,6 +80,8 @@ func (e *explainer) end() string {
 		return noWriterWhy
 	case resolver.NoListedSite:
 		return confinedWhy
+	case resolver.Unresolved:
+		return "returning SERVFAIL because the addresses come from an ALIAS whose host has never been resolved"
 	case resolver.BadPolicy:
 		return blockedWhy(e.trace.Choices[len(e.trace.Choices)-1].Rule)
 	case resolver.NoData:

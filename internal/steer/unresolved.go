@@ -1,0 +1,33 @@
+package steer
+
+import (
+	"bytes"
+	"slices"
+
+	aliases "geodns/internal/dns/alias"
+)
+
+// Unresolved reports whether a name, relative to the apex, is an ALIAS whose addresses are not known yet:
+// see aliases.Unresolved.
+func (p *Program) Unresolved(rel []byte) bool {
+	_, found := slices.BinarySearchFunc(p.unresolved, rel, bytes.Compare)
+	return found
+}
+
+// noteUnresolved adds an owner to Program.unresolved if it belongs there. sortUnresolved must follow.
+func (c *compiler) noteUnresolved(owner []byte) {
+	if aliases.Unresolved(c.p.zone, owner) {
+		c.p.unresolved = append(c.p.unresolved, owner)
+	}
+}
+
+func (c *compiler) sortUnresolved() { slices.SortFunc(c.p.unresolved, bytes.Compare) }
+
+// reviseUnresolved judges the changed owners again. The previous program keeps its list.
+func (c *compiler) reviseUnresolved(owners map[string]bool) {
+	c.p.unresolved = slices.DeleteFunc(slices.Clone(c.p.unresolved), func(owner []byte) bool { return owners[string(owner)] })
+	for owner := range owners {
+		c.noteUnresolved([]byte(owner))
+	}
+	c.sortUnresolved()
+}
