@@ -275,6 +275,9 @@ func changeText(w *printer, c *control.NameChange) {
 	if f := c.Failover; f != nil && len(f.Answers) == 1 {
 		line = c.Before.Name + " " + c.Before.Type + ": " + movedText(f)
 	}
+	if kept := c.After.KeptText(); kept != "" {
+		line += "; " + kept
+	}
 	w.printf("%s\n", line)
 }
 

@@ -146,6 +146,9 @@ func fromText(n *control.Name) string {
 	if n.Stage != control.StageNormal {
 		text += "; " + n.Stage
 	}
+	if kept := n.KeptText(); kept != "" {
+		text += "; " + kept
+	}
 	if n.Stranded != nil {
 		text += "; no live nodes" + control.StrandedText(n.Stranded)
 	}

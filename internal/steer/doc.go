@@ -10,16 +10,16 @@
 //
 // # Files
 //
-// Compiling: compile, declare, rule, probes, host, aliased, layout, sitemap, mapping, ignored*, unsteered,
+// Compiling: compile, declare, rule, probes, host, aliased, unresolved, layout, sitemap, mapping, ignored*, unsteered,
 // vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
-// Choosing: program, choose, quick, eligible, pick, weights, spread, prefetch, ttl, trace, reason,
+// Choosing: program, choose, quick, eligible, pick, weights, span, spread, prefetch, ttl, trace, reason,
 // ranking, answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
 //
 // State: rulestate, failoverstate, decide, shared, failback, renamed, timers, hold, ramp, drained,
 // command, changed, meter, savedrule and typeset.
 //
-// The read-only view: view, member and draft. Packages report, advice and tables use nothing else, so a
+// The read-only view: view, member, shares and draft. Packages report, advice and tables use nothing else, so a
 // new report or warning needs no change here. Package ranking orders the sites.
 //
 // # Rules

@@ -142,8 +142,15 @@ func (m *model) misordered(f int, answer []netip.Addr, want *outcome, a netip.Ad
 			return x.String() + " is no candidate, or stands twice"
 		}
 	}
+	severalSites := func(list []netip.Addr) bool {
+		return slices.ContainsFunc(list, func(x netip.Addr) bool { return m.siteOf(x) != m.siteOf(list[0]) })
+	}
 	switch {
 	case m.steer.Pick == steertxt.PickWeighted:
+	case count >= 2 && count < len(candidates) && severalSites(candidates):
+		if !severalSites(answer) {
+			return "they are all at one site"
+		}
 	case m.steer.Pick == steertxt.PickSticky && a.IsValid():
 	default:
 		for i := 1; i < len(answer); i++ {
@@ -248,6 +255,9 @@ func TestThinEqualsOracle(t *testing.T) {
 		m.steer.Types = []wire.Type{wire.TypeMX}
 		m.steer.Answers = rapid.IntRange(0, 2).Draw(t, "answers")
 		m.steer.Empty = rapid.SampledFrom([]steertxt.Empty{steertxt.EmptyAll, steertxt.EmptyNone, steertxt.EmptyHold}).Draw(t, "empty")
+		if m.steer.Empty != steertxt.EmptyNone && rapid.Bool().Draw(t, "forwards") {
+			m.steer.Backup = steertxt.BackupForwards
+		}
 		m.drawMoment(t)
 		c := m.serve(t, dir, "mail")
 		r := c.rule(t, "mail", wire.TypeMX)
@@ -277,6 +287,37 @@ func (m *model) drawExchangers(t *rapid.T) {
 		all = append(all, e.addrs...)
 	}
 	m.drawNodes(t, all)
+}
+
+// withNextHops adds to fit the exchangers of each priority that has none in it and is not the worst: those
+// that are not drained, or else all.
+func (m *model) withNextHops(fit []int) []int {
+	for _, l := range []level{asIfLive, asIfUndrained} {
+		had := slices.Clone(fit)
+		for i, e := range m.exch {
+			hasWorse := slices.ContainsFunc(m.exch, func(other exchanger) bool { return other.priority > e.priority })
+			present := slices.ContainsFunc(had, func(at int) bool { return m.exch[at].priority == e.priority })
+			if hasWorse && !present && (e.addrs == nil || len(m.these(e.addrs, l)) > 0) {
+				fit = append(fit, i)
+			}
+		}
+	}
+	return fit
+}
+
+// withIPv4 adds the best exchangers with an IPv4 address to fit, if it has none.
+func (m *model) withIPv4(fit []int, hasIPv4 func(int) bool) []int {
+	for _, l := range []level{asIfLive, asIfUndrained} {
+		if slices.ContainsFunc(fit, hasIPv4) {
+			break
+		}
+		for i, e := range m.exch {
+			if hasIPv4(i) && (e.addrs == nil || len(m.these(e.addrs, l)) > 0) {
+				fit = append(fit, i)
+			}
+		}
+	}
+	return fit
 }
 
 // thinned describes any error in an MX answer.
@@ -309,9 +350,22 @@ func (m *model) thinned(res steer.Result, records []byte) string {
 	if stage == steer.Nothing {
 		return ""
 	}
+	forwards := m.steer.Backup == steertxt.BackupForwards
+	if forwards {
+		fit = m.withNextHops(fit)
+	}
+	hasIPv4 := func(i int) bool {
+		return m.exch[i].addrs == nil || slices.ContainsFunc(m.exch[i].addrs, netip.Addr.Is4)
+	}
+	fit = m.withIPv4(fit, hasIPv4)
+	if slices.ContainsFunc(fit, hasIPv4) && !slices.ContainsFunc(res.Pick, func(i uint16) bool { return hasIPv4(int(i)) }) {
+		return "no host has an IPv4 address"
+	}
+	best := slices.MinFunc(m.exch, func(a, b exchanger) int { return a.priority - b.priority }).priority
 	wanted, got := map[int]int{}, map[int]int{}
 	for _, i := range fit {
-		if p := m.exch[i].priority; m.steer.Answers == 0 || wanted[p] < m.steer.Answers {
+		p := m.exch[i].priority
+		if m.steer.Answers == 0 || wanted[p] < m.steer.Answers || (forwards && p != best) {
 			wanted[p]++
 		}
 	}
@@ -320,6 +374,13 @@ func (m *model) thinned(res steer.Result, records []byte) string {
 		p := int(list[at][0])<<8 | int(list[at][1])
 		if got[p]++; !slices.Contains(fit, int(at)) || slices.Contains(res.Pick[:i], at) || m.exch[at].priority != p {
 			return fmt.Sprintf("record %d is none of %v, or stands twice", at, fit)
+		}
+	}
+	// A short answer of hosts without IPv4 grows by those that have it.
+	grown := m.steer.Answers > 0 && slices.ContainsFunc(res.Pick, func(i uint16) bool { return !hasIPv4(int(i)) })
+	for p, n := range wanted {
+		if grown && got[p] > n {
+			got[p] = n
 		}
 	}
 	if !reflect.DeepEqual(got, wanted) {

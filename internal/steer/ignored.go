@@ -103,6 +103,9 @@ func (b *ruleBuilder) usesWithZone(r *Rule) (some bool) {
 func (b *ruleBuilder) warnIgnored() {
 	r := b.rule
 	if r.hosts != nil {
+		if r.keepsNextHops() && len(r.tiers) == 1 {
+			b.noEffect("backup", "here: all MX records have the same priority", "remove the tag")
+		}
 		return
 	}
 	b.warnEmptySite("default", b.spec.Default)

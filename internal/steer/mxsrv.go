@@ -2,6 +2,7 @@ package steer
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
@@ -42,8 +43,14 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 			break
 		}
 	}
+	if c.keepNeeded(in, r) {
+		slices.Sort(c.candidates)
+	}
 	t.candidates(c.candidates)
-	c.byPriority(in, r)
+	if r.answers > 0 {
+		c.byPriority(in, r)
+		c.keepNeeded(in, r)
+	}
 	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
 		copy(res.Pick, c.candidates)
 	}
@@ -70,12 +77,42 @@ func (r *Rule) reachable(in *Inputs, h *host, stage Stage) Eligibility {
 	return why
 }
 
-// byPriority limits each priority to the number of records in answers=, using weighted random
-// selection.
-func (c *Chooser) byPriority(in *Inputs, r *Rule) {
-	if r.answers == 0 {
-		return
+// keepsNextHops reports whether the rule has MX hosts that forward mail to better priorities.
+func (r *Rule) keepsNextHops() bool {
+	return r.filteredType == wire.TypeMX && r.Spec.Backup == steertxt.BackupForwards
+}
+
+// keepNeeded gives each set in r.needed its best records back, if the candidates have none of them. It
+// reports whether it added any.
+func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
+	if r.needed == nil {
+		return false
 	}
+	var chosen [MaxMembers / 64]uint64
+	isChosen := func(i uint16) bool { return bit(chosen[:], uint32(i)) }
+	choose := func(i uint16) { chosen[i/64] |= 1 << (i % 64) }
+	for _, i := range c.candidates {
+		choose(i)
+	}
+	had := len(c.candidates)
+	for _, set := range r.needed {
+		for _, stage := range [...]Stage{Normal, AsIfLive, AsIfUndrained} {
+			if slices.ContainsFunc(set, isChosen) {
+				break
+			}
+			for _, i := range set {
+				if r.reachable(in, &r.hosts[i], stage) == Eligible {
+					c.candidates = append(c.candidates, i)
+					choose(i)
+				}
+			}
+		}
+	}
+	return len(c.candidates) > had
+}
+
+// byPriority limits each priority to the number of records in answers=.
+func (c *Chooser) byPriority(in *Inputs, r *Rule) {
 	all := c.candidates
 	scores := c.scores[:len(all)]
 	for at, i := range all {
@@ -92,19 +129,52 @@ func (c *Chooser) byPriority(in *Inputs, r *Rule) {
 		for ; end < len(all) && r.hosts[all[end]].priority == r.hosts[all[at]].priority; end++ {
 		}
 		same := all[at:end]
-		if len(same) > r.answers {
-			weights, sum := scores[at:end], uint64(0)
-			for i := range same {
-				weights[i] = r.hosts[same[i]].weight
-				sum += weights[i]
-			}
-			same = same[:weighted(same, weights, r.answers, sum, next(&draw))]
+		// Two backups that each find only the other at their priority would pass a message to and fro.
+		backups := at > 0 && r.keepsNextHops()
+		if len(same) > r.answers && !backups {
+			same = c.shorten(r, same, next(&draw))
 		}
 		kept += copy(all[kept:], same)
 		at = end
 	}
 	c.candidates = all[:kept]
 }
+
+// shorten returns answers= of the records of one priority: by their weights if these differ, and otherwise
+// as pick=rotate chooses addresses.
+func (c *Chooser) shorten(r *Rule, same []uint16, draw uint64) []uint16 {
+	switch {
+	case !r.evenWeights(same):
+		weights := c.scores[:len(same)]
+		var sum uint64
+		for at, i := range same {
+			weights[at] = r.hosts[i].weight
+			sum += weights[at]
+		}
+		weighted(same, weights, r.answers, sum, draw)
+	case r.hostSites.several(same):
+		r.hostSites.draw(same, 0, r.answers, draw)
+	default:
+		rotate(same, int(below(draw, uint64(len(same)))))
+	}
+	return same[:r.answers]
+}
+
+// rotate moves the first n entries of list to its end.
+func rotate(list []uint16, n int) {
+	slices.Reverse(list[:n])
+	slices.Reverse(list[n:])
+	slices.Reverse(list)
+}
+
+// evenWeights reports whether the listed MX or SRV records all have the same weight.
+func (r *Rule) evenWeights(list []uint16) bool {
+	return !slices.ContainsFunc(list, func(i uint16) bool { return r.hosts[i].weight != r.hosts[list[0]].weight })
+}
+
+// srvWeightUnit is an SRV weight of 1. It is large, because a record of weight 0 keeps a very small
+// chance of being selected (RFC 2782).
+const srvWeightUnit = 1 << 16
 
 // buildHosts builds the rule for MX or SRV.
 func (b *ruleBuilder) buildHosts(t wire.Type) {
@@ -129,14 +199,64 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 		h := b.host(wire.Target(t, data), checks)
 		h.priority, h.weight = binary.BigEndian.Uint16(data), 1
 		if t == wire.TypeSRV {
-			// A record of weight 0 still has a very small chance of being selected (RFC 2782).
-			h.weight = max(1, uint64(binary.BigEndian.Uint16(data[2:]))<<16)
+			h.weight = max(1, uint64(binary.BigEndian.Uint16(data[2:]))*srvWeightUnit)
 		}
 		r.hosts = append(r.hosts, h)
 	}
 	if b.affordable() && b.withinLimit(len(r.hosts), MaxMembers, "records") {
+		r.arrangeHosts()
 		b.add()
 	}
+}
+
+// arrangeHosts sets r.tiers, r.needed and r.hostSites. A host is at the site of its first address.
+func (r *Rule) arrangeHosts() {
+	byPriority := map[uint16][]uint16{}
+	sites := make(recordSites, len(r.hosts))
+	for i, h := range r.hosts {
+		byPriority[h.priority] = append(byPriority[h.priority], uint16(i))
+		sites[i] = NoSite
+		if !h.foreign {
+			sites[i] = h.members[0].site
+		}
+	}
+	for _, priority := range slices.Sorted(maps.Keys(byPriority)) {
+		r.tiers = append(r.tiers, byPriority[priority])
+	}
+	r.hostSites = sitesToSpan(sites, r.answers)
+	if r.filteredType == wire.TypeMX {
+		r.needed = r.neededForMail()
+	}
+}
+
+// neededForMail returns the sets of MX records without which some server would bounce mail (RFC 5321 5.1).
+func (r *Rule) neededForMail() (sets [][]uint16) {
+	// A backup must find a better priority than its own.
+	if r.keepsNextHops() {
+		sets = slices.Clone(r.tiers[:len(r.tiers)-1])
+	}
+	// Many senders have no IPv6, and must find a host with an IPv4 address.
+	var withIPv4 []uint16
+	for i, h := range r.hosts {
+		if h.foreign || slices.ContainsFunc(h.members, func(x member) bool { return x.addr.Is4() }) {
+			withIPv4 = append(withIPv4, uint16(i))
+		}
+	}
+	if len(withIPv4) > 0 && len(withIPv4) < len(r.hosts) {
+		sets = append(sets, withIPv4)
+	}
+	return sets
+}
+
+// BackupMayBounce reports whether an MX policy can leave out a whole priority above another, and does not
+// say what the worse priorities do with mail.
+func (r *Rule) BackupMayBounce() bool {
+	if r.filteredType != wire.TypeMX || r.Spec.Backup != steertxt.BackupUnknown {
+		return false
+	}
+	return slices.ContainsFunc(r.tiers[:len(r.tiers)-1], func(tier []uint16) bool {
+		return !slices.ContainsFunc(tier, func(i uint16) bool { return r.hosts[i].foreign })
+	})
 }
 
 // host compiles the target of an MX or SRV record.

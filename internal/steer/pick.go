@@ -58,6 +58,8 @@ func (c *Chooser) pick(in *Inputs, r *Rule, fam *family, res *Result, t *Trace) 
 		k = weighted(c.candidates, weights, k, fam.weigh(c.candidates, weights, c.sums[:]), draw)
 	case r.pick == steertxt.PickSticky && !in.NoClient:
 		c.sticky(in, fam, c.candidates, k)
+	case k < n && fam.sites.several(c.candidates):
+		fam.sites.draw(c.candidates, 0, k, draw)
 	default:
 		start := int(below(mix(draw), uint64(n)))
 		if n == len(fam.members) && k == n {
@@ -112,6 +114,7 @@ func (c *Chooser) sticky(in *Inputs, fam *family, left []uint16, k int) {
 		scores[at] = mix(network ^ fam.keys[i])
 	}
 	moveBestToFront(left, scores, k)
+	fam.sites.span(left, k, func(record uint16) uint64 { return mix(network ^ fam.keys[record]) })
 }
 
 // moveBestToFront moves the k highest-scoring records to the front, in order. The lower index wins a tie.

@@ -190,6 +190,11 @@ type Rule struct {
 	filteredType     wire.Type // MX or SRV, if hosts is not nil
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
+	// tiers lists the indexes of the hosts by priority, the best first.
+	tiers [][]uint16
+	// needed lists sets of hosts, of each of which an answer must have at least one.
+	needed    [][]uint16
+	hostSites recordSites
 	// lastResort (packed records per family) and lastHost hold the fallback from empty=.
 	lastResort [families][]byte
 	lastHost   []byte // wire form
@@ -220,8 +225,9 @@ type family struct {
 	sums    []uint64 // cumulative weights: see Chooser.draw
 	weights []uint64 // per member, in weightUnits; nil unless pick=weighted
 	keys    []uint64 // the members' hashes, stored contiguously for fast sticky picks
-	shared  bool     // weight= lists at least one site
-	present bool     // the RRset exists
+	sites   recordSites
+	shared  bool // weight= lists at least one site
+	present bool // the RRset exists
 	// probed is set if any member has targets, and drained if the zone drains any member.
 	probed, drained bool
 }

@@ -39,10 +39,17 @@ func (c *Chooser) quick(in *Inputs, r *Rule, fam *family, order []SiteID, res *R
 		if len(fam.members) > 1 {
 			res.Scope = max(res.Scope, StickyScope(&in.Client))
 		}
-		res.Pick = c.copyPicks(list[:n])
-		c.sticky(in, fam, res.Pick, k)
-		res.Pick = res.Pick[:min(k, len(res.Pick))]
+		if res.Pick = c.copyPicks(list[:n]); res.Pick != nil {
+			c.sticky(in, fam, res.Pick, k)
+			res.Pick = res.Pick[:k]
+		}
 		res.Site = site
+		return true
+	case site == NoSite && k < n && fam.sites.several(list[:n]):
+		if res.Pick = c.copyPicks(list[:n]); res.Pick != nil {
+			fam.sites.draw(res.Pick, 0, k, in.Draw)
+			res.Pick = res.Pick[:k]
+		}
 		return true
 	}
 	start := 0

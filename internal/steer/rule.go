@@ -226,6 +226,7 @@ func (b *ruleBuilder) group() {
 			}
 		}
 		b.weigh(fam)
+		b.spanAddresses(fam)
 		// The groups' lists follow the family's in one array, which PrefetchChoice loads.
 		fam.twice = make([]uint16, 2*len(fam.members), 4*len(fam.members))
 		for i := range fam.twice {

@@ -44,6 +44,9 @@ const (
 	RuleNoMatch     = "steer-no-match"
 	RuleCoordinates = "steer-coordinates"
 	RuleUnused      = "steer-unused"
+	RuleBackup      = "steer-backup"
+	RuleBounce      = "steer-bounce"
+	RuleSpan        = "steer-span"
 )
 
 // missing reports whether a kind of problem may be caused by a missing declaration.

@@ -287,7 +287,9 @@ func (s *SignedSet) Fit(c *Chooser, in *Inputs, r *Rule, f Family, res *Result, 
 		}
 		k = weighted(rest, weights, k, sum, mix(in.Draw))
 	case r.pick == steertxt.PickSticky && !in.NoClient:
-		c.sticky(in, fam, rest, k)
+		c.sticky(in, fam, list, 1+k) // the first record has the highest score, so it stays
+	case fam.sites.several(list):
+		fam.sites.draw(list, 1, 1+k, mix(in.Draw))
 	}
 	res.Pick, res.First = c.copyPicks(list[:1+k]), 0
 	t.picked(res.Pick, nil)
@@ -309,9 +311,7 @@ func (s *SignedSet) sameGroup(list []uint16, first uint16, among []uint16) []uin
 			}
 		}
 	}
-	slices.Reverse(list[1 : 1+before])
-	slices.Reverse(list[1+before:])
-	slices.Reverse(list[1:])
+	rotate(list[1:], before)
 	return list
 }
 

@@ -3,6 +3,7 @@ package steer
 import (
 	"iter"
 	"net/netip"
+	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -192,6 +193,21 @@ func (r *Rule) Ranks() bool { return r.ranking != nil }
 
 // Sticks reports whether the rule uses pick=sticky.
 func (r *Rule) Sticks() bool { return r.pick == steertxt.PickSticky }
+
+// MayLeaveOut reports whether health, drains or the client can keep record i of a type out of an answer.
+func (r *Rule) MayLeaveOut(t wire.Type, i int) bool {
+	if !r.Spec.Empty.KeepsRecords() {
+		return true
+	}
+	if r.Kind() == Targets {
+		alone := func(set []uint16) bool { return len(set) == 1 && int(set[0]) == i }
+		return len(r.hosts) > 1 && !slices.ContainsFunc(r.needed, alone)
+	}
+	// The active step of a failover may have only the other family.
+	f, _ := familyFor(r, t)
+	otherStep := len(r.steps) > 1 && !r.orderPerFamily && r.family[1-f].present
+	return len(r.family[f].members) > 1 || otherStep
+}
 
 // Kind classifies rules by the record types that they steer.
 type Kind uint8

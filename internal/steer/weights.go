@@ -127,11 +127,6 @@ func (f *family) weigh(list []uint16, weights, sums []uint64) (sum uint64) {
 	return sum
 }
 
-// DrawWeighted is the draw of pick=weighted, for estimating shares. It advances seed.
-func DrawWeighted(list []uint16, weights []uint64, k int, sum uint64, seed *uint64) int {
-	return weighted(list, weights, k, sum, next(seed))
-}
-
 // weighted draws up to k entries by weight, without replacement, and moves them to the front. sum
 // is the total weight. Entries of weight 0 are drawn only if all weights are 0. It returns the
 // number drawn.

@@ -346,11 +346,11 @@ var tagDocs = []TagDoc{
 	{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME", Default: "all; hold with policy=failover",
 		Text:    "the answer when nothing is live: all records, NODATA, the previous answer, or a fallback address or host",
-		Example: "empty=none",
+		Example: "empty=192.0.2.99",
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "which live records are returned, and in what order", Example: "pick=sticky",
+		Text: "which live records are returned when answers= leaves some out", Example: "pick=sticky",
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
@@ -359,7 +359,12 @@ var tagDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "answers", Values: "NUMBER from 1 to 65535", Default: "all",
-		Text: "the maximum number of records in an answer", Example: "answers=2",
+		Text: "the maximum number of records in an answer; for MX and SRV, of each priority", Example: "answers=2",
+	},
+	{
+		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers, with a warning",
+		Text: "with type=MX, what the hosts of worse priorities do with mail. If they forward it to a better MX, " +
+			"a better priority never loses its last record", Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,

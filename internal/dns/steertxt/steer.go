@@ -44,6 +44,7 @@ func (s *Steer) fields() []field {
 		wordField("pick", &s.Pick, pickWords[:]...),
 		eachField("weight", &s.Weights, (*parser).weight, func(w Weight) string { return strconv.Itoa(w.Weight) + "@" + w.What }),
 		numberField("answers", &s.Answers, 1, 65535, 0),
+		{"backup", func(p *parser, t *Tag) { s.Backup = p.backup(t) }, s.Backup.value},
 		eachField("cname", &s.CNAMEs, (*parser).cname, func(c CNAME) string { return c.Site + ":" + c.Target.String() }),
 		labelsField("pool", &s.Pool, (*parser).label),
 		{"ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText},
@@ -54,8 +55,9 @@ func (s *Steer) fields() []field {
 
 // Enumeration keywords, indexed by value.
 var (
-	pickWords  = [...]string{"rotate", "weighted", "sticky"}
-	emptyWords = [...]string{"all", "none", "hold"}
+	pickWords   = [...]string{"rotate", "weighted", "sticky"}
+	emptyWords  = [...]string{"all", "none", "hold"}
+	backupWords = [...]string{"", "forwards", "delivers"}
 )
 
 // steered lists the record types that a policy can apply to.
@@ -92,6 +94,18 @@ func (p *parser) failback(t *Tag) Failback {
 		return Failback{}
 	}
 	return Failback{Mode: FailbackAfter, After: d}
+}
+
+func (p *parser) backup(t *Tag) Backup {
+	word, _ := p.word(t, backupWords[BackupForwards:]...)
+	return Backup(max(slices.Index(backupWords[:], word), 0))
+}
+
+func (b Backup) value() []string {
+	if b == BackupUnknown || int(b) >= len(backupWords) {
+		return nil
+	}
+	return []string{backupWords[b]}
 }
 
 // pair parses a value of the form LEFT:RIGHT.

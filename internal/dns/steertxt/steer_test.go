@@ -263,7 +263,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; type=MX; empty=192.0.2.1`,
-			`25 empty: empty= with an address or host does not apply to MX records; use empty=all, none or hold, or steer MX with a separate record`,
+			`25 empty: empty= with an address or host does not apply to MX records; remove empty=, or steer MX with a separate record`,
 		},
 		{
 			`v=steer1; type=MX; policy=nearest; pick=sticky; floor=2`,

@@ -20,6 +20,19 @@ func (p *parser) steerWhole(s *Steer) {
 	}
 	p.validateFiltered(s)
 	p.validateCNAME(s)
+	p.validateBackup(s)
+}
+
+// validateBackup validates backup=, which only MX records have.
+func (p *parser) validateBackup(s *Steer) {
+	t := p.tag("backup")
+	switch {
+	case t == nil || p.errors > 0:
+	case !s.Steers(wire.TypeMX):
+		p.clash(t.At, t.Key, "backup= applies only to MX records", "set type=MX, or remove backup=")
+	case s.Backup == BackupForwards && s.Empty == EmptyNone:
+		p.clash(p.tag("empty").ValueAt, "empty", "empty=none would remove the records that backup=forwards keeps", "remove empty=none")
+	}
 }
 
 // readable reports whether a tag is absent or is set to the keyword for its zero value.
@@ -43,7 +56,7 @@ func (p *parser) validateFiltered(s *Steer) {
 	}
 	if s.Empty == EmptyAddress || s.Empty == EmptyHost {
 		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address or host does not apply to "+name+" records",
-			"use empty=all, none or hold, or steer "+name+" with a separate record")
+			"remove empty=, or steer "+name+" with a separate record")
 	}
 	if s.Steers(wire.TypeA) || s.Steers(wire.TypeAAAA) || p.errors > 0 {
 		return

@@ -200,6 +200,16 @@ const (
 	EmptyHost    // answer with the addresses of Steer.EmptyHost
 )
 
+// Backup says what the hosts of an MX set's worse priorities do with mail.
+type Backup uint8
+
+// Values of Backup. A policy without the tag is filtered like BackupDelivers.
+const (
+	BackupUnknown  Backup = iota
+	BackupForwards        // they look up the MX records, and pass the mail to a better priority
+	BackupDelivers        // they need no other MX record
+)
+
 // FailbackMode determines when a failover switches back to a preferred step.
 type FailbackMode uint8
 
@@ -254,6 +264,7 @@ type Steer struct {
 	Check  []string // lower-case labels; a node must pass all checks
 	// Answers is the maximum number of records in an answer, or 0 for no limit.
 	Answers int
+	Backup  Backup
 	Floor   Floor
 	Empty   Empty
 	// EmptyAddrs is non-empty if Empty is EmptyAddress. EmptyHost is set if Empty is EmptyHost.

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/advice"
 	"geodns/internal/steer/conditions"
 )
 
@@ -38,6 +39,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun, By: conditions.Caller{Token: o.Token},
 	})
 	r := ad.drainResult(&out, o.DryRun)
+	r.Withheld = append(r.Withheld, backupWarnings(out.Effects)...)
 	var sites []string // the zones that declare the site
 	for i := range out.Places {
 		for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(out.Places[i].Zone)] {
@@ -67,6 +69,16 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 			"check it with geodns status in a few seconds")
 	}
 	return ad.warnOfLostZone(o.Zone, r, err)
+}
+
+// backupWarnings warns about the affected MX policies that do not say what their backups do with mail.
+func backupWarnings(effects []conditions.Effect) (list []string) {
+	for i := range effects {
+		if r := effects[i].Rule; r.BackupMayBounce() {
+			list = append(list, r.SteerName+": "+advice.BackupText+"; "+advice.BackupRemedy)
+		}
+	}
+	return plain.Top(list)
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every
@@ -127,7 +139,8 @@ func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainRes
 			r.Lost++
 		}
 		if i < control.MaxChanged {
-			before, after := nameOf(e.Zone, e.Name, e.Policy, &e.Before), nameOf(e.Zone, e.Name, e.Policy, &e.After)
+			policy := e.Rule.PolicyName()
+			before, after := nameOf(e.Zone, e.Name, policy, &e.Before), nameOf(e.Zone, e.Name, policy, &e.After)
 			one := control.NameChange{Before: before, After: after, Lost: e.Lost}
 			if e.Failover != nil {
 				one.Failover = new(failbackOf(e.Failover))

@@ -170,7 +170,7 @@ func nameOf(zone, name, policy string, c *report.Census) control.Name {
 	out := control.Name{
 		Name: name, Zone: zone, Type: wire.TypeString(c.Type), Policy: policy,
 		Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
-		Unfiltered: c.Unfiltered, Step: control.StepRecord{Name: c.Step.Name, Records: RecordsOf(c.Step.Count)},
+		Unfiltered: c.Unfiltered, Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: RecordsOf(c.Step.Count)},
 	}
 	for i := range c.Sites {
 		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: RecordsOf(c.Sites[i].Count)})

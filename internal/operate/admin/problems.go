@@ -64,6 +64,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		unmatchedTags(w),
 		ignoredTags(w),
 		vacantPolicies(w),
+		unknownBackups(w),
 		ad.StatusFiles.Problems(),
 		ad.Settings.Config().PublicChildren(w.Apexes),
 		ad.API.Problems(),
@@ -205,5 +206,24 @@ func vacantPolicies(w *world.World) (list []plain.Problem) {
 			list = append(list, plain.Problem{Code: "policy-idle", Zone: wire.NameString(s.Apex()), Text: text, Remedy: p.Remedy})
 		}
 	}
+	return list
+}
+
+// unknownBackups lists the MX policies that do not say what their backups do with mail.
+func unknownBackups(w *world.World) (list []plain.Problem) {
+	for s := range w.Zones.Each {
+		if s.Steering == nil {
+			continue
+		}
+		for _, r := range s.Steering.Rules() {
+			if r.BackupMayBounce() {
+				list = append(list, plain.Problem{
+					Code: "mx-backup-unknown", Zone: wire.NameString(s.Apex()),
+					Text: r.SteerName + ": " + advice.BackupText, Remedy: advice.BackupRemedy,
+				})
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
 }

@@ -240,13 +240,13 @@ func (zs *zoneSet) forward(c *checker, r recID) {
 		return
 	}
 	if k.found() && n.HasCNAME() {
-		k, n = other.z.resolve(alias(n))
+		k, _ = other.z.resolve(alias(n))
 	}
 	switch {
 	case k == missing:
 		c.at("ptr-no-address", r, text(target)+" does not exist in "+other.z.file,
 			"add the name to that file with the address "+want.String()+", or correct the PTR")
-	case k.found() && !slices.Contains(other.z.addressesOf(other.z.nameOf(n)), want):
+	case k.found() && !zs.resolvesTo(target, want):
 		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+
 			", so forward and reverse DNS do not match", "add the address to that file, or correct the PTR")
 	}

@@ -28,6 +28,15 @@ func (zs *zoneSet) mailNodes(c *checker) {
 				zs.confirm(m, at, a, target)
 			}
 		}
+		if m.zone == nil || n.HasCNAME() {
+			continue
+		}
+		// The addresses of an ALIAS have no line of their own.
+		for _, s := range zs.sendersOf(target) {
+			if s.addr.IsValid() && !zs.mailChecked[s.addr] {
+				zs.confirm(c, r, s.addr, target)
+			}
+		}
 	}
 }
 
@@ -69,19 +78,7 @@ func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 // resolvesTo reports whether name resolves to the address a. It also returns true if the lookup
 // leaves the checked zones, since the result is then unknown.
 func (zs *zoneSet) resolvesTo(name []byte, a netip.Addr) bool {
-	for range maxAliases {
-		c, k, n := zs.resolve(name)
-		switch {
-		case k == missing:
-			return false
-		case !k.found():
-			return true
-		case !n.HasCNAME():
-			return slices.Contains(c.z.addressesOf(c.z.nameOf(n)), a)
-		}
-		name = alias(n)
-	}
-	return true
+	return slices.ContainsFunc(zs.sendersOf(name), func(s sender) bool { return s.addr == a || s.host != "" })
 }
 
 // looksDynamic reports whether name embeds the address, like the names that ISPs assign to customer

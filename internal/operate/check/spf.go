@@ -1,7 +1,6 @@
 package check
 
 import (
-	"bytes"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,13 +14,6 @@ import (
 // the text (RFC 7208 4.5).
 func isSPF(text []byte) bool {
 	return wire.EqualFold(text, []byte("v=spf1")) || len(text) > 6 && wire.EqualFold(text[:7], []byte("v=spf1 "))
-}
-
-// sender is an address that an SPF mechanism stands for, or else a host outside the checked zones.
-type sender struct {
-	addr    netip.Addr
-	host    string
-	steered bool // steering can leave it out of an answer
 }
 
 // steeredSPF warns about the mechanisms a and mx if they refer to steered records. Receivers see
@@ -39,6 +31,7 @@ func (zs *zoneSet) steeredSPF(c *checker) {
 			var nets []netip.Prefix
 			senders[i], nets = zs.spfTerm(strings.TrimPrefix(term, "+"), c.z.owner(c.z.rec(r).owner))
 			allowed = append(allowed, nets...)
+			zs.steeredInclude(c, r, strings.TrimPrefix(term, "+"))
 		}
 		for i, list := range senders {
 			if slices.ContainsFunc(list, func(s sender) bool {
@@ -77,40 +70,34 @@ func (zs *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always 
 	return senders, always
 }
 
-// senders returns the addresses of a name or, if mx is set, of its mail exchangers.
-func (zs *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (list []sender) {
-	c, k, n := zs.resolve(name)
-	mechanism := map[bool]string{false: "a:", true: "mx:"}[mx] + strings.TrimSuffix(text(name), ".")
-	if seen[mechanism] || len(seen) == maxChainWalk || k == missing || isRoot(name) {
-		return nil
+// steeredInclude warns if an include or redirect names a steered CNAME. Receivers then follow different
+// SPF records (RFC 7208 5.2, 6.1).
+func (zs *zoneSet) steeredInclude(c *checker, r recID, term string) {
+	arg, ok := strings.CutPrefix(term, "include:")
+	if !ok {
+		arg, ok = strings.CutPrefix(term, "redirect=")
 	}
-	seen[mechanism] = true
-	if !k.found() {
-		return []sender{{host: mechanism, steered: steered}}
+	name, _ := zonefile.ParseName(arg, []byte{0})
+	if !ok || name == nil {
+		return
 	}
-	if n.HasCNAME() {
-		targets := c.aliasTargets(n)
-		steered = steered || slices.ContainsFunc(targets, func(to []byte) bool { return !bytes.Equal(to, targets[0]) })
-		for _, to := range targets {
-			list = append(list, zs.senders(to, mx, steered, seen)...)
+	for range maxAliases {
+		other, k, n := zs.resolve(name)
+		if !k.found() || !n.HasCNAME() {
+			return
 		}
-		return list
-	}
-	for _, typ := range map[bool][]wire.Type{false: {wire.TypeA, wire.TypeAAAA}, true: {wire.TypeMX}}[mx] {
-		s, _ := n.Set(typ)
-		records := slices.Collect(wire.Records(s.Records))
-		r := c.ruleAt(n, typ)
-		varies := steered || r != nil && (len(records) > 1 || !r.Spec.Empty.KeepsRecords())
-		for _, data := range records {
-			a, _ := netip.AddrFromSlice(data)
-			if mx {
-				list = append(list, zs.senders(wire.Target(typ, data), false, varies, seen)...)
-			} else {
-				list = append(list, sender{addr: a, steered: varies})
+		targets := other.aliasTargets(n)
+		if differ(targets) {
+			var terms []string
+			for _, to := range targets {
+				terms = lists.AppendNew(terms, "include:"+strings.TrimSuffix(text(to), "."))
 			}
+			c.at("spf-steered", r, "the SPF term "+term+" refers to a steered CNAME, so each receiver follows the SPF record of only one host",
+				"replace "+term+" with "+strings.Join(terms, " "))
+			return
 		}
+		name = targets[0]
 	}
-	return list
 }
 
 // spfTerms returns mechanisms that allow the senders regardless of steering. They keep the prefix

@@ -45,7 +45,7 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 		}
 	})
 	zs.unused(checks)
-	if !slices.ContainsFunc(checks, func(c *checker) bool { return c.steering.hasPolicies }) {
+	if !slices.ContainsFunc(checks, func(c *checker) bool { return c.zone != nil }) {
 		return
 	}
 	zs.idle(checks)
@@ -54,6 +54,8 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 			continue
 		}
 		zs.steeredSPF(c)
+		zs.steeredPTR(c)
+		zs.steeredMailHosts(c)
 		if c.steering.hasPolicies {
 			zs.steeredAliases(c)
 			zs.plainSecondaries(c)

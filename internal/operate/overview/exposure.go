@@ -188,7 +188,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		if errs[i] != nil {
 			e.doubt = theSecondary(s, servers[i].String()) + " did not answer a query for " + n.Name + "."
 		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) ||
-			r.Host == "" && !n.addresses() && r.Records > n.Records.Live {
+			r.Host == "" && !n.addresses() && r.Records > n.Records.Live+len(n.census.Kept) {
 			e.elsewhere = theSecondary(s, servers[i].String()) + " still points " + n.Name +
 				" there. It may not steer, or have other probe results."
 		}
@@ -323,5 +323,17 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	if len(m.plain) > 0 {
 		m.Long = sentences(m.Long, m.plainText())
 	}
+	if queued := queuedNames(nodes); len(queued) > 0 {
+		if m.over && !cached {
+			m.Advice = users("Mail is delayed.", "")
+		}
+		m.Long = sentences(m.Long, "The backup MX keeps the mail for "+join(queued)+" until the main one is back.")
+		m.over = false
+	}
 	return m
+}
+
+// queuedNames returns the names whose best MX hosts are all down or drained, and include one of the nodes.
+func queuedNames(nodes []*node) []*name {
+	return where(namesUsing(nodes), func(n *name) bool { return n.census.Queued })
 }

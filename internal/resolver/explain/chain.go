@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,6 +106,12 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		m := &ch.members[i]
 		it := itemOf(m)
 		members.In = append(members.In, it)
+		if ch.keptForMail(i) {
+			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because mail could bounce without it"
+			undrained.In = append(undrained.In, itemOf(m))
+			alive.In = append(alive.In, it)
+			continue
+		}
 		if it.Why = drainedWhy(m); it.Why != "" && ch.stage() != steer.AsIfUndrained {
 			undrained.Out = append(undrained.Out, it)
 			continue
@@ -137,6 +144,12 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		}
 	}
 	return []Step{members, undrained, alive}, live
+}
+
+// keptForMail reports whether an MX record is a candidate although it is not eligible.
+func (ch *chain) keptForMail(i int) bool {
+	candidate := ch.r.Kind() == steer.Targets && slices.Contains(ch.choice.Candidates, uint16(i))
+	return candidate && ch.members[i].At(ch.stage()) != steer.Eligible
 }
 
 func (ch *chain) healthNote() string {
@@ -222,6 +235,9 @@ func (ch *chain) picked() []Step {
 		answers.Note = fmt.Sprintf("answers=%d", n)
 		if ch.r.Kind() == steer.Targets {
 			answers.Note += " per priority"
+		}
+		if ch.r.Steers(wire.TypeMX) && ch.r.Spec.Backup == steertxt.BackupForwards {
+			answers.Note = fmt.Sprintf("answers=%d for the best priority; backups that forward must all see each other", n)
 		}
 	}
 	beyond := fmt.Sprintf("beyond answers=%d", ch.r.Spec.Answers)

@@ -226,6 +226,19 @@ type Name struct {
 	Stranded []string `json:"stranded,omitempty"`
 	// Unfiltered is set if answers have all records, live or not, because a signed zone cannot filter so many.
 	Unfiltered bool `json:"unfiltered,omitempty"`
+	// Kept lists the MX hosts that are down or drained, but stay in the answer because mail could bounce without them.
+	Kept []string `json:"kept,omitempty"`
+}
+
+// KeptText explains Name.Kept. It returns "" if no host is kept.
+func (n *Name) KeptText() string {
+	switch len(n.Kept) {
+	case 0:
+		return ""
+	case 1:
+		return n.Kept[0] + " stays in the answer, because mail could bounce without it"
+	}
+	return strings.Join(n.Kept, ", ") + " stay in the answer, because mail could bounce without them"
 }
 
 // UnfilteredText explains Name.Unfiltered.

@@ -13,7 +13,10 @@ import (
 	"geodns/internal/steer"
 )
 
-// policyChecks lists the checks of each policy for addresses or hosts. A new warning goes here.
+// commonChecks lists the checks of every policy, including those for MX and SRV.
+var commonChecks = [...]func(*policy){(*policy).adviseTTL, (*policy).adviseMX, (*policy).adviseSpan}
+
+// policyChecks lists the checks of each policy for addresses or hosts.
 var policyChecks = [...]func(*policy){
 	(*policy).adviseSites, (*policy).adviseFloor, (*policy).adviseWeight, (*policy).adviseFamilies,
 	(*policy).adviseSteps, (*policy).adviseCountries, (*policy).adviseMap,
@@ -47,7 +50,9 @@ func Check(d *steer.Draft) {
 			b.adviseCopy() // the rest is reported where the policy was written
 			continue
 		}
-		b.adviseTTL()
+		for _, check := range commonChecks {
+			check(b)
+		}
 		if p.Kind() == steer.Targets || p.Traits().Follows && p.Sites() == 0 && !p.FailsOver() {
 			continue
 		}

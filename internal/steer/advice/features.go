@@ -23,6 +23,7 @@ func NewerFeatures(p *steer.Program) (list []string) {
 		note(len(r.Spec.Pool) > 0, "pool=")
 		note(len(r.Spec.CNAMEs) > 0 && (len(r.Spec.Check) > 0 || r.Spec.Failback.Mode != steertxt.FailbackAuto),
 			"health checks or failback= with cname=")
+		note(r.Spec.Backup == steertxt.BackupForwards, "backup=forwards")
 		note(r.Traits().Follows, "steered ALIAS")
 		note(r.Traits().JointStep && !r.Traits().Follows, "a+b in order=")
 	}

@@ -15,7 +15,7 @@ import (
 // Effect describes how drains change one record type of a steered name.
 type Effect struct {
 	Zone, Name string // with trailing dots
-	Policy     string
+	Rule       *steer.Rule
 	// Before and After are the available records, given the current verdicts.
 	Before, After report.Census
 	// Lost is set if the name would lose its last live record.
@@ -39,7 +39,7 @@ func effects(before, after *world.World) (list []Effect) {
 				if b.Count == a.Count && b.Stage == a.Stage && slices.Equal(b.Stranded, a.Stranded) {
 					continue
 				}
-				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Apex(), r), Policy: r.PolicyName(), Before: b, After: a}
+				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Apex(), r), Rule: r, Before: b, After: a}
 				if r.FailsOver() {
 					e.Failover = failbackOf(is.Apex(), r, was.Steering, is.Steering, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step

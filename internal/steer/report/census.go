@@ -5,9 +5,11 @@
 package report
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -54,6 +56,10 @@ type Census struct {
 	Writer bool
 	// Unfiltered is set if all records are returned, available or not, because the zone is signed.
 	Unfiltered bool
+	// Kept lists the MX hosts that are down or drained, but stay in the answer because mail could bounce without them.
+	// Queued is set if these are all that the best priority has, and backups keep the mail.
+	Kept   []string
+	Queued bool
 	// Sites lists the sites that have records. Records outside any site count only in the total.
 	Sites []SiteCount
 	// Step counts the records of the failover step that answers point to. Its Name is empty if that is a site.
@@ -82,7 +88,10 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		f, _ := steer.FamilyOf(t)
 		switch r.Kind() {
 		case steer.Targets:
-			one.Stage, one.Unfiltered = c.FilterHosts(m, r, nil).Stage, m.Signatures != nil && m.Signatures.Unfiltered(r)
+			var trace steer.Trace
+			one.Stage = c.FilterHosts(m, r, &trace).Stage
+			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
+			one.noteKept(r, members, trace.Candidates)
 		case steer.Aliases:
 			_, res := c.Alias(m, r, nil)
 			one.Stage, one.Writer, one.Step = res.Stage, r.Traits().Writer, countStep(r, members, &res)
@@ -93,6 +102,20 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		list = append(list, one)
 	}
 	return list
+}
+
+// noteKept sets Kept and Queued, given the MX or SRV records that answers can have.
+func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []uint16) {
+	best := slices.MinFunc(members, func(a, b steer.Member) int { return cmp.Compare(a.Priority, b.Priority) }).Priority
+	bestWorks := false
+	for _, x := range pick(members, candidates) {
+		if x.At(c.Stage) != steer.Eligible {
+			c.Kept = append(c.Kept, x.Host)
+		} else if x.Priority == best {
+			bestWorks = true
+		}
+	}
+	c.Queued = c.Kept != nil && !bestWorks && r.Spec.Backup == steertxt.BackupForwards
 }
 
 func countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {

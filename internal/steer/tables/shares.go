@@ -12,12 +12,8 @@ import (
 	"geodns/internal/steer"
 )
 
-const (
-	// shareDraws is the number of answers from which a share is estimated, to about 0.3 percent.
-	shareDraws = 20_000
-	// leastShareChange is the smallest change of a share that is reported.
-	leastShareChange = 0.01
-)
+// leastShareChange is the smallest change of a share that is reported.
+const leastShareChange = 0.01
 
 // changedShares describes the addresses of a rule whose share of clients changes most in a signed zone,
 // or returns "". It assumes that all are live. known caches the estimates.
@@ -53,7 +49,7 @@ func changedShares(p *steer.Program, r *steer.Rule, size int, known map[string][
 			shares := func(groups []int) []float64 {
 				key := fmt.Sprint(weights, groups, r.Traits().Answers)
 				if known[key] == nil {
-					known[key] = estimateShares(weights, groups, cmp.Or(r.Traits().Answers, len(weights)))
+					known[key] = steer.WeightedShares(weights, groups, cmp.Or(r.Traits().Answers, len(weights)))
 				}
 				return known[key]
 			}
@@ -71,37 +67,4 @@ func changedShares(p *steer.Program, r *steer.Rule, size int, known map[string][
 		texts = append(texts, fmt.Sprintf("%s gets %.0f%% instead of %.0f%%", c.name, 100*c.after, 100*c.before))
 	}
 	return strings.Join(texts, ", ")
-}
-
-// estimateShares returns each record's share of clients, if an answer has a first record by weight and
-// others of its group, as in SignedSet.Fit. Resolvers shuffle an answer, so its records share equally.
-func estimateShares(weights []uint64, groups []int, answers int) []float64 {
-	shares, seed := make([]float64, len(weights)), uint64(1)
-	total := 0.0
-	for _, w := range weights {
-		total += float64(w)
-	}
-	var others, rest []uint16
-	var theirs, scores []uint64
-	for first, w := range weights {
-		others, theirs = others[:0], theirs[:0]
-		sum, chance := uint64(0), float64(w)/total
-		for i, w := range weights {
-			if i != first && groups[i] == groups[first] && w > 0 {
-				others, theirs, sum = append(others, uint16(i)), append(theirs, w), sum+w
-			}
-		}
-		k, draws := min(answers-1, len(others)), int(math.Ceil(chance*shareDraws))
-		if k == len(others) {
-			draws = 1 // nothing is left to chance
-		}
-		shares[first] += chance / float64(1+k)
-		for range draws {
-			rest, scores = append(rest[:0], others...), append(scores[:0], theirs...)
-			for _, i := range rest[:steer.DrawWeighted(rest, scores, k, sum, &seed)] {
-				shares[i] += chance / float64(draws*(1+k))
-			}
-		}
-	}
-	return shares
 }
