@@ -46,4 +46,13 @@ dane ` + renew() + "\n"
 	})
 	c.zone(zone + "dane " + record + "\n")
 	c.eventually("the new record ends the warning", quiet)
+
+	// The records of a mail host also apply to its last resort.
+	c.zone(zone + "dane " + record + `
+spare A ADDR.11
+spare._steer TXT "v=steer1; empty=mx"
+_PORT._tcp.spare TLSA 3 1 1 ` + strings.Repeat("0", 64) + "\n")
+	c.eventually("the status names the last resort of spare", func() bool {
+		return strings.Contains(c.geodns("status"), "spare.cluster.example. at "+mx.addr.String()+" matches no TLSA record")
+	})
 }

@@ -29,8 +29,7 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 		return nil
 	}
 	for _, host := range mailHosts(w) {
-		addrs, _, _ := w.HostAddresses([]byte(zonefile.Apex(host)))
-		for _, a := range slices.Concat(addrs[:]...) {
+		for _, a := range answerable(w, []byte(zonefile.Apex(host))) {
 			for _, c := range chains[a] {
 				if c.sni != "" && zonefile.Apex(c.sni) != zonefile.Apex(host) {
 					continue // senders ask for the host's name, and may get another certificate
@@ -46,6 +45,28 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 			}
 		}
 	}
+	return slices.Compact(list)
+}
+
+// answerable returns the addresses that a query for a host can lead to. Its TLSA records apply to its
+// last resort and to the hosts of its pool as well.
+func answerable(w *world.World, host []byte) (list []netip.Addr) {
+	hosts := [][]byte{host}
+	p, rules := w.Rules(host)
+	for _, r := range rules {
+		list = append(list, r.Spec.EmptyAddrs...)
+		if r.Spec.Empty == steertxt.EmptyHost {
+			hosts = append(hosts, []byte(r.Spec.EmptyHost))
+		}
+		for _, x := range p.AllUp().Members(r, wire.TypeCNAME) {
+			hosts = append(hosts, x.WireHost())
+		}
+	}
+	for _, name := range hosts {
+		addrs, _, _ := w.HostAddresses(name)
+		list = slices.Concat(list, addrs[steer.V4], addrs[steer.V6])
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
 	return slices.Compact(list)
 }
 
