@@ -139,6 +139,7 @@ conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,00
 
 lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
 	scripts/deps
+	scripts/deps .ci/lab-packages
 	GEODNS_TEST_LAB=1 $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
 
 timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints

@@ -22,12 +22,14 @@ func (r *run) url(name string) string {
 func (c *client) curl(address string, n int) []string {
 	parsed, _ := url.Parse(address)
 	forget := fmt.Sprintf("-%s:80", parsed.Hostname())
-	words := []string{"curl", "--disable", "--silent", "--fail", "--noproxy", "*", "--max-time", "30",
+	words := []string{
+		"curl", "--disable", "--silent", "--fail", "--noproxy", "*", "--max-time", "30",
 		"--resolve", forget,
 		// If IPv6 seemed slow during a stall, curl would use IPv4.
 		"--happy-eyeballs-timeout-ms", "20000",
 		"--write-out", "|%{errormsg}\n",
-		fmt.Sprintf("%s?[1-%d]", address, n)}
+		fmt.Sprintf("%s?[1-%d]", address, n),
+	}
 	// A sample can have AAAA records of its own.
 	if !c.r.dual {
 		words = append(words, "--ipv4")

@@ -116,12 +116,15 @@ func startOrdinary(cmd *exec.Cmd, prepare func() error) error {
 // output runs a program that uses the client's resolver, and returns its standard output. Clients
 // report failed requests in their exit code, so that is ignored.
 func (c *client) output(words ...string) string {
+	return c.outputOf(exec.Command(words[0], words[1:]...))
+}
+
+func (c *client) outputOf(cmd *exec.Cmd) string {
 	var output strings.Builder
-	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir = c.r.dir
 	cmd.Stdout = &output
 	if err := c.tryStart(cmd); err != nil {
-		c.r.Errorf("%s: cannot start %s: %v", c.name, words[0], err)
+		c.r.Errorf("%s: cannot start %s: %v", c.name, cmd.Args[0], err)
 		return ""
 	}
 	_ = cmd.Wait()

@@ -27,6 +27,10 @@ var target harness.Target
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if os.Args[0] == goClientName {
+		goClientMain(flag.Arg(0), flag.Arg(1))
+		return
+	}
 	if insideRun() {
 		target.Binary = os.Getenv(harness.EnvBinary)
 		os.Exit(m.Run())

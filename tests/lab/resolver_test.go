@@ -123,6 +123,10 @@ unblock-lan-zones: yes
 local-zone: 127.in-addr.arpa. nodefault
 module-config: "validator iterator"
 %s`, each("interface: %s", i.listen, "\n"), i.source, i.dir, i.kind.settings)
+	if r.scenario.uncached {
+		// The cache for subnets keeps a TTL of 0 until the second ends.
+		config += "max-ecs-tree-size-ipv4: 0\n"
+	}
 	return []string{"-d", "-c", r.write(i.name+"/unbound.conf", config)}
 }
 
@@ -184,5 +188,9 @@ trust_anchors.add_file('../root.key', true)
 option('ALLOW_LOCAL', true)
 policy.add(policy.suffix(policy.PASS, {todname('in-addr.arpa.')}))
 %s`, each("net.listen('%s', 53)", i.listen, "\n"), i.source, i.kind.settings)
+	if r.scenario.uncached {
+		// The cache keeps a TTL of 0 until the second ends.
+		config += "policy.add(policy.all(policy.FLAGS({'NO_CACHE'})))\n"
+	}
 	return []string{"-n", "-c", r.write(i.name+"/kresd.conf", config), i.dir}
 }

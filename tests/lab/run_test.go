@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -62,10 +64,30 @@ func perform(t *testing.T, s *scenario, v variant) {
 	r.startNameServers()
 	r.startResolvers()
 	s.play(r)
+	r.checkWarnings()
 
 	text, err := json.Marshal(append(counts{}, r.counts...))
 	r.must(err)
 	r.write(countsFile, string(text))
+}
+
+// checkWarnings fails the run if it relies on an exception without the warning that goes with it.
+func (r *run) checkWarnings() {
+	for _, e := range r.scenario.exceptions {
+		relied := slices.ContainsFunc(r.counts, func(got row) bool { return e.covers(got) && got.OK < got.Total })
+		if r.steered && relied && e.warning != "" {
+			r.requireWarning(e.warning, "requests failed in the phase "+e.phase)
+		}
+	}
+}
+
+// requireWarning fails the run unless geodns check has a warning that matches a pattern.
+func (r *run) requireWarning(pattern, because string) {
+	r.Helper()
+	output, _ := exec.Command(target.Binary, "check", "--config", filepath.Join(r.dir, "geodns.yaml")).CombinedOutput()
+	if !regexp.MustCompile(`zone:\d+.*: warning: .*(` + pattern + `)`).Match(output) {
+		r.Errorf("%s, so geodns check must warn of %q; it printed:\n%s", because, pattern, output)
+	}
 }
 
 func (r *run) must(err error) {

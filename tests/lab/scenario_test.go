@@ -47,9 +47,11 @@ type scenario struct {
 // exception lets steering do worse than plain DNS. The manual must state it at the recipe.
 type exception struct {
 	phase   string  // a prefix
-	client  string  // a prefix; empty for all clients
+	client  string  // a part of the client's name; empty for all clients
 	atLeast float64 // the share of requests that must still succeed
 	why     string
+	// warning is a pattern. If it is set, geodns check must print a matching warning if any request fails.
+	warning string
 }
 
 type variant struct {

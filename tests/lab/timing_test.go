@@ -62,8 +62,7 @@ func (z *zone) isInfrastructure(rr dns.RR) bool {
 	case dns.TypeSOA, dns.TypeNS:
 		return true
 	case dns.TypeA, dns.TypeAAAA:
-		name := rr.Header().Name
-		return z.isNameServer(name) && len(z.find(z.policyName(name), dns.TypeTXT)) == 0
+		return z.isNameServer(rr.Header().Name)
 	}
 	return false
 }

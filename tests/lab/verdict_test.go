@@ -62,6 +62,10 @@ func (c counts) sum(prefix string) (sum row) {
 	return sum
 }
 
+func (e exception) covers(r row) bool {
+	return strings.HasPrefix(r.Phase, e.phase) && strings.Contains(r.Client, e.client)
+}
+
 // judge lists the ways in which the steered run falls short.
 func judge(s *scenario, steered, plain counts) (problems []string) {
 	report := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
@@ -77,9 +81,7 @@ func judge(s *scenario, steered, plain counts) (problems []string) {
 			report("%s, %s: one of the runs made no request", got.Phase, got.Client)
 			continue
 		}
-		excepted := slices.IndexFunc(s.exceptions, func(e exception) bool {
-			return strings.HasPrefix(got.Phase, e.phase) && strings.HasPrefix(got.Client, e.client)
-		})
+		excepted := slices.IndexFunc(s.exceptions, func(e exception) bool { return e.covers(got) })
 		switch {
 		case got.share() >= plain[i].share():
 		case excepted < 0:

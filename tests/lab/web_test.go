@@ -2,20 +2,31 @@ package lab
 
 import "testing"
 
+// TestQuickWeb is the web's share of make test. It counts requests only after the answers have
+// settled, so that no stall can change its result.
 func TestQuickWeb(t *testing.T) {
 	t.Parallel()
-	compare(t, scenario{
-		name:     "dead nodes",
-		zones:    []source{recipe("docs/steering.md", "Leave out dead nodes")},
-		variants: []variant{{}, {signed: true, dual: true}},
-		quick:    true,
-		setUp:    func(r *run) { r.serveWeb(r.hostsOf("pool")...) },
-		play: func(r *run) {
-			r.browse("healthy", r.url("pool"), 4)
-			r.slow(r.hostsOf("pool")[0])
-			r.settle()
-			r.browse("slow host", r.url("pool"), 8)
-		},
-		better: []string{"slow host"},
+	w := nearestSite.named("quick, ")
+	w.places = w.places[:1]
+	faults := w.scenario("", func(r *run) {
+		near := atSite(w.servers(r), "tyo")
+		w.visit(r, "healthy", 2)
+		r.slow(near...)
+		w.visitSettled(r, "slow site", faultRequests)
+		r.kill(w.servers(r)...)
+		r.settle()
+		w.visit(r, "kill all", 1)
+		w.playRepair(r)
 	})
+	faults.variants = faultVariants
+	faults.better = slowPhases
+
+	shares := canary.named("quick, ").shares()
+	shares.variants = []variant{{signed: true}}
+	shares.resolvers = fourResolvers
+
+	for _, s := range []scenario{faults, shares} {
+		s.quick = true
+		compare(t, s)
+	}
 }

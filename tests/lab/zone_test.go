@@ -56,11 +56,6 @@ func (z *zone) isNameServer(name string) bool {
 	return slices.ContainsFunc(z.find(z.apex, dns.TypeNS), func(rr dns.RR) bool { return rr.(*dns.NS).Ns == name })
 }
 
-// policyName returns the owner of a name's policy.
-func (z *zone) policyName(name string) string {
-	return strings.TrimSuffix(name, z.apex) + "_steer." + z.apex
-}
-
 // addressOf returns the address in an A or AAAA record.
 func addressOf(rr dns.RR) (addr netip.Addr, ok bool) {
 	switch rr := rr.(type) {

@@ -1,0 +1,45 @@
+package lab
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// notWeb matches the samples and recipes that other scenarios than TestWebFaults use.
+var notWeb = regexp.MustCompile(`(?i)mail|\bMX\b|in-addr\.arpa|database|vip|balancer`)
+
+// A new sample or recipe needs a scenario.
+func TestEveryRecipeHasAScenario(t *testing.T) {
+	if !fullLab() {
+		t.Skipf("set %s=1, as make lab does", envFull)
+	}
+	t.Parallel()
+	used := map[string]bool{}
+	for _, w := range append(webSamples(), webRecipes()...) {
+		used[w.zones[0].from] = true
+	}
+	var published []string
+	samples, _ := filepath.Glob(inTree("zones/*.zone"))
+	for _, path := range samples {
+		published = append(published, "zones/"+filepath.Base(path))
+	}
+	for _, page := range []string{steeringPage, mapsPage, aliasPage} {
+		_, text, found := strings.Cut(readTree(t, page), "\n## Recipes\n")
+		if !found {
+			t.Errorf("%s has no section Recipes", page)
+		}
+		text, _, _ = strings.Cut(text, "\n## ")
+		for _, section := range strings.Split(text, "\n### ")[1:] {
+			if heading, _, _ := strings.Cut(section, "\n"); fencedZone.MatchString(section) {
+				published = append(published, page+": "+heading)
+			}
+		}
+	}
+	for _, name := range published {
+		if !used[name] && !notWeb.MatchString(name) {
+			t.Errorf("%s has no scenario; add it to webSamples or webRecipes", name)
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package lab
+
+import (
+	"net/netip"
+	"testing"
+)
+
+const (
+	steeringPage = "docs/steering.md"
+	mapsPage     = "docs/maps.md"
+	aliasPage    = "docs/alias.md"
+)
+
+// These exceptions lie in the nature of a recipe, and the manual states them there.
+var (
+	// oneAddress ends with the verdict and the TTL: the next phase has no exception.
+	oneAddress = exception{phase: "just killed", why: "the cached answer has no other host to try"}
+	// oneSite is oneAddress for an answer with several hosts of one site.
+	oneSite = exception{phase: "just killed site", why: "the cached answer has no other site to try"}
+	// tcpCheck lasts as long as the fault.
+	tcpCheck = exception{phase: "slow", why: "a TCP check passes while a host accepts connections"}
+)
+
+var slowPhases = []string{"slow"}
+
+var cdnHosts = []string{"europe.cdn.example.", "america.cdn.example.", "asia.cdn.example.", "world.cdn.example."}
+
+func webSamples() []website {
+	of := func(origins ...string) (zones []source) {
+		for _, origin := range origins {
+			zones = append(zones, sample(origin+".example"))
+		}
+		return zones
+	}
+	office := place{"office", netip.MustParsePrefix("198.51.100.0/24"), newYork.location}
+	return []website{
+		activeSample,
+		{title: "autosurf", zones: of("autosurf"), name: "www", better: slowPhases},
+		{title: "cluster", zones: of("cluster"), name: "ftp", hosts: []string{"www"}, better: slowPhases, exceptions: []exception{oneSite}},
+		{title: "eu", zones: of("eu"), name: "app", places: []place{berlin, newYork}, better: slowPhases, exceptions: []exception{oneSite}},
+		{title: "farm", zones: of("farm"), name: "www", places: []place{london, newYork}, better: slowPhases, exceptions: []exception{oneSite}},
+		{title: "files", zones: of("files", "world"), name: "get", better: slowPhases, exceptions: []exception{oneAddress}},
+		{title: "offices", zones: of("offices"), name: "wiki", places: []place{office, newYork}, better: slowPhases, exceptions: []exception{oneSite}},
+		{title: "proxy", zones: of("proxy"), name: "proxy", places: []place{london, beijing}, exceptions: []exception{oneSite, tcpCheck}},
+		{title: "twocdns shop", zones: of("twocdns"), name: "shop", hosts: []string{"edge-a", "edge-b"}, better: []string{"kill site", "slow"}},
+		{title: "twocdns video", zones: of("twocdns"), name: "video", hosts: []string{"edge-a", "edge-b"}, better: []string{"kill site", "slow"}},
+		{title: "world www", zones: of("world"), name: "www", places: []place{london, tokyo}, better: slowPhases, exceptions: []exception{oneSite}},
+		{title: "world pool", zones: of("world"), name: "pool", better: slowPhases},
+		{title: "world shop", zones: of("world"), name: "shop", better: slowPhases, exceptions: []exception{oneAddress}},
+	}
+}
+
+func webRecipes() []website {
+	one := func(s source) []source { return []source{s} }
+	twoCDNs := recipe(mapsPage, "Use two CDNs")
+	cdns := []string{"shop.cdn-a.example.", "shop.cdn-b.example."}
+	cdnRecords := []string{cdns[0] + " A 192.0.2.10", cdns[1] + " A 198.51.100.10"}
+	return []website{
+		deadNodes, nearestSite, canary, stickyClient, euOnly,
+		{
+			title: "standby site", zones: one(recipe(steeringPage, "Fail over to a standby site")), name: "app",
+			better: slowPhases, exceptions: []exception{oneSite},
+		},
+		{
+			title: "pinned offices", name: "www",
+			zones: one(recipe(mapsPage, "Pin offices to a site").with(
+				"www A 192.0.2.10",
+				"www A 203.0.113.10",
+				`ams._site TXT "v=site1; net=192.0.2.0/24; at=52.37,4.90"`,
+				`iad._site TXT "v=site1; net=203.0.113.0/24; at=39.04,-77.49"`,
+				`web._check TXT "v=check1; type=http"`)),
+			places: []place{{"office", netip.MustParsePrefix("198.51.100.0/24"), newYork.location}, london},
+			better: slowPhases, exceptions: []exception{oneSite},
+		},
+		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, better: []string{"kill site", "slow"}},
+		{
+			title: "standby CDN", zones: one(twoCDNs.amended(mapsPage, "Use two CDNs", 1)), outside: cdnRecords, name: "shop", hosts: cdns,
+			better: []string{"kill site", "slow"},
+		},
+		{
+			title: "CNAME for each site", name: "static", hosts: cdnHosts, places: []place{london, tokyo},
+			zones: one(sample("world.example").amended(mapsPage, "One CNAME for each site", 0)),
+			outside: []string{
+				cdnHosts[0] + " A 192.0.2.10", cdnHosts[1] + " A 198.51.100.10", cdnHosts[2] + " A 203.0.113.10", cdnHosts[3] + " A 198.19.0.10",
+			},
+			better: slowPhases,
+		},
+		{
+			title: "cloud standby", zones: one(recipe(aliasPage, "Own machines with a cloud standby")),
+			outside: []string{"lb-7.cloud.example. A 203.0.113.7"}, name: "@", hosts: []string{"own", "lb-7.cloud.example."},
+			better: slowPhases, exceptions: []exception{oneSite},
+		},
+		{
+			title: "Kubernetes", name: "app", hosts: []string{"app.eu.k8s", "app.us.k8s"}, places: []place{london, newYork},
+			zones:  one(recipe(aliasPage, "One name across Kubernetes clusters").with("app.eu.k8s A 192.0.2.10", "app.us.k8s A 198.51.100.10")),
+			better: slowPhases, exceptions: []exception{oneSite},
+		},
+		{
+			title: "Consul", zones: one(recipe(aliasPage, "A service from Consul")), name: "api", unsteered: true,
+			outside: []string{"api.service.consul. A 192.0.2.10"}, hosts: []string{"api.service.consul."},
+		},
+		{
+			title: "README", name: "www", places: []place{tokyo},
+			zones: one(recipe("README.md", "A first session").with(
+				"www A 127.0.201.1",
+				`lon._site TXT "v=site1; net=127.0.201.0/24; at=51.51,-0.13"`)),
+			better: slowPhases, exceptions: []exception{oneSite},
+		},
+	}
+}
+
+// Other scenarios build on these websites.
+var (
+	activeSample = website{title: "active", zones: []source{sample("active.example")}, name: "www", better: slowPhases}
+
+	deadNodes = website{
+		title: "dead nodes", zones: []source{recipe(steeringPage, "Leave out dead nodes")}, name: "pool",
+		better: slowPhases,
+	}
+	nearestSite = website{
+		title: "nearest site", zones: []source{recipe(steeringPage, "Send clients to the nearest site")}, name: "near",
+		places: []place{tokyo, sydney}, better: slowPhases, exceptions: []exception{oneSite},
+	}
+	canary = website{
+		title: "canary", zones: []source{recipe(steeringPage, "Give a canary 5 % of the answers")}, name: "new",
+		better: slowPhases, exceptions: []exception{oneAddress},
+	}
+	stickyClient = website{
+		title: "sticky client", zones: []source{recipe(steeringPage, "Keep a client on one node")}, name: "cart",
+		better: slowPhases, exceptions: []exception{oneAddress},
+	}
+	euOnly = website{
+		title: "EU only", zones: []source{recipe(mapsPage, "Keep EU clients in the EU")}, name: "app",
+		places: []place{berlin, newYork}, better: slowPhases, exceptions: []exception{oneSite},
+	}
+)
+
+func TestWebFaults(t *testing.T) {
+	t.Parallel()
+	for _, w := range append(webSamples(), webRecipes()...) {
+		compare(t, w.faults())
+	}
+}
+
+func TestWebShares(t *testing.T) {
+	t.Parallel()
+	for _, w := range append(webSamples(), webRecipes()...) {
+		if !w.unsteered {
+			compare(t, w.shares())
+		}
+	}
+}
