@@ -33,7 +33,8 @@ func newDrain() *cobra.Command {
 		Long: `Drain removes a site or node from DNS answers, regardless of its health, so that it gets
 no new clients. A site is given by its label or its display name. Drain first shows how
 each steered name is affected. The drain ends automatically after an hour, or after the
-duration given with --for. geodns status shows when the site can be switched off.
+duration given with --for. geodns status shows when old answers have expired, so that the
+site can be switched off. Browsers keep an address for up to a minute more.
 
 The command is refused if a steered name would lose its last live node, unless you use
 --force. Use --at to schedule the drain; TTLs then count down to the start time, so that

@@ -377,7 +377,8 @@ func (r *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	if rule == nil || r.stored {
 		return false
 	}
-	if rule.Confines() || !r.chargeEffort(rule.Cost()) {
+	// A validating resolver may put these addresses in the place of the steered answer that it has cached.
+	if rule.Depends() || !r.chargeEffort(rule.Cost()) {
 		return true
 	}
 	m := r.moment(true)

@@ -305,8 +305,16 @@ c._check TXT "v=check1; type=tcp; port=80"
 mx A 10.0.0.1
 mx A 10.1.0.1
 mx A 10.1.0.2
-mx._steer TXT "v=steer1; policy=nearest; pick=sticky; check=c"
+mx._steer TXT "v=steer1; check=c"
+near A 10.0.0.3
+near A 10.1.0.3
+near._steer TXT "v=steer1; policy=nearest"
+cart A 10.0.0.4
+cart A 10.0.0.5
+cart._steer TXT "v=steer1; pick=sticky; answers=1"
 @ MX 10 mx
+@ MX 10 near
+@ MX 10 cart
 @ MX 20 deep._site
 deep._site A 192.0.2.7
 `)

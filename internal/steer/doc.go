@@ -10,7 +10,7 @@
 //
 // # Files
 //
-// Compiling: compile, declare, rule, probes, host, aliased, unresolved, layout, sitemap, mapping, ignored*, unsteered,
+// Compiling: compile, declare, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*, unsteered,
 // vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
 // Choosing: program, choose, quick, eligible, pick, weights, span, spread, prefetch, ttl, trace, reason,

@@ -50,6 +50,7 @@ var effectRows = []effectRow{
 	{"steer", "empty=ns1", ""},
 	{"steer", "pick=weighted", ""},
 	{"steer", "pick=sticky", ""},
+	{"steer", "pick=sticky", "answers=1"},
 	{"steer", "weight=9@a", ""},
 	{"steer", "weight=9@192.0.2.2", ""},
 	{"steer", "weight=9@lon", ""},
@@ -139,7 +140,7 @@ func settings() (list []setting) {
 			if _, order, ok := strings.Cut(policy, "order="); ok { // a decision for secondaries to follow
 				records += kind.owner + `._state TXT "v=state1; active=` + strings.Split(order, ",")[0] + "\"\n"
 			}
-			for _, more := range []string{"", "; check=web", "; check=writer", "; pick=weighted; check=web", "; pick=sticky; check=web"} {
+			for _, more := range []string{"", "; check=web", "; check=writer", "; pick=weighted; answers=1; check=web", "; pick=sticky; answers=1; check=web"} {
 				if kind.owner != "*" || more == "; check=web" {
 					list = append(list, setting{kind.owner, strings.ReplaceAll(records, "@ ", kind.owner+" "), kind.tags + policy + more})
 				}
@@ -235,12 +236,17 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 
 // describe writes the records and TTLs that a rule answers with.
 func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
-	put := func(res steer.Result) {
+	put := func(res steer.Result, all int) {
 		if res.Stage < steer.LastResort {
 			res.Stage = steer.Normal // clients see only the records
 		}
-		w.Write([]byte{byte(res.Stage), byte(res.First), byte(r.TTL(300, res.Unsteady)), byte(len(res.Pick))})
-		for _, i := range res.Pick {
+		// Resolvers shuffle an answer, so its order does not count.
+		records := slices.Sorted(slices.Values(res.Pick))
+		if len(records) == all {
+			records = nil
+		}
+		w.Write([]byte{byte(res.Stage), byte(r.TTL(300, res.Unsteady)), byte(len(records))})
+		for _, i := range records {
 			w.WriteByte(byte(i))
 		}
 	}
@@ -248,13 +254,13 @@ func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
 	case steer.Aliases:
 		records, res := c.chooser.Alias(&c.moment, r, nil)
 		w.Write(records)
-		put(res)
+		put(res, 0)
 	case steer.Targets:
-		put(c.chooser.FilterHosts(&c.moment, r, nil))
+		put(c.chooser.FilterHosts(&c.moment, r, nil), 0)
 	default:
 		for _, f := range []steer.Family{steer.V4, steer.V6} {
 			if r.Steers(typeOf(f)) {
-				put(c.chooser.Address(&c.moment, r, f, nil))
+				put(c.chooser.Address(&c.moment, r, f, nil), len(c.moment.Members(r, typeOf(f))))
 			}
 		}
 	}

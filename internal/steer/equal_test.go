@@ -190,6 +190,9 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 		}
 		return weight
 	}
+	if n, ok := m.weightInOtherFamily(f, x, named); ok {
+		return perNode(x, n)
+	}
 	if n, ok := named(m.nodeOf(x)); ok {
 		return perNode(x, n)
 	}
@@ -208,7 +211,8 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 	for _, o := range m.at(f, site) {
 		_, alone := named(o.String())
 		_, nodeAlone := named(m.nodeOf(o))
-		if alone || nodeAlone || own(o) == 0 {
+		_, twinAlone := m.weightInOtherFamily(f, o, named)
+		if alone || nodeAlone || twinAlone || own(o) == 0 {
 			continue
 		}
 		whole += own(o)
@@ -225,6 +229,32 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 		return n * own(x) / live
 	}
 	return float64(len(nodes)) * own(x) / whole
+}
+
+// weightInOtherFamily returns the weight of x's node in the other family, if only addresses of that family
+// are named.
+func (m *model) weightInOtherFamily(f int, x netip.Addr, named func(string) (float64, bool)) (sum float64, ok bool) {
+	node := m.nodeOf(x)
+	isNamed := func(a netip.Addr) bool {
+		_, ok := named(a.String())
+		return ok && node != "" && m.nodeOf(a) == node
+	}
+	if slices.ContainsFunc(m.addrs[f], isNamed) || !slices.ContainsFunc(m.addrs[1-f], isNamed) {
+		return 0, false
+	}
+	for _, a := range m.addrs[1-f] {
+		if m.nodeOf(a) != node {
+			continue
+		}
+		if isNamed(a) {
+			sum += m.share(1-f, a, nil)
+		} else if n, listed := named(node); !ok && listed {
+			sum, ok = sum+n, true
+		} else if !ok {
+			sum, ok = sum+float64(m.nodes[node].Weight), true
+		}
+	}
+	return sum, true
 }
 
 // unlikely describes any probability that does not match the record's weight.

@@ -79,7 +79,7 @@ func (b *ruleBuilder) step(what string) (s step, ok bool) {
 			what), "correct the entry in order=, or declare the site or node", false)
 		return s, false
 	default:
-		s.record = first // a node or an address
+		s.record = b.withWholeNode(first) // a node or an address
 	}
 	return s, true
 }

@@ -122,6 +122,7 @@ func (b *ruleBuilder) warnIgnored() {
 		}
 	}
 	b.warnWeights()
+	b.warnOrderOnly()
 	if r.steps != nil {
 		b.warnFailover()
 	} else if len(r.sites) == 0 && !b.lacksWithZone() {

@@ -41,12 +41,64 @@ func (b *ruleBuilder) weighedAs(m *member) (name string, listed bool) {
 	}
 	if node := b.p.node(m); node != nil {
 		name = node.Name
+		if twin := b.listedTwin(m); twin != "" {
+			return twin, true
+		}
 	}
 	if _, listed = b.weightOf(name); !listed && m.site != NoSite {
 		name = b.p.Sites[b.rule.sites[m.site]].Name
 		_, listed = b.weightOf(name)
 	}
 	return name, listed
+}
+
+// listedTwin returns an address of a record's node in the other family that weight= lists, or "".
+func (b *ruleBuilder) listedTwin(m *member) string {
+	for _, a := range b.p.node(m).Addrs {
+		if _, listed := b.weightOf(a.String()); listed && a.Is4() != m.addr.Is4() {
+			return a.String()
+		}
+	}
+	return ""
+}
+
+// warnOrderOnly warns about a pick that never leaves a record out, and so only orders the answer.
+// Resolvers shuffle it.
+func (b *ruleBuilder) warnOrderOnly() {
+	r := b.rule
+	mayGrow := r.answers > 0 && (b.o.mayBeVacant() || r.follows)
+	if r.pick == steertxt.PickRotate || r.aliases || mayGrow {
+		return
+	}
+	most := 0
+	what := "pick=" + r.pick.String()
+	for f, list := range b.rivals {
+		most = max(most, len(list))
+		weights := r.family[f].weights
+		if weights == nil || !slices.ContainsFunc(list, func(i uint16) bool { return weights[i] == 0 }) {
+			continue
+		}
+		if equalUnlessZero(weights, list) {
+			return // weight 0 sets a record aside, which needs no answers=
+		}
+		what = "a weight other than 0"
+	}
+	if most < 2 || (r.answers > 0 && r.answers < most) {
+		return
+	}
+	b.problem(steertxt.RuleNoEffect, "pick",
+		what+" has no effect here: it only orders the records of an answer, and resolvers shuffle them",
+		"set answers=1, or remove pick= and any weights", true)
+}
+
+// equalUnlessZero reports whether the listed records whose weight is not 0 all have the same weight.
+func equalUnlessZero(weights []uint64, list []uint16) bool {
+	distinct := map[uint64]bool{}
+	for _, i := range list {
+		distinct[weights[i]] = true
+	}
+	delete(distinct, 0)
+	return len(distinct) <= 1
 }
 
 // warnWeights warns about weights that never compete with another.

@@ -59,6 +59,11 @@ func (m *model) siteOf(a netip.Addr) string {
 			}
 		}
 	}
+	if n := m.nodeOf(a); best == "" && n != "" && a.Is6() {
+		if i := slices.IndexFunc(m.nodes[n].Addrs, netip.Addr.Is4); i >= 0 {
+			return m.siteOf(m.nodes[n].Addrs[i])
+		}
+	}
 	return best
 }
 
@@ -458,6 +463,15 @@ func (m *model) recordOf(f int, what string) netip.Addr {
 		if a.String() == what || m.nodeOf(a) == what {
 			return a
 		}
+	}
+	// An address of the other family stands for its node, unless the order has addresses of this family too.
+	other, err := netip.ParseAddr(what)
+	ofFamily := func(part string) bool {
+		a, err := netip.ParseAddr(part)
+		return err == nil && int(steer.FamilyOfAddr(a)) == f
+	}
+	if err == nil && m.nodeOf(other) != "" && !slices.ContainsFunc(steertxt.Parts(strings.Join(m.steer.Order, "+")), ofFamily) {
+		return m.recordOf(f, m.nodeOf(other))
 	}
 	return netip.Addr{}
 }

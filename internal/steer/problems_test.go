@@ -79,7 +79,7 @@ error steer-step-unknown at 47: www._steer.example.: site, node or address "two"
 			``,
 		},
 		{
-			pair + `www._steer TXT "v=steer1; pick=weighted; weight=3@nyc; weight=2@par; weight=1@one"`,
+			pair + `www._steer TXT "v=steer1; pick=weighted; weight=3@nyc; weight=2@par; weight=1@one; answers=1"`,
 			`warning steer-weight at 46: www._steer.example.: weight= refers to "par", which is not a site, node or address of this name; check the spelling, or remove the weight`,
 		},
 		{

@@ -126,11 +126,17 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int, host *overrides) member
 	}
 	site := b.names.siteOf(a, node)
 	m := b.placed(node, site, host == nil)
-	h := fnv.New64a()
-	_, _ = h.Write(a.AsSlice())
-	m.addr, m.key = a, mix(h.Sum64())
+	m.addr = a
+	m.key = addressKey(a)
 	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", overridesOf(node, site, *cmp.Or(host, &overrides{}))))
 	return m
+}
+
+// addressKey hashes an address, with the same result on every server.
+func addressKey(a netip.Addr) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(a.AsSlice())
+	return mix(h.Sum64())
 }
 
 func (f *family) add(m member) {
@@ -220,12 +226,12 @@ func (b *ruleBuilder) group() {
 		fam := &r.family[f]
 		fam.bySite = make([]group, len(r.sites))
 		for i := range fam.members {
-			fam.keys = append(fam.keys, fam.members[i].key)
 			if s := fam.members[i].site; s != NoSite {
 				fam.bySite[s].members = append(fam.bySite[s].members, uint16(i))
 			}
 		}
-		b.weigh(fam)
+		fam.keys = b.stickyKeys(Family(f))
+		b.weigh(Family(f))
 		b.spanAddresses(fam)
 		// The groups' lists follow the family's in one array, which PrefetchChoice loads.
 		fam.twice = make([]uint16, 2*len(fam.members), 4*len(fam.members))

@@ -47,6 +47,8 @@ const (
 	RuleBackup      = "steer-backup"
 	RuleBounce      = "steer-bounce"
 	RuleSpan        = "steer-span"
+	RuleNegative    = "steer-negative"
+	RuleList        = "steer-list"
 )
 
 // missing reports whether a kind of problem may be caused by a missing declaration.

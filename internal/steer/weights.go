@@ -20,10 +20,12 @@ func scaled(a, b, c uint64) uint64 {
 // weigh assigns weights to a family's members. A member has its own weight if weight= lists its
 // node or address; the others share their site's weight. If weight= lists only other sites, a
 // site's weight defaults to its number of nodes.
-func (b *ruleBuilder) weigh(fam *family) {
+func (b *ruleBuilder) weigh(f Family) {
 	if b.spec.Pick != steertxt.PickWeighted {
 		return
 	}
+	fam := &b.rule.family[f]
+	fromOtherFamily := b.weightsFromOtherFamily(f)
 	fam.weights = make([]uint64, len(fam.members))
 	records := map[uint32]uint64{} // number of records sharing each node's weight
 	named := make([]bool, len(fam.members))
@@ -32,9 +34,12 @@ func (b *ruleBuilder) weigh(fam *family) {
 		m.shares = m.site
 		own := uint64(1)
 		if m.unit != noUnit {
-			own = uint64(b.p.Nodes[m.unit].Weight)
-			if n, ok := b.weightOf(b.p.Nodes[m.unit].Name); ok {
-				own, m.shares = n, NoSite
+			var listed bool
+			if own, listed = fromOtherFamily[m.unit]; !listed {
+				own, listed = b.weightOfNode(m.unit)
+			}
+			if listed {
+				m.shares = NoSite
 			}
 		}
 		if n, ok := b.weightOf(m.name()); ok {
@@ -95,6 +100,15 @@ func (b *ruleBuilder) weightOf(what string) (n uint64, ok bool) {
 	}
 	n, ok = b.weights[what]
 	return n, ok
+}
+
+// weightOfNode returns a node's weight, and whether the policy lists it.
+func (b *ruleBuilder) weightOfNode(unit uint32) (n uint64, listed bool) {
+	node := &b.p.Nodes[unit]
+	if n, listed = b.weightOf(node.Name); listed {
+		return n, true
+	}
+	return uint64(node.Weight), false
 }
 
 // weigh fills in the weights of the listed members and returns their sum. An explicit site weight

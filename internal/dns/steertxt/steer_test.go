@@ -159,11 +159,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; weight=3@lon`,
-			`10 weight: weight= requires pick=weighted, but pick is set to rotate; set pick=weighted, or remove the weights`,
+			`10 weight: weight= requires pick=weighted, but pick is set to rotate; set pick=weighted and answers=1, or remove the weights`,
 		},
 		{
 			`v=steer1; pick=sticky; weight=3@lon`,
-			`23 weight: weight= requires pick=weighted, but pick is set to sticky; set pick=weighted, or remove the weights`,
+			`23 weight: weight= requires pick=weighted, but pick is set to sticky; set pick=weighted and answers=1, or remove the weights`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=3`,

@@ -56,6 +56,13 @@ func (z *Zone) SOA() wire.RR {
 	return wire.RR{Owner: z.apex, Type: wire.TypeSOA, TTL: set.TTL, Data: data}
 }
 
+// NegativeTTL returns the seconds for which a negative answer may be cached (RFC 2308 5).
+func (z *Zone) NegativeTTL() uint32 {
+	record := z.SOA()
+	soa, _ := wire.ParseSOA(record.Data)
+	return min(record.TTL, soa.Minimum)
+}
+
 // Signed reports whether the zone has signatures and an NSEC or NSEC3 chain.
 func (z *Zone) Signed() bool { return z.signed && z.order != nil }
 

@@ -183,9 +183,11 @@ var rules = []Rule{
 	{steer.RuleBackup, warns, "steering", "an MX policy with several priorities that does not say whether backups forward (`backup=`)"},
 	{steer.RuleBounce, warns, "steering", "a policy that can make mail bounce, such as `empty=none` on MX records or their hosts"},
 	{steer.RuleSpan, warns, "steering", "`answers=` for addresses in several networks that belong to no site"},
+	{steer.RuleNegative, warns, "steering", "`empty=none` in a zone whose negative TTL exceeds the name's TTL"},
+	{steer.RuleList, warns, "steering", "`answers=` for SRV records, which balancers read as the list of all servers"},
 	{"tlsa-steered", warns, "steering", "a mail exchanger whose TLSA records also apply to a last resort or an outside `ALIAS` target"},
 	{steer.RuleFloor, warns, "steering", "a minimum number of live nodes (floor=) that a site can never reach"},
-	{steer.RuleOneFamily, warns, "steering", "a site or failover step with only A or only AAAA records, while others have both"},
+	{steer.RuleOneFamily, warns, "steering", "a site, failover step, weight or sticky pick that covers only one of A and AAAA"},
 	{steer.RuleOneCountry, warns, "steering", "several sites in one country, which country-level geolocation data cannot distinguish"},
 	{steer.RuleFar, warns, "steering", "many clients in a country are sent to a distant site although a much closer one exists"},
 	{steer.RuleSiteNowhere, warns, "steering", "a site that is used with `policy=nearest` but has no location"},
@@ -196,7 +198,7 @@ var rules = []Rule{
 	{steer.RuleCoordinates, warns, "steering", "an `at=` that looks swapped, or seems to lack a minus sign"},
 	{
 		steer.RuleOnly, warns, "steering",
-		"a map record that leads clients of an `only=yes` elsewhere, or an `only=yes` whose sites have no record",
+		"a map record that leads clients of an `only=yes` elsewhere, or an `only=yes` whose clients can get SERVFAIL",
 	},
 	{
 		"steer-upgrade", warns, "steering",
@@ -209,6 +211,7 @@ var rules = []Rule{
 	{"alias-partial", warns, "steering", "an `ALIAS` to a pool, or to more than 64 addresses of a family"},
 	{"alias-ttl", warns, "steering", "an `ALIAS` that is cached far longer than its target"},
 	{"alias-failover", warns, "steering", "an `ALIAS` that copies a failover with state"},
+	{"steer-ns", warns, "steering", "a name server whose own name has a policy that leaves out live addresses"},
 	{"steer-secondary", warns, "steering", "a name server of a steered zone that does not steer"},
 	{steer.RuleUnused, warns, "steering", "an unused site, node, check or map"},
 }

@@ -91,3 +91,22 @@ func (zs *zoneSet) leadsTo(name, owner []byte, seen map[string]bool) bool {
 	seen[string(at)] = true
 	return slices.ContainsFunc(c.aliasTargets(n), func(next []byte) bool { return zs.leadsTo(next, owner, seen) })
 }
+
+// steeredServers warns about name servers whose policy leaves out live addresses. A resolver keeps only the
+// answer that it got, so the loss of one site can cut it off from the whole zone.
+func (zs *zoneSet) steeredServers(c *checker) {
+	for r := range c.z.all(wire.TypeNS) {
+		host := c.z.data(r)
+		other, k, n := zs.resolve(host)
+		if !k.found() || other.zone == nil {
+			continue
+		}
+		rules := other.addressRules(n)
+		i := slices.IndexFunc(rules, func(r *steer.Rule) bool { return r.Spec.Answers > 0 || r.Ranks() || r.FailsOver() })
+		if i >= 0 {
+			c.at("steer-ns", r, "the name server "+text(host)+" answers with only some of its live addresses; "+
+				"a resolver that has those cannot reach the zone when they fail",
+				"remove policy= and answers= from "+rules[i].SteerName+": resolvers find the nearest name server by themselves")
+		}
+	}
+}

@@ -56,6 +56,7 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 		zs.steeredSPF(c)
 		zs.steeredPTR(c)
 		zs.steeredMailHosts(c)
+		zs.steeredServers(c)
 		if c.steering.hasPolicies {
 			zs.steeredAliases(c)
 			zs.plainSecondaries(c)

@@ -14,7 +14,7 @@ import (
 
 // Outcome describes the answers that a group of clients gets.
 type Outcome struct {
-	// Sites lists how often each site comes first in an answer, in percent. It is empty if none of
+	// Sites lists each site's share of the clients, in percent. It is empty if none of
 	// the name's records are returned.
 	Sites []SiteShare `json:"sites"`
 	// Stage is the stage of the fallback chain that produced the answer. See geodns explain.

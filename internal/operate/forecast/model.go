@@ -1,7 +1,6 @@
 package forecast
 
 import (
-	"bytes"
 	"cmp"
 	"net/netip"
 	"slices"
@@ -43,6 +42,7 @@ type version struct {
 	query    wire.Query
 	reply    *wire.Reply
 	members  map[memberKey][]steer.Member
+	shares   map[shareKey][]float64                         // see sharesOf
 	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
 	outages  outages
 	used     dependencies
@@ -59,6 +59,7 @@ func New(w *world.World, table func() *place.Table) *Model {
 	return &Model{version: &version{
 		World: w, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
 		reply: wire.NewReply(), members: map[memberKey][]steer.Member{},
+		shares:   map[shareKey][]float64{},
 		standIns: map[*world.Served]map[netip.Addr]steertxt.Name{},
 		outages:  outages{nodes: map[*steer.Program]map[string][]uint32{}},
 	}}
@@ -160,20 +161,18 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 func (v *version) records(z *world.Served, set *wire.Set, c *resolver.Choice, from []steer.Member, exact bool) (list []Record) {
 	all, possible := slices.Collect(wire.Records(set.Records)), set.Pick
 	var members []steer.Member
-	var chances []float64
+	var shares []float64
 	sent := len(set.Pick)
 	if c != nil && c.Type == set.Type && c.Result.Stage < steer.LastResort && (set.Type != wire.TypeCNAME || c.Result.Pick != nil) {
 		members = from
 	}
 	if members != nil && len(c.Candidates) > 0 {
-		possible, sent = c.Candidates, len(c.Result.Pick)
-		switch {
-		case c.Rule.Kind() == steer.Targets:
-		case c.Rule.Sticks() && exact && sent > 0:
-			possible, chances = c.Result.Pick, make([]float64, sent)
-			chances[0] = 1
-		case c.Rule.PickName() == "weighted":
-			chances = c.Rule.Chances(c.Family, possible)
+		sent = len(c.Result.Pick)
+		if c.Rule.Kind() != steer.Targets && c.Rule.Sticks() && exact && sent > 0 {
+			possible = c.Result.Pick
+		} else {
+			possible = c.Candidates
+			shares = v.sharesOf(c)
 		}
 	}
 	if possible == nil {
@@ -181,37 +180,28 @@ func (v *version) records(z *world.Served, set *wire.Set, c *resolver.Choice, fr
 			possible = append(possible, uint16(i))
 		}
 	}
-	first, total := []byte{0xff, 0xff}, 0.0 // first is the best priority of MX or SRV
-	ranked := set.Type == wire.TypeMX || set.Type == wire.TypeSRV
-	for _, i := range possible {
-		if ranked && bytes.Compare(all[i][:2], first) < 0 {
-			first = all[i][:2]
-		}
+	if shares == nil {
+		shares = plainShares(set.Type, all, possible)
 	}
 	for at, i := range possible {
+		// A record of weight 0 is not answered. One of a worse priority is, but gets no clients.
+		if shares[at] == 0 && !hasPriorities(set.Type) {
+			continue
+		}
 		var r Record
-		if members == nil {
+		switch {
+		case members == nil:
 			r = v.withHost(z, Describe(z, set.Type, all[i], nil))
-		} else {
-			if set.Type == wire.TypeCNAME {
-				r = Describe(z, set.Type, members[i].WireHost(), &members[i])
-			} else {
-				r = v.withHost(z, Describe(z, set.Type, all[i], &members[i]))
-			}
+		case set.Type == wire.TypeCNAME:
+			r = Describe(z, set.Type, members[i].WireHost(), &members[i])
+			r.Member = int(i)
+		default:
+			r = v.withHost(z, Describe(z, set.Type, all[i], &members[i]))
 			r.Member = int(i)
 		}
-		r.Share, r.Maybe = 1, sent > 0 && sent < len(possible)
-		if chances != nil {
-			if r.Share = chances[at]; r.Share == 0 && !c.Rule.Sticks() {
-				continue
-			}
-		} else if ranked && !bytes.Equal(all[i][:2], first) {
-			r.Share = 0
-		}
-		list, total = append(list, r), total+r.Share
-	}
-	for i := range list {
-		list[i].Share /= total
+		r.Share = shares[at]
+		r.Maybe = sent > 0 && sent < len(possible)
+		list = append(list, r)
 	}
 	return list
 }

@@ -282,6 +282,10 @@ type impact struct {
 	ongoing, over bool
 }
 
+// programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
+// whatever its TTL, and many programs keep it until they restart.
+const programsKeep = "Some programs keep an address longer."
+
 // impact answers whether users notice that nodes are down, or with them all of a site.
 func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	all := nodes
@@ -318,7 +322,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	case m.expires.IsZero() || m.expires.Before(failed):
 		m.Advice, m.over = users("No.", "No recent answer pointed there."), true
 	default:
-		m.Advice, m.over = users("Not any more.", "The last old answers expired at "+until+"."), true
+		m.Advice, m.over = users("Not any more.", sentences("The last old answers expired at "+until+".", programsKeep)), true
 	}
 	if len(m.plain) > 0 {
 		m.Long = sentences(m.Long, m.plainText())

@@ -227,7 +227,8 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 		affected.Long = "They get the last resort instead of your nodes."
 		did = done("Switched to the last resort.", "It is set by empty= in the policy.")
 	case steer.Nothing, steer.NoWriter, steer.Blocked, steer.Confined:
-		affected.Long, did = "The name does not resolve.", done("Stopped returning addresses.", "")
+		affected.Long = sentences("The name does not resolve.", afterRepair(n, stage))
+		did = done("Stopped returning addresses.", "")
 	case steer.AsIfUndrained:
 		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
 		did.Long = "It still returns the drained nodes."
@@ -236,6 +237,18 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 		}
 	}
 	return affected, did
+}
+
+// afterRepair says how long caches can keep the failure of a name that does not resolve.
+func afterRepair(n *name, stage steer.Stage) string {
+	switch stage {
+	case steer.Nothing:
+		negative := time.Duration(n.served.Zone.NegativeTTL()) * time.Second
+		return "Caches can keep that for " + plain.Span(negative) + " after the repair."
+	case steer.Confined:
+		return "Some resolvers give that failure to all their clients, until a minute after the repair."
+	}
+	return "Resolvers can keep that for a minute after the repair."
 }
 
 func sitesDown(s *survey) (list []control.Incident) {

@@ -207,7 +207,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
 	default:
 		short = offSince + s.deadline(due.Later(e.spareExpires, d.From)) + "."
-		long = "Old answers have expired. Check its traffic first: connections may still be open."
+		long = "Old answers have expired. Check its traffic first: connections may be open, and browsers keep an address for a minute."
 		if s.Now.Sub(s.knownSince) < 24*time.Hour {
 			long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
 		}

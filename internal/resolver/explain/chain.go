@@ -294,7 +294,7 @@ func (ch *chain) nothingWhy() string {
 	return "no failover step has a record, so the answer is empty"
 }
 
-// pick returns the step that lists the candidates and their probabilities.
+// pick returns the step that lists the candidates and their shares of the clients.
 func (ch *chain) pick(candidates, taken []uint16) Step {
 	s := newStep("pick", "")
 	n := len(candidates)
@@ -304,6 +304,7 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 	switch {
 	case n < 2:
 		s.Note = "only one candidate"
+		return s
 	case ch.r.Kind() == steer.Targets:
 		ch.drawn = len(taken) < n
 		s.Note = "all eligible targets are returned; the client chooses among them"
@@ -313,28 +314,30 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 	case ch.r.Sticks():
 		at := ch.m.Client.Addr()
 		s.Note = "sticky: chosen by hashing the client network " + prefixOf(at, int(steer.StickyScope(&ch.m.Client)))
+		if len(taken) > 1 {
+			s.Note += "; resolvers shuffle the answer, so the client may use any of its records"
+		}
+		return s
 	default:
 		ch.drawn = true
-		s.Note = ch.chances(candidates, s.In)
+		s.Note = ch.drawNote(candidates)
+	}
+	for at, share := range ch.m.Shares(ch.r, ch.f, candidates) {
+		s.In[at].Share = new(100 * share)
 	}
 	return s
 }
 
-// chances fills in each candidate's probability of coming first.
-func (ch *chain) chances(candidates []uint16, items []Item) string {
-	note, chances := "in rotation: each record is equally likely to come first", []float64(nil)
-	if ch.r.Spec.Pick == steertxt.PickWeighted {
-		note = "weighted, but all weights are 0: each record is equally likely"
-		if chances = ch.r.Chances(ch.f, candidates); chances != nil {
-			note = "weighted: the percentage is each record's chance of coming first"
-		}
+// drawNote describes a random pick of addresses or hosts.
+func (ch *chain) drawNote(candidates []uint16) string {
+	const shares = "; the percentage is each record's share of the clients"
+	switch {
+	case ch.r.Spec.Pick != steertxt.PickWeighted:
+		return "in rotation" + shares
+	case ch.r.Chances(ch.f, candidates) == nil:
+		return "weighted, but all weights are 0" + shares
+	case ch.r.Traits().Answers == 1:
+		return "weighted" + shares
 	}
-	for j := range items {
-		share := 100 / float64(len(items))
-		if chances != nil {
-			share = 100 * chances[j]
-		}
-		items[j].Share = &share
-	}
-	return note
+	return "weighted, but resolvers shuffle the records of an answer" + shares
 }

@@ -194,7 +194,7 @@ type Item struct {
 	Why  string `json:"why"`
 	// Floor compares a site's live records with its required minimum. It is null for other items.
 	Floor *Floor `json:"floor"`
-	// Share is the percentage chance of coming first, or null if the pick is not random.
+	// Share is the percentage of the clients that use this record, or null if the pick is not random.
 	Share *float64 `json:"share"`
 	// Takes is the percentage of its usual clients that the site or node currently accepts. It is
 	// null unless this client was diverted because the site or node is over capacity or recovering.

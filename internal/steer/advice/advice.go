@@ -14,12 +14,14 @@ import (
 )
 
 // commonChecks lists the checks of every policy, including those for MX and SRV.
-var commonChecks = [...]func(*policy){(*policy).adviseTTL, (*policy).adviseMX, (*policy).adviseSpan}
+var commonChecks = [...]func(*policy){
+	(*policy).adviseTTL, (*policy).adviseNegativeTTL, (*policy).adviseMX, (*policy).adviseList, (*policy).adviseSpan,
+}
 
 // policyChecks lists the checks of each policy for addresses or hosts.
 var policyChecks = [...]func(*policy){
 	(*policy).adviseSites, (*policy).adviseFloor, (*policy).adviseWeight, (*policy).adviseFamilies,
-	(*policy).adviseSteps, (*policy).adviseCountries, (*policy).adviseMap,
+	(*policy).adviseSteps, (*policy).adviseCountries, (*policy).adviseMap, (*policy).adviseConfinedFailure, (*policy).adviseUntied,
 }
 
 // adviser checks one zone.

@@ -28,8 +28,8 @@ www A 192.0.2.129
 		{"policy=nearest", "www AAAA 2001:db8::1", steer.RuleOneFamily, `site "nyc" has no AAAA records`},
 		{"policy=failover; order=lon,nyc", "www AAAA 2001:db8::1", steer.RuleOneFamily, "AAAA queries return no data"},
 		{"policy=failover; order=lon,nyc", thirdSite, steer.RuleStray, "198.51.100.1 is not covered by order="},
-		{"pick=weighted; weight=5@lon", "", steer.RuleShare, "lon gets 83 % of the answers"},
-		{"pick=weighted; weight=5@lon; weight=95@nyc", "", "", ""},
+		{"pick=weighted; weight=5@lon; answers=1", "", steer.RuleShare, "lon gets 83 % of the answers"},
+		{"pick=weighted; weight=5@lon; weight=95@nyc; answers=1", "", "", ""},
 		{"policy=all", `web._check TXT "v=check1; type=http"`, steer.RuleUnused, "unused check"},
 		{
 			"policy=nearest; map=m; country=DE:nyc", `m._map TXT "v=map1; group=EU; order=lon; only=yes"`,

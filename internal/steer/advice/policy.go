@@ -129,8 +129,8 @@ func (b *policy) adviseSteps() {
 // adviseWeight warns about a lone weight that looks like a canary percentage. If the other nodes
 // have weight 1, weight=5 gets most of the answers, not 5%.
 func (b *policy) adviseWeight() {
-	if b.Spec.Pick != steertxt.PickWeighted {
-		return
+	if b.Spec.Pick != steertxt.PickWeighted || b.Traits().Answers == 0 {
+		return // without answers=, weights have no effect, which package steer reports
 	}
 	for f, list := range b.Rivals {
 		b.adviseCanary(f, list)

@@ -270,11 +270,9 @@ func (f *flattener) pick() {
 		if s.single != choices[0].single {
 			f.im.Differs(s.at, "geodns picks alike in all sites of a name; it picks here as at %s", choices[0].at)
 		}
-		if s.single || s.uneven() {
-			f.p.Steer.Pick = steertxt.PickWeighted
-		}
 	}
 	if len(choices) > 0 && choices[0].single {
+		f.p.Steer.Pick = steertxt.PickWeighted
 		f.p.Steer.Answers = 1
 	}
 }

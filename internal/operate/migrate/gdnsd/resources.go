@@ -264,7 +264,7 @@ func (r *resources) weighted(s scope) *set {
 	if grouped {
 		r.im.Differs(t.at, "geodns has no weighted groups, and draws from all their addresses together")
 	} else if !t.single && t.uneven() {
-		r.im.Differs(t.at, "with multi, gdnsd leaves light addresses out of some answers; geodns returns all, ordered by weight")
+		r.im.Differs(t.at, "with multi, gdnsd leaves light addresses out of some answers; geodns returns all, so they get equal shares")
 	}
 	return t
 }

@@ -1,0 +1,91 @@
+package steer
+
+import (
+	"net/netip"
+	"slices"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+)
+
+// A client may use either address family, and prefers IPv6. So what a policy says of one address of a node
+// holds for the node's addresses in the other family too. This file has those rules for weights, sticky
+// picks and failover steps; scopeOf.siteOf has the one for sites, and tie the one for health.
+
+// weightsFromOtherFamily returns the weights of the nodes for which weight= lists addresses of the other
+// family, and none of family f. The key is the node's unit.
+func (b *ruleBuilder) weightsFromOtherFamily(f Family) map[uint32]uint64 {
+	weights := map[uint32]uint64{}
+	hasUnlisted := map[uint32]bool{}
+	for _, m := range b.rule.family[1-f].members {
+		if n, listed := b.weightOf(m.name()); listed && m.unit != noUnit {
+			weights[m.unit] += n
+		} else {
+			hasUnlisted[m.unit] = true
+		}
+	}
+	for _, m := range b.rule.family[f].members {
+		if _, listed := b.weightOf(m.name()); listed {
+			delete(weights, m.unit)
+		}
+	}
+	for unit := range weights {
+		if hasUnlisted[unit] {
+			own, _ := b.weightOfNode(unit) // the other addresses share it
+			weights[unit] += own
+		}
+	}
+	return weights
+}
+
+// stickyKeys returns the hashes by which sticky picks rank a family's records. A node's IPv6 addresses
+// take the hashes of its IPv4 addresses, in turn, so that a client gets the same node in both families.
+func (b *ruleBuilder) stickyKeys(f Family) (keys []uint64) {
+	ofNode := map[uint32][]uint64{}
+	if f == V6 && b.spec.Pick == steertxt.PickSticky && !b.rule.aliases {
+		set, _ := b.node.Set(wire.TypeA) // another policy may steer these
+		for data := range wire.Records(set.Records) {
+			a, _ := netip.AddrFromSlice(data)
+			if node := b.nodeOf(a); node != nil && node.at >= 0 {
+				ofNode[uint32(node.at)] = append(ofNode[uint32(node.at)], addressKey(a))
+			}
+		}
+	}
+	taken := map[uint32]int{}
+	for _, m := range b.rule.family[f].members {
+		key := m.key
+		if list := ofNode[m.unit]; list != nil {
+			key = list[taken[m.unit]%len(list)]
+			taken[m.unit]++
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// withWholeNode completes the records of an address in order= with its node's first record of the other
+// family. An order that lists addresses of both families is one order for each, and stays as it is.
+func (b *ruleBuilder) withWholeNode(record [families]int) [families]int {
+	own := V4
+	if record[V4] < 0 {
+		own = V6
+	}
+	unit := b.rule.family[own].members[record[own]].unit
+	if unit == noUnit || record[1-own] >= 0 || b.ordersAddressOf(1-own) {
+		return record
+	}
+	record[1-own] = slices.IndexFunc(b.rule.family[1-own].members, func(m member) bool { return m.unit == unit })
+	return record
+}
+
+// ordersAddressOf reports whether order= lists an address of a family.
+func (b *ruleBuilder) ordersAddressOf(f Family) bool {
+	for _, step := range b.spec.Order {
+		for _, part := range steertxt.Parts(step) {
+			if a, err := netip.ParseAddr(part); err == nil && FamilyOfAddr(a) == f {
+				return true
+			}
+		}
+	}
+	return false
+}
