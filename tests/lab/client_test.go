@@ -62,7 +62,7 @@ func (r *run) placeClients() {
 				c.instance = &instance{kind: kind, name: kind.name + "-" + p.name, source: c.addr}
 			}
 			c.instance.listen = append(c.instance.listen, c.addr)
-			c.resolvConf = r.write("resolv.conf."+c.addr.String(), fmt.Sprintf("nameserver %s\noptions edns0\n", c.addr))
+			c.resolvConf = r.write("resolv.conf."+c.addr.String(), fmt.Sprintf("nameserver %s\noptions edns0 timeout:10 attempts:3\n", c.addr))
 			r.clients = append(r.clients, c)
 			addrs = append(addrs, c.addr, c.instance.source)
 		}
@@ -96,8 +96,8 @@ func (c *client) tryStart(cmd *exec.Cmd) error {
 	})
 }
 
-// startOrdinary starts a program without the raised priority that geodns and the web nodes have, so
-// that it cannot starve the probes. The program inherits what prepare does to the thread.
+// startOrdinary starts a program without the raised priority that geodns and the web nodes have in
+// make test, so that it cannot starve the probes. The program inherits what prepare does to the thread.
 func startOrdinary(cmd *exec.Cmd, prepare func() error) error {
 	result := make(chan error)
 	go func() {

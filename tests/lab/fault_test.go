@@ -116,8 +116,19 @@ func (r *run) drain(hosts ...*host) {
 	}
 	for _, h := range hosts {
 		h.drained = true
-		r.geodns("drain", h.name, "--force")
+		r.geodns("drain", r.drainName(h), "--force")
 	}
+}
+
+// drainName returns a host's address, or the name of its node if that stands for an outside host.
+func (r *run) drainName(h *host) string {
+	name := h.name
+	r.zones[0].editTags("node1", func(label string, t *tags) {
+		if slices.Contains(addressesOf(r.root.find(t.get("target"), dns.TypeA)), h.addrs[0]) {
+			name = label
+		}
+	})
+	return name
 }
 
 // repair ends all faults and drains.
@@ -128,7 +139,7 @@ func (r *run) repair() {
 			h.server.repair()
 		}
 		if h.drained {
-			r.geodns("undrain", h.name)
+			r.geodns("undrain", r.drainName(h))
 		}
 		h.dead = false
 		h.slowed = false

@@ -127,6 +127,9 @@ module-config: "validator iterator"
 		// The cache for subnets keeps a TTL of 0 until the second ends.
 		config += "max-ecs-tree-size-ipv4: 0\n"
 	}
+	if r.scenario.quick {
+		config += fmt.Sprintf("infra-cache-min-rtt: %d\n", quickTimeout.Milliseconds())
+	}
 	return []string{"-d", "-c", r.write(i.name+"/unbound.conf", config)}
 }
 
@@ -154,7 +157,7 @@ zone "." { type hint; file "../root.hints"; };
 func configurePowerDNS(r *run, i *instance) []string {
 	ds := r.awaitKey(rootAddr, ".").ToDS(dns.SHA256)
 	anchor := fmt.Sprintf("clearTA()\naddTA('.', '%d %d %d %s')\n", ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest)
-	r.write(i.name+"/recursor.conf", fmt.Sprintf(`local-address=%s
+	config := fmt.Sprintf(`local-address=%s
 query-local-address=%s
 socket-dir=%s
 lua-config-file=%s
@@ -171,7 +174,11 @@ record-cache-shards=16
 security-poll-suffix=
 disable-syslog=yes
 loglevel=4
-%s`, each("%s", i.listen, ","), i.source, i.dir, r.write(i.name+"/anchor.lua", anchor), i.kind.settings))
+%s`, each("%s", i.listen, ","), i.source, i.dir, r.write(i.name+"/anchor.lua", anchor), i.kind.settings)
+	if r.scenario.quick {
+		config += fmt.Sprintf("network-timeout=%d\nmax-total-msec=0\n", quickTimeout.Milliseconds())
+	}
+	r.write(i.name+"/recursor.conf", config)
 	return []string{"--config-dir=" + i.dir}
 }
 

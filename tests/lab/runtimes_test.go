@@ -40,7 +40,7 @@ func goClientMain(address, count string) {
 
 // javaClient turns off Java's own cache, which keeps an address for 30 seconds whatever its TTL.
 func javaClient(c *client, address string, n int) []string {
-	output := c.output("java", "-Dsun.net.inetaddr.ttl=0", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+	output := c.output("java", "-Dsun.net.inetaddr.ttl=0", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
 		"-cp", ".", "Get", address, strconv.Itoa(n))
 	return c.outcomes(output, n)
 }
@@ -58,12 +58,13 @@ func TestJavaClient(t *testing.T) {
 	for _, w := range []website{deadNodes, nearestSite} {
 		w.agent = javaClient
 		w.places = w.places[:min(1, len(w.places))]
-		w.better = []string{"kill site", "slow site"}
+		w.better = []string{"kill", "slow"}
 		w.exceptions = []exception{{phase: "just killed", why: "Java tries only the first address, so both runs lose requests at random"}}
 		s := w.named("Java, ").faults()
+		s.resolvers = fourResolvers
 		serve := s.setUp
 		s.setUp = func(r *run) {
-			harness.MustRun(r, "javac", "-d", r.dir, "testdata/Get.java")
+			harness.MustRun(r, "javac", "-J-XX:TieredStopAtLevel=1", "-d", r.dir, "testdata/Get.java")
 			serve(r)
 		}
 		compare(t, s)

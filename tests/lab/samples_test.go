@@ -19,6 +19,12 @@ var (
 	oneSite = exception{phase: "just killed site", why: "the cached answer has no other site to try"}
 	// tcpCheck lasts as long as the fault.
 	tcpCheck = exception{phase: "slow", why: "a TCP check passes while a host accepts connections"}
+
+	uncheckedCNAME = []exception{
+		{phase: "just killed site", why: "a CNAME has one host"},
+		{phase: "kill site", why: "without a check, a dead host stays the answer"},
+		{phase: "slow site", why: "without a check, a slow host stays the answer"},
+	}
 )
 
 var slowPhases = []string{"slow"}
@@ -83,7 +89,7 @@ func webRecipes() []website {
 			outside: []string{
 				cdnHosts[0] + " A 192.0.2.10", cdnHosts[1] + " A 198.51.100.10", cdnHosts[2] + " A 203.0.113.10", cdnHosts[3] + " A 198.19.0.10",
 			},
-			better: slowPhases,
+			exceptions: uncheckedCNAME,
 		},
 		{
 			title: "cloud standby", zones: one(recipe(aliasPage, "Own machines with a cloud standby")),

@@ -48,9 +48,11 @@ func (r *run) promise(name string, p place) map[*host]float64 {
 				shares[r.hostNamed(entry.Name)] += *entry.Share / 100
 			}
 		}
-		// Without a draw, explain prints no shares, and the answer's first record stands for all requests.
-		if step.Step == "order" && len(shares) == 0 && len(step.In) > 0 {
-			shares[r.hostNamed(step.In[0].Name)] = 1
+		// Without a draw, explain prints no shares, and the answer's records are used equally.
+		if step.Step == "order" && len(shares) == 0 {
+			for _, entry := range step.In {
+				shares[r.hostNamed(entry.Name)] += 1 / float64(len(step.In))
+			}
 		}
 	}
 	return shares

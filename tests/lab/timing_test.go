@@ -7,7 +7,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// This file has all the times that the laboratory shortens, so that a fault takes seconds.
+// This file has the times that the laboratory changes, most of them so that a fault takes seconds.
 
 const (
 	// shortTTL replaces every TTL, except those of the SOA record and the name servers. Negative
@@ -22,6 +22,10 @@ const (
 	slowDelay = probeTimeout + 100*time.Millisecond
 	// shortDelay replaces the times of failback= and ramp=.
 	shortDelay = "1s"
+
+	// quickTimeout is how long a quick scenario's resolvers wait for a name server. With their
+	// defaults, a stall could become a cached SERVFAIL.
+	quickTimeout = 5 * time.Second
 )
 
 // probeFall lets the quick scenarios survive a stall of two seconds.

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -23,6 +24,7 @@ type webNode struct {
 	addrs  []netip.Addr
 	ports  map[string]bool // whether each port has TLS
 	tls    *tls.Config
+	health string // what the checks expect in the body
 	slowed atomic.Bool
 
 	http      *http.Server // nil while the node is dead
@@ -33,8 +35,10 @@ type webNode struct {
 func (r *run) serveWeb(hosts ...*host) {
 	r.Helper()
 	ports := map[string]bool{"80": false}
+	var bodies []string
 	for _, z := range r.zones {
 		z.editTags("check1", func(_ string, t *tags) {
+			bodies = append(bodies, t.all("body")...)
 			switch t.get("type") {
 			case "http", "tcp":
 				ports[cmp.Or(t.get("port"), "80")] = false
@@ -45,7 +49,7 @@ func (r *run) serveWeb(hosts ...*host) {
 	}
 	config := r.selfSigned()
 	for _, h := range hosts {
-		node := &webNode{r: r, addrs: h.addrs, ports: ports, tls: config}
+		node := &webNode{r: r, addrs: h.addrs, ports: ports, tls: config, health: strings.Join(bodies, " ")}
 		node.repair()
 		h.server = node
 	}
@@ -64,6 +68,9 @@ func (n *webNode) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	if n.slowed.Load() {
 		time.Sleep(slowDelay) // the probe times out
 		fmt.Fprint(w, "slow ")
+	}
+	if request.URL.Path == "/healthz" {
+		fmt.Fprintln(w, n.health)
 	}
 	local := request.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	fmt.Fprint(w, local.IP)

@@ -68,6 +68,13 @@ func (r *run) promote(h *host, name string) {
 	r.settle()
 }
 
+// outwaitFailures waits for as long as the manual says that resolvers keep a SERVFAIL.
+func (r *run) outwaitFailures() {
+	if r.steered {
+		time.Sleep(time.Minute) // PowerDNS's packetcache-servfail-ttl ends
+	}
+}
+
 // writer begins without a writable database, promotes the second one, and then switches over.
 func writer(title string, zone source, name string) scenario {
 	return scenario{
@@ -85,11 +92,17 @@ func writer(title string, zone source, name string) scenario {
 			r.findWriter("no writer", name)
 			r.promote(hosts[1], name)
 			r.findWriter("writer promoted", name)
+			r.outwaitFailures()
+			r.findWriter("writer found", name)
 			r.setWritable(hosts[1], false)
 			r.promote(hosts[0], name)
 			r.findWriter("writer switched", name)
 		},
-		better: []string{"writer"},
+		better: []string{"writer found", "writer switched"},
+		exceptions: []exception{
+			{phase: "writer promoted", client: "unbound", why: "unbound keeps SERVFAIL for 5 seconds"},
+			{phase: "writer promoted", client: "powerdns", why: "PowerDNS keeps SERVFAIL for a minute"},
+		},
 	}
 }
 
