@@ -14,7 +14,7 @@ func TestManyUnknownNames(t *testing.T) {
 	const most, addresses = 16, 200
 	records := "lon._site TXT \"v=site1; at=51.51,-0.13\"\nalias CNAME a.example.net.\n" + pool("www", addresses)
 	for _, tt := range []struct{ owner, policy, item, separator string }{
-		{"www", "pick=weighted;", "weight=1@x%04d", ";"},
+		{"www", "pick=weighted;answers=1;", "weight=1@x%04d", ";"},
 		{"www", "policy=failover;order=", "x%04d", ","},
 		{"www", "check=", "x%04d", ","},
 		{"alias", "policy=nearest;cname=lon:b.example.net.;", "cname=x%04d:a.example.net.", ";"},

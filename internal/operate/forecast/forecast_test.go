@@ -30,7 +30,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web"
 unchecked._steer TXT "v=steer1; policy=nearest"
 confined._steer TXT "v=steer1; policy=nearest; map=home; check=web"
 db._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=203.0.113.9"
-split._steer TXT "v=steer1; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.100.1"
+split._steer TXT "v=steer1; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.100.1; answers=1"
 shop CNAME www
 cdn CNAME cdn.other.
 child NS ns.other.
