@@ -1,0 +1,90 @@
+package lab
+
+import (
+	"slices"
+	"testing"
+)
+
+// mailboxesEverywhere gives every MX host the mailboxes.
+func mailboxesEverywhere(m *mailSystem) []*host {
+	hosts := slices.Concat(mailExchangers(m.r, "@"))
+	m.addReceivers(hosts)
+	return hosts
+}
+
+// mailboxesAtBest gives the best MX hosts the mailboxes, and makes the others backups.
+func mailboxesAtBest(m *mailSystem) []*host {
+	best, worse := mailExchangers(m.r, "@")
+	m.addReceivers(best)
+	m.addBackups(worse)
+	return slices.Concat(best, worse)
+}
+
+func mailSample() []source {
+	return []source{sample("mail.example"), sample("21.0.127.in-addr.arpa"), sample("22.0.127.in-addr.arpa")}
+}
+
+// mailAvoidsFaultyHosts is what a steered MX set gains. Senders try the next host by themselves.
+var mailAvoidsFaultyHosts = []string{mailDirect + "kill", mailDirect + "drain", mailDirect + "slow"}
+
+func TestMailSamples(t *testing.T) {
+	t.Parallel()
+	compareMail(t,
+		mailScenario{
+			scenario:  scenario{name: "mail.example inbound", zones: mailSample()},
+			servers:   mailboxesAtBest,
+			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario:  scenario{name: "dead mail servers", zones: []source{recipe("docs/steering.md", "Leave out dead mail servers")}},
+			servers:   mailboxesAtBest,
+			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario:  scenario{name: "cluster.example MX", zones: []source{sample("cluster.example")}, better: mailAvoidsFaultyHosts},
+			servers:   mailboxesEverywhere,
+			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario:  scenario{name: "active.example MX", zones: []source{sample("active.example")}, better: mailAvoidsFaultyHosts},
+			servers:   mailboxesEverywhere,
+			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario:  scenario{name: "autosurf.example MX", zones: []source{sample("autosurf.example")}},
+			servers:   mailboxesEverywhere,
+			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario: scenario{
+				name:       "mail.example outbound",
+				zones:      mailSample(),
+				outside:    mailCustomer,
+				places:     []place{london, newYork},
+				better:     mailAvoidsFaultyHosts,
+				exceptions: mailOneAddress,
+			},
+			domain:         "customer.example",
+			senderSettings: []string{"relayhost = [smtp.mail.example]"},
+			servers:        mailOutboundAt("smtp"),
+			batchSize:      mailFullBatch,
+		},
+	)
+}
+
+// mailCustomer is somebody else's domain.
+var mailCustomer = []string{"customer.example. MX 10 mx.customer.example.", "mx.customer.example. A 198.18.26.25"}
+
+// mailOutboundAt starts outbound servers at the addresses of a name, and the customer's receiver,
+// which demands that reverse and forward DNS agree.
+func mailOutboundAt(name string) func(m *mailSystem) []*host {
+	return func(m *mailSystem) []*host {
+		m.addReceivers(m.r.hostsOf("mx.customer.example."),
+			"smtpd_peername_lookup = yes",
+			"smtpd_recipient_restrictions = reject_unknown_client_hostname",
+			"unknown_client_reject_code = 550")
+		hosts := m.r.hostsOf(name)
+		m.addOutbound(hosts)
+		return hosts
+	}
+}
