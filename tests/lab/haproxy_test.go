@@ -104,7 +104,7 @@ func TestHAProxySRV(t *testing.T) {
 		}
 	})
 	oneRecord.variants = oneFamily
-	oneRecord.exceptions = []exception{{phase: "healthy", warning: "answers=", why: "HAProxy stops the servers that an answer omits"}}
+	oneRecord.exceptions = []exception{{phase: "healthy", warning: "steer-list", why: "HAProxy stops the servers that an answer omits"}}
 
 	service := func(r *run) string { return r.absolute(all.name) }
 	compare(t, behindHAProxy(all.faults(), service, nodes...), behindHAProxy(oneRecord, service, nodes...))

@@ -109,6 +109,6 @@ func TestSteeredNameServers(t *testing.T) {
 	compare(t,
 		steeredNameServers("checked NS hosts", "check=dns"),
 		steeredNameServers("nearest NS hosts", "check=dns; policy=nearest", exception{
-			phase: "kill site", warning: "name server|NS", why: "resolvers know only the dead site's addresses until their TTL ends",
+			phase: "kill site", warning: "steer-ns", why: "resolvers know only the dead site's addresses until their TTL ends",
 		}))
 }

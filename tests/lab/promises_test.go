@@ -125,15 +125,15 @@ func confinedOutage(w website) scenario {
 func TestOutageEndsWithRepair(t *testing.T) {
 	t.Parallel()
 	none := pair("all down, empty=none", "empty=none")
-	none.exceptions = []exception{{phase: "repaired", warning: "empty=none", why: "caches keep NODATA for the zone's negative TTL"}}
+	none.exceptions = []exception{{phase: "repaired", warning: "steer-negative", why: "caches keep NODATA for the zone's negative TTL"}}
 
 	confined := euOnly.named("EU down, ")
 	confined.exceptions = nil
 	refused := confined.named("empty=none, ").edited("map=world", "map=world; empty=none")
 	refused.unexplained = true
 	refused.exceptions = []exception{
-		{phase: "kill EU", client: "/new-york", warning: "empty=none", why: "a resolver keeps SERVFAIL for all its clients"},
-		{phase: "repaired", warning: "empty=none", why: "a resolver keeps SERVFAIL for longer than the TTL"},
+		{phase: "kill EU", client: "/new-york", warning: "steer-only", why: "a resolver keeps SERVFAIL for all its clients"},
+		{phase: "repaired", warning: "steer-only", why: "a resolver keeps SERVFAIL for longer than the TTL"},
 	}
 	compare(t, totalOutage(deadNodes.named("all down, ")), totalOutage(none), confinedOutage(confined), confinedOutage(refused))
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -81,12 +80,12 @@ func (r *run) checkWarnings() {
 	}
 }
 
-// requireWarning fails the run unless geodns check has a warning that matches a pattern.
-func (r *run) requireWarning(pattern, because string) {
+// requireWarning fails the run unless geodns check has a warning of a rule, such as steer-list.
+func (r *run) requireWarning(rule, because string) {
 	r.Helper()
 	output, _ := exec.Command(target.Binary, "check", "--config", filepath.Join(r.dir, "geodns.yaml")).CombinedOutput()
-	if !regexp.MustCompile(`zone:\d+.*: warning: .*(` + pattern + `)`).Match(output) {
-		r.Errorf("%s, so geodns check must warn of %q; it printed:\n%s", because, pattern, output)
+	if !strings.Contains(string(output), "["+rule+"]") {
+		r.Errorf("%s, so geodns check must warn with the rule %s; it printed:\n%s", because, rule, output)
 	}
 }
 

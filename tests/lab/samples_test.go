@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 )
@@ -27,9 +28,24 @@ var (
 	}
 )
 
-var slowPhases = []string{"slow"}
+// office is the network that the sample and the recipe pin to Amsterdam.
+var office = place{"office", netip.MustParsePrefix("198.51.100.0/24"), newYork.location}
 
-var cdnHosts = []string{"europe.cdn.example.", "america.cdn.example.", "asia.cdn.example.", "world.cdn.example."}
+// Steering must do better in these phases. With plain DNS, curl gets past a dead host but not past
+// a slow one, and a plain CNAME has only one host.
+var (
+	slowPhases = []string{"slow"}
+	cdnPhases  = []string{"kill site", "slow site", "drain site"}
+)
+
+func cdnForEachSite(title string, zone source) website {
+	w := website{title: title, zones: []source{zone}, name: "static", places: []place{london, tokyo}, exceptions: uncheckedCNAME}
+	for i, region := range []string{"europe", "america", "asia", "world"} {
+		w.hosts = append(w.hosts, region+".cdn.example.")
+		w.outside = append(w.outside, fmt.Sprintf("%s.cdn.example. A 198.19.%d.10", region, i))
+	}
+	return w
+}
 
 func webSamples() []website {
 	of := func(origins ...string) (zones []source) {
@@ -38,7 +54,7 @@ func webSamples() []website {
 		}
 		return zones
 	}
-	office := place{"office", netip.MustParsePrefix("198.51.100.0/24"), newYork.location}
+	edges := []string{"edge-a", "edge-b"}
 	return []website{
 		activeSample,
 		{title: "autosurf", zones: of("autosurf"), name: "www", better: slowPhases},
@@ -48,9 +64,10 @@ func webSamples() []website {
 		{title: "files", zones: of("files", "world"), name: "get", better: slowPhases, exceptions: []exception{oneAddress}},
 		{title: "offices", zones: of("offices"), name: "wiki", places: []place{office, newYork}, better: slowPhases, exceptions: []exception{oneSite}},
 		{title: "proxy", zones: of("proxy"), name: "proxy", places: []place{london, beijing}, exceptions: []exception{oneSite, tcpCheck}},
-		{title: "twocdns shop", zones: of("twocdns"), name: "shop", hosts: []string{"edge-a", "edge-b"}, better: []string{"kill site", "slow"}},
-		{title: "twocdns video", zones: of("twocdns"), name: "video", hosts: []string{"edge-a", "edge-b"}, better: []string{"kill site", "slow"}},
+		{title: "twocdns shop", zones: of("twocdns"), name: "shop", hosts: edges, better: cdnPhases},
+		{title: "twocdns video", zones: of("twocdns"), name: "video", hosts: edges, better: cdnPhases},
 		{title: "world www", zones: of("world"), name: "www", places: []place{london, tokyo}, better: slowPhases, exceptions: []exception{oneSite}},
+		cdnForEachSite("world static", sample("world.example")),
 		{title: "world pool", zones: of("world"), name: "pool", better: slowPhases},
 		{title: "world shop", zones: of("world"), name: "shop", better: slowPhases, exceptions: []exception{oneAddress}},
 	}
@@ -75,22 +92,18 @@ func webRecipes() []website {
 				`ams._site TXT "v=site1; net=192.0.2.0/24; at=52.37,4.90"`,
 				`iad._site TXT "v=site1; net=203.0.113.0/24; at=39.04,-77.49"`,
 				`web._check TXT "v=check1; type=http"`)),
-			places: []place{{"office", netip.MustParsePrefix("198.51.100.0/24"), newYork.location}, london},
+			places: []place{office, london},
 			better: slowPhases, exceptions: []exception{oneSite},
 		},
-		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, better: []string{"kill site", "slow"}},
+		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, better: cdnPhases},
 		{
 			title: "standby CDN", zones: one(twoCDNs.amended(mapsPage, "Use two CDNs", 1)), outside: cdnRecords, name: "shop", hosts: cdns,
-			better: []string{"kill site", "slow"},
+			better: cdnPhases,
 		},
-		{
-			title: "CNAME for each site", name: "static", hosts: cdnHosts, places: []place{london, tokyo},
-			zones: one(sample("world.example").amended(mapsPage, "One CNAME for each site", 0)),
-			outside: []string{
-				cdnHosts[0] + " A 192.0.2.10", cdnHosts[1] + " A 198.51.100.10", cdnHosts[2] + " A 203.0.113.10", cdnHosts[3] + " A 198.19.0.10",
-			},
-			exceptions: uncheckedCNAME,
-		},
+		cdnForEachSite("CNAME for each site", recipe(mapsPage, "One CNAME for each site").with(
+			`lon._site TXT "v=site1; at=51.51,-0.13"`,
+			`nyc._site TXT "v=site1; at=40.71,-74.01"`,
+			`tyo._site TXT "v=site1; at=35.68,139.69"`)),
 		{
 			title: "cloud standby", zones: one(recipe(aliasPage, "Own machines with a cloud standby")),
 			outside: []string{"lb-7.cloud.example. A 203.0.113.7"}, name: "@", hosts: []string{"own", "lb-7.cloud.example."},

@@ -51,7 +51,7 @@ type exception struct {
 	client  string  // a part of the client's name; empty for all clients
 	atLeast float64 // the share of requests that must still succeed
 	why     string
-	// warning is a pattern. If it is set, geodns check must print a matching warning if any request fails.
+	// warning, if set, is the rule of geodns check that must warn if any request fails.
 	warning string
 }
 

@@ -120,6 +120,7 @@ func (s source) replace(old, replacement string) source {
 }
 
 // amended puts the records of a recipe's later block in place of those with the same owners.
+// Each record must be on one line, and name its owner.
 func (s source) amended(page, heading string, n int) source {
 	before := s.text
 	s.text = func(t testing.TB) string {
