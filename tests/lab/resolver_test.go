@@ -124,8 +124,8 @@ local-zone: 127.in-addr.arpa. nodefault
 module-config: "validator iterator"
 %s`, each("interface: %s", i.listen, "\n"), i.source, i.dir, i.kind.settings)
 	if r.scenario.uncached {
-		// The cache for subnets keeps a TTL of 0 until the second ends.
-		config += "max-ecs-tree-size-ipv4: 0\n"
+		// The caches for subnets and for CNAMEs keep a TTL of 0 until the second ends.
+		config += "max-ecs-tree-size-ipv4: 0\nrrset-cache-size: 0\nrrset-cache-slabs: 1\n"
 	}
 	if r.scenario.quick {
 		config += fmt.Sprintf("infra-cache-min-rtt: %d\n", quickTimeout.Milliseconds())

@@ -22,10 +22,15 @@ func TestQuickWeb(t *testing.T) {
 	faults.better = slowPhases
 
 	shares := canary.named("quick, ").shares()
-	shares.variants = []variant{{signed: true}}
+	shares.variants = []variant{{dual: true}}
 	shares.resolvers = fourResolvers
 
-	for _, s := range []scenario{faults, shares} {
+	additional := additionalData()
+	additional.name = "quick, additional data"
+	additional.variants = []variant{{signed: true}}
+	additional.resolvers = []*resolverKind{unbound}
+
+	for _, s := range []scenario{faults, shares, additional} {
 		s.quick = true
 		compare(t, s)
 	}
