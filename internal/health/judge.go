@@ -9,6 +9,9 @@ type Rule struct {
 	Fall, Rise int
 	// Every is the interval between probes. Timeout limits each probe.
 	Every, Timeout time.Duration
+	// Writer is set for role=writable. Such a target is never damped: the name does not leave a writer
+	// that works, so damping could only hide a promotion.
+	Writer bool
 }
 
 const (
@@ -22,6 +25,9 @@ const (
 
 // Lifetime returns how long a target stays up without a new probe result.
 func (r *Rule) Lifetime() time.Duration { return staleAfter*r.Every + r.Timeout }
+
+// Detection returns the longest time from a failure to the verdict.
+func (r *Rule) Detection() time.Duration { return time.Duration(r.Fall)*r.Every + r.Timeout }
 
 // Target is the health state of one target. The zero Target has never been probed.
 type Target struct {
@@ -85,7 +91,7 @@ func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 		t = t.take(Down, at)
 	case t.State != Down:
 		t = t.switchRole(Down, at)
-	case t.Successes >= t.SuccessesNeeded(r, at):
+	case r.Writer, t.Successes >= t.SuccessesNeeded(r, at): // a standby may be promoted as soon as it is back
 		t = t.turn(Down, at)
 	default:
 		return t, false
@@ -165,6 +171,9 @@ func (t Target) switchRole(s State, at time.Time) Target {
 
 // LongestRecovery returns how long a target can stay down while its probes pass, with the most damping.
 func (r Rule) LongestRecovery() time.Duration {
+	if r.Writer {
+		return time.Duration(r.Rise+1)*r.Every + r.Timeout
+	}
 	return time.Duration(r.Rise<<maxDamping)*r.Every + r.Timeout
 }
 
@@ -173,7 +182,8 @@ func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	if t.Demoted {
 		return 1
 	}
-	if !t.Turned.IsZero() && at.Sub(t.Turned) >= DampingWindow {
+	calm := !t.Turned.IsZero() && at.Sub(t.Turned) >= DampingWindow
+	if calm || r.Writer {
 		return r.Rise
 	}
 	return r.Rise << t.Damping
@@ -210,4 +220,6 @@ const (
 	// OtherRole means that a database responded, but not in the required role.
 	OtherRole
 	Passed
+	// Outvoted means that some server of the fleet reaches the target, but most sites do not.
+	Outvoted
 )

@@ -7,6 +7,7 @@ import "slices"
 type Table struct {
 	now     Verdicts
 	reduced int       // slots with less than WholeShare
+	reached int       // slots for which Verdicts.Reached is true
 	last    *Verdicts // the last snapshot, or nil if the table has changed since
 }
 
@@ -32,6 +33,24 @@ func (t *Table) Set(s State, troubled bool, a AgentRequest) {
 	t.count(is, a.Share, 1)
 }
 
+// SetReached records the value of Verdicts.Reached for a slot.
+func (t *Table) SetReached(slot uint32, reached bool) {
+	v := &t.now
+	if v.Reached(slot) == reached {
+		return
+	}
+	for len(v.reached) <= int(slot/64) {
+		v.reached = append(v.reached, 0)
+	}
+	v.reached[slot/64] ^= 1 << (slot % 64)
+	t.last = nil
+	if reached {
+		t.reached++
+	} else {
+		t.reached--
+	}
+}
+
 func (t *Table) count(slot uint64, share uint8, by int) {
 	if s := State(slot & stateMask); s == Down || s == Joining {
 		t.now.down += by
@@ -54,6 +73,10 @@ func (t *Table) Verdicts() *Verdicts {
 		v.words, v.shares = slices.Clone(v.words), nil
 		if t.reduced > 0 {
 			v.shares = slices.Clone(t.now.shares)
+		}
+		v.reached = nil
+		if t.reached > 0 {
+			v.reached = slices.Clone(t.now.reached)
 		}
 		t.last = &v
 	}

@@ -4,7 +4,7 @@
 // Invariant: a Verdicts value is immutable. Every change creates a new one, which is published as
 // part of a new World. This package does no I/O and never reads the clock.
 //
-// Verdicts use four bits per slot, and are replaced in the World as a whole. Zones never call
+// Verdicts use five bits per slot, and are replaced in the World as a whole. Zones never call
 // health, and the resolver only reads bits. Judge holds the rules that turn results into a verdict.
 // While the server is isolated, Isolation keeps targets from going down; it detects that from
 // anchors and nodes at other sites. The subpackage probe does the I/O.
@@ -53,6 +53,8 @@ type Verdicts struct {
 	troubled int
 	drained  int
 	shares   []uint8 // percent by slot; nil if all are WholeShare
+	// reached has one bit for each slot, or is nil if none is set: see Reached.
+	reached []uint64
 }
 
 // NewVerdicts returns verdicts for slots 0 to len(states)-1. troubled, if not nil, holds
@@ -82,10 +84,16 @@ func (v *Verdicts) slot(slot uint32) uint64 {
 	return v.words[slot/perWord] >> (slot % perWord * slotBits)
 }
 
-// EachChanged calls f for each slot whose state or agent drain differs between was and v.
+// EachChanged calls f for each slot whose state, agent drain or Reached differs between was and v. A
+// slot may repeat.
 func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 	if v == was {
 		return
+	}
+	for i := range max(len(v.reachedWords()), len(was.reachedWords())) {
+		for turned := v.reachedWord(i) ^ was.reachedWord(i); turned != 0; turned &= turned - 1 {
+			f(uint32(i*64 + bits.TrailingZeros64(turned)))
+		}
 	}
 	word := func(v *Verdicts, i int) uint64 {
 		if v == nil || i >= len(v.words) {
@@ -110,6 +118,27 @@ func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 
 // State returns a slot's state, or Unknown if the slot doesn't exist.
 func (v *Verdicts) State(slot uint32) State { return State(v.slot(slot) & stateMask) }
+
+// Reached reports whether the target in slot is down although some name server reaches it. Such a
+// target is used only when nothing is live.
+func (v *Verdicts) Reached(slot uint32) bool { return v.reachedWord(int(slot/64))>>(slot%64)&1 != 0 }
+
+// AnyReached reports whether Reached is true for any slot.
+func (v *Verdicts) AnyReached() bool { return v.reachedWords() != nil }
+
+func (v *Verdicts) reachedWords() []uint64 {
+	if v == nil {
+		return nil
+	}
+	return v.reached
+}
+
+func (v *Verdicts) reachedWord(i int) uint64 {
+	if words := v.reachedWords(); i < len(words) {
+		return words[i]
+	}
+	return 0
+}
 
 // Troubled reports whether answers involving the target in slot should have a short TTL.
 func (v *Verdicts) Troubled(slot uint32) bool { return v.slot(slot)&trouble != 0 }

@@ -145,3 +145,7 @@ func typesWith(tag string) (out []CheckType) {
 func typeNames() []string {
 	return lists.Map(protocols, func(p protocol) string { return string(p.name) })
 }
+
+// ReportsState reports whether the check reads what an agent or a file says about a node, instead of
+// using the node's service.
+func (t CheckType) ReportsState() bool { return t == CheckAgent || t == CheckFile }

@@ -21,23 +21,33 @@ func (m *Monitor) Ask(slots []uint32) {
 }
 
 // LastProbe returns the start time and outcome of a slot's last finished probe. The time is zero if
-// none has finished. A target that is not probed, or can't be probed from here, always passes. One that
-// the fleet has voted down for long enough always fails. One that is down from here always passes while
-// the vote is tied, because the fault may be in the path, and a shared failover does not move back.
+// none has finished. A target that is not probed, or can't be probed from here, always passes. In a
+// fleet, the peers' probes can stand in for this server's.
 func (m *Monitor) LastProbe(slot uint32) (began time.Time, outcome health.Outcome) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.targets[slot]
-	if t == nil || t.task == nil || t.refused != "" || t.cannotProbe() {
-		return time.Now(), health.Passed
+	t, now := m.targets[slot], time.Now()
+	if t == nil || t.task == nil || t.refused != "" {
+		return now, health.Passed
 	}
-	if t.judged.State == health.Down && t.tally.Tied(health.Down) {
-		return time.Now(), health.Passed
-	}
-	if now := time.Now(); !t.provenAt.IsZero() && now.After(t.provenAt) {
+	passes := t.outcome == health.Passed && !t.last.Local
+	failsOnlyHere := t.judged.Dead() && !passes && t.tally.Servers.Up > 0
+	provenDown := !t.provenAt.IsZero() && now.After(t.provenAt)
+	switch {
+	case !t.loan.since.IsZero() && !passes:
+		return t.loan.confirmed.Add(-t.ballotAge()), health.Passed
+	case t.cannotProbe():
+		return now, health.Passed
+	case failsOnlyHere && (t.voted() == health.Up || t.tally.Tied(health.Down)):
+		// A tie passes too, because the fault may be in the path, and a shared failover does not move back.
+		return now.Add(-t.ballotAge()), health.Passed
+	case failsOnlyHere && t.evidence.reached:
+		return now.Add(-t.ballotAge()), health.Outvoted
+	case provenDown && passes:
+		return t.heard, health.Outvoted
+	case provenDown:
 		return now, health.Failed
-	}
-	if t.last.Local && t.judged.State == health.Down {
+	case t.last.Local && t.judged.State == health.Down:
 		return t.lastAt, health.Failed // no probe can change the verdict, so the caller must not wait
 	}
 	return t.heard, t.outcome

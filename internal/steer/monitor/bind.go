@@ -180,7 +180,7 @@ func (m *Monitor) prepare(t *target) {
 }
 
 func ruleOf(c *steertxt.Check) health.Rule {
-	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout}
+	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout, Writer: c.Role == steertxt.RoleWritable}
 }
 
 // probeSoon runs the check that decides a target's verdict at once. m.mu must be held.
@@ -240,6 +240,7 @@ func (m *Monitor) release(slots []uint32) {
 		t := m.targets[s]
 		m.targets[s] = nil
 		m.verdicts.Set(health.Unknown, false, health.AgentRequest{Slot: s, Share: health.WholeShare})
+		m.verdicts.SetReached(s, false)
 		m.vicinity.countTarget(t.key, -1)
 		m.Subjects.Count(t.key.Addr, &t.check, -1)
 		m.election.withdraw(t)

@@ -163,6 +163,7 @@ type target struct {
 	deferredSince time.Time
 
 	poll
+	evidence evidence
 	fallback *fallback // nil unless the check is on trial
 
 	held    Held         // connection kept open between probes
@@ -240,6 +241,7 @@ func (m *Monitor) apply(t *target, r probe.Result, began, now time.Time) {
 	}
 	first := t.heard.IsZero()
 	t.heard, t.outcome = began, outcomeOf(r.OK, demoted)
+	t.evidence.note(answers, began)
 	if !t.wanted.IsZero() {
 		if !began.Before(t.wanted) && (answers || t.judged.Dead()) {
 			t.wanted = time.Time{}
@@ -359,4 +361,5 @@ func (m *Monitor) record(t *target, now time.Time) {
 	m.verdicts.Set(voted, t.judged.Troubled(now) || !t.calmAt.IsZero(), health.AgentRequest{
 		Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less,
 	})
+	m.weigh(t, voted, now)
 }

@@ -105,3 +105,62 @@ func TestRolesOutliveProcess(t *testing.T) {
 		}
 	})
 }
+
+const quickWriterCheck = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=1; rise=3"
+
+// A standby that has been restarted several times is promoted as soon as it responds again.
+func TestPromotionIsNotDamped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &database{role: steertxt.RoleReplica}
+		b := run(t, nil, db.install)
+		slot := b.m.Bind(program(t, quickWriterCheck, addr(1)), nil)[0]
+		b.serve()
+		for range 4 {
+			sleep(30 * time.Second)
+			db.set(steertxt.RoleReplica, true)
+			sleep(2 * time.Second)
+			db.set(steertxt.RoleReplica, false)
+		}
+		sleep(1100 * time.Millisecond)
+		db.set(steertxt.RoleWritable, false)
+		sleep(1100 * time.Millisecond)
+		if got := b.m.Verdicts().State(slot); got != health.Up {
+			t.Errorf("one probe after its promotion the database is %v, want up", got)
+		}
+	})
+}
+
+func TestVoteOnWriter(t *testing.T) {
+	const writable, readOnly = steertxt.RoleWritable, steertxt.RoleReplica
+	const up, down, silent = health.Up, health.Down, health.Unknown
+	const probe = 1100 * time.Millisecond
+	type moment struct {
+		role  steertxt.Role // as seen from here; RoleAny if there is no reply
+		peers health.State
+		lasts time.Duration
+		want  health.State
+	}
+	for name, moments := range map[string][]moment{
+		"a reply beats older ballots": {{writable, up, time.Minute, up}, {readOnly, up, probe, down}, {writable, down, probe, up}},
+		"only this server reaches it": {{readOnly, down, time.Minute, down}, {writable, down, probe, up}, {writable, down, 6 * time.Second, down}},
+		"only the peers reach it":     {{readOnly, down, time.Minute, down}, {0, down, time.Minute, down}, {0, up, 0, up}, {0, down, 0, down}},
+		"the peers fall silent":       {{0, up, time.Minute, up}, {0, silent, 2 * time.Second, up}, {0, silent, 3 * time.Second, down}},
+		"they vanish with the writer": {{writable, up, time.Minute, up}, {0, up, 2500 * time.Millisecond, up}, {0, silent, 0, down}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			db := &database{role: writable}
+			b := run(t, nil, db.install)
+			b.m.EnableVoting(&drill{}, false)
+			slot := b.m.Bind(program(t, quickWriterCheck, addr(1)), nil)[0]
+			b.serve()
+			for i, m := range moments {
+				db.set(m.role, m.role == steertxt.RoleAny)
+				b.tell(slot, m.peers)
+				sleep(m.lasts)
+				if got := b.m.Verdicts().State(slot); got != m.want {
+					t.Errorf("%s, moment %d: the database is %v, want %v", name, i, got, m.want)
+				}
+			}
+		})
+	}
+}

@@ -40,7 +40,9 @@ type poll struct {
 	node      string          // key.Node, which is too slow to call in every sweep
 	ballot    health.State    // what this server reports
 	tally     health.Tally    // what the peers report; zero during a drill
-	overruled bool
+	result    health.State    // the outcome of the vote
+	overruled bool            // result differs from this server's verdict
+	loan      loan
 	disputed  time.Time // see Target.Disputed
 	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
 	provenAt  time.Time // if the fleet votes down a target that is up from here: when that counts as a failed probe
@@ -63,7 +65,7 @@ func (m *Monitor) EnableVoting(drills Drills, local bool) {
 func (e *election) enrol(t *target) {
 	a, c := t.key.Addr.Unmap(), &t.check
 	if e == nil || t.key.Refused || a.IsLoopback() && !e.local || a.IsLinkLocalUnicast() ||
-		c.NoVote || c.Role != steertxt.RoleAny || c.Type == steertxt.CheckAgent || c.Type == steertxt.CheckFile {
+		c.NoVote || c.Role == steertxt.RoleReplica || c.Type.ReportsState() {
 		return
 	}
 	t.id, t.node = health.IdentifyTarget(t.key.Addr, t.key.Check), t.key.Node()
@@ -84,12 +86,18 @@ func (e *election) withdraw(t *target) {
 func (t *target) inheritVote(old *target) {
 	if old.overruled && t.id != 0 {
 		t.tally, t.overruled, t.disputed = old.tally, true, old.disputed
+		t.result = old.result
 		t.heldUntil = time.Now().Add(editWait + t.rule.Every + t.rule.Timeout)
 	}
 }
 
 // voted returns the state that answers use.
-func (t *target) voted() health.State { return health.Vote(t.judged.State, t.tally) }
+func (t *target) voted() health.State {
+	if t.overruled {
+		return t.result
+	}
+	return t.judged.State
+}
 
 // vote updates a target's ballot and tally, and returns the state that answers use. m.mu must be held.
 func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State {
@@ -107,14 +115,20 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	}
 	if t.refused != "" || e.drills.Touched(t.node) {
 		ballot, tally = health.Unknown, health.Tally{}
+		t.loan = loan{}
 	}
 	if ballot != t.ballot {
 		e.changed.Wake()
 	}
 	voted := health.Vote(own, tally)
+	if t.rule.Writer {
+		voted = t.voteOnWriter(own, tally, now)
+	}
 	switch {
 	case own != health.Up || voted != health.Down:
 		t.provenAt = time.Time{}
+	case t.failedWithPeers(now):
+		t.provenAt = now.Add(t.rule.LongestRecovery()) // a short outage: the peers must have time to see its end
 	case tally.OneWay || t.tally.OneWay:
 		t.provenAt = now.Add(t.rule.LongestRecovery()) // a one-way partition: the wait begins when it ends
 	case !t.provenAt.IsZero():
@@ -123,7 +137,10 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	default:
 		t.provenAt = now.Add(t.rule.LongestRecovery()) // the peers' verdicts may be left over from a partition or an outage
 	}
-	t.ballot, t.tally = ballot, tally
+	if t.result == health.Down && voted == health.Up && t.outcome == health.Failed {
+		t.evidence.passingSince = now
+	}
+	t.ballot, t.tally, t.result = ballot, tally, voted
 	if !tally.Disputed(own) {
 		t.disputed = time.Time{}
 	} else if t.disputed.IsZero() {
@@ -146,6 +163,14 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 		m.change()
 	}
 	return voted
+}
+
+// failedWithPeers reports whether a target that is up from here failed a probe just before or after the
+// peers found it down.
+func (t *target) failedWithPeers(now time.Time) bool {
+	unproven := t.provenAt.IsZero() || now.Before(t.provenAt)
+	justVotedDown := t.disputed.IsZero() || now.Sub(t.disputed) <= t.rule.Detection()
+	return unproven && justVotedDown && now.Sub(t.evidence.failedAt) <= t.rule.Detection()
 }
 
 // Roster implements fleet.Voter. Sorting by address keeps the failures of one network in one run.

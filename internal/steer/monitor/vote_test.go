@@ -147,7 +147,7 @@ func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, func(a netip.Addr, _ bool) string { return map[netip.Addr]string{addr(9): "refused"}[a] })
 		b.m.EnableVoting(&drill{}, false)
-		for _, check := range []string{"tcp; port=80; vote=no", "agent; port=1", "file; use=x", "mysql; use=x; role=writable"} {
+		for _, check := range []string{"tcp; port=80; vote=no", "agent; port=1", "file; use=x", "mysql; use=x; role=replica"} {
 			b.m.Bind(program(t, "v=check1; type="+check, addr(1)), nil)
 		}
 		b.m.Bind(program(t, webCheck, addr(9), netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("169.254.0.1"), netip.IPv6Loopback()), nil)

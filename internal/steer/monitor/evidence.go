@@ -1,0 +1,76 @@
+package monitor
+
+import (
+	"time"
+
+	"geodns/internal/health"
+)
+
+// reportAge is how long a report of the fleet counts.
+const reportAge = 3 * time.Second
+
+// evidence is what the monitor knows of a target besides its verdict.
+type evidence struct {
+	// failedAt is the start of the last failed probe, and passingSince that of the first probe that passed
+	// after a failed one, or when the peers reported that first. Both are zero if there was none.
+	failedAt, passingSince time.Time
+	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
+	upSince time.Time
+	// reached is the value of health.Verdicts.Reached.
+	reached bool
+}
+
+// note records one of this server's results.
+func (e *evidence) note(responded bool, began time.Time) {
+	if !responded {
+		e.failedAt = began
+	} else if !e.failedAt.IsZero() && !e.passingSince.After(e.failedAt) {
+		e.passingSince = began
+	}
+}
+
+// weigh updates Verdicts.Reached for a target, given the outcome of the vote. m.mu must be held.
+func (m *Monitor) weigh(t *target, voted health.State, now time.Time) {
+	e := &t.evidence
+	switch {
+	case voted != health.Down || !t.upForSome():
+		e.upSince = time.Time{}
+	case !e.upSince.IsZero():
+	case m.serving:
+		e.upSince = now
+	default:
+		e.upSince = now.Add(-t.ballotAge()) // a restart must not change answers
+	}
+	// Servers find the same failure at different times, so a dissent must last longer than that takes.
+	lastingDissent := !e.upSince.IsZero() && now.Sub(e.upSince) >= t.ballotAge()
+	onlyDamped := voted == health.Down && t.judged.Dead() && !t.judged.Stale && t.judged.Successes >= t.rule.Rise
+	if reached := lastingDissent || onlyDamped; reached != e.reached {
+		e.reached = reached
+		m.verdicts.SetReached(t.slot, reached)
+		m.change()
+	}
+}
+
+// ballotAge returns how long after a change a peer's report can still be that of its previous probe.
+func (t *target) ballotAge() time.Duration { return t.rule.Every + t.rule.Timeout + reportAge }
+
+// upForSome reports whether this server or a peer finds the target up.
+func (t *target) upForSome() bool {
+	if t.judged.State == health.Up {
+		return true
+	}
+	// A writer that neither most sites nor this server reach may have been fenced off on purpose.
+	return t.tally.Servers.Up > 0 && !t.rule.Writer
+}
+
+// PassingSince returns the start of the first probe that a slot's target passed after its last failures.
+// The time is zero unless a node that failed together with the target could still be recovering.
+func (m *Monitor) PassingSince(slot uint32) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.targets[slot]
+	if t == nil || time.Since(t.evidence.passingSince) > 2*t.rule.LongestRecovery() {
+		return time.Time{}
+	}
+	return t.evidence.passingSince
+}

@@ -1,0 +1,67 @@
+package monitor
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/health"
+)
+
+// onePeerReaches makes the only other site report a slot's target up, which is a tie.
+func (b *bench) onePeerReaches(slot uint32) {
+	tie := health.Tally{}.WithSite(health.Count{Up: 1}, false)
+	b.m.SetTallies([]health.TargetID{b.m.Target(slot).ID}, []health.Tally{tie})
+}
+
+func (b *bench) wantReached(slot uint32, want bool, when string) {
+	b.t.Helper()
+	if v := b.m.Verdicts(); v.Reached(slot) != want || v.State(slot) != health.Down {
+		b.t.Errorf("%s: the target is %v and Reached is %t, want down and %t", when, v.State(slot), v.Reached(slot), want)
+	}
+}
+
+func TestPeerMustReachForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.m.EnableVoting(&drill{}, false)
+		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1", addr(1)), nil)[0]
+		b.serve()
+		b.onePeerReaches(slot)
+		b.set(true, addr(1))
+		sleep(2 * time.Second)
+		b.wantReached(slot, false, "while the peer may be about to find it down too")
+		sleep(6 * time.Second)
+		b.wantReached(slot, true, "after the peer's next probes")
+		b.tell(slot, health.Down)
+		b.wantReached(slot, false, "once nobody reaches it")
+	})
+}
+
+func TestPeerCountsAtOnceAtStartup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.m.EnableVoting(&drill{}, false)
+		b.set(true, addr(1))
+		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
+		b.onePeerReaches(slot)
+		b.serve()
+		b.wantReached(slot, true, "at the first answer")
+	})
+}
+
+func TestDampedTargetIsReached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
+		b.serve()
+		for _, dead := range []bool{true, false, true} {
+			b.set(dead, addr(1))
+			sleep(10 * time.Second)
+		}
+		b.wantReached(slot, false, "while it is dead")
+		b.set(false, addr(1))
+		sleep(3 * time.Second)
+		b.wantReached(slot, true, "after rise= good probes")
+	})
+}
