@@ -165,6 +165,18 @@ func (c *cluster) withAgents(v *health.Verdicts, requests []health.AgentRequest)
 	return table.Verdicts()
 }
 
+// reach marks the targets that some name server reaches although they are down.
+func (c *cluster) reach(reached func(a netip.Addr, check string) bool) {
+	var table health.Table
+	v := c.moment.Verdicts
+	for i, slot := range c.moment.Slots {
+		target := c.program.Targets[i]
+		table.Set(v.State(slot), v.Troubled(slot), health.AgentRequest{Slot: slot, Drain: v.Drained(slot), Share: v.Share(slot)})
+		table.SetReached(slot, reached(addrOf(target), c.program.Checks[target.Check].Name))
+	}
+	c.moment.Verdicts = table.Verdicts()
+}
+
 // judge gives each target its own slot and a verdict.
 func (c *cluster) judge(verdict func(a netip.Addr, check string) health.State) {
 	states := make([]health.State, len(c.program.Targets)+1)

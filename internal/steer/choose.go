@@ -15,6 +15,8 @@ type Stage uint8
 const (
 	Normal        Stage = iota // live records at sites that meet their floor
 	BelowFloor                 // live records, ignoring floors
+	PartlyLive                 // nothing is live: records that work, ignoring need= and their nodes' other addresses
+	Reached                    // the same, counting targets that are down although some name server reaches them
 	Held                       // nothing is live: the last live records (empty=hold)
 	AsIfLive                   // nothing is live: all undrained records
 	AsIfUndrained              // everything is drained: all records
@@ -29,8 +31,8 @@ const (
 // String returns the stage's name as shown in explanations.
 func (s Stage) String() string {
 	return [...]string{
-		"normal", "below-floor", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing",
-		"no-writer", "other-family", "invalid-policy", "no-listed-site",
+		"normal", "below-floor", "partly-live", "reached", "held", "as-if-live", "as-if-undrained", "last-resort",
+		"nothing", "no-writer", "other-family", "invalid-policy", "no-listed-site",
 	}[s]
 }
 
@@ -122,11 +124,17 @@ func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
 // fullChain is the slow path of record selection. It applies every filter and fallback.
 func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
-	// Try live records first, then fall back according to empty=.
+	// Try live records first, then the best evidence, then fall back according to empty=.
 	if c.collect(in, r, f, pass{Normal, true, spread}, order, &res, t) ||
 		c.collect(in, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
 		c.pick(in, r, fam, &res, t)
 		return res
+	}
+	for stage := PartlyLive; stage <= Reached; stage++ {
+		if in.tries(r, stage) && c.collect(in, r, f, pass{stage: stage}, order, &res, t) {
+			c.pick(in, r, fam, &res, t)
+			return res
+		}
 	}
 	if order == nil && in.ordinary(r) && (in.revives(r) || fam.anyLive(in, r)) {
 		res.Stage = Normal
@@ -171,6 +179,12 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 		res.Stage = NoWriter
 	}
 	return res
+}
+
+// tries reports whether a stage up to Reached can apply. A node that most sites cannot reach is better
+// than a dead one, but not better than a last resort.
+func (in *Inputs) tries(r *Rule, stage Stage) bool {
+	return stage != Reached || (in.Verdicts.AnyReached() && r.Spec.Empty.KeepsRecords())
 }
 
 // pass configures one attempt to find candidates: the stage, whether floors apply, and whether

@@ -16,7 +16,7 @@
 // Choosing: program, choose, quick, eligible, pick, weights, span, spread, prefetch, ttl, trace, reason,
 // ranking, answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
 //
-// State: rulestate, failoverstate, decide, shared, failback, renamed, timers, hold, ramp, drained,
+// State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, drained,
 // command, changed, meter, savedrule and typeset.
 //
 // The read-only view: view, member, shares and draft. Packages report, advice and tables use nothing else, so a

@@ -93,6 +93,7 @@ var effectRows = []effectRow{
 	{"node", "addr=192.0.2.2", ""},
 	{"node", "probe=198.51.100.1", ""},
 	{"node", "need=2", "probe=192.0.2.1; probe=198.51.100.1"},
+	{"node", "probe-addr=yes", "probe=198.51.100.1"},
 	{"node", "weight=9", ""},
 	{"node", "site=nyc", ""},
 	{"node", "drain=yes", ""},

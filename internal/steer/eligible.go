@@ -43,7 +43,7 @@ func (r *Rule) eligible(in *Inputs, x *member, stage Stage) Eligibility {
 	if stage >= Held || in.Slots == nil {
 		return Eligible
 	}
-	return r.live(in, x)
+	return r.liveAt(in, x, stage)
 }
 
 // commanded reports whether a drain command applies to the member, given LiveProgram.Drained.
@@ -56,20 +56,23 @@ func (r *Rule) untroubled(in *Inputs, fam *family) bool {
 	return !fam.drained && in.Drained == nil && (!fam.probed || in.Slots == nil || r.needsWriter == nil && in.Verdicts.Quiet())
 }
 
-// live returns a member's eligibility based on health alone. Each of its checks needs enough live
-// targets.
+// live returns a member's eligibility based on health alone.
 func (r *Rule) live(in *Inputs, x *member) Eligibility {
 	if list := x.addresses(); list != nil {
 		return bestOf(list, func(a *member) Eligibility { return r.live(in, a) })
 	}
-	probes, awaited := 0, false
-	if x.checks > 0 {
-		probes = len(x.targets) / int(x.checks)
-	}
-	for at := 0; at < len(x.targets); at += probes {
+	return r.liveAt(in, x, Normal)
+}
+
+// liveAt is like live for a stage up to Reached, and a member without addresses. Each of its quorums
+// needs enough live targets.
+func (r *Rule) liveAt(in *Inputs, x *member, stage Stage) Eligibility {
+	awaited := false
+	for q := range x.quorums() {
+		targets, need := x.quorum(q, stage)
 		sure, maybe, joining := 0, 0, 0
-		for i, local := range x.targets[at : at+probes] {
-			switch s := in.Verdicts.State(in.Slots[local]); {
+		for i, local := range targets {
+			switch s := in.stateAt(local, stage); {
 			case s == health.Up:
 				sure++
 			case s == health.Unknown, s == health.Joining && x.tied && i > 0:
@@ -78,8 +81,7 @@ func (r *Rule) live(in *Inputs, x *member) Eligibility {
 				joining++
 			}
 		}
-		certain := r.needsWriter != nil && r.needsWriter[at/probes]
-		need := int(x.need)
+		certain := q < len(r.needsWriter) && r.needsWriter[q]
 		switch {
 		case sure >= need:
 		case sure+maybe+joining < need:
@@ -96,21 +98,27 @@ func (r *Rule) live(in *Inputs, x *member) Eligibility {
 	return Eligible
 }
 
+// stateAt returns the state that a target has at a stage up to Reached.
+func (in *Inputs) stateAt(local uint32, stage Stage) health.State {
+	slot := in.Slots[local]
+	if stage == Reached && in.Verdicts.Reached(slot) {
+		return health.Up
+	}
+	return in.Verdicts.State(slot)
+}
+
 // drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets
 // than it needs.
 func (in *Inputs) drainedByAgent(x *member) bool {
-	if x.checks == 0 {
-		return false
-	}
-	probes := len(x.targets) / int(x.checks)
-	for at := 0; at < len(x.targets); at += probes {
+	for q := range int(x.checks) {
+		targets, need := x.quorum(q, Normal)
 		left := 0
-		for _, local := range x.targets[at : at+probes] {
+		for _, local := range targets {
 			if !in.Verdicts.Drained(in.Slots[local]) {
 				left++
 			}
 		}
-		if left < int(x.need) {
+		if left < need {
 			return true
 		}
 	}

@@ -77,6 +77,7 @@ func (m *model) bring(c *cluster) {
 	b.Now = paged.Of([]*steer.QueryState{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}}) // 0 means no active step
 	c.moment.LiveProgram = &b
 	m.press(c)
+	c.reach(func(a netip.Addr, check string) bool { return m.reached[probed{a, check}] })
 }
 
 func (c *cluster) ask(a netip.Addr, draw uint64) {
@@ -353,8 +354,8 @@ func (m *model) withIPv4(fit []int, hasIPv4 func(int) bool) []int {
 // thinned describes any error in an MX answer.
 func (m *model) thinned(res steer.Result, records []byte) string {
 	stage, fit := steer.Nothing, []int(nil)
-	for l, s := range []steer.Stage{steer.Normal, steer.Held, steer.AsIfLive, steer.AsIfUndrained} {
-		if s > steer.Normal && m.steer.Empty == steertxt.EmptyNone {
+	for l, s := range []steer.Stage{steer.Normal, steer.PartlyLive, steer.Reached, steer.Held, steer.AsIfLive, steer.AsIfUndrained} {
+		if s > steer.PartlyLive && m.steer.Empty == steertxt.EmptyNone {
 			break
 		}
 		for i, e := range m.exch {

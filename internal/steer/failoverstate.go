@@ -74,7 +74,7 @@ func (r *Rule) put(n *QueryState, x *failoverMemory) {
 
 // nextFailoverState returns a failover's next state, and when to re-evaluate it even if no verdict changes.
 func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failoverMemory, up map[string]time.Time, again time.Time) {
-	x = failoverMemory{FailoverState: before.FailoverState, Memory: before.Memory, adopted: before.adopted}
+	x = failoverMemory{FailoverState: before.FailoverState, Memory: before.Memory, adopted: before.adopted, rivalSince: before.rivalSince}
 	if old := fo.stepOf(&before.failoverMemory); old >= 0 {
 		x.Step = fo.steps[old].name
 	} else {
@@ -99,7 +99,7 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	case fo.Shared():
 		again = sooner(again, fo.decide(&x, at))
 	default:
-		up = fo.decideLocally(&x.FailoverState, fo.upSince(before), at)
+		up, again = fo.decideLocally(&x, fo.upSince(before), at)
 	}
 	step := fo.stepNamed(x.Step)
 	x.Held = fo.firstUp(-1) < 0
@@ -114,7 +114,10 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	}
 	x.First = step <= 0
 	x.Plain = x.First && x.By == "" && !fo.Shared() && !x.decision().Counted()
-	return x, up, sooner(again, x.Back)
+	if x.Back.After(at) { // a failback that is overdue waits for a probe
+		again = sooner(again, x.Back)
+	}
+	return x, up, again
 }
 
 // upSince returns the recovery time of each step that is preferred over the active one. It also
@@ -131,8 +134,9 @@ func (r *Rule) upSince(x *RuleState) map[string]time.Time {
 }
 
 // decideLocally updates the active step of a failover that each server decides independently. was and up
-// are the old and new recovery times of the earlier steps.
-func (fo failover) decideLocally(s *FailoverState, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
+// are the old and new recovery times of the earlier steps. again is set while a move waits for probes.
+func (fo failover) decideLocally(x *failoverMemory, was map[string]time.Time, at time.Time) (up map[string]time.Time, again time.Time) {
+	s := &x.FailoverState
 	// If the failover used to be shared, the primary keeps Commands and Turns. They must outrank a
 	// secondary's old decision if the failover becomes shared again.
 	*s = FailoverState{Step: s.Step, Since: s.Since, By: s.By, Reason: s.Reason, Commands: s.Commands, Turns: s.Turns}
@@ -142,18 +146,20 @@ func (fo failover) decideLocally(s *FailoverState, was map[string]time.Time, at 
 	old := fo.stepNamed(s.Step)
 	if s.By == ByForce {
 		if fo.firstUp(old) != old {
-			return nil
+			return nil, again
 		}
 		s.By = ByCommand
 	}
-	step, up := fo.selectStep(old, was, at)
+	step, up, again := fo.selectStep(x, old, was, at)
+	x.waits = !again.IsZero()
 	if step != old {
+		x.DownSince, x.rivalSince = time.Time{}, time.Time{}
 		fo.move(s, fo.steps[step].name, at)
 		if s.decision().Counted() {
 			s.Turns++
 		}
 	}
-	return up
+	return up, again
 }
 
 // move records an automatic switch to another failover step, and the reason.
@@ -174,59 +180,107 @@ func (fo failover) move(s *FailoverState, to string, at time.Time) {
 }
 
 // selectStep returns the active step and, for failback=DURATION, when each earlier step came up. was is
-// the previous value of up. Each step has its own failback timer.
-func (fo failover) selectStep(old int, was map[string]time.Time, at time.Time) (step int, up map[string]time.Time) {
-	first := fo.firstUp(-1)
-	switch {
-	case first < 0 && old < 0:
-		return max(fo.firstAt(-1, AsIfLive), 0), nil // stay on the failover step that answers already point to
-	case first < 0:
-		return old, nil
-	case old < 0:
-		return first, nil
+// the previous value of up.
+func (fo failover) selectStep(
+	x *failoverMemory, old int, was map[string]time.Time, at time.Time,
+) (step int, up map[string]time.Time, again time.Time) {
+	p, some := fo.bestPass()
+	if old < 0 && some {
+		return fo.firstUp(-1), nil, again
+	} else if old < 0 {
+		return fo.firstUndrained(), nil, again // stay on the failover step that answers already point to
 	}
-	stay := fo.firstUp(old)
-	if fo.Spec.Failback.Mode != steertxt.FailbackAfter || first == stay {
-		return first, nil
+	stays := fo.stepEligible(&fo.steps[old], p)
+	if stays || !some {
+		x.DownSince, x.rivalSince = time.Time{}, time.Time{}
 	}
-	up = map[string]time.Time{}
-	floors := fo.stepUp(&fo.steps[stay], true)
-	for i := range fo.steps[:stay] {
+	if !some {
+		return old, nil, again
+	}
+	step = old
+	if !stays {
+		x.Observe(false, at)
+		if step, again = fo.proveMove(x, old, p, at); step == old {
+			x.pinned = true
+			return old, nil, again
+		}
+	}
+	return fo.failBack(step, p, was, at)
+}
+
+// failBack returns the step that failback= prefers to one that is up, or else that step. Each earlier step
+// has its own timer. again is set if a step is due, but its probes have begun to fail.
+func (fo failover) failBack(
+	from int, p pass, was map[string]time.Time, at time.Time,
+) (step int, up map[string]time.Time, again time.Time) {
+	for i := range fo.steps[:from] {
 		s := &fo.steps[i]
-		if !fo.stepUp(s, floors) {
+		if !fo.stepEligible(s, p) {
 			continue
 		}
 		since, waits := was[s.name]
 		if !waits {
 			since = at
 		}
-		if at.Sub(since) >= fo.Spec.Failback.After {
-			return i, up
+		timed := fo.Spec.Failback.Mode == steertxt.FailbackAfter
+		if due := !timed || at.Sub(since) >= fo.Spec.Failback.After; due {
+			if !fo.failing(s, p) {
+				return i, up, again
+			}
+			again = at.Add(peersEvery)
 		}
-		up[s.name] = since
+		if timed && up == nil {
+			up = map[string]time.Time{}
+		}
+		if timed {
+			up[s.name] = since
+		}
 	}
-	return stay, up
+	return from, up, again
 }
 
-// firstUp returns the index of the first failover step that is up, or -1. If begin is not -1, that
-// step is tried first.
-func (fo failover) firstUp(begin int) int { return fo.firstAt(begin, Normal) }
-
-// firstAt returns the first step that is eligible at a fallback stage, or -1. Like Chooser.inSteps,
-// it tries all steps with floor= applied and then without.
-func (fo failover) firstAt(begin int, stage Stage) int {
-	for _, floors := range [...]bool{true, false} {
-		p := pass{stage: stage, floors: floors}
-		if begin >= 0 && fo.stepEligible(&fo.steps[begin], p) {
-			return begin
+// bestPass returns the first of the Chooser's passes in which some step works, as far as this server
+// knows. If there is none, it returns the pass for live records, and false.
+func (fo failover) bestPass() (p pass, some bool) {
+	for _, p := range [...]pass{{stage: Normal, floors: true}, {stage: Normal}, {stage: PartlyLive}, {stage: Reached}} {
+		// Floors don't choose a writer: one that is below its floor is still the only one.
+		if (p.floors && fo.needsWriter != nil) || !fo.in.tries(fo.Rule, p.stage) {
+			continue
 		}
-		for i := range fo.steps {
-			if fo.stepEligible(&fo.steps[i], p) {
-				return i
-			}
+		if fo.firstIn(p, -1) >= 0 {
+			return p, true
+		}
+	}
+	return pass{stage: Normal}, false
+}
+
+// firstUp returns the index of the first failover step that is up, or -1. If no step is live, a step that
+// works by the best evidence counts as up. If begin is not -1, that step is tried first.
+func (fo failover) firstUp(begin int) int {
+	p, _ := fo.bestPass()
+	return fo.firstIn(p, begin)
+}
+
+// firstIn returns the first step that is eligible in a pass, or -1. begin is as for firstUp.
+func (fo failover) firstIn(p pass, begin int) int {
+	if begin >= 0 && fo.stepEligible(&fo.steps[begin], p) {
+		return begin
+	}
+	for i := range fo.steps {
+		if fo.stepEligible(&fo.steps[i], p) {
+			return i
 		}
 	}
 	return -1
+}
+
+// firstUndrained returns the step that answers point to if all are down and none is active. Like
+// Chooser.inSteps, it tries all steps with floor= applied and then without.
+func (fo failover) firstUndrained() int {
+	if step := fo.firstIn(pass{stage: AsIfLive, floors: true}, -1); step >= 0 {
+		return step
+	}
+	return max(fo.firstIn(pass{stage: AsIfLive}, -1), 0)
 }
 
 // writers returns the names of the writable steps, including drained ones. open is the number of

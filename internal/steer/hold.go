@@ -11,7 +11,8 @@ import (
 
 // This file implements empty=hold for policies other than failover. It remembers all records that
 // were live shortly before the last one failed. Each server detects simultaneous failures in a
-// different order, so holding only the very last record would be arbitrary.
+// different order, so holding only the very last record would be arbitrary. Time alone does not separate
+// two outages either, because a busy server finds simultaneous failures far apart.
 
 // LastLiveSet marks the records to return when nothing is live. It has one bitset each for A, AAAA, and MX
 // or SRV.
@@ -54,6 +55,7 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 	}
 	before, together := r.bits(&was.kept), r.detectionTime(in)
 	note := func(of, n int, record func(i int) (id string, live bool)) {
+		outlived := map[time.Time]bool{} // records that fail together share the answer
 		some := false
 		var all strings.Builder
 		lost[of] = map[string]time.Time{}
@@ -64,7 +66,13 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 				if !gone {
 					since = at
 				}
-				if !bit(before[of], uint32(i)) || at.Sub(since) > together {
+				if !bit(before[of], uint32(i)) {
+					continue
+				}
+				if _, known := outlived[since]; !known {
+					outlived[since] = at.Sub(since) > together && r.outlives(in, of, since)
+				}
+				if outlived[since] {
 					continue
 				}
 				lost[of][id] = since
@@ -88,6 +96,33 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 		return string(r.hosts[i].name), r.reachable(in, &r.hosts[i], Normal) == Eligible
 	})
 	return now, lost, held
+}
+
+// outlives reports whether some record of a type has passed a probe since the given time. of is the
+// family, or ofTargets.
+func (r *Rule) outlives(in *Inputs, of int, since time.Time) bool {
+	passes := func(x member) bool { return r.passes(in, &x, since) }
+	switch {
+	case !in.probes():
+		return true
+	case of == ofTargets:
+		return slices.ContainsFunc(r.hosts, func(h host) bool { return h.foreign || slices.ContainsFunc(h.members, passes) })
+	}
+	return slices.ContainsFunc(r.family[of].members, passes)
+}
+
+// nextDrop returns when lastLive may next drop a lost record, or zero. That has to happen while another
+// record still passes its probes.
+func (r *Rule) nextDrop(in *Inputs, lost *losses, at time.Time) (again time.Time) {
+	for _, times := range lost {
+		for _, since := range times {
+			again = sooner(again, since)
+		}
+	}
+	if again.IsZero() || !in.probes() {
+		return time.Time{}
+	}
+	return later(again.Add(r.detectionTime(in)), at).Add(peersEvery)
 }
 
 // holdConfined stops the timers in lost for the sites of each only=yes that has nothing live, so that

@@ -135,10 +135,10 @@ func (c *Chooser) takeAll(in *Inputs, r *Rule, f Family, sites []SiteID, p pass,
 // to clients that were located.
 func (r *Rule) Confines() bool { return r.mapping != nil && r.mapping.Confines }
 
-// anyLive reports whether some client can get a live record of the family.
+// anyLive reports whether some client can get a record of the family that is at least partly live.
 func (f *family) anyLive(in *Inputs, r *Rule) bool {
 	for i := range f.members {
-		if r.eligible(in, &f.members[i], Normal) == Eligible {
+		if r.eligible(in, &f.members[i], PartlyLive) == Eligible {
 			return true
 		}
 	}

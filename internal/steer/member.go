@@ -21,9 +21,8 @@ type Member struct {
 	SiteID    SiteID
 	// Unit is the bit in LiveProgram.Drained of the member's node, or else of the member. Own is the member's.
 	Unit, Own uint32
-	// Targets holds the member's own local slots, in Checks groups. Each group needs Need live targets.
-	Targets      []uint32
-	Checks, Need int
+	// Targets holds the member's own local slots: see Quorums.
+	Targets []uint32
 	// Priority is that of an MX or SRV record. Weight is the relative weight with pick=weighted.
 	Priority uint16
 	Weight   uint64
@@ -74,7 +73,7 @@ func (in *Inputs) Member(r *Rule, f Family, i int) Member {
 func (in *Inputs) view(r *Rule, x *member) Member {
 	view := Member{
 		Addr: x.addr, Node: in.node(x), SiteIndex: -1, SiteID: x.site, Unit: x.unit, Own: x.own,
-		Targets: x.targets, Checks: int(x.checks), Need: int(x.need), in: in, rule: r, member: x, index: -1,
+		Targets: x.targets, in: in, rule: r, member: x, index: -1,
 	}
 	if x.alias != nil {
 		view.Host = x.alias.name
@@ -137,6 +136,16 @@ func (x *Member) Addresses() (list []Member) {
 		list = append(list, x.in.view(x.rule, &addresses[i]))
 	}
 	return list
+}
+
+// Quorums yields groups of the member's own targets, which have one check each, and how many of the
+// group must be live for the member to be.
+func (x *Member) Quorums(yield func(targets []uint32, need int) bool) {
+	for q := 0; x.member != nil && q < x.member.quorums(); q++ {
+		if !yield(x.member.quorum(q, Normal)) {
+			return
+		}
+	}
 }
 
 // At returns whether the member may be returned at a fallback stage.

@@ -27,6 +27,7 @@ type model struct {
 	exch    []exchanger
 	world   []region
 	verdict map[probed]health.State
+	reached map[probed]bool // down, but some name server reaches it
 	drained map[string]bool // nodes and sites, by label
 	active  int             // the active failover step, or -1
 	forced  bool            // the active step is used regardless of health
@@ -145,6 +146,7 @@ func (m *model) drawNodes(t *rapid.T, all []netip.Addr) {
 		}
 		if len(n.Probes) > 0 {
 			n.Need = rapid.IntRange(1, len(n.Probes)).Draw(t, "need")
+			n.ProbeAddr = chance(t, 3)
 		}
 		if chance(t, 3) {
 			n.Site = siteLabel(rapid.IntRange(0, len(m.sites)-1).Draw(t, "site"))
@@ -342,6 +344,7 @@ func (m *model) drawMoment(t *rapid.T) {
 		// Everything is up.
 		for p := range m.verdict {
 			m.verdict[p] = health.Up
+			m.reached[p] = false
 		}
 		if len(m.verdict) > 0 {
 			return
@@ -356,6 +359,7 @@ func (m *model) drawMoment(t *rapid.T) {
 					v = health.State(rapid.IntRange(0, 3).Draw(t, "verdict"))
 				}
 				m.verdict[probed{a, c}] = v
+				m.reached[probed{a, c}] = v == health.Down && chance(t, 4)
 			}
 		}
 	}
@@ -414,7 +418,7 @@ func (m *model) keptBits() (k steer.LastLiveSet) {
 func newModel() *model {
 	return &model{
 		sites: map[string]steertxt.Site{}, nodes: map[string]steertxt.Node{}, checks: map[string]steertxt.Check{},
-		verdict: map[probed]health.State{}, drained: map[string]bool{}, active: -1,
+		verdict: map[probed]health.State{}, reached: map[probed]bool{}, drained: map[string]bool{}, active: -1,
 	}
 }
 

@@ -18,6 +18,9 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 		if stage == BelowFloor {
 			continue // floors do not apply to MX and SRV
 		}
+		if !in.tries(r, stage) {
+			continue
+		}
 		if stage == Held && r.Spec.Empty == steertxt.EmptyNone {
 			t.note("empty", "nothing is live")
 			res.Stage = Nothing

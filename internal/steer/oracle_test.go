@@ -30,8 +30,10 @@ type outcome struct {
 type level int
 
 const (
-	asIs   level = iota
-	asLast       // the last live records, unless drained
+	asIs      level = iota
+	asPartly        // one real server, or the record's own address, is enough
+	asReached       // the same, and a target that some name server reaches is up
+	asLast          // the last live records, unless drained
 	asIfLive
 	asIfUndrained
 )
@@ -74,35 +76,56 @@ func (m *model) isDrained(a netip.Addr) bool {
 
 // isLive reports whether each check has enough targets that are or may be up. If joining is set,
 // new targets count too.
-func (m *model) isLive(a netip.Addr, joining bool) bool {
+func (m *model) isLive(a netip.Addr, joining bool) bool { return m.isLiveAt(a, asIs, joining) }
+
+func (m *model) isLiveAt(a netip.Addr, l level, joining bool) bool {
+	node := m.nodes[m.nodeOf(a)]
 	probes, need := m.probesOf(a)
+	if l > asIs {
+		need = 1
+	}
+	if l > asIs && len(node.Probes) == 0 {
+		probes = []netip.Addr{a}
+	}
+	verdict := func(p netip.Addr, check string) health.State {
+		if l == asReached && m.reached[probed{p, check}] {
+			return health.Up
+		}
+		return m.verdict[probed{p, check}]
+	}
 	for _, check := range m.steer.Check {
 		fit := 0
 		for _, p := range probes {
-			switch v := m.verdict[probed{p, check}]; {
+			switch v := verdict(p, check); {
 			case v == health.Up:
 				fit++
 			// Adding an address to a node must not take the node down.
-			case v == health.Unknown, v == health.Joining && (joining || p != a && len(m.nodes[m.nodeOf(a)].Probes) == 0):
+			case v == health.Unknown, v == health.Joining && (joining || p != a && len(node.Probes) == 0):
 				if m.checks[check].Role != steertxt.RoleWritable {
 					fit++
 				}
 			}
 		}
-		if fit < need {
+		own := verdict(a, check)
+		if fit < need || (m.probesItself(a, check) && (own == health.Down || (own == health.Joining && !joining))) {
 			return false
 		}
 	}
 	return true
 }
 
+// probesItself reports whether a virtual address must pass a check besides its real servers.
+func (m *model) probesItself(a netip.Addr, check string) bool {
+	return m.nodes[m.nodeOf(a)].ProbeAddr && m.checks[check].Type != steertxt.CheckAgent
+}
+
 func (m *model) eligible(a netip.Addr, l level) bool {
-	if l > asIs && m.neverHadWriter() && m.isSurelyNot(a) {
+	if l >= asLast && m.neverHadWriter() && m.isSurelyNot(a) {
 		return false
 	}
 	switch l {
-	case asIs:
-		return !m.isDrained(a) && m.isLive(a, false)
+	case asIs, asPartly, asReached:
+		return !m.isDrained(a) && m.isLiveAt(a, l, false)
 	case asLast:
 		return !m.isDrained(a) && slices.Contains(m.kept, a)
 	case asIfLive:
@@ -127,7 +150,7 @@ func (m *model) isSurelyNot(a netip.Addr) bool {
 				maybe++
 			}
 		}
-		return maybe < need
+		return maybe < need || (m.probesItself(a, check) && m.verdict[probed{a, check}] == health.Down)
 	})
 }
 
@@ -230,12 +253,15 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 	if o, ok := try(pass{steer.Normal, asIs, true, a.IsValid()}, pass{steer.BelowFloor, asIs, false, a.IsValid()}); ok {
 		return o
 	}
+	if o, ok := try(m.evidence()...); ok {
+		return o
+	}
 	// An answer that other clients do not get keeps its scope, and is never NODATA.
 	own := outcome{stage: steer.Confined, scope: scope}
 	if m.spreads() {
 		own.scope = max(scope, map[bool]int{true: 24, false: 56}[a.Is4()])
 	}
-	alone := only && len(m.these(m.addrs[f], asIs)) > 0
+	alone := only && len(m.these(m.addrs[f], asPartly)) > 0
 	switch m.steer.Empty {
 	case steertxt.EmptyNone:
 		if alone {
@@ -259,6 +285,15 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 		return own
 	}
 	return o
+}
+
+// evidence returns the passes for when nothing is live, which come before empty=.
+func (m *model) evidence() []pass {
+	passes := []pass{{steer.PartlyLive, asPartly, false, false}}
+	if m.steer.Empty == steertxt.EmptyAll || m.steer.Empty == steertxt.EmptyHold {
+		passes = append(passes, pass{steer.Reached, asReached, false, false})
+	}
+	return passes
 }
 
 // holds reports whether empty=hold remembers any record of the family.
@@ -388,15 +423,14 @@ func (m *model) failover(f int) outcome {
 		steps = steps[:1] // any other step could be a second writer
 	}
 	revives := m.forced || m.steer.Empty == steertxt.EmptyAll || m.steer.Empty == steertxt.EmptyHold
-	for _, p := range []pass{
-		{steer.Normal, asIs, true, false},
-		{steer.BelowFloor, asIs, false, false},
+	live := []pass{{steer.Normal, asIs, true, false}, {steer.BelowFloor, asIs, false, false}}
+	for _, p := range slices.Concat(live, m.evidence(), []pass{
 		{steer.AsIfLive, asIfLive, true, false},
 		{steer.AsIfLive, asIfLive, false, false},
 		{steer.AsIfUndrained, asIfUndrained, true, false},
 		{steer.AsIfUndrained, asIfUndrained, false, false},
-	} {
-		if p.level > asIs && !revives {
+	}) {
+		if p.level >= asLast && !revives {
 			if m.steer.Empty == steertxt.EmptyNone {
 				return outcome{stage: steer.Nothing}
 			}

@@ -66,9 +66,10 @@ func (c *compiler) useVariant(v variant, k *Check) int {
 	return it.at
 }
 
-// probe gives a member its targets: itself or else its node's probe= addresses, under each check.
+// probe gives a member its targets: itself, its node's probe= addresses or both, under each check.
 func (b *ruleBuilder) probe(m *member, self Target, node *item[steertxt.Node], checks []int) {
 	probes, each := []Target{self}, 1
+	var fronts []int // the checks that probe self too
 	if node != nil {
 		// Without probe=, each address also depends on the node's other addresses; see tie.
 		each = max(1, len(node.spec.Addrs))
@@ -78,11 +79,14 @@ func (b *ruleBuilder) probe(m *member, self Target, node *item[steertxt.Node], c
 		for _, a := range node.spec.Probes {
 			probes = append(probes, Target{Addr: a, Own: a == self.Addr})
 		}
+		if node.spec.ProbeAddr {
+			fronts = slices.DeleteFunc(slices.Clone(checks), func(at int) bool { return b.p.Checks[at].Type.ReportsState() })
+		}
 	}
-	if b.rule.targetCount += max(1, each*len(checks)); b.rule.targetCount > MaxTargets {
+	if b.rule.targetCount += max(1, each*len(checks)+len(fronts)); b.rule.targetCount > MaxTargets {
 		return // the policy will be rejected
 	}
-	b.spend(priceLook * each * len(checks))
+	b.spend(priceLook * (each*len(checks) + len(fronts)))
 	m.checks = uint16(len(checks))
 	for _, check := range checks {
 		if node != nil && b.p.Checks[check].Type == steertxt.CheckFile {
@@ -100,4 +104,29 @@ func (b *ruleBuilder) probe(m *member, self Target, node *item[steertxt.Node], c
 			m.targets = append(m.targets, b.target(t))
 		}
 	}
+	for _, self.Check = range fronts {
+		m.targets = append(m.targets, b.target(self))
+		m.fronts++
+	}
+}
+
+// quorums returns the number of conditions that a member's targets must meet.
+func (x *member) quorums() int { return int(x.checks) + int(x.fronts) }
+
+// quorum returns some of a member's targets, and how many of them must be live at a stage. There is one
+// quorum for each check, and then one for each front.
+func (x *member) quorum(q int, stage Stage) (targets []uint32, need int) {
+	grouped := len(x.targets) - int(x.fronts)
+	if front := q - int(x.checks); front >= 0 {
+		return x.targets[grouped+front:][:1], 1
+	}
+	size := grouped / int(x.checks)
+	targets = x.targets[q*size:][:size]
+	switch {
+	case stage < PartlyLive:
+		return targets, int(x.need)
+	case x.tied:
+		return targets[:1], 1
+	}
+	return targets, 1
 }

@@ -172,6 +172,7 @@ type Rule struct {
 	spread *spread // nil if the rule never sheds clients
 	// needsWriter marks the checks that require an up verdict (role=writable). It is nil if none does.
 	needsWriter []bool
+	usesService bool // see Traits.UsesService
 	answers     int
 	sites       []int // maps a SiteID to its index in Program.Sites
 	def         SiteID
@@ -259,8 +260,9 @@ type member struct {
 	shares   SiteID // the site whose weight this record shares, or NoSite
 	drained  bool   // drained by the zone
 	// A member is live if, for each check, the number of live targets is at least member.need.
-	targets []uint32 // local slots, grouped by check
+	targets []uint32 // local slots, grouped by check, and then the fronts: see quorum
 	checks  uint16
+	fronts  uint16 // how many checks probe the member itself besides its real servers (probe-addr=yes)
 	need    uint8
 	tied    bool // targets also lists the node's other addresses, after this one for each check
 }

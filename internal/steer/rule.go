@@ -96,6 +96,7 @@ func (b *ruleBuilder) checkIDs() (ids []int) {
 			continue
 		}
 		ids = append(ids, b.useCheck(k))
+		b.rule.usesService = b.rule.usesService || !k.spec.Type.ReportsState()
 	}
 	return ids
 }

@@ -37,6 +37,7 @@ const (
 	RuleTTL         = "steer-ttl"
 	RuleShare       = "steer-share"
 	RuleFloor       = "steer-floor"
+	RuleBalancer    = "steer-balancer"
 	RuleOneFamily   = "steer-one-family"
 	RuleOneCountry  = "steer-one-country"
 	RuleFar         = "steer-far"

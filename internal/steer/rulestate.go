@@ -35,9 +35,12 @@ type failoverMemory struct {
 	FailoverState
 	// addresses are those of the active step: see stepOf.
 	addresses string
-	// Memory and waits are for a shared failover: see RuleState.Waits.
+	// Memory is for a shared failover; others use only its DownSince. For waits, see RuleState.Waits.
 	decision.Memory
 	waits bool
+	// rivalSince is when another step began to pass again after failures of its own, or zero. The active
+	// step is left only if it fails after that.
+	rivalSince time.Time
 	// adopted is when the active step was adopted from another server. pinned is set if the step is
 	// returned although this server sees it as down.
 	adopted time.Time
@@ -122,6 +125,7 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 	next = &RuleState{types: r.Types(), owner: r.Owner}
 	now = &QueryState{}
 	next.kept, next.lost, next.held = r.lastLive(in, &before, at)
+	again = r.nextDrop(in, &next.lost, at)
 	if r.FailsOver() {
 		next.failoverMemory, next.up, again = r.under(in).nextFailoverState(&before, at)
 	}
@@ -161,6 +165,13 @@ func (r *Rule) EachTarget(f func(local uint32)) {
 // sooner returns the earlier of two times, treating zero as never.
 func sooner(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
 		return b
 	}
 	return a

@@ -195,17 +195,14 @@ func (in *Inputs) agentShare(x *member) uint32 {
 		}
 		return sum / uint32(len(list))
 	}
-	if x.checks == 0 {
-		return Whole
-	}
-	probes := len(x.targets) / int(x.checks)
 	least := uint32(Whole)
-	for at := 0; at < len(x.targets); at += probes {
+	for q := range int(x.checks) {
+		targets, _ := x.quorum(q, Normal)
 		sum := uint32(0)
-		for _, local := range x.targets[at : at+probes] {
+		for _, local := range targets {
 			sum += uint32(in.Verdicts.Share(in.Slots[local]))
 		}
-		least = min(least, sum*Whole/(100*uint32(probes)))
+		least = min(least, sum*Whole/(100*uint32(len(targets))))
 	}
 	return least
 }

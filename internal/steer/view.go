@@ -165,6 +165,8 @@ type Traits struct {
 	OrderPerFamily bool
 	// Follows is set if the addresses come from ALIAS records.
 	Follows bool
+	// UsesService is set if some check uses the nodes' service, unlike an agent or file check.
+	UsesService bool
 	// Answers is the most records in an answer, or 0 for all.
 	Answers int
 }
@@ -174,6 +176,7 @@ func (r *Rule) Traits() Traits {
 	return Traits{
 		Writer: r.needsWriter != nil, OnlySites: r.perSite && len(r.Spec.Check) == 0, SiteStep: r.hasSiteStep(),
 		JointStep: hasJointStep(r), OrderPerFamily: r.orderPerFamily, Answers: r.answers, Follows: r.follows,
+		UsesService: r.usesService,
 	}
 }
 

@@ -119,12 +119,17 @@ var tagDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "each addr=, all of which must answer",
-		Text:    "an address to probe instead of addr=, such as a real server behind a virtual address (direct server return)",
+		Text:    "the address of a real server behind the node's virtual address; it is probed only if probe-allow lists it",
 		Example: "probe=192.0.2.201",
 	},
 	{
 		Record: node, Tag: "need", Values: "NUMBER from 1 to the number of probe= tags", Default: "1",
-		Text: "how many of the probe= addresses must answer for the node to be up", Example: "need=1",
+		Text: "how many of the probe= addresses must answer for the node to be up; if no node is up, one is enough", Example: "need=1",
+	},
+	{
+		Record: node, Tag: "probe-addr", Values: "yes|no", Default: "no, with a warning",
+		Text: "with probe=, whether the virtual address must pass the checks too, so that a dead balancer is noticed; " +
+			"agent and file checks are exempt", Example: "probe-addr=yes",
 	},
 	{
 		Record: node, Tag: "weight", Values: "NUMBER from 0 to 65535", Default: "1",

@@ -13,6 +13,9 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p.read(n.fields())
 	n.validate(p)
 	p.need(&n, p.tag("need"))
+	if t := p.tag("probe-addr"); t != nil && !n.Tags.Has("probe") {
+		p.clash(t.ValueAt, t.Key, "probe-addr= requires probe=", "remove probe-addr=: without probe=, the node itself is always probed")
+	}
 	p.slips(func() []field { return new(Node).fields() })
 	return n, p.done()
 }
@@ -23,6 +26,7 @@ func (n *Node) fields() []field {
 		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return n.Target.value() }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
+		yesField("probe-addr", &n.ProbeAddr),
 		numberField("weight", &n.Weight, 0, maxWeight, 1),
 		labelField("site", &n.Site, (*parser).label),
 		yesField("drain", &n.Drain),
@@ -48,9 +52,9 @@ func readTarget(p *parser, t *Tag) Name {
 // validate reports a node that has both addr= and target=, or neither.
 func (n *Node) validate(p *parser) {
 	switch t := p.tag("target"); {
-	case t != nil && n.Tags.has("addr"):
+	case t != nil && n.Tags.Has("addr"):
 		p.clash(t.At, t.Key, "target= cannot be combined with addr=", "declare one node for the host and another for the addresses")
-	case len(p.tags) > 0 && !n.Tags.has("addr") && !n.Tags.has("target"):
+	case len(p.tags) > 0 && !n.Tags.Has("addr") && !n.Tags.Has("target"):
 		p.missingTag(0, "addr", "the _node record has no addr=", "add addr=192.0.2.10 (values: ADDRESS), or target= for a host")
 	}
 }

@@ -68,7 +68,7 @@ func (c Check) Overridden(label, host string, list ...*Overrides) Check {
 		}
 		host = cmp.Or(strings.TrimSuffix(valueFor(o.Hosts, label), "."), host)
 	}
-	if host != "" && c.TLS != TLSNone && !c.Tags.has("sni") {
+	if host != "" && c.TLS != TLSNone && !c.Tags.Has("sni") {
 		c.SNI = host
 	}
 	if host != "" && c.Type.Knows("host") {
@@ -99,5 +99,5 @@ func OverriddenCheck(value string) string {
 
 // Overridable reports whether a tag such as check-port= can change the check.
 func (c *Check) Overridable(tag string) bool {
-	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !c.Tags.has("sni")
+	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !c.Tags.Has("sni")
 }

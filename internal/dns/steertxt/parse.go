@@ -50,7 +50,8 @@ func (l TagList) String() string {
 	return strings.Join(lists.Map(l, func(t Tag) string { return t.Key + "=" + encode(t.Value) }), "; ")
 }
 
-func (l TagList) has(key string) bool {
+// Has reports whether the record has a tag.
+func (l TagList) Has(key string) bool {
 	return slices.ContainsFunc(l, func(t Tag) bool { return t.Key == key })
 }
 
@@ -328,7 +329,7 @@ func (p *parser) readMust() {
 	docs := docsOf(p.record)
 	for _, it := range items {
 		key := strings.ToLower(it.text)
-		has := p.all.has(key)
+		has := p.all.Has(key)
 		switch {
 		case !isKey(key):
 			p.fail(it.at, "must", quote(it.text)+" is not a valid tag name", "list tag names separated by commas")

@@ -104,6 +104,7 @@ func drawNode(t *rapid.T) Node {
 	}
 	if len(n.Probes) > 0 {
 		n.Need = rapid.IntRange(1, len(n.Probes)).Draw(t, "need")
+		n.ProbeAddr = rapid.Bool().Draw(t, "probe-addr")
 	}
 	if rapid.Bool().Draw(t, "site") {
 		n.Site = drawLabel.Draw(t, "site")

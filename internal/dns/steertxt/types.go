@@ -94,6 +94,8 @@ type Node struct {
 	// Need is how many of Probes must answer for the node to be up, from 1 to
 	// len(Probes); 0 if there are no Probes.
 	Need int
+	// ProbeAddr is set if each of Addrs, or Target, must pass the checks too, besides Probes.
+	ProbeAddr bool
 	// Weight is the share for pick=weighted, 0 to 65535, default 1. A node with weight 0 is used
 	// only when nothing with a higher weight is left.
 	Weight        int

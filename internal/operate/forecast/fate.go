@@ -91,22 +91,18 @@ func (s *Scene) fate(x *steer.Member) Fate {
 		f.Remains = !f.Away && host.Remains
 		f.Away, f.Noticed, f.Within = f.Away || host.Away, host.Noticed, host.Within
 	}
-	if x.Checks == 0 {
-		return f
-	}
 	// The first check to fail removes the record from answers.
-	probes := len(x.Targets) / x.Checks
-	for at := 0; at < len(x.Targets); at += probes {
+	for targets, need := range x.Quorums {
 		left := 0
-		for _, local := range x.Targets[at : at+probes] {
+		for _, local := range targets {
 			if !s.Unreachable.Targets[local] {
 				left++
 			}
 		}
-		if left >= x.Need {
+		if left >= need {
 			continue
 		}
-		within := detectionTime(&s.Before.Checks[s.Before.Targets[x.Targets[at]].Check])
+		within := detectionTime(&s.Before.Checks[s.Before.Targets[targets[0]].Check])
 		if !f.Noticed || within < f.Within {
 			f.Noticed, f.Within = true, within
 		}

@@ -223,6 +223,12 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 		}
 	}
 	switch stage {
+	case steer.PartlyLive:
+		affected = users("Possibly.", "The nodes that they get work in part, and may be overloaded.")
+		did = done("It uses what still works.", "It ignores need=, and the other addresses of a node.")
+	case steer.Reached:
+		affected = users("Probably.", "Most probes of the nodes that they get have failed.")
+		did = done("It uses what still works.", "It returns the nodes that some name server reaches.")
 	case steer.LastResort:
 		affected.Long = "They get the last resort instead of your nodes."
 		did = done("Switched to the last resort.", "It is set by empty= in the policy.")

@@ -243,6 +243,10 @@ func (d *diagram) headline() string {
 		return "This client gets SERVFAIL, because no writable node was found."
 	case "invalid-policy":
 		return "This client gets SERVFAIL, because this server cannot use the failover policy."
+	case "partly-live":
+		return gets + ", which works in part, because no eligible node is live" + only + "."
+	case "reached":
+		return gets + ", which some name server reaches, because no eligible node is live" + only + "."
 	case "held", "as-if-live":
 		return gets + ", although no eligible node is live" + only + "."
 	case "as-if-undrained":

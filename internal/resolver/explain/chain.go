@@ -121,14 +121,17 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 			live++
 		}
 		it.Why = ch.liveWhy(m)
-		if m.Health() != steer.Eligible && ch.stage() != steer.AsIfLive && ch.stage() != steer.AsIfUndrained &&
-			(ch.stage() != steer.Held || !m.Kept()) {
+		if m.Health() != steer.Eligible && !ch.standsIn(m) {
 			alive.Out = append(alive.Out, it)
 			continue
 		}
 		alive.In = append(alive.In, it)
 	}
 	switch ch.stage() {
+	case steer.PartlyLive:
+		alive.Note = ch.noneLive() + ", so a record is served if its own address or one of its real servers is up"
+	case steer.Reached:
+		alive.Note = ch.noneLive() + ", so a record is served if some name server reaches it"
 	case steer.Held:
 		alive.Note = ch.noneLive() + ", so the last live records are still served (empty=hold)"
 	case steer.AsIfUndrained:
@@ -150,6 +153,19 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 func (ch *chain) keptForMail(i int) bool {
 	candidate := ch.r.Kind() == steer.Targets && slices.Contains(ch.choice.Candidates, uint16(i))
 	return candidate && ch.members[i].At(ch.stage()) != steer.Eligible
+}
+
+// standsIn reports whether a record that is not live counts as live at the answer's stage.
+func (ch *chain) standsIn(m *steer.Member) bool {
+	switch stage := ch.stage(); stage {
+	case steer.PartlyLive, steer.Reached:
+		return m.At(stage) == steer.Eligible
+	case steer.Held:
+		return m.Kept()
+	case steer.AsIfLive, steer.AsIfUndrained:
+		return true
+	}
+	return false
 }
 
 func (ch *chain) healthNote() string {

@@ -113,8 +113,8 @@ type Choice struct {
 	Text     string `json:"text"`   // the policy record's content
 	Policy   string `json:"policy"`
 	Pick     string `json:"pick"`
-	// Stage is the fallback stage that produced the answer: "normal", "below-floor", "held",
-	// "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
+	// Stage is the fallback stage that produced the answer: "normal", "below-floor", "partly-live",
+	// "reached", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
 	// "invalid-policy" or "no-listed-site".
 	Stage string `json:"stage"`
 	// Site is the chosen site, or empty if there are several or none.

@@ -14,6 +14,10 @@ func (ch *chain) sites(live int) []Step {
 	last := ch.stage()
 	for st := steer.Normal; st < min(last, steer.LastResort); st++ {
 		tried := slices.ContainsFunc(ch.choice.Steps, func(x steer.TraceStep) bool { return x.Stage == st })
+		if st == steer.PartlyLive || st == steer.Reached {
+			// Each of them repeats the step before it, unless it found the active step.
+			tried = slices.ContainsFunc(ch.choice.Steps, func(x steer.TraceStep) bool { return x.Stage == st && x.Why == steer.Serves })
+		}
 		if st <= steer.BelowFloor && live > 0 && (tried || last != steer.OtherFamily) || last == steer.OtherFamily && tried {
 			steps = append(steps, ch.pass(st))
 		}

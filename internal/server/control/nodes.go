@@ -213,8 +213,8 @@ type Name struct {
 	Zone   string `json:"zone"`
 	Type   string `json:"type"`
 	Policy string `json:"policy"`
-	// Stage is the fallback stage that produces the answer: normal, below-floor, held, as-if-live,
-	// as-if-undrained, last-resort, nothing, no-writer, other-family or invalid-policy.
+	// Stage is the fallback stage that produces the answer: normal, below-floor, partly-live, reached, held,
+	// as-if-live, as-if-undrained, last-resort, nothing, no-writer, other-family or invalid-policy.
 	Stage string `json:"stage"`
 	// Writer is set if only the writable node's record is returned (role=writable).
 	Writer  bool         `json:"writer"`

@@ -16,6 +16,7 @@ import (
 // commonChecks lists the checks of every policy, including those for MX and SRV.
 var commonChecks = [...]func(*policy){
 	(*policy).adviseTTL, (*policy).adviseNegativeTTL, (*policy).adviseMX, (*policy).adviseList, (*policy).adviseSpan,
+	(*policy).adviseBalancers,
 }
 
 // policyChecks lists the checks of each policy for addresses or hosts.

@@ -34,6 +34,7 @@ func NewerFeatures(p *steer.Program) (list []string) {
 		return len(k.Headers) > 0 || k.Send != "" || k.Use != "" && !k.Type.NeedsEntry()
 	}), "header=, send= or use= in an HTTP or TLS check")
 	note(slices.ContainsFunc(p.Checks, func(k steer.Check) bool { return k.NoVote }), "vote=no")
+	note(slices.ContainsFunc(p.Nodes, func(n steer.Node) bool { return n.ProbeAddr }), "probe-addr=yes")
 	note(slices.ContainsFunc(p.Sites, func(s steer.Site) bool { return s.FleetCapacity > 0 }) ||
 		slices.ContainsFunc(p.Nodes, func(n steer.Node) bool { return n.FleetCapacity > 0 }), "fleet-capacity=")
 	slices.Sort(list)

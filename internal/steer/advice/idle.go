@@ -35,6 +35,11 @@ var dependentTags = [...]dependentTag{
 		func(r *steer.Rule) bool { return len(r.Spec.Check) > 0 }, "check=",
 		"add check= to a policy, or remove probe= and need=",
 	},
+	{
+		[]string{"probe-addr"},
+		func(r *steer.Rule) bool { return r.Traits().UsesService }, "a check other than an agent or a file",
+		"add such a check to a policy, or remove the tag",
+	},
 	{[]string{"check-port"}, nil, "a check that it applies to", overrideRemedy},
 	{[]string{"check-host"}, nil, "a check that it applies to", overrideRemedy},
 	{[]string{"check-path"}, nil, "a check that it applies to", overrideRemedy},

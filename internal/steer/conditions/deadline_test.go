@@ -34,10 +34,17 @@ type cluster struct {
 	cutOff atomic.Bool
 	// firstDelay is how much longer the first node takes to respond.
 	firstDelay time.Duration
-	mon        *monitor.Monitor
+	// override, if not nil, can replace the result of a probe.
+	override func(context.Context, monitor.Key, *steertxt.Check) (r probe.Result, replaced bool)
+	mon      *monitor.Monitor
 }
 
 func (c *cluster) probe(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
+	if c.override != nil {
+		if r, replaced := c.override(ctx, k, check); replaced {
+			return r
+		}
+	}
 	first := k.Addr == c.first
 	dead := first && c.dead.Load() || !first && c.cutOff.Load() // a probe that reached the live node passes
 	if dead && c.hangs {
@@ -62,7 +69,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
 	c.Keeper = New(world.NewCurrent(), Options{
-		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: &steer.ProbeResults{Last: c.mon.LastProbe, Wait: 3 * time.Second}, Log: log,
+		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: &steer.ProbeResults{Last: c.mon.LastProbe, PassingSince: c.mon.PassingSince, Wait: 3 * time.Second}, Log: log,
 	})
 	c.EndStartup()
 	go c.mon.Run(t.Context())

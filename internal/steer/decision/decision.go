@@ -139,7 +139,7 @@ func (d Decision) Next(o *Inputs) Decision {
 	case o.Writer:
 		step = o.writer()
 	case d.Step == "" || serves == Down && !d.Forced:
-		step = o.first()
+		step = o.First()
 	}
 	return d.Move(cmp.Or(step, d.Step), o.Link)
 }
@@ -170,9 +170,9 @@ func (o *Inputs) health(step string) StepHealth {
 // pending reports whether a probe result for the step must be awaited.
 func (o *Inputs) pending(s Step) bool { return s.Health == Stale || s.Health == Unprobed && !o.Waited }
 
-// first returns the first failover step that is up. It returns "" if there is none, or if the
+// First returns the first failover step that is up. It returns "" if there is none, or if the
 // health of a preferred step is still unknown.
-func (o *Inputs) first() string {
+func (o *Inputs) First() string {
 	for _, s := range o.Steps {
 		if s.Health == Up {
 			return s.Name

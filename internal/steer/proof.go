@@ -1,0 +1,272 @@
+package steer
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/health"
+	"geodns/internal/steer/decision"
+)
+
+// This file decides what the latest probes prove about a failover's steps. Verdicts alone are not enough
+// for a move: when all steps fail or recover at one instant, their verdicts still change one by one.
+
+const (
+	// peersEvery is how often a failover that waits looks again. Proof from the fleet's peers comes with
+	// time, and not with a result.
+	peersEvery = time.Second
+	// activeEvery is how often it looks while it waits for the active step's next probe.
+	activeEvery = 100 * time.Millisecond
+)
+
+// ProbeResults gives access to the latest individual probe results. If it is nil, all probes are
+// assumed to pass.
+type ProbeResults struct {
+	// Last returns the start time and outcome of a slot's last finished probe. The time is zero if
+	// none has finished.
+	Last func(slot uint32) (began time.Time, outcome health.Outcome)
+	// PassingSince, if not nil, returns when a slot's probes began to pass again, or zero unless that
+	// was recently.
+	PassingSince func(slot uint32) time.Time
+	// Isolated, if not nil, reports whether this server is cut off, so that remote nodes fail their probes
+	// although they may work.
+	Isolated func() bool
+	// Wait is how long to wait for the first probe results.
+	Wait time.Duration
+	// Starting is set before the server answers queries, when only the first results are available.
+	Starting bool
+}
+
+// probes reports whether individual results are available.
+func (in *Inputs) probes() bool { return in.Probes != nil && in.Slots != nil }
+
+// needsProof reports whether leaving the active step has to wait for probes. A drain is an order, and a
+// server that is starting has no clients yet.
+func (fo failover) needsProof(active int) bool {
+	starting := fo.in.Probes != nil && fo.in.Probes.Starting
+	return active >= 0 && !starting && !fo.healthyButDrained(&fo.steps[active])
+}
+
+// proveMove returns the step that replaces an active step that is not up, in a failover that each server
+// decides alone. Until there is proof, it returns the active step and when to look again.
+func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time) (step int, again time.Time) {
+	if !fo.in.probes() || !fo.needsProof(active) {
+		return fo.firstUp(-1), again
+	}
+	o := decision.Inputs{Steps: fo.stepHealths(active, p, x.DownSince), Waited: at.Sub(x.DownSince) >= fo.in.Probes.Wait}
+	fo.noteRival(x, active, o.Steps, x.DownSince)
+	step = fo.stepNamed(o.First())
+	if isolated := fo.in.Probes.Isolated; step < 0 && isolated != nil && isolated() {
+		return fo.firstUp(-1), again // no proof can come, and a step that may work is better than a dead one
+	}
+	if step < 0 {
+		return active, at.Add(peersEvery)
+	}
+	if !x.rivalSince.IsZero() && fo.recovering(&fo.steps[active], p.stage, x.rivalSince) {
+		return active, at.Add(activeEvery)
+	}
+	return step, again
+}
+
+// noteRival updates x.rivalSince. since is when the active step went down, or zero if no proof is needed.
+func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Step, since time.Time) {
+	if since.IsZero() || !fo.in.probes() || fo.in.Probes.PassingSince == nil {
+		x.rivalSince = time.Time{}
+		return
+	}
+	var recovered time.Time
+	proven := false
+	for i, s := range steps {
+		if i == active || s.Health == decision.Down || s.Health == decision.Idle {
+			continue
+		}
+		proven = proven || s.Health == decision.Up
+		fo.in.eachProbed(fo.Rule, &fo.steps[i], func(m *member) {
+			for _, local := range m.targets {
+				recovered = later(recovered, fo.in.Probes.PassingSince(fo.in.Slots[local]))
+			}
+		})
+	}
+	// Keep the first time, so that a standby that loses a probe now and then cannot put the move off for ever.
+	if recovered.IsZero() || (proven && x.rivalSince.IsZero()) {
+		x.rivalSince = recovered
+	}
+}
+
+// stepHealths returns the health of each failover step in a pass. since is when the active step went down.
+func (fo failover) stepHealths(active int, p pass, since time.Time) []decision.Step {
+	// A step that still works in part is left only for one that is proven to be whole.
+	whole := p.floors && active >= 0 && !since.IsZero() && fo.stepUp(&fo.steps[active], false)
+	steps := make([]decision.Step, len(fo.steps))
+	for i := range fo.steps {
+		steps[i] = decision.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}
+	}
+	return steps
+}
+
+// stepHealth returns the health of a failover step. If whole is set, it is up only if provenWhole.
+func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) decision.StepHealth {
+	up := fo.stepEligible(s, p)
+	var seen [decision.Up + 1]bool
+	fo.in.eachProbed(fo.Rule, s, func(x *member) {
+		switch w := fo.eligible(fo.in, x, p.stage); {
+		case w == Eligible && up:
+			seen[fo.in.recordHealth(x, p.stage, since)] = true
+		case w == Awaited, w == Uncertain:
+			seen[decision.Unprobed] = true
+		case w == Down && fo.needsWriter != nil && fo.in.answers(x):
+			seen[decision.Idle] = true
+		}
+	})
+	if whole && seen[decision.Up] {
+		seen[decision.Up] = fo.provenWhole(s, since)
+	}
+	for _, h := range [...]decision.StepHealth{decision.Up, decision.Stale, decision.Unprobed, decision.Failing, decision.Idle} {
+		if seen[h] {
+			return h
+		}
+	}
+	return decision.Down
+}
+
+// provenWhole reports whether a step meets its floor in each address family, counting only the records
+// that have passed a probe since the given time.
+func (fo failover) provenWhole(s *step, since time.Time) bool {
+	if s.parts != nil {
+		return slices.ContainsFunc(s.parts, func(part step) bool { return fo.stepUp(&part, true) && fo.provenWhole(&part, since) })
+	}
+	for f := range fo.family {
+		fam := &fo.family[f]
+		if !fam.present {
+			continue
+		}
+		members := s.members(fam, Family(f))
+		missing := min(1, len(members))
+		if s.site != NoSite && len(members) > 0 {
+			missing = fam.bySite[s.site].floor
+		}
+		for _, i := range members {
+			if x := &fam.members[i]; fo.eligible(fo.in, x, Normal) == Awaited || fo.passes(fo.in, x, since) {
+				missing--
+			}
+		}
+		if missing > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// passes reports whether a record, or an address of its host, is live and has passed its latest probes,
+// which began at or after the given time.
+func (r *Rule) passes(in *Inputs, x *member, since time.Time) bool {
+	if r.eligible(in, x, Normal) != Eligible {
+		return false
+	}
+	if list := x.addresses(); list != nil {
+		return slices.ContainsFunc(list, func(a member) bool { return r.passes(in, &a, since) })
+	}
+	return in.recordHealth(x, Normal, since) == decision.Up
+}
+
+// failing reports whether a step that is up in a pass has failed its latest probes.
+func (fo failover) failing(s *step, p pass) bool {
+	// The results may be of any age, but the zero time would turn off the test.
+	anyAge := time.Unix(0, 0)
+	return fo.stepHealth(s, p, false, anyAge) == decision.Failing
+}
+
+// recordHealth returns the health of a record that is eligible at a stage, based on its probes since the
+// given time. If that is zero, any result will do.
+func (in *Inputs) recordHealth(x *member, stage Stage, since time.Time) decision.StepHealth {
+	if !in.probes() {
+		return decision.Up
+	}
+	h := decision.Up
+	for q := range x.quorums() {
+		targets, need := x.quorum(q, stage)
+		var count [decision.Up + 1]int
+		for _, local := range targets {
+			count[in.targetHealth(local, stage, since)]++
+		}
+		switch {
+		case count[decision.Up] >= need:
+		case count[decision.Unprobed] > 0:
+			return decision.Unprobed
+		case count[decision.Stale] > 0:
+			h = decision.Stale
+		case h == decision.Up:
+			h = decision.Failing
+		}
+	}
+	return h
+}
+
+func (in *Inputs) targetHealth(local uint32, stage Stage, since time.Time) decision.StepHealth {
+	if in.stateAt(local, stage) == health.Down {
+		return decision.Down
+	}
+	switch began, outcome := in.Probes.Last(in.Slots[local]); {
+	case began.IsZero():
+		return decision.Unprobed
+	case began.Before(since):
+		return decision.Stale
+	case outcome == health.Failed && !since.IsZero():
+		return decision.Failing
+	}
+	return decision.Up
+}
+
+// recovering reports whether a failover step has a record whose down state at a stage may be stale,
+// because its probes are passing again or have not run since the given time.
+func (fo failover) recovering(s *step, stage Stage, since time.Time) (some bool) {
+	fo.in.eachProbed(fo.Rule, s, func(x *member) {
+		if some || !fo.in.probes() || fo.eligible(fo.in, x, stage) != Down {
+			return
+		}
+		for q := range x.quorums() {
+			targets, need := x.quorum(q, stage)
+			left := 0
+			for _, local := range targets {
+				began, outcome := fo.in.Probes.Last(fo.in.Slots[local])
+				if fo.in.stateAt(local, stage) != health.Down || outcome == health.Passed || !began.After(since) {
+					left++
+				}
+			}
+			if left < need {
+				return
+			}
+		}
+		some = true
+	})
+	return some
+}
+
+// eachProbed is like Rule.eachOf, but replaces a host that is not drained by its addresses.
+func (in *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
+	r.eachOf(s, func(x *member) {
+		if x.addresses() == nil || x.drained || x.commanded(in.Drained) {
+			f(x)
+			return
+		}
+		for i := range x.alias.addresses {
+			f(&x.alias.addresses[i])
+		}
+	})
+}
+
+func (fo failover) healthyButDrained(s *step) (some bool) {
+	fo.eachOf(s, func(x *member) {
+		some = some || fo.eligible(fo.in, x, Normal) == Drained && (fo.in.Slots == nil || fo.live(fo.in, x) == Eligible)
+	})
+	return some
+}
+
+// answers reports whether all of a member's targets respond, regardless of their verdicts. The
+// member may have another role or have just recovered.
+func (in *Inputs) answers(x *member) bool {
+	return !in.probes() || !slices.ContainsFunc(x.targets, func(local uint32) bool {
+		_, outcome := in.Probes.Last(in.Slots[local])
+		return outcome == health.Failed
+	})
+}
