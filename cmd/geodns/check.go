@@ -90,6 +90,9 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	} else {
 		printSkipped(cmd.ErrOrStderr(), report.Skipped)
 		printGaps(cmd.ErrOrStderr(), report.Gaps)
+		if !f.quiet {
+			printNotes(cmd.ErrOrStderr(), report.Notes)
+		}
 		err = printText(out, &report, f.quiet, colours(out))
 	}
 	if err == nil && (report.Errors() > 0 || len(report.Gaps) > 0 || f.strict && report.Warnings() > 0) {
@@ -205,6 +208,7 @@ type (
 		Findings []findingJSON `json:"findings"`
 		Zones    []zoneJSON    `json:"zones"`
 		Skipped  []string      `json:"skipped,omitempty"`
+		Notes    []string      `json:"notes,omitempty"`
 		Gaps     plain.Gaps    `json:"gaps,omitempty"`
 	}
 	findingJSON struct {
@@ -236,8 +240,14 @@ type (
 	}
 )
 
+func printNotes(out io.Writer, notes []string) {
+	for _, note := range notes {
+		notef(out, "note: %s\n", note)
+	}
+}
+
 func printJSON(out io.Writer, r *check.Report) error {
-	all := checkJSON{Findings: []findingJSON{}, Zones: []zoneJSON{}, Skipped: r.Skipped, Gaps: r.Gaps}
+	all := checkJSON{Findings: []findingJSON{}, Zones: []zoneJSON{}, Skipped: r.Skipped, Notes: r.Notes, Gaps: r.Gaps}
 	for _, f := range r.Findings {
 		all.Findings = append(all.Findings, findingJSON{
 			f.Pos.File, f.Pos.Line, f.Pos.Column, f.Severity.String(), f.Rule, f.Message, f.Remedy,

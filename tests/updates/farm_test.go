@@ -56,8 +56,8 @@ func newFarm(t *testing.T) *farm {
 	f := &farm{t: t, port: int(harness.FreePort(t).Port()), live: map[string]bool{}}
 	zone, config := sample(t, "farm.example.zone"), sample(t, "geodns.yaml")
 	// The machines run in this process, so a stall must not last for all of fall= probes.
-	zone = replace(t, zone, `type=http; path=/healthz; every=2s; timeout=1s; fall=4`,
-		fmt.Sprintf("type=http; port=%d; path=/healthz; every=500ms; fall=7", f.port))
+	zone = replace(t, zone, `type=http; path=/healthz; body=web.farm.example; every=2s; timeout=1s; fall=4`,
+		fmt.Sprintf("type=http; port=%d; path=/healthz; body=web.farm.example; every=500ms; fall=7", f.port))
 	for _, line := range []string{"listen: [\"127.0.0.1:@PORT@\"]", "zones: zones", "store: geodns.db", `control: ""`, `http: ""`} {
 		word, _, _ := strings.Cut(line, ":")
 		config = replace(t, config, regexp.MustCompile("(?m)^"+word+":.*$").FindString(config), line)
@@ -96,7 +96,7 @@ func (f *farm) start(addr string) *machine {
 		f.t.Fatal(err)
 	}
 	m := &machine{f: f, addr: addr, web: &http.Server{
-		Handler:           http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}),
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "web.farm.example") }),
 		ReadHeaderTimeout: 10 * time.Second,
 	}}
 	go func() { _ = m.web.Serve(l) }()

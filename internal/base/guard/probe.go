@@ -8,8 +8,8 @@ import (
 )
 
 // MayProbe returns the reason why an address must not be probed, or "". A zone may only probe its
-// own nodes; otherwise its author could scan the server's networks. own is true if the address
-// appears in the zone's records. Local addresses can change, so they are checked on each probe
+// own nodes; otherwise its author could scan the server's networks. own is true for the address
+// of a steered record. Local addresses can change, so they are checked on each probe
 // rather than here.
 func (g *Guard) MayProbe(a netip.Addr, own bool) string {
 	refusal := g.CheckRange(a)
@@ -17,7 +17,7 @@ func (g *Guard) MayProbe(a netip.Addr, own bool) string {
 	case refusal != nil:
 		return refusal.Error() + ": add it to probe-allow to enable probing"
 	case !own && !g.Allowed(a):
-		return a.String() + " does not appear in the zone's records: add it to probe-allow to enable probing"
+		return a.String() + " is in probe=, and is not the address of a steered record: add it to probe-allow to enable probing"
 	}
 	return ""
 }

@@ -1,6 +1,9 @@
 package guard
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // block is a special-purpose address range and its description.
 type block struct {
@@ -56,6 +59,18 @@ var (
 	nat64     = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour = netip.MustParsePrefix("2002::/16")
 )
+
+// examples lists the ranges of loopback and documentation addresses.
+var examples = [...]netip.Prefix{
+	netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("198.51.100.0/24"),
+	netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("2001:db8::/32"),
+	netip.MustParsePrefix("3fff::/20"),
+}
+
+// IsExample reports whether an address is a loopback or documentation address, as in samples and manuals.
+func IsExample(a netip.Addr) bool {
+	return slices.ContainsFunc(examples[:], func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+}
 
 // special describes a non-public address, or returns "" for a public one.
 func special(a netip.Addr) string {

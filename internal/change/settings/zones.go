@@ -134,7 +134,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 		zs.below[zonefile.Apex(name)] = t
 	}
 	if len(z.Updates) > 0 {
-		t.Granted, err = grantsOf(z, []byte(zonefile.Apex(z.Name)))
+		t.Granted, err = GrantsOf(z, []byte(zonefile.Apex(z.Name)))
 	}
 	if !zs.Listed[zonefile.Apex(z.Name)] {
 		t.Updates = t.Granted
@@ -161,8 +161,8 @@ func (zs *Zones) addSecondaries(list []config.Secondary) {
 	}
 }
 
-// grantsOf returns a zone's update permissions by key.
-func grantsOf(z *config.Zone, apex []byte) (map[string]update.Grants, error) {
+// GrantsOf returns a zone's update permissions by key.
+func GrantsOf(z *config.Zone, apex []byte) (map[string]update.Grants, error) {
 	all := map[string]update.Grants{}
 	for _, u := range z.Updates {
 		g := update.Grant{Steering: u.Steering}

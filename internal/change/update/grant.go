@@ -171,6 +171,13 @@ func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
 	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, rel, g) && x.coversName(z, name) })
 }
 
+// NameAddressesOf reports whether a grant that lists names covers the A or AAAA records of a name. Such a
+// key is usually a machine's, whereas a key for the whole zone is a tool's.
+func (g Grants) NameAddressesOf(z *zone.Zone, name []byte) bool {
+	listed := slices.DeleteFunc(slices.Clone(g), func(x Grant) bool { return len(x.Names) == 0 })
+	return listed.cover(z, name, wire.TypeA) || listed.cover(z, name, wire.TypeAAAA)
+}
+
 func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
 	name = z.Relative(name)
 	if !g.Steering && steer.Hidden(name) {

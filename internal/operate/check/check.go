@@ -51,6 +51,8 @@ type Options struct {
 	Signing Signing
 	// Dynamic, if not nil, reports whether a zone accepts updates.
 	Dynamic func(zone string) bool
+	// Registers, if not nil, reports whether machines add their own addresses to a name, by updates.
+	Registers func(z *zone.Zone, name []byte) bool
 	// Private, if not nil, reports whether a zone refuses clients that may query another.
 	Private func(apex, other []byte) bool
 	// Keys is nil if the key directory is unknown.
@@ -71,8 +73,10 @@ type Report struct {
 	// Findings are sorted by file, line and column.
 	Findings []zonefile.Finding
 	Zones    []Summary // one per file, in the order given
-	// Nodes lists the probed addresses that appear in the zones' own records.
-	Nodes []netip.Addr
+	// Probes lists the addresses that the zones' checks are for. An address may repeat.
+	Probes []Probe
+	// Notes holds facts that are usually intended, and are no findings.
+	Notes []string
 	// Cited maps each configuration entry referenced by use= to the addresses probed with it.
 	Cited map[string][]netip.Addr
 	// Skipped lists the parts of the configuration that were not checked.
@@ -327,10 +331,8 @@ func reportOf(checks []*checker) Report {
 		}
 		r.Zones = append(r.Zones, c.summary())
 		r.Findings = append(r.Findings, c.found...)
-		r.Nodes = append(r.Nodes, c.steering.nodes...)
+		r.Probes = append(r.Probes, c.steering.probes...)
 	}
-	slices.SortFunc(r.Nodes, netip.Addr.Compare)
-	r.Nodes = slices.Compact(r.Nodes)
 	slices.SortStableFunc(r.Findings, byPosition)
 	return r
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 
 	gocmp "github.com/google/go-cmp/cmp"
@@ -98,6 +99,9 @@ func TestRules(t *testing.T) {
 			if strings.HasPrefix(tt.name, "dnssec-") || tt.name == "steer-signing" {
 				o.Signing = signsAll{}
 				o.Keys = unusableKeys{map[string]error{"dnssec-keys": os.ErrNotExist, "dnssec-keys-unread": os.ErrPermission}[tt.name]}
+			}
+			if tt.name == ruleStranger {
+				o.Registers = func(_ *zone.Zone, name []byte) bool { return !strings.HasPrefix(string(name), "\x05fixed") }
 			}
 			o.Secondaries.Steers = tt.name == "steer-upgrade"
 			report := Files(tt.files, o)

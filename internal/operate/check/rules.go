@@ -186,6 +186,8 @@ var rules = []Rule{
 	{steer.RuleNegative, warns, "steering", "`empty=none` in a zone whose negative TTL exceeds the name's TTL"},
 	{steer.RuleList, warns, "steering", "`answers=` for SRV records, which balancers read as the list of all servers"},
 	{"tlsa-steered", warns, "steering", "a mail exchanger whose TLSA records also apply to a last resort or an outside `ALIAS` target"},
+	{steer.RuleBalancer, warns, "steering", "a node with `probe=` that does not say whether its own address is probed too"},
+	{ruleStranger, warns, "steering", "a name to which machines add themselves, with checks that any server passes"},
 	{steer.RuleFloor, warns, "steering", "a minimum number of live nodes (floor=) that a site can never reach"},
 	{steer.RuleOneFamily, warns, "steering", "a site, failover step, weight or sticky pick that covers only one of A and AAAA"},
 	{steer.RuleOneCountry, warns, "steering", "several sites in one country, which country-level geolocation data cannot distinguish"},

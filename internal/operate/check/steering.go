@@ -27,7 +27,7 @@ type steering struct {
 	// unused lists declarations that this zone does not use. They are reported only if no other
 	// zone uses them either.
 	unused []steer.Problem
-	nodes  []netip.Addr // see Report.Nodes
+	probes []Probe
 	// program is nil if the zone has no steering, or it has errors.
 	program *steer.Program
 }
@@ -109,6 +109,7 @@ func (c *checker) compileSteering(zs *zoneSet, o *Options) {
 		s.note(program)
 		c.dropSizeWarnings(program)
 		c.entries(program, o.Entries)
+		c.strangers(program, o.Registers)
 	}
 	c.steering = s
 }
@@ -199,8 +200,8 @@ func (c *checker) ownRecord(p *steer.Problem) recID {
 func (s *steering) note(p *steer.Program) {
 	s.hasPolicies, s.cited = len(p.Rules()) > 0, p.AddressesByUse()
 	for _, t := range p.Targets {
-		if t.Own && !aliases.IsStandIn(t.Addr) {
-			s.nodes = append(s.nodes, t.Addr)
+		if t.Host == "" && !aliases.IsStandIn(t.Addr) {
+			s.probes = append(s.probes, Probe{Addr: t.Addr, Own: t.Own, Send: p.Checks[t.Check].Send})
 		}
 	}
 	for _, apex := range p.With() {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/guard"
 	"geodns/internal/change/etcd"
 	"geodns/internal/change/geography"
 	"geodns/internal/change/zonedir"
@@ -20,7 +19,6 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
 	"geodns/internal/server/certs"
-	"geodns/internal/server/control"
 	"geodns/internal/steer"
 )
 
@@ -151,6 +149,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	o.Layout, o.MaxSize = layoutOf(cfg), cfg.Limits.ZoneFile
 	o.Secondaries, o.Signing = secondariesOf(cfg.AllTransfers()), cfg
 	o.Dynamic, o.Private = cfg.AcceptsUpdates, fileRules{cfg}.private
+	o.Registers = fileRules{cfg}.registers
 	o.Entries = map[string]bool{}
 	for i := range cfg.Checks {
 		o.Entries[cfg.Checks[i].Name] = true
@@ -182,23 +181,10 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		line, column := config.Position(c.config, "zone")
 		c.warn(line, column, p.String())
 	}
-	g := guard.New(cfg.ProbeAllow)
-	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Check(a); return r == nil || !r.Own && !isInternal(a) })
-	if len(refused) > 0 {
-		c.warn(0, 0, control.UnprobedText+" "+guard.AllowLine(cfg.ProbeAllow, refused))
-	}
+	report.Notes = c.unprobed(cfg, report.Probes)
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil
-}
-
-// sharedSpace is the range of RFC 6598, which overlay networks use.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
-
-// isInternal reports whether an address is one that nodes in internal networks have, unlike those of examples.
-func isInternal(a netip.Addr) bool {
-	a = a.Unmap()
-	return a.IsPrivate() || sharedSpace.Contains(a)
 }
 
 // wanted removes the warnings that the options turn off.
