@@ -1,0 +1,205 @@
+package fleet
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// simulation plays one seed's faults against a cluster, while the oracle judges every answer.
+type simulation struct {
+	*setting
+	t       *testing.T
+	seed    uint64
+	random  *rand.Rand
+	truth   *truth
+	cluster *cluster
+	oracle  *oracle
+	began   time.Time
+	history []string
+}
+
+const (
+	faultRounds = 6
+	lookEvery   = 200 * time.Millisecond
+)
+
+// TestSimulation checks the promises in docs/failover.md. GEODNS_TEST_SEED is the first seed, and
+// GEODNS_TEST_SEQUENCES multiplies their number. A seed repeats the faults, but not the jitter of probes.
+func TestSimulation(t *testing.T) {
+	first, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	times, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 64)
+	judged := map[promise]int{}
+	for n := range 12 * max(1, times) {
+		t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { play(t, first+n, judged) })
+		})
+	}
+	for _, p := range []promise{avoidsDeadNodes, keepsWriter, followsWriter, ignoresCommonFault} {
+		t.Logf("%d answers judged: %s", judged[p], p)
+		if judged[p] == 0 {
+			t.Errorf("no answer was judged, want some for: %s", p)
+		}
+	}
+}
+
+func play(t *testing.T, seed uint64, judged map[promise]int) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	x := &simulation{t: t, seed: seed, random: random, setting: drawSetting(seed, random), began: time.Now()}
+	x.truth = newTruth(x.servers, x.hangs, x.machines)
+	x.cluster = startCluster(t, x.truth, x.zone())
+	x.oracle = newOracle(x, judged)
+	x.pass(rosterGap + x.oracle.detection)
+	if random.IntN(2) == 0 {
+		x.moveOffFirstSite()
+	}
+	x.commonFault()
+	for range faultRounds {
+		for range 1 + random.IntN(3) {
+			x.randomChange()
+			x.pass(x.upTo(x.oracle.detection / 2))
+		}
+		x.pass(x.oracle.settling + x.upTo(x.oracle.detection))
+	}
+	x.pass(x.oracle.recovery)
+}
+
+func (x *simulation) upTo(most time.Duration) time.Duration {
+	return time.Duration(x.random.Int64N(int64(most)))
+}
+
+// pass lets time pass under the oracle's eyes.
+func (x *simulation) pass(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(min(lookEvery, time.Until(end)))
+		synctest.Wait()
+		x.cluster.transfer()
+		x.oracle.judge()
+	}
+}
+
+// apply makes a change, and notes it for the report of a failure.
+func (x *simulation) apply(what string, change func()) {
+	x.truth.change(change)
+	x.history = append(x.history, fmt.Sprintf("%8.2fs  %s", time.Since(x.began).Seconds(), what))
+}
+
+func (x *simulation) report() string {
+	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, tied: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
+		x.seed, x.servers, x.layout, x.rule, x.tied, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
+}
+
+func (x *simulation) setDead(what string, dead bool, list []netip.Addr) {
+	x.apply(what, func() {
+		for _, a := range list {
+			x.machines[a].dead = dead
+		}
+	})
+}
+
+func (x *simulation) addressesWhere(keep func(netip.Addr) bool) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(x.addresses), func(a netip.Addr) bool { return !keep(a) })
+}
+
+func (x *simulation) atSite(site int) []netip.Addr {
+	return x.addressesWhere(func(a netip.Addr) bool { return siteOf(a) == site })
+}
+
+// moveOffFirstSite leaves the failovers that do not fail back on their second step. The first site's
+// nodes are then damped more than the others.
+func (x *simulation) moveOffFirstSite() {
+	x.setDead("lon dies", true, x.atSite(0))
+	x.pass(x.oracle.settling)
+	x.setDead("lon returns", false, x.atSite(0))
+	x.pass(x.oracle.recovery + 20*time.Second) // the shortest failback= is over
+}
+
+// commonFault makes the same addresses at every site fail and return at the same instants. An outage that
+// is shorter than one interval can miss some nodes' probes, and then looks like a fault of the others.
+func (x *simulation) commonFault() {
+	hit := x.addresses
+	if x.random.IntN(2) == 0 {
+		hit = nil
+		for i := range x.atSite(0) {
+			if x.random.IntN(3) == 0 {
+				continue
+			}
+			for site := range siteNames {
+				hit = append(hit, x.atSite(site)[i])
+			}
+		}
+	}
+	x.oracle.beginCommonFault()
+	x.setDead(fmt.Sprint(hit, " die"), true, hit)
+	x.pass(x.rule.Every + x.upTo(3*x.oracle.detection))
+	x.setDead("all of them return", false, hit)
+	x.pass(x.oracle.recovery)
+	x.oracle.endCommonFault()
+}
+
+// randomChange breaks or repairs something.
+func (x *simulation) randomChange() {
+	r := x.random
+	server, other, site := r.IntN(x.servers), r.IntN(x.servers), r.IntN(len(siteNames))
+	one := x.addresses[r.IntN(len(x.addresses))]
+	blind := func(server int, list []netip.Addr) {
+		for _, a := range list {
+			x.truth.blocked[path{server, a}] = true
+		}
+	}
+	switch draw := r.IntN(16); {
+	case x.layout == databases && r.IntN(3) == 0:
+		x.changeRoles(v4At(site, 1))
+	case x.layout == dualStack && r.IntN(8) == 0:
+		x.setDead("IPv6 dies everywhere", true, x.addressesWhere(netip.Addr.Is6))
+	case draw < 3:
+		x.setDead(one.String()+" dies", true, []netip.Addr{one})
+	case draw < 5:
+		x.setDead(siteNames[site]+" dies", true, x.atSite(site))
+	case draw < 7:
+		x.setDead(siteNames[site]+" returns", false, x.atSite(site))
+	case draw < 10:
+		x.apply(fmt.Sprintf("ns%d loses %s", server+1, siteNames[site]), func() { blind(server, x.atSite(site)) })
+	case draw == 10:
+		x.apply(fmt.Sprintf("ns%d loses all nodes", server+1), func() { blind(server, x.addresses) })
+	case draw == 11:
+		x.apply(fmt.Sprintf("the link between ns%d and ns%d fails", server+1, other+1), func() { x.truth.cut(server, other) })
+	case draw == 12:
+		x.apply(siteNames[server]+" is cut off with its name server", func() {
+			for peer := range x.servers {
+				if peer != server {
+					x.truth.cut(server, peer)
+					blind(peer, x.atSite(server))
+				}
+			}
+			blind(server, x.addressesWhere(func(a netip.Addr) bool { return siteOf(a) != server }))
+		})
+	case draw == 13:
+		x.apply("the links between name servers return", func() { clear(x.truth.cutSince) })
+	default:
+		x.apply("all links return", func() {
+			clear(x.truth.cutSince)
+			clear(x.truth.blocked)
+		})
+	}
+}
+
+// changeRoles makes a database writable. Usually it is a switchover; sometimes the others stay as they are.
+func (x *simulation) changeRoles(writer netip.Addr) {
+	if x.random.IntN(3) == 0 {
+		x.apply(writer.String()+" becomes writable too", func() { x.machines[writer].readOnly = false })
+		return
+	}
+	x.apply("switchover to "+writer.String(), func() {
+		for a, m := range x.machines {
+			m.readOnly = a != writer
+		}
+	})
+}

@@ -1,0 +1,237 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo/place"
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/decision"
+	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
+	"geodns/internal/steer/world"
+)
+
+// This file wires the simulation's name servers as the daemon does. Their schedule, monitor, fleet,
+// Keeper and steering are the real ones. Only the probes and the zone transfers are simulated.
+
+const (
+	simulatedApex = "\x03sim\x07example\x00"
+	// primaryLostAfter is how long a secondary goes on following a primary that it cannot reach.
+	primaryLostAfter = 6 * time.Second
+)
+
+// nameServer is one simulated name server. Server 0 is the primary.
+type nameServer struct {
+	number  int
+	truth   *truth
+	monitor *monitor.Monitor
+	keeper  *conditions.Keeper
+	chooser *steer.Chooser
+	slots   []uint32
+	// decisions holds the primary's records in the version that is served.
+	decisions string
+	link      decision.Link
+	// answers caches the answers from the World in answered.
+	answers  map[question][]netip.Addr
+	answered *world.World
+}
+
+func (n *nameServer) String() string { return fmt.Sprint("ns", n.number+1) }
+
+// Link implements conditions.Links.
+func (n *nameServer) Link([]byte) decision.Link {
+	if n.truth.apartFor(0, n.number) > primaryLostAfter {
+		return decision.Lost
+	}
+	return decision.Connected
+}
+
+// Verify implements conditions.Links.
+func (n *nameServer) Verify([]byte) {}
+
+// watchedHealth is a monitor without anchors.
+type watchedHealth struct{ *monitor.Monitor }
+
+func (watchedHealth) Isolated() bool { return false }
+
+type noDrills struct{}
+
+func (noDrills) Touched(string) bool { return false }
+
+// cluster is the name servers of one simulation.
+type cluster struct {
+	t        *testing.T
+	servers  []*nameServer
+	records  []wire.RR
+	rankings *steer.Rankings
+	// published holds the primary's decisions in the World in publishedFrom.
+	published     []wire.RR
+	publishedFrom *world.World
+}
+
+// startCluster starts one name server at each of the first sites. Several of them form a fleet.
+func startCluster(t *testing.T, facts *truth, records string) *cluster {
+	blocks := place.NewBlockBuilder()
+	blocks.AddIPv4(0, blocks.Place(place.Place{Country: "FR"}))
+	table := blocks.Table()
+	c := &cluster{t: t, records: parseZone(t, records), rankings: steer.NewRankings(func() *place.Table { return table })}
+	c.rankings.RankOnDemand()
+	var links *network
+	if facts.servers > 1 {
+		links = newNetwork(t)
+		links.drop(func(from, to int) bool { return facts.apartFor(from-1, to-1) > 0 })
+	}
+	for number := range facts.servers {
+		n := c.newServer(number, facts)
+		if links != nil {
+			n.monitor.EnableVoting(noDrills{}, false)
+		}
+		c.serve(n, nil)
+		go n.monitor.Run(t.Context())
+		n.monitor.AwaitFirstResults(t.Context(), time.Minute)
+		n.keeper.ApplyVerdicts()
+		n.keeper.EndStartup()
+		go n.keeper.Run(t.Context())
+		if links != nil {
+			links.open(number+1, siteNames[number], func(o *Options) {
+				o.Voter = n.monitor
+				o.Log = slog.New(slog.DiscardHandler)
+			}).start(nil)
+		}
+		c.servers = append(c.servers, n)
+	}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // for the probes in flight
+	return c
+}
+
+func (c *cluster) newServer(number int, facts *truth) *nameServer {
+	n := &nameServer{number: number, truth: facts, chooser: steer.NewChooser(), link: decision.Connected}
+	prober := func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
+		return facts.probe(ctx, number, k.Addr, check)
+	}
+	n.monitor = monitor.New(monitor.Options{
+		Prober: monitortest.Prober(prober), Changed: func() { n.keeper.ApplyVerdicts() },
+		MaxInFlight: 256, Log: slog.New(slog.DiscardHandler),
+	})
+	results := &steer.ProbeResults{Last: n.monitor.LastProbe, PassingSince: n.monitor.PassingSince, Wait: 3 * time.Second}
+	n.keeper = conditions.New(world.NewCurrent(), conditions.Options{
+		Health: watchedHealth{n.monitor}, Links: n, Probes: results, Name: n.String(),
+	})
+	return n
+}
+
+func parseZone(t *testing.T, records string) (list []wire.RR) {
+	text := "$ORIGIN sim.example.\n$TTL 30\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n" + records
+	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error {
+		list = append(list, wire.RR{Owner: slices.Clone(rr.Owner), Type: rr.Type, TTL: rr.TTL, Data: slices.Clone(rr.Data)})
+		return nil
+	}, func(f zonefile.Finding) { t.Fatalf("the simulation's zone is invalid: %v", f) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// serve gives a server a version of the zone with the primary's decisions.
+func (c *cluster) serve(n *nameServer, decisions []wire.RR) {
+	build := zone.NewBuilder()
+	for _, rr := range slices.Concat(c.records, decisions) {
+		build.Add(&rr)
+	}
+	z, problems := build.Finish()
+	if z == nil {
+		c.t.Fatalf("cannot build the zone: %v", problems)
+	}
+	program, found := steer.Compile(z, steer.Options{Rankings: c.rankings})
+	if program == nil {
+		c.t.Fatalf("cannot compile the zone: %v", found)
+	}
+	served, previous := world.Steered(program), n.slots
+	n.slots = n.monitor.Bind(program, nil)
+	served.Steering.Copy = n.number > 0
+	served.Steering.Slots = n.slots
+	n.keeper.Serve(world.Change{Put: []*world.Served{served}})
+	n.monitor.Unbind(previous)
+}
+
+// transfer exchanges decisions between the primary and the secondaries that reach it.
+func (c *cluster) transfer() {
+	primary, apex := c.servers[0], []byte(simulatedApex)
+	for _, n := range c.servers[1:] {
+		if n.truth.apartFor(0, n.number) == 0 {
+			if err := primary.keeper.Adopt(apex, n.keeper.Unreported()[simulatedApex], n.String()); err != nil {
+				c.t.Fatalf("the primary refuses the decisions of %s: %v", n, err)
+			}
+			if w := primary.keeper.World(); w != c.publishedFrom {
+				c.publishedFrom = w
+				c.published = primary.keeper.ToPublish(w.Zones.Get(apex).Steering.Program)
+			}
+			var text []byte
+			for _, rr := range c.published {
+				text = append(text, rr.Data...)
+			}
+			if string(text) != n.decisions {
+				n.decisions = string(text)
+				c.serve(n, c.published)
+			}
+		}
+		if link := n.Link(apex); link != n.link {
+			n.link = link
+			n.keeper.ApplyLinks(apex)
+		}
+	}
+}
+
+// answer returns the addresses to which a server can send a client of a name, in the zone's order.
+// It is empty if empty= answers instead.
+func (n *nameServer) answer(q question) []netip.Addr {
+	if w := n.keeper.World(); w != n.answered {
+		n.answered = w
+		n.answers = map[question][]netip.Addr{}
+	}
+	if _, known := n.answers[q]; !known {
+		n.answers[q] = n.choose(n.answered, q)
+	}
+	return n.answers[q]
+}
+
+func (n *nameServer) choose(w *world.World, q question) (list []netip.Addr) {
+	program := w.Zones.Get([]byte(simulatedApex)).Steering
+	in := &steer.Inputs{LiveProgram: program, Verdicts: w.Verdicts, Client: steer.ClientOf(netip.MustParseAddr("198.51.100.7"))}
+	owner := append([]byte{byte(len(q.name))}, q.name...)
+	rule := program.Find(program.Zone().Hash(owner), owner, q.rtype)
+	var trace steer.Trace
+	var result steer.Result
+	n.chooser.Reset()
+	if family, _ := steer.FamilyOf(q.rtype); q.rtype == wire.TypeMX {
+		result = n.chooser.FilterHosts(in, rule, &trace)
+	} else {
+		result = n.chooser.Address(in, rule, family, &trace)
+	}
+	if result.Stage >= steer.LastResort {
+		return nil
+	}
+	members := in.Members(rule, q.rtype)
+	for _, i := range trace.Candidates {
+		if members[i].Addr.IsValid() {
+			list = append(list, members[i].Addr)
+		}
+		for _, a := range members[i].Addresses() {
+			list = append(list, a.Addr)
+		}
+	}
+	return list
+}

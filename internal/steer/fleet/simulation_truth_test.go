@@ -1,0 +1,154 @@
+package fleet
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/health/probe"
+)
+
+// machine is what really is at one address.
+type machine struct {
+	dead     bool
+	readOnly bool
+	// behind lists the real servers of a balancer, which works while one of them does.
+	behind []netip.Addr
+}
+
+// path leads from a name server to an address.
+type path struct {
+	server int
+	to     netip.Addr
+}
+
+// truth is the real state of nodes and links, of which the name servers see only probe results.
+type truth struct {
+	servers int
+	// hangs makes failing probes time out. Otherwise they are refused.
+	hangs bool
+
+	mu       sync.Mutex
+	machines map[netip.Addr]*machine
+	blocked  map[path]bool
+	cutSince map[[2]int]time.Time // links between name servers, lower number first
+	// usableSince is when each path last began to lead to a node that works. Other paths have no entry.
+	usableSince map[path]time.Time
+	changed     time.Time // the last fault or repair
+	rejoined    time.Time // the last repair of a link between name servers
+}
+
+func newTruth(servers int, hangs bool, machines map[netip.Addr]*machine) *truth {
+	x := &truth{
+		servers: servers, hangs: hangs, machines: machines,
+		blocked: map[path]bool{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
+	}
+	x.change(func() {})
+	return x
+}
+
+// change applies a fault or a repair at one instant.
+func (x *truth) change(apply func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	cuts := len(x.cutSince)
+	apply()
+	x.changed = time.Now()
+	if len(x.cutSince) < cuts {
+		x.rejoined = x.changed
+	}
+	for a := range x.machines {
+		for server := range x.servers {
+			p := path{server, a}
+			if !x.usable(p) {
+				delete(x.usableSince, p)
+			} else if x.usableSince[p].IsZero() {
+				x.usableSince[p] = x.changed
+			}
+		}
+	}
+}
+
+// works reports whether a client with a working network can use an address. Only the test's own
+// goroutine changes the truth, so it may read without the lock.
+func (x *truth) works(a netip.Addr) bool {
+	m := x.machines[a]
+	if m.dead || m.readOnly {
+		return false
+	}
+	return m.behind == nil || slices.ContainsFunc(m.behind, x.works)
+}
+
+// usable reports whether a server can see that an address works.
+func (x *truth) usable(p path) bool {
+	behind := x.machines[p.to].behind
+	seesRealServer := slices.ContainsFunc(behind, func(a netip.Addr) bool { return x.usable(path{p.server, a}) })
+	return x.works(p.to) && !x.blocked[p] && (behind == nil || seesRealServer)
+}
+
+// usableFor returns how long a server has been able to see that an address works, or 0.
+func (x *truth) usableFor(server int, a netip.Addr) time.Duration {
+	since, ok := x.usableSince[path{server, a}]
+	if !ok {
+		return 0
+	}
+	if behind := x.machines[a].behind; behind != nil {
+		longest := time.Duration(0)
+		for _, real := range behind {
+			longest = max(longest, x.usableFor(server, real))
+		}
+		return min(longest, time.Since(since)+1)
+	}
+	return time.Since(since) + 1
+}
+
+// apartFor returns how long the link between two name servers has been cut, or 0.
+func (x *truth) apartFor(a, b int) time.Duration {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if since, cut := x.cutSince[[2]int{min(a, b), max(a, b)}]; cut {
+		return time.Since(since) + 1
+	}
+	return 0
+}
+
+// cut breaks the link between two name servers. Call it in change.
+func (x *truth) cut(a, b int) {
+	if link := [2]int{min(a, b), max(a, b)}; a != b && x.cutSince[link].IsZero() {
+		x.cutSince[link] = time.Now()
+	}
+}
+
+// hears reports whether one server gets the reports of another, directly or through a relay.
+func (x *truth) hears(a, b int) bool {
+	for relay := range x.servers {
+		if x.apartFor(a, relay) == 0 && x.apartFor(relay, b) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// probe returns what a probe from a server finds.
+func (x *truth) probe(ctx context.Context, server int, a netip.Addr, check *steertxt.Check) probe.Result {
+	x.mu.Lock()
+	m, blocked, works := *x.machines[a], x.blocked[path{server, a}], x.works(a)
+	x.mu.Unlock()
+	if blocked || (m.dead && x.hangs) {
+		<-ctx.Done()
+		return probe.Result{Reason: "timeout", Silent: true}
+	}
+	// Distant sites respond later, so the results of one instant arrive in a different order on each server.
+	roundTrip := time.Duration(5+40*((siteOf(a)+3-server)%3)) * time.Millisecond
+	time.Sleep(roundTrip)
+	switch {
+	case m.dead:
+		return probe.Result{Reason: "connection refused"}
+	case m.readOnly:
+		return probe.Result{Role: steertxt.RoleReplica}
+	}
+	return probe.Result{OK: works, Role: check.Role}
+}
