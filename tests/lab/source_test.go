@@ -13,8 +13,6 @@ type source struct {
 	// from names the sample or recipe, and is empty for a scenario's own records.
 	from string
 	text func(t testing.TB) string
-	// nthBlock is set for recipes.
-	nthBlock func(n int) source
 }
 
 // sample is a file in zones/.
@@ -37,24 +35,18 @@ ns2 A   198.18.54.1
 `
 
 // recipe is the first block of records below a heading of the manual.
-func recipe(page, heading string) source { return recipeBlock(page, heading, 0) }
-
-// block selects another block below a recipe's heading, counting from 0.
-func (s source) block(n int) source { return s.nthBlock(n) }
-
-func recipeBlock(page, heading string, n int) source {
+func recipe(page, heading string) source {
 	// The recipes of this page are written to be appended to the demo's zone.
 	onDemo := page == "docs/steering.md"
 	s := source{origin: "example.org", from: page + ": " + heading}
 	if onDemo {
 		s.origin = "demo.example"
 	}
-	s.nthBlock = func(n int) source { return recipeBlock(page, heading, n) }
 	s.text = func(t testing.TB) string {
 		if onDemo {
-			return zoneHead + demoDeclarations(t) + zoneBlock(t, page, heading, n)
+			return zoneHead + demoDeclarations(t) + zoneBlock(t, page, heading, 0)
 		}
-		return zoneHead + zoneBlock(t, page, heading, n)
+		return zoneHead + zoneBlock(t, page, heading, 0)
 	}
 	return s
 }
