@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/tests/harness"
@@ -120,12 +121,22 @@ func (r *run) drain(hosts ...*host) {
 	}
 }
 
-// drainName returns a host's address, or the name of its node if that stands for an outside host.
+// drainName returns a host's address. An outside host is drained by its node or its site instead.
 func (r *run) drainName(h *host) string {
 	name := h.name
+	isOutside := func(target string) bool {
+		return slices.Contains(addressesOf(r.root.find(target, dns.TypeA)), h.addrs[0])
+	}
 	r.zones[0].editTags("node1", func(label string, t *tags) {
-		if slices.Contains(addressesOf(r.root.find(t.get("target"), dns.TypeA)), h.addrs[0]) {
+		if isOutside(t.get("target")) {
 			name = label
+		}
+	})
+	r.zones[0].editTags("steer1", func(_ string, t *tags) {
+		for _, cname := range t.all("cname") {
+			if site, target, _ := strings.Cut(cname, ":"); isOutside(target) {
+				name = site
+			}
 		}
 	})
 	return name

@@ -22,9 +22,9 @@ var (
 	tcpCheck = exception{phase: "slow", why: "a TCP check passes while a host accepts connections"}
 
 	uncheckedCNAME = []exception{
-		{phase: "just killed site", why: "a CNAME has one host"},
-		{phase: "kill site", why: "without a check, a dead host stays the answer"},
-		{phase: "slow site", why: "without a check, a slow host stays the answer"},
+		{phase: "just killed site", client: "/london", why: "a CNAME has one host"},
+		{phase: "kill site", client: "/london", why: "without a check, a dead host stays the answer"},
+		{phase: "slow site", client: "/london", why: "without a check, a slow host stays the answer"},
 	}
 )
 
@@ -40,10 +40,12 @@ var (
 
 func cdnForEachSite(title string, zone source) website {
 	w := website{title: title, zones: []source{zone}, name: "static", places: []place{london, tokyo}, exceptions: uncheckedCNAME}
-	for i, region := range []string{"europe", "america", "asia", "world"} {
+	for i, region := range []string{"europe", "america", "asia"} {
 		w.hosts = append(w.hosts, region+".cdn.example.")
 		w.outside = append(w.outside, fmt.Sprintf("%s.cdn.example. A 198.19.%d.10", region, i))
 	}
+	// The default host belongs to no site, so it cannot be drained. It shares a machine with Asia.
+	w.outside = append(w.outside, "world.cdn.example. A 198.19.2.10")
 	return w
 }
 
@@ -96,6 +98,11 @@ func webRecipes() []website {
 			better: slowPhases, exceptions: []exception{oneSite},
 		},
 		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, better: cdnPhases},
+		{
+			// The first host fails, and here that is not the host of the plain CNAME.
+			title: "second CDN", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: []string{cdns[1], cdns[0]},
+			exceptions: []exception{oneAddress},
+		},
 		{
 			title: "standby CDN", zones: one(twoCDNs.amended(mapsPage, "Use two CDNs", 1)), outside: cdnRecords, name: "shop", hosts: cdns,
 			better: cdnPhases,
