@@ -45,11 +45,9 @@ func TestMailSamples(t *testing.T) {
 			servers:   mailboxesEverywhere,
 			batchSize: mailFullBatch,
 		},
-		mailScenario{
-			scenario:  scenario{name: "active.example MX", zones: []source{sample("active.example")}, better: mailAvoidsFaultyHosts},
-			servers:   mailboxesEverywhere,
-			batchSize: mailFullBatch,
-		},
+		mailActiveSample(mailKill),
+		mailActiveSample(mailDrain),
+		mailActiveSample(mailSlow),
 		mailScenario{
 			scenario:  scenario{name: "autosurf.example MX", zones: []source{sample("autosurf.example")}},
 			servers:   mailboxesEverywhere,
@@ -70,6 +68,22 @@ func TestMailSamples(t *testing.T) {
 			batchSize:      mailFullBatch,
 		},
 	)
+}
+
+// mailActiveSample applies one kind of fault. With eight hosts, a run of all kinds would be too long.
+func mailActiveSample(kind mailFaultKind) mailScenario {
+	return mailScenario{
+		scenario: scenario{
+			name:   "active.example MX " + string(kind),
+			zones:  []source{sample("active.example")},
+			better: []string{mailDirect + string(kind)},
+		},
+		servers:   mailboxesEverywhere,
+		batchSize: mailFullBatch,
+		faults: func(r *run, hosts []*host) []mailFault {
+			return slices.DeleteFunc(everyMailFault(r, hosts), func(f mailFault) bool { return f.kind != kind })
+		},
+	}
 }
 
 // mailCustomer is somebody else's domain.

@@ -81,10 +81,6 @@ func (m *mailSystem) addSenders(settings ...string) {
 		addr = addr.Next()
 		m.r.addAddress(addr)
 		p := m.add(&postfix{addrs: []netip.Addr{addr}, resolvers: []*client{c}, settings: settings})
-		if fullLab() {
-			// Many runs send at once, and must not make a healthy host miss its probes.
-			m.r.must(syscall.Setpriority(syscall.PRIO_PGRP, p.master.Process.Pid, 5))
-		}
 		m.senders = append(m.senders, mailSender{postfix: p, client: c})
 	}
 }
