@@ -62,8 +62,9 @@ func TestMailSamples(t *testing.T) {
 				better:     mailAvoidsFaultyHosts,
 				exceptions: mailOneAddress,
 			},
-			domain:         "customer.example",
-			senderSettings: []string{"relayhost = [smtp.mail.example]"},
+			domain: "customer.example",
+			// All eight senders can end up at one node, which must still have time for the probes.
+			senderSettings: []string{"relayhost = [smtp.mail.example]", "smtp_destination_concurrency_limit = 2"},
 			servers:        mailOutboundAt("smtp"),
 			batchSize:      mailFullBatch,
 		},

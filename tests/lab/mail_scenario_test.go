@@ -79,6 +79,9 @@ func (s mailScenario) complete() scenario {
 	var m *mailSystem
 	var hosts []*host
 	s.setUp = func(r *run) {
+		if fullLab() {
+			outlastMailBursts(r)
+		}
 		m = newMailSystem(r, s.domain, s.batchSize)
 		hosts = s.servers(m)
 		m.addSenders(s.senderSettings...)
@@ -94,6 +97,14 @@ func (s mailScenario) complete() scenario {
 		}
 	}
 	return s.scenario
+}
+
+// outlastMailBursts lets more probes fail before a host is down. Postfix starts a process for each
+// connection, so on a busy machine a probe waits behind a batch for longer than its shortened timeout.
+func outlastMailBursts(r *run) {
+	for _, z := range r.zones {
+		z.editTags("check1", func(_ string, t *tags) { t.set("fall", "12") })
+	}
 }
 
 // requireWarning demands that geodns check has a finding of a rule, and that mail did suffer.

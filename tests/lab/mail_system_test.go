@@ -45,6 +45,8 @@ func newMailSystem(r *run, domain string, batchSize int) *mailSystem {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "mode=755,size=256m"); err != nil {
 		r.Fatalf("cannot mount a tmpfs for the queues: %v", err)
 	}
+	// Postfix logs a connection before it greets. By default, ten waiting log lines would hold up a probe.
+	r.must(os.WriteFile("/proc/sys/net/unix/max_dgram_qlen", []byte("10000"), 0o644))
 	return &mailSystem{r: r, dir: dir, domain: domain, batchSize: batchSize, messages: map[string]*mailMessage{}}
 }
 
