@@ -18,7 +18,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
-.PHONY: build install laptops run package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers lint bench fuzz conformance lab timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers bench-half lint bench fuzz conformance lab timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -58,7 +58,7 @@ $(SHARED): export CGO_ENABLED = 0
 $(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
-STRICT := test test-race test-race-quick test-packages conformance lab timings chaos pictures
+STRICT := test test-race test-race-quick test-packages conformance lab bench-half timings chaos pictures
 $(STRICT): export GEODNS_TEST_STRICT = 1
 $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 
@@ -141,6 +141,10 @@ lab: ## as root: all samples and recipes with real clients and resolvers, steere
 	scripts/deps
 	scripts/deps .ci/lab-packages
 	GEODNS_TEST_LAB=1 $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
+
+bench-half: ## as root: the share of requests that succeed while nodes half fail, in five minutes
+	scripts/deps
+	GEODNS_TEST_LAB=1 GEODNS_TEST_HALF=4m $(GO) test -count=1 -v -parallel 4 -run TestHalfFailures ./tests/lab
 
 timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints
 	scripts/deps

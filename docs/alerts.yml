@@ -189,6 +189,13 @@ groups:
         annotations:
           summary: 'No node passes an edited check, which applies ten minutes after the edit; geodns status names it'
           runbook: health.md#an-edited-check-is-on-trial
+      - alert: GeodnsNodeFlaky
+        expr: max by (job) (geodns_targets_flaky) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A node fails many of its probes; geodns status names it'
+          runbook: health.md#nodes-that-half-fail
       - alert: GeodnsTLSAMismatch
         expr: max by (job) (geodns_tlsa_mismatches) > 0
         for: 5m

@@ -202,6 +202,7 @@ var sick = []struct {
 	{alert: "GeodnsStoreFails", metric: `geodns_store_failing{job="geodns", instance="one"}`, values: "1x3000", minute: 1},
 	{alert: "GeodnsBalancerDropped", metric: `geodns_proxy_headers_total{job="geodns", instance="one", state="invalid"}`, values: "0+60x3000", minute: 16},
 	{alert: "GeodnsCheckEditFails", metric: `geodns_check_edits_failing{job="geodns", instance="one"}`, values: "1x3000", minute: 1},
+	{alert: "GeodnsNodeFlaky", metric: `geodns_targets_flaky{job="geodns", instance="one"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsTLSAMismatch", metric: `geodns_tlsa_mismatches{job="geodns", instance="one"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsRouteWithdrawn", metric: `geodns_routable{job="geodns", instance="one"}`, values: "0x3000", minute: 61, with: []string{"GeodnsNoRoute"}},
 	{alert: "GeodnsNoRoute", metric: `geodns_routable{job="geodns", instance="one"}`, values: "0x3000", minute: 3},

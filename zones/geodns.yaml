@@ -8,8 +8,8 @@ http: 127.0.0.1:8053
 geo:
   networks: networks.csv # where the clients of the samples are
 checks:
-  # What the check of database.example cites. The password goes to no other address.
-  db: {user: geodns, password: sample, networks: [127.0.81.0/24, 127.0.82.0/24]}
+  # What the checks of the databases cite. The password goes to no other address.
+  db: {user: geodns, password: sample, networks: [127.0.1.0/24, 127.0.81.0/24, 127.0.82.0/24]}
 identity:
   version: geodns
 keys: # for trying out: everybody knows these secrets

@@ -45,7 +45,14 @@ func countsText(c *control.Counts) string {
 	for _, more := range []struct {
 		n    int
 		what string
-	}{{c.Ineligible, "ineligible"}, {c.Refused, "not probed"}, {c.Joining, "joining"}, {c.Stale, "stale"}, {c.Damped, "damped"}} {
+	}{
+		{c.Ineligible, "ineligible"},
+		{c.Refused, "not probed"},
+		{c.Joining, "joining"},
+		{c.Stale, "stale"},
+		{c.Damped, "damped"},
+		{c.Flaky, "flaky"},
+	} {
 		if more.n > 0 {
 			text += fmt.Sprintf(", %d %s", more.n, more.what)
 		}
@@ -215,6 +222,9 @@ func verdictText(w *printer, t *control.Target, now time.Time) styled {
 	}
 	if t.Held {
 		notes = append(notes, "health change deferred: this server may be isolated")
+	}
+	if t.Flaky != nil {
+		notes = append(notes, t.Flaky.String())
 	}
 	if t.Stale {
 		notes = append(notes, "no recent probe result")

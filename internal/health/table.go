@@ -7,7 +7,6 @@ import "slices"
 type Table struct {
 	now     Verdicts
 	reduced int       // slots with less than WholeShare
-	reached int       // slots for which Verdicts.Reached is true
 	last    *Verdicts // the last snapshot, or nil if the table has changed since
 }
 
@@ -35,19 +34,15 @@ func (t *Table) Set(s State, troubled bool, a AgentRequest) {
 
 // SetReached records the value of Verdicts.Reached for a slot.
 func (t *Table) SetReached(slot uint32, reached bool) {
-	v := &t.now
-	if v.Reached(slot) == reached {
-		return
+	if t.now.reached.set(slot, reached) {
+		t.last = nil
 	}
-	for len(v.reached) <= int(slot/64) {
-		v.reached = append(v.reached, 0)
-	}
-	v.reached[slot/64] ^= 1 << (slot % 64)
-	t.last = nil
-	if reached {
-		t.reached++
-	} else {
-		t.reached--
+}
+
+// SetFlaky records the value of Verdicts.Flaky for a slot.
+func (t *Table) SetFlaky(slot uint32, flaky bool) {
+	if t.now.flaky.set(slot, flaky) {
+		t.last = nil
 	}
 }
 
@@ -74,10 +69,8 @@ func (t *Table) Verdicts() *Verdicts {
 		if t.reduced > 0 {
 			v.shares = slices.Clone(t.now.shares)
 		}
-		v.reached = nil
-		if t.reached > 0 {
-			v.reached = slices.Clone(t.now.reached)
-		}
+		v.reached = v.reached.clone()
+		v.flaky = v.flaky.clone()
 		t.last = &v
 	}
 	return t.last

@@ -10,7 +10,10 @@
 // anchors and nodes at other sites. The subpackage probe does the I/O.
 package health
 
-import "math/bits"
+import (
+	"cmp"
+	"math/bits"
+)
 
 // State is the health of one target.
 type State uint8
@@ -53,8 +56,8 @@ type Verdicts struct {
 	troubled int
 	drained  int
 	shares   []uint8 // percent by slot; nil if all are WholeShare
-	// reached has one bit for each slot, or is nil if none is set: see Reached.
-	reached []uint64
+	// See Reached and Flaky.
+	reached, flaky slotSet
 }
 
 // NewVerdicts returns verdicts for slots 0 to len(states)-1. troubled, if not nil, holds
@@ -84,17 +87,14 @@ func (v *Verdicts) slot(slot uint32) uint64 {
 	return v.words[slot/perWord] >> (slot % perWord * slotBits)
 }
 
-// EachChanged calls f for each slot whose state, agent drain or Reached differs between was and v. A
+// EachChanged calls f for each slot whose state, agent drain, Reached or Flaky differs between was and v. A
 // slot may repeat.
 func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 	if v == was {
 		return
 	}
-	for i := range max(len(v.reachedWords()), len(was.reachedWords())) {
-		for turned := v.reachedWord(i) ^ was.reachedWord(i); turned != 0; turned &= turned - 1 {
-			f(uint32(i*64 + bits.TrailingZeros64(turned)))
-		}
-	}
+	v.sets().reached.eachDifferent(was.sets().reached, f)
+	v.sets().flaky.eachDifferent(was.sets().flaky, f)
 	word := func(v *Verdicts, i int) uint64 {
 		if v == nil || i >= len(v.words) {
 			return 0
@@ -121,24 +121,19 @@ func (v *Verdicts) State(slot uint32) State { return State(v.slot(slot) & stateM
 
 // Reached reports whether the target in slot is down although some name server reaches it. Such a
 // target is used only when nothing is live.
-func (v *Verdicts) Reached(slot uint32) bool { return v.reachedWord(int(slot/64))>>(slot%64)&1 != 0 }
+func (v *Verdicts) Reached(slot uint32) bool { return v != nil && v.reached.has(slot) }
 
 // AnyReached reports whether Reached is true for any slot.
-func (v *Verdicts) AnyReached() bool { return v.reachedWords() != nil }
+func (v *Verdicts) AnyReached() bool { return v != nil && v.reached.count > 0 }
 
-func (v *Verdicts) reachedWords() []uint64 {
-	if v == nil {
-		return nil
-	}
-	return v.reached
-}
+// Flaky reports whether the target in slot fails so many probes that answers should avoid it.
+func (v *Verdicts) Flaky(slot uint32) bool { return v != nil && v.flaky.has(slot) }
 
-func (v *Verdicts) reachedWord(i int) uint64 {
-	if words := v.reachedWords(); i < len(words) {
-		return words[i]
-	}
-	return 0
-}
+// AnyFlaky reports whether Flaky is true for any slot.
+func (v *Verdicts) AnyFlaky() bool { return v != nil && v.flaky.count > 0 }
+
+// sets returns v, or empty verdicts if v is nil.
+func (v *Verdicts) sets() *Verdicts { return cmp.Or(v, &Verdicts{}) }
 
 // Troubled reports whether answers involving the target in slot should have a short TTL.
 func (v *Verdicts) Troubled(slot uint32) bool { return v.slot(slot)&trouble != 0 }
@@ -146,8 +141,8 @@ func (v *Verdicts) Troubled(slot uint32) bool { return v.slot(slot)&trouble != 0
 // Calm reports whether all targets are stable, so that no answer needs a short TTL.
 func (v *Verdicts) Calm() bool { return v == nil || v.troubled == 0 }
 
-// Quiet reports whether no target is down, joining or drained by its agent.
-func (v *Verdicts) Quiet() bool { return v == nil || v.down == 0 && v.drained == 0 }
+// Quiet reports whether no target is down, joining, flaky or drained by its agent.
+func (v *Verdicts) Quiet() bool { return v == nil || v.down+v.drained+v.flaky.count == 0 }
 
 // Drained reports whether the target in slot has been drained by its agent.
 func (v *Verdicts) Drained(slot uint32) bool { return v.slot(slot)&drained != 0 }

@@ -9,7 +9,10 @@ import (
 )
 
 // Stage is the fallback level at which an answer was found.
-type Stage uint8
+type Stage int8
+
+// Steady comes before all other stages: live records that are not flaky. Results and traces show it as Normal.
+const Steady Stage = -1
 
 // The stages, from most to least preferred.
 const (
@@ -125,7 +128,8 @@ func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
 func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
 	// Try live records first, then the best evidence, then fall back according to empty=.
-	if c.collect(in, r, f, pass{Normal, true, spread}, order, &res, t) ||
+	if c.collectSteady(in, r, f, spread, order, &res, t) ||
+		c.collect(in, r, f, pass{Normal, true, spread}, order, &res, t) ||
 		c.collect(in, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
 		c.pick(in, r, fam, &res, t)
 		return res
@@ -184,6 +188,9 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 // tries reports whether a stage up to Reached can apply. A node that most sites cannot reach is better
 // than a dead one, but not better than a last resort.
 func (in *Inputs) tries(r *Rule, stage Stage) bool {
+	if stage == Steady {
+		return in.avoidsFlaky(r)
+	}
 	return stage != Reached || (in.Verdicts.AnyReached() && r.Spec.Empty.KeepsRecords())
 }
 
@@ -197,8 +204,9 @@ type pass struct {
 // collect gathers the candidates for one pass and reports whether it succeeded.
 func (c *Chooser) collect(in *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	c.candidates, c.skips = c.candidates[:0], 0
-	res.Stage, res.Site = p.stage, NoSite
-	t.stage(p.stage)
+	res.Stage = max(p.stage, Normal)
+	res.Site = NoSite
+	t.stage(res.Stage)
 	switch {
 	case r.steps != nil:
 		return c.inSteps(in, r, f, p, res, t)
@@ -250,6 +258,7 @@ func (c *Chooser) take(in *Inputs, r *Rule, f Family, s SiteID, p pass, res *Res
 		t.site(s, whyNoRecord)
 		return false
 	}
+	p.stage = r.stageAt(in, s, p)
 	if p.floors && !r.up(in, s, f, p.stage, t) {
 		return false
 	}

@@ -13,7 +13,7 @@
 // Compiling: compile, declare, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*, unsteered,
 // vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
-// Choosing: program, choose, quick, eligible, pick, weights, span, spread, prefetch, ttl, trace, reason,
+// Choosing: program, choose, quick, eligible, flaky, pick, weights, span, spread, prefetch, ttl, trace, reason,
 // ranking, answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
 //
 // State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, drained,

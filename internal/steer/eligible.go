@@ -104,6 +104,9 @@ func (in *Inputs) stateAt(local uint32, stage Stage) health.State {
 	if stage == Reached && in.Verdicts.Reached(slot) {
 		return health.Up
 	}
+	if stage == Steady && in.Verdicts.Flaky(slot) {
+		return health.Down
+	}
 	return in.Verdicts.State(slot)
 }
 

@@ -74,6 +74,8 @@ func (fo failover) why(s *step) string {
 	switch {
 	case none:
 		return "without records"
+	case fo.in.avoidsFlaky(fo.Rule) && fo.stepUp(s, true):
+		return "flaky"
 	case fo.stepUp(s, false):
 		return "below its minimum of live nodes (floor=), or up in only one address family"
 	case down:

@@ -242,7 +242,8 @@ func (fo failover) failBack(
 // bestPass returns the first of the Chooser's passes in which some step works, as far as this server
 // knows. If there is none, it returns the pass for live records, and false.
 func (fo failover) bestPass() (p pass, some bool) {
-	for _, p := range [...]pass{{stage: Normal, floors: true}, {stage: Normal}, {stage: PartlyLive}, {stage: Reached}} {
+	passes := [...]pass{{stage: Steady, floors: true}, {stage: Normal, floors: true}, {stage: Normal}, {stage: PartlyLive}, {stage: Reached}}
+	for _, p := range passes {
 		// Floors don't choose a writer: one that is below its floor is still the only one.
 		if (p.floors && fo.needsWriter != nil) || !fo.in.tries(fo.Rule, p.stage) {
 			continue
@@ -337,6 +338,9 @@ func (fo failover) stepEligible(s *step, p pass) bool {
 		if fo.stepEligible(&s.parts[i], p) {
 			return true
 		}
+	}
+	if s.site != NoSite {
+		p.stage = fo.stageAt(fo.in, s.site, p)
 	}
 	if s.parts != nil || p.floors && s.site != NoSite && !fo.up(fo.in, s.site, V4, p.stage, nil) {
 		return false

@@ -14,7 +14,7 @@ import (
 func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(in)}
 	t.begin(r, V4)
-	for stage := Normal; stage <= AsIfUndrained; stage++ {
+	for stage := Steady; stage <= AsIfUndrained; stage++ {
 		if stage == BelowFloor {
 			continue // floors do not apply to MX and SRV
 		}
@@ -29,8 +29,8 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 		if stage == Held && !in.hasHeld(r, ofTargets) {
 			continue
 		}
-		res.Stage = stage
-		t.stage(stage)
+		res.Stage = max(stage, Normal)
+		t.stage(res.Stage)
 		c.candidates = c.candidates[:0]
 		for i := range r.hosts {
 			w := r.reachable(in, &r.hosts[i], stage)
@@ -52,7 +52,7 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 	t.candidates(c.candidates)
 	if r.answers > 0 {
 		c.byPriority(in, r)
-		c.keepNeeded(in, r)
+		c.keepOneNeeded(in, r)
 	}
 	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
 		copy(res.Pick, c.candidates)
@@ -112,6 +112,17 @@ func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
 		}
 	}
 	return len(c.candidates) > had
+}
+
+// keepOneNeeded is keepNeeded for a short answer. That has every priority, so only an IPv4 host can be missing.
+func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule) {
+	had := len(c.candidates)
+	if !c.keepNeeded(in, r) {
+		return
+	}
+	added := c.candidates[had:]
+	added[0] = added[below(mix(in.Draw), uint64(len(added)))]
+	c.candidates = c.candidates[:had+1]
 }
 
 // byPriority limits each priority to the number of records in answers=.

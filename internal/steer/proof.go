@@ -229,7 +229,9 @@ func (fo failover) recovering(s *step, stage Stage, since time.Time) (some bool)
 			left := 0
 			for _, local := range targets {
 				began, outcome := fo.in.Probes.Last(fo.in.Slots[local])
-				if fo.in.stateAt(local, stage) != health.Down || outcome == health.Passed || !began.After(since) {
+				flaky := stage == Steady && fo.in.Verdicts.Flaky(fo.in.Slots[local]) // its good probes prove nothing
+				passing := outcome == health.Passed || !began.After(since)
+				if fo.in.stateAt(local, stage) != health.Down || (passing && !flaky) {
 					left++
 				}
 			}

@@ -49,6 +49,7 @@ const (
 	RuleBounce      = "steer-bounce"
 	RuleSpan        = "steer-span"
 	RuleNegative    = "steer-negative"
+	RuleMySQLPort   = "steer-check-mysql"
 	RuleList        = "steer-list"
 )
 

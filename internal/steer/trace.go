@@ -74,6 +74,12 @@ func (t *Trace) stage(s Stage) {
 	}
 }
 
+func (t *Trace) forgetSteps() {
+	if t != nil {
+		t.Steps = nil
+	}
+}
+
 func (t *Trace) ranked(order []SiteID, scope uint8) {
 	if t == nil {
 		return

@@ -33,8 +33,8 @@ func (p *Program) Maps() []string { return p.maps }
 func (c *Chooser) Candidates(in *Inputs, r *Rule, f Family, order []SiteID, only bool) []uint16 {
 	var res Result
 	c.reach = ranking.Reach{Only: only}
-	for _, p := range [...]pass{{stage: Normal, floors: true}, {stage: BelowFloor}} {
-		if c.collect(in, r, f, p, order, &res, nil) {
+	for _, p := range [...]pass{{stage: Steady, floors: true}, {stage: Normal, floors: true}, {stage: BelowFloor}} {
+		if in.tries(r, p.stage) && c.collect(in, r, f, p, order, &res, nil) {
 			return c.candidates
 		}
 	}

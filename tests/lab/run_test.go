@@ -109,7 +109,9 @@ func (r *run) loadZones() {
 		if r.dual {
 			z.addIPv6()
 		}
-		z.shorten(ttl)
+		if !r.scenario.realTimes {
+			z.shorten(ttl)
+		}
 		r.addAddress(addressesOf(z.records)...)
 	}
 }

@@ -32,6 +32,8 @@ type scenario struct {
 	variants  []variant       // default: allVariants
 	// uncached sets the TTLs to 0, so that each request is an independent draw.
 	uncached bool
+	// realTimes keeps the zones' own TTLs and probe intervals.
+	realTimes bool
 	// quick scenarios run in make test.
 	quick bool
 

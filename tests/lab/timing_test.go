@@ -48,6 +48,10 @@ func (z *zone) shorten(ttl uint32) {
 		t.set("timeout", probeTimeout.String())
 		t.set("fall", strconv.Itoa(probeFall()))
 		t.set("rise", "1")
+		// Faults follow each other within a few probes, which must not add up to a flaky node.
+		if t.get("flaky") != "" {
+			t.set("flaky", "8/1/1")
+		}
 	})
 	z.editTags("steer1", func(_ string, t *tags) {
 		t.remove("ttl")

@@ -162,6 +162,7 @@ func (c *Check) fields() []field {
 		wordField("role", &c.Role, "any", "writable", "replica"),
 		durationField("lag", &c.Lag, time.Second, day, 0),
 		textField("service", &c.Service),
+		{"flaky", func(p *parser, t *Tag) { c.Flaky = p.flaky(t) }, c.Flaky.value},
 		{"vote", func(p *parser, t *Tag) { c.NoVote = !p.yes(t) }, func() []string { return valueIf(c.NoVote, "no") }},
 	}
 }

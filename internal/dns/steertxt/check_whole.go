@@ -30,6 +30,10 @@ func (p *parser) checkWhole(c *Check) {
 	if t := p.tag("lag"); t != nil && c.Role == RoleWritable {
 		p.clash(t.ValueAt, t.Key, "lag= cannot be combined with role=writable", "remove lag=, which applies only to replicas")
 	}
+	if c.Flaky.Out && c.Role == RoleWritable {
+		p.warn(RuleNoEffect, p.tag("flaky"), "flaky= has no effect with role=writable, because a name stays with its only writer",
+			"remove the tag")
+	}
 	p.validateTLS(c)
 	p.validateDNS(c)
 	p.validateTiming(c)

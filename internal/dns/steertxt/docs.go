@@ -261,6 +261,11 @@ var tagDocs = []TagDoc{
 		Text: "the service to check", Example: "service=app.Api",
 	},
 	{
+		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
+		Text: "what happens to a node that fails many probes, but too few in a row for fall=. With out, it is also left out " +
+			"while better nodes can take its clients. Numbers do the same with other thresholds than 8/9/30", Example: "flaky=out",
+	},
+	{
 		Record: check, Tag: "vote", Values: "yes|no", Default: "yes",
 		Text: "lets the name servers of a fleet vote on the result; " +
 			"use no if an address means different nodes to them, as with anycast or reused private addresses", Example: "vote=no",

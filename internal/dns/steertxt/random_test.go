@@ -121,6 +121,7 @@ func drawCheck(t *rapid.T) Check {
 	if c.Type.Knows("port") {
 		c.Port = uint16(rapid.IntRange(1, 65535).Draw(t, "port"))
 	}
+	c.Flaky.Out = c.Type.Knows("flaky") && c.Role != RoleWritable && rapid.Bool().Draw(t, "flaky")
 	c.NoVote = c.Type.Knows("vote") && rapid.Bool().Draw(t, "no vote")
 	c.Hold = c.Type.Knows("hold") && rapid.Bool().Draw(t, "hold")
 	if c.Type.NeedsEntry() {

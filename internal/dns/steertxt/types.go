@@ -140,6 +140,7 @@ type Check struct {
 	Every, Timeout time.Duration
 	Fall, Rise     int
 	Hold           bool // keep the connection open between probes
+	Flaky          Flaky
 	NoVote         bool // each name server of a fleet judges alone
 
 	// For http and https. Host and SNI have no trailing dot; if they are empty, the address is used.

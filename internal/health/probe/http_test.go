@@ -211,6 +211,27 @@ func TestCertificates(t *testing.T) {
 	wantFail(t, ask(t, target(t, plain, "type=https"), plenty), "TLS handshake")
 }
 
+func TestCertificateIsDue(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	for _, c := range []struct {
+		lifetime, left time.Duration
+		due            bool
+	}{
+		{lifetime: 90 * day, left: -day, due: true},
+		{lifetime: 90 * day, left: 13 * day, due: true},
+		{lifetime: 90 * day, left: 29 * day},
+		{lifetime: 3650 * day, left: 15 * day},
+		{lifetime: 6 * day, left: 2 * day},
+		{lifetime: 6 * day, left: day / 2, due: true},
+	} {
+		v := Validity{NotBefore: now.Add(c.left - c.lifetime), NotAfter: now.Add(c.left)}
+		if got := v.Due(now); got != c.due {
+			t.Errorf("with %v of %v left, Due = %t, want %t", c.left, c.lifetime, got, c.due)
+		}
+	}
+}
+
 // Raw responses that no library would send.
 func TestHTTPResponses(t *testing.T) {
 	tests := []struct {

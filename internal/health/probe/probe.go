@@ -117,6 +117,8 @@ type Result struct {
 	// CertDays is the number of whole days until the target's certificate expires. It is 0 for an
 	// expired certificate and -1 if there is none.
 	CertDays int
+	// Certificate is the validity of the target's own certificate, or zero if it showed none.
+	Certificate Validity
 	// Chain is what an SMTP server presented after STARTTLS, or nil.
 	Chain *Chain
 }

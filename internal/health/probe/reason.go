@@ -105,7 +105,7 @@ func (r *attempt) failed(doing string, err error) error {
 	default:
 		text = fmt.Sprintf("%v while %s", bare(err), doing)
 	}
-	return errors.New(text)
+	return errors.New(text + r.serverNameHint(err))
 }
 
 // describedError wraps an error and replaces its message.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -87,6 +88,7 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 	}
 	left := time.Until(ends)
 	r.mu.Lock()
+	r.res.Certificate = Validity{s.PeerCertificates[0].NotBefore, s.PeerCertificates[0].NotAfter}
 	r.res.CertDays = max(int(left/(24*time.Hour)), 0)
 	if r.c.Type == steertxt.CheckSMTP && r.c.TLS == steertxt.TLSStart {
 		r.res.Chain = &Chain{s.PeerCertificates}
@@ -100,6 +102,31 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 	}
 	return r.setCause(fmt.Errorf("%s expires on %s, sooner than cert-days=%d allows",
 		which, ends.UTC().Format(time.DateOnly), r.c.CertDays))
+}
+
+// Validity is the period in which a certificate is valid.
+type Validity struct{ NotBefore, NotAfter time.Time }
+
+// Due reports whether the certificate has expired, or should have been renewed by now. ACME clients renew with a
+// third of the lifetime left, so a certificate is due with a sixth, and at most two weeks.
+func (v Validity) Due(now time.Time) bool {
+	const twoWeeks = 14 * 24 * time.Hour
+	margin := min(v.NotAfter.Sub(v.NotBefore)/6, twoWeeks)
+	return !v.NotAfter.IsZero() && v.NotAfter.Sub(now) < margin
+}
+
+// serverNameHint returns advice if a handshake may have failed because the probe sent no server name. Servers
+// with several certificates end such a handshake with an alert.
+func (r *attempt) serverNameHint(err error) string {
+	op, _ := errors.AsType[*net.OpError](err)
+	alerted := op != nil && op.Op == "remote error"
+	switch {
+	case !alerted || r.c.SNI != "" || !r.c.Type.Knows("sni"):
+		return ""
+	case r.c.Type.Knows("host"):
+		return "; the probe sent no server name: set host="
+	}
+	return "; the probe sent no server name: set sni="
 }
 
 func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }

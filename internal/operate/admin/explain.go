@@ -24,6 +24,12 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 		}
 		return ""
 	}
+	asked.Flaky = func(slot uint32) string {
+		if f := ad.Monitor.Target(slot).Flaky; f != nil {
+			return (*control.Flaky)(f).String()
+		}
+		return ""
+	}
 	if ad.Fleet != nil {
 		asked.Vote = ad.explainVote
 	}

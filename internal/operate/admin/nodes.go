@@ -41,7 +41,8 @@ func (ad *Admin) nodes(all bool) control.Nodes {
 	n.Targets, n.TargetsAll = convert(targets, TargetOf), counts.Targets
 	n.Counts = control.Counts{
 		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
-		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Probes: ad.Monitor.Stats().InFlight,
+		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Flaky: counts.Flaky,
+		Probes: ad.Monitor.Stats().InFlight,
 	}
 	if list := ad.Monitor.Unprobed(); len(list) > 0 {
 		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(ad.Settings.Config().ProbeAllow, list)}
@@ -95,6 +96,7 @@ func TargetOf(t *monitor.Target) control.Target {
 		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.SuccessesNeeded,
 	}
 	out.Damped, out.Held = t.SuccessesNeeded > t.Rule.Rise, t.Held
+	out.Flaky = (*control.Flaky)(t.Flaky)
 	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused
 	if t.Joining {
 		out.Verdict = health.Joining.String()

@@ -61,6 +61,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.Fleet.Status().Problems,
 		ad.routeProblems(),
 		ad.Monitor.TLSAProblems(w),
+		ad.Monitor.CertificateProblems(time.Now()),
 		unmatchedTags(w),
 		ignoredTags(w),
 		vacantPolicies(w),

@@ -185,6 +185,7 @@ var rules = []Rule{
 	{steer.RuleSpan, warns, "steering", "`answers=` for addresses in several networks that belong to no site"},
 	{steer.RuleNegative, warns, "steering", "`empty=none` in a zone whose negative TTL exceeds the name's TTL"},
 	{steer.RuleList, warns, "steering", "`answers=` for SRV records, which balancers read as the list of all servers"},
+	{steer.RuleMySQLPort, warns, "steering", "a TCP check of port 3306, for which MariaDB and MySQL block the prober"},
 	{"tlsa-steered", warns, "steering", "a mail exchanger whose TLSA records also apply to a last resort or an outside `ALIAS` target"},
 	{steer.RuleBalancer, warns, "steering", "a node with `probe=` that does not say whether its own address is probed too"},
 	{ruleStranger, warns, "steering", "a name to which machines add themselves, with checks that any server passes"},

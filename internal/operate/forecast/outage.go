@@ -145,6 +145,7 @@ func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
 			state, troubled = health.Down, true
 		}
 		table.Set(state, troubled, agent)
+		table.SetFlaky(uint32(i), b.Slots != nil && m.World.Verdicts.Flaky(b.Slots[i]))
 		table.SetReached(uint32(i), !lost[i] && b.Slots != nil && m.World.Verdicts.Reached(b.Slots[i]))
 	}
 	return table.Verdicts()

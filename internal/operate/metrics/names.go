@@ -76,6 +76,7 @@ var (
 	turnsDesc  = desc("verdict_turns_total", "Health state changes, by new state.", "state")
 	drillDesc  = desc("drill", "Whether a drill is simulating the loss of a site by suppressing its probes.")
 	dampedDesc = desc("targets_damped", "Targets that flapped and need extra successful probes to come back up.")
+	flakyDesc  = desc("targets_flaky", "Targets that fail many of their probes, whether they are up or down at the moment.")
 	drainsDesc = desc("drains", "Drains set by command, by state: active, scheduled.", "state")
 	namesDesc  = desc("steered_names",
 		"Steered RRsets, by state: whole (all live), reduced (partly live), nothing-live; omitted if there are too many.", "state")

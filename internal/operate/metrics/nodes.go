@@ -27,6 +27,7 @@ func (c *collector) probes(s sink) {
 	}
 	s.counters(turnsDesc, counts{"up": stats.Up, "down": stats.Down, "unknown": stats.Unknown})
 	s.gauge(dampedDesc, float64(n.Damped))
+	s.gauge(flakyDesc, float64(n.Flaky))
 	s.gauge(inFlightDesc, float64(stats.InFlight))
 	s.counter(publicationsDesc, stats.Publications)
 	for _, t := range stats.Types {

@@ -24,7 +24,7 @@ func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, codeTrialExpired), deadNames(s, false), deadNames(s, true), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s),
-		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s),
+		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s), flakyNodes(s),
 		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),

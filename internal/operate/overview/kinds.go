@@ -9,6 +9,7 @@ const (
 	kindCutOff       = "cut-off"
 	kindSiteDown     = "site-down"
 	kindNodesDown    = "nodes-down"
+	kindFlaky        = "nodes-flaky"
 	kindNameDown     = "name-down"
 	kindWriter       = "writer"
 	kindFailback     = "failback"
@@ -23,6 +24,8 @@ const (
 	kindDrill        = "drill"
 	kindCheckEdit    = "check-edit"
 	kindTLSA         = "tlsa-mismatch"
+	kindExpired      = "node-certificate-expired"
+	kindExpiring     = "node-certificate-expiring"
 	kindWithdrawn    = "route-withdrawn"
 	kindNoRoute      = "route-none"
 
@@ -110,6 +113,7 @@ func kinds() map[string]kind {
 
 		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
 		kindNodesDown: {level: notice, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown)},
+		kindFlaky:     {level: warning, runbook: "health.md#nodes-that-half-fail", about: ofNodes, causes: networkOr()},
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 		},
@@ -129,6 +133,14 @@ func kinds() map[string]kind {
 		kindTLSA: {
 			level: warning, runbook: "health.md#tlsa-records", explains: []string{"tlsa-mismatch"},
 			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
+		},
+		kindExpired: {
+			level: warning, runbook: "health.md#certificates", explains: []string{kindExpired},
+			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do. The node still gets clients.",
+		},
+		kindExpiring: {
+			level: warning, runbook: "health.md#certificates", explains: []string{kindExpiring},
+			headline: "A node's certificate is about to expire.", affected: "Not yet.",
 		},
 		kindWithdrawn: {
 			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []string{"route-withdrawn"},

@@ -73,6 +73,10 @@ func (s *survey) judgeNode(n *node) {
 		}
 	case n.unknown:
 		n.Health = control.HealthUnknown
+	case n.flaky != nil:
+		n.Health = control.HealthUp
+		n.Reason = n.flaky.Flaky.String()
+		n.Since = n.flaky.Flaky.Since
 	case n.probed:
 		n.Health, n.Reason = control.HealthUp, ""
 	case n.refused:

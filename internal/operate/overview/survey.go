@@ -99,6 +99,7 @@ type node struct {
 	names []*name
 	// failure is the probe target that failed last, preferably one that still fails, or nil if the node isn't down.
 	failure         *control.Target
+	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
 	probed, unknown bool
 	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
@@ -322,6 +323,9 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 		t := s.target(of.inputs.Slots[local])
 		if t != nil && t.Local && t.Refused == "" {
 			of.unchecked, of.uncheckedWhy = append(of.unchecked, n), t.Reason
+		}
+		if t != nil && t.Flaky != nil && !drained {
+			n.flaky = t
 		}
 		switch {
 		case t == nil:

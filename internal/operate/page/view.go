@@ -164,7 +164,7 @@ func (s site) Command() string {
 	return cmp.Or(strings.Join(commands, "; "), cli.CommandOn(verb, s.Label, args...))
 }
 
-// problem groups nodes that are out of service for the same reason.
+// problem groups nodes that are out of service, or flaky, for the same reason.
 type problem struct {
 	Health             control.Health
 	Nodes, Reason, Age string
@@ -172,7 +172,10 @@ type problem struct {
 
 func (s site) Problems() folded[problem] {
 	var list []problem
-	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n control.NodeView) bool { return !troubled(n.Health) })
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n control.NodeView) bool {
+		flaky := n.Health == control.HealthUp && n.Reason != ""
+		return !troubled(n.Health) && !flaky
+	})
 	for _, g := range groupBy(nodes, func(n control.NodeView) string { return string(n.Health) + n.Reason }) {
 		var names []string
 		var since time.Time

@@ -26,6 +26,7 @@ type chain struct {
 	drawn   bool
 	only    bool                     // the client's map record has only=yes
 	failure func(slot uint32) string // see Query.Failure
+	flaky   func(slot uint32) string // see Query.Flaky
 }
 
 func (ch *chain) stage() steer.Stage { return ch.choice.Result.Stage }
@@ -121,6 +122,11 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 			live++
 		}
 		it.Why = ch.liveWhy(m)
+		if ch.avoided(i) {
+			it.Why = cmp.Or(it.Why, "flaky")
+			alive.Out = append(alive.Out, it)
+			continue
+		}
 		if m.Health() != steer.Eligible && !ch.standsIn(m) {
 			alive.Out = append(alive.Out, it)
 			continue
@@ -197,7 +203,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 		return "external host: assumed to be live"
 	}
 	if m.Health() == steer.Eligible {
-		return ""
+		return ch.flakyWhy(m)
 	}
 	why := m.Health().String()
 	probes := ch.probesOf(m)

@@ -21,7 +21,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		Stage: c.Result.Stage.String(), Site: c.Moment.SiteName(r, c.Result.Site), Ranking: []Ranked{},
 	}
 	e.rank(c, &out)
-	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure}
+	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure, flaky: e.asked.Flaky}
 	ch.f, _ = steer.FamilyOf(c.Type)
 	ch.only = out.Map != nil && out.Map.Only
 	if r.Kind() == steer.Targets {

@@ -29,6 +29,8 @@ type Query struct {
 	ECS    netip.Prefix // zero if absent
 	// Failure, if set, returns why the last probe of a verdict slot failed, or "".
 	Failure func(slot uint32) string
+	// Flaky, if set, describes the scattered failures of a verdict slot, or returns "" if it is steady.
+	Flaky func(slot uint32) string
 	// Vote, if set, describes the fleet's vote on a verdict slot, or returns "" if it is not voted on.
 	Vote func(slot uint32) (text string, disputed bool)
 	// Unavailable, if set, returns why a configured zone is not served, or "".

@@ -2,8 +2,11 @@ package control
 
 import (
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
+
+	"geodns/internal/base/plain"
 )
 
 // MaxListed is the default limit for the lists in Nodes. Problems are listed first.
@@ -63,6 +66,7 @@ type Counts struct {
 	Stale      int `json:"stale"`   // down, with no recent result
 	Joining    int `json:"joining"` // new and awaiting a result; not counted in Unknown
 	Damped     int `json:"damped"`  // flapping targets that need extra successful probes
+	Flaky      int `json:"flaky"`   // targets that fail many of their probes; also counted in their state
 	Probes     int `json:"probes"`  // probes in flight
 }
 
@@ -198,6 +202,30 @@ type Target struct {
 	Fall      int  `json:"fall"`
 	Rise      int  `json:"rise"`
 	Damped    bool `json:"damped"`
+	// Flaky is set if the target fails many of its probes.
+	Flaky *Flaky `json:"flaky,omitempty"`
+}
+
+// Flaky describes a target that fails many of its probes.
+type Flaky struct {
+	// Failed of this server's last Probes failed, the last one for this Reason. They are zero if only the
+	// other name servers find the target flaky.
+	Failed int       `json:"failed"`
+	Probes int       `json:"probes"`
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+	// Avoided is set if answers leave the target out where they can. Outvoted is set if they would, but
+	// the other name servers find it steady.
+	Avoided  bool `json:"avoided"`
+	Outvoted bool `json:"outvoted"`
+}
+
+// String returns a phrase that begins with "flaky".
+func (f *Flaky) String() string {
+	if f.Probes == 0 {
+		return "flaky by the fleet's vote"
+	}
+	return "flaky: " + strconv.Itoa(f.Failed) + " of its last " + strconv.Itoa(f.Probes) + " probes failed" + plain.Aside(f.Reason)
 }
 
 // StageNormal means that a name is answered from live records. StageOtherFamily means that the

@@ -146,7 +146,7 @@ type NodeView struct {
 	Name      string    `json:"name"` // the node's label, or its address if it has no label
 	Addresses []string  `json:"addresses"`
 	Health    Health    `json:"health"`
-	Reason    string    `json:"reason"` // empty if the node is up
+	Reason    string    `json:"reason"` // empty if the node is up and steady
 	Since     time.Time `json:"since,omitzero"`
 }
 

@@ -15,7 +15,8 @@ import (
 
 // commonChecks lists the checks of every policy, including those for MX and SRV.
 var commonChecks = [...]func(*policy){
-	(*policy).adviseTTL, (*policy).adviseNegativeTTL, (*policy).adviseMX, (*policy).adviseList, (*policy).adviseSpan,
+	(*policy).adviseTTL, (*policy).adviseNegativeTTL, (*policy).adviseMySQLPort,
+	(*policy).adviseMX, (*policy).adviseList, (*policy).adviseSpan,
 	(*policy).adviseBalancers,
 }
 

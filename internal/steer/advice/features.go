@@ -33,6 +33,7 @@ func NewerFeatures(p *steer.Program) (list []string) {
 	note(slices.ContainsFunc(p.Checks, func(k steer.Check) bool {
 		return len(k.Headers) > 0 || k.Send != "" || k.Use != "" && !k.Type.NeedsEntry()
 	}), "header=, send= or use= in an HTTP or TLS check")
+	note(slices.ContainsFunc(p.Checks, func(k steer.Check) bool { return k.Flaky.Out }), "flaky=")
 	note(slices.ContainsFunc(p.Checks, func(k steer.Check) bool { return k.NoVote }), "vote=no")
 	note(slices.ContainsFunc(p.Nodes, func(n steer.Node) bool { return n.ProbeAddr }), "probe-addr=yes")
 	note(slices.ContainsFunc(p.Sites, func(s steer.Site) bool { return s.FleetCapacity > 0 }) ||

@@ -241,6 +241,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.targets[s] = nil
 		m.verdicts.Set(health.Unknown, false, health.AgentRequest{Slot: s, Share: health.WholeShare})
 		m.verdicts.SetReached(s, false)
+		m.verdicts.SetFlaky(s, false)
 		m.vicinity.countTarget(t.key, -1)
 		m.Subjects.Count(t.key.Addr, &t.check, -1)
 		m.election.withdraw(t)

@@ -24,12 +24,13 @@ func (b *bench) checkTable() {
 		}
 		slot := uint32(i)
 		state, troubled := v.State(slot), v.Troubled(slot)
+		lingers := !t.calmAt.IsZero() || !t.flaky.since.IsZero()
 		if state != t.voted() && (state != health.Joining || t.joining.IsZero()) || state != health.Joining && t.joining.After(time.Now()) ||
-			troubled != (t.judged.Troubled(time.Now()) || !t.calmAt.IsZero()) && troubled != t.judged.Troubled(m.swept) ||
+			troubled != (t.judged.Troubled(time.Now()) || lingers) && troubled != t.judged.Troubled(m.swept) ||
 			v.Drained(slot) != t.request.drain || v.Share(slot) != health.WholeShare-t.request.less {
 			b.t.Errorf("slot %d is %v (troubled: %t), but its target is %+v", slot, state, troubled, t.judged)
 		}
-		quiet, calm = quiet && state < health.Down && !t.request.drain, calm && !troubled
+		quiet, calm = quiet && state < health.Down && !t.request.drain && !t.flaky.avoided, calm && !troubled
 	}
 	if v.Quiet() != quiet || v.Calm() != calm {
 		b.t.Errorf("quiet: %t, calm: %t; want %t and %t", v.Quiet(), v.Calm(), quiet, calm)

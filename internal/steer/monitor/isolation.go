@@ -234,6 +234,7 @@ func (m *Monitor) endIsolation(by string, now time.Time) {
 		if t != nil && !t.key.Near {
 			before := t.judged.Troubled(now)
 			t.judged, t.deferredSince = health.ResetFailures(t.judged), time.Time{}
+			t.flaky.own = t.flaky.own.Excused()
 			m.record(t, now)
 			if before != t.judged.Troubled(now) {
 				m.change()

@@ -224,6 +224,9 @@ func (m *Monitor) inherit(t *target) bool {
 	}
 	t.judged = old.judged
 	t.inheritVote(old)
+	t.flaky.own = old.flaky.own
+	t.flaky.reason = old.flaky.reason
+	t.flaky.since = old.flaky.since
 	t.judged.Fails, t.judged.Successes, t.judged.Stale = 0, 0, false
 	if t.check.Type == steertxt.CheckAgent {
 		t.request = old.request // zero unless the old check was an agent check too

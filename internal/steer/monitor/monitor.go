@@ -164,6 +164,7 @@ type target struct {
 
 	poll
 	evidence evidence
+	flaky    flakiness
 	fallback *fallback // nil unless the check is on trial
 
 	held    Held         // connection kept open between probes
@@ -242,6 +243,7 @@ func (m *Monitor) apply(t *target, r probe.Result, began, now time.Time) {
 	first := t.heard.IsZero()
 	t.heard, t.outcome = began, outcomeOf(r.OK, demoted)
 	t.evidence.note(answers, began)
+	m.judgeFlaky(t, answers, r.Reason)
 	if !t.wanted.IsZero() {
 		if !began.Before(t.wanted) && (answers || t.judged.Dead()) {
 			t.wanted = time.Time{}
@@ -358,7 +360,9 @@ func (m *Monitor) record(t *target, now time.Time) {
 		state = health.Joining
 	}
 	voted := m.vote(t, state, now)
-	m.verdicts.Set(voted, t.judged.Troubled(now) || !t.calmAt.IsZero(), health.AgentRequest{
+	m.recordFlaky(t, now)
+	troubled := t.judged.Troubled(now) || !t.calmAt.IsZero() || !t.flaky.since.IsZero()
+	m.verdicts.Set(voted, troubled, health.AgentRequest{
 		Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less,
 	})
 	m.weigh(t, voted, now)

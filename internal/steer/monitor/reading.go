@@ -45,6 +45,8 @@ type Target struct {
 	Voted health.State
 	// Disputed is when the servers of the fleet began to disagree, or zero if they agree.
 	Disputed time.Time
+	// Flaky is nil unless the target fails many of its probes.
+	Flaky *Flaky
 }
 
 // Counts holds the number of targets in each state.
@@ -58,6 +60,8 @@ type Counts struct {
 	Joining, Stale int
 	// Damped targets need more successes to recover than their check specifies.
 	Damped int
+	// Flaky targets fail many of their probes. They are also counted in their state.
+	Flaky int
 }
 
 // Targets returns up to limit targets, unhealthy ones first. A limit of 0 returns all.
@@ -134,6 +138,9 @@ func (c *Counts) add(t *target, now time.Time) {
 	if t.judged.SuccessesNeeded(t.rule, now) > t.rule.Rise {
 		c.Damped++
 	}
+	if !t.flaky.since.IsZero() {
+		c.Flaky++
+	}
 }
 
 // rank orders targets by urgency, most urgent first.
@@ -143,6 +150,8 @@ func (t *target) rank(now time.Time) int {
 		return 3
 	case t.judged.State == health.Down || t.overruled:
 		return 0
+	case !t.flaky.since.IsZero():
+		return 1
 	case t.refused != "":
 		return 5 // these never change, and must not push probed targets off the list
 	case t.judged.State == health.Unknown:
@@ -158,7 +167,7 @@ func (m *Monitor) snapshot(t *target, now time.Time) Target {
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.judged.SuccessesNeeded(t.rule, now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
-		Held: !t.deferredSince.IsZero(), ID: t.id, Voted: t.voted(), Disputed: t.disputed,
+		Held: !t.deferredSince.IsZero(), ID: t.id, Voted: t.voted(), Disputed: t.disputed, Flaky: t.snapshotFlaky(),
 	}
 	if t.task != nil {
 		out.Next = m.scheduleOf(t).Next(t.task)

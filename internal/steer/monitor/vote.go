@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -69,17 +68,27 @@ func (e *election) enrol(t *target) {
 		return
 	}
 	t.id, t.node = health.IdentifyTarget(t.key.Addr, t.key.Check), t.key.Node()
-	e.targets[t.id], e.roster = append(e.targets[t.id], t), nil
+	if c.Flaky.Out {
+		t.flaky.id = health.IdentifyTarget(t.key.Addr, t.key.Check+flakyQuestion)
+	}
+	for _, id := range t.questions() {
+		e.targets[id] = append(e.targets[id], t)
+	}
+	e.roster = nil
+}
+
+// questions returns the IDs under which the fleet votes on a target.
+func (t *target) questions() []health.TargetID {
+	return slices.DeleteFunc([]health.TargetID{t.id, t.flaky.id}, func(id health.TargetID) bool { return id == 0 })
 }
 
 func (e *election) withdraw(t *target) {
-	if t.id == 0 {
-		return
+	for _, id := range t.questions() {
+		if e.targets[id] = slices.DeleteFunc(e.targets[id], func(x *target) bool { return x == t }); len(e.targets[id]) == 0 {
+			delete(e.targets, id)
+		}
+		e.roster = nil
 	}
-	if e.targets[t.id] = slices.DeleteFunc(e.targets[t.id], func(x *target) bool { return x == t }); len(e.targets[t.id]) == 0 {
-		delete(e.targets, t.id)
-	}
-	e.roster = nil
 }
 
 // inheritVote keeps a server overruled while the peers catch up with an edited check.
@@ -178,11 +187,21 @@ func (m *Monitor) Roster() []health.TargetID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e := m.election; e.roster == nil {
-		for _, same := range slices.SortedFunc(maps.Values(e.targets), func(a, b []*target) int {
-			return cmp.Or(a[0].key.Addr.Compare(b[0].key.Addr), cmp.Compare(a[0].id, b[0].id))
-		}) {
-			e.roster = append(e.roster, same[0].id)
+		var firsts []*target
+		for id, same := range e.targets {
+			if id == same[0].id {
+				firsts = append(firsts, same[0])
+			}
 		}
+		slices.SortFunc(firsts, func(a, b *target) int { return cmp.Or(a.key.Addr.Compare(b.key.Addr), cmp.Compare(a.id, b.id)) })
+		var flaky []health.TargetID // they come last, so that they break no run
+		for _, t := range firsts {
+			e.roster = append(e.roster, t.id)
+			if t.flaky.id != 0 {
+				flaky = append(flaky, t.flaky.id)
+			}
+		}
+		e.roster = append(e.roster, flaky...)
 	}
 	return m.election.roster
 }
@@ -195,7 +214,11 @@ func (m *Monitor) Ballots(ids []health.TargetID) []health.State {
 	for i, id := range ids {
 		var c health.Count
 		for _, t := range m.election.targets[id] {
-			c = c.With(t.ballot)
+			if id == t.id {
+				c = c.With(t.ballot)
+			} else {
+				c = c.With(t.flaky.ballot)
+			}
 		}
 		states[i] = c.Majority()
 	}

@@ -68,8 +68,6 @@ func reportUnused(im *migrate.Import, v *value, path string) {
 		switch {
 		case item.used:
 			reportUnused(im, item, path+item.key+".")
-		case item.key == "ok_thresh":
-			im.Note(item.at, "ok_thresh has no counterpart: geodns marks a node down only after failures in a row")
 		case strings.Contains(path, ".map."):
 			im.Note(item.at, "%s matches no client, and was not imported", path+item.key)
 		case strings.HasPrefix(path, "options."):

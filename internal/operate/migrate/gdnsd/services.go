@@ -168,7 +168,12 @@ func (s *services) translate(name string, at migrate.Pos) (t service) {
 				"its addresses are not probed (see type=file and type=exec in docs/health.md)", name, plugin)
 		return service{}
 	}
-	if max(fall, rise) > 100 {
+	okay := v.get("ok_thresh").number(10, 1, 65535)
+	if fall > 1 && !strings.HasPrefix(own, "type=file") {
+		// gdnsd also counts failures that are not in a row.
+		own += fmt.Sprintf("; flaky=%d/%d/%d", int(min(fall, 100)), int(min(okay, 100)), int(min(rise, 100)))
+	}
+	if max(fall, rise, okay) > 100 {
 		s.im.Note(v.at, "the thresholds of %s were lowered to 100", name)
 	}
 	text := fmt.Sprintf("v=check1; %s; every=%ds; timeout=%dms; fall=%d; rise=%d", own, every,

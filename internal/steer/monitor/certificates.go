@@ -1,0 +1,42 @@
+package monitor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/plain"
+)
+
+// The codes of the problems that CertificateProblems returns.
+const (
+	CodeCertificateExpired  = "node-certificate-expired"
+	CodeCertificateExpiring = "node-certificate-expiring"
+)
+
+// CertificateProblems lists the nodes that pass their probes with a certificate that has expired, or soon will.
+func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.targets {
+		if t == nil || !t.last.OK || !t.last.Certificate.Due(now) {
+			continue
+		}
+		ends := t.last.Certificate.NotAfter
+		p := plain.Problem{Code: CodeCertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
+		verb := "expires"
+		if now.After(ends) {
+			p.Code = CodeCertificateExpired
+			verb = "expired"
+		}
+		p.Text = fmt.Sprintf("the certificate of %s (check %s in %s) %s on %s",
+			t.key.Node(), t.name, t.zone, verb, ends.UTC().Format("2006-01-02 15:04 UTC"))
+		if t.check.SNI == "" && t.check.Type.Knows("sni") {
+			p.Remedy += "; if clients get another certificate, give the check their server name with sni="
+		}
+		list = append(list, p)
+	}
+	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
+	return slices.Compact(list)
+}

@@ -1,0 +1,246 @@
+package lab
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"geodns/tests/harness"
+	"geodns/tests/needs"
+
+	"github.com/miekg/dns"
+)
+
+// This file measures the manual's recommended settings against nodes that half fail, in real time.
+
+const (
+	healthPage = "docs/health.md"
+	// envHalf turns the measurement on, and is its duration, such as 4m.
+	envHalf = "GEODNS_TEST_HALF"
+	// envWithout lists tags to leave out of the settings, for a release that lacks them.
+	envWithout = "GEODNS_TEST_WITHOUT"
+)
+
+// halfNode is an HTTPS server that can fail some of its requests, and counts them for Prometheus.
+type halfNode struct {
+	r    *run
+	addr string
+	// slowShare of all replies take eight seconds. errorShare of the users' requests fail, but no probe does.
+	slowShare, errorShare atomic.Int32 // percent
+	good, bad             atomic.Int64
+	certificate           atomic.Pointer[tls.Certificate]
+	listener              net.Listener
+}
+
+func (n *halfNode) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	if rand.Int32N(100) < n.slowShare.Load() {
+		time.Sleep(8 * time.Second) // the slow reply is the fault
+	}
+	switch {
+	case request.URL.Path == "/healthz":
+	case rand.Int32N(100) < n.errorShare.Load():
+		n.bad.Add(1)
+		w.WriteHeader(http.StatusInternalServerError)
+	default:
+		n.good.Add(1)
+		fmt.Fprint(w, n.addr)
+	}
+}
+
+func (n *halfNode) metrics(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprintf(w, "http_requests_total{code=\"200\"} %d\nhttp_requests_total{code=\"500\"} %d\n", n.good.Load(), n.bad.Load())
+}
+
+func (n *halfNode) start() {
+	config := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Load(), nil }}
+	listener, err := tls.Listen("tcp", n.addr+":443", config)
+	n.r.must(err)
+	n.listener = listener
+	server := &http.Server{Handler: n, ErrorLog: log.New(io.Discard, "", 0)}
+	server.SetKeepAlivesEnabled(false)
+	go func() { _ = server.Serve(listener) }()
+}
+
+func (n *halfNode) stop() { _ = n.listener.Close() }
+
+// halfCluster has two nodes in London, two in New York, and the recipe's Prometheus.
+type halfCluster struct {
+	london, all []*halfNode
+	expired     *tls.Certificate
+	prometheus  *os.Process
+}
+
+// fenced returns the first block in a language below a heading of the health page.
+func fenced(t testing.TB, heading, language string, n int) string {
+	_, text, _ := strings.Cut(readTree(t, healthPage), " "+heading+"\n")
+	blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(text, n+1)
+	if len(blocks) <= n {
+		t.Fatalf("%s has no %s block %d below the heading %q", healthPage, language, n, heading)
+	}
+	return blocks[n][1]
+}
+
+// certificateUntil returns a self-signed certificate for www, and its PEM text.
+func certificateUntil(r *run, end time.Time) (*tls.Certificate, string) {
+	text := harness.SelfSigned(r, "www."+strings.TrimSuffix(r.origin, "."), end)
+	certificate, err := tls.X509KeyPair([]byte(text), []byte(text))
+	r.must(err)
+	return &certificate, text
+}
+
+func (h *halfCluster) setUp(r *run) {
+	needs.Programs(r, "prometheus")
+	valid, validText := certificateUntil(r, time.Now().AddDate(0, 2, 0))
+	expired, expiredText := certificateUntil(r, time.Now().AddDate(0, 0, -1))
+	h.expired = expired
+	r.write("ca.pem", validText+expiredText)
+	var targets []string
+	for _, addr := range addressesOf(r.records("www", dns.TypeA)) {
+		n := &halfNode{r: r, addr: addr.String()}
+		n.certificate.Store(valid)
+		n.start()
+		exporter, err := net.Listen("tcp", n.addr+":9100")
+		r.must(err)
+		go func() { _ = http.Serve(exporter, http.HandlerFunc(n.metrics)) }()
+		h.all = append(h.all, n)
+		targets = append(targets, n.addr+":9100")
+	}
+	h.london = h.all[:2]
+
+	const heading = "Errors that only users see"
+	script := strings.Replace(fenced(r, heading, "sh", 0), "prometheus.example.org", "127.0.0.1", 1)
+	r.must(os.Chmod(r.write("failing-requests", script), 0o755))
+	r.scenario.config = strings.Replace(fenced(r, heading, "yaml", 1), "/usr/local/bin", r.dir, 1)
+	r.write("rules.yml", fenced(r, heading, "yaml", 0))
+	r.write("prometheus.yml", "global: {scrape_interval: 5s, evaluation_interval: 5s}\nrule_files: [rules.yml]\n"+
+		"scrape_configs: [{job_name: web, static_configs: [{targets: ["+strings.Join(targets, ", ")+"]}]}]\n")
+	h.prometheus = r.daemon("prometheus", nil, "prometheus", "--config.file", "prometheus.yml",
+		"--storage.tsdb.path", filepath.Join(r.dir, "tsdb"), "--web.listen-address", "127.0.0.1:9090").Process
+}
+
+// halfRequest makes one request as a browser would, which gives up after three seconds.
+func halfRequest(r *run) string {
+	c := r.clients[0]
+	output := c.output("curl", "--disable", "--silent", "--fail", "--noproxy", "*", "--ipv4", "--max-time", "3", "--cacert", "ca.pem",
+		"--write-out", "|%{errormsg}\n", "https://www."+r.origin+"/")
+	return c.outcomes(output, 1)[0]
+}
+
+// browseFor starts four requests a second, however long each takes, and counts them.
+func browseFor(r *run, phase string, length time.Duration) {
+	var requests sync.WaitGroup
+	tick := time.Tick(time.Second / 4)
+	for range int(length.Seconds() * 4) {
+		<-tick
+		requests.Go(func() { r.countOutcomes(phase, r.clients[0].name, []string{halfRequest(r)}) })
+	}
+	requests.Wait()
+}
+
+// recommended returns the manual's settings for four nodes at two sites, with the recipe for real traffic.
+func recommended() source {
+	s := recipe(healthPage, "Recommended settings").amended(healthPage, "Errors that only users see", 0).with(
+		"www 30 A 198.18.101.1", "www 30 A 198.18.101.2", "www 30 A 198.18.102.1", "www 30 A 198.18.102.2",
+		`lon._site TXT "v=site1; net=198.18.101.0/24; at=51.51,-0.13"`,
+		`nyc._site TXT "v=site1; net=198.18.102.0/24; at=40.71,-74.01"`)
+	for tag := range strings.FieldsSeq(os.Getenv(envWithout)) {
+		s = s.replace("; "+tag, "")
+	}
+	return s
+}
+
+// halfScenario plays a fault on a new cluster.
+func halfScenario(name string, play func(r *run, h *halfCluster)) scenario {
+	h := &halfCluster{}
+	return scenario{
+		name: name, zones: []source{recommended()}, realTimes: true,
+		resolvers: []*resolverKind{unbound}, variants: []variant{{}},
+		setUp: h.setUp,
+		play:  func(r *run) { play(r, h) },
+	}
+}
+
+// TestHalfFailures prints the share of requests that succeed while nodes half fail. It enforces no figure.
+func TestHalfFailures(t *testing.T) {
+	length, err := time.ParseDuration(cmp.Or(os.Getenv(envHalf), "0s"))
+	if err != nil {
+		t.Fatal(err)
+	} else if length == 0 {
+		t.Skipf("set %s=4m and %s=1, as make bench-half does", envHalf, envFull)
+	}
+	t.Parallel()
+	flap := func(h *halfCluster) {
+		for tick := time.Tick(20 * time.Second); ; <-tick {
+			for _, n := range h.london {
+				n.stop()
+			}
+			<-tick
+			for _, n := range h.london {
+				n.start()
+			}
+		}
+	}
+	expire := func(h *halfCluster) {
+		for _, n := range h.london {
+			n.certificate.Store(h.expired)
+		}
+	}
+	for name, fault := range map[string]func(h *halfCluster){
+		"slow replies":        func(h *halfCluster) { h.london[0].slowShare.Store(40) },
+		"flapping site":       func(h *halfCluster) { go flap(h) },
+		"errors for users":    func(h *halfCluster) { h.london[0].errorShare.Store(50) },
+		"expired certificate": expire,
+	} {
+		s := halfScenario(name, func(r *run, h *halfCluster) {
+			browseFor(r, "healthy", 15*time.Second)
+			fault(h)
+			browseFor(r, "fault", length)
+		})
+		s.exceptions = []exception{{phase: "fault", why: "one site in each answer"}}
+		compare(t, s)
+	}
+}
+
+// Prometheus takes out a node that fails its users. A Prometheus that hangs or is down takes out none.
+func TestErrorRateRecipe(t *testing.T) {
+	t.Parallel()
+	s := halfScenario("error rate", func(r *run, h *halfCluster) {
+		answered := func(want int) func() bool {
+			return func() bool { return !r.steered || len(r.clients[0].lookup("www", dns.TypeA).Answer) == want }
+		}
+		h.london[0].errorShare.Store(50)
+		leftOut := harness.Within(3*time.Minute, time.Second/4, func() bool {
+			halfRequest(r)
+			return answered(1)()
+		})
+		if !leftOut {
+			r.Fatalf("the answer is %v, want it without the failing node", r.clients[0].lookup("www", dns.TypeA).Answer)
+		}
+		browseFor(r, "left out", 10*time.Second)
+
+		h.london[0].errorShare.Store(0)
+		for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+			r.must(h.prometheus.Signal(signal))
+			harness.Await(r, "both nodes are in the answers", answered(2))
+			browseFor(r, "without Prometheus", 20*time.Second)
+			if !answered(2)() {
+				r.Errorf("after %v to Prometheus, the answer is %v, want both nodes", signal, r.clients[0].lookup("www", dns.TypeA).Answer)
+			}
+		}
+	})
+	compare(t, s)
+}
