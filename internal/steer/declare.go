@@ -337,20 +337,26 @@ func (s *scopeOf) nodeOf(a netip.Addr) *item[steertxt.Node] {
 
 // siteOf returns the site in the node's site=, or else the site whose network contains a. An IPv6 address
 // outside all networks is at the site of its node's IPv4 address.
-func (s *scopeOf) siteOf(a netip.Addr, n *item[steertxt.Node]) (found *item[steertxt.Site]) {
+func (s *scopeOf) siteOf(a netip.Addr, n *item[steertxt.Node]) *item[steertxt.Site] {
+	found := s.ownSiteOf(a, n)
+	if found != nil || n == nil || a.Is4() {
+		return found
+	}
+	if i := slices.IndexFunc(n.spec.Addrs, netip.Addr.Is4); i >= 0 {
+		return s.ownSiteOf(n.spec.Addrs[i], n)
+	}
+	return nil
+}
+
+// ownSiteOf is like siteOf, but ignores the node's other addresses.
+func (s *scopeOf) ownSiteOf(a netip.Addr, n *item[steertxt.Node]) (found *item[steertxt.Site]) {
 	if n != nil && n.spec.Site != "" {
 		return s.site(n.spec.Site)
 	}
 	if found = s.own.siteOf(a); found == nil && s.with != nil {
 		found = s.with.siteOf(a)
 	}
-	if found != nil || n == nil || a.Is4() {
-		return found
-	}
-	if i := slices.IndexFunc(n.spec.Addrs, netip.Addr.Is4); i >= 0 {
-		return s.siteOf(n.spec.Addrs[i], n)
-	}
-	return nil
+	return found
 }
 
 // maxSuggested limits the declarations that are compared with a mistyped label.

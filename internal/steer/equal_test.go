@@ -232,7 +232,7 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 	return float64(len(nodes)) * own(x) / whole
 }
 
-// weightInOtherFamily returns the weight of x's node in the other family, if only addresses of that family
+// weightInOtherFamily returns the IPv4 weight of the node of an IPv6 address x, if only IPv4 addresses
 // are named.
 func (m *model) weightInOtherFamily(f int, x netip.Addr, named func(string) (float64, bool)) (sum float64, ok bool) {
 	node := m.nodeOf(x)
@@ -240,7 +240,7 @@ func (m *model) weightInOtherFamily(f int, x netip.Addr, named func(string) (flo
 		_, ok := named(a.String())
 		return ok && node != "" && m.nodeOf(a) == node
 	}
-	if slices.ContainsFunc(m.addrs[f], isNamed) || !slices.ContainsFunc(m.addrs[1-f], isNamed) {
+	if x.Is4() || slices.ContainsFunc(m.addrs[f], isNamed) || !slices.ContainsFunc(m.addrs[1-f], isNamed) {
 		return 0, false
 	}
 	for _, a := range m.addrs[1-f] {

@@ -8,23 +8,26 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// A client may use either address family, and prefers IPv6. So what a policy says of one address of a node
-// holds for the node's addresses in the other family too. This file has those rules for weights, sticky
+// A client may use either address family, and prefers IPv6. So what a policy says of a node's IPv4 address
+// holds for the node's IPv6 addresses too. This file has those rules for weights, sticky
 // picks and failover steps; scopeOf.siteOf has the one for sites, and tie the one for health.
 
-// weightsFromOtherFamily returns the weights of the nodes for which weight= lists addresses of the other
-// family, and none of family f. The key is the node's unit.
-func (b *ruleBuilder) weightsFromOtherFamily(f Family) map[uint32]uint64 {
+// weightsFromIPv4 returns the IPv6 weights of the nodes for which weight= lists only IPv4 addresses. The key is
+// the node's unit. The reverse does not hold, because a weight of 0 is how operators turn off a node's IPv6.
+func (b *ruleBuilder) weightsFromIPv4(f Family) map[uint32]uint64 {
+	if f != V6 {
+		return nil
+	}
 	weights := map[uint32]uint64{}
 	hasUnlisted := map[uint32]bool{}
-	for _, m := range b.rule.family[1-f].members {
+	for _, m := range b.rule.family[V4].members {
 		if n, listed := b.weightOf(m.name()); listed && m.unit != noUnit {
 			weights[m.unit] += n
 		} else {
 			hasUnlisted[m.unit] = true
 		}
 	}
-	for _, m := range b.rule.family[f].members {
+	for _, m := range b.rule.family[V6].members {
 		if _, listed := b.weightOf(m.name()); listed {
 			delete(weights, m.unit)
 		}
@@ -36,6 +39,12 @@ func (b *ruleBuilder) weightsFromOtherFamily(f Family) map[uint32]uint64 {
 		}
 	}
 	return weights
+}
+
+// onlyFollows reports whether all records of a site's group are there only through their nodes' IPv4 addresses.
+// The zone has then sized floor= for IPv4, and a site with few IPv6 addresses must not fall below it.
+func (f *family) onlyFollows(g *group) bool {
+	return len(g.members) > 0 && !slices.ContainsFunc(g.members, func(i uint16) bool { return !f.members[i].followsNode })
 }
 
 // stickyKeys returns the hashes by which sticky picks rank a family's records. A node's IPv6 addresses

@@ -62,3 +62,53 @@ func TestSharesAreThoseOfShuffledAnswers(t *testing.T) {
 		}
 	}
 }
+
+// What a zone says of IPv6, or leaves unsaid, moves no IPv4 client.
+func TestIPv4ClientsStay(t *testing.T) {
+	const zone = `lon._site TXT "v=site1; net=192.0.2.0/30"
+nyc._site TXT "v=site1; net=192.0.2.4/30"
+www A 192.0.2.1
+www A 192.0.2.2
+www A 192.0.2.5
+www A 192.0.2.6
+www._steer TXT "v=steer1; %s"
+`
+	const dual = "www AAAA 2001:db8::1\nn1._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\"\n"
+	for plain, more := range map[string]string{
+		"floor=2": "",
+		"policy=failover; order=lon,nyc; floor=2": "",
+		"pick=weighted; answers=1":                "; weight=0@2001:db8::1",
+	} {
+		without := serve(t, top+fmt.Sprintf(zone, plain), noWorld(t))
+		with := serve(t, top+fmt.Sprintf(zone, plain+more)+dual, noWorld(t))
+		for n := range 40 {
+			answer := func(c *cluster) []netip.Addr {
+				c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
+				list := picked(c.addrs(t, "www", steer.V4), c.chooser.Address(&c.moment, c.rule(t, "www", wire.TypeA), steer.V4, nil))
+				return slices.SortedFunc(slices.Values(list), netip.Addr.Compare)
+			}
+			if got, want := answer(with), answer(without); !slices.Equal(got, want) {
+				t.Errorf("with %s%s, query %d got the A records %v, want %v as without IPv6", plain, more, n, got, want)
+				break
+			}
+		}
+	}
+}
+
+// A short MX answer gets one more host for senders without IPv6, and not all.
+func TestShortMXAnswerWithIPv6OnlyHost(t *testing.T) {
+	c := serve(t, top+`www MX 10 a
+www MX 10 b
+www MX 10 six
+a A 192.0.2.1
+b A 192.0.2.2
+six AAAA 2001:db8::1
+www._steer TXT "v=steer1; type=MX; answers=1"
+`, noWorld(t))
+	for n := range 40 {
+		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
+		if got := c.chooser.FilterHosts(&c.moment, c.rule(t, "www", wire.TypeMX), nil).Pick; len(got) > 2 {
+			t.Fatalf("query %d got the records %v, want at most two", n, got)
+		}
+	}
+}

@@ -52,10 +52,10 @@ func (b *ruleBuilder) weighedAs(m *member) (name string, listed bool) {
 	return name, listed
 }
 
-// listedTwin returns an address of a record's node in the other family that weight= lists, or "".
+// listedTwin returns an IPv4 address of an IPv6 record's node that weight= lists, or "".
 func (b *ruleBuilder) listedTwin(m *member) string {
 	for _, a := range b.p.node(m).Addrs {
-		if _, listed := b.weightOf(a.String()); listed && a.Is4() != m.addr.Is4() {
+		if _, listed := b.weightOf(a.String()); listed && a.Is4() && m.addr.Is6() {
 			return a.String()
 		}
 	}

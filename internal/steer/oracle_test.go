@@ -48,8 +48,8 @@ func (m *model) nodeOf(a netip.Addr) string {
 	return ""
 }
 
-// siteOf returns the label of an address's site, from its node's site= or else the longest prefix.
-func (m *model) siteOf(a netip.Addr) string {
+// ownSiteOf returns the label of an address's site, from its node's site= or else the longest prefix.
+func (m *model) ownSiteOf(a netip.Addr) string {
 	if n := m.nodeOf(a); n != "" && m.nodes[n].Site != "" {
 		return m.nodes[n].Site
 	}
@@ -61,6 +61,12 @@ func (m *model) siteOf(a netip.Addr) string {
 			}
 		}
 	}
+	return best
+}
+
+// siteOf is like ownSiteOf, but an IPv6 address without a site is where its node's IPv4 address is.
+func (m *model) siteOf(a netip.Addr) string {
+	best := m.ownSiteOf(a)
 	if n := m.nodeOf(a); best == "" && n != "" && a.Is6() {
 		if i := slices.IndexFunc(m.nodes[n].Addrs, netip.Addr.Is4); i >= 0 {
 			return m.siteOf(m.nodes[n].Addrs[i])
@@ -201,6 +207,9 @@ func (m *model) isUp(site string, l level) bool {
 			floor = int(math.Ceil(float64(len(held)) * float64(n.Percent) / 100))
 		case n.Count > 0:
 			floor = n.Count
+		}
+		if !slices.ContainsFunc(held, func(a netip.Addr) bool { return m.ownSiteOf(a) != "" }) {
+			floor = 1
 		}
 		fit := 0
 		for _, a := range held {

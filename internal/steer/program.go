@@ -259,6 +259,8 @@ type member struct {
 	siteUnit uint32
 	shares   SiteID // the site whose weight this record shares, or NoSite
 	drained  bool   // drained by the zone
+	// followsNode is set for an IPv6 address that is at a site only because its node's IPv4 address is.
+	followsNode bool
 	// A member is live if, for each check, the number of live targets is at least member.need.
 	targets []uint32 // local slots, grouped by check, and then the fronts: see quorum
 	checks  uint16

@@ -128,6 +128,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int, host *overrides) member
 	site := b.names.siteOf(a, node)
 	m := b.placed(node, site, host == nil)
 	m.addr = a
+	m.followsNode = site != nil && b.names.ownSiteOf(a, node) == nil
 	m.key = addressKey(a)
 	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", overridesOf(node, site, *cmp.Or(host, &overrides{}))))
 	return m
@@ -245,6 +246,9 @@ func (b *ruleBuilder) group() {
 			g.floor = floorOf(r.Spec.Floor, len(g.members))
 			if r.perSite {
 				g.floor = 1 // see member.hostUp
+			}
+			if fam.onlyFollows(g) {
+				g.floor = 1
 			}
 			g.twice = append(append(free, g.members...), g.members...)
 			free = g.twice[len(g.twice):]

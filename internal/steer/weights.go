@@ -25,7 +25,7 @@ func (b *ruleBuilder) weigh(f Family) {
 		return
 	}
 	fam := &b.rule.family[f]
-	fromOtherFamily := b.weightsFromOtherFamily(f)
+	fromIPv4 := b.weightsFromIPv4(f)
 	fam.weights = make([]uint64, len(fam.members))
 	records := map[uint32]uint64{} // number of records sharing each node's weight
 	named := make([]bool, len(fam.members))
@@ -35,7 +35,7 @@ func (b *ruleBuilder) weigh(f Family) {
 		own := uint64(1)
 		if m.unit != noUnit {
 			var listed bool
-			if own, listed = fromOtherFamily[m.unit]; !listed {
+			if own, listed = fromIPv4[m.unit]; !listed {
 				own, listed = b.weightOfNode(m.unit)
 			}
 			if listed {

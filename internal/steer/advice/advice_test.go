@@ -18,6 +18,7 @@ www A 192.0.2.1
 www A 192.0.2.129
 `
 	const thirdSite = "www A 198.51.100.1\nsyd._site TXT \"v=site1; net=198.51.100.0/24\""
+	const dualNode = "www AAAA 2001:db8::1\nwww AAAA 2001:db8::2\na._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\""
 	for _, tt := range []struct{ policy, records, rule, text string }{
 		{"policy=nearest", "", "", ""},
 		{"ttl=300", "", "", ""},
@@ -30,6 +31,8 @@ www A 192.0.2.129
 		{"policy=failover; order=lon,nyc", thirdSite, steer.RuleStray, "198.51.100.1 is not covered by order="},
 		{"pick=weighted; weight=5@lon; answers=1", "", steer.RuleShare, "lon gets 83 % of the answers"},
 		{"pick=weighted; weight=5@lon; weight=95@nyc; answers=1", "", "", ""},
+		{"pick=weighted; weight=2@2001:db8::1; answers=1", dualNode, steer.RuleOneFamily, "does not apply to its node's IPv4 clients"},
+		{"pick=weighted; weight=2@192.0.2.1; answers=1", dualNode, "", ""},
 		{"policy=all", `web._check TXT "v=check1; type=http"`, steer.RuleUnused, "unused check"},
 		{
 			"policy=nearest; map=m; country=DE:nyc", `m._map TXT "v=map1; group=EU; order=lon; only=yes"`,

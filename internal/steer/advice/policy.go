@@ -73,7 +73,7 @@ func (b *policy) adviseFloor() {
 	}
 	for id, s := range b.sites {
 		for f := range b.perSite {
-			if n := b.perSite[f][id]; n > 0 && n < floor {
+			if _, n, need := b.draft.Floor(b.Rule, steer.Family(f), steer.SiteID(id)); n > 0 && n < need {
 				text := fmt.Sprintf("site %q can never be up: floor=%d requires more than its %d %s records", s.Name, floor, n, b.typeOf(f))
 				b.Warn(steer.RuleFloor, "floor", "", text, "lower floor=, use a percentage such as floor=50%, or add records")
 			}

@@ -80,13 +80,28 @@ func (b *policy) adviseUntied() {
 		b.Warn(steer.RuleOneFamily, "pick", "", "a client can get one machine over IPv4 and another over IPv6", remedy)
 	case b.Spec.Pick == steertxt.PickWeighted && b.weighsAddress(four) != b.weighsAddress(six):
 		b.Warn(steer.RuleOneFamily, "weight", "", "the weights apply to only one address family, and clients use both", remedy)
+	case b.Spec.Pick == steertxt.PickWeighted && b.weighsNodeOnlyByIPv6():
+		b.Warn(steer.RuleOneFamily, "weight", "", "the weight of an IPv6 address does not apply to its node's IPv4 clients",
+			"give the weight to the node by its name, or give the IPv4 address a weight too")
 	}
+}
+
+// weighsNodeOnlyByIPv6 reports whether weight= lists an IPv6 address of a node, and not the node's IPv4 address.
+func (b *policy) weighsNodeOnlyByIPv6() bool {
+	return slices.ContainsFunc(b.members[steer.V6], func(six steer.Member) bool {
+		return six.Node != nil && b.listedByAddress(&six) && slices.ContainsFunc(b.members[steer.V4], func(four steer.Member) bool {
+			return four.Node == six.Node && !b.listedByAddress(&four)
+		})
+	})
+}
+
+// listedByAddress reports whether weight= has the member's own address.
+func (b *policy) listedByAddress(x *steer.Member) bool {
+	name, _, listed := b.WeightOf(x)
+	return listed && name == x.Name()
 }
 
 // weighsAddress reports whether weight= lists one of the members by an address that belongs to no node.
 func (b *policy) weighsAddress(members []steer.Member) bool {
-	return slices.ContainsFunc(members, func(x steer.Member) bool {
-		name, _, listed := b.WeightOf(&x)
-		return listed && name == x.Name() && x.Node == nil
-	})
+	return slices.ContainsFunc(members, func(x steer.Member) bool { return x.Node == nil && b.listedByAddress(&x) })
 }
