@@ -36,7 +36,11 @@ func TestMailSamples(t *testing.T) {
 			batchSize: mailFullBatch,
 		},
 		mailScenario{
-			scenario:  scenario{name: "dead mail servers", zones: []source{recipe("docs/steering.md", "Leave out dead mail servers")}},
+			scenario: scenario{
+				name:   "dead mail servers",
+				zones:  []source{recipe("docs/steering.md", "Leave out dead mail servers")},
+				better: mailAvoidsFaultyHosts,
+			},
 			servers:   mailboxesAtBest,
 			batchSize: mailFullBatch,
 		},
