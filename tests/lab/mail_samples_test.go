@@ -20,6 +20,19 @@ func mailboxesAtBest(m *mailSystem) []*host {
 	return slices.Concat(best, worse)
 }
 
+// mailboxesBesideDatabase is mailboxesEverywhere for a mail host that is a database too. The run has
+// no database, so that check only connects.
+func mailboxesBesideDatabase(m *mailSystem) []*host {
+	m.r.zones[0].editTags("check1", func(_ string, t *tags) {
+		if t.get("type") == "mysql" {
+			t.remove("use")
+			t.set("type", "tcp")
+			t.set("port", "3306")
+		}
+	})
+	return mailboxesEverywhere(m)
+}
+
 func mailSample() []source {
 	return []source{sample("mail.example"), sample("21.0.127.in-addr.arpa"), sample("22.0.127.in-addr.arpa")}
 }
@@ -54,7 +67,7 @@ func TestMailSamples(t *testing.T) {
 		mailActiveSample(mailSlow),
 		mailScenario{
 			scenario:  scenario{name: "autosurf.example MX", zones: []source{sample("autosurf.example")}},
-			servers:   mailboxesEverywhere,
+			servers:   mailboxesBesideDatabase,
 			batchSize: mailFullBatch,
 		},
 		mailScenario{
