@@ -81,7 +81,7 @@ func (e *explainer) end() string {
 	case resolver.NoListedSite:
 		return confinedWhy
 	case resolver.Unresolved:
-		return "returning SERVFAIL because the addresses come from an ALIAS whose host has never been resolved"
+		return "returning SERVFAIL because the addresses come from an ALIAS whose host has never given an address"
 	case resolver.BadPolicy:
 		return blockedWhy(e.trace.Choices[len(e.trace.Choices)-1].Rule)
 	case resolver.NoData:
