@@ -117,6 +117,8 @@ pidfile: ""
 use-syslog: no
 val-log-level: 2
 do-ip6: no
+# Shuffling all ports would be most of the startup.
+outgoing-port-avoid: 0-60000
 access-control: 0.0.0.0/0 allow
 do-not-query-localhost: no
 unblock-lan-zones: yes

@@ -183,10 +183,12 @@ func (r *run) daemon(logName string, c *client, words ...string) *exec.Cmd {
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// Resolvers keep the run's priority, or other packages' tests could delay their start by many seconds.
+	isResolver := slices.ContainsFunc(fourResolvers, func(k *resolverKind) bool { return k.program == words[0] })
 	switch {
 	case c != nil:
 		c.start(cmd)
-	case words[0] == target.Binary:
+	case words[0] == target.Binary || isResolver:
 		r.must(cmd.Start())
 	default:
 		r.must(startOrdinary(cmd, func() error { return nil }))
