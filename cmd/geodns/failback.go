@@ -25,7 +25,7 @@ func newFailback() *cobra.Command {
 step given with --to. It prints the answers before and after the switch. The zone's
 policy takes over again when the step goes down or the "failback=" duration elapses.
 
-Switching to a step that is down or drained requires --force. A forced step stays
+Switching to a step that is down, flaky or drained requires --force. A forced step stays
 active while it is down; the policy applies again once it has recovered. If the health
 check uses "role=writable", the command cannot override a database that reports itself
 as writable.`,

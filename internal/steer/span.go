@@ -24,6 +24,9 @@ func sitesToSpan(sites recordSites, answers int) recordSites {
 	return sites
 }
 
+// SpansSites reports whether a short answer of addresses is meant to have several sites.
+func (r *Rule) SpansSites() bool { return r.family[V4].sites != nil || r.family[V6].sites != nil }
+
 // spanAddresses sets fam.sites. Weights say how the sites share the clients, so they rule out spanning.
 func (b *ruleBuilder) spanAddresses(fam *family) {
 	if b.spec.Pick == steertxt.PickWeighted || b.rule.answers == 0 {

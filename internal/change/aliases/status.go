@@ -140,7 +140,11 @@ func problemOf(t *control.AliasTarget, apexes []string) (p plain.Problem) {
 		}
 	case control.AliasFailing:
 		p.Code, p.Remedy = "alias-lookup-failed", resolverRemedy
-		p.Text = fmt.Sprintf("cannot look up %s: %s; its names keep any addresses that they had", what, t.Error)
+		fate := "its names keep the last addresses"
+		if len(t.Addresses) == 0 {
+			fate = "it has given no address, so a name without other addresses gets SERVFAIL"
+		}
+		p.Text = fmt.Sprintf("cannot look up %s: %s; %s", what, t.Error, fate)
 	default:
 		p.Code, p.Text, p.Remedy = "alias-address-dropped", "an address of "+what+" is not published: "+t.Dropped, droppedRemedy
 	}

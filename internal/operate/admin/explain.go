@@ -26,7 +26,7 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 	}
 	asked.Flaky = func(slot uint32) string {
 		if f := ad.Monitor.Target(slot).Flaky; f != nil {
-			return (*control.Flaky)(f).String()
+			return explainFlaky((*control.Flaky)(f))
 		}
 		return ""
 	}
@@ -59,4 +59,15 @@ func (ad *Admin) whyUnavailable(apex []byte) string {
 		}
 	}
 	return ""
+}
+
+// explainFlaky describes a flaky target, and says why answers do not avoid it.
+func explainFlaky(f *control.Flaky) string {
+	switch {
+	case f.Outvoted:
+		return f.String() + ", but no majority of sites agrees"
+	case !f.Avoided:
+		return f.String() + ", but the check lacks flaky=out"
+	}
+	return f.String()
 }

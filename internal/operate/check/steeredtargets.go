@@ -102,7 +102,9 @@ func (zs *zoneSet) steeredServers(c *checker) {
 			continue
 		}
 		rules := other.addressRules(n)
-		i := slices.IndexFunc(rules, func(r *steer.Rule) bool { return r.Spec.Answers > 0 || r.Ranks() || r.FailsOver() })
+		i := slices.IndexFunc(rules, func(r *steer.Rule) bool {
+			return r.Spec.Answers > 0 || r.Spec.Policy.Sequence() != steertext.Together
+		})
 		if i >= 0 {
 			c.at("steer-ns", r, "the name server "+text(host)+" answers with only some of its live addresses; "+
 				"a resolver that has those cannot reach the zone when they fail",

@@ -32,7 +32,7 @@ func aliasTargets(a *control.Aliases, now time.Time) []control.Incident {
 }
 
 func aliasGone(t *control.AliasTarget) control.Incident {
-	did := aliasAbsent()
+	did := aliasAbsent("none")
 	if len(t.Addresses) > 0 {
 		did = done("It keeps the last addresses for an hour.", "Then it removes them, because a stranger may get them next.")
 	}
@@ -48,7 +48,7 @@ func aliasGone(t *control.AliasTarget) control.Incident {
 }
 
 func aliasFailing(t *control.AliasTarget) control.Incident {
-	affected, did := "Probably.", aliasAbsent()
+	affected, did := "Probably.", aliasAbsent("SERVFAIL")
 	if len(t.Addresses) > 0 {
 		affected, did = "Only if its addresses have changed.", done("It answers with the last addresses.", "Probes still leave out dead ones.")
 	}
@@ -59,8 +59,8 @@ func aliasFailing(t *control.AliasTarget) control.Incident {
 	}
 }
 
-func aliasAbsent() control.Advice {
-	return done("It answers without this host.", "A name with no other host gets the addresses in empty=, or none.")
+func aliasAbsent(otherwise string) control.Advice {
+	return done("It answers without this host.", "A name with no other host gets the addresses in empty=, or "+otherwise+".")
 }
 
 func aliasUsers(t *control.AliasTarget) string {

@@ -136,11 +136,11 @@ func kinds() map[string]kind {
 		},
 		kindExpired: {
 			level: warning, runbook: "health.md#certificates", explains: []string{kindExpired},
-			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do. The node still gets clients.",
+			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do, and still get the node.",
 		},
 		kindExpiring: {
 			level: warning, runbook: "health.md#certificates", explains: []string{kindExpiring},
-			headline: "A node's certificate is about to expire.", affected: "Not yet.",
+			headline: "A node's certificate is about to expire.", affected: "Not yet, unless cert-days= takes the node out.",
 		},
 		kindWithdrawn: {
 			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []string{"route-withdrawn"},

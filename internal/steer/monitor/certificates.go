@@ -15,12 +15,12 @@ const (
 	CodeCertificateExpiring = "node-certificate-expiring"
 )
 
-// CertificateProblems lists the nodes that pass their probes with a certificate that has expired, or soon will.
+// CertificateProblems lists the nodes whose last probe saw a certificate that has expired, or soon will.
 func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.targets {
-		if t == nil || !t.last.OK || !t.last.Certificate.Due(now) {
+		if t == nil || !t.last.Certificate.Due(now) {
 			continue
 		}
 		ends := t.last.Certificate.NotAfter

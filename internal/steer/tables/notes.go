@@ -41,6 +41,8 @@ func Notes(p *steer.Program, size int) (list []steer.Problem) {
 				if changes := changedShares(p, r, size, known); changes != "" {
 					note(text+", which changes the shares of clients: "+changes,
 						"set answers=1, which keeps the weights, or use fewer addresses")
+				} else if r.SpansSites() {
+					note(text+", which may have only one site", "use fewer addresses, so that each answer has two sites")
 				} else {
 					note(text, "set answers=1, or ignore the warning: shares do not change")
 				}
