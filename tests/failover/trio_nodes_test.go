@@ -112,7 +112,8 @@ func TestTrioAllDown(t *testing.T) {
 		all = append(all, n.site.at(10), n.site.at(11))
 	}
 	failed := x.fail(all...)
-	x.shows(" 0 up, 6 down", x.servers...)
+	// The counts of targets change before the answers do. A name's line comes from the same state as its answers.
+	x.shows(`pool\.cluster\.example.*; held`, x.servers...)
 	down := time.Now()
 	x.flush(x.servers...)
 	for _, n := range x.servers {
