@@ -61,7 +61,11 @@ func play(t *testing.T, seed uint64, judged map[promise]int) {
 		x.moveOffFirstSite()
 	}
 	x.commonFault()
-	for range faultRounds {
+	rounds := faultRounds
+	if x.layout == databases {
+		rounds *= 4 // they are cheap, and few of them test a promise
+	}
+	for range rounds {
 		for range 1 + random.IntN(3) {
 			x.randomChange()
 			x.pass(x.upTo(x.oracle.detection / 2))
@@ -155,8 +159,8 @@ func (x *simulation) randomChange() {
 		}
 	}
 	switch draw := r.IntN(16); {
-	case x.layout == databases && r.IntN(3) == 0:
-		x.changeRoles(v4At(site, 1))
+	case x.layout == databases && r.IntN(4) > 0:
+		x.changeDatabases(site)
 	case x.layout == dualStack && r.IntN(8) == 0:
 		x.setDead("IPv6 dies everywhere", true, x.addressesWhere(netip.Addr.Is6))
 	case draw < 3:
@@ -191,15 +195,31 @@ func (x *simulation) randomChange() {
 	}
 }
 
-// changeRoles makes a database writable. Usually it is a switchover; sometimes the others stay as they are.
-func (x *simulation) changeRoles(writer netip.Addr) {
-	if x.random.IntN(3) == 0 {
-		x.apply(writer.String()+" becomes writable too", func() { x.machines[writer].readOnly = false })
-		return
+// changeDatabases makes the changes that matter most for a writer: new roles, and paths that fail while
+// the name servers still hear each other.
+func (x *simulation) changeDatabases(site int) {
+	database := v4At(site, 1)
+	server := x.random.IntN(x.servers) * x.random.IntN(2) // usually the primary
+	switch x.random.IntN(4) {
+	case 0:
+		x.apply("switchover to "+siteNames[site], func() {
+			for a, m := range x.machines {
+				m.readOnly = a != database
+			}
+		})
+	case 1:
+		x.apply(siteNames[site]+" is up and writable, whatever the others are", func() { *x.machines[database] = machine{} })
+	case 2:
+		x.apply(fmt.Sprintf("all links return, but ns%d loses %s", server+1, siteNames[site]), func() {
+			clear(x.truth.cutSince)
+			clear(x.truth.blocked)
+			x.truth.blocked[path{server, database}] = true
+		})
+	case 3:
+		x.apply(fmt.Sprintf("only ns%d reaches %s", server+1, siteNames[site]), func() {
+			for other := range x.servers {
+				x.truth.blocked[path{other, database}] = other != server
+			}
+		})
 	}
-	x.apply("switchover to "+writer.String(), func() {
-		for a, m := range x.machines {
-			m.readOnly = a != writer
-		}
-	})
 }
