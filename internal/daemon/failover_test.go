@@ -19,7 +19,6 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health/probe"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
@@ -44,7 +43,7 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})
 		keeper = conditions.New(world.NewCurrent(), conditions.Options{
-			Health: &probing.Probes{Monitor: m}, Probes: &steer.ProbeResults{Last: m.LastProbe, Wait: 3 * time.Second},
+			Health: &probing.Probes{Monitor: m}, Probes: m.Results(3 * time.Second),
 		})
 		p := publish.New(keeper, publish.Options{Health: m})
 		b := zone.NewBuilder()

@@ -148,6 +148,10 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	}
 	p.d.Conditions.JudgeLoads(time.Now().Add(10 * time.Second))
 	time.Sleep(1500 * time.Millisecond) // so that 127.77.1.2 is marked down well before the next change
+	await("127.77.1.3 has passed a probe since", func() bool {
+		list, _ := p.d.probes.Targets(0)
+		return slices.ContainsFunc(list, func(x monitor.Target) bool { return x.Addr.String() == "127.77.1.3" && x.Judged.Successes >= 3 })
+	})
 	turns("127.77.1.3", "down")
 	turns("127.77.1.1", "down")
 	turns("127.77.1.1", "up")

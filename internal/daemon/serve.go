@@ -176,10 +176,8 @@ func (d *instance) connect() {
 	d.files.Removed = d.judge.Removed
 	d.Conditions = conditions.New(d.World, conditions.Options{
 		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
-		Probes: &steer.ProbeResults{
-			Last: d.probes.LastProbe, PassingSince: d.probes.PassingSince, Isolated: d.probes.Isolated, Wait: cfg.StartWait,
-		},
-		Name: cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
+		Probes: d.probes.Results(cfg.StartWait),
+		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
 	d.Conditions.ShareLoads(d.probes.Fleet)
 	d.keys = keys.New(keys.Uses{Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused}, d.store.DB != nil)

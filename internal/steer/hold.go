@@ -98,31 +98,35 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 	return now, lost, held
 }
 
-// outlives reports whether some record of a type has passed a probe since the given time. of is the
-// family, or ofTargets.
+// outlives reports whether some record of a type has passed a probe that began after the given time, even
+// if it has failed since. of is the family, or ofTargets.
 func (r *Rule) outlives(in *Inputs, of int, since time.Time) bool {
-	passes := func(x member) bool { return r.passes(in, &x, since) }
+	passed := func(x member) bool { return r.passedAfter(in, &x, since) }
 	switch {
-	case !in.probes():
+	case !in.probes() || in.Probes.LastPassed == nil:
 		return true
 	case of == ofTargets:
-		return slices.ContainsFunc(r.hosts, func(h host) bool { return h.foreign || slices.ContainsFunc(h.members, passes) })
+		return slices.ContainsFunc(r.hosts, func(h host) bool { return h.foreign || slices.ContainsFunc(h.members, passed) })
 	}
-	return slices.ContainsFunc(r.family[of].members, passes)
+	return slices.ContainsFunc(r.family[of].members, passed)
 }
 
-// nextDrop returns when lastLive may next drop a lost record, or zero. That has to happen while another
-// record still passes its probes.
-func (r *Rule) nextDrop(in *Inputs, lost *losses, at time.Time) (again time.Time) {
-	for _, times := range lost {
-		for _, since := range times {
-			again = sooner(again, since)
+func (r *Rule) passedAfter(in *Inputs, x *member, since time.Time) bool {
+	if list := x.addresses(); list != nil {
+		return slices.ContainsFunc(list, func(a member) bool { return r.passedAfter(in, &a, since) })
+	}
+	for q := range x.quorums() {
+		targets, missing := x.quorum(q, Normal)
+		for _, local := range targets {
+			if in.Probes.LastPassed(in.Slots[local]).After(since) {
+				missing--
+			}
+		}
+		if missing > 0 {
+			return false
 		}
 	}
-	if again.IsZero() || !in.probes() {
-		return time.Time{}
-	}
-	return later(again.Add(r.detectionTime(in)), at).Add(peersEvery)
+	return true
 }
 
 // holdConfined stops the timers in lost for the sites of each only=yes that has nothing live, so that

@@ -28,6 +28,8 @@ type ProbeResults struct {
 	// PassingSince, if not nil, returns when a slot's probes began to pass again, or zero unless that
 	// was recently.
 	PassingSince func(slot uint32) time.Time
+	// LastPassed, if not nil, returns the start of a slot's last probe that passed, or zero.
+	LastPassed func(slot uint32) time.Time
 	// Isolated, if not nil, reports whether this server is cut off, so that remote nodes fail their probes
 	// although they may work.
 	Isolated func() bool

@@ -125,7 +125,6 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 	next = &RuleState{types: r.Types(), owner: r.Owner}
 	now = &QueryState{}
 	next.kept, next.lost, next.held = r.lastLive(in, &before, at)
-	again = r.nextDrop(in, &next.lost, at)
 	if r.FailsOver() {
 		next.failoverMemory, next.up, again = r.under(in).nextFailoverState(&before, at)
 	}

@@ -69,7 +69,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
 	c.Keeper = New(world.NewCurrent(), Options{
-		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: &steer.ProbeResults{Last: c.mon.LastProbe, PassingSince: c.mon.PassingSince, Wait: 3 * time.Second}, Log: log,
+		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: c.mon.Results(3 * time.Second), Log: log,
 	})
 	c.EndStartup()
 	go c.mon.Run(t.Context())

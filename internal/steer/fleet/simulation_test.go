@@ -126,7 +126,7 @@ func (c *cluster) newServer(number int, facts *truth) *nameServer {
 		Prober: monitortest.Prober(prober), Changed: func() { n.keeper.ApplyVerdicts() },
 		MaxInFlight: 256, Log: slog.New(slog.DiscardHandler),
 	})
-	results := &steer.ProbeResults{Last: n.monitor.LastProbe, PassingSince: n.monitor.PassingSince, Wait: 3 * time.Second}
+	results := n.monitor.Results(3 * time.Second)
 	n.keeper = conditions.New(world.NewCurrent(), conditions.Options{
 		Health: watchedHealth{n.monitor}, Links: n, Probes: results, Name: n.String(),
 	})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/steer"
 )
 
 // reportAge is how long a report of the fleet counts.
@@ -14,6 +15,8 @@ type evidence struct {
 	// failedAt is the start of the last failed probe, and passingSince that of the first probe that passed
 	// after a failed one, or when the peers reported that first. Both are zero if there was none.
 	failedAt, passingSince time.Time
+	// passedAt is the start of the last probe that passed, here or for the peers that overrule this server.
+	passedAt time.Time
 	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
 	upSince time.Time
 	// reached is the value of health.Verdicts.Reached.
@@ -21,8 +24,11 @@ type evidence struct {
 }
 
 // note records one of this server's results.
-func (e *evidence) note(responded bool, began time.Time) {
-	if !responded {
+func (e *evidence) note(outcome health.Outcome, began time.Time) {
+	if outcome == health.Passed {
+		e.passedAt = began
+	}
+	if outcome == health.Failed {
 		e.failedAt = began
 	} else if !e.failedAt.IsZero() && !e.passingSince.After(e.failedAt) {
 		e.passingSince = began
@@ -32,6 +38,9 @@ func (e *evidence) note(responded bool, began time.Time) {
 // weigh updates Verdicts.Reached for a target, given the outcome of the vote. m.mu must be held.
 func (m *Monitor) weigh(t *target, voted health.State, now time.Time) {
 	e := &t.evidence
+	if voted == health.Up && t.overruled && t.outcome != health.Passed {
+		e.passedAt = now.Add(-t.ballotAge())
+	}
 	switch {
 	case voted != health.Down || !t.upForSome():
 		e.upSince = time.Time{}
@@ -61,6 +70,26 @@ func (t *target) upForSome() bool {
 	}
 	// A writer that neither most sites nor this server reach may have been fenced off on purpose.
 	return t.tally.Servers.Up > 0 && !t.rule.Writer
+}
+
+// LastPassed returns the start of the last probe that a slot's target passed, or zero. A target that is not
+// probed always passes.
+func (m *Monitor) LastPassed(slot uint32) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.targets[slot]
+	if t == nil || t.task == nil || t.refused != "" {
+		return time.Now()
+	}
+	return t.evidence.passedAt
+}
+
+// Results returns the monitor's probe results for steering. wait is steer.ProbeResults.Wait.
+func (m *Monitor) Results(wait time.Duration) *steer.ProbeResults {
+	return &steer.ProbeResults{
+		Last: m.LastProbe, PassingSince: m.PassingSince, LastPassed: m.LastPassed, Wait: wait,
+		Isolated: func() bool { return !m.Isolation().Since.IsZero() },
+	}
 }
 
 // PassingSince returns the start of the first probe that a slot's target passed after its last failures.

@@ -242,7 +242,7 @@ func (m *Monitor) apply(t *target, r probe.Result, began, now time.Time) {
 	}
 	first := t.heard.IsZero()
 	t.heard, t.outcome = began, outcomeOf(r.OK, demoted)
-	t.evidence.note(answers, began)
+	t.evidence.note(t.outcome, began)
 	m.judgeFlaky(t, answers, r.Reason)
 	if !t.wanted.IsZero() {
 		if !began.Before(t.wanted) && (answers || t.judged.Dead()) {
