@@ -220,6 +220,8 @@ const (
 	// OtherRole means that a database responded, but not in the required role.
 	OtherRole
 	Passed
+	// Tied means that the target fails from here, but as many sites reach it as don't.
+	Tied
 	// Outvoted means that some server of the fleet reaches the target, but most sites do not.
 	Outvoted
 )

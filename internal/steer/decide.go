@@ -18,9 +18,9 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	if fo.in.Probes != nil {
 		e.Wait = fo.in.Probes.Wait
 	}
-	e.Drained = old >= 0 && fo.healthyButDrained(&fo.steps[old])
+	e.Drained = old >= 0 && fo.drainedOut(x, old)
 	since := x.DownSince
-	if !fo.needsProof(old) {
+	if !fo.needsProof(x, old) {
 		since = time.Time{} // accept a standby that is up without probing it again
 	}
 	steps := fo.stepHealths(old, p, since)

@@ -28,6 +28,8 @@ type FailoverState struct {
 	// First is set for the first step in order=. Held is set if the step stays active although it
 	// is not up.
 	First, Held bool `json:",omitzero"`
+	// Unproven is set if a better step is up, but the move to it waits for probes.
+	Unproven bool `json:"-"`
 	// Back is the time of the scheduled failback to a preferred step, or zero if there is none.
 	Back time.Time `json:",omitzero"`
 	// Plain is set if a server without stored state would choose the same step.
@@ -74,7 +76,10 @@ func (r *Rule) put(n *QueryState, x *failoverMemory) {
 
 // nextFailoverState returns a failover's next state, and when to re-evaluate it even if no verdict changes.
 func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failoverMemory, up map[string]time.Time, again time.Time) {
-	x = failoverMemory{FailoverState: before.FailoverState, Memory: before.Memory, adopted: before.adopted, rivalSince: before.rivalSince}
+	x = failoverMemory{
+		FailoverState: before.FailoverState, Memory: before.Memory, adopted: before.adopted,
+		rivalSince: before.rivalSince, drainsWhileUp: before.drainsWhileUp,
+	}
 	if old := fo.stepOf(&before.failoverMemory); old >= 0 {
 		x.Step = fo.steps[old].name
 	} else {
@@ -102,7 +107,12 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 		up, again = fo.decideLocally(&x, fo.upSince(before), at)
 	}
 	step := fo.stepNamed(x.Step)
-	x.Held = fo.firstUp(-1) < 0
+	best := fo.firstUp(step)
+	x.Held = best < 0
+	x.Unproven = step >= 0 && best >= 0 && best != step && !x.Follows && !x.Role && x.By != ByForce
+	if step >= 0 && best == step {
+		x.drainsWhileUp = fo.drains(&fo.steps[step])
+	}
 	if step >= 0 {
 		// A drained writer keeps serving until another node becomes writable.
 		x.Held = !fo.stepUp(&fo.steps[step], false) && x.Writers != x.Step

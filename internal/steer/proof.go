@@ -43,16 +43,32 @@ type ProbeResults struct {
 func (in *Inputs) probes() bool { return in.Probes != nil && in.Slots != nil }
 
 // needsProof reports whether leaving the active step has to wait for probes. A drain is an order, and a
-// server that is starting has no clients yet.
-func (fo failover) needsProof(active int) bool {
+// server that is starting does not know what its probes found before.
+func (fo failover) needsProof(x *failoverMemory, active int) bool {
 	starting := fo.in.Probes != nil && fo.in.Probes.Starting
-	return active >= 0 && !starting && !fo.healthyButDrained(&fo.steps[active])
+	return active >= 0 && !starting && !fo.drainedOut(x, active)
+}
+
+// drainedOut reports whether a drain, and not a failure, has taken the active step out.
+func (fo failover) drainedOut(x *failoverMemory, active int) bool {
+	s := &fo.steps[active]
+	return fo.drains(s) > x.drainsWhileUp && fo.healthyButDrained(s)
+}
+
+// drains returns the number of a step's records that are drained.
+func (fo failover) drains(s *step) (n int) {
+	fo.eachOf(s, func(x *member) {
+		if fo.eligible(fo.in, x, Normal) == Drained {
+			n++
+		}
+	})
+	return n
 }
 
 // proveMove returns the step that replaces an active step that is not up, in a failover that each server
 // decides alone. Until there is proof, it returns the active step and when to look again.
 func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time) (step int, again time.Time) {
-	if !fo.in.probes() || !fo.needsProof(active) {
+	if !fo.in.probes() || !fo.needsProof(x, active) {
 		return fo.firstUp(-1), again
 	}
 	o := decision.Inputs{Steps: fo.stepHealths(active, p, x.DownSince), Waited: at.Sub(x.DownSince) >= fo.in.Probes.Wait}
@@ -232,7 +248,9 @@ func (fo failover) recovering(s *step, stage Stage, since time.Time) (some bool)
 			for _, local := range targets {
 				began, outcome := fo.in.Probes.Last(fo.in.Slots[local])
 				flaky := stage == Steady && fo.in.Verdicts.Flaky(fo.in.Slots[local]) // its good probes prove nothing
-				passing := outcome == health.Passed || !began.After(since)
+				// On a tie the fault may be in the path, and a shared failover does not move back.
+				tied := outcome == health.Tied && fo.Shared()
+				passing := outcome == health.Passed || tied || !began.After(since)
 				if fo.in.stateAt(local, stage) != health.Down || (passing && !flaky) {
 					left++
 				}

@@ -41,6 +41,8 @@ type failoverMemory struct {
 	// rivalSince is when another step began to pass again after failures of its own, or zero. The active
 	// step is left only if it fails after that.
 	rivalSince time.Time
+	// drainsWhileUp is how many of the active step's records were drained when it was last up.
+	drainsWhileUp int
 	// adopted is when the active step was adopted from another server. pinned is set if the step is
 	// returned although this server sees it as down.
 	adopted time.Time

@@ -277,8 +277,12 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 		}
+		dead := namesOf(nodes, (*node).deadNames)
 		switch cached := m.expires.After(s.Now); {
-		case len(namesOf(nodes, (*node).deadNames)) > 0:
+		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
+			x.Level = control.LevelCritical
+			did = done("It has not switched yet.", "A failover waits for new probes of both steps.")
+		case len(dead) > 0:
 			x.Level = control.LevelCritical
 			did.Short = "It cannot move names without other live nodes."
 			fix = todo("Bring back a node.", "")

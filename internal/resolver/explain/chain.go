@@ -299,6 +299,9 @@ const confinedWhy = "returning SERVFAIL because the client's map record has only
 
 // noneLive returns the reason for a fallback.
 func (ch *chain) noneLive() string {
+	if ch.m.ActiveStep(ch.r).Unproven {
+		return "the move to another step waits for new probes, and no record of the active step is live"
+	}
 	if ch.only {
 		return "no record is live at the sites that only=yes allows"
 	}

@@ -32,7 +32,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 	s := newStep("sites", "policy="+ch.r.PolicyName())
 	if st == steer.BelowFloor {
 		what := "no site is up"
-		if ch.r.Shared() && ch.m.ActiveIndex(ch.r) >= 0 {
+		if stays := ch.r.Shared() || ch.m.ActiveStep(ch.r).Unproven; stays && ch.m.ActiveIndex(ch.r) >= 0 {
 			what = "the active step is not up"
 		}
 		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"

@@ -164,8 +164,8 @@ func (o *oracle) knownToWork(a asked, server int, node netip.Addr) bool {
 		// The operator prefers empty= to a node that is voted down.
 		return 2*reaching > heard
 	case o.layout == databases:
-		// A writer that only a minority of other sites reach may have been fenced off.
-		return own >= o.settling || 2*reaching >= heard
+		// A writer that only a minority of sites reach may have been fenced off.
+		return 2*reaching >= heard
 	}
 	return own >= o.settling || reaching > 0
 }

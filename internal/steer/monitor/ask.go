@@ -38,9 +38,10 @@ func (m *Monitor) LastProbe(slot uint32) (began time.Time, outcome health.Outcom
 		return t.loan.confirmed.Add(-t.ballotAge()), health.Passed
 	case t.cannotProbe():
 		return now, health.Passed
-	case failsOnlyHere && (t.voted() == health.Up || t.tally.Tied(health.Down)):
-		// A tie passes too, because the fault may be in the path, and a shared failover does not move back.
+	case failsOnlyHere && t.voted() == health.Up:
 		return now.Add(-t.ballotAge()), health.Passed
+	case failsOnlyHere && t.tally.Tied(health.Down):
+		return now.Add(-t.ballotAge()), health.Tied
 	case failsOnlyHere && t.evidence.reached:
 		return now.Add(-t.ballotAge()), health.Outvoted
 	case provenDown && passes:

@@ -63,13 +63,10 @@ func (m *Monitor) weigh(t *target, voted health.State, now time.Time) {
 // ballotAge returns how long after a change a peer's report can still be that of its previous probe.
 func (t *target) ballotAge() time.Duration { return t.rule.Every + t.rule.Timeout + reportAge }
 
-// upForSome reports whether this server or a peer finds the target up.
+// upForSome reports whether this server or a peer finds the target up. A writer that most sites cannot
+// reach does not count, because it may have been fenced off on purpose.
 func (t *target) upForSome() bool {
-	if t.judged.State == health.Up {
-		return true
-	}
-	// A writer that neither most sites nor this server reach may have been fenced off on purpose.
-	return t.tally.Servers.Up > 0 && !t.rule.Writer
+	return !t.rule.Writer && (t.judged.State == health.Up || t.tally.Servers.Up > 0)
 }
 
 // LastPassed returns the start of the last probe that a slot's target passed, or zero. A target that is not

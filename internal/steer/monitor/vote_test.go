@@ -91,8 +91,8 @@ func TestTieIsNoProofOfFailure(t *testing.T) {
 		up, down := health.Count{Up: 1}, health.Count{Down: 1}
 		for tally, want := range map[health.Tally]health.Outcome{
 			{}:                                   health.Failed,
-			health.Tally{}.WithSite(up, false):   health.Passed,
-			health.Tally{}.WithSite(up, true):    health.Passed,
+			health.Tally{}.WithSite(up, false):   health.Tied,
+			health.Tally{}.WithSite(up, true):    health.Tied,
 			health.Tally{}.WithSite(down, false): health.Failed,
 			health.Tally{}.WithSite(up, false).WithSite(down, false): health.Failed,
 		} {

@@ -52,6 +52,8 @@ func trigger(r *steer.Rule, s *steer.FailoverState) string {
 		return "switches when another step is the only writable one"
 	case s.By == steer.ByForce:
 		return "stays until " + s.Step + " recovers or you run geodns failback"
+	case s.Unproven:
+		return "another step is up; switches when new probes show that it works and that " + s.Step + " still fails"
 	case s.Held:
 		return "switches when another step is up, unless " + s.Step + " recovers first"
 	case r.Shared():
