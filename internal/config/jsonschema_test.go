@@ -82,7 +82,7 @@ func validator(t *testing.T) func(text string) error {
 
 func TestSchemaAcceptsExamples(t *testing.T) {
 	validate := validator(t)
-	foreign := regexp.MustCompile(`(?m)^(scrape_configs|rule_files|solvers|jobs|steps):`) // Prometheus, cert-manager and CI
+	foreign := regexp.MustCompile(`(?m)^(scrape_configs|rule_files|groups|solvers|jobs|steps):`) // Prometheus, cert-manager and CI
 	shortHash := regexp.MustCompile(`(sha256: "?[0-9a-f]{6})\.\.`)
 	blocks := regexp.MustCompile("(?ms)^ *```yaml\n(.*?)^ *```|^  geodns.yaml: \\|\n(.*?)^---")
 	for _, pattern := range []string{

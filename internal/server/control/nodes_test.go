@@ -104,7 +104,7 @@ func TestNodesKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	const zero = `"0001-01-01T00:00:00Z"`
-	want := `{"counts":{"up":0,"down":0,"ineligible":0,"unknown":0,"refused":0,"stale":0,"joining":0,"damped":0,"probes":0},"own":null,"isolation":null,` +
+	want := `{"counts":{"up":0,"down":0,"ineligible":0,"unknown":0,"refused":0,"stale":0,"joining":0,"damped":0,"flaky":0,"probes":0},"own":null,"isolation":null,` +
 		`"drains":[{"name":"","zone":"","active":false,"by-primary":false,"from":` + zero + `,"until":` + zero + `,"reason":"","while-isolated":false}],"drains-unstored":"",` +
 		`"sides":[{"name":"","zone":"","types":"","step":"","first":false,"since":` + zero + `,"by":"","reason":"",` +
 		`"server":"","why":"","next":"","commands":0,"turns":0,"primary-lost":false,"held":false,"back":` + zero + `,` +
