@@ -68,7 +68,7 @@ www._steer TXT "v=steer1; check=web; empty=none"
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
 	c.says("status", "many of", bad.String(), "add flaky=out")
-	c.says("explain www."+origin+" A", "is flaky", "the check lacks flaky=out")
+	c.says("explain www."+origin+" A --client 192.0.2.1", "is flaky", "the check lacks flaky=out")
 	hears("nodes-flaky")
 	w.until("names both", time.Now(), only(bad, good.addr))
 

@@ -118,6 +118,8 @@ www._steer TXT "v=steer1; check=web; answers=3"
 	f := c.flood("www", rate)
 	begin := time.Now()
 	w := c.watch("www", dns.TypeA, "")
+	// On a busy machine the flood overflows the server's socket, and a long wait for each lost query would starve the watcher.
+	w.timeout.Store(int64(500 * time.Millisecond))
 	c.finds("up", addrs(nodes)...)
 	outages := []outage{{node: nodes[0].addr, from: nodes[0].kill()}, {node: nodes[1].addr, from: nodes[1].freeze()}, {node: nodes[2].addr, from: nodes[2].kill()}}
 	left := w.rests(addrs(nodes[:3])...)

@@ -68,6 +68,8 @@ type watcher struct {
 	mu   sync.Mutex
 	log  []sighting
 	lost atomic.Int64 // unanswered queries
+	// timeout is how long a query is waited for, as a time.Duration.
+	timeout atomic.Int64
 }
 
 // gap is a watcher's default pause between queries.
@@ -109,6 +111,7 @@ func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 // observe starts querying over conn, pausing after each response.
 func observe(t *testing.T, conn net.Conn, name string, qtype uint16, pause time.Duration) *watcher {
 	w := &watcher{t: t, name: name, pause: pause, ended: make(chan struct{})}
+	w.timeout.Store(int64(4 * time.Second))
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -140,7 +143,7 @@ func (w *watcher) ask(conn net.Conn, qtype uint16) {
 		return
 	}
 	s := sighting{asked: time.Now()}
-	_ = conn.SetDeadline(s.asked.Add(4 * time.Second))
+	_ = conn.SetDeadline(s.asked.Add(time.Duration(w.timeout.Load())))
 	if _, err := conn.Write(packed); err != nil {
 		w.lost.Add(1)
 		return

@@ -101,12 +101,16 @@ func TestAliasOnSecondaries(t *testing.T) {
 	expect := func(edge string) {
 		t.Helper()
 		for _, s := range all {
+			unresolved := "NOERROR" // a plain secondary cannot know why the name has no address
+			if s == main || s == second {
+				unresolved = "SERVFAIL"
+			}
 			for name, want := range map[string]string{
 				"":      edge + "/60",                    // 10150, 18040: signed; 15174: with the ALIAS's TTL everywhere
 				"x.w.":  edge + "/60",                    // 3838: wildcards and TCP
 				"two.":  "192.0.2.53/60 " + edge + "/60", // 10796: all targets; 11435, 4655: the resolver refuses ns1
 				"old.":  "198.51.100.9/60",               // 6666: NXDOMAIN blanks nothing
-				"dead.": "NOERROR",                       // 11503: a dead target stops no transfer
+				"dead.": unresolved,                      // 11503: a dead target stops no transfer
 			} {
 				until(t, fmt.Sprintf("%s gives %s for %s", s.kind, want, name+signedZone), func() bool { return validated(s, name) == want },
 					func() string { return validated(s, name) }, main.log)
@@ -173,7 +177,7 @@ func TestAliasByUpdate(t *testing.T) {
 		rcode int
 		want  string
 	}{
-		{[]string{to("own")}, 0, "NOERROR"},
+		{[]string{to("own")}, 0, "SERVFAIL"},
 		{[]string{"own A 192.0.2.7"}, 0, "192.0.2.7/30"},
 		{[]string{"-www"}, 0, "NXDOMAIN"},
 		{[]string{to("own")}, 0, "192.0.2.7/30"},
