@@ -101,7 +101,7 @@ var mayImport = map[string][]string{
 	"internal/dns/zonemd":               {"dns/wire", "dns/zone", "dns/dnssec"},
 
 	// What changes zones by message.
-	"internal/change/update": {"base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish", "dns/steertxt", "dns/dnssec", "dns/alias"},
+	"internal/change/update": {"config", "dns/zonefile", "base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish", "dns/steertxt", "dns/dnssec", "dns/alias"},
 
 	// What is handed readers by daemon.
 	"internal/server/control":       {"base/osfile", "base/lists", "base/handover", "base/plain", "dns/lineage", "resolver/explain"},
@@ -140,7 +140,7 @@ var mayImport = map[string][]string{
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "config", "server/control", "steer/fleet"},
 	"internal/operate/backup":            {"base/atomicfile", "config", "server/control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "config", "server/control"},
-	"internal/operate/offline":           {"change/settings", "base/lists", "base/osfile", "change/etcd", "change/keys", "base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog"},
+	"internal/operate/offline":           {"change/update", "base/lists", "base/osfile", "change/etcd", "change/keys", "base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog"},
 	"internal/server/certs":              {"base/bulk", "config", "server", "server/control", "base/plain"},
 	"internal/change/risk":               {"base/plain", "change", "change/publish", "change/settings", "change/zonedir", "config", "dns/alias", "dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "server/control", "steer", "steer/world"},
 	"internal/operate/inspect":           {"change", "change/publish", "change/risk", "change/zonedir", "dns/alias", "dns/steertxt", "dns/dnssec", "dns/zone", "dns/wire", "operate/check", "operate/forecast", "operate/offline", "operate/review", "steer", "steer/world"},

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -134,7 +133,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 		zs.below[zonefile.Apex(name)] = t
 	}
 	if len(z.Updates) > 0 {
-		t.Granted, err = GrantsOf(z, []byte(zonefile.Apex(z.Name)))
+		t.Granted, err = update.GrantsOf(z, []byte(zonefile.Apex(z.Name)))
 	}
 	if !zs.Listed[zonefile.Apex(z.Name)] {
 		t.Updates = t.Granted
@@ -159,30 +158,6 @@ func (zs *Zones) addSecondaries(list []config.Secondary) {
 		}
 		zs.zones[apex], zs.Primaries[apex] = z, s.Primaries
 	}
-}
-
-// GrantsOf returns a zone's update permissions by key.
-func GrantsOf(z *config.Zone, apex []byte) (map[string]update.Grants, error) {
-	all := map[string]update.Grants{}
-	for _, u := range z.Updates {
-		g := update.Grant{Steering: u.Steering}
-		for _, text := range u.Names {
-			p, err := update.ParsePattern(text, apex, zonefile.ParseNameLower)
-			if err != nil {
-				return nil, errors.New("zone." + z.Name + "updates.names: " + err.Error())
-			}
-			g.Names = append(g.Names, p)
-		}
-		for _, text := range u.Types {
-			t, err := zonefile.ParseType(text)
-			if err != nil {
-				return nil, errors.New("zone." + z.Name + "updates.types: " + err.Error())
-			}
-			g.Types = append(g.Types, t)
-		}
-		all[u.Key] = append(all[u.Key], g)
-	}
-	return all, nil
 }
 
 // With returns a copy of zs that has more secondary zones.

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
-	"geodns/internal/change/settings"
+	"geodns/internal/change/update"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -78,7 +78,7 @@ func isInternal(a netip.Addr) bool {
 // registers implements check.Options.Registers.
 func (r fileRules) registers(z *zone.Zone, name []byte) bool {
 	entry := r.cfg.SettingsOf(wire.NameString(z.Apex()))
-	all, _ := settings.GrantsOf(&entry, z.Apex()) // the configuration has been validated
+	all, _ := update.GrantsOf(&entry, z.Apex()) // the configuration has been validated
 	for _, grants := range all {
 		if grants.NameAddressesOf(z, name) {
 			return true
