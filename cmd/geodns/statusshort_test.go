@@ -18,7 +18,7 @@ func TestShortStatus(t *testing.T) {
 	site := control.Incident{
 		ID: "site", Headline: "lon is down.", Advice: []control.Advice{step("geodns drain lon")}, Next: new(step("geodns promote")), Runbook: "a.md",
 	}
-	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []string{"silent"}}
+	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []plain.Code{"silent"}}
 	drain := control.Incident{Headline: "nyc is drained.", Advice: []control.Advice{{Question: control.SwitchOffQuestion, Short: "No."}}}
 	long := strings.Repeat("é\x1b[2J\n words ", 90) + strings.Repeat("x", 300)
 	wordy := site

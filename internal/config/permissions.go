@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // ExposedSecrets returns the warnings about secrets that other users can access. They don't stop the
@@ -13,7 +14,7 @@ import (
 func (c *Config) ExposedSecrets() (list []plain.Problem) {
 	for _, w := range c.Warnings {
 		if w.Exposed {
-			list = append(list, plain.Problem{Code: "secret-exposed", Text: w.Error()})
+			list = append(list, plain.Problem{Code: problem.SecretExposed, Text: w.Error()})
 		}
 	}
 	return list

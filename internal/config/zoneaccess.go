@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 )
 
@@ -67,7 +68,7 @@ func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []plain.Problem) 
 				break
 			} else if above != nil && above.Private {
 				list = append(list, plain.Problem{
-					Code: "child-zone-public", Zone: name,
+					Code: problem.ChildZonePublic, Zone: name,
 					Text:   fmt.Sprintf("zone %s is public, although %s above it is private", name, above.Name),
 					Remedy: fmt.Sprintf(`set query-allow for it or for "*.%s"; to keep it public, list [0.0.0.0/0, "::/0"]`, above.Name),
 				})

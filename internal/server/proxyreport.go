@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // rejectionShown is how long the status lists a rejected sender.
@@ -37,10 +38,10 @@ func (w *worker) rejectProxy(why Counter, from *addr) {
 // reasons pairs each kind of rejection with its description.
 func (b *balancers) reasons(yield func(*rejections, plain.Problem) bool) {
 	_ = yield(&b.invalid, plain.Problem{
-		Code: "proxy-header-invalid", Text: "dropped requests without a valid PROXY header",
+		Code: problem.ProxyHeaderInvalid, Text: "dropped requests without a valid PROXY header",
 		Remedy: "enable the PROXY protocol on this balancer, or remove its address from proxy-allow",
 	}) && yield(&b.unlisted, plain.Problem{
-		Code: "proxy-unlisted", Text: "dropped requests with a PROXY header from an unlisted address",
+		Code: problem.ProxyUnlisted, Text: "dropped requests with a PROXY header from an unlisted address",
 		Remedy: "if this is your load balancer, add its address to proxy-allow",
 	})
 }
@@ -51,7 +52,7 @@ func (s *Server) reportBalancers() {
 		if x := r.pending.Load(); x != nil {
 			r.reported.Store(x)
 			r.pending.Store(nil)
-			s.log.Warn(p.Text, "event", p.Code, "example", x.from.addrPort().Addr().String(), "remedy", p.Remedy)
+			s.log.Warn(p.Text, "event", string(p.Code), "example", x.from.addrPort().Addr().String(), "remedy", p.Remedy)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (s *server) routez() string {
 	return strings.TrimSpace(string(out))
 }
 
-func (w *world) awaitProblem(code string, want bool, servers ...*server) time.Time {
+func (w *world) awaitProblem(code plain.Code, want bool, servers ...*server) time.Time {
 	w.Helper()
 	return w.await(fmt.Sprintf("%s is %t", code, want), w.each(func(s *server) error {
 		status, err := s.status()

@@ -107,6 +107,7 @@ var mayImport = map[string][]string{
 	"internal/server/control":       {"base/osfile", "base/lists", "base/handover", "base/plain", "dns/lineage", "resolver/explain"},
 	"internal/operate/handout":      {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
 	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/handout", "server/control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
+	"internal/base/problem":         {"base/plain"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,
@@ -232,7 +233,9 @@ func forbiddenImports(all map[string]*pkg, table map[string][]string) []string {
 		}
 		for _, path := range p.Imports {
 			name, ours := strings.CutPrefix(path, module)
-			if !ours || slices.Contains(allowed, anything) ||
+			// Whatever describes a plain.Problem needs its code.
+			reports := name == "internal/base/problem" && slices.Contains(allowed, "base/plain")
+			if !ours || reports || slices.Contains(allowed, anything) ||
 				slices.Contains(allowed, strings.TrimPrefix(name, "internal/")) {
 				continue
 			}

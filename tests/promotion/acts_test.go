@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
 
@@ -205,7 +205,7 @@ func (h *history) fork(afterBackup, afterRestore func()) {
 	h.push(h.head().edited(h.random), nil)
 	h.mark(s, h.lone) // an acknowledged update is on disk
 	h.compare()
-	h.awaitProblem(s, control.CodeFileHeld, false)
+	h.awaitProblem(s, problem.FileHeld, false)
 	h.backUp(s)
 	afterBackup()
 	h.isolate(s, func() {

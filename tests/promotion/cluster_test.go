@@ -181,7 +181,7 @@ func (c *cluster) awaitAnswer(name, want string, servers ...*server) {
 }
 
 // awaitProblem waits until a server has a problem with a code, or no longer has it.
-func (c *cluster) awaitProblem(s *server, code string, has bool) {
+func (c *cluster) awaitProblem(s *server, code plain.Code, has bool) {
 	c.Helper()
 	c.await(fmt.Sprint(code, " is ", has), func(s *server) error {
 		status, err := s.status()

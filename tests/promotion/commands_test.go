@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
 )
@@ -92,7 +93,7 @@ func TestCommandsOnAPrimaryWithoutKeys(t *testing.T) {
 	})
 	ns1.says("promote", "ns3 lacks signing keys", "repeat them here")
 	c.awaitPrimary(ns1, 3)
-	c.awaitProblem(ns3, control.CodeDrainsEnded, true)
+	c.awaitProblem(ns3, problem.DrainsEnded, true)
 }
 
 // Regression: a signer that only waited for its keys advised a promotion, and called the drain lost.

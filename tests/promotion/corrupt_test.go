@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 )
 
 // corruptPrimary returns a cluster whose primary cannot read the last update of its zone. An earlier
@@ -49,7 +49,7 @@ func (c *cluster) loseUpdate(primary *server) {
 	primary.corruptLabel("damaged")
 	primary.setLink(true)
 	primary.start()
-	c.awaitProblem(primary, control.CodeUpdatesLost, true)
+	c.awaitProblem(primary, problem.UpdatesLost, true)
 	c.await("the primary writes, and all hear it", func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(err == nil && status.Role.Heard && (s != primary || status.Role.Phase == "writing"), status.Role))
@@ -85,13 +85,13 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
 	ns1.says("status", "The store has lost its latest version.", "run geodns promote on another server")
 	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
-	c.awaitProblem(ns2, control.CodePrimaryDamaged, true)
+	c.awaitProblem(ns2, problem.PrimaryDamaged, true)
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")
 	c.awaitAnswer("shared", added)
 	c.awaitAnswer("old", "NXDOMAIN")
-	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
+	c.awaitProblem(ns1, problem.UpdatesLost, false)
 }
 
 // Regression: the log and the status took a lost zone for one that is gone. They called its settings
@@ -132,14 +132,14 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 	c.damageStore(ns1)
 	ns1.setLink(false)
 	ns1.start()
-	c.awaitProblem(ns1, control.CodeUpdatesLost, true)
+	c.awaitProblem(ns1, problem.UpdatesLost, true)
 	if out, err := ns1.run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
 		t.Errorf("zone restore gave %v, want a refusal because the server accepts no changes:\n%s", err, out)
 	}
 	c.note(ns1.shows("promote", "with a store from a backup"))
 	ns1.must("promote", "--force")
 	ns1.must("zone", "restore", origin)
-	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
+	c.awaitProblem(ns1, problem.UpdatesLost, false)
 }
 
 // A former primary drops a lost zone that the new one has removed meanwhile.
@@ -155,13 +155,13 @@ func TestLostZoneIsRemovedElsewhere(t *testing.T) {
 	c.awaitAnswer("www", "REFUSED")
 	ns1.start()
 	c.awaitAnswer("www", "REFUSED")
-	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
+	c.awaitProblem(ns1, problem.UpdatesLost, false)
 
 	// Its checkout still has the file, with which the zone can come back.
 	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns1)
-	c.awaitProblem(ns1, control.CodeFileHeld, true)
+	c.awaitProblem(ns1, problem.FileHeld, true)
 	_, _ = ns1.run("zone", "reload", origin) // this accepts the file, and finds the damage
-	c.awaitProblem(ns1, control.CodeUpdatesLost, true)
+	c.awaitProblem(ns1, problem.UpdatesLost, true)
 	ns1.must("zone", "restore", origin)
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1, ns3) // ns2 protects the updates of the zone that it removed
 }
@@ -214,7 +214,7 @@ func TestLostZoneLeavesWithHeldFile(t *testing.T) {
 	c.must(os.Remove(ns1.path(zoneFile)))
 	ns1.must("reload")
 	c.must(ns1.expect("www", "REFUSED"))
-	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
+	c.awaitProblem(ns1, problem.UpdatesLost, false)
 }
 
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.
@@ -224,7 +224,7 @@ func TestCorruptPrimaryIsRestored(t *testing.T) {
 	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
-	c.awaitProblem(ns1, control.CodeFileHeld, false)
+	c.awaitProblem(ns1, problem.FileHeld, false)
 }
 
 // Regression: an edit of the file before the restore was never served. And a member that got the restored
@@ -237,7 +237,7 @@ func TestCorruptPrimaryMergesEdits(t *testing.T) {
 	ns2.start()
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
-	c.awaitProblem(ns1, control.CodeFileHeld, false)
+	c.awaitProblem(ns1, problem.FileHeld, false)
 	if text := c.exports(); text != "" {
 		t.Errorf("got these exports, want none:\n%s", text)
 	}
@@ -257,7 +257,7 @@ func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
 	ns1.add("later")
 	c.awaitAnswer("damaged", "NXDOMAIN")
 	c.await("the status names the update", func(s *server) error {
-		got := s.problems(control.CodeMemberExported)
+		got := s.problems(problem.MemberExported)
 		return unless(len(got) == 1 && strings.Contains(got[0].Text, "(damaged."+origin+")"), got)
 	}, ns1)
 }
@@ -280,7 +280,7 @@ func TestCorruptPrimaryWithStaleFile(t *testing.T) {
 	c.begin()
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
-	c.awaitProblem(ns2, control.CodeFileHeld, true)
+	c.awaitProblem(ns2, problem.FileHeld, true)
 	c.loseUpdate(ns2)
 	ns2.says("zone restore "+origin, "only in the file: old.", "only served: second.")
 	c.awaitAnswer("damaged", "NXDOMAIN")
@@ -302,5 +302,5 @@ func TestCorruptPrimaryWithStrictSerial(t *testing.T) {
 	c.awaitAnswer("damaged", "NXDOMAIN")
 	ns1.kill() // it may still be comparing versions, and would then take the next term itself
 	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
-	c.awaitProblem(ns2, control.CodeFileHeld, true)
+	c.awaitProblem(ns2, problem.FileHeld, true)
 }

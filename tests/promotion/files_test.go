@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 )
 
 // A promoted server has a stale checkout: one file is older, one is missing, and one was deleted in git.
@@ -36,7 +36,7 @@ func TestStaleCheckout(t *testing.T) {
 		c.awaitAnswer("ns1.deleted.example.", "REFUSED")
 	}
 	served()
-	c.awaitProblem(ns2, control.CodeCheckoutDiffers, true)
+	c.awaitProblem(ns2, problem.CheckoutDiffers, true)
 	ns2.says("promote", "shop.example.zone is not loaded", "only in the file: old."+origin, "only served: second."+origin,
 		"deleted.example.zone is not loaded", "served without a file: new.example.")
 
@@ -49,8 +49,8 @@ func TestStaleCheckout(t *testing.T) {
 	c.awaitPrimary(ns2, 2)
 	served()
 	c.awaitAnswer("edited", "NXDOMAIN")
-	c.awaitProblem(ns2, control.CodeFileHeld, true)
-	c.awaitProblem(ns2, control.CodeFileMissing, true)
+	c.awaitProblem(ns2, problem.FileHeld, true)
+	c.awaitProblem(ns2, problem.FileMissing, true)
 	const held = `geodns_role_problems{problem="zone-file-held"} 2`
 	scrape := slices.Concat(ns2.site.Enter(), []string{"curl", "-sS", "http://127.0.0.1:8053/metrics"})
 	if out, err := exec.Command(scrape[0], scrape[1:]...).CombinedOutput(); !strings.Contains(string(out), held+"\n") {
@@ -64,8 +64,8 @@ func TestStaleCheckout(t *testing.T) {
 	ns2.write(zoneFile, c.zone("second A 192.0.2.102"))
 	ns2.write("zones/new.example.zone", plainZone)
 	c.must(os.Remove(ns2.path("zones/deleted.example.zone")))
-	c.awaitProblem(ns2, control.CodeFileHeld, false)
-	c.awaitProblem(ns2, control.CodeFileMissing, false)
+	c.awaitProblem(ns2, problem.FileHeld, false)
+	c.awaitProblem(ns2, problem.FileMissing, false)
 	ns2.write(zoneFile, c.zone("third A 192.0.2.103"))
 	c.awaitAnswer("third", "192.0.2.103")
 	c.awaitAnswer("second", "NXDOMAIN")

@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -156,7 +157,7 @@ func (h *history) play(text string) {
 		h.load()
 		h.compare()
 	}
-	h.awaitProblem(h.primary, control.CodeFileHeld, false)
+	h.awaitProblem(h.primary, problem.FileHeld, false)
 }
 
 // sometimes reports whether the current act takes a variant, and logs it.
@@ -245,7 +246,7 @@ func (h *history) load() {
 func (h *history) accept(zone string) {
 	var held []plain.Problem
 	h.await("the baseline of "+zone+" is here", func(s *server) error {
-		held = slices.DeleteFunc(s.problems(control.CodeFileHeld), func(p plain.Problem) bool { return p.Zone != zone })
+		held = slices.DeleteFunc(s.problems(problem.FileHeld), func(p plain.Problem) bool { return p.Zone != zone })
 		return unless(len(held) == 0 || !strings.Contains(held[0].Remedy, "no server has sent"), held)
 	}, h.primary)
 	if len(held) > 0 {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
 
@@ -211,7 +211,7 @@ func TestPartitionedPrimary(t *testing.T) {
 	ns1.kill()
 	ns1.start()
 	c.must(ns1.expect("cut-off", added))
-	c.awaitProblem(ns1, control.CodePrimaryWaiting, true)
+	c.awaitProblem(ns1, problem.PrimaryWaiting, true)
 	if ns1.update("held") == nil {
 		t.Error("the former primary took an update")
 	}
@@ -221,10 +221,10 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.awaitAnswer("promoted", added)
 	c.awaitAnswer("cut-off", "NXDOMAIN")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17")
-	c.awaitProblem(ns1, control.CodeDrainsEnded, true)
+	c.awaitProblem(ns1, problem.DrainsEnded, true)
 	ns2.must("drain", "dub") // as the remedy says
-	c.awaitProblem(ns1, control.CodeDrainsEnded, false)
-	c.awaitProblem(ns1, control.CodeExported, true)
+	c.awaitProblem(ns1, problem.DrainsEnded, false)
+	c.awaitProblem(ns1, problem.Exported, true)
 	files := ns1.files("state/exported/*")
 	if len(files) != 1 || !strings.Contains(c.exports(), "cut-off") {
 		t.Fatalf("the exports are %q, want one file with the cut-off update:\n%s", files, c.exports())
@@ -238,8 +238,8 @@ func TestPartitionedPrimary(t *testing.T) {
 	ns2.says("status", files[0])
 	c.must(os.Remove(files[0]))
 	ns1.start()
-	c.awaitProblem(ns2, control.CodeMemberExported, false)
-	c.awaitProblem(ns1, control.CodeExported, false)
+	c.awaitProblem(ns2, problem.MemberExported, false)
+	c.awaitProblem(ns1, problem.Exported, false)
 }
 
 // A former primary that cannot transfer the new one's zones yet serves its own, and stays ready.

@@ -14,7 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
 
@@ -194,7 +194,7 @@ func signedBy(key *dns.DNSKEY, records []dns.RR) error {
 }
 
 // problems returns the server's problems that have one of the codes.
-func (s *server) problems(codes ...string) []plain.Problem {
+func (s *server) problems(codes ...plain.Code) []plain.Problem {
 	status, err := s.status()
 	s.c.must(err)
 	return slices.DeleteFunc(status.Problems, func(p plain.Problem) bool { return !slices.Contains(codes, p.Code) })
@@ -204,7 +204,7 @@ func (s *server) problems(codes ...string) []plain.Problem {
 func (c *cluster) awaitNamed(primary *server, zone, owner string, records []dns.RR) {
 	c.Helper()
 	c.await("the status names the missing update of "+owner, func(*server) error {
-		problems := primary.problems("member-exported", control.CodeExported)
+		problems := primary.problems(problem.MemberExported, problem.Exported)
 		var files []string
 		for _, s := range c.servers {
 			for _, path := range s.files("state/exported/" + zone + "*.zone") {

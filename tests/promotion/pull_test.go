@@ -3,7 +3,7 @@ package promotion
 import (
 	"testing"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
 
@@ -26,7 +26,7 @@ func TestPullAcceptsHeldFiles(t *testing.T) {
 		git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main`)
 	ns2.write("zones/untracked.example.zone", plainZone)
 	ns2.must("promote")
-	c.awaitProblem(ns2, control.CodeFileHeld, true)
+	c.awaitProblem(ns2, problem.FileHeld, true)
 
 	ns2.write("zones/shop.example.expect", "DE pushed A gets 192.0.2.9\n")
 	inCheckout(`! "$geodns" pull --config ~/geodns.yaml`)

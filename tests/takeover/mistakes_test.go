@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 )
 
 // geodns check and the status give the cause and the remedy, and the server keeps answering.
@@ -65,15 +65,15 @@ func TestRisksAreNamed(t *testing.T) {
 	c.promote(c.servers[0])
 	stale.awaitOutput("status --peers", "its configuration differs in keys")
 	c.promote(stale)
-	stale.awaitOutput("status --output json", control.CodeTakeoverConfig, "the key old.")
+	stale.awaitOutput("status --output json", string(problem.TakeoverConfig), "the key old.")
 	_, err := stale.geodns("reload") // as after any commit
 	c.must(err)
-	stale.awaitOutput("status --output json", control.CodeTakeoverConfig)
+	stale.awaitOutput("status --output json", string(problem.TakeoverConfig))
 	stale.configure(c.recipe.fleet)
 	_, err = stale.geodns("reload")
 	c.must(err)
-	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, control.CodeTakeoverConfig) {
-		t.Errorf("the status without the key is %s, want no %s", out, control.CodeTakeoverConfig)
+	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, string(problem.TakeoverConfig)) {
+		t.Errorf("the status without the key is %s, want no %s", out, string(problem.TakeoverConfig))
 	}
 	c.machines[2].killEtcd()
 	stale.awaitOutput("status --output json", "only 2 of etcd's 3 members")

@@ -7,10 +7,13 @@ import (
 	"slices"
 )
 
+// Code identifies a kind of problem, and never changes. Package problem lists all codes.
+type Code string
+
 // Problem is something that the operator should know or fix. Programs look at Code, Zone and Peer only,
 // so Text and Remedy can be reworded freely.
 type Problem struct {
-	Code    string `json:"code"` // stable; the log's event name, where there is one
+	Code    Code   `json:"code"` // the log's event name, where there is one
 	Zone    string `json:"zone,omitempty"`
 	Text    string `json:"text"`
 	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
@@ -37,8 +40,8 @@ const (
 // Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
 // by zone. A group ends with a count after MaxListed problems, unless it has only one more.
 func Arrange(all []Problem) []Problem {
-	var codes []string
-	groups := map[string][]Problem{}
+	var codes []Code
+	groups := map[Code][]Problem{}
 	for _, p := range all {
 		if groups[p.Code] == nil {
 			codes = append(codes, p.Code)

@@ -165,7 +165,7 @@ func (s *server) reports(state string, codes ...string) {
 	s.t.Helper()
 	var got []string
 	for _, p := range s.follower.Problems() {
-		got = append(got, p.Code)
+		got = append(got, string(p.Code))
 	}
 	if target := s.follower.Status(1).Targets[0]; target.State != state || !slices.Equal(got, codes) {
 		s.t.Fatalf("the target is %+v with problems %v, want %s with %v", target, got, state, codes)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
@@ -108,11 +109,19 @@ func (f *Follower) Problems() (list []plain.Problem) {
 		for _, p := range problems {
 			remedy := p.Remedy
 			p.Remedy = ""
-			list = append(list, plain.Problem{Code: p.Rule, Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
+			list = append(list, plain.Problem{Code: codeOf(p.Rule), Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
 		}
 	}
 	slices.SortFunc(list, func(a, b plain.Problem) int { return cmp.Compare(a.Text, b.Text) })
 	return list
+}
+
+// codeOf returns the code for the rule that a served alias breaks.
+func codeOf(rule string) plain.Code {
+	if code := plain.Code(rule); slices.Contains(problem.OfAliases.Codes(), code) {
+		return code
+	}
+	return problem.AliasInvalid
 }
 
 func problemOf(t *control.AliasTarget, apexes []string) (p plain.Problem) {
@@ -134,19 +143,19 @@ func problemOf(t *control.AliasTarget, apexes []string) (p plain.Problem) {
 		if len(t.Addresses) == 0 {
 			fate = "no address of it is published"
 		}
-		p.Code, p.Text, p.Remedy = "alias-target-gone", fmt.Sprintf("%s is gone: %s, and %s", what, t.Error, fate), goneRemedy
+		p.Code, p.Text, p.Remedy = problem.AliasTargetGone, fmt.Sprintf("%s is gone: %s, and %s", what, t.Error, fate), goneRemedy
 		if t.Dropped != "" {
 			p.Remedy = t.Dropped + ": " + droppedRemedy
 		}
 	case control.AliasFailing:
-		p.Code, p.Remedy = "alias-lookup-failed", resolverRemedy
+		p.Code, p.Remedy = problem.AliasLookupFailed, resolverRemedy
 		fate := "its names keep the last addresses"
 		if len(t.Addresses) == 0 {
 			fate = "it has given no address, so a name without other addresses gets SERVFAIL"
 		}
 		p.Text = fmt.Sprintf("cannot look up %s: %s; %s", what, t.Error, fate)
 	default:
-		p.Code, p.Text, p.Remedy = "alias-address-dropped", "an address of "+what+" is not published: "+t.Dropped, droppedRemedy
+		p.Code, p.Text, p.Remedy = problem.AliasAddressDropped, "an address of "+what+" is not published: "+t.Dropped, droppedRemedy
 	}
 	return p
 }

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 )
 
 // Diagnosis is what is wrong with etcd, as this server sees it.
@@ -28,7 +28,7 @@ func (c *Client) Diagnose(ctx context.Context) Diagnosis {
 	d, voters := Diagnosis{Problems: problems}, c.countVoters(ctx)
 	if len(c.servers) < voters {
 		d.Problems = append(d.Problems, plain.Problem{
-			Code:   control.CodeEtcdUnusable,
+			Code:   problem.EtcdUnusable,
 			Text:   fmt.Sprintf("fleet.etcd.servers lists %d of etcd's %d members", len(c.servers), voters),
 			Remedy: "add the client URLs that etcdctl member list shows, and restart",
 		})
@@ -72,13 +72,13 @@ func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, answering 
 		clusters[keys.Header.GetClusterId()] = true
 		if _, err := c.decode(keys); err != nil {
 			list = append(list, plain.Problem{
-				Code: control.CodePrefixTaken, Text: plain.Text(err.Error()),
+				Code: problem.EtcdPrefixTaken, Text: plain.Text(err.Error()),
 				Remedy: "give this fleet its own fleet.etcd.prefix and restart, or delete that key if nothing uses it",
 			})
 		}
 		if len(clusters) > 1 {
 			list = append(list, plain.Problem{
-				Code:   control.CodeEtcdUnusable,
+				Code:   problem.EtcdUnusable,
 				Peer:   server.Endpoints()[0],
 				Text:   fmt.Sprintf("etcd at %s is not in the same cluster as the servers listed before it", server.Endpoints()[0]),
 				Remedy: "list the members of one cluster in fleet.etcd.servers; see etcdctl member list",
@@ -132,6 +132,6 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 		remedy = "fleet.etcd.cert-file must hold a valid client certificate from the CA in etcd's trusted-ca-file"
 	}
 	return plain.Problem{
-		Code: control.CodeEtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy,
+		Code: problem.EtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy,
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
-	"geodns/internal/server/control"
 	"geodns/tests/harness"
 	"geodns/tests/needs"
 )
@@ -56,7 +56,7 @@ func wantDiagnosis(t *testing.T, c *Client, want string) {
 	eventually(t, "diagnosing", func() error {
 		if got := c.Diagnose(t.Context()).Problems; len(got) != 1 || !strings.Contains(got[0].String(), want) {
 			return fmt.Errorf("got %v, want only %q", got, want)
-		} else if p := got[0]; p.Code == control.CodeEtcdUnusable && (p.Peer == "" || !strings.Contains(p.Text, p.Peer)) {
+		} else if p := got[0]; p.Code == problem.EtcdUnusable && (p.Peer == "" || !strings.Contains(p.Text, p.Peer)) {
 			return fmt.Errorf("%q has the peer %q, want the URL in its text", p.Text, p.Peer)
 		}
 		return nil

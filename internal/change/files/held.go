@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -165,7 +166,7 @@ func (ld *Loader) noteHold(apex []byte, why hold) {
 func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
 	name := wire.NameString(apex)
 	p := plain.Problem{
-		Code: control.CodeFileHeld, Zone: name,
+		Code: problem.FileHeld, Zone: name,
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
 		Remedy: "run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload " + name,
 	}
@@ -238,7 +239,7 @@ func (ld *Loader) HeldFiles() (list []plain.Problem) {
 		list = append(list, ld.heldProblem([]byte(apex), z.held))
 		if z.held == heldDiffers && z.shrinks {
 			list = append(list, plain.Problem{
-				Code: control.CodeHeldFileShrinks, Zone: name,
+				Code: problem.HeldFileShrinks, Zone: name,
 				Text:   "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
 				Remedy: "compare it with geodns zone export " + name + " before you accept it",
 			})
@@ -255,7 +256,7 @@ func (ld *Loader) heldProblems() []plain.Problem {
 	list := ld.HeldFiles()
 	for _, name := range ld.Fileless() {
 		list = append(list, plain.Problem{
-			Code: control.CodeFileMissing, Zone: name, Text: name + " is served without a file",
+			Code: problem.FileMissing, Zone: name, Text: name + " is served without a file",
 			Remedy: "update the checkout, or save the output of geodns zone export " + name + " in the zones directory",
 		})
 	}

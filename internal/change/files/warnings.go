@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -22,7 +23,7 @@ import (
 func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
 		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, plain.Problem{Code: "reload-failed", Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.ReloadFailed, Text: text, Unready: true})
 	}
 	list = append(list, ld.brokenProblems()...)
 	if scope == plain.OnlyUnready {
@@ -32,13 +33,13 @@ func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict+z.dropped+z.kept != "" }) {
 		name := wire.NameString([]byte(apex))
 		if z.conflict != "" {
-			merges = append(merges, plain.Problem{Code: "updates-conflict", Zone: name, Text: z.conflict})
+			merges = append(merges, plain.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
 		}
 		if z.dropped != "" {
-			merges = append(merges, plain.Problem{Code: "updates-dropped", Zone: name, Text: z.dropped})
+			merges = append(merges, plain.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped})
 		}
 		if z.kept != "" {
-			merges = append(merges, plain.Problem{Code: ruleKept, Zone: name, Text: z.kept})
+			merges = append(merges, plain.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
 		}
 		if len(rollbacks) < plain.MaxListed { // each one reads the store
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
@@ -50,7 +51,7 @@ func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 // brokenProblems describes the first broken files, and counts the others.
 func (ld *Loader) brokenProblems() (list []plain.Problem) {
 	add := func(zone, text string) {
-		list = append(list, plain.Problem{Code: control.CodeBrokenFile, Zone: zone, Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.FileBroken, Zone: zone, Text: text, Unready: true})
 	}
 	broken := ld.Broken()
 	for _, z := range broken[:min(len(broken), plain.MaxListed)] {
@@ -115,7 +116,7 @@ func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
 		text = name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes"
 		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy
 	}
-	return []plain.Problem{{Code: "zone-file-differs", Zone: name, Text: text, Remedy: remedy}}
+	return []plain.Problem{{Code: problem.FileDiffers, Zone: name, Text: text, Remedy: remedy}}
 }
 
 // updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
@@ -145,7 +146,7 @@ func (ld *Loader) withWarnings() (list []plain.Problem) {
 		if i := slices.IndexFunc(with, ld.store.WasRemoved); i >= 0 {
 			name := wire.NameString(s.Apex())
 			list = append(list, plain.Problem{
-				Code: "with-zone-removed", Zone: name, Remedy: "restore that zone or remove the with= tag",
+				Code: problem.WithZoneRemoved, Zone: name, Remedy: "restore that zone or remove the with= tag",
 				Text: fmt.Sprintf(
 					"%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries",
 					name, wire.NameString(with[i])),
@@ -159,7 +160,7 @@ func (ld *Loader) withWarnings() (list []plain.Problem) {
 					"answers follow its last valid version, and edits to " + name + " are rejected until it is fixed"
 			}
 			list = append(list, plain.Problem{
-				Code: "policy-outdated", Zone: name, Text: "the steering policy " + rules[i].SteerName + " " + why,
+				Code: problem.PolicyOutdated, Zone: name, Text: "the steering policy " + rules[i].SteerName + " " + why,
 				Remedy: "run geodns check on the primary to see the error",
 			})
 		}

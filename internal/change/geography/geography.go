@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/background"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
@@ -88,10 +89,10 @@ func (g *Data) logSources(t *geo.Table) {
 func (g *Data) Problems() (list []plain.Problem) {
 	if err := g.Err(); err != nil {
 		text := "cannot load the configured geolocation data: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, plain.Problem{Code: "geography-load-failed", Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.GeographyLoadFailed, Text: text, Unready: true})
 	}
 	for _, w := range g.Warnings(time.Now()) {
-		list = append(list, plain.Problem{Code: "geography-warning", Text: w.Error()})
+		list = append(list, plain.Problem{Code: problem.GeographyWarning, Text: w.Error()})
 	}
 	return list
 }

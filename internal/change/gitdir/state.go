@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 const pullFile = "geodns-pull.json"
@@ -50,6 +51,6 @@ func (s State) Problems() []plain.Problem {
 		return nil
 	}
 	return []plain.Problem{{
-		Code: "pull-failed", Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,
+		Code: problem.PullFailed, Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,
 	}}
 }

@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -394,7 +395,7 @@ func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []plain.Prob
 			sum.Failing = append(sum.Failing, s.Zone)
 		}
 		for _, text := range s.Problems {
-			warnings = append(warnings, plain.Problem{Code: "dnssec-problem-found", Zone: s.Zone, Text: warning(&s, text)})
+			warnings = append(warnings, plain.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})
 		}
 	}
 	return sum, warnings

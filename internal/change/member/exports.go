@@ -127,7 +127,7 @@ func (m *Member) exported() (paths []string) {
 }
 
 // exportProblems describes the exported files, for the status of a server that calls this one who.
-func (m *Member) exportProblems(code, who string) (list []plain.Problem) {
+func (m *Member) exportProblems(code plain.Code, who string) (list []plain.Problem) {
 	const remedy = "compare it with geodns zone export, repeat the updates or pull the commits that you need, then delete the file"
 	paths := m.exported()
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {

@@ -10,9 +10,9 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/risk"
 	"geodns/internal/change/role"
-	"geodns/internal/server/control"
 	"geodns/internal/steer/fleet"
 )
 
@@ -54,11 +54,11 @@ func (n *notices) run(ctx context.Context) {
 func (n *notices) own() (list []plain.Problem) {
 	f := n.m.fleet()
 	if !f.Leads {
-		return n.m.exportProblems(control.CodeMemberExported, f.Self)
+		return n.m.exportProblems(problem.MemberExported, f.Self)
 	}
 	if n.m.Writing() && n.m.Store.AnyLost() {
 		list = append(list, plain.Problem{
-			Code: control.CodePrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
+			Code: problem.PrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
 			Remedy: "see geodns status on " + f.Self,
 		})
 	}
@@ -122,9 +122,9 @@ func (n *notices) problems() (list []plain.Problem) {
 	defer n.mu.Unlock()
 	for _, other := range f.Others() {
 		for _, p := range n.last[other.Name] {
-			risky := p.Code == control.CodeRiskyChange || p.Code == control.CodeRiskyRefused
+			risky := p.Code == problem.RiskyChange || p.Code == problem.RiskyRefused
 			if risky && slices.Contains(heard, other.Name) || p.OutlastsSender() ||
-				p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
+				p.Code == problem.MemberExported && f.Leads || p.Code == problem.PrimaryDamaged && other.Name == f.Primary {
 				list = append(list, p.Problem)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/keys"
 	"geodns/internal/change/role"
 	"geodns/internal/config"
@@ -273,7 +274,7 @@ func (m *Member) leftKeys(r *control.Role) []plain.Problem {
 		return nil
 	}
 	return []plain.Problem{{
-		Code: control.CodeKeysLeft, Text: "this server is not a signer, but has the private keys of " + plain.List(zones, plain.MaxListed),
+		Code: problem.KeysLeft, Text: "this server is not a signer, but has the private keys of " + plain.List(zones, plain.MaxListed),
 		Remedy: "delete their files in " + m.Settings.Config().KeyDirectory() + `, or set "signer: true"`,
 	}}
 }
@@ -283,7 +284,7 @@ func keyProblems(r *control.Role) []plain.Problem {
 	for _, s := range r.Servers {
 		if s.Keys == control.KeysNone && s.Name == r.Primary {
 			return []plain.Problem{{
-				Code: control.CodeKeysNotCopied,
+				Code: problem.KeysNotCopied,
 				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
 					s.Name),
 				Remedy: "run geodns promote on a server that has the keys",
@@ -297,7 +298,7 @@ func keyProblems(r *control.Role) []plain.Problem {
 		return nil
 	}
 	return []plain.Problem{{
-		Code: control.CodeKeysNotCopied,
+		Code: problem.KeysNotCopied,
 		Text: fmt.Sprintf("some signing keys have not reached %s, so a promotion there would block signed zones",
 			strings.Join(names, ", ")),
 		Remedy: "check that a signer with the keys is running, and that TCP reaches the fleet's port",

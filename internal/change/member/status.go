@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
 	"geodns/internal/change/standby"
 	"geodns/internal/dns/wire"
@@ -66,7 +67,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 	r := m.Role()
 	list = slices.Concat(m.takeover.problems(r, m.roleProblems(r)),
 		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r), m.Standby.TakeoverProblems())
-	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), m.notices.problems())
+	list = slices.Concat(list, m.exportProblems(problem.Exported, "this server"), m.notices.problems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string
 		for _, d := range e.list {
@@ -77,7 +78,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 			when = "took newer zones from the others"
 		}
 		list = append(list, plain.Problem{
-			Code:   control.CodeDrainsEnded,
+			Code:   problem.DrainsEnded,
 			Text:   "these drains ended when this server " + when + ": " + plain.List(names, plain.MaxListed),
 			Remedy: "if they are still needed, run geodns drain on " + r.Primary,
 		})
@@ -92,17 +93,17 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 	switch {
 	case r.Term == 0:
 		p = plain.Problem{
-			Code: control.CodeNoPrimary, Text: "there is no primary yet, so zone files and updates are not accepted",
+			Code: problem.NoPrimary, Text: "there is no primary yet, so zone files and updates are not accepted",
 			Remedy: "run geodns promote on one server",
 		}
 	case waiting && v.Obstacle != nil:
 		p = plain.Problem{
-			Code: control.CodePrimaryWaiting, Text: "this primary holds updates, zone files and new keys: " + oneLine(v.Obstacle),
+			Code: problem.PrimaryWaiting, Text: "this primary holds updates, zone files and new keys: " + oneLine(v.Obstacle),
 			Remedy: "repair that, or stop that server and run geodns promote --force here",
 		}
 	case waiting && time.Since(v.Since) > role.HeardFor:
 		p = plain.Problem{
-			Code: control.CodePrimaryWaiting,
+			Code: problem.PrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
 			Remedy: "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
 				"(with a store from a backup, that can drop later updates)",
@@ -111,14 +112,14 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 		return nil
 	case len(r.HeardBy) > 0:
 		p = plain.Problem{
-			Code: control.CodePrimaryCutOff,
+			Code: problem.PrimaryCutOff,
 			Text: fmt.Sprintf("this server has not heard the primary %s for %s, but it reaches %s",
 				r.Primary, plain.Age(silence), strings.Join(r.HeardBy, ", ")),
 			Remedy: "repair the network between the two",
 		}
 	default:
 		p = plain.Problem{
-			Code:   control.CodePrimarySilent,
+			Code:   problem.PrimarySilent,
 			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, plain.Age(silence)),
 			Remedy: "if it will not return soon, run geodns promote on one server",
 		}
@@ -149,7 +150,7 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 	}
 	add := func(zone, text string) {
 		list = append(list, plain.Problem{
-			Code: control.CodeCheckoutDiffers, Zone: zone, Text: text,
+			Code: problem.CheckoutDiffers, Zone: zone, Text: text,
 			Remedy: "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there",
 		})
 	}

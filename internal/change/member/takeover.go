@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/etcd"
 	"geodns/internal/change/role"
 	"geodns/internal/server/control"
@@ -135,9 +136,9 @@ func (t *takeover) problems(r *control.Role, ofRole []plain.Problem) []plain.Pro
 func explainWait(p *plain.Problem, obstacle error, silence time.Duration) {
 	const force = "changes resume once that is repaired; if it cannot be, geodns promote --force goes ahead, and can lose updates"
 	switch {
-	case p.Code == control.CodePrimaryWaiting && obstacle != nil:
+	case p.Code == problem.PrimaryWaiting && obstacle != nil:
 		p.Text, p.Remedy = "this primary makes no changes until it has a new term: "+oneLine(obstacle), force
-	case p.Code != control.CodePrimarySilent:
+	case p.Code != problem.PrimarySilent:
 	case obstacle != nil:
 		p.Text, p.Remedy = p.Text+", and this server cannot take over: "+oneLine(obstacle), force
 	case silence < takeoverWithin:
@@ -149,28 +150,28 @@ func explainWait(p *plain.Problem, obstacle error, silence time.Duration) {
 func protectionProblems(p role.Protection, unprotected time.Duration) (list []plain.Problem) {
 	if p.Stalled && p.WhyNot != nil {
 		list = append(list, plain.Problem{
-			Code:   control.CodePrimaryWaiting,
+			Code:   problem.PrimaryWaiting,
 			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
 			Remedy: "run geodns check --etcd; to go on without etcd and a standby, restart this server and run geodns promote --force",
 		})
 	}
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
 		list = append(list, plain.Problem{
-			Code:   control.CodePrimaryAlone,
+			Code:   problem.PrimaryAlone,
 			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", plain.Age(alone)),
 			Remedy: "start or reconnect another server with fleet.etcd, and see geodns status there",
 		})
 	}
 	if p.WhyNot != nil && unprotected >= unprotectedAfter {
 		list = append(list, plain.Problem{
-			Code:   control.CodeUnprotected,
+			Code:   problem.Unprotected,
 			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
 			Remedy: "another fault can stop changes; see geodns status --peers and geodns check --etcd",
 		})
 	}
 	if p.Takeovers >= manyTakeovers {
 		list = append(list, plain.Problem{
-			Code: control.CodeManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
+			Code: problem.ManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
 			Remedy: "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd",
 		})
 	}

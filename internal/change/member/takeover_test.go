@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
-	"geodns/internal/server/control"
 )
 
 func TestProtectionProblems(t *testing.T) {
@@ -26,7 +26,7 @@ func TestProtectionProblems(t *testing.T) {
 	} {
 		var codes []string
 		for _, p := range protectionProblems(tt.Protection, tt.unprotected) {
-			codes = append(codes, p.Code)
+			codes = append(codes, string(p.Code))
 		}
 		if got := strings.Join(codes, " "); got != tt.want {
 			t.Errorf("%+v for %v: got %q, want %q", tt.Protection, tt.unprotected, got, tt.want)
@@ -36,16 +36,16 @@ func TestProtectionProblems(t *testing.T) {
 
 func TestExplainWait(t *testing.T) {
 	for _, tt := range []struct {
-		code     string
+		code     plain.Code
 		obstacle error
 		silence  time.Duration
 		want     string
 	}{
-		{control.CodePrimarySilent, nil, 12 * time.Second, "wait a few seconds"},
-		{control.CodePrimarySilent, nil, time.Minute, "the usual remedy"},
-		{control.CodePrimarySilent, errors.New("waiting for ns1"), 0, "cannot take over: waiting for ns1"},
-		{control.CodePrimaryWaiting, errors.New("waiting for ns2"), 0, "a new term: waiting for ns2"},
-		{control.CodePrimaryCutOff, errors.New("waiting for ns1"), 0, "the usual remedy"},
+		{problem.PrimarySilent, nil, 12 * time.Second, "wait a few seconds"},
+		{problem.PrimarySilent, nil, time.Minute, "the usual remedy"},
+		{problem.PrimarySilent, errors.New("waiting for ns1"), 0, "cannot take over: waiting for ns1"},
+		{problem.PrimaryWaiting, errors.New("waiting for ns2"), 0, "a new term: waiting for ns2"},
+		{problem.PrimaryCutOff, errors.New("waiting for ns1"), 0, "the usual remedy"},
 	} {
 		p := plain.Problem{Code: tt.code, Remedy: "the usual remedy"}
 		if explainWait(&p, tt.obstacle, tt.silence); !strings.Contains(p.String(), tt.want) {

@@ -21,11 +21,11 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
-	"geodns/internal/server/control"
 	"geodns/internal/zonestore"
 )
 
@@ -162,24 +162,24 @@ func (st *Store) SetLimits(cfg *config.Config) {
 
 // Problems lists what is wrong with the store.
 func (st *Store) Problems() (list []plain.Problem) {
-	unready := func(code, zone, text, remedy string) {
+	unready := func(code plain.Code, zone, text, remedy string) {
 		list = append(list, plain.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
 	}
 	if st.Err != nil {
-		unready("store-open-failed", "", st.Err.Error()+"; zones that accept updates return SERVFAIL", "")
+		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", "")
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		name := wire.NameString([]byte(apex))
 		remedy := st.lostRemedy([]byte(apex), "run geodns zone restore "+name+" (try --dry-run first)")
-		unready(control.CodeUpdatesLost, name, z.lost.Error(), remedy)
+		unready(problem.UpdatesLost, name, z.lost.Error(), remedy)
 	}
 	if st.DB == nil {
 		return list
 	}
 	path := st.Settings.Start.Store
 	if err := st.DB.ReadOnly(); err != nil {
-		unready("store-read-only", "",
+		unready(problem.StoreReadOnly, "",
 			fmt.Sprintf("the store %s is read-only: updates are refused, and drains will be lost on restart: %v", path, err), "")
 	} else {
 		list = append(list, st.WriteProblems()...)
@@ -187,7 +187,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	// Even a complete recovery suggests a failing disk.
 	if st.DB.Rebuilt() && time.Since(st.Started) <= 24*time.Hour {
 		list = append(list, plain.Problem{
-			Code: "store-rebuilt", Text: "the store was corrupt at startup and has been rebuilt",
+			Code: problem.StoreRebuilt, Text: "the store was corrupt at startup and has been rebuilt",
 			Remedy: "check the disk, and see the store-corrupted event in the log",
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 )
 
@@ -20,17 +21,17 @@ func (st *Store) WriteProblems() (list []plain.Problem) {
 	path := st.Settings.Start.Store
 	if n := st.Publisher.Storage.UnstoredCount(); n > 0 {
 		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", plain.Count(n, "zone"), path)
-		list = append(list, plain.Problem{Code: "store-failed", Text: text, Remedy: remedy, Unready: true})
+		list = append(list, plain.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy, Unready: true})
 	}
 	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
 		zone := wire.NameString(f.Apex)
 		text := fmt.Sprintf("cannot write to the store %s, so the last update or command was refused (zone %s, at %s): %v",
 			path, zone, f.At.UTC().Format(time.RFC3339), f.Err)
-		list = append(list, plain.Problem{Code: "store-refuses-changes", Zone: zone, Text: text, Remedy: remedy})
+		list = append(list, plain.Problem{Code: problem.StoreRefusesChanges, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if st.healthUnstored.Load() || st.Conditions.Unstored() != "" {
 		text := "cannot write to the store " + path + ": drains, failovers and node health will be lost on restart"
-		list = append(list, plain.Problem{Code: "store-loses-state", Text: text, Remedy: remedy})
+		list = append(list, plain.Problem{Code: problem.StoreLosesState, Text: text, Remedy: remedy})
 	}
 	return list
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -163,14 +164,14 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 			"make this server its secondary (see \"When the old primary returns\" in docs/runbooks/manual-recovery.md); "+
 			"if not, save its version with geodns zone export there, then raise the serials in the zone files here",
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours)
-		list = append(list, plain.Problem{Code: "secondary-ahead", Zone: z.Zone, Text: text})
+		list = append(list, plain.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
 	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
 		apex, r := []byte(key), z.replaced
 		if !pr.Settings.Secondary(apex) {
 			name := wire.NameString(apex)
 			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes", r.ours, name, r.theirs)
-			list = append(list, plain.Problem{Code: "secondary-version-replaced", Zone: name, Text: text, Remedy: replacedRemedy})
+			list = append(list, plain.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy})
 		}
 	}
 	return list

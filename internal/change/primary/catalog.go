@@ -10,6 +10,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
@@ -88,7 +89,7 @@ func (ct *Catalog) Produce(force bool) {
 	}
 	if err != nil {
 		text := "catalog " + name + " was not updated: " + err.Error()
-		ct.held.Store(&plain.Problem{Code: "catalog-update-failed", Zone: name, Text: text, Unready: true})
+		ct.held.Store(&plain.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text, Unready: true})
 		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
 	} else {

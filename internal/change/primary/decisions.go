@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/change/transfer/notify"
@@ -110,7 +111,7 @@ func (pr *Primary) ungrantedDecisions() []plain.Problem {
 	}
 	name := wire.NameString(zones[0].Apex())
 	return []plain.Problem{{
-		Code: "decisions-not-allowed", Zone: name, Remedy: "add the secondaries' key to transfer.decisions",
+		Code: problem.DecisionsNotAllowed, Zone: name, Remedy: "add the secondaries' key to transfer.decisions",
 		Text: name +
 			" has a failover with lead=self, but secondaries are not allowed to report their decisions: " +
 			"a failover made while this server is down will be undone when it returns",

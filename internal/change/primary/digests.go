@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/transfer/converge"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/server/control"
@@ -33,7 +34,7 @@ func differing(peers []control.Peer) (list []plain.Problem) {
 		if p.Differs > 1 {
 			text += fmt.Sprintf(" (geodns status --peers lists all %d zones)", p.Differs)
 		}
-		list = append(list, plain.Problem{Code: "secondary-differs", Zone: z.Zone, Text: text, Remedy: z.Repair()})
+		list = append(list, plain.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair()})
 	}
 	return list
 }

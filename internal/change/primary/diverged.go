@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -98,7 +99,7 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 func (pr *Primary) divergedProblems() (list []plain.Problem) {
 	for key, x := range pr.zones.Where(func(z zoneState) bool { return z.diverged.ok }) {
 		apex, theirs := []byte(key), x.diverged.n
-		p := plain.Problem{Code: "zone-diverged", Zone: wire.NameString(apex), Unready: true}
+		p := plain.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex), Unready: true}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			p.Text = err.Error()
 			list = append(list, p)

@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/transfer/notify"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -169,7 +170,7 @@ func (pr *Primary) unnotifiedWarning() []plain.Problem {
 	const text = "some name servers are not notified of changes, so edits, " +
 		"drains and failbacks can take up to one refresh interval to reach them: "
 	return []plain.Problem{{
-		Code: "name-servers-not-notified", Text: text + strings.Trim(fmt.Sprint(servers), "[]"), Remedy: pr.notifyRemedy(servers),
+		Code: problem.NotNotified, Text: text + strings.Trim(fmt.Sprint(servers), "[]"), Remedy: pr.notifyRemedy(servers),
 	}}
 }
 

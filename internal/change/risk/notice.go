@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/server/control"
+	"geodns/internal/base/problem"
 	"geodns/internal/steer/world"
 )
 
@@ -28,7 +28,7 @@ func (n Notice) OutlastsSender() bool { return time.Since(time.Unix(n.At, 0)) < 
 func (j *Judge) Notices() (list []Notice) {
 	for _, w := range j.current() {
 		n := Notice{Problem: j.problem(w), Rollback: w.rollback, Removed: w.lasts(nil), Needs: w.needs}
-		if w.Code == control.CodeRiskyChange && !w.local {
+		if w.Code == problem.RiskyChange && !w.local {
 			n.At = w.at.Unix()
 		}
 		list = append(list, n)

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
-	"geodns/internal/server/control"
 	"geodns/internal/steer/world"
 )
 
@@ -56,7 +56,7 @@ func (ws *warnings) add(w *warning) (news bool) {
 func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
 func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
-	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, "to undo it, "+undo)
+	j.report(apex, h, problem.RiskyChange, author+" "+h.text, "to undo it, "+undo)
 }
 
 const ifIntended = "; if it is intended, run geodns "
@@ -68,7 +68,7 @@ func (j *Judge) problem(w *warning) plain.Problem {
 		where = " on " + self // all members show the warning, but only this one can end it
 	}
 	switch {
-	case p.Code != control.CodeRiskyChange:
+	case p.Code != problem.RiskyChange:
 	case w.rollback, j.Settings.Secondary(w.apex), j.World.Load().Zones.Get(w.apex) == nil:
 		p.Remedy += ifIntended + "reload --force" + where + ", which also accepts all refused files"
 	default:
@@ -85,10 +85,10 @@ func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) 
 		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
 		refusal.lasts = h.earlier.lasts
 	}
-	j.report(apex, refusal, control.CodeRiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
+	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
 }
 
-func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {
+func (j *Judge) report(apex []byte, h *harm, code plain.Code, text, remedy string) {
 	name := wire.NameString(apex)
 	p := plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
 	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()})
@@ -96,7 +96,7 @@ func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {
 
 func (j *Judge) raise(w *warning) {
 	if j.warnings.add(w) {
-		j.Log.With("event", w.Code).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
+		j.Log.With("event", string(w.Code)).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
 	}
 }
 
@@ -131,7 +131,7 @@ func (j *Judge) Lines(zone string) (lines []string) {
 		w.confirmed.Store(nil)
 	}
 	for _, p := range j.Problems() {
-		if p.Code == control.CodeRiskyChange && (zone == "" || p.Zone == zone) {
+		if p.Code == problem.RiskyChange && (zone == "" || p.Zone == zone) {
 			lines = append(lines, p.String())
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
@@ -79,15 +80,16 @@ func (sec *Secondary) delegatesHere(apex, name []byte) bool {
 // logChanged records the skipped members for status, and logs them if they changed.
 func (o *overlaps) logChanged() {
 	for i, kind := range [...]struct {
-		found               map[string][]string
-		event, text, remedy string
+		found        map[string][]string
+		code         plain.Code
+		text, remedy string
 	}{
 		{
-			o.found, "catalog-members-refused", "catalog members are not served: they would override names in zones from another source",
+			o.found, problem.CatalogMembersRefused, "catalog members are not served: they would override names in zones from another source",
 			"configure them as secondary zones, or delegate them to one of the parent zone's name servers and run geodns reload",
 		},
 		{
-			o.hidden, "catalog-members-shadowed", "catalog members are served from local files, not from their primaries",
+			o.hidden, problem.CatalogMembersShadowed, "catalog members are served from local files, not from their primaries",
 			"if this server used to be their primary, remove their files from " + o.sec.Settings.Start.Zones,
 		},
 	} {
@@ -95,14 +97,14 @@ func (o *overlaps) logChanged() {
 			name, zones, warning := wire.NameString([]byte(apex)), plain.List(kind.found[apex], plain.MaxListed), plain.Problem{}
 			if zones != "" {
 				text := fmt.Sprintf("%s: %s (catalog %s)", kind.text, zones, name)
-				warning = plain.Problem{Code: kind.event, Zone: name, Text: text, Remedy: kind.remedy}
+				warning = plain.Problem{Code: kind.code, Zone: name, Text: text, Remedy: kind.remedy}
 			}
 			o.sec.mu.Lock()
 			before := o.sec.catalogs[apex].skipped[i]
 			o.sec.edit(apex, func(c *consumed) { c.skipped[i] = warning })
 			o.sec.mu.Unlock()
 			if zones != "" && warning != before {
-				o.sec.Log.Warn(kind.text, "event", kind.event, "catalog", name, "zones", zones, "remedy", kind.remedy)
+				o.sec.Log.Warn(kind.text, "event", string(kind.code), "catalog", name, "zones", zones, "remedy", kind.remedy)
 			}
 		}
 	}

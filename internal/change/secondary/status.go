@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/transfer/refresh"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -56,10 +57,10 @@ func unserved(states []refresh.State) (list []plain.Problem) {
 			more++
 			continue
 		}
-		name, code, text := wire.NameString(s.Apex), "zone-expired", "has expired: no successful refresh since "
+		name, code, text := wire.NameString(s.Apex), problem.ZoneExpired, "has expired: no successful refresh since "
 		switch {
 		case !s.Expired:
-			code, text = "zone-not-transferred", "has not been transferred from its primaries yet"
+			code, text = problem.NotTransferred, "has not been transferred from its primaries yet"
 		case s.LastOK.IsZero():
 			text += "startup"
 		default:
@@ -72,7 +73,7 @@ func unserved(states []refresh.State) (list []plain.Problem) {
 	}
 	if more > 0 {
 		text := fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more)
-		list = append(list, plain.Problem{Code: "more-zones-unserved", Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.MoreZonesUnserved, Text: text, Unready: true})
 	}
 	return list
 }
@@ -84,7 +85,7 @@ func (sec *Secondary) catalogProblems() (list []plain.Problem) {
 		name := wire.NameString([]byte(apex))
 		if c.held != nil {
 			text := "catalog " + name + " was not updated: " + c.held.Error()
-			list = append(list, plain.Problem{Code: "catalog-apply-failed", Zone: name, Text: text, Unready: true})
+			list = append(list, plain.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text, Unready: true})
 		}
 		list = append(list, c.skipped[:]...)
 	}
@@ -113,9 +114,9 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	if n == 0 {
 		return nil
 	}
-	code, means := "refresh-failed", ""
+	code, means := problem.RefreshFailed, ""
 	if lost {
-		code, means = control.CodePrimaryLost, ", so the primary is considered lost"
+		code, means = problem.PrimaryLost, ", so the primary is considered lost"
 	}
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),

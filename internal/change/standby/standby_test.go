@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
@@ -242,19 +243,19 @@ func TestPrimaryNoticesAnotherCommit(t *testing.T) {
 		ns2        control.Standby
 		want       string
 	}{
-		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, control.CodeCommitDiffers},
-		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, control.CodeCommitDiffers},
+		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, string(problem.CommitDiffers)},
+		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, string(problem.CommitDiffers)},
 		{"a commit without effect", "ns1", control.Standby{Commit: "b"}, ""},
 		{"the same commit", "ns1", control.Standby{Commit: "a", Checkout: control.MatchDiffers}, ""},
 		{"no git", "ns1", control.Standby{Checkout: control.MatchDiffers}, ""},
 		{"on a secondary", "ns3", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, ""},
-		{"a known cause", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, PullFailure: "x"}, control.CodeMemberPullFailed},
-		{"ten minutes later", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 600}, control.CodeMemberDrifted},
+		{"a known cause", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, PullFailure: "x"}, string(problem.MemberPullFailed)},
+		{"ten minutes later", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 600}, string(problem.MemberDrifted)},
 	} {
 		servers := []control.RoleServer{{Name: "ns1", Standby: control.Standby{Commit: "a"}}, {Name: "ns2", Standby: c.ns2}}
 		got := ""
 		for _, p := range Problems(&control.Role{Self: c.self, Primary: "ns1", Servers: servers}) {
-			got += p.Code
+			got += string(p.Code)
 		}
 		if got != c.want {
 			t.Errorf("%s: got the warnings %q, want %q", c.name, got, c.want)

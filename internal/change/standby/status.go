@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -66,18 +67,18 @@ func Problems(r *control.Role) (list []plain.Problem) {
 		s := &r.Servers[i]
 		if drift := time.Duration(s.DriftSeconds) * time.Second; drift >= warnAfter {
 			list = append(list, plain.Problem{
-				Code: control.CodeMemberDrifted, Remedy: remedy(s, &primary),
+				Code: problem.MemberDrifted, Remedy: remedy(s, &primary),
 				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
 			})
 		} else if r.Self == r.Primary && s.Drift() != nil && pulls(s) && pulls(&primary) && s.Commit != primary.Commit {
 			list = append(list, plain.Problem{
-				Code: control.CodeCommitDiffers, Remedy: "if this persists, run geodns pull here and on " + s.Name,
+				Code: problem.CommitDiffers, Remedy: "if this persists, run geodns pull here and on " + s.Name,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
 			list = append(list, plain.Problem{
-				Code: control.CodeMemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name,
+				Code: problem.MemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name,
 				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
 			})
 		}

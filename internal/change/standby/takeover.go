@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/server/control"
 )
@@ -47,7 +48,7 @@ func (t *Tracker) TakeoverProblems() []plain.Problem {
 		text += ", and accepts what that server had revoked or never had: " + plain.List(c.Revived, plain.MaxListed)
 	}
 	return []plain.Problem{{
-		Code: control.CodeTakeoverConfig, Text: text,
+		Code: problem.TakeoverConfig, Text: text,
 		Remedy: "if this geodns.yaml is older, update it and run geodns reload; if it is newer, run geodns reload --force",
 	}}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -59,7 +60,7 @@ func (s *Subjects) Problems(e *Entry) []plain.Problem {
 		return nil
 	}
 	warn := func(text, remedy string) []plain.Problem {
-		return []plain.Problem{{Code: "status-file-unmatched", Text: plain.Text("the status file " + e.File + text), Remedy: remedy}}
+		return []plain.Problem{{Code: problem.StatusFileUnmatched, Text: plain.Text("the status file " + e.File + text), Remedy: remedy}}
 	}
 	if e.Unlisted != "" || file.isList(known) {
 		if names := slices.DeleteFunc(slices.Sorted(maps.Keys(file.lines)), known); len(names) > 0 {

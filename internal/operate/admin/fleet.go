@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/health"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/fleet"
@@ -110,12 +111,12 @@ func partialLoads(f *control.Fleet, loads []control.Load) []plain.Problem {
 		return nil
 	case f == nil:
 		return []plain.Problem{{
-			Code: "fleet-capacity-local", Text: of + " counts only this server",
+			Code: problem.FleetCapacityLocal, Text: of + " counts only this server",
 			Remedy: `with more name servers, add the "fleet" section to geodns.yaml`,
 		}}
 	default:
 		return []plain.Problem{{
-			Code: "fleet-capacity-partial", Text: of + " leaves out the silent servers, which may fill the whole capacity again",
+			Code: problem.FleetCapacityPartial, Text: of + " leaves out the silent servers, which may fill the whole capacity again",
 			Remedy: "restore the connection to them",
 		}}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
@@ -76,11 +77,11 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.trialProblems(),
 	)
 	for _, u := range s.Unsteered {
-		list = append(list, plain.Problem{Code: control.CodeUnsteered, Zone: u.Zone, Text: u.Reason})
+		list = append(list, plain.Problem{Code: problem.Unsteered, Zone: u.Zone, Text: u.Reason})
 	}
 	for _, x := range s.XDP {
 		if x.Problem != "" {
-			list = append(list, plain.Problem{Code: "xdp-unavailable", Text: "AF_XDP is not in use on " + x.Interface + ": " + x.Problem})
+			list = append(list, plain.Problem{Code: problem.XDPUnavailable, Text: "AF_XDP is not in use on " + x.Interface + ": " + x.Problem})
 		}
 	}
 	s.Problems = plain.Arrange(list)
@@ -97,7 +98,7 @@ func (ad *Admin) Reasons() []string {
 // take all of its secondaries out of service at once.
 func (ad *Admin) Notes() (notes []string) {
 	for _, p := range ad.Secondary.Problems(time.Now()) {
-		if p.Code == control.CodePrimaryLost {
+		if p.Code == problem.PrimaryLost {
 			notes = append(notes, p.String())
 		}
 	}
@@ -107,22 +108,22 @@ func (ad *Admin) Notes() (notes []string) {
 // serverProblems lists the problems of the process, its sockets and its network.
 func (ad *Admin) serverProblems() (list []plain.Problem) {
 	if err := ad.Health(); err != nil {
-		list = append(list, plain.Problem{Code: "not-serving", Text: err.Error(), Unready: true})
+		list = append(list, plain.Problem{Code: problem.NotServing, Text: err.Error(), Unready: true})
 	}
 	failure, stuck := ad.UpgradeFailure()
 	if stuck {
 		list = append(list, plain.Problem{
-			Code: "resume-failed", Text: "cannot resume after a failed upgrade", Remedy: "see the log", Unready: true,
+			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Remedy: "see the log", Unready: true,
 		})
 	}
 	if failure != "" {
-		list = append(list, plain.Problem{Code: "upgrade-failed", Text: failure})
+		list = append(list, plain.Problem{Code: problem.UpgradeFailed, Text: failure})
 	}
 	if i := ad.Isolation(); i != nil && i.Isolated {
 		list = append(list, i.Problem())
 	}
 	if err := ad.Server.DnstapErr(); err != nil {
-		list = append(list, plain.Problem{Code: "dnstap-failed", Text: "cannot write the query log: " + err.Error()})
+		list = append(list, plain.Problem{Code: problem.QueryLogFailed, Text: "cannot write the query log: " + err.Error()})
 	}
 	return append(list, ad.Server.BalancerProblems()...)
 }
@@ -144,13 +145,13 @@ func (ad *Admin) missingWithZones() (list []plain.Problem) {
 	for _, apex := range slices.Sorted(maps.Keys(missing)) {
 		name, user := wire.NameString([]byte(apex)), missing[apex]
 		p := plain.Problem{
-			Code: "with-zone-missing", Zone: user, Unready: true,
+			Code: problem.WithZoneMissing, Zone: user, Unready: true,
 			Text: "zone " + name + " is not served here, but zone " + user + " needs it (with=" +
 				name + "): failover names return SERVFAIL",
 			Remedy: `add the missing zone to the "secondary" section`,
 		}
 		if ad.Publisher.Serving([]byte(apex)) != nil {
-			p.Code = "with-zone-refused"
+			p.Code = problem.WithZoneRefused
 			p.Text = "zone " + user + " may not use zone " + name + " (with=" + name +
 				") because its primaries are not allowed to transfer that zone: its failover names return SERVFAIL"
 			p.Remedy = `if you control both zones, set "shared: true" for ` + name + ` in the "zone" section`
@@ -170,7 +171,7 @@ func unmatchedTags(w *world.World) (list []plain.Problem) {
 		}
 	})
 	for _, text := range texts {
-		list = append(list, plain.Problem{Code: "tag-unmatched", Text: text})
+		list = append(list, plain.Problem{Code: problem.TagUnmatched, Text: text})
 	}
 	return list
 }
@@ -190,7 +191,7 @@ func ignoredTags(w *world.World) (list []plain.Problem) {
 		}
 	}
 	for _, p := range append(found, idle.Problems()...) {
-		list = append(list, plain.Problem{Code: "tag-ignored", Text: p.Error()})
+		list = append(list, plain.Problem{Code: problem.TagIgnored, Text: p.Error()})
 	}
 	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
@@ -204,7 +205,7 @@ func vacantPolicies(w *world.World) (list []plain.Problem) {
 		}
 		for _, p := range s.Steering.Vacancies() {
 			text := wire.NameString(p.Owner) + " is idle: " + p.Text
-			list = append(list, plain.Problem{Code: "policy-idle", Zone: wire.NameString(s.Apex()), Text: text, Remedy: p.Remedy})
+			list = append(list, plain.Problem{Code: problem.PolicyIdle, Zone: wire.NameString(s.Apex()), Text: text, Remedy: p.Remedy})
 		}
 	}
 	return list
@@ -219,7 +220,7 @@ func unknownBackups(w *world.World) (list []plain.Problem) {
 		for _, r := range s.Steering.Rules() {
 			if r.BackupMayBounce() {
 				list = append(list, plain.Problem{
-					Code: "mx-backup-unknown", Zone: wire.NameString(s.Apex()),
+					Code: problem.MXBackupUnknown, Zone: wire.NameString(s.Apex()),
 					Text: r.SteerName + ": " + advice.BackupText, Remedy: advice.BackupRemedy,
 				})
 			}

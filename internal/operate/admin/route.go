@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/fleet"
 )
@@ -89,11 +90,11 @@ func (ad *Admin) routeProblems() []plain.Problem {
 		return nil
 	}
 	p := plain.Problem{
-		Code: "route-withdrawn", Remedy: "to put it back, run geodns route in",
+		Code: problem.RouteWithdrawn, Remedy: "to put it back, run geodns route in",
 		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
 	}
 	if ad.noOtherRoutable() {
-		p.Code = "route-none"
+		p.Code = problem.RouteNone
 	}
 	return []plain.Problem{p}
 }

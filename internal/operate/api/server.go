@@ -20,6 +20,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 )
 
@@ -183,5 +184,5 @@ func (s *Server) Problems() []plain.Problem {
 	}
 	text := fmt.Sprintf("remote commands are unavailable: %s", plain.Text(s.failure.Error()))
 	const remedy = "free the address or correct api.listen, then run geodns reload"
-	return []plain.Problem{{Code: "api-listen-failed", Text: text, Remedy: remedy}}
+	return []plain.Problem{{Code: problem.APIListenFailed, Text: text, Remedy: remedy}}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/converge"
@@ -150,11 +152,11 @@ func (c *collector) zones(s sink) {
 	s.gauge(zonesDesc, float64(serving))
 	s.gauge(brokenDesc, float64(local.Broken))
 	s.gauge(shrunkDesc, float64(local.Shrunk))
-	risky := counts{}
+	risky := map[plain.Code]uint64{}
 	for _, p := range c.Judge.Problems() {
 		risky[p.Code]++
 	}
-	s.gauges(riskyDesc, counts{"served": risky[control.CodeRiskyChange], "refused": risky[control.CodeRiskyRefused]})
+	s.gauges(riskyDesc, counts{"served": risky[problem.RiskyChange], "refused": risky[problem.RiskyRefused]})
 	s.gauge(recordsDesc, float64(c.Records()))
 	s.counters(loadsDesc, counts{"taken": local.Loads, "refused": local.Failures})
 	s.gauges(copiesDesc, counts{

@@ -1,10 +1,10 @@
 package metrics
 
 import (
-	"maps"
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -26,12 +26,7 @@ func roleMetrics(s sink, r *control.Role, problems []plain.Problem) {
 	}
 	s.gauge(termDesc, float64(r.Term), r.Primary)
 	s.gauge(isPrimaryDesc, boolValue(r.Primary == r.Self))
-	byCode := counts{
-		control.CodeNoPrimary: 0, control.CodePrimarySilent: 0, control.CodePrimaryCutOff: 0, control.CodePrimaryWaiting: 0,
-		control.CodeExported: 0, control.CodeDrainsEnded: 0, control.CodeCheckoutDiffers: 0, control.CodeKeysNotCopied: 0,
-		control.CodeKeysLeft: 0, control.CodeFileHeld: 0, control.CodeMemberDrifted: 0, control.CodeMemberPullFailed: 0,
-		control.CodeMemberExported: 0, control.CodePrimaryDamaged: 0, control.CodeHeldFileShrinks: 0, control.CodeCommitDiffers: 0,
-	}
+	codes := problem.OfRole.Codes()
 	if t := r.Takeover; t != nil {
 		s.gauge(protectedDesc, boolValue(t.Protected))
 		s.gauge(aloneDesc, boolValue(t.Alone))
@@ -39,13 +34,14 @@ func roleMetrics(s sink, r *control.Role, problems []plain.Problem) {
 		for _, server := range r.Servers {
 			s.gauge(inSyncDesc, boolValue(slices.Contains(t.Set, server.Name)), server.Name)
 		}
-		maps.Copy(byCode, counts{
-			control.CodeEtcdUnusable: 0, control.CodePrefixTaken: 0, control.CodeUnprotected: 0, control.CodePrimaryAlone: 0,
-			control.CodeManyTakeovers: 0, control.CodeTakeoverConfig: 0,
-		})
+		codes = append(codes, problem.OfTakeover.Codes()...)
+	}
+	byCode := counts{}
+	for _, code := range codes {
+		byCode[string(code)] = 0
 	}
 	for _, p := range problems {
-		byCode[p.Code]++
+		byCode[string(p.Code)]++
 	}
 	s.gauges(roleProblemsDesc, byCode)
 }

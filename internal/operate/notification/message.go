@@ -36,7 +36,7 @@ func ended(server, id string, r record, all []control.Incident) message {
 	if rest := control.Outages(all); len(rest) > 0 {
 		x.Detail = "Status now: " + rest[0].Headline
 	}
-	if r.Kind == control.CodeRiskyChange {
+	if r.Kind == control.KindRisky {
 		x.Detail = strings.TrimSpace("This warning also ends after an hour and at a restart. " +
 			"Unless you have undone or accepted the change, run geodns zone history NAME for the zone in the first message. " + x.Detail)
 	}

@@ -45,7 +45,7 @@ func TestMessageOmitsCountOfWarnings(t *testing.T) {
 
 // Regression: a restart with half a zone missing sent the same all-clear as a repair.
 func TestEndOfRiskyChangeIsNoAllClear(t *testing.T) {
-	for kind, want := range map[string]bool{control.CodeRiskyChange: true, "site-down": false} {
+	for kind, want := range map[string]bool{control.KindRisky: true, "site-down": false} {
 		m := ended("ns1", kind, record{Kind: kind}, nil)
 		if got := strings.Join(m.lines(), "\n"); strings.Contains(got, "geodns zone history") != want {
 			t.Errorf("the end of %s reads %q; want advice to check the zone: %t", kind, got, want)

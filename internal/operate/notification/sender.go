@@ -24,6 +24,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/fleet"
@@ -260,7 +261,7 @@ func (s *Sender) Problems() (list []plain.Problem) {
 		}
 		if err != nil {
 			list = append(list, plain.Problem{
-				Code: "notification-failed", Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
+				Code: problem.NotificationFailed, Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
 				Remedy: "fix that, then run geodns notifications test",
 			})
 		}

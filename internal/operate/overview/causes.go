@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -38,7 +39,7 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 }
 
 // problems returns the problems with any of the codes, in the order of the codes.
-func (s *survey) problems(codes ...string) (list []plain.Problem) {
+func (s *survey) problems(codes ...plain.Code) (list []plain.Problem) {
 	for _, code := range codes {
 		list = append(list, where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == code })...)
 	}
@@ -105,7 +106,7 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 // comesFirst reports whether a cause must be repaired before an urgent consequence. A server that may be cut off must
 // not act on what it sees, without etcd a promotion is unsafe, and a server with another key still runs.
 func comesFirst(cause *control.Incident) bool {
-	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, cause.Kind) || slices.Contains(cause.Explains, codeWrongKey)
+	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, cause.Kind) || slices.Contains(cause.Explains, problem.FleetWrongKey)
 }
 
 // explainer returns the index of the cause of an incident that only collects problems, if others explain all of them, or -1.

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
 // member returns an edit that makes the server one of roleOf, with the primary ns1 and problems with the given codes.
-func member(self, servers string, codes ...string) func(*Input) {
+func member(self, servers string, codes ...plain.Code) func(*Input) {
 	return func(in *Input) {
 		in.Server, in.Status.Role, in.Status.Fleet = self, roleOf(self, "ns1", servers), &control.Fleet{}
 		for _, x := range in.Status.Role.Servers {
@@ -27,14 +28,14 @@ func member(self, servers string, codes ...string) func(*Input) {
 			in.Status.Fleet.Servers = append(in.Status.Fleet.Servers, server)
 		}
 		for _, code := range codes {
-			in.Status.Problems = append(in.Status.Problems, plain.Problem{Code: code, Text: code, Remedy: "mend " + code, Unready: code == "store-failed"})
+			in.Status.Problems = append(in.Status.Problems, plain.Problem{Code: code, Text: string(code), Remedy: "mend " + string(code), Unready: code == "store-failed"})
 		}
 	}
 }
 
 func TestCauses(t *testing.T) {
 	const lon, nyc, shop = "10.0.1.", "10.0.2.", "shop A 10.0.1.1\nshop._steer TXT \"v=steer1; check=web\"\n"
-	const silent, unusable = control.CodePrimarySilent, control.CodeEtcdUnusable
+	silent, unusable := problem.PrimarySilent, problem.EtcdUnusable
 	relayed := func(i int, edit func(*Input)) func(*Input) {
 		return func(in *Input) {
 			edit(in)
@@ -52,9 +53,9 @@ func TestCauses(t *testing.T) {
 		}
 	}
 	// ns2 has drifted, and the server with the given index cannot pull.
-	drifted := func(stuck int, codes ...string) func(*Input) {
+	drifted := func(stuck int, codes ...plain.Code) func(*Input) {
 		return func(in *Input) {
-			member("ns1", "KKK", append(codes, control.CodeMemberDrifted, control.CodeMemberPullFailed)...)(in)
+			member("ns1", "KKK", append(codes, problem.MemberDrifted, problem.MemberPullFailed)...)(in)
 			in.Status.Role.Servers[1].DriftSeconds, in.Status.Role.Servers[stuck].PullFailure = 900, "timed out"
 		}
 	}
@@ -69,20 +70,20 @@ func TestCauses(t *testing.T) {
 		in.Peers.Peers = []control.Peer{{Name: "ns2", Ahead: 2}}
 	}
 	pair := func(in *Input) {
-		member("ns1", "KkK", control.CodePrimaryAlone)(in)
+		member("ns1", "KkK", problem.PrimaryAlone)(in)
 		in.Status.Role.Servers, in.Status.Fleet.Servers = in.Status.Role.Servers[:2], in.Status.Fleet.Servers[:2]
 	}
 	// ns1 has never heard ns2, and cannot decrypt what the sender sends.
 	otherKey := func(sender string) func(*Input) {
 		return func(in *Input) {
-			member("ns1", "KkK", "fleet-wrong-key", control.CodePrimaryWaiting)(in)
+			member("ns1", "KkK", "fleet-wrong-key", problem.PrimaryWaiting)(in)
 			f := in.Status.Fleet
 			f.Servers, f.Unreached = slices.Delete(f.Servers, 1, 2), []string{"10.0.2.53:7946"}
 			in.Status.Role.Servers[1].Fleet, in.Status.Problems[0].Peer = f.Unreached[0], sender+":40000"
 		}
 	}
 	held := func(in *Input) {
-		member("ns1", "KKK", control.CodeFileHeld)(in)
+		member("ns1", "KKK", problem.FileHeld)(in)
 		in.Status.Problems[0].Remedy = "run geodns zone reload example."
 	}
 	for _, c := range []struct {
@@ -92,7 +93,7 @@ func TestCauses(t *testing.T) {
 		{scene{name: "site", down: nyc, edit: member("ns1", "KkK")}, "site-down:nyc[secondary fleet-silent]", "drain nyc"},
 		{scene{name: "site, on a secondary", down: nyc, edit: member("ns3", "KkK")}, "site-down:nyc[fleet-silent]", "drain nyc"},
 		{
-			scene{name: "site with the primary", down: lon, edit: member("ns3", "kKK", silent, control.CodePrimaryLost)},
+			scene{name: "site with the primary", down: lon, edit: member("ns3", "kKK", silent, problem.PrimaryLost)},
 			"site-down:lon[primary fleet-silent warnings]", "[geodns promote]",
 		},
 		{
@@ -109,11 +110,11 @@ func TestCauses(t *testing.T) {
 		{scene{name: "primary", edit: member("ns2", "kKK", silent)}, "fleet-silent:ns1[primary]", "[geodns promote]"},
 		{scene{name: "secondary", edit: member("ns1", "KKk")}, "fleet-silent:ns3[secondary]", "geodns runs there"},
 		{scene{name: "link", edit: relayed(1, member("ns1", "KKK"))}, "fleet-relayed:ns1,ns2[]", "Repair the link"},
-		{scene{name: "link, other end", edit: relayed(0, member("ns2", "KKK", control.CodePrimaryCutOff))}, "fleet-relayed:ns1,ns2[warnings]", "Repair the link"},
+		{scene{name: "link, other end", edit: relayed(0, member("ns2", "KKK", problem.PrimaryCutOff))}, "fleet-relayed:ns1,ns2[warnings]", "Repair the link"},
 		{scene{name: "cut off", down: lon, edit: member("ns2", "kKk", silent)}, "cut-off:ns2[primary site-down fleet-silent]", "manual failovers"},
 		{scene{name: "cut off, and a node at home", down: "10.0.2.1", edit: member("ns2", "kKk")}, "cut-off:ns2[fleet-silent] nodes-down[]", "another site"},
 		{scene{name: "full disk", edit: member("ns2", "KKK", "store-failed", "store-loses-state")}, "store:ns2[degraded warnings]", "Mend store-failed"},
-		{scene{name: "etcd", edit: etcd(false, member("ns1", "KKK", unusable, control.CodePrimaryWaiting))}, "etcd[primary warnings]", "Mend etcd"},
+		{scene{name: "etcd", edit: etcd(false, member("ns1", "KKK", unusable, problem.PrimaryWaiting))}, "etcd[primary warnings]", "Mend etcd"},
 		{scene{name: "member of etcd", edit: etcd(true, member("ns1", "KKK", unusable))}, "etcd-member[warnings]", "Mend etcd"},
 		{
 			scene{name: "site with a member of etcd", down: nyc, edit: etcdAt("10.0.2.99")},
@@ -139,16 +140,16 @@ func TestCauses(t *testing.T) {
 		},
 		{scene{name: "the only standby", edit: pair}, "fleet-silent:ns2[secondary no-standby warnings]", "runs there"},
 		{
-			scene{name: "no standby, though one is heard", edit: member("ns1", "KkK", control.CodePrimaryAlone)},
+			scene{name: "no standby, though one is heard", edit: member("ns1", "KkK", problem.PrimaryAlone)},
 			"fleet-silent:ns2[secondary] no-standby[warnings]", "runs there",
 		},
-		{scene{name: "exported", edit: member("ns2", "KKK", control.CodeExported)}, "exported[warnings]", "Mend versions-exported"},
+		{scene{name: "exported", edit: member("ns2", "KKK", problem.Exported)}, "exported[warnings]", "Mend versions-exported"},
 		{scene{name: "held file", edit: held}, "file-held[warnings]", "reload example. "},
 		{scene{name: "pull", edit: drifted(1)}, "pull[drifted warnings]", "pull-failed"},
 		{scene{name: "pull on the primary", edit: drifted(0)}, "pull[drifted warnings]", "pull-failed"},
 		{scene{name: "pull, and drift elsewhere", edit: drifted(2)}, "drifted[] pull[warnings]", "Mend member-drifted"},
-		{scene{name: "pull, and revived tokens", edit: drifted(1, control.CodeTakeoverConfig)}, "drifted[] pull[warnings]", control.CodeTakeoverConfig},
-		{scene{name: "pull everywhere", edit: member("ns1", "KKK", control.CodeMemberPullFailed, "pull-failed")}, "pull[warnings]", "Mend pull-failed"},
+		{scene{name: "pull, and revived tokens", edit: drifted(1, problem.TakeoverConfig)}, "drifted[] pull[warnings]", "takeover-config-differs"},
+		{scene{name: "pull everywhere", edit: member("ns1", "KKK", problem.MemberPullFailed, "pull-failed")}, "pull[warnings]", "Mend pull-failed"},
 		{scene{name: "another key", edit: otherKey("10.0.2.53")}, "fleet-silent:ns2[primary secondary warnings]", "do not promote"},
 		{scene{name: "a stranger's key", edit: otherKey("10.0.2.5")}, "fleet-silent:ns2[primary secondary] warnings:ns1[]", "Mend primary-waiting"},
 	} {
@@ -205,7 +206,7 @@ func TestDrainContinuesLostSite(t *testing.T) {
 func TestCutOffFromEtcd(t *testing.T) {
 	for _, alone := range []bool{false, true} {
 		c := scene{edit: func(in *Input) {
-			member("ns1", "Kkk", control.CodeEtcdUnusable)(in)
+			member("ns1", "Kkk", problem.EtcdUnusable)(in)
 			in.Status.Role.Takeover = &control.Takeover{Alone: alone}
 		}}
 		got := control.Outages(c.overview(t).Incidents)[0].Answer(control.UsersQuestion).Long

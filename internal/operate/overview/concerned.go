@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -26,7 +27,7 @@ func otherServers(s *survey) []string {
 }
 
 func driftedServers(s *survey) []string {
-	if s.problems(control.CodeTakeoverConfig) != nil {
+	if s.problems(problem.TakeoverConfig) != nil {
 		return []string{""} // revoked tokens may work again, which must stay in view
 	}
 	return members(s, func(x control.RoleServer) bool { return x.DriftSeconds > 0 })
@@ -46,7 +47,7 @@ func withoutCommits(s *survey) []string {
 
 // etcdHosts returns, for each unusable etcd server, another server on its machine or in its lost site.
 func etcdHosts(s *survey) (names []string) {
-	for _, p := range s.problems(control.CodeEtcdUnusable) {
+	for _, p := range s.problems(problem.EtcdUnusable) {
 		u, err := url.Parse(p.Peer)
 		beside := members(s, func(x control.RoleServer) bool {
 			return err == nil && x.Name != s.Status.Role.Self && failsWith(s, &x, u.Hostname())
@@ -84,7 +85,7 @@ func hasOtherKey(s *survey) bool {
 	for _, x := range where(s.Status.Fleet.Servers, func(x control.FleetServer) bool { return !x.Heard }) {
 		addresses = append(addresses, x.Address)
 	}
-	problems := s.problems(codeWrongKey)
+	problems := s.problems(problem.FleetWrongKey)
 	return problems != nil && slices.ContainsFunc(addresses, func(address string) bool {
 		return address != "" && strings.HasPrefix(problems[0].Peer, strings.TrimRight(address, "0123456789"))
 	})

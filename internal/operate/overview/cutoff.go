@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
-
-const codeWrongKey = "fleet-wrong-key"
 
 // allServers returns the servers of the fleet, including listed ones that were never heard.
 func allServers(st *control.Status) (list []control.FleetServer) {
@@ -63,13 +63,13 @@ func cutOffServer(s *survey) []control.Incident {
 		return nil
 	}
 	affected := users("Unknown from here.", "")
-	if s.problems(codeWrongKey) != nil {
+	if s.problems(problem.FleetWrongKey) != nil {
 		fix := todo("Compare fleet.key-file with another server's, and do not promote.",
 			"This one may have missed a key rotation, or come from a backup before it. Copy the current file here, then run:",
 			s.CLI.Command("reload"))
 		return []control.Incident{{
 			Kind: kindCutOff, Headline: s.Server + " hears no other site, and cannot decrypt the fleet messages that arrive.",
-			Advice: []control.Advice{affected, fix}, Explains: []string{codeWrongKey},
+			Advice: []control.Advice{affected, fix}, Explains: []plain.Code{problem.FleetWrongKey},
 		}}
 	}
 	if r != nil && r.Primary == r.Self && r.Takeover == nil {

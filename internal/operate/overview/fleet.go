@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -63,7 +65,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 			x.Detail = fmt.Sprintf("%d of the %d listed servers heard.", f.Heard, len(r.Servers))
 		}
 		if hasOtherKey(s) {
-			x.Headline, x.Explains = x.Headline+" The fleet keys differ.", []string{codeWrongKey}
+			x.Headline, x.Explains = x.Headline+" The fleet keys differ.", []plain.Code{problem.FleetWrongKey}
 			x.Advice[2] = todo("Give all servers the same fleet.key-file, and do not promote.",
 				"One side missed a key rotation, or comes from a backup before it. Copy the newest file, then run this where you replaced it:",
 				s.CLI.Command("reload"))

@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -21,14 +22,14 @@ const fromHere = "As seen from here: "
 
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
-	list := slices.Concat(writers(s), checkEdits(s, codeTrialExpired), deadNames(s, false), deadNames(s, true), overload(s),
+	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), deadNames(s, false), deadNames(s, true), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s),
 		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s), flakyNodes(s),
 		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
-		waitingKeys(s), checkEdits(s, codeOnTrial)) // last of its level, because it affects no user yet
+		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
 	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}

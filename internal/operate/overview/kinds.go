@@ -1,6 +1,10 @@
 package overview
 
-import "geodns/internal/server/control"
+import (
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/server/control"
+)
 
 // Values of Incident.Kind. Programs match on them.
 const (
@@ -48,8 +52,8 @@ const (
 
 	kindZoneDown      = "zone-down"
 	kindZoneFile      = "zone-file"
-	kindRisky         = control.CodeRiskyChange
-	kindRiskyRefused  = control.CodeRiskyRefused
+	kindRisky         = control.KindRisky
+	kindRiskyRefused  = "risky-update-refused"
 	kindDNSSECBogus   = "dnssec-bogus"
 	kindDNSSECFailing = "dnssec-failing"
 	kindDNSSECWaiting = "dnssec-waiting"
@@ -88,7 +92,7 @@ type kind struct {
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
 	// explains lists the codes of the problems that it accounts for.
-	explains []string
+	explains []plain.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
 	headline, affected string
 }
@@ -105,10 +109,10 @@ func kinds() map[string]kind {
 	)
 	// A fault in this server's own network explains what it sees of all others.
 	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
-	etcd := []string{control.CodeEtcdUnusable, control.CodeUnprotected}
+	etcd := []plain.Code{problem.EtcdUnusable, problem.Unprotected}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
-		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []string{control.CodeIsolated}},
+		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []plain.Code{problem.Isolated}},
 		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}},
 
 		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
@@ -122,50 +126,50 @@ func kinds() map[string]kind {
 		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
 		kindUnprobed:     {level: warning, runbook: probing},
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
-		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []string{control.CodeUnsteered}},
+		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []plain.Code{problem.Unsteered}},
 		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone"},
 		kindAliasFailing: {level: warning, runbook: general + "#an-alias-target-is-gone", causes: networkOr()},
 		kindDrain:        {level: planned, runbook: maintenance, about: ofSite},
 		kindLocalDrain:   {level: warning, runbook: maintenance},
 		kindDrill:        {level: planned, runbook: "drill.md"},
 
-		kindCheckEdit: {level: critical, runbook: "health.md#an-edited-check-is-on-trial", explains: []string{codeOnTrial, codeTrialExpired}},
+		kindCheckEdit: {level: critical, runbook: "health.md#an-edited-check-is-on-trial", explains: []plain.Code{problem.CheckOnTrial, problem.CheckTrialExpired}},
 		kindTLSA: {
-			level: warning, runbook: "health.md#tlsa-records", explains: []string{"tlsa-mismatch"},
+			level: warning, runbook: "health.md#tlsa-records", explains: []plain.Code{problem.TLSAMismatch},
 			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
 		},
 		kindExpired: {
-			level: warning, runbook: "health.md#certificates", explains: []string{kindExpired},
+			level: warning, runbook: "health.md#certificates", explains: []plain.Code{problem.CertificateExpired},
 			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do, and still get the node.",
 		},
 		kindExpiring: {
-			level: warning, runbook: "health.md#certificates", explains: []string{kindExpiring},
+			level: warning, runbook: "health.md#certificates", explains: []plain.Code{problem.CertificateExpiring},
 			headline: "A node's certificate is about to expire.", affected: "Not yet, unless cert-days= takes the node out.",
 		},
 		kindWithdrawn: {
-			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []string{"route-withdrawn"},
+			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []plain.Code{problem.RouteWithdrawn},
 			headline: "This name server is taken out of routing.", affected: "No, while other name servers take its clients.",
 		},
 		kindNoRoute: {
-			level: critical, runbook: "anycast.md#no-server-is-routed", explains: []string{"route-none"},
+			level: critical, runbook: "anycast.md#no-server-is-routed", explains: []plain.Code{problem.RouteNone},
 			headline: "No name server that is heard passes /routez.", affected: "Yes, if anycast or a load balancer follows it.",
 		},
 
 		kindPrimary: {
 			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent), urgent: true,
-			explains: append(staleCodes(), control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting),
+			explains: append(staleCodes(), problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting),
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers, causes: networkOr(kindSilent, kindRelayed, kindDeaf),
 		},
 		kindSilent: {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
-			explains: []string{control.CodeUnprotected, "fleet-capacity-partial"},
+			explains: []plain.Code{problem.Unprotected, problem.FleetCapacityPartial},
 		},
-		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []string{control.CodePrimaryCutOff}},
+		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.PrimaryCutOff}},
 		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
-		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-duplicate-name"}},
-		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-format-unknown"}},
+		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.FleetDuplicateName}},
+		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.FleetFormatUnknown}},
 		kindGeography:  {level: notice, runbook: server},
 		kindDispute: {
 			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
@@ -174,25 +178,25 @@ func kinds() map[string]kind {
 		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
 		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd, servers: etcdHosts},
 		kindNoStandby: {
-			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []string{control.CodePrimaryAlone}, servers: otherServers,
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []plain.Code{problem.PrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindExported: {
 			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
-			explains: []string{control.CodeExported, control.CodeMemberExported},
+			explains: []plain.Code{problem.Exported, problem.MemberExported},
 			headline: "A server had changes that the primary lacks.", affected: "Possibly. Those changes are not being served.",
 		},
 		kindFileHeld: {
-			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []string{control.CodeFileHeld},
+			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []plain.Code{problem.FileHeld},
 			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
 		},
 		kindDrifted: {
 			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
-			explains: []string{control.CodeTakeoverConfig, control.CodeMemberDrifted},
+			explains: []plain.Code{problem.TakeoverConfig, problem.MemberDrifted},
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {
-			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []string{"pull-failed", control.CodeMemberPullFailed},
+			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []plain.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.", affected: "No. But the latest edits may not be served.", servers: withoutCommits,
 		},
 
@@ -205,15 +209,15 @@ func kinds() map[string]kind {
 			causes: networkOr(kindSilent, kindRelayed, kindSecondary),
 		},
 		kindRisky: {
-			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []string{control.CodeRiskyChange},
+			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []plain.Code{problem.RiskyChange},
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
 		},
 		kindRiskyRefused: {
-			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []string{control.CodeRiskyRefused},
+			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []plain.Code{problem.RiskyRefused},
 			headline: "An update that looks like a mistake was refused.", affected: "Not by that update.",
 		},
 		kindStore: {
-			level: warning, about: ofThisServer, explains: []string{"store-failed", "store-refuses-changes", "store-loses-state"},
+			level: warning, about: ofThisServer, explains: []plain.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
 			headline: "This name server cannot write to its disk.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
@@ -224,4 +228,4 @@ func kinds() map[string]kind {
 }
 
 // staleCodes returns the codes of the problems that follow when the primary is unreachable.
-func staleCodes() []string { return []string{control.CodePrimaryLost, "refresh-failed"} }
+func staleCodes() []plain.Code { return []plain.Code{problem.PrimaryLost, problem.RefreshFailed} }

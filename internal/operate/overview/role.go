@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 )
@@ -14,7 +15,7 @@ import (
 
 // hasOwnIncident reports whether noPrimary describes a problem.
 func hasOwnIncident(p plain.Problem) bool {
-	return slices.Contains([]string{control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting}, p.Code)
+	return slices.Contains([]plain.Code{problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting}, p.Code)
 }
 
 // noPrimary reports why no server accepts changes.
@@ -26,7 +27,7 @@ func noPrimary(s *survey) []control.Incident {
 	x := control.Incident{Kind: kindPrimary}
 	answers := users("Not by itself.", "Queries are answered, but zones cannot be changed.")
 	switch p := problems[0]; p.Code {
-	case control.CodeNoPrimary:
+	case problem.NoPrimary:
 		x.Headline = "There is no primary yet. This fleet waits for geodns promote."
 		x.Advice = []control.Advice{
 			users("Yes, if a zone is delegated here.", "A new server has no zones until there is a primary."),
@@ -34,7 +35,7 @@ func noPrimary(s *survey) []control.Incident {
 				"If another server is the primary already, repair the link to it. Otherwise run this on one server:",
 				s.CLI.Command("promote")),
 		}
-	case control.CodePrimaryWaiting:
+	case problem.PrimaryWaiting:
 		x.Headline, x.Since = "Changes on this primary are waiting.", r.Since
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 	default:
@@ -68,7 +69,7 @@ func mentionTakeover(s *survey, list []control.Incident) {
 
 // etcdDown reports that this server cannot use etcd, or one of its servers.
 func etcdDown(s *survey) []control.Incident {
-	problems := s.problems(control.CodeEtcdUnusable)
+	problems := s.problems(problem.EtcdUnusable)
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)
 	}
@@ -111,7 +112,7 @@ func unreadyWarning(r *control.Role, next string) string {
 // ifOthersAreLost returns a space and the step for the last site, or "" unless its primary is silent.
 func ifOthersAreLost(s *survey) string {
 	r := s.Status.Role
-	if r == nil || s.problems(control.CodePrimarySilent) == nil {
+	if r == nil || s.problems(problem.PrimarySilent) == nil {
 		return ""
 	}
 	next, _ := s.nextPrimary()

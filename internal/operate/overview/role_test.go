@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -27,16 +28,17 @@ func roleOf(self, primary, servers string) *control.Role {
 
 func TestRole(t *testing.T) {
 	for _, c := range []struct {
-		name, drained, code string
-		role                *control.Role
-		want, not           string
+		name, drained string
+		code          plain.Code
+		role          *control.Role
+		want, not     string
 	}{
-		{"lost", "", control.CodePrimarySilent, roleOf("ns2", "ns1", "kKK"), "Run this here, on ns2: [geodns promote]", "cut off"},
-		{"lost, on the other survivor", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kKK"), "Run this on ns2", "here"},
-		{"lost, and no keys anywhere", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kNN"), "Run this on ns2:", "here"},
-		{"lost, without keys", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kKN"), "Run this on ns2, which has the signing keys", "here"},
-		{"lost or cut off", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kkK"), "not the one that is cut off", "warnings"},
-		{"waiting", "", control.CodePrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "Changes on this primary are waiting.", "warnings"},
+		{"lost", "", problem.PrimarySilent, roleOf("ns2", "ns1", "kKK"), "Run this here, on ns2: [geodns promote]", "cut off"},
+		{"lost, on the other survivor", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kKK"), "Run this on ns2", "here"},
+		{"lost, and no keys anywhere", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kNN"), "Run this on ns2:", "here"},
+		{"lost, without keys", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kKN"), "Run this on ns2, which has the signing keys", "here"},
+		{"lost or cut off", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kkK"), "not the one that is cut off", "warnings"},
+		{"waiting", "", problem.PrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "Changes on this primary are waiting.", "warnings"},
 		{"the primary's site", "lon", "", roleOf("ns1", "ns1", "KNK"), "is in this site: first run geodns promote on ns3.", "Yes"},
 		{"the only signer's site", "lon", "", roleOf("ns2", "ns2", "KNN"), "only known copy of a signing key", "Yes"},
 		{"a primary without keys", "lon", "", roleOf("ns3", "ns2", "KNK"), "The primary lacks signing keys", "Yes"},

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/world"
@@ -66,7 +67,7 @@ func unavailableZones(s *survey) []control.Incident {
 	}
 	names := lists.Map(s.unavailable, short)
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
-	if lost := s.problems(control.CodeUpdatesLost); len(lost) > 0 {
+	if lost := s.problems(problem.UpdatesLost); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
@@ -85,12 +86,12 @@ const maxFileIncidents = 3
 
 // degraded reports the reasons for which /readyz fails.
 func degraded(s *survey) (list []control.Incident) {
-	reasons := where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready && p.Code != control.CodeIsolated })
+	reasons := where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready && p.Code != problem.Isolated })
 	if r := s.Status.Role; r != nil && r.Term == 0 {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
 	}
 	for _, z := range where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 }) {
-		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != control.CodeBrokenFile || p.Zone != z.Name })
+		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
 		list = append(list, control.Incident{
 			Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since, Headline: "The file of " + short(z.Name) + " has errors.",
 			Advice: []control.Advice{
@@ -116,7 +117,7 @@ func degraded(s *survey) (list []control.Incident) {
 
 func warnings(s *survey) []control.Incident {
 	_, texts := plain.Lines(where(s.Status.Problems, func(p plain.Problem) bool {
-		return p.Code != control.CodeUnsteered && !hasOwnIncident(p)
+		return p.Code != problem.Unsteered && !hasOwnIncident(p)
 	}))
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))

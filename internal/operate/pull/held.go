@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
 )
 
@@ -29,8 +30,8 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	// A fresh clone, or a git pull by hand, has skipped the checks.
 	verify := sync.OnceValue(func() error { return j.verify(j.resolve(ctx, "HEAD")) })
 	for _, p := range status.Problems {
-		shrinks := func(o plain.Problem) bool { return o.Code == control.CodeHeldFileShrinks && o.Zone == p.Zone }
-		if p.Code == control.CodeFileHeld && !slices.ContainsFunc(status.Problems, shrinks) {
+		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
+		if p.Code == problem.FileHeld && !slices.ContainsFunc(status.Problems, shrinks) {
 			if rejected := verify(); rejected != nil {
 				return fmt.Errorf("the commit in the checkout is rejected, so %s is not loaded: %w", p.Zone, rejected)
 			}

@@ -81,11 +81,8 @@ type WriteResult struct {
 	Same bool `json:"same"`
 }
 
-// The codes of problems about changes that look like mistakes.
-const (
-	CodeRiskyChange  = "risky-change"
-	CodeRiskyRefused = "risky-update-refused"
-)
+// KindRisky is the Incident.Kind for a change that looks like a mistake.
+const KindRisky = "risky-change"
 
 // RollbackRequest is the body of POST /v1/zones/NAME/rollback.
 type RollbackRequest struct {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // Isolation describes whether this server has lost network connectivity.
@@ -54,5 +55,5 @@ func (i *Isolation) Problem() plain.Problem {
 	}
 	text := fmt.Sprintf("isolated since %s: no response from the connectivity checks (%s) or from %s; %s %s",
 		i.Since.UTC().Format(time.RFC3339), plain.Count(len(i.Anchors), "anchor"), outside, held, i.Until.UTC().Format(time.RFC3339))
-	return plain.Problem{Code: CodeIsolated, Text: text, Remedy: "check this server's network", Unready: true}
+	return plain.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network", Unready: true}
 }

@@ -8,28 +8,6 @@ import (
 	"time"
 )
 
-// Codes of the problems that servers in fleet.servers have.
-const (
-	CodeNoPrimary       = "no-primary"
-	CodePrimarySilent   = "primary-silent"      // no server that is heard hears the primary
-	CodePrimaryCutOff   = "primary-unreachable" // only other servers hear it
-	CodePrimaryWaiting  = "primary-waiting"
-	CodeExported        = "versions-exported"
-	CodeMemberExported  = "member-exported"
-	CodePrimaryDamaged  = "primary-damaged"
-	CodeDrainsEnded     = "drains-ended"
-	CodeCheckoutDiffers = "checkout-differs"
-	CodeFileHeld        = "zone-file-held"
-	CodeHeldFileShrinks = "held-file-shrinks"
-	CodeFileMissing     = "zone-file-missing"
-	CodeKeysNotCopied   = "keys-not-copied"
-	CodeKeysLeft        = "keys-left"
-
-	CodeCommitDiffers    = "commit-differs" // on the primary, until it becomes member-drifted
-	CodeMemberDrifted    = "member-drifted"
-	CodeMemberPullFailed = "member-pull-failed" // on another server
-)
-
 // KindPrimary is the Incident.Kind for a primary that is missing, lost or waiting.
 const KindPrimary = "primary"
 

@@ -2,16 +2,6 @@ package control
 
 import "strings"
 
-// Codes of the problems that servers with fleet.etcd have.
-const (
-	CodeEtcdUnusable   = "etcd-unusable"
-	CodePrefixTaken    = "etcd-prefix-taken"
-	CodeUnprotected    = "unprotected"
-	CodePrimaryAlone   = "primary-alone"
-	CodeManyTakeovers  = "takeovers-frequent"
-	CodeTakeoverConfig = "takeover-config-differs"
-)
-
 // Takeover says whether a fleet with fleet.etcd would replace a lost primary, as one server sees it.
 type Takeover struct {
 	// Etcd is true if etcd answers. Set is the in-sync set as last read, with the primary that wrote it first.

@@ -60,15 +60,6 @@ type Status struct {
 	Restart []string `json:"restart"`
 }
 
-// The codes of the problems that are treated specially. Other codes are written where they are reported.
-const (
-	CodeIsolated    = "isolation-started"
-	CodeBrokenFile  = "zone-file-broken"
-	CodeUnsteered   = "steering-problems-found"
-	CodePrimaryLost = "primary-lost"
-	CodeUpdatesLost = "updates-lost"
-)
-
 // UpgradeNote returns a sentence about SecondariesNeed, or "".
 func (s *Status) UpgradeNote() string {
 	if len(s.SecondariesNeed) == 0 {

@@ -11,15 +11,16 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // problemLasts is how long Status lists a problem, and the interval between log lines about it.
 const problemLasts = time.Minute
 
-type problem int
+type trouble int
 
 const (
-	wrongKey problem = iota
+	wrongKey trouble = iota
 	junk
 	otherFormat
 	duplicateName
@@ -31,42 +32,45 @@ const (
 	problemKinds
 )
 
-// describe returns the log event, the message and the remedy.
-func (p problem) describe() (event, text, remedy string) {
+// describe returns the log event, the message and the remedy. The event is also the code in the status.
+func (p trouble) describe() (event plain.Code, text, remedy string) {
 	const firewall = "allow only the fleet's servers to reach the port in fleet.listen"
-	d := [problemKinds][3]string{
+	d := [problemKinds]struct {
+		event        plain.Code
+		text, remedy string
+	}{
 		wrongKey: {
-			"fleet-wrong-key", "cannot decrypt a fleet message",
+			problem.FleetWrongKey, "cannot decrypt a fleet message",
 			"if the sender is one of your servers, one of the two missed a key rotation or was restored from an older backup: " +
 				"give both the same fleet.key-file and reload",
 		},
 		junk: {"fleet-junk", "ignoring data that is not a fleet message", firewall},
 		otherFormat: {
-			"fleet-format-unknown", "cannot read the fleet messages of another release, so that server abstains",
+			problem.FleetFormatUnknown, "cannot read the fleet messages of another release, so that server abstains",
 			"upgrade the older servers",
 		},
 		duplicateName: {
-			"fleet-duplicate-name", "two servers of the fleet have the same name, so only one of them votes",
+			problem.FleetDuplicateName, "two servers of the fleet have the same name, so only one of them votes",
 			"give each server its own identity.id-server and restart it",
 		},
 		rosterUnavailable: {
-			"fleet-roster-unavailable", "cannot fetch the list of targets from a fleet server, so it abstains",
+			problem.FleetRosterUnavailable, "cannot fetch the list of targets from a fleet server, so it abstains",
 			"allow TCP as well as UDP to the port in fleet.listen",
 		},
 		tooManyConnections: {"fleet-connection-refused", "refused a fleet connection because too many are open", firewall},
 		tooManyServers: {
-			"fleet-full", fmt.Sprintf("ignoring a server because the fleet already has %d", maxServers),
+			problem.FleetFull, fmt.Sprintf("ignoring a server because the fleet already has %d", maxServers),
 			"split the fleet, and give each part its own key",
 		},
 		tooManyTargets: {
-			"fleet-roster-full", fmt.Sprintf("only the first %d targets are voted on", maxTargets), "add vote=no to some checks",
+			problem.FleetRosterFull, fmt.Sprintf("only the first %d targets are voted on", maxTargets), "add vote=no to some checks",
 		},
 		cannotListen: {
-			"fleet-cannot-listen", "cannot open fleet.listen, so this server answers without the fleet and keeps trying",
+			problem.FleetCannotListen, "cannot open fleet.listen, so this server answers without the fleet and keeps trying",
 			"use an address of this machine, and a port that is free for both UDP and TCP",
 		},
 	}[p]
-	return d[0], d[1], d[2]
+	return d.event, d.text, d.remedy
 }
 
 // problems logs each kind of problem at a limited rate, and remembers its latest case.
@@ -83,12 +87,12 @@ type problems struct {
 }
 
 // reject counts a packet or connection that is dropped, and reports why.
-func (p *problems) reject(kind problem, peer string) {
+func (p *problems) reject(kind trouble, peer string) {
 	p.rejected.Add(1)
 	p.report(kind, peer)
 }
 
-func (p *problems) report(kind problem, peer string) {
+func (p *problems) report(kind trouble, peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := &p.latest[kind]
@@ -99,13 +103,13 @@ func (p *problems) report(kind problem, peer string) {
 		if kind == cannotListen {
 			key = "error"
 		}
-		p.log.Warn(text, "event", event, key, x.peer, "times", x.times, "remedy", remedy)
+		p.log.Warn(text, "event", string(event), key, x.peer, "times", x.times, "remedy", remedy)
 		x.logged, x.times = x.seen, 0
 	}
 }
 
 // end takes a problem off the list, and reports whether it had occurred.
-func (p *problems) end(kind problem) (occurred bool) {
+func (p *problems) end(kind trouble) (occurred bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	occurred, p.latest[kind].seen = !p.latest[kind].seen.IsZero(), time.Time{}

@@ -7,12 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
-)
-
-// The codes of the problems that CertificateProblems returns.
-const (
-	CodeCertificateExpired  = "node-certificate-expired"
-	CodeCertificateExpiring = "node-certificate-expiring"
+	"geodns/internal/base/problem"
 )
 
 // CertificateProblems lists the nodes whose last probe saw a certificate that has expired, or soon will.
@@ -24,10 +19,10 @@ func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
 			continue
 		}
 		ends := t.last.Certificate.NotAfter
-		p := plain.Problem{Code: CodeCertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
+		p := plain.Problem{Code: problem.CertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
 		verb := "expires"
 		if now.After(ends) {
-			p.Code = CodeCertificateExpired
+			p.Code = problem.CertificateExpired
 			verb = "expired"
 		}
 		p.Text = fmt.Sprintf("the certificate of %s (check %s in %s) %s on %s",

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
 )
@@ -22,8 +23,8 @@ func TestCertificateIsReportedWhateverTheVerdict(t *testing.T) {
 			})
 			b.m.Bind(program(t, webCheck, addr(1)), nil)
 			b.serve()
-			if got := b.m.CertificateProblems(time.Now()); len(got) != 1 || got[0].Code != CodeCertificateExpiring {
-				t.Errorf("when the probe passes (%t), the problems are %+v, want one of %s", passes, got, CodeCertificateExpiring)
+			if got := b.m.CertificateProblems(time.Now()); len(got) != 1 || got[0].Code != problem.CertificateExpiring {
+				t.Errorf("when the probe passes (%t), the problems are %+v, want one of %s", passes, got, problem.CertificateExpiring)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -37,7 +38,7 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 				records, owner := w.Records([]byte(zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", c.port, host))), wire.TypeTLSA)
 				if record := c.Mismatch(records); record != "" {
 					list = append(list, plain.Problem{
-						Code:   "tlsa-mismatch",
+						Code:   problem.TLSAMismatch,
 						Text:   fmt.Sprintf("the certificate of %s at %s matches no TLSA record, so senders that use DANE don't deliver to it", host, a),
 						Remedy: "if it is the right certificate, add \"" + wire.NameString(owner) + " TLSA " + record + `"`,
 					})

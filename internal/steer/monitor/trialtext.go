@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -25,9 +26,9 @@ type Trial struct {
 
 // Problem describes the trial for the status and the log.
 func (t *Trial) Problem() plain.Problem {
-	code, effect := "check-on-trial", "the previous check decides until"
+	code, effect := problem.CheckOnTrial, "the previous check decides until"
 	if t.Expired {
-		code, effect = "check-trial-expired", "the edit has been in force since"
+		code, effect = problem.CheckTrialExpired, "the edit has been in force since"
 	}
 	return plain.Problem{
 		Code: code, Zone: t.Zone,
@@ -39,7 +40,7 @@ func (t *Trial) Problem() plain.Problem {
 
 func (t *Trial) log(to *slog.Logger) {
 	p := t.Problem()
-	to.Warn("edited check fails on every node", "event", p.Code, "check", t.Check, "zone", t.Zone, "reason", p.Text, "remedy", p.Remedy)
+	to.Warn("edited check fails on every node", "event", string(p.Code), "check", t.Check, "zone", t.Zone, "reason", p.Text, "remedy", p.Remedy)
 }
 
 // IsPrevious reports whether a record declares the check as it was before the edit.
