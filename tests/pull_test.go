@@ -188,3 +188,22 @@ func TestPullAsRoot(t *testing.T) {
 	term.rejects("chmod 700 .git", "status cannot show failed pulls")
 	term.rejects("git config --global safe.directory $PWD; chown nobody .git", "belongs to user")
 }
+
+func TestPullAppliesAReplacedSecret(t *testing.T) {
+	term := newPullTerminal(t)
+	term.accepts(`new() { head -c 32 /dev/urandom | base64; }; old=$(new | tee a.secret)
+		signed() { dig @127.0.0.1 -p $port -y hmac-sha256:a.:$1 www.example.org | grep -o 'status: [A-Z]*'; }
+		reloads() { geodns status --config $config -o json | grep -A1 '"last-reload"'; }
+		push 'echo "keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]" >> geodns.yaml'`)
+	term.serve()
+	term.accepts("true")
+	term.expect("signed $old", "status: NOERROR")
+	term.expect(`before=$(reloads) && pull && test "$before" = "$(reloads)"`, "")
+
+	term.accepts("new > a.secret")
+	term.expect("signed $old; signed $(cat a.secret)", "status: NOTAUTH\nstatus: NOERROR")
+	// A secret that has leaked must also end while the remote is down.
+	term.refuses("old=$(cat a.secret); new > a.secret; mv ~/remote ~/away; pull", "cannot fetch")
+	term.expect("mv ~/away ~/remote; signed $old", "status: NOTAUTH")
+	term.refuses("echo '?' > a.secret; pull", "the reload failed.*a.secret")
+}

@@ -158,14 +158,14 @@ func checkFields(e *checkEntry) []field {
 		choice("unlisted", &e.Unlisted, "up, down", "up", "down"),
 		text("user", &e.User, maxString),
 		hiddenText("password", &e.password, "omit it if there is no password"),
-		path("password-file", &e.passwordFile, false),
+		reread(path("password-file", &e.passwordFile, false)),
 		text("database", &e.Database, maxString),
 		choice("tls", &e.TLS, "off, on, verify", TLSOff, TLSOn, TLSVerify),
 		text("tls-name", &e.TLSName, maxString),
-		path("server-key", &e.serverKey, false),
-		path("ca-file", &e.caFile, false),
+		reread(path("server-key", &e.serverKey, false)),
+		reread(path("ca-file", &e.caFile, false)),
 		headers("headers", e),
-		path("headers-file", &e.headersFile, false),
+		reread(path("headers-file", &e.headersFile, false)),
 		prefixes("networks", &e.Networks, "lets any zone author choose where the secrets are sent; list only your own networks"),
 	}
 }

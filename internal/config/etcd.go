@@ -42,11 +42,20 @@ func (e *Etcd) Roots() *x509.CertPool {
 	return cmp.Or(roots(e.CA), x509.NewCertPool())
 }
 
+// reconcileCA reports whether e has new CAs in the running ca-file. Otherwise it keeps the running CAs: an unusable
+// file must not cut a server off from etcd, and another file needs a restart.
+func (e *Etcd) reconcileCA(running *Etcd) (replaced bool) {
+	if e.CAFile != running.CAFile || roots(e.CA) == nil {
+		e.CA = running.CA
+	}
+	return e.CA != running.CA
+}
+
 func etcdSection(e *Etcd) field {
 	return section("etcd",
 		atStart(listOf("servers", &e.Servers, "["+etcdExample+"]", parsed(etcdServer))),
 		atStart(text("prefix", &e.Prefix, 255)),
-		atStart(path("ca-file", &e.CAFile, true)),
+		atStart(reread(path("ca-file", &e.CAFile, true))),
 		atStart(path("cert-file", &e.CertFile, true)),
 		atStart(path("key-file", &e.KeyFile, true)),
 	)

@@ -49,7 +49,7 @@ func (f *Fleet) Enabled() bool { return f.Listen.IsValid() }
 func (f *Fleet) Address() netip.AddrPort { return cmp.Or(f.Advertise, f.Listen) }
 
 func fleetSection(f *Fleet) field {
-	keys := path("key-file", &f.KeyFile, true)
+	keys := reread(path("key-file", &f.KeyFile, true))
 	keys.value = &f.Keys // compare the keys, not the path, so that a reload detects an edited file
 	return section("fleet",
 		atStart(optionalAddress("listen", &f.Listen, fleetPort)),

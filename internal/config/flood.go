@@ -47,7 +47,7 @@ func rrlSection(c *RRL) field {
 }
 
 func cookiesSection(c *Cookies) field {
-	secrets := path("secret-file", &c.SecretFile, true)
+	secrets := reread(path("secret-file", &c.SecretFile, true))
 	secrets.value = &c.Secrets // compare the secrets, not the path, so that a reload detects an edited file
 	return section("cookies", boolean("enabled", &c.Enabled), secrets)
 }

@@ -1,6 +1,10 @@
 package config
 
-import "reflect"
+import (
+	"reflect"
+
+	"github.com/goccy/go-yaml/ast"
+)
 
 // atStart marks a field as requiring a restart to change.
 func atStart(f field) field {
@@ -8,10 +12,30 @@ func atStart(f field) field {
 	return f
 }
 
+// reread marks a path whose file is read at each reload, and not in between.
+func reread(f field) field {
+	file := f.value.(*string)
+	return f.then(func(r *reader, _ string, _ ast.Node) {
+		if *file != "" {
+			r.reread = append(r.reread, *file)
+		}
+	})
+}
+
+// RereadFiles returns the files that the configuration in data names, and whose contents only take effect at a
+// reload: secrets, keys and certificates. It resolves paths as Parse does, and opens no file.
+func RereadFiles(name string, data []byte) []string {
+	_, r := parse(name, data)
+	return r.reread
+}
+
 // Reconcile prepares c to replace the running configuration: keys that are only read at startup keep
 // their running values. It returns the keys that changed and the keys whose change requires a
 // restart.
 func (c *Config) Reconcile(running *Config) (changed, restart []string) {
+	if c.Fleet.Etcd.reconcileCA(&running.Fleet.Etcd) {
+		changed = append(changed, "fleet.etcd.ca-file")
+	}
 	was := leaves("", schema(running))
 	for i, f := range leaves("", schema(c)) {
 		switch {

@@ -94,8 +94,8 @@ func keyFields(e *keyEntry) []field {
 		text("name", &e.name, 1024),
 		choice("algorithm", &e.algorithm, strings.Join(algorithms(), ", "), algorithms()...),
 		hiddenText("secret", &e.secret, "expected base64, as printed by tsig-keygen"),
-		path("secret-file", &e.secretFile, false),
-		path("file", &e.file, false),
+		reread(path("secret-file", &e.secretFile, false)),
+		reread(path("file", &e.file, false)),
 		boolean("allow-md5", &e.allowMD5),
 	}
 }

@@ -45,7 +45,7 @@ func notificationsSection(c *Notifications) field {
 }
 
 func receiverFields(to *Receiver) []field {
-	return []field{text("name", &to.Name, maxCheckName), path("url-file", &to.URLFile, false), command("command", &to.Command)}
+	return []field{text("name", &to.Name, maxCheckName), reread(path("url-file", &to.URLFile, false)), command("command", &to.Command)}
 }
 
 func readReceiver(r *reader, key string, n ast.Node) (to Receiver, ok bool) {

@@ -35,6 +35,8 @@ type reader struct {
 	cited   []keyRef
 	// checks holds the valid "checks" entries.
 	checks []checkEntry
+	// reread lists the files whose contents take effect at a reload.
+	reread []string
 	// noSecrets is set if the files that only the server needs may be absent. skipped lists those that are.
 	noSecrets bool
 	skipped   Errors

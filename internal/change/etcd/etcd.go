@@ -4,11 +4,9 @@ package etcd
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -49,25 +47,12 @@ type state struct {
 func New(fleet func() *config.Fleet) (*Client, error) {
 	cfg := fleet().Etcd
 	c := &Client{fleet: fleet, state: cfg.Prefix + "state", alive: cfg.Prefix + "alive"}
-	secure := &tls.Config{RootCAs: cfg.Roots()}
-	if cfg.CertFile != "" { // read for each connection, so that a renewal needs no restart
-		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := cfg.Certificate()
-			// err itself may quote a key that was pasted in place of its path.
-			if unread, ok := errors.AsType[*fs.PathError](err); ok {
-				return nil, fmt.Errorf("the server's user cannot read cert-file or key-file: %w", unread.Err)
-			} else if err != nil {
-				return nil, errors.New("cannot load the client certificate; geodns check has the reason")
-			}
-			return &pair, nil
-		}
-	}
 	// With gRPC's default of two minutes, the lease would end after an outage of etcd.
 	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 3 * time.Second}
 	reconnect.Backoff.MaxDelay = time.Second
 	for _, url := range cfg.Servers {
 		server, err := clientv3.New(clientv3.Config{
-			Endpoints: []string{url}, TLS: secure, Logger: zap.NewNop(), MaxUnaryRetries: 1,
+			Endpoints: []string{url}, TLS: c.tlsFor(url), Logger: zap.NewNop(), MaxUnaryRetries: 1,
 			DialKeepAliveTime: role.LeaseFor, DialKeepAliveTimeout: reconnect.MinConnectTimeout,
 			DialOptions: []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(failFast)},
 		})

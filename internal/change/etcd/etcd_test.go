@@ -19,11 +19,13 @@ import (
 )
 
 // startEtcd starts a cluster of one member, and returns its client URL.
-func startEtcd(t *testing.T) string {
+func startEtcd(t *testing.T, scheme string, flags ...string) string {
 	needs.Programs(t, "etcd")
-	url, peer := fmt.Sprint("http://", harness.FreePort(t)), fmt.Sprint("http://", harness.FreePort(t))
+	url := fmt.Sprint(scheme+"://", harness.FreePort(t))
+	peer := fmt.Sprint("http://", harness.FreePort(t))
 	cmd := exec.CommandContext(t.Context(), "etcd", "--data-dir", t.TempDir(), "--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=arm64"}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -65,7 +67,7 @@ func wantDiagnosis(t *testing.T, c *Client, want string) {
 
 func TestClient(t *testing.T) {
 	const ours, theirs = "192.0.2.53:53", "198.51.100.53:53"
-	ctx, url, second := t.Context(), startEtcd(t), startEtcd(t)
+	ctx, url, second := t.Context(), startEtcd(t, "http"), startEtcd(t, "http")
 	c := connect(t, ours, fmt.Sprint("http://", harness.FreePort(t)), url)
 	record := role.Record{Role: lineage.Role{Term: 7, Primary: "ns1"}, Leader: 1<<64 - 1, Set: []role.Process{{Name: "ns1", ID: 3}}}
 	var r role.Reading

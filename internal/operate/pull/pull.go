@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,11 +21,7 @@ import (
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
 	"geodns/internal/operate/offline"
-	"geodns/internal/server/control"
 )
-
-// reloadedRef names the commit of the last successful reload, so that a missed one is made up for.
-const reloadedRef = "refs/worktree/geodns-reloaded"
 
 // Job is one run of geodns pull.
 type Job struct {
@@ -135,50 +130,4 @@ func (j *Job) asServer(f func() error) (err error) {
 		return fmt.Errorf("cannot switch to the server's user: %w", err)
 	}
 	return f()
-}
-
-// reload reloads the server unless it has the checkout's commit already. The server itself reports
-// the zone files that it refuses.
-func (j *Job) reload(ctx context.Context, always bool) error {
-	head := j.resolve(ctx, "HEAD")
-	if head == j.resolve(ctx, reloadedRef) && !always {
-		return nil
-	}
-	if _, err := j.git(ctx, "update-ref", "-d", reloadedRef); err != nil {
-		return err
-	}
-	cfg, err := j.settings()
-	if err != nil {
-		return err
-	}
-	if cfg.Control == "" {
-		return fmt.Errorf("cannot reload without the control socket; set \"control\" in %s, and restart the server", j.Config)
-	}
-	res, err := connect(cfg.Control).Reload(ctx, false)
-	switch {
-	case errors.As(err, new(control.StoppedError)):
-		j.Note("not reloaded: no server is running at " + cfg.Control)
-		return nil
-	case err != nil:
-		return fmt.Errorf("the reload failed: %w", err)
-	case res.Error != "":
-		return fmt.Errorf("the reload failed: %s", strings.ReplaceAll(res.Error, ":\n", ": "))
-	case slices.Contains(res.Restart, "fleet.etcd.servers"):
-		return fmt.Errorf("commit %.8s is checked out; %s; follow docs/takeover.md, and restart the primary last", head, res.RestartWarning())
-	case len(res.Restart) > 0:
-		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
-	case res.BrokenAll > 0:
-		j.Note("the server refused " + plain.Count(res.BrokenAll, "zone file") + "; see geodns status")
-	}
-	for _, text := range res.Warnings {
-		j.Note(text)
-	}
-	_, err = j.git(ctx, "update-ref", reloadedRef, head)
-	return err
-}
-
-func connect(socket string) *control.Client {
-	server := control.NewClient(socket)
-	server.Timeout = 30 * time.Minute
-	return server
 }
