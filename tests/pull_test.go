@@ -77,7 +77,9 @@ func TestPullChecksFirst(t *testing.T) {
 	term.refuses("pull", "nonsense")
 	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'`)
 	term.rejects(`push 'git rm -qr zones'`, "directory not found")
-	term.rejects(`push 'git revert -n HEAD; touch .gitmodules'`, "submodules")
+	term.rejects(`push 'git revert -n HEAD; git -c protocol.file.allow=always submodule -q add -b main ~/remote shared'`,
+		"submodules are not supported; remove shared with git rm")
+	term.accepts(`push 'git rm -q shared'`)
 	term.expect("ls $TMPDIR", "")
 }
 
@@ -201,7 +203,8 @@ func TestPullAppliesAReplacedSecret(t *testing.T) {
 	term.expect(`before=$(reloads) && pull && test "$before" = "$(reloads)"`, "")
 
 	term.accepts("new > a.secret")
-	term.expect("signed $old; signed $(cat a.secret)", "status: NOTAUTH\nstatus: NOERROR")
+	term.expect("signed $old", "status: NOTAUTH")
+	term.expect("signed $(cat a.secret)", "status: NOERROR")
 	// A secret that has leaked must also end while the remote is down.
 	term.refuses("old=$(cat a.secret); new > a.secret; mv ~/remote ~/away; pull", "cannot fetch")
 	term.expect("mv ~/away ~/remote; signed $old", "status: NOTAUTH")

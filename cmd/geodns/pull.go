@@ -24,8 +24,12 @@ commit must pass geodns check, and geodns test if it has expectations. Local edi
 never discarded. After a failure, geodns status says why. See docs/git.md.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if job.Timeout <= 0 {
+			if job.GitTimeout <= 0 {
 				return usagef("--timeout must be positive")
+			}
+			job.Timeout = reloadTimeout // large zones need longer than git's default
+			if cmd.Flags().Changed("timeout") {
+				job.Timeout = job.GitTimeout
 			}
 			if job.Config, err = filepath.Abs(job.Config); err != nil {
 				return err
@@ -43,7 +47,8 @@ never discarded. After a failure, geodns status says why. See docs/git.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
-	flags.DurationVar(&job.Timeout, "timeout", 2*time.Minute, "give up a fetch after this `DURATION`")
+	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
+		"give up any step after this `DURATION`; unless it is given, steps other than git's may take 30m")
 	flags.StringVar(&user, "user", "", "as root: check as the server's `USER`; default: geodns, for the default configuration")
 	return cmd
 }

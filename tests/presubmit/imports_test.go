@@ -159,7 +159,7 @@ var mayImport = map[string][]string{
 	"tests/moving":                       nil,
 	"internal/operate/migrate/route53":   {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "operate/migrate"},
 
-	"internal/operate/pull": {"base/atomicfile", "base/osfile", "base/plain", "change/gitdir", "config", "operate/offline", "server/control"},
+	"internal/operate/pull": {"base/atomicfile", "base/due", "base/osfile", "base/plain", "change/gitdir", "config", "operate/offline", "server/control"},
 
 	// For new users.
 	"internal/operate/demo":    {"config", "server/control", "base/plain"},

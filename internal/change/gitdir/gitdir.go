@@ -37,15 +37,16 @@ func Locate(path string) (top, dir string) {
 	return Find(path)
 }
 
-// head returns the commit that is checked out, or "" if it is unknown, as with the reftable format.
+// head returns the commit that is checked out, or "" if it is unknown.
 func head(dir string) string {
-	id := text(filepath.Join(dir, "HEAD"))
+	common := resolve(dir, text(filepath.Join(dir, "commondir")))
+	value := looseValue
+	if info, err := os.Stat(filepath.Join(common, "reftable")); err == nil && info.IsDir() {
+		value = reftableValue
+	}
+	id := value(dir, "HEAD")
 	if ref, ok := strings.CutPrefix(id, "ref: "); ok && filepath.IsLocal(ref) {
-		common := resolve(dir, text(filepath.Join(dir, "commondir")))
-		if id = text(filepath.Join(common, ref)); id == "" {
-			before, _, _ := strings.Cut(text(filepath.Join(common, "packed-refs"))+"\n", " "+ref+"\n")
-			id = before[strings.LastIndexByte(before, '\n')+1:]
-		}
+		id = value(common, ref)
 	}
 	if _, err := hex.DecodeString(id); err != nil || len(id) != 40 && len(id) != 64 {
 		return ""
@@ -53,13 +54,25 @@ func head(dir string) string {
 	return id
 }
 
+// looseValue returns a reference from its own file, or else from packed-refs.
+func looseValue(dir, ref string) string {
+	if value := text(filepath.Join(dir, ref)); value != "" {
+		return value
+	}
+	before, _, _ := strings.Cut(text(filepath.Join(dir, "packed-refs"))+"\n", " "+ref+"\n")
+	return before[strings.LastIndexByte(before, '\n')+1:]
+}
+
 // text returns the contents of a regular file without the last line break, or "".
-func text(path string) string {
+func text(path string) string { return strings.TrimRight(string(contents(path)), "\r\n") }
+
+// contents returns the contents of a regular file, or nil.
+func contents(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return ""
+		return nil
 	}
 	data, _ := os.ReadFile(path)
-	return strings.TrimRight(string(data), "\r\n")
+	return data
 }
 
 func resolve(base, path string) string {

@@ -48,3 +48,25 @@ func FuzzHead(f *testing.F) {
 		}
 	})
 }
+
+// Debian's git cannot write this format yet, so the repositories are stored.
+func TestCommitInReftable(t *testing.T) {
+	for _, name := range []string{"reflog", "linked", "sha256", "detached", "blocks"} {
+		dir := filepath.Join("testdata", name)
+		if got, want := head(dir), text(filepath.Join(dir, "want")); got != want || want == "" {
+			t.Errorf("%s: got commit %q, want %q", name, got, want)
+		}
+	}
+}
+
+func FuzzReftable(f *testing.F) {
+	tables, _ := filepath.Glob("testdata/*/reftable/*.ref")
+	for _, file := range tables {
+		f.Add(contents(file))
+	}
+	f.Fuzz(func(t *testing.T, table []byte) {
+		if value, found := findRef(table, "refs/heads/main"); len(value) > 2*len(table) || (!found && value != "") {
+			t.Errorf("got %q (found: %t), want a value from the table", value, found)
+		}
+	})
+}

@@ -21,14 +21,15 @@ import (
 type Candidate struct{ c *checkout }
 
 // Stage copies a commit of the checkout at top into the empty directory temp. zones is the zones directory.
-func Stage(top, gitDir, commit, zones, temp string) (Candidate, error) {
-	c := &checkout{revision: commit, top: top, tree: filepath.Join(temp, "tree")}
+func Stage(git Git, top, gitDir, commit, zones, temp string) (Candidate, error) {
+	c := &checkout{git: git, revision: commit, top: top, tree: filepath.Join(temp, "tree")}
 	n := Candidate{c}
 	if err := cmp.Or(os.Mkdir(c.tree, 0o755), c.readTree(gitDir, top, commit, c.tree, 0)); err != nil {
 		return n, err
 	}
-	if exists(filepath.Join(c.tree, ".gitmodules")) {
-		return n, errors.New("submodules are not supported; keep the files in one repository")
+	// git rm leaves an empty .gitmodules after the last submodule. Without that file, git fills none.
+	if len(c.submodules) > 0 && exists(filepath.Join(c.tree, ".gitmodules")) {
+		return n, fmt.Errorf("submodules are not supported; remove %s with git rm, and keep the files in one repository", c.submodules[0])
 	}
 	root, err := os.OpenRoot(c.tree)
 	if err != nil {

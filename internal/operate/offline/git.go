@@ -19,6 +19,7 @@ import (
 
 // checkout is a temporary copy of a git revision. Making it changes nothing in the repository.
 type checkout struct {
+	git      Git
 	revision string
 	tree     string // the directory with the files
 	config   string // the configuration in it that was loaded, or ""
@@ -26,7 +27,12 @@ type checkout struct {
 	// skipped lists the links and submodules that were not copied.
 	skipped config.Errors
 	gaps    plain.Gaps
+	// submodules lists the paths of the submodules, copied or not.
+	submodules []string
 }
+
+// Git runs git with further environment variables, and returns its output.
+type Git func(env []string, args ...string) (string, error)
 
 // git runs git in the current directory, and returns its output or its message.
 func git(env []string, args ...string) (string, error) {
@@ -66,7 +72,7 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	c = &checkout{revision: revision, tree: filepath.Join(dir, "tree")}
+	c = &checkout{git: git, revision: revision, tree: filepath.Join(dir, "tree")}
 	if top, err := git(nil, "rev-parse", "--show-toplevel"); err == nil && top != "" {
 		c.top = filepath.FromSlash(top)
 	}

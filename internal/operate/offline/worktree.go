@@ -24,15 +24,16 @@ func (c *checkout) readTree(gitDir, top, id, dir string, depth int) error {
 	_ = os.Remove(index) // that of the previous repository
 	// Unlike git archive, this ignores export-ignore, so that no zone goes missing.
 	env := []string{"GIT_INDEX_FILE=" + index, "GIT_WORK_TREE=" + dir, "GIT_DIR=" + gitDir}
-	_, err := git(env, "-C", dir, "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false",
+	_, err := c.git(env, "-C", dir, "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false",
 		"read-tree", "--reset", "-u", "--no-recurse-submodules", id)
 	if err != nil {
 		return err
 	}
-	entries, err := git(env, "-C", dir, "ls-files", "--stage", "-z")
+	entries, err := c.git(env, "-C", dir, "ls-files", "--stage", "-z")
 	for entry := range strings.SplitSeq(entries, "\x00") {
 		head, path, _ := strings.Cut(entry, "\t")
 		if commit, ok := strings.CutPrefix(head, "160000 "); ok {
+			c.submodules = append(c.submodules, path)
 			c.readSubmodule(gitDir, top, strings.TrimSuffix(commit, " 0"), dir, path, depth)
 		}
 	}
@@ -93,7 +94,7 @@ func (c *checkout) ownGeography(g *config.Geo) {
 		if err != nil || c.top == "" || exists(*file) || !exists(filepath.Join(c.top, rel)) {
 			continue
 		}
-		if _, err := git(nil, "-C", c.top, "ls-files", "--error-unmatch", "--", rel); err == nil {
+		if _, err := c.git(nil, "-C", c.top, "ls-files", "--error-unmatch", "--", rel); err == nil {
 			c.gaps.Add(plain.WrongSide, "%s not found, so the working tree's version was read; compare with a revision that has it", *file)
 		}
 		*file = filepath.Join(c.top, rel)

@@ -22,13 +22,13 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	if err != nil || cfg.Control == "" || len(cfg.Fleet.Servers) == 0 {
 		return nil // the reload reports the first two
 	}
-	server := connect(cfg.Control)
+	server := j.connect(cfg.Control)
 	status, err := server.Status(ctx, true)
 	if errors.As(err, new(control.StoppedError)) {
 		return nil
 	}
 	// A fresh clone, or a git pull by hand, has skipped the checks.
-	verify := sync.OnceValue(func() error { return j.verify(j.resolve(ctx, "HEAD")) })
+	verify := sync.OnceValue(func() error { return j.verify(ctx, j.resolve(ctx, "HEAD")) })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
 		if p.Code == problem.FileHeld && !slices.ContainsFunc(status.Problems, shrinks) {

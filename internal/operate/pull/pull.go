@@ -25,8 +25,10 @@ import (
 
 // Job is one run of geodns pull.
 type Job struct {
-	Config  string        // an absolute path
-	Timeout time.Duration // for the fetch
+	Config string // an absolute path
+	// GitTimeout limits each git command. Timeout limits each other step: the wait for another run, the checks,
+	// and each request to the server.
+	GitTimeout, Timeout time.Duration
 	// User is the server's user ID, followed by its group IDs. If it is nil, the checks run as the caller.
 	User []int
 	Note func(text string)
@@ -45,7 +47,8 @@ func (j *Job) Run(ctx context.Context) error {
 		return cmp.Or(invalid, fmt.Errorf("%s is not in a git checkout; see docs/git.md", j.zones))
 	}
 	defer syscall.Umask(syscall.Umask(0o022)) // the server must be able to read what git writes
-	lock, err := j.lock()
+	j.timeout = j.GitTimeout
+	lock, err := j.lock(ctx, j.Timeout)
 	last := gitdir.Read(j.top)
 	if err == nil {
 		defer lock.Close()
@@ -57,7 +60,7 @@ func (j *Job) Run(ctx context.Context) error {
 				err = j.acceptHeld(ctx)
 			}
 		} else {
-			err = errors.Join(err, j.reload(ctx, false))
+			err = errors.Join(j.diagnose(ctx, err), j.reload(ctx, false))
 		}
 		if ctx.Err() != nil {
 			return errors.New("interrupted; run it again")
@@ -80,41 +83,68 @@ func (j *Job) settings() (*config.Config, error) {
 
 // update fetches, checks and fast-forwards.
 func (j *Job) update(ctx context.Context) error {
-	commit, err := j.fetch(ctx, j.Timeout)
+	commit, err := j.fetch(ctx)
 	if err != nil {
 		return err
 	}
-	pushed, err := j.localEdits(ctx, commit)
+	local, err := j.localEdits(ctx, commit)
 	if err != nil || commit == j.resolve(ctx, "HEAD") {
 		return err
 	}
-	if err := j.verify(commit); err != nil {
+	if err := j.verify(ctx, commit); errors.As(err, new(failure)) {
+		return err // no fault of the commit
+	} else if err != nil {
 		return fmt.Errorf("commit %.8s is rejected, so the checkout is unchanged: %w", commit, err)
 	}
-	if err := j.leadsTo(ctx, commit); err != nil {
+	if err := j.leadsTo(ctx, commit, local); err != nil {
 		return err
 	}
-	if err := j.fastForward(context.WithoutCancel(ctx), commit, pushed); err != nil {
-		return fmt.Errorf("cannot check out commit %.8s in %s: %w", commit, j.top, err)
+	if err := j.fastForward(context.WithoutCancel(ctx), commit, local); err != nil {
+		return err
 	}
 	j.Note(fmt.Sprintf("checked out commit %.8s", commit))
 	return nil
 }
 
-func (j *Job) verify(commit string) error {
+// verify checks a copy of a commit. An error of type failure means that the checks could not be completed.
+func (j *Job) verify(ctx context.Context, commit string) error {
 	temp, err := os.MkdirTemp("", "geodns-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
-	candidate, err := offline.Stage(j.top, j.dir, commit, j.zones, temp)
+	git := func(env []string, args ...string) (string, error) { return j.gitWith(ctx, env, args...) }
+	candidate, err := offline.Stage(git, j.top, j.dir, commit, j.zones, temp)
+	if errors.As(err, new(gitError)) {
+		return failure{
+			fmt.Sprintf("cannot copy commit %.8s for the checks (%v)", commit, err),
+			"check the free space in " + os.TempDir() + ", and any filter such as Git LFS; after a timeout, raise --timeout",
+		}
+	}
 	if err == nil && j.User != nil {
 		err = cmp.Or(os.Chown(temp, -1, j.User[1]), os.Chmod(temp, 0o750))
 	}
 	if err != nil {
 		return err
 	}
-	return j.asServer(func() error { return candidate.Verify(j.Config) })
+	return j.asServer(func() error {
+		return j.await(ctx, commit, func() error { return candidate.Verify(j.Config) })
+	})
+}
+
+// await returns the result of a commit's checks, unless they take too long. They cannot be interrupted, so
+// they then end with the process.
+func (j *Job) await(ctx context.Context, commit string, checks func() error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, timeoutError(j.Timeout))
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- checks() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return failure{fmt.Sprintf("the checks of commit %.8s %v", commit, context.Cause(ctx)), "raise --timeout"}
+	}
 }
 
 // asServer calls f with the server's access to files.

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
@@ -57,11 +56,13 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	if cfg.Control == "" {
 		return fmt.Errorf("cannot reload without the control socket; set \"control\" in %s, and restart the server", j.Config)
 	}
-	res, err := connect(cfg.Control).Reload(ctx, false)
+	res, err := j.connect(cfg.Control).Reload(ctx, false)
 	switch {
 	case errors.As(err, new(control.StoppedError)):
 		j.Note("not reloaded: no server is running at " + cfg.Control)
 		return nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("the reload %w, and may still finish; see geodns status, or raise --timeout", timeoutError(j.Timeout))
 	case err != nil:
 		return fmt.Errorf("the reload failed: %w", err)
 	case res.Error != "":
@@ -82,8 +83,8 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	return atomicfile.Replace(record, nil, atomicfile.Bytes([]byte(inputs)))
 }
 
-func connect(socket string) *control.Client {
+func (j *Job) connect(socket string) *control.Client {
 	server := control.NewClient(socket)
-	server.Timeout = 30 * time.Minute
+	server.Timeout = j.Timeout
 	return server
 }
