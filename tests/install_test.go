@@ -18,7 +18,6 @@ func TestInstall(t *testing.T) {
 	dir := t.TempDir()
 	// The clone comes from a commit of the working tree, so it lacks whatever git ignores.
 	// Compression and debug information would only cost time.
-	// The builds leave much unwritten data, for which the server's first fsync would otherwise wait.
 	harness.MustRun(t, "bash", "-euc", `
 		cd "$1"
 		unset ${!GIT_@}
@@ -29,8 +28,7 @@ func TestInstall(t *testing.T) {
 		git clone -q origin clone
 		make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"
 		GOBIN="$PWD/gobin" go install -C clone -ldflags=-w ./cmd/geodns
-		rm -rf clone origin
-		sync -f .`, "install", dir, tree)
+		rm -rf clone origin`, "install", dir, tree)
 
 	must(t, os.Mkdir(filepath.Join(dir, "zones"), 0o755))
 	must(t, os.WriteFile(filepath.Join(dir, "zones/example.test.zone"), []byte(`$TTL 60

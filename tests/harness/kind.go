@@ -41,6 +41,9 @@ type Target struct {
 	Binary string
 	// XDP makes UDP queries reach geodns over AF_XDP; see EnvXDP.
 	XDP bool
+	// urgent gives servers the priority of those in other packages that call Isolate and run at the same time. Below
+	// that, a server gets so little CPU that loading the built-in geography can take longer than Patience.
+	urgent bool
 	// ports records the ports already assigned to servers.
 	ports *sync.Map
 }
@@ -131,5 +134,6 @@ func Main(m interface{ Run() int }, target *Target) int {
 		return 1
 	}
 	target.XDP = overXDP
+	target.urgent = flag.Lookup("test.bench").Value.String() == "" // a server must not starve a benchmark's load
 	return m.Run()
 }

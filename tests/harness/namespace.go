@@ -23,6 +23,9 @@ const envInside = "GEODNS_TEST_NAMESPACE"
 
 const ownNamespace = "own"
 
+// urgentNice is the nice value of the servers under test.
+const urgentNice = -10
+
 // exitNoLoopback is the exit code of a child that cannot use its namespace, as under a security
 // policy that grants user namespaces without capabilities.
 const exitNoLoopback = 77
@@ -46,7 +49,7 @@ func Isolate(unshare uintptr) (code int, done bool) {
 	runtime.LockOSThread()
 	// Try to raise the priority. Other tests run concurrently, and a CPU-starved server would mark
 	// every node down.
-	_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, -10)
+	_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, urgentNice)
 	flags := uintptr(syscall.CLONE_NEWNET)
 	if os.Geteuid() != 0 {
 		flags |= syscall.CLONE_NEWUSER

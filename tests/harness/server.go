@@ -95,9 +95,13 @@ func (t Target) start(spec Spec) (*Server, error) {
 	s.cmd.Dir = spec.Dir
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
 	// Kill the server even if the test process is killed.
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: t.urgent}
 	if err := s.cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(state))
+	}
+	if t.urgent {
+		// Only a process group names all threads. Without root, Isolate raises no priority either.
+		_ = syscall.Setpriority(syscall.PRIO_PGRP, s.Pid(), urgentNice)
 	}
 	go func() {
 		s.exited = s.cmd.Wait()
