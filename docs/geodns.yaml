@@ -51,6 +51,8 @@ risky-changes: warn
 # with "*." for everything below a name and "@" for the apex; the default is all. Its types
 # default to all except those that control other names, such as NS at the apex (see update.md).
 # steering: true adds the records below _site, _node, _check and _steer, and maps, within names.
+# drift handles an update that deletes or replaces a record of the zone file: warn reports it,
+# refuse refuses it, and ignore says nothing.
 # transfer: {allow: [..], notify: [..]} adds peers for this zone, as in the transfer section.
 # query-allow: [10.0.0.0/8] makes the zone private (see access.md).
 # zonemd: make adds a digest to the zone (RFC 8976).

@@ -12,7 +12,7 @@ import (
 func newZone() *cobra.Command {
 	return newGroup("zone", "Inspect and change zones on the running server",
 		newZoneStatus(), newZoneReload(), newZoneHistory(), newZoneExport(), newZoneRollback(),
-		newZoneRestore(), newZoneRetransfer(), newZoneNotify())
+		newZoneDiff(), newZoneRevert(), newZoneRestore(), newZoneRetransfer(), newZoneNotify())
 }
 
 func newZoneStatus() *cobra.Command {

@@ -30,6 +30,8 @@ type Zone struct {
 	DNSSEC Signing
 	// Updates lists the permissions for dynamic updates (updates: []).
 	Updates []Updates
+	// Drift is what happens if an update deletes or replaces a record of the file (drift: warn).
+	Drift Drift
 	// Shared lets policies in any zone use this zone's sites, nodes and checks through with=, even
 	// if the policy comes from an update key or primary that has no access to this zone (shared:
 	// false).
@@ -56,6 +58,16 @@ type Serial string
 const (
 	SerialAuto   Serial = "auto"   // increase the serial automatically if a changed file has no higher serial
 	SerialStrict Serial = "strict" // refuse a changed file without a higher serial
+)
+
+// Drift is the policy for updates that delete or replace a record of the zone file.
+type Drift uint8
+
+// Values of Drift.
+const (
+	DriftWarn   Drift = iota // the status reports them
+	DriftRefuse              // they are refused
+	DriftIgnore              // the updates own the zone
 )
 
 // Updates grants a TSIG key permission to make dynamic updates (RFC 2136).
@@ -193,6 +205,7 @@ func zoneFields(n ast.Node, z *Zone) []field {
 		signing("dnssec", z.Name, &z.DNSSEC),
 		boolean("shared", &z.Shared),
 		updates("updates", z),
+		choice("drift", &z.Drift, "warn, refuse, ignore", DriftWarn, DriftRefuse, DriftIgnore),
 	}, zoneAccess(n, z)...)
 }
 

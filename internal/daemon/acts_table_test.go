@@ -71,6 +71,7 @@ func acts() []act {
 
 		{"rollback", (*stage).rollback},
 		{"export", (*stage).export},
+		{"revert", (*stage).revert},
 		{"update", (*stage).update},
 		{"address", (*stage).updateSteered},
 		{"drain", func(x *stage, z *actedZone, n int) {
@@ -159,6 +160,24 @@ func (x *stage) rollback(z *actedZone, n int) {
 			x.believe(z)
 		}
 		z.rewind(before)
+	}
+}
+
+// revert brings back the file's hosts that updates have deleted.
+func (x *stage) revert(z *actedZone, n int) {
+	if z.served == nil || !z.updates || z.copied {
+		return
+	}
+	x.reload()
+	x.update(z, 4+n%4)
+	if _, err := x.control().Revert(x.ctx, z.name, control.RevertRequest{}); err != nil || z.served == nil {
+		return
+	}
+	z.served = maps.Clone(z.served)
+	for i := range 4 {
+		if host := textOf(hostRecord(z.name, hostName(i), i)); z.read[host] {
+			z.served[host] = true
+		}
 	}
 }
 

@@ -64,19 +64,9 @@ func (d *instance) Reload(force bool) control.Reload {
 func (d *instance) reload(force bool) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
-	var reloaded func()
-	r := d.files.Reload(force, func(r *control.Reload) (err error) {
-		reloaded, err = d.reloadConfig(r, force)
-		return err
-	})
-	if reloaded != nil {
-		reloaded()
-	}
+	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
 	d.admin.Notifications.Changed.Wake()
-	if d.member != nil {
-		d.member.Standby.Reloaded(force)
-	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r
@@ -84,8 +74,8 @@ func (d *instance) reload(force bool) control.Reload {
 
 // reloadConfig rereads and applies the configuration, except for keys that are only read at
 // startup. A setting that can't be applied keeps its old value until the next reload retries it.
-// reloaded, if not nil, must be called once the zones follow the configuration.
-func (d *instance) reloadConfig(r *control.Reload, force bool) (reloaded func(), err error) {
+// It implements files.Configuration.Apply.
+func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(), err error) {
 	cfg, err := d.configure()
 	if err != nil {
 		return nil, fmt.Errorf("the configuration is invalid:\n%w", err)
@@ -93,12 +83,21 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (reloaded func(),
 	for _, w := range cfg.Warnings {
 		r.Warnings = append(r.Warnings, w.Error())
 	}
-	if force {
-		reloaded = d.judge.Accept
-	} else if reloaded, err = d.judge.ReviewConfig(cfg); err != nil {
-		return nil, err
+	judged := d.judge.Accept
+	if !force {
+		if judged, err = d.judge.ReviewConfig(cfg); err != nil {
+			return nil, err
+		}
 	}
-	return reloaded, d.apply(cfg, r)
+	followed = func() {
+		if judged != nil {
+			judged()
+		}
+		if d.member != nil {
+			d.member.Standby.Reloaded(force)
+		}
+	}
+	return followed, d.apply(cfg, r)
 }
 
 // Apply implements member.Reloader.

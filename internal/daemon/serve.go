@@ -171,7 +171,7 @@ func (d *instance) prepare() (err error) {
 func (d *instance) connect() {
 	cfg := d.Settings.Start
 	d.primary, d.secondary = primary.New(&d.Parts, d.store), secondary.New(&d.Parts, d.store)
-	d.files = files.New(&d.Parts, &d.shared.reloads, d.store, d.primary, d.secondary)
+	d.files = files.New(&d.Parts, files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}, &d.shared.reloads, d.store, d.primary, d.secondary)
 	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
 	d.files.Removed = d.judge.Removed
 	d.Conditions = conditions.New(d.World, conditions.Options{
@@ -194,6 +194,7 @@ func (d *instance) connect() {
 			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
 		}
 		d.primary.Members, d.secondary.Members, d.keys.Signers = m, m, m
+		d.files.GaveUp = m.GaveUp
 		d.keys.TrustMirrors(m.Mirrors)
 	}
 	d.Aliases = aliases.New(aliases.Options{

@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.7. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.8. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -49,5 +49,7 @@
 //     of package lineage as a record, and a flag for it in a version's source hash.
 //   - 1.7 changed no encoding. A seed's version has its digest as the author, and notes a guess or a transfer.
 //     A stamp can end with the seed's digest and a flag for a rollback. Package notification keeps a file beside the store.
+//   - 1.8 changed no encoding. A stamp can end with flags for updates and uncommitted files, and a seed can note the
+//     addresses that stand in for its own. A state entry marks a server that started unconfigured.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

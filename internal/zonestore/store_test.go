@@ -350,7 +350,7 @@ func TestLayouts(t *testing.T) {
 		before, err := os.ReadFile(path)
 		must(t, err)
 		_, err = open(path, log.logger(), 0)
-		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.7)") {
+		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.8)") {
 			t.Errorf("opening format 2.0 returned %v, want an error that it is too new", err)
 		}
 		after, err := os.ReadFile(path)
@@ -375,8 +375,8 @@ func TestLayouts(t *testing.T) {
 			mustClose(t, s)
 		}
 		writeRaw(t, path, func(tx *bolt.Tx) error {
-			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.7" {
-				t.Errorf("the stored layout is %q (error %v), want 1.7", text, err)
+			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.8" {
+				t.Errorf("the stored layout is %q (error %v), want 1.8", text, err)
 			}
 			return nil
 		})
@@ -403,7 +403,7 @@ func TestLayouts(t *testing.T) {
 			if err := put(tx, "journals", "a.example.", []byte("newer bucket")); err != nil {
 				return err
 			}
-			return layout("1.7")(tx)
+			return layout("1.8")(tx)
 		}
 		writeRaw(t, path, newer)
 		s = mustOpen(t, path, &log)
@@ -419,8 +419,8 @@ func TestLayouts(t *testing.T) {
 			if journal, err := get(tx, "journals", "a.example."); err != nil || string(journal) != "newer bucket" {
 				t.Errorf("the newer release's bucket holds %q (error %v), want it unchanged", journal, err)
 			}
-			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.7" {
-				t.Errorf("the stored layout is %q (error %v), want 1.7", text, err)
+			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.8" {
+				t.Errorf("the stored layout is %q (error %v), want 1.8", text, err)
 			}
 			return nil
 		})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,9 +18,16 @@ import (
 
 // acts lists what can happen in a history. Each act begins and ends with all servers running and connected.
 var acts = map[string]func(*history, *server){
-	"commit":         func(h *history, _ *server) { h.push(h.head().edited(h.random), nil) },
+	"commit":         func(h *history, _ *server) { h.push(h.head().edited(h.random)) },
 	"missed-commit":  func(h *history, s *server) { h.push(h.head().edited(h.random), s) },
-	"revert":         func(h *history, s *server) { h.push(h.commits[max(0, len(h.commits)-2)], s) },
+	"revert":         (*history).revert,
+	"grant":          func(h *history, s *server) { h.push(h.regranted(), s) },
+	"zone":           func(h *history, s *server) { h.push(h.rezoned(), s) },
+	"rollback":       func(h *history, s *server) { h.rollBack(s) },
+	"late-grant":     (*history).grantLate,
+	"late-zone":      (*history).changeZonesLate,
+	"late-rollback":  (*history).rollBackLate,
+	"hand-edit":      (*history).editByHand,
 	"clear":          (*history).deleteHosts,
 	"pull":           (*history).pull,
 	"update":         (*history).update,
@@ -42,7 +50,7 @@ var acts = map[string]func(*history, *server){
 }
 
 var (
-	everyday    = strings.Fields("commit missed-commit missed-commit revert pull update update update backup")
+	everyday    = strings.Fields("commit missed-commit missed-commit revert pull update update update backup grant zone rollback")
 	mainFaults  = strings.Fields("damage@0 restore@0 fork-by-commit@0 stale@member newer@member partition@member")
 	otherFaults = strings.Fields(`restart@0 restart-all@0 wipe@0 restore-alone@0 fork-by-update@0
 		restart@member wipe@member damage@member restore@member switchover@member takeover@member late-takeover@member`)
@@ -50,46 +58,43 @@ var (
 
 func (h *history) head() commit { return h.commits[len(h.commits)-1] }
 
-func (h *history) record(next commit) {
-	for _, zone := range allZones {
-		if was, is := h.head()[zone].records(), next[zone].records(); !slices.Equal(was, is) {
-			h.Logf("  commit %d of %s: deletes %q, adds %q", len(h.commits), zone, without(was, is), without(is, was))
-		}
-	}
-	h.commits = append(h.commits, next)
-}
-
-// push adds a commit, which the connected servers pull, except for missing.
-func (h *history) push(next commit, missing *server) {
+// push adds a commit, which the connected servers pull, except for those that miss it.
+func (h *history) push(next commit, missing ...*server) {
 	h.record(next)
 	for _, s := range h.connected() {
-		if s != missing {
+		if !slices.Contains(missing, s) {
 			h.pull(s)
 		}
 	}
 }
 
+// revert undoes the last commit's edits of records.
+func (h *history) revert(missing *server) {
+	next := maps.Clone(h.head())
+	for zone, earlier := range h.commits[max(0, len(h.commits)-2)] {
+		if z, stays := next[zone]; stays {
+			z.hosts = earlier.hosts
+			next[zone] = z
+		}
+	}
+	h.push(next, missing)
+}
+
 func (h *history) deleteHosts(*server) {
 	next := commit{}
-	for _, zone := range allZones {
-		next[zone] = zoneContent{}
+	for zone, z := range h.head() {
+		next[zone] = zoneContent{granted: z.granted}
 	}
-	h.push(next, nil)
+	h.push(next)
 }
 
-func (h *history) fetch(s *server) {
-	h.head().checkOut(s)
-	h.checkouts[s] = len(h.commits) - 1
-}
-
-func (h *history) pull(s *server) {
-	h.fetch(s)
-	h.load()
-}
-
+// update changes each zone for which both the primary and the lone server have a grant.
 func (h *history) update(s *server) {
-	for _, zone := range dynamicZones {
-		h.apply(h.randomUpdate(h.random, zone), s, h.lone)
+	served, own := h.commits[h.loaded], h.commits[h.checkouts[h.primary]]
+	for _, zone := range served.zones() {
+		if served[zone].granted && own[zone].granted {
+			h.apply(h.randomUpdate(h.random, zone), s, h.lone)
+		}
 	}
 }
 
@@ -97,7 +102,7 @@ func (h *history) update(s *server) {
 func (h *history) work() {
 	h.update(h.primary)
 	if h.random.IntN(2) == 0 {
-		h.push(h.head().edited(h.random), nil)
+		h.push(h.head().edited(h.random))
 	}
 	h.compare()
 }
@@ -151,8 +156,7 @@ func (h *history) restore(s *server) {
 	h.must(os.RemoveAll(s.path("state")))
 	harness.MustRun(h.T, "cp", "-a", s.path("backup"), s.path("state"))
 	if h.sometimes("the checkout is restored too") {
-		h.checkouts[s] = h.backedUp[s]
-		h.commits[h.checkouts[s]].checkOut(s)
+		h.fetchCommit(s, h.backedUp[s])
 	}
 	s.start()
 }
@@ -202,7 +206,7 @@ func (h *history) restoreAlone(s *server) {
 // fork restores the primary from a backup of its own term, and forces it to write while it is cut off.
 func (h *history) fork(afterBackup, afterRestore func()) {
 	s := h.primary
-	h.push(h.head().edited(h.random), nil)
+	h.push(h.head().edited(h.random))
 	h.mark(s, h.lone) // an acknowledged update is on disk
 	h.compare()
 	h.awaitProblem(s, problem.FileHeld, false)

@@ -270,7 +270,7 @@ func (s *server) launchServer() {
 	s.c.Helper()
 	binary, err := filepath.Abs(s.program())
 	s.c.must(cmp.Or(err, os.MkdirAll(s.path("state"), 0o700)))
-	s.launch(append(s.site.Enter(), binary, "serve", "--config", s.path("geodns.yaml"))...)
+	s.launch(append(s.site.Enter(), binary, "serve", "--config", "geodns.yaml")...)
 }
 
 // start returns when the server takes commands.

@@ -20,9 +20,9 @@ import (
 	"geodns/internal/server/control"
 )
 
-// TestOneHistory plays random commits, updates and faults. After each, every member must serve the same records as a lone
-// server that saw the same commits and updates, and no fault. A commit counts from when the primary loads it.
-// GEODNS_TEST_SEQUENCES sets the number of sequences, and GEODNS_TEST_ACTS replays one.
+// TestOneHistory plays random commits, updates and faults. The zone files and geodns.yaml are in git. After each act, every
+// member must serve the same records as a lone server that saw the same commits and updates, and no fault. A commit counts
+// from when the primary loads it. GEODNS_TEST_SEQUENCES sets the number of sequences, and GEODNS_TEST_ACTS replays one.
 func TestOneHistory(t *testing.T) {
 	if sequence := os.Getenv("GEODNS_TEST_ACTS"); sequence != "" {
 		newHistory(t).play(sequence)
@@ -36,10 +36,10 @@ func TestOneHistory(t *testing.T) {
 		seed = rand.Uint64()
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
-	list := deal(r, mainFaults, 3)
+	list := append(deal(r, mainFaults, 3), lateChanges)
 	if n, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES")); n > 0 {
 		for len(list) < n {
-			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults), 6)...)
+			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults, lateFaults), 4)...)
 		}
 		list = list[:n]
 	}
@@ -100,6 +100,9 @@ type history struct {
 	key           *dns.DNSKEY
 	random        *rand.Rand // of the current act
 
+	repository *server  // only its directory is used
+	ids        []string // of the commits in git
+
 	commits   []commit
 	checkouts map[*server]int // indexes of commits
 	backedUp  map[*server]int // the checkouts in the backups
@@ -114,21 +117,20 @@ func newHistory(t *testing.T, binaries ...string) *history {
 		c.servers[i].binary = binary
 	}
 	var content zoneContent
-	for host := range content {
-		content[host].has[host%addresses] = true
+	for host := range content.hosts {
+		content.hosts[host].has[host%addresses] = true
 	}
 	first := commit{}
-	for _, zone := range allZones {
+	for _, zone := range firstZones {
+		content.granted = slices.Contains(dynamicZones, zone)
 		first[zone] = content
 	}
-	config := strings.Replace(c.common(), "zone: {", fmt.Sprintf("zone: {%s: {updates: [{key: %s}]}, ", dynamicZones[1], keyName), 1) +
-		fmt.Sprintf("transfer: {allow: [\"key:%s\"]}\n", keyName)
-	c.write("geodns.yaml", config+strings.ReplaceAll(c.list(), "signer: false", "signer: true"))
+	h := &history{cluster: c, primary: ns1, lone: c.startLone(first), checkouts: map[*server]int{}, backedUp: map[*server]int{}}
+	h.createRepository()
+	h.record(first)
 	for _, s := range c.servers {
-		first.checkOut(s)
+		h.fetch(s)
 	}
-	h := &history{cluster: c, primary: ns1, lone: c.startLone(config, first), commits: []commit{first}}
-	h.checkouts, h.backedUp = map[*server]int{}, map[*server]int{}
 	c.begin()
 	var err error
 	h.key, err = ns1.key()
@@ -158,6 +160,7 @@ func (h *history) play(text string) {
 		h.compare()
 	}
 	h.awaitProblem(h.primary, problem.FileHeld, false)
+	h.awaitProblem(h.primary, problem.FileMissing, false)
 }
 
 // sometimes reports whether the current act takes a variant, and logs it.
@@ -212,46 +215,59 @@ func (h *history) agree(zone string, want []dns.RR) error {
 	return unless(len(versions) == 1, fmt.Sprintf("the SOA records differ: %q", versions))
 }
 
-// compare waits until the connected servers have the lone server's records.
+// compare waits until the connected servers have the lone server's zones and records.
 func (h *history) compare() {
 	h.Helper()
 	h.awaitRoles()
-	for _, zone := range allZones {
+	served := h.commits[h.loaded]
+	for _, zone := range served.zones() {
 		var want []dns.RR
 		h.await(zone+" is transferred", func(s *server) (err error) { want, err = s.transfer(zone); return err }, h.lone)
 		h.await(zone+" is the same as", func(*server) error { return h.agree(zone, want) }, h.lone)
 	}
+	others := commit{}
+	for _, c := range h.commits {
+		maps.Copy(others, c)
+	}
+	for _, zone := range without(others.zones(), served.zones()) {
+		h.awaitAnswer("ns1."+zone, "REFUSED", h.connected()...)
+	}
 }
 
-// load makes the primary and the lone server load the primary's checkout, if that is newer than what is served.
-// As in the runbook, only a newer file is accepted: an older one stays held, and one that matches needs no command.
+// load lets the primary's timer run, if its checkout is newer than what is served.
 func (h *history) load() {
-	if h.checkouts[h.primary] <= h.loaded {
-		return
-	}
-	h.awaitRoles()
-	before, files := h.commits[h.loaded], h.commits[h.checkouts[h.primary]]
-	h.loaded = h.checkouts[h.primary]
-	files.checkOut(h.lone)
-	h.lone.reload()
-	h.primary.reload()
-	for _, zone := range allZones {
-		if files[zone] != before[zone] {
-			h.accept(zone)
-		}
+	if h.checkouts[h.primary] > h.loaded {
+		h.runPull()
 	}
 }
 
-// accept loads a zone's file if it is held. It waits while the status says that the baseline has not arrived.
-func (h *history) accept(zone string) {
+// runPull runs geodns pull on the primary, and gives the lone server the same commit, unless that is an older one.
+func (h *history) runPull() {
+	h.awaitRoles()
 	var held []plain.Problem
-	h.await("the baseline of "+zone+" is here", func(s *server) error {
-		held = slices.DeleteFunc(s.problems(problem.FileHeld), func(p plain.Problem) bool { return p.Zone != zone })
-		return unless(len(held) == 0 || !strings.Contains(held[0].Remedy, "no server has sent"), held)
+	h.await("the baselines are here", func(s *server) error {
+		held = s.problems(problem.FileHeld)
+		return unless(!slices.ContainsFunc(held, func(p plain.Problem) bool { return strings.Contains(p.Remedy, "no server has sent") }), held)
 	}, h.primary)
-	if len(held) > 0 {
-		h.Logf("  accepting the held file of %s", zone)
-		h.primary.must("zone", "reload", zone)
+	if h.primary.program() == target.Binary {
+		h.Log("  " + h.inCheckout(h.primary, `"$geodns" pull --config geodns.yaml`))
+	} else {
+		h.loadWithoutPull()
+	}
+	h.primary.reload() // the pull omits this if it has reloaded the same commit before a restore
+	if h.checkouts[h.primary] >= h.loaded {
+		h.loaded = h.checkouts[h.primary]
+		h.commits[h.loaded].giveToLone(h.lone)
+		h.lone.reload()
+	}
+}
+
+// loadWithoutPull does by hand what a pull does, because 1.0 has no such command.
+func (h *history) loadWithoutPull() {
+	h.fetchCommit(h.primary, h.checkouts[h.primary])
+	h.primary.reload()
+	for _, p := range h.primary.problems(problem.FileHeld) {
+		h.primary.must("zone", "reload", p.Zone)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 
 var (
 	dynamicZones = []string{origin, "dynamic.example."} // only the first is signed
-	allZones     = append([]string{"static.example."}, dynamicZones...)
+	firstZones   = append([]string{"static.example."}, dynamicZones...)
 )
 
 // Commits and updates share a few names and addresses, so that they often change the same record.
@@ -31,26 +31,37 @@ const (
 	addresses = 3
 )
 
-// zoneContent is the part of a zone file that commits change.
-type zoneContent [hosts]struct {
-	longTTL bool
-	has     [addresses]bool
+// zoneContent is what commits change about a zone.
+type zoneContent struct {
+	hosts [hosts]struct {
+		longTTL bool
+		has     [addresses]bool
+	}
+	granted bool // geodns.yaml lets it take updates
+	byHand  bool // the file has the name handLabel, which no commit has
 }
 
-// commit is the content of all zone files, by zone.
+const handLabel = "by-hand"
+
+// commit is the content of the repository, by zone.
 type commit map[string]zoneContent
+
+func (c commit) zones() []string { return slices.Sorted(maps.Keys(c)) }
 
 func hostRecord(host, address int, longTTL bool) string {
 	return fmt.Sprintf("h%d %d A 192.0.2.%d", host, map[bool]int{false: 60, true: 300}[longTTL], address+1)
 }
 
 func (z zoneContent) records() (list []string) {
-	for host, set := range z {
+	for host, set := range z.hosts {
 		for address, has := range set.has {
 			if has {
 				list = append(list, hostRecord(host, address, set.longTTL))
 			}
 		}
+	}
+	if z.byHand {
+		list = append(list, handLabel+" 60 A "+added)
 	}
 	return list
 }
@@ -63,10 +74,10 @@ func (z zoneContent) file() string {
 // edited returns the next commit, with up to three edits in each zone.
 func (c commit) edited(r *rand.Rand) commit {
 	next := maps.Clone(c)
-	for _, zone := range allZones {
+	for _, zone := range c.zones() {
 		z := next[zone]
 		for range r.IntN(4) {
-			switch set, address := &z[r.IntN(hosts)], r.IntN(addresses); r.IntN(4) {
+			switch set, address := &z.hosts[r.IntN(hosts)], r.IntN(addresses); r.IntN(4) {
 			case 0:
 				set.longTTL = !set.longTTL
 			case 1:
@@ -81,13 +92,36 @@ func (c commit) edited(r *rand.Rand) commit {
 	return next
 }
 
-func (c commit) checkOut(s *server) {
+// writeZones makes the zone files in a directory those of the commit.
+func (c commit) writeZones(s *server) {
+	for _, path := range s.files("zones/*.zone") {
+		if _, stays := c[strings.TrimSuffix(filepath.Base(path), "zone")]; !stays {
+			s.c.must(os.Remove(path))
+		}
+	}
 	for zone, z := range c {
 		name := "zones/" + zone + "zone"
 		if text, _ := os.ReadFile(s.path(name)); string(text) != z.file() { // like git, leave the others untouched
 			s.write(name, z.file())
 		}
 	}
+}
+
+// config returns the commit's geodns.yaml, without what only the members or the lone server have.
+func (c commit) config(of *cluster) string {
+	var grants string
+	for _, zone := range c.zones() {
+		if c[zone].granted && zone != origin {
+			grants += fmt.Sprintf("%s: {updates: [{key: %s}]}, ", zone, keyName)
+		}
+	}
+	return strings.Replace(of.common(), "zone: {", "zone: {"+grants, 1) + fmt.Sprintf("transfer: {allow: [\"key:%s\"]}\n", keyName)
+}
+
+// giveToLone writes a commit's files for the lone server.
+func (c commit) giveToLone(s *server) {
+	s.write("geodns.yaml", c.config(s.c)+fmt.Sprintf("listen: [\"%s:53\"]\nwatch: off\n", s.addr))
+	c.writeZones(s)
 }
 
 func (c *cluster) parse(zone, text string) (list []dns.RR) {
@@ -131,13 +165,12 @@ func (c *cluster) apply(m *dns.Msg, servers ...*server) {
 }
 
 // startLone starts a server without a fleet. The members cannot reach it, because its other keys would stop their transfers.
-func (c *cluster) startLone(config string, files commit) *server {
+func (c *cluster) startLone(files commit) *server {
 	s := c.newServer("lone", fmt.Sprintf("127.0.%d.1", c.id))
 	binary, err := filepath.Abs(target.Binary)
 	c.must(cmp.Or(err, os.Mkdir(s.path("zones"), 0o700), os.Mkdir(s.path("state"), 0o700)))
 	harness.WriteTinyDatabase(c.T, s.path("world.mmdb"))
-	s.write("geodns.yaml", config+fmt.Sprintf("listen: [\"%s:53\"]\n", s.addr))
-	files.checkOut(s)
+	files.giveToLone(s)
 	s.launch(binary, "serve", "--config", s.path("geodns.yaml"))
 	return s
 }

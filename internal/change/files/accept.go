@@ -23,6 +23,8 @@ import (
 const (
 	ruleDropped = "updates-dropped"
 	ruleKept    = "records-kept"
+	ruleStandIn = "stand-in-served"
+	ruleGivenUp = "uncommitted-edit"
 )
 
 // acceptZones validates zones read from files. A zone that can't be published keeps its last good
@@ -32,7 +34,8 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	var own []*zonedir.Result
 	accepted := map[*zonedir.Result]bool{} // held files that geodns zone reload accepts
 	for _, r := range list {
-		if ld.reapplying && ld.zones.Get(r.Apex).held == heldDiffers {
+		was := ld.zones.Get(r.Apex).held
+		if ld.reapplying && was == heldDiffers {
 			accepted[r] = true
 		}
 		if rules.Lists(string(r.Apex)) {
@@ -50,11 +53,19 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		}
 		ld.store.CheckLost(r.Apex)
 		ld.findStampedDigest(r)
-		r.Reapply = ld.reapplying
+		// Accepting that a zone takes no updates does what a reload of the configuration does: they stay until the file changes.
+		r.Reapply = ld.reapplying && was != heldUpdated
+		if was == heldUpdated {
+			ld.RolledBack(r.Apex)
+		}
+		if was != notHeld {
+			ld.findUncommitted(r)
+		}
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		warnKept(own[i], c.Kept)
+		ld.warnStandIns(own[i], c.StandIns)
 		ld.refuseIneffective(own[i])
 		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
 			r.Warn("dnssec-records-ignored",

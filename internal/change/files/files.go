@@ -29,6 +29,8 @@ type Loader struct {
 	History *History
 	// Removed is called for a zone whose file has gone, unless that was forced. It may be nil.
 	Removed func(was *world.Served, file string)
+	// GaveUp is called when a held file has replaced a version whose file was in no commit. It may be nil.
+	GaveUp func(was, is *zone.Zone)
 
 	store     *persist.Store
 	primary   *primary.Primary
@@ -43,6 +45,7 @@ type Loader struct {
 	// reloading is held while zone files are read and published, so that an older version never
 	// replaces a newer one.
 	reloading  sync.Mutex
+	config     *configFile
 	warned     map[string][]string // the last warnings for each file
 	ignored    []string            // the last warnings about files that zone-files: detect passed over
 	stale      string              // the stale git lock that was last logged
@@ -66,10 +69,14 @@ type zoneState struct {
 }
 
 // New returns a Loader. It reads nothing yet.
-func New(parts *change.Parts, history *History, store *persist.Store, pr *primary.Primary, sec *secondary.Secondary) *Loader {
+func New(
+	parts *change.Parts, c Configuration, history *History, store *persist.Store, pr *primary.Primary, sec *secondary.Secondary,
+) *Loader {
 	ld := &Loader{
 		Parts: parts, History: history, store: store, primary: pr, secondary: sec, retrying: due.NewSignal(), warned: map[string][]string{},
+		config: newConfigFile(c),
 	}
+	ld.Dir.Postpone = func() bool { return ld.Serving.Load() && ld.config.comesFirst(ld.Settings.Start.Zones) }
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
 	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
@@ -98,6 +105,7 @@ func (ld *Loader) Watch() *zonedir.Watcher {
 
 // LoadAll publishes the first World: the stored copies, the zone files and the catalogs.
 func (ld *Loader) LoadAll() error {
+	ld.store.ForgetUnpublished()
 	ld.secondary.Restore()
 	ld.restoreIneffective()
 	copies := ld.expectZones()
@@ -115,6 +123,7 @@ func (ld *Loader) LoadAll() error {
 	if restored && ld.Settings.Start.Fleet.Follows() {
 		ld.Publisher.Programs.SetRankings(ld.Publisher.Programs.Rankings()) // they were compiled as local zones
 	}
+	ld.store.NoteUnconfigured()
 	ld.first = ld.World.Load()
 	return nil
 }

@@ -37,6 +37,7 @@ const (
 	notHeld hold = iota
 	heldDiffers
 	heldUnlisted
+	heldUpdated // the zone has updates, and this server's configuration would let the file replace them
 )
 
 func unlistedKey(apex []byte) zonestore.Key {
@@ -99,13 +100,17 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case served == nil && (ld.zones.Get(r.Apex).held == heldUnlisted || ld.takingOver()):
 		why = heldUnlisted
 	case lineage.Of(served).Term == 0, !ld.Publisher.Storage.Inherited(r.Apex):
+	case lineage.Of(served).Content == lineage.Updated && !ld.Settings.Zones().Settings(r.Apex).Updates:
+		why = heldUpdated
 	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
 	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
-		shrinks := zonedir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
-		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
+	}
+	if why == heldDiffers || why == heldUpdated {
+		shrinks := zonedir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
+		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks && lineage.Of(served).File != r.Zone.Digest() })
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
@@ -173,7 +178,11 @@ func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
 	switch {
 	case why == heldUnlisted:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
-	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.Storage.LacksBaseline(ld.Publisher.Serving(apex)):
+	case why == heldUpdated:
+		p.Text = fmt.Sprintf("the file of %s is not loaded, because the zone has dynamic updates, but this geodns.yaml allows none", name)
+		p.Remedy = "run geodns pull; without git, update an older geodns.yaml and run geodns reload; if it is newer, run geodns zone reload " +
+			name + ", after which an edit of the file deletes the dynamic records"
+	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.Storage.MustGuess(ld.Publisher.Serving(apex)):
 		p.Remedy += ", which may then keep records that git has removed, because no server has sent the former primary's file"
 	case ld.Settings.Zones().Settings(apex).Updates:
 		p.Remedy += ", which keeps dynamic records"
@@ -237,7 +246,7 @@ func (ld *Loader) HeldFiles() (list []plain.Problem) {
 			continue
 		}
 		list = append(list, ld.heldProblem([]byte(apex), z.held))
-		if z.held == heldDiffers && z.shrinks {
+		if z.held != heldUnlisted && z.shrinks {
 			list = append(list, plain.Problem{
 				Code: problem.HeldFileShrinks, Zone: name,
 				Text:   "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
@@ -257,7 +266,7 @@ func (ld *Loader) heldProblems() []plain.Problem {
 	for _, name := range ld.Fileless() {
 		list = append(list, plain.Problem{
 			Code: problem.FileMissing, Zone: name, Text: name + " is served without a file",
-			Remedy: "update the checkout, or save the output of geodns zone export " + name + " in the zones directory",
+			Remedy: "run geodns pull; without git, update the checkout, or save the output of geodns zone export " + name + " in the zones directory",
 		})
 	}
 	return list

@@ -42,7 +42,9 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	defer func() { ld.History.read(err) }()
 	results, err = ld.Dir.Scan(o.ScanOptions)
-	if err != nil {
+	if errors.Is(err, zonedir.ErrPostponed) {
+		return ld.loadCommit(o)
+	} else if err != nil {
 		return nil, err
 	}
 	ld.logStaleLock()
@@ -61,7 +63,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		ld.findUndrained(r)
 		ld.report(r)
 		ld.noteMerge(r)
-		if ch, ok := ld.changeOf(r, o.Reapply); ok {
+		if ch, ok := ld.changeOf(r); ok {
 			changes = append(changes, ch)
 			if r.Gone {
 				removed = append(removed, r.Apex)
@@ -72,6 +74,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	before := ld.World.Load().Zones
 	ld.Publisher.Publish(changes)
+	ld.reportGivenUp(results, before)
 	if !o.Force {
 		ld.reportRisks(results, before)
 	}
@@ -114,7 +117,7 @@ func (ld *Loader) forgetLosses(results []zonedir.Result) {
 }
 
 // changeOf returns the change to publish after reading a zone file, if any.
-func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, ok bool) {
+func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	ch = r.Change()
 	switch {
 	case r.Apex == nil, ld.Settings.Zones().Lists(string(r.Apex)), ld.replaced(r):
@@ -128,7 +131,6 @@ func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, 
 		// Don't fall back to the file, which has none of the dynamic updates.
 		return publish.Change{Apex: r.Apex, Vacant: true}, true
 	}
-	ch.Reapply = reapply
 	return ch, !ch.Vacant || !ld.store.RestoreLocal(r.Apex)
 }
 
@@ -180,50 +182,51 @@ func (ld *Loader) logStaleLock() {
 	ld.stale = lock
 }
 
-// Reload calls configure, which applies the configuration, and then reads the changed zone files.
-// force overrides the shrink limit and the judge.
-func (ld *Loader) Reload(force bool, configure func(*control.Reload) error) control.Reload {
-	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) {
-		if ld.Paused.Load() {
-			return nil, errors.New("the server is being upgraded; try again")
+// Reload applies the configuration, and then reads the changed zone files. force overrides the shrink limit and the judge.
+func (ld *Loader) Reload(force bool) control.Reload {
+	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) { return ld.reloadAll(r, force) })
+}
+
+// reloadAll is Reload for a caller that holds the lock.
+func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, error) {
+	if ld.Paused.Load() {
+		return nil, errors.New("the server is being upgraded; try again")
+	}
+	before := ld.Settings.Zones()
+	followed, err := ld.config.apply(r, force)
+	if followed != nil {
+		defer followed()
+	}
+	defer func() {
+		for _, apex := range ld.secondary.DropLeaving(true) {
+			r.GoneAll++
+			r.Gone = append(r.Gone, wire.NameString(apex))
 		}
-		before := ld.Settings.Zones()
-		defer func() {
-			for _, apex := range ld.secondary.DropLeaving(true) {
-				r.GoneAll++
-				r.Gone = append(r.Gone, wire.NameString(apex))
-			}
-		}()
-		err := configure(r)
-		ld.History.configured(err)
-		if err != nil {
-			return nil, err
-		}
-		again, err := ld.reread(before)
-		if err != nil {
-			return again, err
-		}
-		more, err := ld.loadChanged(force)
-		r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
-		r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
-		for _, p := range ld.Settings.Config().PublicChildren(ld.World.Load().Apexes) {
-			r.Warnings = append(r.Warnings, p.String())
-		}
-		r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
-		r.Warnings = append(r.Warnings, ld.unloadedWarnings()...)
-		if force && err == nil {
-			ld.primary.Catalog.Produce(true)
-			r.Warnings = append(r.Warnings, ld.secondary.Force()...)
-		}
-		return append(again, more...), err
-	})
+	}()
+	ld.History.configured(err)
+	if err != nil {
+		return nil, err
+	}
+	results, err := ld.loadChanged(zonedir.ScanOptions{Force: force, Again: ld.affectedFiles(before)})
+	r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
+	r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
+	for _, p := range ld.Settings.Config().PublicChildren(ld.World.Load().Apexes) {
+		r.Warnings = append(r.Warnings, p.String())
+	}
+	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
+	r.Warnings = append(r.Warnings, ld.unloadedWarnings()...)
+	if force && err == nil {
+		ld.primary.Catalog.Produce(true)
+		r.Warnings = append(r.Warnings, ld.secondary.Force()...)
+	}
+	return results, err
 }
 
 // loadChanged reads the changed files, and then those whose policies are broken or repaired by a
 // change to their with= zone, so that a reload reports the same errors as a restart.
-func (ld *Loader) loadChanged(force bool) ([]zonedir.Result, error) {
+func (ld *Loader) loadChanged(o zonedir.ScanOptions) ([]zonedir.Result, error) {
 	before := ld.World.Load().Zones
-	results, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{Force: force}})
+	results, err := ld.Load(Options{ScanOptions: o})
 	if err != nil {
 		return results, err
 	}
@@ -275,23 +278,21 @@ func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Serve
 	return append(results, more...), err
 }
 
-// reread reads the files of zones whose configuration changed, that conflicted with updates or that
-// could not be published, so that the result is the same as after a restart.
-func (ld *Loader) reread(before *settings.Zones) ([]zonedir.Result, error) {
+// affectedFiles returns the files that a reload must read even if they are unchanged, so that the result is the same as
+// after a restart.
+func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 	now := ld.Settings.Zones()
-	var files []string
+	files := map[string]bool{}
 	for _, s := range ld.Dir.States() {
 		apex := zonefile.Apex(s.Zone)
-		conflict := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
-		if conflict || s.First.Rule == zonedir.RuleVersion || s.Zone != "" && before.Lists(apex) != now.Lists(apex) ||
-			before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
-			files = append(files, ld.Dir.Name(s.File))
+		conflicted := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
+		unpublished := s.First.Rule == zonedir.RuleVersion
+		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
+		if conflicted || unpublished || relisted || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
+			files[ld.Dir.Name(s.File)] = true
 		}
 	}
-	if len(files) == 0 {
-		return nil, nil
-	}
-	return ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+	return files
 }
 
 // ReloadZones reads the zone files selected by o.

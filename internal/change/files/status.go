@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -33,6 +34,8 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	held := ld.zones.Get([]byte(zonefile.Apex(z.Name))).held
 	if held != notHeld {
 		z.Differs = ld.heldProblem([]byte(zonefile.Apex(z.Name)), held).String()
+		path, _ := filepath.Abs(s.File) // the server's working directory is not the client's
+		z.Held = &control.Hold{Path: path, ForUpdates: held == heldUpdated}
 	}
 	switch {
 	case s.Broken.IsZero() && held == heldUnlisted:

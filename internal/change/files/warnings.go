@@ -45,7 +45,7 @@ func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
 		}
 	}
-	return slices.Concat(list, ld.heldProblems(), rollbacks, merges, ld.withWarnings())
+	return slices.Concat(list, ld.heldProblems(), rollbacks, merges, ld.driftProblems(), ld.withWarnings())
 }
 
 // brokenProblems describes the first broken files, and counts the others.

@@ -43,12 +43,14 @@ type baselines struct {
 	missing  atomic.Bool // a served zone may lack its baseline
 }
 
-func (b *baselines) needed(apex []byte) bool {
-	return b.m.Settings.FromMembers(apex) && b.m.Settings.Zones().Zone(apex).Granted != nil
+// needed reports whether a zone takes updates. This server's configuration may not say so yet.
+func (b *baselines) needed(z *zone.Zone) bool {
+	dynamic := lineage.Of(z).Content == lineage.Updated || b.m.Settings.Zones().Zone(z.Apex()).Granted != nil
+	return dynamic && b.m.Settings.FromMembers(z.Apex())
 }
 
 func (b *baselines) lacks(z *zone.Zone) bool {
-	return b.needed(z.Apex()) && lineage.Of(z).Baseline() != 0 && b.m.Publisher.Storage.LacksBaseline(z)
+	return b.needed(z) && lineage.Of(z).Baseline() != 0 && b.m.Publisher.Storage.LacksBaseline(z)
 }
 
 // FetchBaseline implements secondary.Members.
@@ -67,6 +69,7 @@ func (m *Member) FetchBaseline(ctx context.Context, from fetch.Primary, z *zone.
 
 // Installed implements secondary.Members.
 func (m *Member) Installed(z *zone.Zone) {
+	m.arrivals.note(z)
 	if m.baselines.lacks(z) {
 		m.baselines.missing.Store(true)
 	}

@@ -140,7 +140,7 @@ func (m *Member) noteFiles(results []zonedir.Result) {
 			continue
 		}
 		f.digest, f.compared, f.matches = r.Zone.Digest(), identity(served), served != nil && publish.Matches(served, r.Zone)
-		if f.matches && m.baselines.needed(r.Apex) {
+		if f.matches && m.baselines.needed(served) {
 			if err := m.Publisher.Storage.OfferFile(r.Zone); err != nil {
 				m.Store.PublishFailed(r.Apex, publish.StoreFailed, err)
 			}

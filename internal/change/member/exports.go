@@ -40,6 +40,22 @@ func (m *Member) Preserve(old, next *zone.Zone) error {
 		return nil
 	}
 	names := m.missingNames(old, next)
+	return m.export(old, names)
+}
+
+// GaveUp exports a version whose file was in no commit, after a file from git has replaced it.
+func (m *Member) GaveUp(was, is *zone.Zone) {
+	if is == nil {
+		return
+	}
+	if err := m.export(was, changedNames(was, is, nil)); err != nil {
+		m.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
+			"zone", wire.NameString(was.Apex()), "error", err)
+	}
+}
+
+// export saves a version whose records at the given names are about to be replaced. It does nothing without names.
+func (m *Member) export(old *zone.Zone, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
@@ -62,7 +78,7 @@ func (m *Member) Preserve(old, next *zone.Zone) error {
 		return fmt.Errorf("this server has changes that the primary lacks, and cannot export them: %w; free some space in %s",
 			err, m.exportDirectory())
 	default:
-		m.Log.Warn("this server had changes that the primary lacks: exported its copy",
+		m.Log.Warn("this server had changes that are no longer served: exported its copy",
 			"event", "versions-exported", "zone", name, "file", path, "names", listNames(names),
 			"remedy", "apply what you need on the primary, then delete the file")
 	}
@@ -97,9 +113,14 @@ func (m *Member) missingNames(old, next *zone.Zone) (names []string) {
 			return nil
 		}
 	}
+	return changedNames(old, next, b.Names)
+}
+
+// changedNames returns the names at which two versions differ, sorted. Unless among is nil, only its names count.
+func changedNames(old, next *zone.Zone, among map[string]bool) (names []string) {
 	c := publish.Difference(old, next)
 	for _, rr := range slices.Concat(c.Del, c.Add) {
-		if b.Names == nil || b.Names[string(rr.Owner)] {
+		if among == nil || among[string(rr.Owner)] {
 			names = append(names, wire.NameString(rr.Owner))
 		}
 	}

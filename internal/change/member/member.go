@@ -73,6 +73,7 @@ type Member struct {
 	checkout  checkout
 	baselines *baselines
 	notices   *notices
+	arrivals  arrivals
 	signers   signers
 	ended     atomic.Pointer[endedDrains]
 	agreed    atomic.Pointer[agreement]

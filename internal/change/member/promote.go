@@ -92,7 +92,7 @@ func (m *Member) describeFiles(out *control.Promotion) {
 			OnlyServed: []string{}, OnlyInFile: []string{},
 		}
 		merges := served != nil && err == nil && rules.Zone(f.apex).Updates != nil
-		held.OnlyAdds = merges && m.Publisher.Storage.LacksBaseline(served)
+		held.OnlyAdds = merges && m.Publisher.Storage.MustGuess(served)
 		if served != nil && len(out.Held) < plain.MaxListed {
 			if file := m.readFile(f.name); file != nil {
 				c := publish.Difference(served, file)

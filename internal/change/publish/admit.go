@@ -11,10 +11,11 @@ import (
 // Kind is what a change does to a local zone.
 type Kind uint8
 
-// Values of Kind. People and their programs make the first five.
+// Values of Kind. People and their programs make the first six.
 const (
 	KindUpdate       Kind = iota
 	KindRollback          // geodns zone rollback
+	KindRevert            // geodns zone revert
 	KindFile              // a zone file
 	KindRestore           // geodns zone restore
 	KindExport            // geodns zone export --write, which changes the file and the baseline
@@ -63,7 +64,7 @@ func admit(k Kind, s situation) error {
 	switch {
 	case s.NoVersions, s.NoEdits && k.authored():
 		return ErrHeld
-	case s.diverged != nil && (k == KindUpdate || k == KindRollback || k == KindFile):
+	case s.diverged != nil && k <= KindFile:
 		return s.diverged
 	case s.held && (k == KindFile || k == KindExport):
 		return ErrFileHeld

@@ -8,16 +8,16 @@ import (
 )
 
 func TestAdmit(t *testing.T) {
-	kinds := strings.Fields("update rollback file restore export state signatures serial full-transfer")
+	kinds := strings.Fields("update rollback revert file restore export state signatures serial full-transfer")
 	for _, tt := range []struct {
 		name    string
 		in      situation
 		refused string
 	}{
 		{"a writing primary", situation{}, ""},
-		{"a starting primary", situation{Standing: Standing{NoEdits: true}}, "update rollback file restore export"},
+		{"a starting primary", situation{Standing: Standing{NoEdits: true}}, "update rollback revert file restore export"},
 		{"a switchover", situation{Standing: Standing{NoEdits: true, NoVersions: true}}, strings.Join(kinds, " ")},
-		{"a diverged zone", situation{diverged: errors.New("diverged")}, "update rollback file"},
+		{"a diverged zone", situation{diverged: errors.New("diverged")}, "update rollback revert file"},
 		{"a held file", situation{held: true}, "file export"},
 		{"a secondary with the next serial", situation{ahead: 1}, "state signatures"},
 		{"a secondary far ahead", situation{ahead: 9}, "state"},

@@ -70,6 +70,7 @@ func (st *Storage) keepBaseline(b *baseline) error {
 	if b.transferred {
 		v.Origin = zonestore.FromTransfer
 	}
+	defer st.baselineChanged(b.Apex())
 	return st.o.Store.PutContent(b.Apex(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
 }
 
@@ -88,6 +89,23 @@ func (k storedZone) ownsBaseline(s lineage.Stamp) bool {
 	return k.baseline.stored && !k.baseline.guessed && (s.Term == 0 || !k.source.Inherited() && !s.Rewound)
 }
 
+// hasBaseline reports whether the stored baseline is the one for a version with the stamp s.
+func (k storedZone) hasBaseline(s lineage.Stamp) bool {
+	return k.ownsBaseline(s) || (k.baseline.stored && k.baseline.digest == s.Baseline())
+}
+
+// beginUpdates gives a baseline to the first update of a zone that came from a primary without one.
+func (d *draft) beginUpdates() (err error) {
+	stamp := lineage.Of(d.cur)
+	if stamp.Content != lineage.FilesOnly || d.kept.hasBaseline(stamp) {
+		return nil
+	}
+	if d.baseline, err = newBaseline(d.cur); err == nil && stamp.Rewound {
+		d.baseline.rewound = d.kept.source.FileHash
+	}
+	return err
+}
+
 // baselineFor returns the records from which file is merged into cur.
 func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed bool, err error) {
 	k, stamp := st.last(cur.Apex()), lineage.Of(cur)
@@ -99,6 +117,10 @@ func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed
 	}
 	if stamp.File == file.Digest() && !stamp.Rewound {
 		return file, false, nil
+	}
+	if stamp.Content == lineage.FilesOnly {
+		b, err := newBaseline(cur)
+		return b.Zone, false, err
 	}
 	return guessBaseline(cur, before, file), true, nil
 }
@@ -129,7 +151,7 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 	if err != nil {
 		return nil, err
 	}
-	dynamic := func(rr wire.RR) bool { return origins[zone.RecordKey(&rr)] != zonestore.FromFile }
+	dynamic := func(rr wire.RR) bool { return origins[zone.RecordKey(&rr)].changed != zonestore.FromFile }
 	c.Del, c.Add = slices.DeleteFunc(c.Del, dynamic), slices.DeleteFunc(c.Add, dynamic)
 	if !SameSOA(d.cur, d.zone) {
 		c.Add = append(c.Add, d.zone.SOA())
@@ -138,11 +160,14 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 		return nil, nil
 	}
 	b := &baseline{}
-	if d.kept.baseline.stored {
+	stamp := lineage.Of(d.cur)
+	filesOnly := stamp.Content == lineage.FilesOnly
+	switch {
+	case d.kept.baseline.stored && (!filesOnly || d.kept.hasBaseline(stamp)):
 		b.Zone, _, err = st.o.Store.ContentZone(d.Apex, zonestore.Seed)
-	} else if d.kept.source.Modified && lineage.Of(d.cur).Term != 0 {
+	case d.kept.source.Modified && stamp.Term != 0 && !filesOnly:
 		return nil, nil // d.cur may have updates, so it cannot stand for the file
-	} else {
+	default:
 		b, err = newBaseline(d.cur)
 	}
 	if err != nil {

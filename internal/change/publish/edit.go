@@ -50,6 +50,11 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	} else if refusal != nil {
 		return refusal
 	}
+	if k == KindUpdate {
+		if err := d.beginUpdates(); err != nil {
+			return err
+		}
+	}
 	if err := p.prepareEdit(d, k, editions); err != nil {
 		return err
 	}

@@ -23,9 +23,11 @@ func (st *Storage) Inherited(apex []byte) bool {
 	return st.last(apex).source.Inherited()
 }
 
-// Matches reports whether file is the one that the primary loaded for z, or has the same records as z.
+// Matches reports whether file is the one that the primary loaded for z, or has the same records as z. After a rollback,
+// the file from before has them too. Loading that would make the next primary forget which file was rolled back.
 func Matches(z, file *zone.Zone) bool {
-	return lineage.Of(z).File == file.Digest() || Difference(z, file).Empty()
+	stamp := lineage.Of(z)
+	return stamp.File == file.Digest() || (!stamp.Rewound && Difference(z, file).Empty())
 }
 
 // Difference returns the changes from z to other, apart from the serial and the generated records.
@@ -55,6 +57,11 @@ func (st *Storage) LacksBaseline(z *zone.Zone) bool {
 		return false
 	}
 	return k.baseline.digest == 0 || k.baseline.digest != stamp.Baseline()
+}
+
+// MustGuess reports whether merging a file into z could not tell its deletions from dynamic records.
+func (st *Storage) MustGuess(z *zone.Zone) bool {
+	return lineage.Of(z).Content != lineage.FilesOnly && st.LacksBaseline(z)
 }
 
 // Baseline returns a zone's stored baseline if it has the given digest, and otherwise nil.

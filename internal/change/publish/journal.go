@@ -48,27 +48,39 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 	return b
 }
 
-// origins returns the origin of each record's last change in the stored history, keyed by
-// zone.RecordKey. It ignores rollbacks.
-func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]zonestore.Origin, error) {
+// origin says what last added or deleted a record, and what last added it. Both are "" if the history does not show that.
+type origin struct{ changed, added zonestore.Origin }
+
+// origins returns the origin of each record in the stored history, keyed by zone.RecordKey. It ignores commands, which
+// only bring earlier records back.
+func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]origin, error) {
 	info, err := st.o.Store.Zone(apex)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
-	origins := make(map[string]zonestore.Origin, len(list))
+	origins := make(map[string]origin, len(list))
 	for i := range list {
-		origins[zone.RecordKey(&list[i])] = ""
+		origins[zone.RecordKey(&list[i])] = origin{}
 	}
 	return origins, st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
-		origin, was := c.Origin, lineage.Among(c.Del)
-		if origin == zonestore.FromTransfer && was.Term != 0 && was.File != lineage.Among(c.Add).File {
-			origin = zonestore.FromFile // on a former primary; updates in the same transfer count too
+		from, was := c.Origin, lineage.Among(c.Del)
+		if from == zonestore.FromCommand {
+			return nil
 		}
-		for _, rr := range slices.Concat(c.Del, c.Add) {
+		if from == zonestore.FromTransfer && was.Term != 0 && was.File != lineage.Among(c.Add).File {
+			from = zonestore.FromFile // on a former primary; updates in the same transfer count too
+		}
+		for i, rr := range slices.Concat(c.Del, c.Add) {
 			key := zone.RecordKey(&rr)
-			if _, wanted := origins[key]; wanted && c.Origin != zonestore.FromCommand {
-				origins[key] = origin
+			o, wanted := origins[key]
+			if !wanted {
+				continue
 			}
+			o.changed = from
+			if i >= len(c.Del) {
+				o.added = from
+			}
+			origins[key] = o
 		}
 		return nil
 	})
@@ -97,7 +109,7 @@ func (st *Storage) Dynamic(z *zone.Zone, list []wire.RR) []wire.RR {
 	origins, _ := st.origins(z.Apex(), list)
 	oldest, member := st.oldestOrigin(z.Apex()), st.o.Rules.ZoneSettings(z.Apex()).Member
 	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
-		origin := cmp.Or(origins[zone.RecordKey(&rr)], oldest)
-		return has(seed, &rr) && origin != zonestore.FromUpdate && (member || origin != zonestore.FromTransfer)
+		from := cmp.Or(origins[zone.RecordKey(&rr)].added, oldest)
+		return has(seed, &rr) && from != zonestore.FromUpdate && (member || from != zonestore.FromTransfer)
 	})
 }

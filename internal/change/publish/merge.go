@@ -34,6 +34,7 @@ func merge(before, cur, file *zone.Zone) (next, baseline *zone.Zone, conflicts [
 	} else if next, baseline, conflicts, err = mergeByName(cur, file, edit, todo); err != nil {
 		return nil, nil, nil, err
 	}
+	baseline = noteStandIns(baseline, before, cur, edit)
 	if wire.NewerSerial(file.Serial(), next.Serial()) {
 		next, _, err = WithSerial(next, file.Serial())
 	}

@@ -19,6 +19,8 @@ type ZoneSettings struct {
 	Primary netip.AddrPort
 	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
 	Updates bool
+	// RefuseDrift refuses the updates that delete or replace a record of the file.
+	RefuseDrift bool
 	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
 	// automatically.
 	Strict bool

@@ -51,6 +51,8 @@ type Proposal struct {
 	Changed []wire.RR
 	// By has the file, the user, or the key of each update.
 	By []string
+	// Refusal is set if the zone's own settings refuse an update. The Judge reports and returns it.
+	Refusal *RiskError
 }
 
 // Candidate returns z among the served zones.
@@ -76,6 +78,9 @@ func (p *Publisher) reviewEdit(d *draft, k Kind, editions []Version) (served fun
 	x := &Proposal{Kind: k, Before: before, After: Candidate{d.zone, d.program, before.Others, before.Compile}, Changed: d.changed}
 	for i := range editions {
 		x.By = append(x.By, editions[i].By)
+	}
+	if k == KindUpdate {
+		x.Refusal = p.Drifts.refusal(d, editions)
 	}
 	return p.o.Judge.Review(x)
 }

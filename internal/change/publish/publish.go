@@ -66,6 +66,8 @@ type Change struct {
 	// FileHash covers the text of the source files, or is 0 if there are none. By is the name of the first file.
 	FileHash uint64
 	By       string
+	// Uncommitted is true if the file was edited in a git checkout.
+	Uncommitted bool
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
 	// Vacant applies when Zone is nil. If it is true, the zone exists but has no data (SERVFAIL).
@@ -84,6 +86,8 @@ type Publisher struct {
 	// Programs compiles steering, and Storage talks to the store.
 	Programs *Programs
 	Storage  *Storage
+	// Drifts knows how updates have changed the records of the files.
+	Drifts *Drifts
 
 	conditions *conditions.Keeper
 	o          Options
@@ -106,6 +110,8 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	p.State, p.Signer, p.Aliases = &StateSync{p: p, outdated: due.NewSignal()}, newSigner(p), newAliasSync(p)
 	p.Storage = &Storage{conditions: k, o: &p.o, locks: p.locks}
 	p.Storage.behind = newWriteQueue(p.Storage)
+	p.Drifts = newDrifts(p.Storage)
+	p.Storage.baselineChanged = p.Drifts.outdate
 	p.Programs = &Programs{
 		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
@@ -200,6 +206,8 @@ type Checked struct {
 	Err error
 	// Conflicts lists the records that would be omitted because they conflict with updates.
 	Conflicts []error
+	// StandIns lists the addresses from updates that would stay beside the file's new ones.
+	StandIns []wire.RR
 	// Dropped lists the records from updates or a former primary that would be deleted from Before.
 	Dropped []wire.RR
 	Before  *zone.Zone
@@ -229,6 +237,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 				c.Err = err
 			}
 			c.Conflicts = d.conflicts
+			c.StandIns = d.standIns()
 		}
 	}
 	if p.o.Judge != nil {
@@ -285,6 +294,7 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 	defer p.Storage.behind.expect(list)()
 	p.Programs.swap(list)
 	for _, d := range list {
+		p.Drifts.outdate(d.Apex)
 		if d.zone != nil && !p.Storage.queueWrite(d) {
 			unqueued = append(unqueued, d.zone)
 		}

@@ -1,8 +1,6 @@
 package publish
 
 import (
-	"cmp"
-
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
@@ -18,7 +16,11 @@ import (
 func (d *draft) carryStamp() (err error) {
 	var s lineage.Stamp
 	if d.rules.Term != 0 && !dnssec.Presigned(d.zone) {
-		s = d.withInputs(lineage.Of(d.cur))
+		was := lineage.Of(d.cur)
+		s = d.withInputs(was)
+		if was.Content == lineage.ContentUnknown {
+			s.Content = was.Content // an upgrade alone must not use up a serial
+		}
 	}
 	if c := lineage.Set(d.zone, s); !c.Empty() {
 		d.zone, err = d.zone.Apply(c)
@@ -26,24 +28,40 @@ func (d *draft) carryStamp() (err error) {
 	return err
 }
 
-// withInputs returns s with the digests of the draft's file and baseline.
+// withInputs returns s with what the draft knows of its file, its baseline and its updates.
 func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
-	if d.Zone != nil {
+	if d.Zone != nil && d.Zone.Digest() != s.File {
 		s.File = d.Zone.Digest()
-	} else if d.cur == nil {
+		s.Uncommitted = d.Uncommitted
+	} else if d.Zone == nil && d.cur == nil {
 		own := lineage.Of(d.zone) // see withFile
 		s.File, s.Partial, s.Rewound = own.File, own.Partial, own.Rewound
 	}
-	if b := cmp.Or(d.baseline, d.rewound); b != nil {
-		s.Partial, s.Rewound = b.Digest(), b == d.rewound
-	} else if kept := d.kept.baseline; d.Zone != nil && kept.rewound == d.FileHash && !s.Rewound {
+	switch {
+	case d.isFileAlone():
+		s.Content = lineage.FilesOnly
+	case d.version.Origin == zonestore.FromUpdate:
+		s.Content = lineage.Updated
+	}
+	switch kept := d.kept.baseline; {
+	case d.isFileAlone():
+		s.Partial, s.Rewound = 0, false
+	case d.rewound != nil:
+		s.Partial, s.Rewound = d.rewound.Digest(), true
+	case d.baseline != nil:
+		s.Partial = d.baseline.Digest()
+		s.Rewound = s.Rewound && d.Zone == nil // only a file ends a rollback
+	case d.Zone != nil && kept.rewound == d.FileHash && !s.Rewound:
 		s.Partial, s.Rewound = kept.digest, true // the rollback is older than the stamp
 	}
-	if s.Partial == s.File || !d.rules.Updates {
+	if s.Partial == s.File {
 		s.Partial = 0
 	}
 	return s
 }
+
+// isFileAlone reports whether the draft has the records of its file, and no others.
+func (d *draft) isFileAlone() bool { return d.Zone != nil && !d.source.Modified }
 
 // withFile stamps a restored version with its file, so that loading an unchanged file makes no further version.
 func (p *Publisher) withFile(z, file *zone.Zone) (*zone.Zone, error) {

@@ -17,6 +17,8 @@ type Storage struct {
 	conditions *conditions.Keeper
 	o          *Options
 	locks      *locks
+	// baselineChanged is called after a zone's baseline has been stored.
+	baselineChanged func(apex []byte)
 
 	behind       *writeQueue
 	compacting   sync.WaitGroup

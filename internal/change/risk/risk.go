@@ -67,6 +67,12 @@ type harm struct {
 
 // Review implements publish.Judge.
 func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
+	if p.Refusal != nil {
+		if len(p.By) == 1 { // a batch is split and tried again
+			j.warnRefused(p, &harm{}, p.Refusal)
+		}
+		return nil, p.Refusal
+	}
 	names := changedNames(p)
 	t := j.tallyFor(p, names)
 	size := t.sizeAfter(p, names)

@@ -81,7 +81,8 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 		return err
 	}
 	old := sec.Publisher.Newest(apex)
-	guarded := sec.Settings.Zones().Zone(apex).Granted != nil || wire.NameString(apex) == sec.Settings.Config().Fleet.Catalog
+	dynamic := lineage.Of(old).Content == lineage.Updated || sec.Settings.Zones().Zone(apex).Granted != nil
+	guarded := dynamic || wire.NameString(apex) == sec.Settings.Config().Fleet.Catalog
 	if guarded && sec.Settings.Role().Keeps(lineage.VersionOf(old), lineage.VersionOf(next)) {
 		return errors.New("it is older than this server's copy, which may have acknowledged updates")
 	}

@@ -40,6 +40,7 @@ type Zone struct {
 
 	Strict bool // the serial comes from the file
 	Sealed bool // generate a ZONEMD record
+	Drift  config.Drift
 }
 
 // Zone returns the settings for apex, falling back to the closest wildcard entry. It does not
@@ -85,7 +86,7 @@ func (zs *Zones) Settings(apex []byte) publish.ZoneSettings {
 	z := zs.Zone(apex)
 	return publish.ZoneSettings{
 		Copy: zs.Secondary(apex), Primary: zs.Primary(string(apex)), Updates: z.Updates != nil, Strict: z.Strict, Sealed: z.Sealed,
-		Transferable: len(z.Allow) > 0, Access: z.Access,
+		Transferable: len(z.Allow) > 0, Access: z.Access, RefuseDrift: z.Drift == config.DriftRefuse,
 	}
 }
 
@@ -119,6 +120,7 @@ func NewZones(cfg *config.Config, secondaries []config.Secondary) (*Zones, error
 func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	t := new(*common)
 	t.Shared, t.Strict, t.Sealed = z.Shared, z.Serial == config.SerialStrict, z.ZONEMD
+	t.Drift = z.Drift
 	t.addPeers(z.Transfer)
 	t.Own = len(z.Transfer.Allow)
 	if z.Private {

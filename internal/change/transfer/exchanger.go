@@ -311,6 +311,9 @@ var ErrUnconfirmed = errors.New("not confirmed")
 
 var errDuplicate = errors.New("duplicate update ignored; resending the original response")
 
+var errBeforeTakeover = errors.New("possible replay: the update was signed before this server became the primary; " +
+	"check the clocks on both sides, then resend the update with a new signature")
+
 // update handles a dynamic update (RFC 2136).
 func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	s, rules := e.servedTo(x, apex), e.o.Rules.Access(apex)
@@ -358,6 +361,10 @@ func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *up
 		if !e.withinRate(x) {
 			return wire.RcodeServFail
 		}
+		if _, signed := x.Session.Request(); e.o.Members != nil && e.o.Members.MayHaveApplied(apex, signed) {
+			r.err = errBeforeTakeover
+			return wire.RcodeServFail // as for other updates in flight, the client should sign it again
+		}
 		done := make(chan result, 1)
 		e.o.Zones.Update(apex, req, signer(x), grants, func(rcode wire.Rcode, err error) { done <- result{rcode, err} })
 		r = <-done
@@ -374,6 +381,8 @@ func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *up
 		e.count(UpdateDone)
 		e.logMisplaced(x, z, req)
 		e.reply(x, rcode)
+	case errors.Is(r.err, errBeforeTakeover):
+		e.refuseUpdate(x, apex, rcode, r.err)
 	case errors.Is(r.err, ErrUnconfirmed):
 		e.log(slog.LevelWarn, UpdateFailed, x, "update failed with SERVFAIL, but may still be served", "update-unconfirmed",
 			"zone", wire.NameString(apex), "peer", x.From.String(), "error", r.err, "remedy", "see geodns status, then resend the update")

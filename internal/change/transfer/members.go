@@ -17,6 +17,8 @@ type Members interface {
 	EncodedBaseline(apex []byte, digest zone.Digest) []byte
 	// Confirm returns nil once this server has stored what a primary asks for.
 	Confirm(request []byte) error
+	// MayHaveApplied reports whether a former primary may have applied an update that was signed at a Unix time.
+	MayHaveApplied(apex []byte, signed uint64) bool
 }
 
 // sendToMember answers a member's AXFR request for versions or a baseline. It returns false for any other request.

@@ -3,6 +3,7 @@ package zonedir
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"geodns/internal/base/osfile"
@@ -22,6 +23,11 @@ type gitTree struct {
 
 // gitState is a snapshot of git's lock and index.
 type gitState struct{ lock, index stamp }
+
+// precedes reports whether git last wrote its index before one of the files was written.
+func (s gitState) precedes(files []stamp) bool {
+	return s.index != stamp{} && slices.ContainsFunc(files, func(f stamp) bool { return f.mtime > s.index.mtime })
+}
 
 // find locates the work tree that contains path, which must be free of symbolic links.
 func (g *gitTree) find(path string) { _, g.dir = gitdir.Find(path) }

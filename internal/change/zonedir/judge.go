@@ -28,6 +28,7 @@ const (
 func (r *Result) Change() publish.Change {
 	return publish.Change{
 		Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, FileHash: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone,
+		Uncommitted: r.Uncommitted, Reapply: r.Reapply,
 	}
 }
 

@@ -162,7 +162,7 @@ func (t *reconciler) take(r *reading) bool {
 		t.owners[string(r.Apex)] = name
 		f.apex = r.Apex
 	}
-	if f.reported == now && !t.o.All {
+	if f.reported == now && !t.o.All && !t.o.Again[name] {
 		return false
 	}
 	f.reported = now

@@ -8,6 +8,7 @@
 package zonedir
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -74,6 +75,8 @@ type Dir struct {
 	// It is also how long a file must be missing to count as deleted. The first scan doesn't wait.
 	Quiet time.Duration
 
+	// Postpone, if not nil, is called when a scan has found changes. If it returns true, the scan ends with ErrPostponed.
+	Postpone func() bool
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
 	// Steering, add findings, or refuse a version by setting Zone to nil.
 	Accept func([]*Result)
@@ -163,6 +166,8 @@ type Result struct {
 	Ineffective []zonefile.Finding
 	// Source is a hash of the file and its includes. It is stable across processes.
 	Source uint64
+	// Uncommitted is true if the file or an include was written after git last changed the checkout.
+	Uncommitted bool
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
 	// that the shrink limit covers those records too.
 	Replaces int
@@ -195,6 +200,8 @@ type ScanOptions struct {
 	// current and previously known files. Unless All or Force is set, the scan also covers the rest
 	// of a git checkout.
 	Names []string
+	// Again lists files that are read and reported even if they are unchanged.
+	Again map[string]bool
 	// Force accepts changes that the shrink limit, KeepZones or a Result.Risk would refuse or has refused.
 	Force bool
 
@@ -205,9 +212,12 @@ type ScanOptions struct {
 // extends reports whether a scan may go beyond Names. All and Force are meant for those files only.
 func (o *ScanOptions) extends() bool { return !o.All && !o.Force }
 
+// ErrPostponed means that a scan has changed nothing, because Dir.Postpone said so.
+var ErrPostponed = errors.New("the scan was postponed")
+
 // Scan reads changed files in parallel and returns a Result for each modified or deleted file,
-// sorted by name. It may wait for writers (see Patience). It fails only if the directory is
-// unreadable, in which case nothing is changed.
+// sorted by name. It may wait for writers (see Patience). If it fails, as when the directory is
+// unreadable, nothing is changed.
 func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	s, err := d.begin(o)
 	if err != nil {
@@ -221,12 +231,19 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	if d.ended.Load() {
 		return nil, nil
 	}
+	missing := s.missingFiles(there)
+	if d.Postpone != nil && len(readings)+len(missing) > 0 && d.Postpone() {
+		return nil, ErrPostponed
+	}
+	for i := range readings {
+		readings[i].Uncommitted = s.listed.precedes(readings[i].stamps)
+	}
 	d.size = d.MaxSize
 	if s.names == nil || o.extends() {
 		d.git.scanned = s.listed.index
 	}
 	t := &reconciler{s, map[string]string{}, map[string]file{}}
-	away, results := t.limit(s.missingFiles(there), readings)
+	away, results := t.limit(missing, readings)
 	for _, name := range away {
 		t.forget(name)
 	}

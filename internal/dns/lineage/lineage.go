@@ -60,8 +60,22 @@ type Stamp struct {
 	// Partial is the digest of the merge baseline if that is not the file, as after a rollback or a conflict.
 	Partial zone.Digest `json:"partial,omitempty"`
 	// Rewound is true if a rollback is the reason. The file is then not merged until it changes.
-	Rewound bool `json:"rewound,omitempty"`
+	Rewound bool    `json:"rewound,omitempty"`
+	Content Content `json:"content,omitempty"`
+	// Uncommitted is true if File was edited in the primary's checkout, so that git may not have it.
+	Uncommitted bool `json:"uncommitted,omitempty"`
 }
+
+// Content says whether a version has changes from dynamic updates. A member's own configuration cannot tell, because it
+// may be older or newer than the primary's.
+type Content uint8
+
+// Values of Content. They are stored.
+const (
+	ContentUnknown Content = iota // the version comes from a release before 1.2
+	FilesOnly                     // only files and rollbacks have changed it
+	Updated                       // an update has changed it since a file last replaced it
+)
 
 // Baseline returns the digest of the records from which the next file is merged, or 0 if that is unknown.
 func (s Stamp) Baseline() zone.Digest { return cmp.Or(s.Partial, s.File) }
@@ -144,11 +158,14 @@ func Set(z *zone.Zone, s Stamp) *zone.Changeset {
 }
 
 // The RDATA is the format, the term, the run and the file's digest, then the primary's name with its
-// length, then each branch. Unless Partial is 0, it follows with an octet for Rewound; 1.0 skips them, because they
-// are shorter than a branch. Numbers are big-endian.
+// length, then each branch. Unless Partial is 0, it follows with an octet for Rewound. Unless they are all 0, an octet of
+// flags comes last. Older releases skip what they don't know, because it is shorter than a branch. Numbers are big-endian.
 const (
 	headerSize = 1 + 3*8 + 1
 	branchSize = 8 + 4
+
+	flagsContent    = 0b011
+	flagUncommitted = 0b100
 )
 
 func (s Stamp) encode() []byte {
@@ -165,6 +182,13 @@ func (s Stamp) encode() []byte {
 		if s.Rewound {
 			b[len(b)-1] = 1
 		}
+	}
+	flags := byte(s.Content)
+	if s.Uncommitted {
+		flags |= flagUncommitted
+	}
+	if flags != 0 {
+		b = append(b, flags)
 	}
 	return b
 }
@@ -184,6 +208,11 @@ func decode(b []byte) (s Stamp) {
 	if len(b) > 8 {
 		s.Partial = zone.Digest(binary.BigEndian.Uint64(b))
 		s.Rewound = s.Partial != 0 && b[8] != 0
+		b = b[9:]
+	}
+	if len(b) > 0 {
+		s.Content = Content(b[0] & flagsContent)
+		s.Uncommitted = b[0]&flagUncommitted != 0
 	}
 	return s
 }

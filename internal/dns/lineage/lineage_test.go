@@ -71,7 +71,7 @@ func TestRecord(t *testing.T) {
 	b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, Data: []byte{0}})
 	plain, _ := b.Finish()
 	z := plain
-	for _, s := range []Stamp{{Writer: writer(1, 1)}, {writer(2, 2), 7, []Branch{{1, 10}}, 9, true}, {}} {
+	for _, s := range []Stamp{{Writer: writer(1, 1)}, {writer(2, 2), 7, []Branch{{1, 10}}, 9, true, Updated, true}, {Writer: writer(3, 3), Content: FilesOnly}, {}} {
 		var err error
 		if z, err = z.Apply(Set(z, s)); err != nil || !reflect.DeepEqual(Of(z), s) || !Set(z, s).Empty() {
 			t.Fatalf("got %+v, %v; want %+v", Of(z), err, s)
@@ -86,17 +86,21 @@ func TestRecord(t *testing.T) {
 func TestLayout(t *testing.T) {
 	const want = "\x01" + "\x00\x00\x00\x00\x00\x00\x00\x02" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x00\x04" + "\x03ns1" +
 		"\x00\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00\x06"
-	if got := (Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 0, false}).encode(); string(got) != want {
+	if got := (Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 0, false, ContentUnknown, false}).encode(); string(got) != want {
 		t.Errorf("encode() = %q, want %q", got, want)
 	}
 	const partial = want + "\x00\x00\x00\x00\x00\x00\x00\x07\x01"
-	if got := (Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 7, true}).encode(); string(got) != partial {
+	if got := (Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 7, true, ContentUnknown, false}).encode(); string(got) != partial {
 		t.Errorf("with a partial baseline, encode() = %q, want %q", got, partial)
+	}
+	const flagged = partial + "\x06"
+	if got := (Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 7, true, Updated, true}).encode(); string(got) != flagged {
+		t.Errorf("with flags, encode() = %q, want %q", got, flagged)
 	}
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 7, true}.encode())
+	f.Add(Stamp{writer(2, 3), 4, []Branch{{5, 6}}, 7, true, Updated, true}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if s := decode(data); !reflect.DeepEqual(decode(s.encode()), s) {
 			t.Errorf("%+v does not survive encoding", s)

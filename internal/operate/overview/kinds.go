@@ -51,6 +51,7 @@ const (
 	kindGeography  = "fleet-" + string(control.FleetGeography)
 
 	kindZoneDown      = "zone-down"
+	kindZoneDiffers   = "zone-differs"
 	kindZoneFile      = "zone-file"
 	kindRisky         = control.KindRisky
 	kindRiskyRefused  = "risky-update-refused"
@@ -207,6 +208,11 @@ func kinds() map[string]kind {
 		kindDNSSECWaiting: {
 			level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers,
 			causes: networkOr(kindSilent, kindRelayed, kindSecondary),
+		},
+		kindZoneDiffers: {
+			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky},
+			explains: []plain.Code{problem.RecordsMissing, problem.StandInServed},
+			headline: "A zone does not serve what its file says.", affected: "Yes, unless the updates were intended.",
 		},
 		kindRisky: {
 			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []plain.Code{problem.RiskyChange},

@@ -3,20 +3,25 @@
 package pull
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 )
 
-// acceptHeld loads the files that a promoted server holds because its checkout might be stale. Call it only
-// if the checkout has just been found to equal the remote branch.
+// acceptHeld does what a promoted server has put off because its checkout might be stale: it loads the held files, and
+// removes the zones whose files git has deleted. Call it only if the checkout has just been found to equal the remote branch.
 func (j *Job) acceptHeld(ctx context.Context) error {
 	cfg, err := j.settings()
 	if err != nil || cfg.Control == "" || len(cfg.Fleet.Servers) == 0 {
@@ -29,14 +34,22 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	}
 	// A fresh clone, or a git pull by hand, has skipped the checks.
 	verify := sync.OnceValue(func() error { return j.verify(ctx, j.resolve(ctx, "HEAD")) })
+	deleted := sync.OnceValue(func() map[string]bool { return j.deletedZones(ctx) })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
-		if p.Code == problem.FileHeld && !slices.ContainsFunc(status.Problems, shrinks) {
-			if rejected := verify(); rejected != nil {
-				return fmt.Errorf("the commit in the checkout is rejected, so %s is not loaded: %w", p.Zone, rejected)
-			}
-			err = errors.Join(err, j.accept(ctx, server, p.Zone))
+		var settle func(context.Context, *control.Client, string) error
+		switch {
+		case p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks):
+			settle = j.accept
+		case p.Code == problem.FileMissing && deleted()[p.Zone]:
+			settle = j.remove
+		default:
+			continue
 		}
+		if rejected := verify(); rejected != nil {
+			return fmt.Errorf("the commit in the checkout is rejected, so %s is not changed: %w", p.Zone, rejected)
+		}
+		err = errors.Join(err, settle(ctx, server, p.Zone))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot load the files that wait after a promotion: %w", err)
@@ -46,14 +59,65 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 
 func (j *Job) accept(ctx context.Context, server *control.Client, zone string) error {
 	z, err := server.Zone(ctx, zone)
-	if err != nil || !j.tracks(ctx, z.File) {
+	if err != nil {
 		return err
 	}
+	hold := cmp.Or(z.Held, &control.Hold{Path: z.File}) // release 1.1 sends only the file
+	if !j.tracks(ctx, hold.Path) || (hold.ForUpdates && !j.tracks(ctx, j.Config)) {
+		return nil // git proves nothing about the other files
+	}
 	res, err := server.ReloadZone(ctx, zone, false)
-	if err == nil && res.OK() {
-		j.Note("loaded the file of " + zone + ", because this checkout is up to date")
+	if err != nil || !res.OK() {
+		return err
+	}
+	j.Note("loaded the file of " + zone + ", because this checkout is up to date")
+	for _, changed := range res.Changed {
+		for _, f := range changed.Findings {
+			j.Note(f.String())
+		}
+	}
+	return nil
+}
+
+func (j *Job) remove(ctx context.Context, server *control.Client, zone string) error {
+	res, err := server.FileDeleted(ctx, zone)
+	if err == nil && res.GoneAll > 0 {
+		j.Note("removed " + zone + ", because git has deleted its file")
 	}
 	return err
+}
+
+// maxDeletions limits the commits that deletedZones reads. A primary that has missed more is not a matter of one late pull.
+const maxDeletions = "20"
+
+// deletedZones returns the zones whose files the last commits have deleted. After an error it returns fewer, which only
+// leaves them in service.
+func (j *Job) deletedZones(ctx context.Context) map[string]bool {
+	zones := map[string]bool{}
+	temp, err := os.MkdirTemp("", "geodns-")
+	if err != nil {
+		return zones
+	}
+	defer os.RemoveAll(temp)
+	dir, _ := filepath.EvalSymlinks(j.zones)
+	// Each file has two fields: ":MODE MODE BLOB BLOB D", and its path.
+	out, _ := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=D", "--no-renames", "--raw", "--no-abbrev", "-z",
+		"--format=", "--", dir)
+	for entry := range slices.Chunk(strings.Split(out, "\x00"), 2) {
+		words := strings.Fields(entry[0])
+		if len(entry) < 2 || len(words) < 3 {
+			continue
+		}
+		text, _ := j.git(ctx, "cat-file", "blob", words[2])
+		path := filepath.Join(temp, filepath.Base(entry[1]))
+		if os.WriteFile(path, []byte(text+"\n"), 0o600) != nil {
+			continue
+		}
+		if apex := zonedir.ReadFile(path).Apex; apex != nil {
+			zones[wire.NameString(apex)] = true
+		}
+	}
+	return zones
 }
 
 // tracks reports whether a file is in git.

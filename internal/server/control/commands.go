@@ -60,6 +60,11 @@ type Commands interface {
 	WriteZone(zone string) (WriteResult, error)
 	// Rollback republishes the content of an older version.
 	Rollback(zone string, o RollbackRequest, by string) (RollbackResult, error)
+	// Diff returns what updates have changed since the zone file was merged. Revert puts the file's records back.
+	Diff(zone string) (ZoneDiff, error)
+	Revert(zone string, o RevertRequest, by string) (RevertResult, error)
+	// FileDeleted removes a zone that a promoted server serves without a file.
+	FileDeleted(zone string) (Reload, error)
 	// Restore recovers a zone whose newest version was lost.
 	Restore(zone string, o RestoreRequest, by string) (RestoreResult, error)
 	// Retransfer triggers a refresh of a secondary zone, by AXFR if full is set.
@@ -84,6 +89,7 @@ type route struct {
 // function that selects the fields to log.
 func (h *Handlers) routes() map[string]route {
 	all := h.keyRoutes()
+	maps.Copy(all, h.driftRoutes())
 	maps.Copy(all, map[string]route{
 		"/v1/status": get(func(r *http.Request) (any, error) { return h.Status(wantsAll(r)), nil }),
 		"/v1/peers":  get(func(r *http.Request) (any, error) { return h.Peers(wantsAll(r)), nil }),

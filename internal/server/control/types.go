@@ -131,6 +131,8 @@ type Zone struct {
 	FindingsAll int `json:"findings-all"`
 	// Differs is a notice that a rolled-back zone no longer matches its file.
 	Differs string `json:"differs,omitempty"`
+	// Held is set while the file waits for the operator after a promotion.
+	Held *Hold `json:"held,omitempty"`
 	// Copy is the transfer status of a secondary zone, or null for a primary zone.
 	Copy *TransferStatus `json:"copy"`
 	// Notified is the NOTIFY status of each secondary.

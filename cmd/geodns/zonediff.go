@@ -1,0 +1,90 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+func newZoneDiff() *cobra.Command {
+	var r remote
+	cmd := &cobra.Command{
+		Use:   "diff NAME",
+		Short: "Show how dynamic updates have changed a zone from its file",
+		Args:  exactly(1, "specify one zone"),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			d, err := r.server.Diff(cmd.Context(), names[0])
+			return r.show(cmd, d, err, func(w *printer) { zoneDiffText(w, &d) })
+		},
+	}
+	r.flags(cmd, reloadTimeout)
+	return cmd
+}
+
+func zoneDiffText(w *printer, d *control.ZoneDiff) {
+	section := func(heading, sign string, list control.RecordList) {
+		if list.All > 0 {
+			w.printf("%s:\n", heading)
+			linesText(w, sign, list.First, list.All)
+		}
+	}
+	section("in the file, but deleted by updates", "-", d.Missing)
+	section("in the file, but replaced by updates", "-", d.Replaced)
+	section("put in place of the file's address, and now served beside its new one", "+", d.StandIns)
+	section("added by updates", "+", d.Added)
+	if d.Missing.All+d.Replaced.All+d.StandIns.All+d.Added.All == 0 {
+		w.printf("%s: no update has changed its records\n", d.Zone)
+	}
+	if d.Differs != "" {
+		w.printf("warning: %s\n", d.Differs)
+	}
+}
+
+func newZoneRevert() *cobra.Command {
+	var r remote
+	var o control.RevertRequest
+	cmd := &cobra.Command{
+		Use:   "revert ZONE [NAME...]",
+		Short: "Put back the records of a zone's file that updates have deleted",
+		Long: `Revert puts back the records of the zone file that dynamic updates have deleted, and keeps
+all other updates. It removes only what cannot stay beside them, such as a CNAME or a second
+SPF record, and the addresses that geodns status reports beside the file's new ones.
+
+An address that an update has replaced stays, because the file may only have a placeholder.
+To put that back too, give its NAME. Only the given names are then changed.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("specify a zone")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Names = args[1:]
+			res, err := r.server.Revert(cmd.Context(), args[0], o)
+			return r.show(cmd, res, err, func(w *printer) { revertText(w, &res) })
+		},
+	}
+	r.flags(cmd, reloadTimeout)
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
+	return cmd
+}
+
+func revertText(w *printer, res *control.RevertResult) {
+	linesText(w, "-", res.Removed.First, res.Removed.All)
+	linesText(w, "+", res.Added.First, res.Added.All)
+	back := plain.Count(res.Added.All, "record")
+	switch {
+	case res.Added.All+res.Removed.All == 0:
+		w.printf("%s: nothing to put back\n", res.Zone)
+	case res.DryRun:
+		w.printf("%s: not changed; would put back %s, and remove %d\n", res.Zone, back, res.Removed.All)
+	default:
+		w.printf("%s: put back %s, and removed %d (published as %d); to undo that, run geodns zone rollback %[1]s %[5]d\n",
+			res.Zone, back, res.Removed.All, res.After, res.Before)
+	}
+	if res.Replaced > 0 {
+		w.printf("updates still replace %s of the file; geodns zone diff %s lists the names that you can add to this command\n",
+			plain.Count(res.Replaced, "record"), res.Zone)
+	}
+}

@@ -1,0 +1,80 @@
+package files
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"geodns/internal/change/gitdir"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/server/control"
+)
+
+// One commit is one change. Its zone files mean what its geodns.yaml says: under the previous one, a file could replace
+// a zone that now takes updates. So whichever event makes the server read them, it first applies that configuration.
+
+// Configuration is the server's geodns.yaml.
+type Configuration struct {
+	Path string
+	// Apply reads the file and puts it in force. The caller holds the lock on reloads, and calls followed, unless that is nil,
+	// once the zones follow the configuration.
+	Apply func(r *control.Reload, force bool) (followed func(), err error)
+}
+
+// configFile knows whether the configuration in force is that of the checkout. The lock on reloads guards it.
+type configFile struct {
+	Configuration
+	applied os.FileInfo // nil if the file could not be found
+	// awaited stays set until a configuration has been applied, even if someone repairs git's by hand.
+	awaited bool
+}
+
+func newConfigFile(c Configuration) *configFile {
+	info, _ := os.Stat(c.Path)
+	return &configFile{Configuration: c, applied: info}
+}
+
+func (c *configFile) apply(r *control.Reload, force bool) (followed func(), err error) {
+	info, _ := os.Stat(c.Path) // first, so that a change in the meantime counts as not applied
+	if followed, err = c.Apply(r, force); err == nil {
+		c.applied = info
+		c.awaited = false
+	}
+	return followed, err
+}
+
+// comesFirst reports whether the configuration must be applied before the files in a zones directory.
+func (c *configFile) comesFirst(zones string) bool {
+	c.awaited = c.awaited || c.changedByGit(zones)
+	return c.awaited
+}
+
+// changedByGit reports whether the file has changed in the checkout of the zones. Git writes its index last, so a
+// later change was made by hand, may be unfinished, and waits for geodns reload.
+func (c *configFile) changedByGit(zones string) bool {
+	now, err := os.Stat(c.Path)
+	if err != nil || c.applied == nil || !now.Mode().IsRegular() {
+		return false
+	}
+	if os.SameFile(now, c.applied) && now.ModTime().Equal(c.applied.ModTime()) && now.Size() == c.applied.Size() {
+		return false
+	}
+	_, own := gitdir.Locate(c.Path)
+	if _, ofZones := gitdir.Locate(zones); own == "" || own != ofZones {
+		return false
+	}
+	index, err := os.Stat(filepath.Join(own, "index"))
+	return err == nil && !now.ModTime().After(index.ModTime())
+}
+
+// loadCommit reloads the configuration and all changed files, and then does what o asks for.
+func (ld *Loader) loadCommit(o Options) ([]zonedir.Result, error) {
+	results, err := ld.reloadAll(&control.Reload{}, false)
+	if err != nil && ld.config.awaited {
+		return nil, fmt.Errorf("git has changed %s, so the zone files wait until geodns reload succeeds: %w", ld.config.Path, err)
+	} else if err != nil {
+		return results, err
+	}
+	more, err := ld.Load(o)
+	return append(results, more...), err
+}

@@ -1,0 +1,70 @@
+package files
+
+import (
+	"fmt"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+)
+
+// driftProblems lists the zones in which updates have changed the records of the file.
+func (ld *Loader) driftProblems() (list []plain.Problem) {
+	for apex, d := range ld.Publisher.Drifts.All() {
+		list = append(list, ld.problemsOf([]byte(apex), d)...)
+	}
+	return list
+}
+
+func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []plain.Problem) {
+	if ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore {
+		return nil
+	}
+	name := wire.NameString(apex)
+	add := func(code plain.Code, text, remedy string) {
+		list = append(list, plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy})
+	}
+	revert, where := "geodns zone revert "+name, ""
+	if ld.Settings.Start.Fleet.Self != "" {
+		where = " on the primary"
+	}
+	if n := len(d.Missing); n > 0 {
+		add(problem.RecordsMissing, fmt.Sprintf("updates have deleted %s of its file: %s", plain.Count(n, "record"), firstOf(d.Missing)),
+			"run "+revert+where+" to put them back, or delete them from the file too; geodns zone diff "+name+" lists them")
+	}
+	if len(d.StandIns) > 0 {
+		add(problem.StandInServed, standInText(d.StandIns),
+			"run "+revert+where+" to serve only the file's address, or add this one to the file")
+	}
+	if n := len(d.Replaced); n > 0 {
+		add(problem.AddressReplaced, fmt.Sprintf("updates have replaced %s of its file: %s", plain.Count(n, "record"), firstOf(d.Replaced)),
+			"if that is intended, delete them from the file; otherwise run "+revert+" "+wire.NameString(d.Replaced[0].Owner)+where)
+	}
+	return list
+}
+
+func standInText(list []wire.RR) string {
+	return "the file has a new address where an update had replaced the old one, so clients also get " + firstOf(list)
+}
+
+// maxQuoted limits the text of a record in a message. A DKIM key would fill the screen.
+const maxQuoted = 120
+
+func firstOf(list []wire.RR) string {
+	text := plain.Clip(zonefile.Lines(list, 1)[0], maxQuoted, "...")
+	if len(list) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(list)-1)
+	}
+	return text
+}
+
+// warnStandIns tells whoever loads a file that its new addresses will not be the only ones.
+func (ld *Loader) warnStandIns(r *zonedir.Result, list []wire.RR) {
+	for _, p := range ld.problemsOf(r.Apex, publish.Drift{StandIns: list}) {
+		r.Warn(ruleStandIn, standInText(list), p.Remedy)
+	}
+}

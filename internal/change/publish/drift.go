@@ -1,0 +1,172 @@
+package publish
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// Drift is what updates have done to the records of a zone's file. It follows from the baseline and the served version
+// alone, so it needs no timer, and is the same after a restart and on every member. A changed TTL does not count.
+type Drift struct {
+	// Missing has the file's records that are not served, apart from Replaced.
+	Missing []wire.RR
+	// Replaced has those for which the name has another address or CNAME, as is normal for dynamic DNS.
+	Replaced []wire.RR
+	// StandIns has the addresses that replaced the file's, and stayed when the file got new ones.
+	StandIns []wire.RR
+}
+
+// Empty reports whether the file's records are served as they are.
+func (d Drift) Empty() bool { return len(d.Missing)+len(d.Replaced)+len(d.StandIns) == 0 }
+
+// comparison is a served version beside its baseline.
+type comparison struct {
+	served *zone.Zone
+	inFile func(*wire.RR) bool
+}
+
+// drift sorts the file's records that are gone, and the noted stand-ins.
+func (c comparison) drift(gone, noted []wire.RR) (d Drift) {
+	leadsToHost := func(rr wire.RR) bool { return isAddress(rr.Type) || rr.Type == wire.TypeCNAME }
+	for _, rr := range Authored(c.served, gone) {
+		if slices.ContainsFunc(c.inPlaceOf(&rr), leadsToHost) {
+			d.Replaced = append(d.Replaced, rr)
+		} else {
+			d.Missing = append(d.Missing, rr)
+		}
+	}
+	for _, rr := range asServed(c.served, noted) {
+		// If the file's new address has gone again, the stand-in merely replaces that one.
+		if slices.ContainsFunc(recordsAt(c.served, &rr), func(other wire.RR) bool { return c.inFile(&other) }) {
+			d.StandIns = append(d.StandIns, rr)
+		}
+	}
+	for _, list := range [][]wire.RR{d.Missing, d.Replaced, d.StandIns} {
+		sortRecords(list)
+	}
+	return d
+}
+
+func sortRecords(list []wire.RR) {
+	slices.SortFunc(list, func(a, b wire.RR) int {
+		if by := wire.CompareNames(a.Owner, b.Owner); by != 0 {
+			return by
+		}
+		if a.Type != b.Type {
+			return int(a.Type) - int(b.Type)
+		}
+		return bytes.Compare(a.Data, b.Data)
+	})
+}
+
+// inPlaceOf returns the records from updates that must go if a record of the file comes back.
+func (c comparison) inPlaceOf(rr *wire.RR) (list []wire.RR) {
+	node, ok := c.served.Find(rr.Owner)
+	if !ok {
+		return nil
+	}
+	for it := node.All(); it.Next(); {
+		list = it.Set.AppendTo(list, rr.Owner)
+	}
+	return slices.DeleteFunc(Authored(c.served, list), func(other wire.RR) bool { return c.inFile(&other) || !rivals(rr, &other) })
+}
+
+// rivals reports whether two records at one name do the same job, or cannot be served together.
+func rivals(a, b *wire.RR) bool {
+	switch {
+	case a.Type != b.Type:
+		return (a.Type == wire.TypeCNAME && !zone.BesideCNAME(b.Type)) || (b.Type == wire.TypeCNAME && !zone.BesideCNAME(a.Type))
+	case a.Type == wire.TypeTXT:
+		tag := versionTag(a.Data)
+		return tag != "" && tag == versionTag(b.Data)
+	}
+	return isAddress(a.Type) || zone.SingletonReason(a.Type) != ""
+}
+
+// versionTag returns the first word of a TXT record if that names a format of which a name may have only one record,
+// as "v=spf1", "v=DMARC1" and "v=steer1" do. Otherwise it returns "".
+func versionTag(data []byte) string {
+	if len(data) == 0 {
+		return ""
+	}
+	text := bytes.ToLower(data[1:min(len(data), 1+int(data[0]))])
+	if end := bytes.IndexAny(text, "; "); end >= 0 {
+		text = text[:end]
+	}
+	if !bytes.HasPrefix(text, []byte("v=")) || string(text) == "v=map1" { // a map has a record for each line
+		return ""
+	}
+	return string(text)
+}
+
+// ErrNoBaseline means that a zone's updates cannot be told from its file.
+var ErrNoBaseline = errors.New("the file that its updates were applied to is not stored here")
+
+// FileComparison is the whole difference between a version and its file.
+type FileComparison struct {
+	Drift
+	// Added has the records from updates, including those in place of Replaced, but not StandIns.
+	Added []wire.RR
+
+	comparison
+}
+
+// CompareWithFile compares a zone's newest version with its baseline. It reads both whole.
+func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
+	file, err := st.loadBaseline(z)
+	if err != nil {
+		return nil, err
+	}
+	c := &FileComparison{comparison: comparison{z, func(rr *wire.RR) bool { return has(file, rr) }}}
+	c.Drift = c.drift(Removed(file, z), notedStandIns(file))
+	c.Added = without(Removed(z, file), c.StandIns)
+	sortRecords(c.Added)
+	return c, nil
+}
+
+// Revert returns the version that has the file's records again, or nil if nothing changes. If owners is not empty, only those
+// names change. Otherwise replaced addresses stay, because the file may only have placeholders for them.
+func (c *FileComparison) Revert(owners [][]byte) (*zone.Zone, *zone.Changeset, error) {
+	changes := &zone.Changeset{Del: slices.Clone(c.StandIns), Add: slices.Clone(c.Missing)}
+	if len(owners) > 0 {
+		elsewhere := func(rr wire.RR) bool {
+			name := alias.NameOf(c.served, &rr)
+			return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) || bytes.Equal(owner, rr.Owner) })
+		}
+		changes.Del = slices.DeleteFunc(changes.Del, elsewhere)
+		changes.Add = slices.DeleteFunc(append(changes.Add, c.Replaced...), elsewhere)
+	}
+	deleted := map[string]bool{}
+	for i := range changes.Del {
+		deleted[zone.RecordKey(&changes.Del[i])] = true
+	}
+	for i := range changes.Add {
+		for _, rr := range c.inPlaceOf(&changes.Add[i]) {
+			if key := zone.RecordKey(&rr); !deleted[key] {
+				deleted[key] = true
+				changes.Del = append(changes.Del, rr)
+			}
+		}
+	}
+	if changes.Empty() {
+		return nil, nil, nil
+	}
+	// An RRset has one TTL, and the journal must show each record whose TTL changes.
+	for i := range changes.Add {
+		rr := &changes.Add[i]
+		for _, other := range recordsAt(c.served, rr) {
+			if !deleted[zone.RecordKey(&other)] {
+				rr.TTL = other.TTL
+			}
+		}
+	}
+	if err := alias.Release(c.served, changes); err != nil {
+		return nil, nil, err
+	}
+	return Advance(c.served, changes)
+}

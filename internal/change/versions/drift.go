@@ -1,0 +1,135 @@
+package versions
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// Diff returns what updates have changed since a zone's file was merged.
+func (vs *Commands) Diff(name string) (control.ZoneDiff, error) {
+	apex, _, err := vs.Find(name)
+	if err != nil {
+		return control.ZoneDiff{}, err
+	}
+	z := vs.Publisher.Settled(apex)
+	if z == nil {
+		return control.ZoneDiff{}, ErrNoVersion(apex)
+	}
+	vs.Publisher.Storage.WaitStored(apex)
+	c, err := vs.compareWithFile(z)
+	if err != nil {
+		return control.ZoneDiff{}, err
+	}
+	d := control.ZoneDiff{
+		Zone: wire.NameString(apex), Serial: z.Serial(),
+		Missing: allOf(c.Missing), Replaced: allOf(c.Replaced), StandIns: allOf(c.StandIns), Added: allOf(c.Added),
+	}
+	if state := vs.Dir.StateOf(d.Zone); !state.Broken.IsZero() {
+		d.Differs = "the file has been refused, so this compares with its last good version; see geodns zone status " + d.Zone
+	} else if state.File != "" {
+		d.Differs = vs.Files.ZoneOf(&state).Differs
+	}
+	return d, nil
+}
+
+func (vs *Commands) compareWithFile(z *zone.Zone) (*publish.FileComparison, error) {
+	name := wire.NameString(z.Apex())
+	c, err := vs.Publisher.Storage.CompareWithFile(z)
+	switch {
+	case errors.Is(err, publish.ErrNoBaseline) && vs.Settings.Secondary(z.Apex()):
+		return nil, fmt.Errorf("%s is a secondary zone; run this command on its primary%s", name, plain.Aside(vs.Settings.PrimaryOf(z.Apex())))
+	case errors.Is(err, publish.ErrNoBaseline):
+		return nil, fmt.Errorf("cannot compare %s with its file: %w; compare the file with geodns zone export %[1]s instead", name, err)
+	}
+	return c, err
+}
+
+func allOf(list []wire.RR) control.RecordList {
+	return control.RecordList{First: append([]string{}, zonefile.Lines(list, control.MaxLines)...), All: len(list)}
+}
+
+// Revert puts the records of a zone's file back, and keeps all other updates.
+func (vs *Commands) Revert(name string, o control.RevertRequest, by string) (control.RevertResult, error) {
+	apex, _, err := vs.Find(name)
+	if err != nil {
+		return control.RevertResult{}, err
+	}
+	res := control.RevertResult{Zone: wire.NameString(apex), DryRun: o.DryRun, Removed: allOf(nil), Added: allOf(nil)}
+	if vs.Settings.Secondary(apex) {
+		return res, fmt.Errorf("cannot revert %s: it is a secondary zone; revert it on the primary%s",
+			res.Zone, plain.Aside(vs.Settings.PrimaryOf(apex)))
+	}
+	owners, err := ownersIn(apex, o.Names)
+	if err != nil {
+		return res, err
+	}
+	var editions []publish.Version
+	edited := vs.Publisher.Edit(apex, publish.KindRevert, func(cur *zone.Zone) []publish.Version {
+		var v publish.Version
+		if v, err = vs.reverted(cur, owners, &res); err == nil && v.Zone != nil && !o.DryRun {
+			v.By, v.Note = by, "revert to the file"
+			editions = []publish.Version{v}
+		}
+		return editions
+	})
+	if err = cmp.Or(err, edited); err != nil {
+		return res, fmt.Errorf("cannot revert %s: %w", res.Zone, err)
+	}
+	if editions != nil {
+		res.After = editions[0].Zone.Serial()
+		vs.Publisher.State.Refresh() // drained sites may have come back
+	}
+	return res, nil
+}
+
+// reverted returns the version after a revert, whose Zone is nil if nothing changes. It describes the changes in res.
+func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, res *control.RevertResult) (v publish.Version, err error) {
+	res.Before, res.After = cur.Serial(), cur.Serial()
+	c, err := vs.compareWithFile(cur)
+	if err != nil {
+		return v, err
+	}
+	res.Replaced = len(c.Replaced)
+	if v.Zone, v.Changes, err = c.Revert(owners); err != nil || v.Zone == nil {
+		return v, err
+	}
+	res.Removed = allOf(publish.Authored(cur, v.Changes.Del))
+	res.Added = allOf(publish.Authored(v.Zone, v.Changes.Add))
+	after, err := vs.compareWithFile(v.Zone)
+	if err == nil {
+		res.Replaced = len(after.Replaced)
+	}
+	return v, err
+}
+
+// ownersIn parses names as a zone file would, except that one which ends with the zone's name needs no final dot.
+func ownersIn(apex []byte, names []string) (owners [][]byte, err error) {
+	for _, name := range names {
+		owner, err := zonefile.ParseNameLower(name, []byte{0})
+		if err != nil || !wire.HasSuffix(owner, apex) {
+			owner, err = zonefile.ParseNameLower(name, apex)
+		}
+		if err != nil || !wire.HasSuffix(owner, apex) {
+			return nil, fmt.Errorf("%q is not a name in %s; expected something like www or @", name, wire.NameString(apex))
+		}
+		owners = append(owners, owner)
+	}
+	return owners, nil
+}
+
+// FileDeleted removes a zone that a promoted server serves without a file.
+func (vs *Commands) FileDeleted(name string) (control.Reload, error) {
+	apex, _, err := vs.Find(name)
+	if err != nil {
+		return control.Reload{}, err
+	}
+	return vs.Files.FileDeleted(apex), nil
+}

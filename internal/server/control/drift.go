@@ -1,0 +1,75 @@
+package control
+
+import (
+	"context"
+	"net/http"
+)
+
+// Hold describes a zone file that waits for the operator after a promotion.
+type Hold struct {
+	Path string `json:"path"` // absolute
+	// ForUpdates is true if the cause is this server's configuration, which allows no updates although the zone has some.
+	ForUpdates bool `json:"for-updates"`
+}
+
+// ZoneDiff is what updates have changed since a zone's file was merged. Each list holds up to MaxLines records.
+type ZoneDiff struct {
+	Zone   string `json:"zone"`
+	Serial uint32 `json:"serial"`
+	// Missing and Replaced are records of the file. A replaced one has another address or CNAME in its place.
+	Missing  RecordList `json:"missing"`
+	Replaced RecordList `json:"replaced"`
+	// StandIns replaced an address of the file, and stayed when the file got a new one. Added has all other records from updates.
+	StandIns RecordList `json:"stand-ins"`
+	Added    RecordList `json:"added"`
+	// Differs is set if the file on disk has edits that are not served, and says why.
+	Differs string `json:"differs,omitempty"`
+}
+
+// RevertRequest is the body of POST /v1/zones/NAME/revert.
+type RevertRequest struct {
+	// Names limits the revert to these owners, and includes their replaced addresses. A relative name is in the zone.
+	Names  []string `json:"names"`
+	DryRun bool     `json:"dry-run"`
+}
+
+// RevertResult is the result of a revert or its dry run.
+type RevertResult struct {
+	Zone    string     `json:"zone"`
+	Before  uint32     `json:"before"` // serial before the revert
+	After   uint32     `json:"after"`  // the same if nothing has changed
+	Removed RecordList `json:"removed"`
+	Added   RecordList `json:"added"`
+	// Replaced counts the file's records that stay replaced.
+	Replaced int  `json:"replaced"`
+	DryRun   bool `json:"dry-run"`
+}
+
+// driftRoutes returns the routes that compare a zone with its file, or bring it in line.
+func (h *Handlers) driftRoutes() map[string]route {
+	return map[string]route{
+		zonePrefix + "diff": get(func(r *http.Request) (any, error) { return h.Diff(r.PathValue("name")) }),
+		zonePrefix + "revert": postZone(h, "zone revert", Commands.Revert,
+			`{"names": ["www"], "dry-run": false}, or empty`, func(o *RevertRequest) []any {
+				return []any{"names", o.Names, "dry-run", o.DryRun}
+			}),
+		zonePrefix + "file-deleted": postZone(h, "zone file-deleted", func(c Commands, zone string, _ struct{}, _ string) (Reload, error) {
+			return c.FileDeleted(zone)
+		}, "{}, or empty", nil),
+	}
+}
+
+// Diff returns what updates have changed in a zone.
+func (c *Client) Diff(ctx context.Context, name string) (d ZoneDiff, err error) {
+	return d, c.do(ctx, http.MethodGet, zonePath(name, "diff"), nil, &d)
+}
+
+// Revert puts the records of a zone's file back.
+func (c *Client) Revert(ctx context.Context, name string, o RevertRequest) (r RevertResult, err error) {
+	return r, c.do(ctx, http.MethodPost, zonePath(name, "revert"), o, &r)
+}
+
+// FileDeleted tells a promoted server that git has deleted the file of a zone that it serves without one.
+func (c *Client) FileDeleted(ctx context.Context, name string) (r Reload, err error) {
+	return r, c.do(ctx, http.MethodPost, zonePath(name, "file-deleted"), struct{}{}, &r)
+}

@@ -1,0 +1,197 @@
+package promotion
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/problem"
+	"geodns/tests/harness"
+)
+
+// This file has the git repository of TestOneHistory, and the acts in which checkouts differ when the primary changes.
+// Each server follows a branch of its own, so that the test decides which commit a pull brings.
+
+var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member")
+
+// lateChanges has each of those faults once. Its seeds choose switchovers, which take the least time.
+const lateChanges = "late-grant@1.1 late-rollback@2.1 hand-edit@1.1 late-zone@1.1 late-zone@2.2"
+
+// inCheckout runs a script in a server's directory. It finds the program in $geodns.
+func (h *history) inCheckout(s *server, script string) string {
+	h.Helper()
+	const prelude = `unset ${!GIT_@}; export HOME=$0 GIT_CONFIG_NOSYSTEM=1; geodns=$(realpath "$1"); cd; `
+	return strings.TrimSpace(harness.MustRun(h.T, "bash", "-ec", prelude+script, s.dir, s.program()))
+}
+
+func (h *history) createRepository() {
+	h.repository = h.newServer("repository", "")
+	h.inCheckout(h.repository, "git init -qb main; mkdir zones")
+	for _, s := range h.servers {
+		h.inCheckout(s, fmt.Sprintf(`git init -qb main; git remote add origin %[1]s; echo %[1]s/.git/objects >.git/objects/info/alternates
+			git config branch.main.remote origin; git config branch.main.merge refs/heads/%[2]s`, h.repository.dir, s.name))
+	}
+}
+
+// record makes a commit, which no server has yet.
+func (h *history) record(next commit) {
+	if len(h.commits) > 0 {
+		h.logChanges(h.head(), next)
+	}
+	next.writeZones(h.repository)
+	h.repository.write("geodns.yaml", next.config(h.cluster)+strings.ReplaceAll(h.list(), "signer: false", "signer: true"))
+	id := h.inCheckout(h.repository,
+		"git add -A; git -c user.name=author -c user.email=author@example.org commit -qm change --allow-empty; git rev-parse HEAD")
+	h.ids = append(h.ids, id)
+	h.commits = append(h.commits, next)
+}
+
+func (h *history) logChanges(before, next commit) {
+	prefix := fmt.Sprint("  commit ", len(h.commits))
+	if !slices.Equal(before.zones(), next.zones()) {
+		h.Logf("%s has the zones %q", prefix, next.zones())
+	}
+	for _, zone := range next.zones() {
+		if was, is := before[zone].records(), next[zone].records(); !slices.Equal(was, is) {
+			h.Logf("%s of %s: deletes %q, adds %q", prefix, zone, without(was, is), without(is, was))
+		}
+		if before[zone].granted != next[zone].granted {
+			h.Logf("%s of %s: takes updates: %t", prefix, zone, next[zone].granted)
+		}
+	}
+}
+
+// offer moves a server's branch to a commit, which its next pull brings.
+func (h *history) offer(s *server, index int) {
+	h.must(os.WriteFile(h.repository.path(".git/refs/heads/"+s.name), []byte(h.ids[index]+"\n"), 0o600))
+	h.checkouts[s] = index
+}
+
+// fetchCommit checks out a commit with git alone, so a running server is not told.
+func (h *history) fetchCommit(s *server, index int) {
+	h.offer(s, index)
+	h.inCheckout(s, "git reset -q --hard "+h.ids[index])
+}
+
+func (h *history) fetch(s *server) { h.fetchCommit(s, len(h.commits)-1) }
+
+// pull brings the newest commit. On a secondary, geodns pull would only add its checks.
+func (h *history) pull(s *server) {
+	byHand := h.random.IntN(2) == 0
+	switch {
+	case s != h.primary:
+		h.fetch(s)
+		if !byHand {
+			s.reload()
+		}
+	case byHand:
+		h.fetch(s)
+		h.runPull()
+	default:
+		h.offer(s, len(h.commits)-1)
+		h.runPull()
+	}
+}
+
+// changeable returns the zones that may gain or lose their grant.
+func (h *history) changeable() []string { return without(h.head().zones(), dynamicZones) }
+
+// regranted returns a commit that adds or removes grants, and may edit the files too.
+func (h *history) regranted() commit {
+	next := maps.Clone(h.head())
+	if h.sometimes("the files change too") {
+		next = next.edited(h.random)
+	}
+	for _, zone := range h.changeable() {
+		z := next[zone]
+		z.granted = !z.granted
+		next[zone] = z
+	}
+	return next
+}
+
+// rezoned returns a commit that adds a zone, or removes the one that was added. A name is never used again, because a
+// server that was wiped meanwhile cannot know the updates that the removed zone had.
+func (h *history) rezoned() commit {
+	next := maps.Clone(h.head())
+	if added := without(next.zones(), firstZones); len(added) > 0 {
+		delete(next, added[0])
+		return next
+	}
+	next[fmt.Sprintf("new%d.example.", len(h.commits))] = zoneContent{granted: h.sometimes("the new zone takes updates")}
+	return next
+}
+
+// rollBack pushes a commit that some secondaries miss, and undoes it in each zone.
+func (h *history) rollBack(missing ...*server) {
+	h.pull(h.primary)
+	h.compare()
+	var undo []func()
+	for _, s := range []*server{h.primary, h.lone} {
+		for _, zone := range h.head().zones() {
+			serial := fmt.Sprint(s.serial(zone))
+			undo = append(undo, func() { s.must("zone", "rollback", zone, serial) })
+		}
+	}
+	h.push(h.head().edited(h.random), slices.DeleteFunc(missing, func(s *server) bool { return s == h.primary })...)
+	h.compare()
+	for _, rollBack := range undo {
+		rollBack()
+	}
+	h.compare()
+}
+
+// succeed makes s the primary. It pulls before that, or only afterwards.
+func (h *history) succeed(s *server) {
+	if h.sometimes("the primary is lost") {
+		h.takeOver(s)
+	} else {
+		h.replace(s)
+	}
+}
+
+// pushLate pushes a commit that either the primary or its successor misses.
+func (h *history) pushLate(next commit, successor *server) {
+	missing := successor
+	if h.sometimes("the primary misses the commit") {
+		missing = h.primary
+	}
+	h.push(next, missing)
+	h.update(h.primary)
+	h.succeed(successor)
+}
+
+func (h *history) grantLate(s *server)       { h.pushLate(h.regranted(), s) }
+func (h *history) changeZonesLate(s *server) { h.pushLate(h.rezoned(), s) }
+
+func (h *history) rollBackLate(s *server) {
+	h.pull(s)
+	h.rollBack(s)
+	h.succeed(s)
+}
+
+// editByHand adds a name in the primary's checkout. The next primary gives that up when it pulls, and must say so.
+func (h *history) editByHand(s *server) {
+	former, zone := h.primary, firstZones[h.random.IntN(len(firstZones))]
+	h.pull(former)
+	h.compare()
+	edited := maps.Clone(h.head())
+	z := edited[zone]
+	z.byHand = true
+	edited[zone] = z
+	for _, on := range []*server{former, h.lone} {
+		edited.writeZones(on)
+		on.reload()
+	}
+	h.awaitAnswer(handLabel+"."+zone, added)
+	h.succeed(s)
+	h.pull(s)
+	h.fetch(former)
+	h.await("the status names the edit that was given up", func(s *server) error {
+		exports := fmt.Sprint(s.problems(problem.Exported))
+		return unless(strings.Contains(exports, handLabel+"."+zone), exports)
+	}, s)
+	h.deleteExports()
+}
