@@ -128,7 +128,7 @@ var mayImport = map[string][]string{
 	"internal/change/etcd":               {"base/plain", "change/role", "config", "server/control"},
 	"internal/change/role":               {"base/due", "dns/lineage", "dns/wire"},
 	"internal/change/member":             {"change/risk", "base/atomicfile", "base/due", "base/plain", "change", "change/etcd", "change/files", "change/keys", "change/persist", "change/primary", "change/publish", "change/role", "change/secondary", "change/settings", "change/standby", "change/transfer/fetch", "change/transfer/report", "change/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer/conditions", "steer/fleet", "steer/world", "zonestore"},
-	"internal/change/files":              {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/primary", "change/publish", "change/secondary", "change/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd"},
+	"internal/change/files":              {"change/gitdir", "base/due", "base/limit", "base/plain", "change", "change/persist", "change/primary", "change/publish", "change/secondary", "change/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd"},
 	"internal/change/geography":          {"base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/plain"},
 	"internal/change/persist":            {"base/plain", "change", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "server/control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
 	"internal/change/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "change", "change/persist", "change/publish", "change/settings", "change/transfer", "change/transfer/converge", "change/transfer/fetch", "change/transfer/notify", "change/transfer/report", "change/transfer/send", "change/update", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec"},
@@ -159,7 +159,7 @@ var mayImport = map[string][]string{
 	"tests/moving":                       nil,
 	"internal/operate/migrate/route53":   {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "operate/migrate"},
 
-	"internal/operate/pull": {"base/atomicfile", "base/due", "base/osfile", "base/plain", "change/gitdir", "config", "operate/offline", "server/control"},
+	"internal/operate/pull": {"change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "change/gitdir", "config", "operate/offline", "server/control"},
 
 	// For new users.
 	"internal/operate/demo":    {"config", "server/control", "base/plain"},

@@ -100,10 +100,12 @@ func TestRollbackAndPromotion(t *testing.T) {
 		name             string
 		copies           []int // the versions that reach the member
 		bare, afterwards bool  // no baseline arrives; the member makes the rollback itself
+		filesOnly        bool  // the zone has had no update, so it needs no baseline
 	}{
 		{name: "in step", copies: []int{0, 1, 2}},
 		{name: "after missing the edit", copies: []int{0, 2}},
 		{name: "without a baseline", copies: []int{2}, bare: true},
+		{name: "without a baseline or updates", copies: []int{2}, bare: true, filesOnly: true},
 		{name: "on the new primary", copies: []int{0, 1}, afterwards: true},
 	} {
 		former, p := newMember(t), newMember(t)
@@ -124,6 +126,13 @@ func TestRollbackAndPromotion(t *testing.T) {
 			})
 			return p.Serving(good.Apex())
 		}
+		if !tt.filesOnly {
+			_ = former.Edit(good.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
+				next, changes, _ := Advance(cur, &zone.Changeset{})
+				return []Version{{Zone: next, Changes: changes}}
+			})
+			good = former.Serving(good.Apex())
+		}
 		copyVersion(0, good)
 		copyVersion(1, loadApp(t, former, 2))
 		copyVersion(2, rollBack(former))
@@ -135,8 +144,8 @@ func TestRollbackAndPromotion(t *testing.T) {
 		}
 		next := zoneOf(t, "example.", "app A 192.0.2.3\n")
 		warned := p.Check([]Change{{Apex: next.Apex(), Zone: next, FileHash: 3}})[0].Kept
-		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != tt.bare {
-			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only without a baseline, and a warning then",
+		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != (tt.bare && !tt.filesOnly) {
+			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only after updates without a baseline, and a warning then",
 				tt.name, zonefile.Lines(kept, 9), len(warned))
 		}
 	}
