@@ -128,6 +128,22 @@ func TestDepsInstalls(t *testing.T) {
 	}
 }
 
+// A new machine often runs apt by itself. Its services may start meanwhile.
+func TestDepsWaitsForApt(t *testing.T) {
+	m, script := newMachine(t, "alpha geodns-alpha\n")
+	m.program(t, "sleep", `[ -e "$POLICY_RC_D" ] || echo waited >>`+m.log)
+	// Each command finds apt busy once.
+	m.program(t, "apt-get", `echo $1 >>`+m.log+`; cd `+m.bin+`
+		mkdir $1 2>/dev/null && { echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1" >&2; exit 100; }
+		[ $1 = update ] || { : >geodns-alpha; chmod 755 geodns-alpha; }`)
+	if out, err := m.run(t, script); err != nil || !strings.Contains(out, "waiting for another apt") {
+		t.Errorf("scripts/deps gave %v and %q, want it to wait and succeed", err, out)
+	}
+	if got, want := m.logged(t), "update\nwaited\nupdate\ninstall\nwaited\ninstall\n"; got != want {
+		t.Errorf("calls are %q, want %q", got, want)
+	}
+}
+
 func TestDepsFails(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -163,7 +179,7 @@ func TestDepsSudo(t *testing.T) {
 		t.Fatalf("scripts/deps failed with sudo: %v\n%s", err, out)
 	}
 	got := m.logged(t)
-	for _, want := range []string{"sudo test\n", "sudo tee\n", "sudo chmod\n", "sudo apt-get\n", "sudo env\n", "sudo rm\n"} {
+	for _, want := range []string{"sudo test\n", "sudo tee\n", "sudo chmod\n", "sudo env\n", "sudo rm\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in %s", want, got)
 		}
