@@ -140,6 +140,8 @@ func geoConfig(path string, required bool) (*config.Config, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !required:
 		return config.Default(), nil
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, config.NotFound(path)
 	case err != nil:
 		return nil, config.Errors{{
 			File: path, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", osfile.WithoutPath(err)),

@@ -242,7 +242,7 @@ func TestGeoErrors(t *testing.T) {
 		{"geo lookup fe80::1%eth0", exitUsage, "geodns geo lookup: \"fe80::1%eth0\" is not an IP address"},
 		{"geo lookup -o yaml ::1", exitUsage, "geodns geo lookup: --output \"yaml\" is invalid: expected text or json; see"},
 		{"geo lookup --config DIR/b.yaml ::1", exitConfig, "DIR/b.yaml:"},
-		{"geo lookup --config DIR/none.yaml ::1", exitConfig, "DIR/none.yaml: cannot read the file: no such file or directory; specify a different file with --config\n"},
+		{"geo lookup --config DIR/none.yaml ::1", exitConfig, "DIR/none.yaml: file not found; create one with geodns init, or specify another with --config\n"},
 		{"geo lookup --config DIR/c.yaml ::1", exitFailure, "DIR/none.mmdb: cannot read file: file not found"},
 		{"geo lookup --config DIR/d.yaml ::1", exitFailure, "DIR/bad:2:1: "},
 		{"geo lookup --database DIR/old.mmdb ::1", exitFailure, "DIR/old.mmdb: "},

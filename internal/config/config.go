@@ -29,7 +29,9 @@ func LoadWithoutSecrets(path string) (*Config, error) {
 
 func load(r *reader) (*Config, error) {
 	data, err := readFile(located(r, r.name))
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) && r.locate == nil {
+		return nil, NotFound(r.name)
+	} else if err != nil {
 		return nil, Errors{{File: r.name, Message: err.Error()}}
 	}
 	c := parseWith(r, data)
@@ -48,6 +50,15 @@ func load(r *reader) (*Config, error) {
 		readReceivers(r, c.Notifications.Receivers)
 	}
 	return r.finish(c)
+}
+
+// NotFound returns the error for a configuration file that does not exist.
+func NotFound(path string) Errors {
+	remedy := "create one with geodns init, or specify another with --config"
+	if _, err := os.Stat("geodns.yaml"); err == nil {
+		remedy = "to use the one in the current directory, add --config geodns.yaml"
+	}
+	return Errors{{File: path, Message: "file not found; " + remedy}}
 }
 
 // Parse validates the configuration in data. It uses name in errors and resolves relative paths
@@ -117,7 +128,7 @@ func parseWith(r *reader, data []byte) *Config {
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fileError(err, "file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config")
+		return nil, fileError(err, "")
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxSize+1))

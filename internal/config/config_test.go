@@ -316,7 +316,7 @@ func TestLoadUnreadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	tests := []struct{ path, want string }{
-		{missing, missing + ": file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config"},
+		{missing, missing + ": file not found; create one with geodns init, or specify another with --config"},
 		{empty, empty + ": zones: " + zones + ": directory not found; create it or specify the directory that contains the zone files (using the default because zones is not set)"},
 		{dir, dir + ": cannot read it: is a directory"},
 		{"/dev/zero", "/dev/zero: configuration file exceeds the limit of 1048576 bytes"},
@@ -326,6 +326,17 @@ func TestLoadUnreadable(t *testing.T) {
 		if err == nil || err.Error() != tt.want {
 			t.Errorf("Load(%s): %v, want %s", tt.path, err, tt.want)
 		}
+	}
+}
+
+func TestLoadNamesTheLocalFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("geodns.yaml", nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	const want = "etc/geodns.yaml: file not found; to use the one in the current directory, add --config geodns.yaml"
+	if _, err := Load("etc/geodns.yaml"); err == nil || err.Error() != want {
+		t.Errorf("Load of a missing file: %v, want %s", err, want)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 // maxWarnings limits the files that Warnings names, and maxExamined those that it opens without Detect.
@@ -139,21 +140,59 @@ func (f *Finder) NoZonesHint() string {
 	}
 	t, _ = f.walk(maxDepth)
 	if len(t.files) == 0 {
-		return "no zone files found in " + f.dir + " (directory is empty); add files named NAME" + Suffix + ", such as example.org" + Suffix
+		return "no zone files found in " + f.dir + " (directory is empty); " + addZoneFiles
 	}
-	// Likely zone files come first.
-	first := t.files[max(0, slices.IndexFunc(t.files, func(name string) bool { return impliedZone(name) != "" && !isScriptOrDoc(name) }))]
-	found, zone, detect := first, cmp.Or(impliedZone(first), "example.org"), ", or set `zone-files: detect`"
-	if isScriptOrDoc(first) {
-		zone = "example.org"
-	}
+	first, likely := f.likelyZone(t.files)
+	found := first
 	if more := len(t.files) - 1; more > 0 {
 		found = fmt.Sprintf("%s and %d more", first, more)
 	}
+	found = "no zone files found in " + f.dir + ", only " + found + "; "
+	if !likely {
+		return found + f.conversionHint(t.files)
+	}
+	zone := cmp.Or(impliedZone(first), "example.org")
+	if isScriptOrDoc(first) {
+		zone = "example.org"
+	}
+	detect := ", or set `zone-files: detect`"
 	if f.layout.Detect {
 		detect = ""
 	}
-	return fmt.Sprintf("no zone files found in %s, only %s; "+
-		"rename them to NAME%s, such as %s%s, or list each in the configuration, as in `zone: {%s: {file: %s}}`%s",
-		f.dir, found, Suffix, zone, Suffix, zone, first, detect)
+	return found + fmt.Sprintf("rename them to NAME%s, such as %s%s, or list each in the configuration, as in `zone: {%s: {file: %s}}`%s",
+		Suffix, zone, Suffix, zone, first, detect)
+}
+
+const addZoneFiles = "add files named NAME" + Suffix + ", such as example.org" + Suffix
+
+// likelyZone returns the file that is most likely a zone. If none can be one, it returns the first and false.
+func (f *Finder) likelyZone(files []string) (name string, ok bool) {
+	files = files[:min(len(files), maxExamined)]
+	at := slices.IndexFunc(files, func(name string) bool {
+		o := f.outline(name)
+		return o.SOA && !o.Prose
+	})
+	if at < 0 { // the file may be unreadable, or have its SOA in an include
+		at = slices.IndexFunc(files, func(name string) bool {
+			o := f.outline(name)
+			return impliedZone(name) != "" && !isScriptOrDoc(name) && (o.SOA || !o.Prose)
+		})
+	}
+	return files[max(at, 0)], at >= 0
+}
+
+// conversionHint returns the remedy for a directory that has only other files.
+func (f *Finder) conversionHint(files []string) string {
+	for _, name := range files[:min(len(files), maxWarnings)] {
+		file, err := Open(filepath.Join(f.dir, name))
+		if err != nil {
+			continue
+		}
+		format, ok := zonefile.ReadFormat(file)
+		_ = file.Close()
+		if ok && format.HasZones {
+			return name + " is " + format.What + "; " + format.Remedy
+		}
+	}
+	return addZoneFiles
 }

@@ -17,7 +17,7 @@ func TestUnnamed(t *testing.T) {
 	}{
 		{"", nil, "(directory is empty); add files named NAME.zone"},
 		{"named.conf db.example.org", nil, "only db.example.org and 1 more; rename them to NAME.zone, such as example.org.zone, or list each in the configuration, as in `zone: {example.org: {file: db.example.org}}`"},
-		{"hosts", nil, "only hosts; rename them to NAME.zone, such as example.org.zone"},
+		{"hosts", nil, "only hosts; add files named NAME.zone, such as example.org.zone"},
 		{".hidden.zone", nil, "directory is empty"},
 		{"db.example.org", map[string]string{"db.example.org": "example.org."}, ""},
 		{"example.org.zone hosts", nil, ""},
@@ -30,6 +30,30 @@ func TestUnnamed(t *testing.T) {
 		}
 		if got := NewFinder(dir, Layout{Names: tt.names}).NoZonesHint(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%q: %q, want %q", tt.files, got, tt.want)
+		}
+	}
+}
+
+// Regression: the hint advised serving README.md as a zone.
+func TestHintNamesOnlyZones(t *testing.T) {
+	const (
+		octoDNS = "---\nwww:\n  type: A\n  value: 192.0.2.1\n"
+		zone    = "@ 60 SOA ns hostmaster 1 3600 600 604800 60\n"
+	)
+	for _, tt := range []struct{ name, text, want string }{
+		{"example.org.yaml", octoDNS, "; example.org.yaml is a zone of octoDNS; let octoDNS write"},
+		{"geodns.yaml", "zones: .\n", "; add files named NAME.zone"},
+		{"notes.example.org", "Ask before you edit\n", "; add files named NAME.zone"},
+		{"hosts", zone, "{file: hosts}"},
+	} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"README.md": "# Our DNS\n", tt.name: tt.text} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := NewFinder(dir, Layout{}).NoZonesHint(); !strings.Contains(got, tt.want) {
+			t.Errorf("with README.md and %s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

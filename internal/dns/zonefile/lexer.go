@@ -78,6 +78,7 @@ type lexer struct {
 	cut   int  // number of tokens before a ";" that seems to truncate the text, or 0
 	// cutString is set if that ";" stands between two quoted strings.
 	cutString bool
+	comment   []byte // the last comment after a token; it is valid as long as the tokens
 	bad       lexError
 }
 
@@ -169,6 +170,7 @@ type scanner struct {
 // lines, comments and the finished entry.
 func (l *lexer) scan(s *scanner) int {
 	l.toks, l.blank, l.cut = l.toks[:0], false, 0
+	l.comment = nil
 	if l.bad.rule != "" {
 		l.bad = lexError{}
 	}
@@ -232,6 +234,9 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 		n := bytes.IndexByte(buf[s.at:], '\n')
 		if n < 0 {
 			n = len(buf) - s.at
+		}
+		if len(l.toks) > 0 {
+			l.comment = buf[s.at : s.at+n]
 		}
 		if l.cut == 0 && len(l.toks) > 0 {
 			comment, quoted := bytes.CutPrefix(bytes.TrimLeft(buf[s.at+1:s.at+n], " \t"), []byte(`"`))

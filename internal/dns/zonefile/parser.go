@@ -96,12 +96,15 @@ func (p *parser) run() {
 			p.badEntry()
 			continue
 		}
-		t := &p.lx.toks[0]
-		if !p.lx.blank && !t.quoted && p.text(t)[0] == '$' {
+		errorsBefore := p.stats.Errors
+		if t := &p.lx.toks[0]; !p.lx.blank && !t.quoted && p.text(t)[0] == '$' {
 			p.directive()
-			continue
+		} else {
+			p.entry()
 		}
-		p.entry()
+		if p.stats.Errors == errorsBefore {
+			p.warnComments()
+		}
 	}
 	p.stats.Bytes += p.lx.read
 	if p.lx.err != nil && p.err == nil {
@@ -425,8 +428,11 @@ func (p *parser) fail(t *token, at int, rule, message, remedy string) bool {
 		message = "$GENERATE value " + itoa(g.value) + ": " + message
 		g.failed = true
 	}
-	f, odd := findTypography(p, p.lx.toks, rule) // the likely cause, and hard to see
-	if !odd {
+	f, explained := p.findHashComment(t, rule)
+	if !explained {
+		f, explained = findTypography(p, p.lx.toks, rule) // the likely cause, and hard to see
+	}
+	if !explained {
 		f = Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy}
 	}
 	p.addFinding(f)
@@ -459,6 +465,9 @@ func (p *parser) addFinding(f Finding) {
 		if p.stats.Warnings++; p.stats.Warnings <= maxFindings {
 			p.report(f)
 		}
+		return
+	}
+	if p.failFormat() {
 		return
 	}
 	p.stats.Errors++

@@ -70,6 +70,7 @@ func adviceTable() []mistake {
 		{"text-typography", "@ TXT \u201cv=spf1 -all\u201d\n", "straight quotes", "\u201cv=spf1 -all\u201d", `"v=spf1 -all"`},
 		{"text-typography", "@ TXT \"v=spf1 \u2013all\"\n", `replace it with "(.)"`, "\u2013", "$1"},
 		{"text-cut", "www._steer TXT v=steer1; answers=1\n", "whole text in quotes", "v=steer1; answers=1", `"v=steer1; answers=1"`},
+		{"hash-comment", "@ TXT \"v=spf1 -all\" # mail\n", `start comments with "(.)"`, "#", "$1"},
 		{"text-comment", policy(`answers=1"; "pick=sticky`), "inside the quotes", `"; "`, `;" "`},
 		{"cname-dangling", nearest + "api A 192.0.2.1\napi._ster CNAME www._steer\n", `name the CNAME NAME(\S+)`, "._ster", "$1"},
 

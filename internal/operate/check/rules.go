@@ -38,6 +38,8 @@ var rules = []Rule{
 	{"wildcard-shape", warns, "zone", "an asterisk that is not a wildcard because it is not the entire first label (RFC 4592 2.1.1)"},
 	{"wildcard-ns", warns, "zone", "a wildcard NS record, whose behaviour is undefined (RFC 4592 4.2)"},
 	{"wildcard-dname", warns, "zone", "a wildcard DNAME record, which resolvers handle inconsistently (RFC 6672 3.3)"},
+	{"wildcard-blocked", warns, "zone", "a record, such as an ACME challenge, that takes a steered wildcard's addresses from a name"},
+	{zonefile.RuleHash, warns, "zone", "a comment that begins with `#` or `//`, and so becomes part of a record"},
 	{"ttl-zero", warns, "zone", "a TTL of 0, which prevents caching"},
 	{"ttl-long", warns, "zone", "a TTL longer than one week"},
 

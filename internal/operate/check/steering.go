@@ -59,6 +59,7 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 		zs.steeredServers(c)
 		if c.steering.hasPolicies {
 			zs.steeredAliases(c)
+			c.steeredWildcards()
 			zs.plainSecondaries(c)
 			olderSecondaries(c)
 		}
