@@ -55,8 +55,9 @@ func secret(n int) string { return base64.StdEncoding.EncodeToString(fmt.Appendf
 // cluster is three servers at three sites. The test is the router between them.
 type cluster struct {
 	*testing.T
-	id      int
-	servers []*server
+	id       int
+	servers  []*server
+	relative bool // the servers get a relative --config, so that the paths they report are relative too
 }
 
 // server is a name server, or another program.
@@ -270,7 +271,11 @@ func (s *server) launchServer() {
 	s.c.Helper()
 	binary, err := filepath.Abs(s.program())
 	s.c.must(cmp.Or(err, os.MkdirAll(s.path("state"), 0o700)))
-	s.launch(append(s.site.Enter(), binary, "serve", "--config", "geodns.yaml")...)
+	config := s.path("geodns.yaml")
+	if s.c.relative {
+		config = filepath.Base(config)
+	}
+	s.launch(append(s.site.Enter(), binary, "serve", "--config", config)...)
 }
 
 // start returns when the server takes commands.

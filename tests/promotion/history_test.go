@@ -39,7 +39,7 @@ func TestOneHistory(t *testing.T) {
 	list := append(deal(r, mainFaults, 3), lateChanges)
 	if n, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES")); n > 0 {
 		for len(list) < n {
-			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults, lateFaults), 4)...)
+			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults, lateFaults, lateFaults), 3)...)
 		}
 		list = list[:n]
 	}
@@ -113,6 +113,7 @@ type history struct {
 // newHistory starts the servers, by default with the binary under test. All are signers, and have a backup.
 func newHistory(t *testing.T, binaries ...string) *history {
 	c, ns1, _, _ := newCluster(t)
+	c.relative = true
 	for i, binary := range binaries {
 		c.servers[i].binary = binary
 	}
