@@ -229,8 +229,8 @@ probe-send: []
 # that fits, the system chooses. See "Source addresses" in replication.md.
 probe-source: []
 
-# The resolver that looks up host names in target=, cname= and ALIAS, as "IP:port". "" is
-# the system's.
+# The resolver that looks up host names in target=, cname= and ALIAS, and the name servers
+# for "ns" in transfer.notify, as "IP:port". "" is the system's.
 probe-resolver: ""
 
 # How long to wait at startup for the first probe results before answering queries, 0s to

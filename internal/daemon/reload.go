@@ -163,9 +163,7 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	d.probes.Fleet.Reconfigure(cfg.Fleet, cfg.Site)
 	if has("probe-allow") || has("probe-resolver") {
 		d.Aliases.Refresh()
-	}
-	if has("probe-allow") {
-		d.primary.Watcher().ReloadPeers() // probe-allow also limits which servers in NS records are notified
+		d.primary.RefreshNameServers()
 	}
 	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary", "catalog.produce"}, has) {
 		// Targets and with= permissions are resolved when steering is compiled, so recompile it.

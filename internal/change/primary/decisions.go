@@ -24,8 +24,10 @@ func (pr *Primary) gatherDecisions(ctx context.Context) {
 		return
 	}
 	peers := map[notify.Peer]*report.Peer{}
+	choose := pr.newSelector()
+	choose.localOnly = true // another operator could replay the signed request
 	for _, z := range pr.primaryZonesWith((*steer.Rule).Shared) {
-		for _, p := range pr.peersToNotify(z) {
+		for _, p := range choose.peers(z) {
 			keys := gatherKeys(&pr.Settings.Zones().Zone(z.Apex()).Zone, p)
 			if len(keys) == 0 {
 				continue

@@ -3,16 +3,12 @@ package primary
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
+	"time"
 
-	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
-	"geodns/internal/base/problem"
+	"geodns/internal/base/due"
 	"geodns/internal/change/transfer/notify"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -44,45 +40,69 @@ func (pr *Primary) announceAll(chosen func(*zone.Zone) bool) {
 
 // peersToNotify returns the servers to notify about a zone: the configured ones and, if enabled,
 // the zone's name servers.
-func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer {
-	r := pr.Settings.Zones().Zone(z.Apex())
+func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer { return pr.newSelector().peers(z) }
+
+func (s *selector) peers(z *zone.Zone) []notify.Peer {
+	settings := s.pr.Settings
+	r := settings.Zones().Zone(z.Apex())
 	peers := slices.Clone(r.Notify)
-	if fleet := &pr.Settings.Config().Fleet; fleet.Self != "" && fleet.IsInternal(wire.NameString(z.Apex())) {
+	if fleet := &settings.Config().Fleet; fleet.Self != "" && fleet.IsInternal(wire.NameString(z.Apex())) {
 		return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !fleet.IsMemberKey(p.Key) })
 	}
 	if r.NotifyNS {
-		for _, a := range pr.nameServers(z, pr.Settings.OwnAddresses()) {
-			if pr.Settings.Guard.Check(a) == nil {
-				peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, 53)})
-			}
+		for _, a := range s.nameServers(z).addrs {
+			peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, dnsPort)})
 		}
 	}
-	return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !pr.Settings.Concerns(z.Apex(), p) })
+	return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !settings.Concerns(z.Apex(), p) })
 }
 
-// nameServers looks up the addresses of a zone's name servers in the zones served here. It omits
-// this server, the SOA MNAME (RFC 1996 2.1) and the configured peers. own comes from Settings.OwnAddresses.
-func (pr *Primary) nameServers(z *zone.Zone, own func(netip.Addr) bool) (list []netip.Addr) {
-	listed := pr.Settings.Zones().Zone(z.Apex()).Notify
-	set, _ := z.ApexNode().Set(wire.TypeNS)
-	soa := z.SOA().Data
-	for host := range wire.Records(set.Records) {
-		if wire.EqualFold(host, soa[:wire.NameLen(soa)]) {
-			continue
-		}
-		addrs, _ := pr.World.Load().Addresses(wire.AppendLower(nil, host))
-		for _, a := range addrs {
-			if len(list) < maxNameServers && !own(a) && !slices.Contains(list, a) &&
-				!slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a }) {
-				list = append(list, a)
+// reloadPeers gives each zone the peers that it should have now, and notifies those of the zones that differ.
+func (pr *Primary) reloadPeers() {
+	pr.peering.Lock()
+	defer pr.peering.Unlock()
+	pr.watcher.ReloadPeers()
+	pr.announceAll(pr.peersChanged)
+	pr.logUnnotified()
+}
+
+// followAll looks up the name servers that the zones need under the current settings.
+func (pr *Primary) followAll() {
+	for s := range pr.World.Load().Zones.Each {
+		pr.hosts.Follow(s.Apex())
+	}
+}
+
+// RefreshNameServers follows a change of the resolver, or of the addresses that zone data may name.
+func (pr *Primary) RefreshNameServers() {
+	pr.hosts.Refresh()
+	pr.reloadPeers()
+}
+
+// nameServersMoved schedules reloadPeers, after a name server's addresses or their routes have changed.
+func (pr *Primary) nameServersMoved() {
+	pr.moves.Add(1)
+	pr.moved.Wake()
+}
+
+// followNameServers keeps the peers in step with the addresses of name servers, until ctx is done.
+func (pr *Primary) followNameServers(ctx context.Context) {
+	// Many look-ups can end together, and each pass visits all zones.
+	const pause = time.Second
+	for tick := time.Tick(routeInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			if pr.routes.Recheck() {
+				pr.nameServersMoved()
 			}
+		case <-pr.moved:
+			pr.reloadPeers()
+			due.Sleep(ctx, pause)
 		}
 	}
-	return list
 }
-
-// maxNameServers limits how many of a zone's name servers are notified per change.
-const maxNameServers = 32
 
 // peersChanged reports whether a zone's peers have changed since the last notification.
 func (pr *Primary) peersChanged(z *zone.Zone) bool {
@@ -94,84 +114,6 @@ func (pr *Primary) peersChanged(z *zone.Zone) bool {
 		last[notify.Peer{Addr: netip.MustParseAddrPort(s.Server), Key: s.Key}] = true
 	}
 	return !maps.Equal(now, last)
-}
-
-// unnotified returns the name servers that receive no NOTIFY, and so only see changes at their next
-// refresh. It returns nil if transfers are disabled.
-func (pr *Primary) unnotified() (servers []netip.Addr) {
-	r := pr.Settings.Zones()
-	if !r.Shares {
-		return nil
-	}
-	own := pr.Settings.OwnAddresses()
-	for s := range pr.World.Load().Zones.Each {
-		rules := r.Zone(s.Apex())
-		if s.Zone == nil || r.Secondary(s.Apex()) || len(rules.Allow) == 0 {
-			continue
-		}
-		for _, a := range pr.nameServers(s.Zone, own) {
-			if !slices.Contains(servers, a) && (!rules.NotifyNS || pr.Settings.Guard.Check(a) != nil) {
-				servers = append(servers, a)
-			}
-		}
-		if len(servers) >= maxUnnotified {
-			break
-		}
-	}
-	slices.SortFunc(servers, netip.Addr.Compare)
-	return servers
-}
-
-func (pr *Primary) logUnnotified() {
-	servers := pr.unnotified()
-	if slices.Equal(servers, pr.logged) {
-		return // already logged
-	}
-	pr.logged = servers
-	if len(servers) == 0 {
-		return
-	}
-	level, r := slog.LevelInfo, pr.Settings.Zones().Any
-	if len(r.Notify) == 0 && !r.NotifyNS {
-		level = slog.LevelWarn // no server is notified at all
-	}
-	pr.Log.Log(context.Background(), level, "some name servers are not notified of changes",
-		"event", "name-servers-not-notified", "servers", servers, "remedy", pr.notifyRemedy(servers))
-}
-
-// notifyRemedy returns advice on how to configure NOTIFY for the given servers.
-func (pr *Primary) notifyRemedy(servers []netip.Addr) string {
-	r := pr.Settings.Zones().All
-	if !r.NotifyNS && !slices.ContainsFunc(servers, func(a netip.Addr) bool { return pr.Settings.Guard.Check(a) != nil }) {
-		if len(r.Notify) == 0 {
-			return "set transfer.notify to [ns]"
-		}
-		return `add "ns" to transfer.notify`
-	}
-	list := lists.Map(servers, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, 53).String()) })
-	text := strings.Join(list, ", ")
-	if len(r.Notify) > 0 || r.NotifyNS {
-		return "add " + text + " to transfer.notify"
-	}
-	return "set transfer.notify to [" + text + "]"
-}
-
-const maxUnnotified = 20
-
-// unnotifiedWarning reports name servers that get no NOTIFY.
-func (pr *Primary) unnotifiedWarning() []plain.Problem {
-	if r := pr.Settings.Zones().Any; len(r.Notify) > 0 || r.NotifyNS {
-		return nil
-	}
-	servers := pr.unnotified()
-	if len(servers) == 0 {
-		return nil
-	}
-	const text = "some name servers are not notified of changes, so edits, " +
-		"drains and failbacks can take up to one refresh interval to reach them: "
-	return []plain.Problem{{
-		Code: problem.NotNotified, Text: text + strings.Trim(fmt.Sprint(servers), "[]"), Remedy: pr.notifyRemedy(servers),
-	}}
 }
 
 // Notify resends NOTIFY for a served zone.

@@ -15,9 +15,11 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"geodns/internal/base/due"
 	"geodns/internal/change"
+	"geodns/internal/change/aliases"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer"
@@ -50,8 +52,16 @@ type Primary struct {
 	zones    change.Notes[zoneState]
 
 	reconfigured due.Signal
-	overtaken    sync.Map     // the secondaries that overtake has dealt with
-	logged       []netip.Addr // the list that logUnnotified last logged
+	overtaken    sync.Map // the secondaries that overtake has dealt with
+
+	// For "ns" in transfer.notify. moves counts the changes of hosts and routes, and moved signals them.
+	hosts  *hostTable
+	routes routeTable
+	moves  atomic.Uint64
+	moved  due.Signal
+
+	peering sync.Mutex // held during a pass over the peers of all zones
+	logged  []omission // the list that logUnnotified last logged
 }
 
 // zoneState is what is known of a local zone's versions on its secondaries.
@@ -73,7 +83,10 @@ type optionalSerial struct {
 // New returns a Primary. It must be called before the zones are loaded, which may give them new
 // serials.
 func New(parts *change.Parts, store *persist.Store) *Primary {
-	pr := &Primary{Parts: parts, store: store, reconfigured: due.NewSignal()}
+	pr := &Primary{Parts: parts, store: store, reconfigured: due.NewSignal(), moved: due.NewSignal()}
+	pr.hosts = newHostTable(hostSources{
+		wanted: pr.followedHosts, local: pr.localAddresses, ask: aliases.Asker(pr.Settings), changed: pr.nameServersMoved,
+	})
 	pr.Catalog = &Catalog{Parts: parts, store: store, outdated: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
 	pr.briefer = newBriefer(pr)
@@ -100,7 +113,11 @@ func New(parts *change.Parts, store *persist.Store) *Primary {
 // Start begins to watch the secondaries, and to maintain the catalog, until ctx is done. announced is
 // closed once all zones are stored and queued for NOTIFY.
 func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sync.Locker) (announced <-chan struct{}) {
+	pr.peering.Lock()
 	pr.logUnnotified()
+	pr.peering.Unlock()
+	pr.followAll()
+	work.Go(func() { pr.hosts.Run(ctx) })
 	for z := range pr.World.Load().Zones.Each {
 		if z.Zone != nil {
 			pr.watcher.Served(z.Apex(), z.Zone.Serial())
@@ -111,6 +128,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		pr.Publisher.Storage.Flush() // measure convergence only for versions published after startup
 		pr.announceAll(func(*zone.Zone) bool { return true })
 		close(done)
+		work.Go(func() { pr.followNameServers(ctx) })
 		pr.watcher.Run(ctx)
 	})
 	work.Go(func() {
@@ -135,9 +153,8 @@ func (pr *Primary) RunNotifier(ctx context.Context) { pr.notifier.Run(ctx) }
 
 // Reconfigure follows a change of the settings.
 func (pr *Primary) Reconfigure() {
-	pr.watcher.ReloadPeers()
-	pr.announceAll(pr.peersChanged)
-	pr.logUnnotified()
+	pr.followAll()
+	pr.reloadPeers()
 	pr.Publisher.State.Refresh()
 	pr.reconfigured.Wake()
 	pr.Catalog.Refresh()
@@ -148,9 +165,14 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 
 // Served announces a new version.
 func (pr *Primary) Served(z *zone.Zone) {
+	moves := pr.moves.Load()
 	pr.announce(z)
 	_, behind := pr.NewerSerial(z.Apex())
 	pr.watcher.Published(z.Apex(), z.Serial())
+	if pr.moves.Load() != moves {
+		pr.moved.Wake() // these calls may have undone the work of reloadPeers
+	}
+	pr.hosts.Follow(z.Apex())
 	if behind {
 		pr.Publisher.State.Refresh() // publish any drains that were held back while a secondary was ahead
 	}
@@ -160,6 +182,7 @@ func (pr *Primary) Served(z *zone.Zone) {
 func (pr *Primary) Gone(apex []byte) {
 	pr.notifier.Forget(apex)
 	pr.watcher.Forget(apex)
+	pr.hosts.Follow(apex)
 }
 
 // Watched implements converge.Peers. The secondaries of a local zone are the servers that get NOTIFY.

@@ -248,7 +248,11 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 	listed := false
 	for host := range wire.Records(set.Records) {
 		host = wire.AppendLower(nil, host)
-		switch addrs, _ := s.World.Addresses(host); {
+		addrs, _ := s.World.Addresses(host)
+		if len(addrs) == 0 && s.LookedUp != nil {
+			addrs = s.LookedUp(host)
+		}
+		switch {
 		case slices.ContainsFunc(addrs, s.Own):
 			listed = true
 		case secondary || !slices.ContainsFunc(addrs, s.monitored):

@@ -56,6 +56,8 @@ type Input struct {
 	Secondaries func(apex []byte) []netip.AddrPort
 	Ask         func(ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (handout.Reply, error)
 	Copies      func() []*control.TransferStatus
+	// LookedUp, if not nil, returns the addresses of a name server that is outside the zones here.
+	LookedUp func(host []byte) []netip.Addr
 	// Catalog lists the zones of fleet.servers. PrimaryOf, if not nil, names the server in that list that a zone comes from.
 	Catalog   string
 	PrimaryOf func(apex []byte) string

@@ -3,6 +3,7 @@ package converge
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/wire"
@@ -31,6 +32,9 @@ func classify(err error) (queryResult, string) {
 	e, ok := errors.AsType[*fetch.Error](err)
 	if !ok {
 		return notSent, "cannot send the query: " + err.Error()
+	}
+	if errors.Is(err, syscall.ENETUNREACH) {
+		return silence, fmt.Sprintf("no route to %s; check the network of this machine, and that it has this address family", e.From)
 	}
 	switch e.Cause {
 	case fetch.Unreachable, fetch.Stalled, fetch.Cancelled:

@@ -18,6 +18,8 @@ type Watcher struct {
 	o    Options
 	loop due.Loop
 
+	reloading sync.Mutex // keeps an earlier ReloadPeers from finishing last
+
 	mu     sync.Mutex
 	zones  map[string]*zoneState
 	peers  map[netip.AddrPort]*peerState
@@ -108,8 +110,10 @@ func (w *Watcher) Forget(apex []byte) {
 	}
 }
 
-// ReloadPeers reloads every zone's peers from Options.Peers after a configuration change.
+// ReloadPeers reloads every zone's peers from Options.Peers.
 func (w *Watcher) ReloadPeers() {
+	w.reloading.Lock()
+	defer w.reloading.Unlock()
 	w.mu.Lock()
 	all := slices.Collect(maps.Values(w.zones))
 	w.mu.Unlock()

@@ -23,6 +23,7 @@ type config struct {
 	top, options *statement
 	acls         *acls
 	keys         *keys
+	nameServers  *nameServers
 }
 
 // Read imports the named.conf in im.Source.
@@ -31,7 +32,7 @@ func Read(im *migrate.Import) error {
 	if info, err := os.Stat(at.File); err == nil && info.IsDir() {
 		return at.Errorf("this is a directory; name BIND's main configuration file, such as /etc/bind/named.conf")
 	}
-	c := &config{loader: &loader{im: im}, top: &statement{at: at}}
+	c := &config{loader: &loader{im: im}, top: &statement{at: at}, nameServers: newNameServers()}
 	var err error
 	if c.top.block, err = c.load(at.File, 0, 0); err != nil {
 		if text, _ := im.Source.Read(at.File); zoneFile.MatchString(text) {

@@ -20,6 +20,7 @@ type sharing struct {
 func (p *peers) share(zones []*zone) {
 	var all []sharing
 	var lists []*acl
+	var withNS []*zone
 	granted, reported := map[*acl][]*client{}, map[[2]*acl]bool{}
 	for _, z := range zones {
 		if z.secondary {
@@ -45,8 +46,12 @@ func (p *peers) share(zones []*zone) {
 		if mode != "no" && (!z.secondary || !strings.HasSuffix(mode, "-only")) {
 			s.notify = p.notifyItems(z, also, mode != "explicit" && s.allow != nil)
 		}
+		if slices.Contains(s.notify, "ns") {
+			withNS = append(withNS, z)
+		}
 		all = append(all, s)
 	}
+	p.notifyNameServers(withNS)
 	if all == nil {
 		return
 	}

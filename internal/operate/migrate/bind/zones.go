@@ -180,6 +180,8 @@ type dialect struct {
 	// serial is the file's. If BIND has served the zone with other signatures, served is its last serial.
 	serial uint32
 	served *uint32
+	// nameServers is nil for a version of the zone that is only compared.
+	nameServers *nameServers
 }
 
 func (d *dialect) Include(name string, at migrate.Pos) string { return d.locate(name, at) }
@@ -189,6 +191,9 @@ func (d *dialect) Record(r *migrate.Record) {
 	owner := string(r.Owner)
 	if _, ok := d.lines[owner]; !ok && d.lines != nil {
 		d.lines[owner] = r.Pos
+	}
+	if d.nameServers != nil {
+		d.nameServers.note(r)
 	}
 	d.signed = d.signed || r.Type == "RRSIG"
 	if r.Type == "SOA" && len(r.Data) == 7 {
@@ -218,6 +223,7 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 			z.get("inline-signing").value() == "yes" && policy != "insecure",
 	}
 	if !withheld {
+		d.nameServers = r.nameServers
 		r.compare(base, z, d)
 	}
 	z.steered = len(d.steered) > 0

@@ -1,0 +1,183 @@
+package primary
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/change/transfer/notify"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// This file decides what "ns" in transfer.notify stands for.
+
+const (
+	dnsPort = 53
+	// maxNameServers limits the hosts that are looked up for a zone, and the addresses that are notified.
+	maxNameServers = 32
+	// catalogHost is the name server of every catalog zone, and does not exist (RFC 9432 4.1).
+	catalogHost = "\x07invalid\x00"
+)
+
+// secondaryHosts returns the hosts in a zone's NS records, except the SOA's MNAME (RFC 1996 2.1).
+func secondaryHosts(z *zone.Zone) (hosts []string) {
+	set, _ := z.ApexNode().Set(wire.TypeNS)
+	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
+	for data := range wire.Records(set.Records) {
+		if host := string(wire.AppendLower(nil, data)); !wire.EqualFold(data, mname) && host != catalogHost {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// followedHosts implements hostSources.wanted.
+func (pr *Primary) followedHosts(apex []byte) []string {
+	if !pr.Settings.Zones().Zone(apex).NotifyNS {
+		return nil
+	}
+	z := pr.Publisher.Serving(apex)
+	if z == nil {
+		return nil
+	}
+	hosts := secondaryHosts(z)
+	return slices.DeleteFunc(hosts[:min(len(hosts), maxNameServers)], func(host string) bool {
+		addrs, home := pr.World.Load().Addresses([]byte(host))
+		return len(addrs) > 0 && string(home.Apex()) == string(apex)
+	})
+}
+
+// localAddresses implements hostSources.local.
+func (pr *Primary) localAddresses(host string) (addrs []netip.Addr, outside string) {
+	w := pr.World.Load()
+	if addrs, _ = w.Addresses([]byte(host)); len(addrs) > 0 { // these include glue
+		return addrs, ""
+	}
+	families, outside, _ := w.HostAddresses([]byte(host))
+	return slices.Concat(families[:]...), outside
+}
+
+// LookedUp returns the addresses that a name server was last found to have, if "ns" needs them and they are
+// not in its own zone. host is in lower-case wire form.
+func (pr *Primary) LookedUp(host []byte) []netip.Addr { return pr.hosts.Get(string(host)).addrs }
+
+// selection is the outcome of "ns" for one zone.
+type selection struct {
+	// addrs lacks this server and the configured peers.
+	addrs   []netip.Addr
+	omitted []omission
+}
+
+// omission is a name server, or one of its addresses, that "ns" does not notify.
+type omission struct {
+	host  string     // in presentation form
+	addr  netip.Addr // zero if the host has no known address
+	cause string
+	// harmless is set if the host hears of changes at another address.
+	harmless bool
+}
+
+// selector makes selections. It remembers the guard's verdicts, which take system calls, so it serves for one
+// pass over the zones.
+type selector struct {
+	pr       *Primary
+	own      func(netip.Addr) bool
+	refusals map[netip.Addr]*guard.Refusal
+	// localOnly ignores the name servers that only a resolver knows.
+	localOnly bool
+}
+
+func (pr *Primary) newSelector() *selector { return &selector{pr: pr} }
+
+// isOwn reports whether an address is this server's. Most zones never need to know.
+func (s *selector) isOwn(a netip.Addr) bool {
+	if s.own == nil {
+		s.own = s.pr.Settings.OwnAddresses()
+	}
+	return s.own(a)
+}
+
+func (s *selector) refusal(a netip.Addr) *guard.Refusal {
+	refusal, known := s.refusals[a]
+	if !known {
+		if s.refusals == nil {
+			s.refusals = map[netip.Addr]*guard.Refusal{}
+		}
+		refusal = s.pr.Settings.Guard.Check(a)
+		s.refusals[a] = refusal
+	}
+	return refusal
+}
+
+// addresses returns what is known of a host. The result is zero if it has not been looked up.
+func (s *selector) addresses(host string) lookup {
+	addrs, outside := s.pr.localAddresses(host)
+	switch {
+	case outside != "" && s.localOnly:
+		return lookup{}
+	case outside != "":
+		return s.pr.hosts.Get(host)
+	case len(addrs) == 0:
+		return lookup{err: errNoAddress}
+	}
+	return lookup{addrs: addrs}
+}
+
+// covered reports whether an address needs no "ns": it is this server's, or a configured peer's.
+func (s *selector) covered(z *zone.Zone, a netip.Addr) bool {
+	listed := s.pr.Settings.Zones().Zone(z.Apex()).Notify
+	return s.isOwn(a) || slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a })
+}
+
+// nameServers returns which of a zone's name servers "ns" notifies, and which it leaves out.
+func (s *selector) nameServers(z *zone.Zone) (chosen selection) {
+	for i, host := range secondaryHosts(z) {
+		name := wire.NameString([]byte(host))
+		if i >= maxNameServers {
+			chosen.omitted = append(chosen.omitted, omission{host: name, cause: overLimit})
+		} else if found := s.addresses(host); found.err != nil {
+			chosen.omitted = append(chosen.omitted, omission{host: name, cause: found.err.Error()})
+		} else {
+			s.addHost(&chosen, z, name, found.addrs)
+		}
+	}
+	return chosen
+}
+
+var overLimit = fmt.Sprintf(`"ns" stands for at most %d addresses`, maxNameServers)
+
+// addHost adds the addresses of one name server to a selection.
+func (s *selector) addHost(chosen *selection, z *zone.Zone, host string, addrs []netip.Addr) {
+	// This machine may lack IPv4 or IPv6, which says nothing about a secondary that has both. If no address
+	// has a route, all stay, so that the secondary is reported as unreachable.
+	hasWayIn := len(addrs) > 1 && slices.ContainsFunc(addrs, func(a netip.Addr) bool {
+		return s.covered(z, a) || (s.refusal(a) == nil && s.pr.routes.Has(a))
+	})
+	informed := false
+	var omitted []omission
+	for _, a := range addrs {
+		var cause string
+		switch {
+		case s.covered(z, a), slices.Contains(chosen.addrs, a):
+		case s.refusal(a) != nil:
+			cause = s.refusal(a).Error()
+		case hasWayIn && !s.pr.routes.Has(a):
+			cause = "this machine has no route to " + a.String()
+		case len(chosen.addrs) == maxNameServers:
+			cause = overLimit
+		default:
+			chosen.addrs = append(chosen.addrs, a)
+		}
+		if cause == "" {
+			informed = true
+		} else {
+			omitted = append(omitted, omission{host: host, addr: a, cause: cause})
+		}
+	}
+	for _, o := range omitted {
+		o.harmless = informed
+		chosen.omitted = append(chosen.omitted, o)
+	}
+}
