@@ -132,7 +132,7 @@ fuzz: ## every fuzz target, FUZZTIME=30s each
 
 conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make lab and make timings
 	scripts/deps
-	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_SLIPS=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
+	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_SLIPS=1 GEODNS_TEST_MOVES=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
 	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
 	$(MAKE) lab
 	$(MAKE) timings

@@ -313,22 +313,47 @@ func newDNSSECExport() *cobra.Command {
 		Short: "Write a zone's private keys to a directory",
 		Long: `Export writes the keys that sign a zone as BIND's key files, for a backup, a standby server or
 another signer. It requires root or the server's user. Export again after each geodns dnssec
-roll, and keep the files out of git.`,
+roll, and keep the files out of git.
+
+Each key has a .private, a .key and a .state file. BIND's dnssec-policy needs all three, or it
+drops the key. To move a zone to BIND or Knot, follow docs/moving-away.md.`,
 		Args: exactly(2, "specify a zone and the directory to write to"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := r.server.ExportKeys(cmd.Context(), args[0])
 			if err == nil {
 				err = os.MkdirAll(args[1], 0o700)
 			}
-			paths := make([]string, len(files))
-			for i := 0; i < len(files) && err == nil; i++ {
-				paths[i], err = writeKeyFile(args[1], files[i])
+			var paths []string
+			if err == nil {
+				paths, err = writeKeyFiles(args[1], files)
 			}
 			return r.show(cmd, paths, err, func(w *printer) { w.printf("%s\n", cleanLines(strings.Join(paths, "\n"))) })
 		},
 	}
 	r.flags(cmd, readTimeout)
 	return cmd
+}
+
+// writeKeyFiles writes exported keys, and returns the paths of their files.
+func writeKeyFiles(dir string, files []control.KeyFile) (paths []string, err error) {
+	for _, f := range files {
+		path, err := writeKeyFile(dir, f)
+		if err != nil {
+			return nil, err
+		}
+		paths = append(paths, path)
+		if f.BINDState == "" {
+			continue
+		}
+		// An existing state is kept, since BIND may have taken the key over and advanced it.
+		name, _ := control.KeyName(path)
+		state := name + ".state"
+		if err := atomicfile.CreateAs(state, 0o600, atomicfile.Bytes([]byte(f.BINDState))); err != nil && !errors.Is(err, fs.ErrExist) {
+			return nil, err
+		}
+		paths = append(paths, state)
+	}
+	return paths, nil
 }
 
 // writeKeyFile writes a file from the server, which must not be able to choose its place or replace

@@ -23,7 +23,7 @@ func newZoneExport() *cobra.Command {
 export an older version listed by geodns zone history.
 
 Records under _state, which represent drains and other active commands, are omitted
-unless you use --all.
+unless you use --all. So are the keys and signatures of a zone that geodns signs.
 
 With --write the server overwrites the zone's file in the zones directory. The file's
 comments, $GENERATE directives and record order are lost. The served zone does not
@@ -34,7 +34,7 @@ change.`,
 	x.flags(cmd, reloadTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&x.serial, "serial", "", "export the version with this `SERIAL`; default: the current version")
-	flags.BoolVar(&x.order.Stripped, "stripped", false, "omit steering records: _steer, _map, _site, _node, _check, _state")
+	flags.BoolVar(&x.order.Stripped, "stripped", false, "write a file for other software: no steering records, and an ALIAS's current addresses")
 	flags.BoolVar(&x.order.All, "all", false, "include the _state records for drains and other active commands")
 	flags.BoolVar(&x.write, "write", false, "overwrite the zone file instead of printing")
 	return cmd

@@ -228,7 +228,12 @@ func (k *Keeper) Export(name string) (files []control.KeyFile, err error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, p.files()...)
+		for _, f := range p.files() {
+			if strings.HasSuffix(f.Name, ".key") {
+				f.BINDState = bindState(one, p)
+			}
+			files = append(files, f)
+		}
 	}
 	if files == nil {
 		return nil, fmt.Errorf("%s has no keys on this server; run this command on its primary%s",

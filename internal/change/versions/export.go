@@ -36,11 +36,20 @@ type exportFilter struct{ stripped, all bool }
 func (e exportFilter) takes(z *zone.Zone, owner []byte, t wire.Type) bool {
 	switch {
 	case e.stripped:
-		return !steer.Hidden(z.Relative(owner))
+		return !steer.Hidden(z.Relative(owner)) && !boundToThisServer(z, owner, t)
 	case e.all:
 		return true
 	}
 	return !publish.IsStateName(z, owner) && !dnssec.Generated(z, owner, t) && !alias.Generated(z, owner, t)
+}
+
+// boundToThisServer reports whether a public RRset would be wrong on another server, which signs the zone itself
+// and has no steering. The DS records that this server keeps for its child zones stay right.
+func boundToThisServer(z *zone.Zone, owner []byte, t wire.Type) bool {
+	if t == zonemd.Type && len(owner) == len(z.Apex()) {
+		return dnssec.Managed(z) || steer.Declared(z) // the digest covers records that are left out
+	}
+	return t != wire.TypeDS && dnssec.Generated(z, owner, t)
 }
 
 // addRecord writes a record, or the ALIAS that it stands for.
