@@ -24,7 +24,7 @@ func TestTLSAMismatch(t *testing.T) {
 		"SHA-512":             {records: [][]byte{fmt.Appendf([]byte{3, 0, 2}, "%s", sha512.Sum512([]byte("leaf")))}},
 		"the whole key":       {records: [][]byte{[]byte("\x03\x01\x00key")}},
 		"the issuer":          {records: [][]byte{record(2, 1, "ca key")}},
-		"only unusable":       {records: [][]byte{record(1, 1, "old"), record(3, 2, "old"), {3, 1, 9, 0}, {3}}},
+		"only unusable":       {records: [][]byte{record(1, 1, "old"), record(3, 2, "old"), {3, 1, 9, 0}, {3}, {3, 1, 1, 0}}},
 		"stale, and PKIX":     {[][]byte{record(3, 1, "old"), record(1, 1, "key")}, true},
 		"the wrong selector":  {[][]byte{record(3, 0, "key")}, true},
 		"the issuer, as leaf": {[][]byte{record(3, 0, "ca")}, true},

@@ -38,8 +38,9 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 				records, owner := w.Records([]byte(zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", c.port, host))), wire.TypeTLSA)
 				if record := c.Mismatch(records); record != "" {
 					list = append(list, plain.Problem{
-						Code:   problem.TLSAMismatch,
-						Text:   fmt.Sprintf("the certificate of %s at %s matches no TLSA record, so senders that use DANE don't deliver to it", host, a),
+						Code: problem.TLSAMismatch,
+						Text: fmt.Sprintf("the certificate of %s at %s matches no TLSA record that counts, "+
+							"so senders that use DANE don't deliver to it", host, a),
 						Remedy: "if it is the right certificate, add \"" + wire.NameString(owner) + " TLSA " + record + `"`,
 					})
 				}
