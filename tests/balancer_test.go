@@ -19,11 +19,13 @@ import (
 
 func TestBehindDnsdist(t *testing.T) { behind(t, "dnsdist") }
 func TestBehindNginx(t *testing.T)   { behind(t, "nginx") }
+func TestBehindHAProxy(t *testing.T) { behind(t, "haproxy") }
 
 // Behind a balancer that is configured as in the manual, the real client is steered, authorised and logged.
 func behind(t *testing.T, program string) {
 	t.Parallel()
 	dir, front := t.TempDir(), harness.FreePort(t)
+	web := harness.FreePort(t)
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -46,9 +48,9 @@ m._map 60 TXT "v=map1; order=nyc,lon; net=127.2.0.0/16"
 www._steer 60 TXT "v=steer1; policy=nearest; map=m"
 `)
 	s, err := target.Start(harness.Spec{Dir: dir, Probes: 8, Config: `listen: ["127.0.0.1:@PORT@"]
-http: ""
+http: ` + web.String() + `
 store: ""
-control: ""
+control: control.sock
 transfer: {allow: [127.1.0.1, 127.0.0.2]}
 dnstap: {file: tap}
 ` + snippet("yaml")})
@@ -71,6 +73,14 @@ dnstap: {file: tap}
 			strings.NewReplacer("192.0.2.53:53", front.String(), "127.0.0.1:5353", s.Addr()).Replace(snippet("nginx")))
 		balancer = exec.Command("/usr/sbin/nginx", "-p", dir, "-e", "stderr", "-c", "nginx.conf")
 	}
+	networks := []string{"udp", "tcp"}
+	if program == "haproxy" {
+		networks = []string{"tcp"}
+		local := strings.NewReplacer("192.0.2.53:53", front.String(), "127.0.0.1:5353", s.Addr(), "8053", fmt.Sprint(web.Port()))
+		write("haproxy.cfg", "global\n maxconn 50\ndefaults\n timeout connect 30s\n timeout client 30s\n timeout server 30s\n timeout check 30s\n"+
+			" option log-health-checks\n default-server inter 100ms\n"+local.Replace(snippet("haproxy")))
+		balancer = exec.Command("/usr/sbin/haproxy", "-db", "-f", filepath.Join(dir, "haproxy.cfg"))
+	}
 	balancer.Stdout, balancer.Stderr = &output, &output
 	if err := balancer.Start(); err != nil {
 		t.Fatal(err)
@@ -92,7 +102,7 @@ dnstap: {file: tap}
 		eventually("a response", func() bool { r, _, err = c.Exchange(m, front.String()); return err == nil })
 		return r
 	}
-	for _, network := range []string{"udp", "tcp"} {
+	for _, network := range networks {
 		for client, want := range map[string]string{"127.1.0.1": "192.0.2.1", "127.2.0.1": "198.51.100.1"} {
 			if r := ask(network, client, new(dns.Msg).SetQuestion("www.example.", dns.TypeA)); len(r.Answer) != 1 || dns.Field(r.Answer[0], 1) != want {
 				t.Errorf("%s over %s got %v, want %s", client, network, r, want)
@@ -109,4 +119,9 @@ dnstap: {file: tap}
 		out, _ := exec.Command("dnstap-read", filepath.Join(dir, "tap")).Output()
 		return entry.Match(out)
 	})
+	if program == "haproxy" {
+		eventually("a passed check", func() bool { return strings.Contains(output.String(), "check passed, code: 200") })
+		harness.MustRun(t, target.Binary, "route", "out", "--socket", filepath.Join(dir, "control.sock"))
+		eventually("a failed check", func() bool { return strings.Contains(output.String(), "wrong status, code: 503") })
+	}
 }

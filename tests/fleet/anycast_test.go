@@ -29,7 +29,8 @@ func (w *world) spawn(words ...string) {
 func (s *server) announce() {
 	manual, err := os.ReadFile("../../docs/anycast.md")
 	s.w.must(err)
-	local := strings.NewReplacer("198.51.100.10", s.addr, "198.51.100.1", s.w.prefix(s.site)+".1", "birdc", "/usr/sbin/birdc -s "+s.path("bird.ctl"))
+	local := strings.NewReplacer("198.51.100.10", s.addr, "198.51.100.1", s.w.prefix(s.site)+".1", "birdc", "/usr/sbin/birdc -s "+s.path("bird.ctl"),
+		"/var/lib/geodns", s.dir)
 	for _, block := range regexp.MustCompile("(?s)```(bird|sh)\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
 		s.write(block[1], local.Replace(block[2]))
 	}
@@ -85,6 +86,18 @@ func (s *server) routez() string {
 	return strings.TrimSpace(string(out))
 }
 
+// breakHTTP makes /routez refuse connections, and waits until the script has been through two rounds with that.
+func (s *server) breakHTTP() {
+	site := s.w.sites[s.site]
+	site.Run("nft", "add table ip http; add chain ip http out { type filter hook output priority 0; }; "+
+		"add rule ip http out tcp dport 8053 tcp flags syn counter reject with tcp reset")
+	s.w.await("the script has tried /routez five times", func() error {
+		words := append(site.Enter(), "nft", "list table ip http")
+		out, _ := exec.Command(words[0], words[1:]...).CombinedOutput()
+		return unless(regexp.MustCompile(`packets ([5-9]|\d\d+) `).Match(out), string(out))
+	})
+}
+
 func (w *world) awaitProblem(code plain.Code, want bool, servers ...*server) time.Time {
 	w.Helper()
 	return w.await(fmt.Sprintf("%s is %t", code, want), w.each(func(s *server) error {
@@ -112,8 +125,13 @@ func TestAnycast(t *testing.T) {
 	if got := ns1.routez(); got != "taken out by geodns route out" {
 		t.Errorf("after route out and an upgrade, /routez is %q, want it taken out", got)
 	}
+	ns1.breakHTTP()
+	if routes := w.router("show route"); strings.Contains(routes, "ns1") {
+		t.Errorf("a server that is out was announced while /routez did not answer:\n%s", routes)
+	}
 	w.must(ns1.run("route", "in"))
 	w.awaitRoutes("ns0 ns1 ns2")
+	w.sites[ns1.site].Run("nft", "delete table ip http")
 
 	before := w.withdrawals()
 	own := fmt.Sprintf("ip saddr 10.%d.0.0/16 ", w.id)
@@ -143,6 +161,25 @@ func TestAnycast(t *testing.T) {
 	status, err := ns0.status()
 	if got := fmt.Sprint(status.Incidents); err != nil || !strings.Contains(got, "No name server that is heard passes /routez") {
 		t.Errorf("the incidents of the last server after route out are %s, %v; want one about /routez", got, err)
+	}
+}
+
+// Under systemd, a query waits through a restart. Its answer must not overrule the new process's /routez.
+func TestAnycastScriptDuringRestart(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/anycast.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const restart = `
+curl() { if [ -e started ]; then printf 503; else printf 000; fi; }
+dig() { touch started; }
+birdc() { echo "$1" >&2; exit; }
+sleep() { :; }
+`
+	cmd := exec.Command("sh", "-c", restart+string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(manual)[1]))
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); string(out) != "disable\n" {
+		t.Errorf("the script told BIRD %q (%v), want disable", out, err)
 	}
 }
 

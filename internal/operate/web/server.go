@@ -146,9 +146,11 @@ func (src *Sources) handler(open *connections) http.Handler {
 		OfferedCompressions: []promhttp.Compression{promhttp.Identity, promhttp.Gzip},
 	})))
 	mux.HandleFunc("GET /metrics/zones", src.allZones)
-	mux.HandleFunc("GET /healthz", src.healthz)
-	mux.HandleFunc("GET /readyz", src.readyz)
-	mux.HandleFunc("GET /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, src.Route(), nil) })
+	for _, method := range []string{http.MethodGet, http.MethodOptions} { // HAProxy checks with OPTIONS by default
+		mux.HandleFunc(method+" /healthz", src.healthz)
+		mux.HandleFunc(method+" /readyz", src.readyz)
+		mux.HandleFunc(method+" /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, src.Route(), nil) })
+	}
 	if src.Page != nil {
 		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 			if host := hostOf(r.Host); !src.hostAllowed(host) {
