@@ -1,6 +1,11 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
 	"github.com/spf13/cobra"
 
 	"geodns/internal/operate/backup"
@@ -17,16 +22,36 @@ func newBackup() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save the running server's store, keys, configuration and zone files",
 		Long: `Backup writes a new tar archive, with every update that was acknowledged before it began. The archive
-holds secrets, so only its owner can read it. To restore it, stop the server, set its directories
-aside, and run tar -C / -xf FILE.`,
-		Args: exactly(1, "expected the name of the file to write"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			n, err := backup.Write(cmd.Context(), args[0], r.config, r.server)
-			return r.show(cmd, backupResult{args[0], n}, err, func(w *printer) {
-				w.printf("saved %d files and directories in %s; keep it secret\n", n, args[0])
-			})
-		},
+holds secrets, so only its owner can read it. If FILE is -, the archive goes to standard output.
+To restore it, stop the server, set its directories aside, and run tar -C / -xf FILE.`,
+		Args: exactly(1, "expected the name of the file to write, or - for standard output"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runBackup(cmd, &r, args[0]) },
 	}
 	r.flags(cmd, reloadTimeout)
+	cmd.Flag("config").Usage = "the server's configuration `FILE`, which names the files to save; needed even with --socket"
 	return cmd
+}
+
+func runBackup(cmd *cobra.Command, r *remote, file string) error {
+	// The server knows its configuration, but must not choose what root reads here, and writes at a restore.
+	if _, err := os.Stat(r.config); errors.Is(err, fs.ErrNotExist) && !r.named {
+		return fmt.Errorf("%s does not exist; specify the server's configuration with --config, since it names the files to save", r.config)
+	}
+	if file != "-" {
+		n, err := backup.Write(cmd.Context(), file, r.config, r.server)
+		return r.show(cmd, backupResult{file, n}, err, func(w *printer) {
+			w.printf("saved %d files and directories in %s; keep it secret\n", n, file)
+		})
+	}
+	switch {
+	case r.output == "json":
+		return usagef("-o json cannot be combined with -, since the archive goes to standard output; specify a file")
+	case isTerminal(cmd.OutOrStdout()):
+		return usagef("the archive is binary and holds secrets; redirect standard output, or specify a file")
+	}
+	n, err := backup.Send(cmd.Context(), cmd.OutOrStdout(), r.config, r.server)
+	if err == nil {
+		notef(cmd.ErrOrStderr(), "wrote %d files and directories to standard output; keep it secret\n", n)
+	}
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,29 +27,78 @@ func Write(ctx context.Context, file, configFile string, server *control.Client)
 	if _, err := os.Lstat(file); err == nil {
 		return 0, fmt.Errorf("%s already exists; choose another name, or remove it", file)
 	}
-	c, paths, err := sources(configFile)
+	a, err := newArchive(configFile)
 	if err != nil {
 		return 0, err
 	}
-	a := archive{config: c, added: map[string]bool{}}
 	err = atomicfile.CreateAs(file, 0o600, func(f *os.File) (err error) {
-		a.Writer = tar.NewWriter(f)
-		// The store comes first: newer files and keys then look like a change just before a crash.
-		if a.self, err = f.Stat(); err == nil && c.Store != "" {
-			err = server.CopyStore(ctx, c.Store, a.addStore)
+		if a.self, err = f.Stat(); err != nil {
+			return err
 		}
-		for i := 0; i < len(paths) && err == nil; i++ {
-			err = a.addTree(paths[i])
-		}
-		return cmp.Or(err, a.Close())
+		return a.fill(ctx, f, server)
 	})
-	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w; run this as root", err)
-	}
 	if err != nil {
-		return 0, fmt.Errorf("cannot write the backup %s: %w", file, err)
+		return 0, fmt.Errorf("cannot write the backup %s: %w", file, advise(err))
 	}
 	return len(a.added), nil
+}
+
+// Send writes a backup to out, and returns the number of entries. It completes the archive in a temporary file
+// first, so that a slow reader cannot hold up updates, and gets nothing if the backup fails.
+func Send(ctx context.Context, out io.Writer, configFile string, server *control.Client) (entries int, err error) {
+	a, err := newArchive(configFile)
+	if err != nil {
+		return 0, err
+	}
+	if f, ok := out.(*os.File); ok {
+		if a.self, err = f.Stat(); err == nil && a.self.Mode().IsRegular() {
+			_ = f.Chmod(0o600) // the shell has created it for all to read; another user's file stays as it is
+		}
+	}
+	spool, err := os.CreateTemp("", "geodns-backup")
+	if err != nil {
+		return 0, fmt.Errorf("%w; set TMPDIR to a directory with room for the backup", err)
+	}
+	defer spool.Close()
+	if err := os.Remove(spool.Name()); err != nil { // so that not even a kill leaves secrets behind
+		return 0, err
+	}
+	if err := a.fill(ctx, spool, server); err != nil {
+		return 0, fmt.Errorf("cannot prepare the backup in %s: %w", os.TempDir(), advise(err))
+	}
+	if _, err := io.Copy(out, io.NewSectionReader(spool, 0, math.MaxInt64)); err != nil {
+		return 0, fmt.Errorf("cannot write the backup: %w", err)
+	}
+	return len(a.added), nil
+}
+
+func advise(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w; run this as root", err)
+	}
+	return err
+}
+
+func newArchive(configFile string) (*archive, error) {
+	c, paths, err := sources(configFile)
+	return &archive{config: c, paths: paths, added: map[string]bool{}}, err
+}
+
+// fill writes the whole archive.
+func (a *archive) fill(ctx context.Context, w io.Writer, server *control.Client) error {
+	a.Writer = tar.NewWriter(w)
+	// The store comes first: newer files and keys then look like a change just before a crash.
+	if a.config.Store != "" {
+		if err := server.CopyStore(ctx, a.config.Store, a.addStore); err != nil {
+			return err
+		}
+	}
+	for _, path := range a.paths {
+		if err := a.addTree(path); err != nil {
+			return err
+		}
+	}
+	return a.Close()
 }
 
 // sources returns the configuration, and the absolute paths to copy besides the store.
@@ -76,6 +126,7 @@ func sources(configFile string) (c *config.Config, paths []string, err error) {
 type archive struct {
 	*tar.Writer
 	config      *config.Config
+	paths       []string // what to copy besides the store
 	self, store fs.FileInfo
 	added       map[string]bool
 }
