@@ -118,6 +118,7 @@ paths:
                   refused: {type: boolean, description: Nothing changed; each failover has the reason}
                   dry-run: {type: boolean}
                   unstored: {type: string, description: Why the change will be lost on restart}
+                  withheld: {type: array, items: {type: string}, description: Secondaries that the command does not reach}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}

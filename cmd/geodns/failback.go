@@ -70,6 +70,9 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	for i := range res.Failovers {
 		w.printf("%s\n", doneText(&res.Failovers[i], res.DryRun))
 	}
+	for _, text := range res.Withheld {
+		notef(stderr, "warning: %s\n", text)
+	}
 	changed := slices.ContainsFunc(res.Failovers, func(x control.Failback) bool { return !x.Same })
 	if changed && !res.DryRun && res.Unstored != "" {
 		notef(stderr, "warning: this change will be lost on restart: %s\n", res.Unstored)

@@ -194,15 +194,28 @@ func TestNobodyNotified(t *testing.T) {
 	}
 }
 
+// Regression: only name servers with an address in a zone here were reported.
+func TestOutsideNameServerNotNotified(t *testing.T) {
+	s := startSiteWith(t, "store: \"\"\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
+		[2]string{"zones/b.example.zone", "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns.other.test.\nns1 A 127.0.0.8\n"})
+	s.says("ns.other.test.; set transfer.notify to [ns]", "status", "--long")
+}
+
 // overtaken returns a primary at serial 11 and a secondary that got serial 12 from another primary.
 func overtaken(t *testing.T) (primary, secondary *site) {
 	t.Helper()
+	return overtakenWith(t, sited, 11)
+}
+
+// overtakenWith is like overtaken, for a zone that settles at the given serial.
+func overtakenWith(t *testing.T, records string, serial int) (primary, secondary *site) {
+	t.Helper()
 	primary, secondary = pair(t)
-	primary.write("zones/a.example.zone", pairText(11, sited))
+	primary.write("zones/a.example.zone", pairText(11, records))
 	primary.must("reload")
-	secondary.awaitSerial("a.example", 11)
+	secondary.awaitSerial("a.example", uint32(serial))
 	primary.restart() // with a new store, it would raise its serial on seeing a newer one
-	between := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n", [2]string{"zones/a.example.zone", pairText(12, "between A 192.0.2.2\n")})
+	between := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n", [2]string{"zones/a.example.zone", pairText(serial+1, "between A 192.0.2.2\n")})
 	text, err := os.ReadFile(secondary.config)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +223,7 @@ func overtaken(t *testing.T) (primary, secondary *site) {
 	secondary.write("geodns.yaml", strings.ReplaceAll(string(text), fmt.Sprintf("[%q]", primary.addr()), fmt.Sprintf("[%q, %q]", primary.addr(), between.addr())))
 	secondary.must("reload")
 	secondary.must("zone", "retransfer", "a.example")
-	secondary.awaitSerial("a.example", 12)
+	secondary.awaitSerial("a.example", uint32(serial+1))
 	if err := between.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -235,6 +248,13 @@ func TestSerialBeyondSecondary(t *testing.T) {
 	if _, out, _ := secondary.geodns("zone", "export", "a.example"); !strings.Contains(out, "192.0.2.2") || strings.Contains(out, "between") {
 		t.Errorf("the secondary has other contents:\n%s", out)
 	}
+}
+
+// Regression: a failback that no secondary would follow gave no warning.
+func TestFailbackOnOldPrimary(t *testing.T) {
+	primary, _ := overtakenWith(t, sited+"db A 192.0.2.5\ndb A 198.51.100.5\n"+
+		"db._steer TXT \"v=steer1; policy=failover; order=lon,198.51.100.5; failback=manual\"\n", 12) // the first decision is a version too
+	primary.says("not replicated", "failback", "db.a.example", "--to", "198.51.100.5")
 }
 
 // Regression: drains on a returning former primary raised its serial above the new primary's, so

@@ -54,6 +54,7 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		}
 		w.printf("%s: not changed; would roll back to serial %d (published as %d): %s removed, %d added%s\n",
 			name, res.To, res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
+		rollbackWarnings(w, res)
 		return
 	}
 	w.printf("%s: rolled back to serial %d (published as %d): %s removed, %d added%s\n", name, res.To,
@@ -62,9 +63,7 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		w.printf("this removed %s; to undo that, run geodns zone rollback %s %d\n", dynamic, name, res.Before)
 		w.printf("that undoes the whole rollback; to get only some records back, send their updates again\n")
 	}
-	for _, text := range res.Warnings {
-		w.printf("warning: %s\n", text)
-	}
+	rollbackWarnings(w, res)
 	switch {
 	case res.OnlyUpdates:
 		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
@@ -75,5 +74,11 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		w.printf(
 			"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
 			res.File, name)
+	}
+}
+
+func rollbackWarnings(w *printer, res *control.RollbackResult) {
+	for _, text := range res.Warnings {
+		w.printf("warning: %s\n", text)
 	}
 }

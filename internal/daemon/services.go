@@ -54,10 +54,11 @@ func (d *instance) HTTPAddr() string { return d.http.Addr() }
 
 // commands returns what the control socket and the API call.
 func (d *instance) commands() api.Backend {
+	type fallback struct{ *versions.Commands } // one level down, so that a method of Admin comes first
 	return struct {
 		*admin.Admin
-		*versions.Commands
-	}{d.admin, d.admin.Versions}
+		fallback
+	}{d.admin, fallback{d.admin.Versions}}
 }
 
 func (d *instance) openControl() error {

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -149,6 +150,12 @@ func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
 	c.begin()
 	ns1.setLink(false)
 	c.await("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
+	before := ns1.must("zone", "export", origin)
+	c.must(ns1.update("cut-off"))
+	serial := regexp.MustCompile(`serial (\d+)`).FindStringSubmatch(before)[1]
+	for _, command := range []string{"zone rollback " + origin + " " + serial, "drain fra", "undrain fra", "failback db." + origin + " --to dub"} {
+		ns1.says(command, "hears no other")
+	}
 }
 
 // warnsUntilDrainsAreLocal tries drains on a former primary until it has stepped down.

@@ -59,14 +59,9 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		r.Withheld = append(r.Withheld,
 			"this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")
 	}
-	switch role := ad.Member.Role(); {
-	case slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }): // it is not sent to the others
-	case role.HearsNoOther() && role.Primary == role.Self:
-		r.Withheld = append(r.Withheld, "this primary hears no other server, so it may be cut off and see healthy nodes as down; "+
-			"the drain will reach the others when they are heard again, unless one is promoted")
-	case ad.Member.Unconfirmed():
-		r.Withheld = append(r.Withheld, "this server may no longer be the primary, and the drain would end with that role; "+
-			"check it with geodns status in a few seconds")
+	// A drain on an isolated server is not sent to the others.
+	if !slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }) {
+		r.Withheld = append(r.Withheld, ad.roleWarnings("the drain")...)
 	}
 	return ad.warnOfLostZone(o.Zone, r, err)
 }
@@ -112,6 +107,7 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 		err = &control.Refusal{Status: http.StatusForbidden, Text: err.Error()}
 	}
 	r := ad.drainResult(&out, o.DryRun)
+	r.Withheld = append(r.Withheld, ad.roleWarnings("the cancellation")...)
 	if on := overview.LocalDrains(ad.Member.Role(), ad.drainReports())[name]; len(on) > 0 {
 		text := fmt.Sprintf("%s has a local drain on %s; run geodns undrain %[1]s there", name, strings.Join(on, ", "))
 		if r.Withheld = append(r.Withheld, text); err != nil {
@@ -124,11 +120,12 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainResult {
 	now := time.Now()
 	list, _ := ad.Conditions.Drains()
+	zones := convert(out.Places, func(at *conditions.Place) string { return at.Zone })
 	r := control.DrainResult{
 		Drains: drainsOf(out.Drains, nil, now), Others: drainsOf(out.Others, nil, now),
 		Places: placesOf(out.Places, list, now), Changed: []control.NameChange{},
 		ChangedAll: len(out.Effects), Refused: out.Refused, DryRun: dry, Unstored: out.Unstored,
-		Withheld: append(ad.withheldWarnings(out, dry), ad.unsignedWarnings(out)...),
+		Withheld: append(ad.withheldWarnings(zones, dry), ad.unsignedWarnings(out)...),
 	}
 	slices.SortStableFunc(out.Effects, func(a, b conditions.Effect) int {
 		return cmp.Compare(lostFirst(a.Lost), lostFirst(b.Lost))
@@ -149,35 +146,6 @@ func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainRes
 		}
 	}
 	return r
-}
-
-// withheldWarnings warns about secondaries that a drain or undrain does not reach.
-func (ad *Admin) withheldWarnings(out *conditions.Drained, dry bool) (list []string) {
-	var zones []string
-	for i := range out.Places {
-		if zone := out.Places[i].Zone; ad.Publisher.State.Withheld([]byte(zonefile.Apex(zone))) != nil {
-			zones = append(zones, zone)
-		}
-	}
-	slices.Sort(zones)
-	zones = slices.Compact(zones)
-	for _, zone := range zones[:min(len(zones), plain.MaxListed)] {
-		list = append(list, "not replicated to secondaries: one of them has a newer version of "+zone+
-			" (see geodns status); run the command on the current primary, or on each server")
-		if !dry {
-			ad.Log.Warn("drains not replicated: a secondary has a newer version of the zone",
-				"event", "drains-withheld", "zone", zone, "remedy", "see geodns status")
-		}
-	}
-	if slices.ContainsFunc(out.Places, ad.stripped) {
-		list = append(list, `not replicated to secondaries that have "strip: true" set: they always answer with all addresses in the zone`)
-	}
-	return list
-}
-
-// stripped reports whether any peer gets the zone of a site or node without its steering records.
-func (ad *Admin) stripped(at conditions.Place) bool {
-	return slices.ContainsFunc(ad.Settings.Access([]byte(zonefile.Apex(at.Zone))).Allow, func(p transfer.Peer) bool { return p.Strip })
 }
 
 func lostFirst(lost bool) int {

@@ -35,8 +35,12 @@ func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, er
 		return r, ad.explainLostZone(o.Zone, err)
 	}
 	r.Refused, r.Unstored = out.Refused, out.Unstored
+	var shared []string // the zones whose secondaries follow this decision
 	for i := range out.Failovers {
 		x := &out.Failovers[i]
+		if x.After.Rule.Shared() {
+			shared = append(shared, x.After.Zone)
+		}
 		if x.Refused != nil && x.Refused.AtPrimary {
 			var at []string
 			for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(x.After.Zone)] {
@@ -45,6 +49,9 @@ func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, er
 			x.Refused.Text += " (" + cmp.Or(ad.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
 		}
 		r.Failovers = append(r.Failovers, failbackOf(x))
+	}
+	if !r.Refused && len(shared) > 0 {
+		r.Withheld = append(ad.withheldWarnings(shared, o.DryRun), ad.roleWarnings("the decision")...)
 	}
 	return r, nil
 }

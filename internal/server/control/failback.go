@@ -67,6 +67,8 @@ type FailbackResult struct {
 	Refused  bool   `json:"refused"`
 	DryRun   bool   `json:"dry-run"`
 	Unstored string `json:"unstored"` // why the change could not be stored, or empty
+	// Withheld says which other name servers the command may not reach, and why.
+	Withheld []string `json:"withheld,omitempty"`
 }
 
 // Failback is the effect of a command on one failover.
