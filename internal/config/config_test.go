@@ -253,7 +253,7 @@ func TestLoadValid(t *testing.T) {
 		}},
 		{"sync.yaml", func(c *Config) {
 			c.Store = "testdata/valid/geodns.db"
-			c.Warnings = Errors{{File: "testdata/valid/sync.yaml", Line: 3, Column: 54, Exposed: !inPrivateDir("testdata/valid/sync.yaml"), Message: "keys[0].secret: is accessible to all local users; run \"chmod o= testdata/valid/sync.yaml\" and chgrp it to the server's group, or use secret-file"}}
+			c.Warnings = Errors{{File: "testdata/valid/sync.yaml", Line: 3, Column: 54, SecretFile: "testdata/valid/sync.yaml", Message: "keys[0].secret: is accessible to all local users; run \"chmod o= testdata/valid/sync.yaml\" and chgrp it to the server's group, or use secret-file"}}
 			c.Keys = []Key{{Name: "xfer.", Algorithm: "hmac-sha256", Secret: newSecret([]byte("0123456789abcdef"))}}
 			c.ZoneList = []Zone{{Name: "farm.example.", Serial: SerialStrict, ZONEMD: true, Updates: []Updates{
 				{Key: "xfer.", Names: []string{"*.web", "@"}, Types: []string{"A"}, Steering: true},

@@ -20,8 +20,8 @@ type Error struct {
 	Message string
 	// Unusable marks a warning that lets the server start, but with the affected feature disabled.
 	Unusable bool
-	// Exposed marks a warning about a secret that other users can access. Status shows it.
-	Exposed bool
+	// SecretFile is the file with a secret whose mode a warning is about. See Config.ExposedSecrets.
+	SecretFile string
 	// Key is the setting that an entry of Config.Skipped is about.
 	Key string
 }

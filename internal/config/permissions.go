@@ -10,10 +10,11 @@ import (
 )
 
 // ExposedSecrets returns the warnings about secrets that other users can access. They don't stop the
-// server, because git checkouts and Kubernetes volumes have such modes by default.
+// server, because git checkouts and Kubernetes volumes have such modes by default. It looks at the modes
+// again, so that a chmod ends a warning without a reload.
 func (c *Config) ExposedSecrets() (list []plain.Problem) {
 	for _, w := range c.Warnings {
-		if w.Exposed {
+		if w.SecretFile != "" && openToOthers(w.SecretFile) && !inPrivateDir(w.SecretFile) {
 			list = append(list, plain.Problem{Code: problem.SecretExposed, Text: w.Error()})
 		}
 	}
@@ -51,10 +52,15 @@ func (r *reader) checkSecretFile(key, file string) {
 
 // checkMode warns if a file's mode lets other users read or write it. It follows symbolic links.
 func (r *reader) checkMode(key, file, format string, args ...any) {
-	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {
+	if openToOthers(file) {
 		r.warnKey(key, format, args...)
-		r.warnings[len(r.warnings)-1].Exposed = !inPrivateDir(file)
+		r.warnings[len(r.warnings)-1].SecretFile = file
 	}
+}
+
+func openToOthers(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.Mode().Perm()&0o006 != 0
 }
 
 // inPrivateDir reports whether a directory above the file's real path keeps other users out.

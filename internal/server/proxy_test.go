@@ -160,13 +160,19 @@ func TestProxiedConnections(t *testing.T) {
 	expect(tls.Client(dial(t, s.TLSAddrs()[0]).conn, clientConfig()), header("192.0.2.4:1", 0), "192.0.2.4")
 	expect(tls.Client(dial(t, s.TLSAddrs()[0]).conn, clientConfig()), nil, "")
 
+	wantProblem := func(ending string) {
+		t.Helper()
+		s.reportBalancers()
+		if list := s.BalancerProblems(); len(list) != 1 || !strings.HasSuffix(list[0].Text, ending) {
+			t.Errorf("the problems are %v, want one that ends with %q", list, ending)
+		}
+	}
+	wantProblem("valid PROXY header, for example from 127.0.0.1")
+
 	s.SetBalancers(nil)
 	s.SetLimits(config.Default().Limits)
 	expect(plain(), header("192.0.2.5:1", 0), "")
 	expect(plain(), nil, "127.0.0.1")
 	eventually(t, s, "the headers are counted", func(c Counters) bool { return c[Proxied] == 8 && c[ProxyInvalid] == 2 && c[ProxyUnlisted] == 1 })
-	s.reportBalancers()
-	if list := s.BalancerProblems(); len(list) != 2 || !strings.HasSuffix(list[0].Text, "valid PROXY header, for example from 127.0.0.1") {
-		t.Errorf("the problems are %v", list)
-	}
+	wantProblem("unlisted address, for example from 127.0.0.1")
 }

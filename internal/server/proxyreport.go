@@ -57,10 +57,17 @@ func (s *Server) reportBalancers() {
 	}
 }
 
-// BalancerProblems lists the senders whose requests were recently dropped because of the PROXY protocol.
+// BalancerProblems lists the senders whose requests were recently dropped because of the PROXY protocol,
+// unless proxy-allow has been corrected for them since.
 func (s *Server) BalancerProblems() (list []plain.Problem) {
-	for r, p := range s.defences.balancers.reasons {
-		if x := cmp.Or(r.pending.Load(), r.reported.Load()); x != nil && time.Since(x.at) < rejectionShown {
+	b := &s.defences.balancers
+	for r, p := range b.reasons {
+		x := cmp.Or(r.pending.Load(), r.reported.Load())
+		if x == nil || time.Since(x.at) >= rejectionShown {
+			continue
+		}
+		wasListed := r == &b.invalid
+		if b.allowed.Load().has(&x.from) == wasListed {
 			p.Text += ", for example from " + x.from.addrPort().Addr().String()
 			list = append(list, p)
 		}

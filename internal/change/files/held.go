@@ -131,7 +131,8 @@ func warnKept(r *zonedir.Result, kept []wire.RR) {
 		r.Warn(ruleKept,
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
 				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
-			"compare the file with geodns zone export "+wire.NameString(r.Apex)+", and delete outdated records with a dynamic update")
+			fmt.Sprintf("compare the file with geodns zone export %s, delete outdated records with a dynamic update, "+
+				"then run geodns zone reload %[1]s to end this warning", wire.NameString(r.Apex)))
 	}
 }
 

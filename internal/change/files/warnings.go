@@ -23,7 +23,7 @@ import (
 func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
 		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, plain.Problem{Code: problem.ReloadFailed, Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.ReloadFailed, Text: text, Remedy: "correct that, then run geodns reload", Unready: true})
 	}
 	list = append(list, ld.brokenProblems()...)
 	if scope == plain.OnlyUnready {

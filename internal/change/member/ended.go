@@ -9,6 +9,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
+	"geodns/internal/server/control"
 )
 
 // endedDrains holds the drains that this server had issued as the primary.
@@ -40,9 +41,21 @@ func (m *Member) reviewEndedDrains() {
 	for _, d := range now.list {
 		m.Log.Warn("drain ended, because the new primary does not have it",
 			"event", "drain-ended-with-role", "name", d.Name, "zone", d.Zone,
-			"remedy", "if it is still needed, run geodns drain on "+s.Primary)
+			"remedy", "if it is still needed, run "+drainCommand(&d)+" on "+s.Primary)
 	}
 	m.ended.CompareAndSwap(e, now)
+}
+
+// drainCommand returns the command that drains the same clients as d, for the default time.
+func drainCommand(d *health.Drain) string {
+	var flags []string
+	if d.Zone != "" {
+		flags = append(flags, "--zone", d.Zone)
+	}
+	if d.Owner != "" {
+		flags = append(flags, "--name", d.Owner)
+	}
+	return control.OnPrimary().CommandOn("drain", d.Name, flags...)
 }
 
 // stillLacking returns the drains in list that are not over, and that the primary does not have.

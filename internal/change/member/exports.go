@@ -1,6 +1,7 @@
 package member
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
 )
 
 const (
@@ -149,16 +151,32 @@ func (m *Member) exported() (paths []string) {
 
 // exportProblems describes the exported files, for the status of a server that calls this one who.
 func (m *Member) exportProblems(code plain.Code, who string) (list []plain.Problem) {
-	const remedy = "compare it with geodns zone export, repeat the updates or pull the commits that you need, then delete the file"
 	paths := m.exported()
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
 		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
+		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
+			", repeat the updates or pull the commits that you need, then delete the file"
 		list = append(list, plain.Problem{Code: code, Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {
 		list = append(list, plain.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})
 	}
 	return list
+}
+
+// originOf returns the zone of an exported file, whose name lacks some characters, or else a placeholder.
+func originOf(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return "ZONE"
+	}
+	defer f.Close()
+	for lines := bufio.NewScanner(f); lines.Scan(); {
+		if origin, ok := strings.CutPrefix(lines.Text(), "$ORIGIN "); ok {
+			return origin
+		}
+	}
+	return "ZONE"
 }
 
 // namesIn returns the names in an exported file's heading, or "" if it has none.

@@ -80,7 +80,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 		list = append(list, plain.Problem{
 			Code:   problem.DrainsEnded,
 			Text:   "these drains ended when this server " + when + ": " + plain.List(names, plain.MaxListed),
-			Remedy: "if they are still needed, run geodns drain on " + r.Primary,
+			Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&e.list[0]),
 		})
 	}
 	return list

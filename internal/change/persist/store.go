@@ -39,6 +39,11 @@ const (
 	storePauseFactor = 10
 )
 
+const (
+	openRemedy     = `make the file readable and writable, or set "store" to another path, then restart the server`
+	readOnlyRemedy = "make the store file writable and restart the server"
+)
+
 // Store is the database of a running server. Its methods also work if there is none.
 type Store struct {
 	*change.Parts
@@ -85,7 +90,7 @@ func (st *Store) Open() {
 		st.Err = err
 		st.Log.Error("cannot open the store: zones that accept updates return SERVFAIL; drains and changes will be lost on restart",
 			"event", "store-open-failed", "error", err,
-			"remedy", `make the file readable and writable, or set "store" to another path, then restart the server`)
+			"remedy", openRemedy)
 		return
 	}
 	if st.DB.Rebuilt() {
@@ -95,7 +100,7 @@ func (st *Store) Open() {
 		st.CountError()
 		st.Log.Error("the store is read-only: serving stored zones but refusing updates; drains and changes will be lost on restart",
 			"event", "store-read-only", "file", st.Settings.Start.Store, "error", err,
-			"remedy", "make the store file writable and restart the server")
+			"remedy", readOnlyRemedy)
 	}
 	st.SetLimits(st.Settings.Start)
 }
@@ -166,7 +171,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 		list = append(list, plain.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
 	}
 	if st.Err != nil {
-		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", "")
+		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", openRemedy)
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
@@ -180,7 +185,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	path := st.Settings.Start.Store
 	if err := st.DB.ReadOnly(); err != nil {
 		unready(problem.StoreReadOnly, "",
-			fmt.Sprintf("the store %s is read-only: updates are refused, and drains will be lost on restart: %v", path, err), "")
+			fmt.Sprintf("the store %s is read-only: updates are refused, and drains will be lost on restart: %v", path, err), readOnlyRemedy)
 	} else {
 		list = append(list, st.WriteProblems()...)
 	}
@@ -188,7 +193,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	if st.DB.Rebuilt() && time.Since(st.Started) <= 24*time.Hour {
 		list = append(list, plain.Problem{
 			Code: problem.StoreRebuilt, Text: "the store was corrupt at startup and has been rebuilt",
-			Remedy: "check the disk, and see the store-corrupted event in the log",
+			Remedy: "check the disk, and see the store-corrupted event in the log; this warning ends after a day, or with a restart",
 		})
 	}
 	return list

@@ -91,8 +91,12 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/runbooks/manual-recovery.md; ` +
-	`otherwise, reapply the lost changes here (to see them, run geodns zone export --serial on the secondary)`
+func replacedRemedy(zone string, theirs uint32) string {
+	cli := control.OnPrimary()
+	return `if another server is the primary now, see "When the old primary returns" in docs/runbooks/manual-recovery.md; ` +
+		"otherwise, run " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on the secondary, " +
+		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
+}
 
 // replacement records that a local change replaced a secondary's newer version of a zone.
 type replacement struct {
@@ -110,7 +114,12 @@ func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
 	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{theirs, ours, time.Now()} })
 	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
 		"event", "secondary-version-replaced",
-		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy)
+		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy(wire.NameString(apex), theirs))
+}
+
+// AcceptZone ends the warning from Overtook, since only the operator knows whether anything is still missing.
+func (pr *Primary) AcceptZone(apex []byte) {
+	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{} })
 }
 
 // NewerSerial returns the newest serial seen on a secondary, if it is newer than ours. It only
@@ -162,8 +171,8 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 			"A file edit, update or rollback here would overwrite the newer version. "+
 			"If that server was promoted to primary, "+
 			"make this server its secondary (see \"When the old primary returns\" in docs/runbooks/manual-recovery.md); "+
-			"if not, save its version with geodns zone export there, then raise the serials in the zone files here",
-			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours)
+			"if not, save its version with %s there, then raise the serials in the zone files here",
+			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours, control.OnPrimary().CommandOn("zone export", z.Zone))
 		list = append(list, plain.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
 	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
@@ -171,7 +180,7 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 		if !pr.Settings.Secondary(apex) {
 			name := wire.NameString(apex)
 			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes", r.ours, name, r.theirs)
-			list = append(list, plain.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy})
+			list = append(list, plain.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, r.theirs)})
 		}
 	}
 	return list

@@ -69,11 +69,11 @@ func unserved(states []refresh.State) (list []plain.Problem) {
 		if s.LastError != "" {
 			text += ": " + s.LastError
 		}
-		list = append(list, plain.Problem{Code: code, Zone: name, Text: "zone " + name + " " + text, Unready: true})
+		list = append(list, plain.Problem{Code: code, Zone: name, Text: "zone " + name + " " + text, Remedy: refreshRemedy(name), Unready: true})
 	}
 	if more > 0 {
 		text := fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more)
-		list = append(list, plain.Problem{Code: problem.MoreZonesUnserved, Text: text, Unready: true})
+		list = append(list, plain.Problem{Code: problem.MoreZonesUnserved, Text: text, Remedy: "geodns zone status lists them", Unready: true})
 	}
 	return list
 }
@@ -121,7 +121,12 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
-	return []plain.Problem{{Code: code, Text: text}}
+	return []plain.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
+}
+
+// refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.
+func refreshRemedy(zone string) string {
+	return "once that is repaired, run " + control.OnPrimary().CommandOn("zone retransfer", zone)
 }
 
 // Zones returns the status of the secondary zones selected by want.

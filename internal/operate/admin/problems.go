@@ -108,22 +108,26 @@ func (ad *Admin) Notes() (notes []string) {
 // serverProblems lists the problems of the process, its sockets and its network.
 func (ad *Admin) serverProblems() (list []plain.Problem) {
 	if err := ad.Health(); err != nil {
-		list = append(list, plain.Problem{Code: problem.NotServing, Text: err.Error(), Unready: true})
+		list = append(list, plain.Problem{Code: problem.NotServing, Text: err.Error(), Remedy: "if this lasts, restart the server", Unready: true})
 	}
 	failure, stuck := ad.UpgradeFailure()
 	if stuck {
 		list = append(list, plain.Problem{
-			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Remedy: "see the log", Unready: true,
+			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Unready: true,
+			Remedy: "repair the cause that the log gives at resume-failed; the server keeps trying",
 		})
 	}
 	if failure != "" {
-		list = append(list, plain.Problem{Code: problem.UpgradeFailed, Text: failure})
+		list = append(list, plain.Problem{Code: problem.UpgradeFailed, Text: failure, Remedy: "repair the cause, then run geodns upgrade again"})
 	}
 	if i := ad.Isolation(); i != nil && i.Isolated {
 		list = append(list, i.Problem())
 	}
 	if err := ad.Server.DnstapErr(); err != nil {
-		list = append(list, plain.Problem{Code: problem.QueryLogFailed, Text: "cannot write the query log: " + err.Error()})
+		list = append(list, plain.Problem{
+			Code: problem.QueryLogFailed, Text: "cannot write the query log: " + err.Error(),
+			Remedy: "check the disk and the permissions, or the collector; the server keeps trying",
+		})
 	}
 	return append(list, ad.Server.BalancerProblems()...)
 }

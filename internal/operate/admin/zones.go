@@ -132,7 +132,9 @@ func (ad *Admin) ReloadZone(name string, force bool) (control.Reload, error) {
 	}
 	r := ad.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
 	if force && r.Error == "" {
-		ad.Judge.AcceptZone([]byte(zonefile.Apex(zones[0].Name)))
+		apex := []byte(zonefile.Apex(zones[0].Name))
+		ad.Judge.AcceptZone(apex)
+		ad.Primary.AcceptZone(apex)
 	}
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}

@@ -161,7 +161,7 @@ func (c *Current) Problems() (list []plain.Problem) {
 	cfg := *c.uses.Load()
 	unready := len(cfg.Listen) > 0 // DNS does not depend on the API
 	if text := c.refused.Load(); text != nil {
-		list = append(list, plain.Problem{Code: problem.TLSReloadFailed, Text: *text, Unready: unready})
+		list = append(list, plain.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", Unready: unready})
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
 		list = append(list, plain.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), Unready: unready})

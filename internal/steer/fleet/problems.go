@@ -17,6 +17,9 @@ import (
 // problemLasts is how long Status lists a problem, and the interval between log lines about it.
 const problemLasts = time.Minute
 
+// maxPeerText limits what another server's name or address adds to a message.
+const maxPeerText = 300
+
 type trouble int
 
 const (
@@ -96,7 +99,7 @@ func (p *problems) report(kind trouble, peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := &p.latest[kind]
-	x.peer, x.seen, x.times = plain.Text(clip(peer, 300)), time.Now(), x.times+1
+	x.peer, x.seen, x.times = plain.Text(clip(peer, maxPeerText)), time.Now(), x.times+1
 	if x.seen.Sub(x.logged) >= problemLasts {
 		event, text, remedy := kind.describe()
 		key := "peer"
@@ -116,14 +119,31 @@ func (p *problems) end(kind trouble) (occurred bool) {
 	return occurred
 }
 
-// recent returns the problems for Status. It omits those that any port scan causes.
+// of returns the problem as the status shows it.
+func (p trouble) of(peer string) plain.Problem {
+	event, text, remedy := p.describe()
+	return plain.Problem{Code: event, Peer: peer, Text: text + " (" + peer + ")", Remedy: remedy}
+}
+
+// unreadablePeers lists the first server of another format. Such a server is noticed only once, when it joins.
+// The caller holds f.mu.
+func (f *Fleet) unreadablePeers() []plain.Problem {
+	for _, p := range f.peers {
+		if p.listed && p.Unreadable {
+			return []plain.Problem{otherFormat.of(plain.Text(clip(p.Name, maxPeerText)))}
+		}
+	}
+	return nil
+}
+
+// recent returns the problems for Status. It omits those that any port scan causes, and those of unreadablePeers.
 func (p *problems) recent() (list []plain.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for kind := range problemKinds {
-		if x := p.latest[kind]; time.Since(x.seen) < problemLasts && kind != junk && kind != tooManyConnections {
-			event, text, remedy := kind.describe()
-			list = append(list, plain.Problem{Code: event, Peer: x.peer, Text: text + " (" + x.peer + ")", Remedy: remedy})
+		omitted := kind == junk || kind == tooManyConnections || kind == otherFormat
+		if x := p.latest[kind]; time.Since(x.seen) < problemLasts && !omitted {
+			list = append(list, kind.of(x.peer))
 		}
 	}
 	return list

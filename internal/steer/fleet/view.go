@@ -80,7 +80,8 @@ func (f *Fleet) Status() (s Status) {
 		}
 		s.Servers = append(s.Servers, self)
 		slices.SortFunc(s.Servers, func(a, b Server) int { return bySite(&a, &b) })
-		s.Unreached, s.Problems = f.unreached(), f.problems.recent()
+		s.Unreached = f.unreached()
+		s.Problems = append(f.problems.recent(), f.unreadablePeers()...)
 		s.Sent, s.Received, s.Rejected = f.transport.sent.Load(), f.transport.received.Load(), f.problems.rejected.Load()
 	})
 	return s
