@@ -7,6 +7,7 @@ CHECKS   ?= 5000
 SEED     ?= 1
 BENCH    ?= .
 LAB      ?= .
+REMEDY   ?= .
 DURATION ?= 1h
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
@@ -18,7 +19,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
-.PHONY: build install laptops run package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers bench-half lint bench fuzz conformance lab timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -53,12 +54,12 @@ generate: ## rewrite the references, the schema and the inventory from the code
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.
-SHARED := test test-quick cover-quick test-packages lint lab chaos freeze generate
+SHARED := test test-quick cover-quick test-packages lint remedies lab chaos freeze generate
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
-STRICT := test test-race test-race-quick test-packages conformance lab bench-half timings chaos pictures
+STRICT := test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
 $(STRICT): export GEODNS_TEST_STRICT = 1
 $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 
@@ -130,12 +131,17 @@ bench: ## benchmarks, BENCH=pattern
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)
 
-conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make lab and make timings
+conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make remedies, make lab and make timings
 	scripts/deps
 	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_SLIPS=1 GEODNS_TEST_MOVES=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
 	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
+	$(MAKE) remedies
 	$(MAKE) lab
 	$(MAKE) timings
+
+remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
+	scripts/deps
+	GEODNS_TEST_REMEDIES=1 $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
 
 lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
 	scripts/deps

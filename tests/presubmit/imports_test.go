@@ -184,6 +184,7 @@ var mayImport = map[string][]string{
 	"tests/fleet":       {"tests/harness"},
 	"tests/sync":        {"tests/harness"},
 	"tests/promotion":   {"tests/harness"},
+	"tests/remedies":    {"tests/harness"},
 	"tests/takeover":    {"tests/harness"},
 	"tests/steering":    {"tests/harness"},
 	"tests/access":      {"tests/harness", "tests/zonegen"},

@@ -1,0 +1,76 @@
+package remedies
+
+import "geodns/internal/base/problem"
+
+// unprivileged starts a program for which the modes of files count, although it runs as root.
+var unprivileged = []string{"setpriv", "--bounding-set=-dac_override,-dac_read_search"}
+
+var storeCases = []remedy{
+	{code: problem.StoreOpenFailed, quick: true, play: func(l *lab) {
+		s := l.server(acceptsUpdates)
+		s.launcher = unprivileged
+		s.sh("mkdir state; touch state/geodns.db; chmod 0 state/geodns.db")
+		s.start().reports().says(`set "store" to another path, then restart the server`)
+		s.restart("store: state/other.db")
+	}},
+	{code: problem.StoreReadOnly, play: func(l *lab) {
+		s := l.server()
+		s.launcher = unprivileged
+		s.start().stop()
+		s.sh("chmod a-w state/geodns.db")
+		s.start().reports().says("make the store file writable and restart the server")
+		s.sh("chmod u+w state/geodns.db")
+		s.restart()
+	}},
+	{code: problem.StoreRebuilt, play: func(l *lab) {
+		s := l.server()
+		s.start().stop()
+		s.sh("dd if=/dev/zero of=state/geodns.db bs=4096 count=2 conv=notrunc")
+		s.start().reports().says("restart")
+		s.restart()
+	}},
+	{code: problem.StoreFailed, play: func(l *lab) {
+		s := l.server().start()
+		free := s.fillDisk()
+		_, _ = s.zone("new A 192.0.2.1").try("geodns reload")
+		s.reports().says("disk")
+		free()
+	}},
+	{code: problem.StoreRefusesChanges, play: func(l *lab) {
+		s := l.server(acceptsUpdates).start()
+		l.must(s.add("first A 192.0.2.1"))
+		free := s.fillDisk()
+		_ = s.add("second A 192.0.2.2")
+		s.reports().says("free some space and try again")
+		free()
+		l.must(s.add("second A 192.0.2.2"))
+	}},
+	{code: problem.StoreLosesState, play: func(l *lab) {
+		s := l.server().zone(twoSites...).start()
+		free := s.fillDisk()
+		_, _ = s.try("geodns drain site1")
+		s.reports().says("disk")
+		free()
+	}},
+	{code: problem.UpdatesLost, quick: true, play: func(l *lab) {
+		s := l.server(acceptsUpdates).start()
+		l.must(s.add("first A 192.0.2.1"))
+		s.loseUpdate()
+		s.start().reports().run("geodns zone restore")
+		s.reportsOther(problem.StoreRebuilt).says("restart")
+		s.restart()
+	}},
+}
+
+// loseUpdate stops the server, and leaves a store whose last update is unreadable.
+func (s *server) loseUpdate() {
+	s.lab.Helper()
+	s.lab.must(s.add("note TXT damaged"))
+	s.damageUpdate()
+}
+
+func (s *server) damageUpdate() {
+	s.lab.Helper()
+	s.stop()
+	s.sh("LC_ALL=C sed -i s/damaged/damageD/g state/geodns.db")
+}

@@ -1,0 +1,156 @@
+package remedies
+
+import "geodns/internal/base/problem"
+
+// The loss of mailHost looks like a mistake while mailRoute stays.
+const (
+	mailRoute = "@ MX 10 mail"
+	mailHost  = "mail A 192.0.2.25"
+)
+
+const oldAddress = "www A 192.0.2.1"
+
+var zoneCases = []remedy{
+	{code: problem.FileBroken, quick: true, play: func(l *lab) {
+		s := l.server().zone("www A 192.0.2").start()
+		s.reports().says("shop.example.zone:5")
+		s.edit("www A 192.0.2.1")
+	}},
+	{code: problem.FileDiffers, quick: true, play: func(l *lab) {
+		s := l.server().start()
+		s.edit("www A 192.0.2.1")
+		s.sh("geodns zone rollback shop.example 1")
+		s.reports().run("geodns zone export")
+	}},
+	{code: problem.FileDiffers, variant: "with updates", play: func(l *lab) {
+		s := l.server(acceptsUpdates).start()
+		s.edit("www A 192.0.2.1")
+		s.sh("geodns zone rollback shop.example 1")
+		s.reports().run("geodns zone reload")
+	}},
+	{code: problem.FileMissing, play: func(l *lab) {
+		ns1, ns2, _ := l.members()
+		ns1.otherZone("new.example")
+		l.begin()
+		ns2.eventually("geodns zone export new.example")
+		ns2.eventually("geodns promote")
+		ns2.write("zones/new.example.zone", ns2.reports().run("geodns zone export"))
+		ns2.reload()
+		ns1.sh("cp ../ns2/zones/new.example.zone zones; cp zones/new.example.zone ../ns3/zones")
+	}},
+	{code: problem.UpdatesConflict, play: func(l *lab) {
+		s := l.server(acceptsUpdates).start()
+		l.must(s.add("www A 192.0.2.1"))
+		s.edit("www CNAME ns1")
+		r := s.reports()
+		r.says("delete the conflicting records with a dynamic update")
+		l.must(s.remove("www A 192.0.2.1"))
+		r.run("geodns reload")
+		s.awaitName("www")
+	}},
+	{code: problem.UpdatesDropped, play: func(l *lab) {
+		s := l.server(acceptsUpdates).start()
+		l.must(s.add("dynamic A 192.0.2.1"))
+		s.reload("zone:")
+		s.edit("www A 192.0.2.2")
+		r := s.reports()
+		r.run("geodns zone rollback")
+		r.run("geodns zone export")
+		s.awaitName("dynamic")
+	}},
+	{code: problem.RecordsKept, play: func(l *lab) {
+		ns1, ns2, ns3 := l.members()
+		ns1.zone("old A 192.0.2.1")
+		l.begin()
+		ns1.stop()
+		ns3.stop()
+		ns2.zone("new A 192.0.2.2").reload(acceptsUpdates)
+		ns2.eventually("geodns promote --force")
+		ns2.reportsOther(problem.FileHeld).run("geodns zone reload")
+		r := ns2.reports()
+		r.run("geodns zone export")
+		r.says("delete outdated records with a dynamic update")
+		l.must(ns2.remove("old A 192.0.2.1"))
+		r.run("geodns zone reload")
+	}},
+	{code: problem.RecordsMissing, variant: "reverted", quick: true, play: func(l *lab) {
+		s := l.server(acceptsUpdates).zone(oldAddress).start()
+		l.must(s.remove(oldAddress))
+		s.reports().run("geodns zone diff")
+		s.reports().run("geodns zone revert")
+	}},
+	{code: problem.RecordsMissing, variant: "intended", play: func(l *lab) {
+		s := l.server(acceptsUpdates).zone(oldAddress).start()
+		l.must(s.remove(oldAddress))
+		s.reports().says("delete them from the file too")
+		s.edit()
+	}},
+	{code: problem.AddressReplaced, play: func(l *lab) {
+		l.withReplacedAddress().reports().run("geodns zone revert")
+	}},
+	{code: problem.StandInServed, play: func(l *lab) {
+		s := l.withReplacedAddress()
+		s.edit("www A 192.0.2.3")
+		s.reports().run("geodns zone revert")
+	}},
+	{code: problem.RiskyChange, variant: "undone", quick: true, play: func(l *lab) {
+		s := l.server().zone(mailRoute, mailHost).start()
+		s.edit(mailRoute)
+		s.reports().run("geodns zone rollback")
+		s.reportsOther(problem.FileDiffers).run("geodns zone export")
+	}},
+	{code: problem.RiskyChange, variant: "intended", play: func(l *lab) {
+		s := l.server().zone(mailRoute, mailHost).start()
+		s.edit(mailRoute)
+		s.reports().run("geodns zone reload")
+	}},
+	{code: problem.RiskyRefused, play: func(l *lab) {
+		s := l.server(acceptsUpdates, "risky-changes: refuse").start()
+		_ = s.add(mailRoute)
+		s.reload(s.reports().find(`set "(.*?)" in the configuration, reload or push it, and send the update again`))
+		l.must(s.add(mailRoute))
+		s.reportsOther(problem.RiskyChange).run("geodns zone reload")
+	}},
+	{code: problem.ChildZonePublic, quick: true, play: func(l *lab) {
+		const private = "zone: {shop.example: {query-allow: [10.0.0.0/8]}"
+		s := l.server(private + "}").otherZone("lab.shop.example").start()
+		pattern := s.reports().find(`set query-allow for it or for (".*?")`)
+		s.reload(private + ", " + pattern + ": {query-allow: [10.0.0.0/8]}}")
+	}},
+	{code: problem.PullFailed, play: func(l *lab) {
+		s := l.server()
+		push := l.checkOut(s)
+		push("www A 192.0.2")
+		s.start().sh("! geodns pull")
+		s.reports().says("shop.example.zone:5")
+		push("www A 192.0.2.1")
+		s.sh("geodns pull") // the timer's next run
+	}},
+	{code: problem.DNSSEC, play: func(l *lab) {
+		importKeys(l.server(signed).start().loseKeys().reports())
+	}},
+}
+
+// withReplacedAddress returns a server on which updates have replaced oldAddress, which is in its file.
+func (l *lab) withReplacedAddress() *server {
+	s := l.server(acceptsUpdates).zone(oldAddress).start()
+	l.must(s.add("www A 192.0.2.2"))
+	l.must(s.remove(oldAddress))
+	return s
+}
+
+// loseKeys restarts a server without its signing keys, which it moves to the directory backup.
+func (s *server) loseKeys() *server {
+	s.lab.Helper()
+	s.eventually("dig +dnssec @" + s.addr + " shop.example SOA | grep -q RRSIG")
+	s.stop()
+	s.sh("mv state/keys backup")
+	return s.start()
+}
+
+// importKeys follows the remedy for lost keys.
+func importKeys(r report) {
+	r.from.lab.Helper()
+	files := r.find(`run geodns dnssec import with the zone's key files \((.*?)\)`)
+	r.from.sh("cd backup; geodns dnssec import " + files)
+}
