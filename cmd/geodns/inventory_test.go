@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/geo/coverage"
@@ -33,7 +34,7 @@ const inventoryFile = "testdata/inventory.txt"
 
 // TestInventory checks the public interface against a golden list:
 // commands, flags, exit codes, configuration keys, steering tags, check rules,
-// metrics and JSON fields. Nothing may be removed. After an addition:
+// metrics, problem codes and JSON fields. Nothing may be removed. After an addition:
 //
 //	make generate
 func TestInventory(t *testing.T) {
@@ -41,6 +42,7 @@ func TestInventory(t *testing.T) {
 	for what, list := range map[string][]string{
 		"command": commandsOf(newRoot()), "exit": exitCodes(t), "key": configurationKeys(t),
 		"tag": steeringTags(), "rule": checkRules(), "metric": metricNames(), "json": jsonFields(),
+		"problem": problemCodes(),
 	} {
 		for _, text := range list {
 			lines = append(lines, what+" "+text)
@@ -171,6 +173,13 @@ func steeringTags() (list []string) {
 func checkRules() (list []string) {
 	for _, r := range check.Rules() {
 		list = append(list, r.ID+" "+r.Severity.String())
+	}
+	return list
+}
+
+func problemCodes() (list []string) {
+	for _, row := range problem.Table() {
+		list = append(list, string(row.Code))
 	}
 	return list
 }

@@ -34,10 +34,10 @@ var (
 // Zone files, and changes to zones.
 var (
 	FileBroken      = OfZones.add("zone-file-broken", "A zone file has an error.")
-	FileDiffers     = OfZones.add("zone-file-differs", "A zone was rolled back, but its file was not.")
+	FileDiffers     = OfZones.add("zone-file-differs", "A zone was rolled back or updated, so its file is out of date.")
 	FileMissing     = OfZones.add("zone-file-missing", "A promoted server serves a zone for which it has no file.")
-	UpdatesConflict = OfZones.add("updates-conflict", "A file edit and a dynamic update changed the same records.")
-	UpdatesDropped  = OfZones.add("updates-dropped", "A zone no longer accepts updates, so its dynamic records are gone.")
+	UpdatesConflict = OfZones.add("updates-conflict", "Records in a file are ignored, because they conflict with dynamic records.")
+	UpdatesDropped  = OfZones.add("updates-dropped", "Loading a file deleted records that updates or a former primary had added.")
 	RecordsKept     = OfZones.add("records-kept", "A file was merged without its predecessor, so removed records may remain.")
 	RecordsMissing  = OfZones.add("records-missing", "Updates have deleted records that the zone file has.")
 	AddressReplaced = OfZones.add("address-replaced", "Updates have replaced addresses that the zone file has.")
