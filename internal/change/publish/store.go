@@ -110,6 +110,9 @@ func (st *Storage) keep(d *draft) error {
 	if err != nil && d.mode == storeLater {
 		err = errors.Join(err, st.o.Store.NoteUnstored(d.Apex, d.zone.Serial()))
 	}
+	if err == nil && d.fresh {
+		st.noteWrite(d.Apex, nil) // a former primary refuses no further change, and stores only copies
+	}
 	st.behind.recordResult(d, err)
 	return err
 }
