@@ -113,10 +113,11 @@ func (s *state) confirmHint() string {
 // problems lists what is wrong with an active state, ending with the faults of its children. bogus is set if
 // resolvers reject the zone.
 func (s *state) problems(o *observation, faults []string, on bool, algorithm uint8, now time.Time) (list []string, bogus bool) {
+	// A server that resumes a roll-over from the zone repeats the wait, although the CDS may already ask for the new DS.
+	mayHaveDS := func(k key) bool { return k.signsKeys() && (k.Role != next || k.Offered) }
 	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
 		list, bogus = append(list, s.wrongDS(ds[0])), true
-	} else if len(ds) > 0 && s.Phase == control.KeysRollPublish &&
-		s.matches(ds, func(k key) bool { return k.signsKeys() && k.Role != next }) == 0 {
+	} else if len(ds) > 0 && s.Phase == control.KeysRollPublish && s.matches(ds, mayHaveDS) == 0 {
 		list = append(list,
 			"the parent has only the new key's DS, too early, so resolvers that have cached the old keys reject the zone; "+
 				"add the output of "+s.command("ds")+" at the registrar again")
