@@ -1,7 +1,9 @@
 package zonestore
 
 import (
+	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -22,5 +24,21 @@ func TestCommitting(t *testing.T) {
 	})
 	if after := s.Committing(); err != nil || during <= 0 || after != 0 {
 		t.Errorf("got %v during a commit and %v after it, with the error %v; want a duration, and then 0", during, after, err)
+	}
+}
+
+func TestProbe(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	s, err := Open(path, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	before := s.db.Stats().TxStats.Write
+	if err := errors.Join(s.Probe(), s.Verify()); err != nil || s.db.Stats().TxStats.Write == before {
+		t.Errorf("a probe gave the error %v, or wrote nothing; want a write that leaves the store valid", err)
+	}
+	if err := os.Remove(path); err != nil || s.Probe() == nil {
+		t.Errorf("a probe succeeded after the file was removed (error: %v), want a failure", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,7 +50,8 @@ func (m *machine) awaitAnswers() {
 
 // update adds or deletes a name, and returns nil if that was acknowledged.
 func (m *machine) update(network, name string, add bool) error {
-	msg := new(dns.Msg).SetUpdate(origin)
+	_, zone, _ := strings.Cut(name, ".")
+	msg := new(dns.Msg).SetUpdate(zone)
 	records := []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Ttl: 60}, A: net.IPv4(192, 0, 2, 200)}}
 	if add {
 		msg.Insert(records)
@@ -72,6 +74,7 @@ type clients struct {
 	c                 *cluster
 	stop              func()
 	queries, failures atomic.Int64
+	paused            atomic.Bool // no updates are sent
 
 	mu      sync.Mutex
 	acks    []ack
@@ -93,7 +96,11 @@ func (c *cluster) startClients() *clients {
 			inFlight.Go(func() { do(c.servers[i%len(c.servers)]) })
 		})
 	}
-	stopUpdates := inTurn(updateEvery, func(s *machine) { _ = l.update(s) }) // only an acknowledgement is a promise
+	stopUpdates := inTurn(updateEvery, func(s *machine) {
+		if !l.paused.Load() {
+			_ = l.update(s) // only an acknowledgement is a promise
+		}
+	})
 	stopQueries := inTurn(queryEvery, func(s *machine) { l.query(s, key) })
 	l.stop = func() {
 		stopUpdates()

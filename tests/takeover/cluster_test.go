@@ -45,13 +45,17 @@ const envFaults = "GEODNS_TEST_FAULTS"
 
 var (
 	target    harness.Target
-	measuring = os.Getenv(envFaults) != ""
+	measuring = os.Getenv(envFaults) != "" || os.Getenv(envRounds) != ""
 	networks  atomic.Int32
 	secret    = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 1))
 )
 
 func TestMain(m *testing.M) {
-	if code, done := harness.Isolate(0); done {
+	var mounts uintptr
+	if os.Getenv(envRounds) != "" {
+		mounts = unix.CLONE_NEWNS // for the disks that fill up
+	}
+	if code, done := harness.Isolate(mounts); done {
 		os.Exit(code)
 	}
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // for the processes that upgrades start

@@ -78,7 +78,7 @@ func TestFaults(t *testing.T) {
 		t.Run(layout.name, func(t *testing.T) {
 			t.Parallel()
 			plans, all := [][]fault{layout.short}, &pauses{}
-			if measuring {
+			if os.Getenv(envFaults) != "" {
 				plans = randomPlans(t, layout.servers)
 			}
 			t.Cleanup(func() { all.print(t) })
@@ -126,8 +126,7 @@ func (m *machine) copyDir(from, to string) {
 // endure applies and heals one fault. It returns an error if the fleet lost its protection just before.
 func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	before := c.awaitProtected()
-	ranked := []*machine{c.named(before.Takeover.Set[0]), c.named(before.Takeover.Set[1])}
-	ranked = append(ranked, without(c.machines, ranked...)...)
+	ranked := c.ranked(before)
 	victim, peer := ranked[f.victim], ranked[f.peer]
 	what, spared := fmt.Sprintf("%s of %s (%s)", f.kind, victim.name, ranks[f.victim]), without(c.servers, victim)
 	if f.kind == oneLink {

@@ -34,7 +34,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		s.explains(mistake.name, mistake.want...)
 	}
 	primary := without(c.servers, s)[0]
-	primary.awaitOutput("status --peers", "no: it cannot use etcd")
+	primary.awaitOutput("status --peers", "no: it cannot write to etcd")
 	s.configure(strings.ReplaceAll(c.recipe.fleet, ":2379", ":2380"))
 	s.awaitOutput("check --etcd", "2380 is etcd's port for its own members")
 	s.configure(regexp.MustCompile(`, "https[^"]*"`).ReplaceAllString(c.recipe.fleet, ""))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
@@ -20,12 +21,27 @@ type Diagnosis struct {
 	Problems []plain.Problem
 	// Fragile is set if members are missing, and the loss of one more would end the majority.
 	Fragile error
+	// Answers is true if a server answers reads. Refusal is then why it takes no write, or nil.
+	Answers bool
+	Refusal error
 }
 
-// Diagnose reads from every server.
+// Diagnose reads from every server, and tries a write that changes nothing.
 func (c *Client) Diagnose(ctx context.Context) Diagnosis {
-	problems, answering := c.probeAll(ctx)
-	d, voters := Diagnosis{Problems: problems}, c.countVoters(ctx)
+	var voters int
+	var counting sync.WaitGroup
+	counting.Go(func() { voters = c.countVoters(ctx) })
+	problems, working := c.probeAll(ctx)
+	d := Diagnosis{Problems: problems, Answers: len(working) > 0}
+	if d.Answers {
+		if _, err := patiently(ctx, working[0], c.tryWrite); err != nil {
+			p := explain(working[0], err)
+			d.Problems = append(d.Problems, p)
+			d.Refusal = errors.New(p.Text)
+		}
+	}
+	counting.Wait()
+	answering := len(working)
 	if len(c.servers) < voters {
 		d.Problems = append(d.Problems, plain.Problem{
 			Code:   problem.EtcdUnusable,
@@ -56,14 +72,27 @@ func (c *Client) countVoters(ctx context.Context) int {
 	return cmp.Or(int(c.voters.Load()), len(c.servers))
 }
 
-// probeAll lists the problems of the servers, and counts the distinct members that answer.
-func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, answering int) {
-	clusters, members := map[uint64]bool{}, map[uint64]bool{}
-	for _, server := range c.servers {
-		keys, err := c.probe(ctx, server)
-		if err != nil {
-			list = append(list, explain(server, err))
+// probeAll lists the problems of the servers, and one server for each distinct member that answers. It asks them
+// side by side, so that a lost server does not delay the result.
+func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, working []*clientv3.Client) {
+	replies := make([]*clientv3.TxnResponse, len(c.servers))
+	failures := make([]error, len(c.servers))
+	var probes sync.WaitGroup
+	for i, server := range c.servers {
+		probes.Go(func() { replies[i], failures[i] = patiently(ctx, server, c.get) })
+	}
+	probes.Wait()
+
+	clusters := map[uint64]bool{}
+	members := map[uint64]bool{}
+	for i, server := range c.servers {
+		if failures[i] != nil {
+			list = append(list, explain(server, failures[i]))
 			continue
+		}
+		keys := replies[i]
+		if !members[keys.Header.GetMemberId()] {
+			working = append(working, server)
 		}
 		members[keys.Header.GetMemberId()] = true
 		if clusters[keys.Header.GetClusterId()] {
@@ -85,19 +114,29 @@ func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, answering 
 			})
 		}
 	}
-	return list, len(members)
+	return list, working
 }
 
-// probe reads both keys. It repeats a request that times out, because the first one also has to connect.
-func (c *Client) probe(ctx context.Context, server *clientv3.Client) (keys *clientv3.TxnResponse, err error) {
+// transaction is one request to one server.
+type transaction func(context.Context, *clientv3.Client) (*clientv3.TxnResponse, error)
+
+// patiently repeats a request that times out, because the first one also has to connect.
+func patiently(ctx context.Context, server *clientv3.Client, request transaction) (reply *clientv3.TxnResponse, err error) {
 	for range 3 {
 		attempt, cancel := limited(ctx)
-		keys, err = c.get(attempt, server)
+		reply, err = request(attempt, server)
 		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
 	}
-	return keys, err
+	return reply, err
+}
+
+// tryWrite sends the writes of a takeover under a condition that never holds. etcd still checks its space and the
+// permissions, and a majority logs the request. It makes no revision, so etcd needs no compaction for it.
+func (c *Client) tryWrite(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {
+	never := clientv3.Compare(clientv3.ModRevision(c.state), "<", 0)
+	return server.Txn(ctx).If(never).Then(clientv3.OpPut(c.state, ""), clientv3.OpPut(c.alive, "")).Commit()
 }
 
 // explain adds the remedy to an error. gRPC passes on only the text of a connection's error.
@@ -120,6 +159,8 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 		cause = "no response within " + callTimeout.String()
 	case has("no leader"):
 		remedy = "start or reconnect a majority of etcd's members"
+	case has("database space exceeded"):
+		remedy = "etcd is full; delete what is not needed, then run etcdctl compaction, etcdctl defrag --cluster and etcdctl alarm disarm"
 	case has("etcdserver:"):
 		remedy = "see etcd's log; this server must be allowed to read and write below fleet.etcd.prefix"
 	case has("x509:"):

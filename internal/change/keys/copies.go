@@ -29,6 +29,8 @@ type Signers interface {
 	MayMakeKeys() error
 	// Unstored returns the signers that have not stored a zone's keys. See Copy for tags.
 	Unstored(zone, tags string) []string
+	// UnstoredOnSuccessors is like Unstored, but only for the signers that would take over by themselves.
+	UnstoredOnSuccessors(zone, tags string) []string
 }
 
 // Copy holds the files of all keys that sign a zone.
@@ -214,19 +216,31 @@ func (k *Keeper) ForgetStates() {
 	k.files.list()
 }
 
-// uncopied returns a new key that must not be used yet, and the signers that it waits for. With a DS, a key
-// that is lost with the primary could leave the zone unable to be signed. z is the served version.
+// uncopied returns the signers that a new key must reach before it is used, and the key if it is that of a roll-over.
+// z is the served version, or nil. With a DS, a key that is lost with the primary could leave the zone unable to be
+// signed, so all signers count. Without one, it would only block the zone after a takeover.
 func (s *state) uncopied(z *zone.Zone, others Signers) (waiting public, signers []string) {
-	if others == nil || !s.HasDS || s.Confirmed || z == nil {
+	if others == nil || s.Confirmed {
 		return waiting, nil
 	}
+	tags := tagsOf(publics(s.with(key.signs)))
+	if s.startsSigning(z) {
+		return waiting, others.UnstoredOnSuccessors(s.Zone, tags)
+	}
 	for _, one := range s.with(func(k key) bool { return k.Role == next || k.Role == incoming }) {
-		if !slices.Contains(keysOf(z), one.public) && !signedBy(z, wire.TypeSOA, one.public) {
-			return one.public, others.Unstored(s.Zone, tagsOf(publics(s.with(key.signs))))
+		switch {
+		case z == nil, slices.Contains(keysOf(z), one.public), signedBy(z, wire.TypeSOA, one.public):
+		case s.HasDS:
+			return one.public, others.Unstored(s.Zone, tags)
+		default:
+			return one.public, others.UnstoredOnSuccessors(s.Zone, tags)
 		}
 	}
 	return waiting, nil
 }
+
+// startsSigning reports whether z, which may be nil, has yet to get its first key, and is valid without one.
+func (s *state) startsSigning(z *zone.Zone) bool { return !s.Exposed && (z == nil || !z.Signed()) }
 
 // CopiesStored lets the new keys of some zones be published, if no other signer lacks them.
 func (k *Keeper) CopiesStored(names []string) {

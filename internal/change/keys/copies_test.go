@@ -12,7 +12,10 @@ import (
 )
 
 // absentSigner is one other signer, which stores nothing until it is back.
-type absentSigner struct{ back atomic.Bool }
+type absentSigner struct {
+	back      atomic.Bool
+	successor bool // it would take over
+}
 
 func (*absentSigner) MayMakeKeys() error { return nil }
 
@@ -21,6 +24,13 @@ func (s *absentSigner) Unstored(string, string) []string {
 		return nil
 	}
 	return []string{"ns2"}
+}
+
+func (s *absentSigner) UnstoredOnSuccessors(zone, tags string) []string {
+	if !s.successor {
+		return nil
+	}
+	return s.Unstored(zone, tags)
 }
 
 func TestNewKeyWaitsForSigners(t *testing.T) {
@@ -108,6 +118,67 @@ func TestAdviceAboutMissingKeys(t *testing.T) {
 			fleet.Self, fleet.Servers = tt.self, tt.servers
 			_, err := state{Zone: example}.adopt(nil, ours, nil, time.Now())
 			contains(t, name+": "+nameSenders(err, tt.z, &fleet).Error(), tt.want, "dnssec import")
+		}
+	})
+}
+
+// A zone without a DS does not wait for a signer that is down, but a signer that would take over must have each key.
+func TestNewKeyWaitsForSuccessors(t *testing.T) {
+	t.Parallel()
+	for _, successor := range []bool{true, false} {
+		simulate(t, func(t *testing.T, n *internet) {
+			n.registry = false
+			m := n.newMachine(on)
+			signer := &absentSigner{successor: successor}
+			m.open()
+			m.Signers = signer
+			m.load()
+			m.run()
+			wantKeys := func(want int) {
+				t.Helper()
+				n.pass(time.Hour)
+				if successor {
+					if got := len(keysOf(m.serving(example))); got != want-1 {
+						t.Fatalf("the zone has %d keys while a successor lacks the new one, want %d", got, want-1)
+					}
+					contains(t, m.status(example).Todo, "stored on ns2", "dnssec confirm")
+					signer.back.Store(true)
+					m.CopiesStored([]string{example})
+					n.pass(time.Minute)
+				}
+				if got := len(keysOf(m.serving(example))); got != want {
+					t.Fatalf("the zone has %d keys, want %d", got, want)
+				}
+			}
+			wantKeys(1)
+			n.reach(control.KeysAwaitingDS)
+			signer.back.Store(false)
+			must(m.Roll(example))
+			wantKeys(2)
+		})
+	}
+}
+
+// Regression: a signer that took over in roll-ds called the new DS too early, although the zone's CDS asked for it.
+func TestResumedRollOverExpectsTheNewDS(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		first := n.secure()
+		must(first.Roll(example))
+		n.reach(control.KeysRollDS)
+		n.pass(time.Hour)
+		keys := must(first.CopyOf(example))
+		first.stop()
+
+		m := n.newMachine(asSecondary)
+		m.start()
+		m.copy(n.secondary)
+		must(0, m.StoreCopies([]Copy{keys}, true))
+		m.text = on
+		m.restart()
+		n.pass(time.Hour)
+		if s := m.status(example); s.State != control.KeysRollPublish || len(s.Problems) > 0 {
+			t.Errorf("after the takeover, the state is %s with the problems %q; want roll-publish without any", s.State, s.Problems)
 		}
 	})
 }

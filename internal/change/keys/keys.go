@@ -77,7 +77,7 @@ type entry struct {
 	// refusal is why For gave no keys, unsaved why the state could not be stored, and lost what is
 	// wrong with the files of keys that are still in memory.
 	refusal, unsaved, lost error
-	// uncopied lists the signers for which value omits a new key.
+	// uncopied lists the signers that a new key waits for. value omits that key, unless it is the first.
 	uncopied []string
 
 	gate      gate
@@ -158,6 +158,8 @@ func (k *Keeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 		return nil, nil
 	case err != nil:
 		return nil, err
+	case e.uncopied != nil && e.state.startsSigning(last):
+		return nil, nil
 	}
 	return e.value, nil
 }

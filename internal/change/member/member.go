@@ -146,6 +146,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.compareDigests(ctx) })
 	if m.takeover != nil {
 		work.Go(func() { m.takeover.run(ctx) })
+		work.Go(func() { m.takeover.store.run(ctx, m.Store.DB) })
 	}
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() {

@@ -41,16 +41,26 @@ func (r replica) Fitness() role.Fitness {
 	var keys keyReport
 	r.editReport(func(own *keyReport) { keys = *own })
 	switch f := r.Publisher.Storage.LastWriteFailure(); {
-	case r.Store.Writable() != nil, r.Store.DB.Committing() > hungAfter, f != nil && time.Since(f.At) < failureCounts,
+	case r.Store.Writable() != nil, r.Store.DB.Committing() > hungAfter, r.takeover.store.failed(), f != nil && time.Since(f.At) < failureCounts,
 		slices.ContainsFunc(r.Publisher.Storage.UnstoredZones(), r.Settings.FromMembers):
 		return 0
-	case keys.Boot == 0, keys.Lacks, keys.Unsure, r.Store.AnyLost(), r.Publisher.Serving(apexOf(r.Catalog())) == nil:
+	// A zone that is missing here is no obstacle: a new term fetches it from the witness, unless no server has it.
+	case !keys.compared, keys.Lacks, r.Store.AnyLost(), !r.hasCatalog():
 		return role.Stores
 	case r.checkoutMatch() != control.MatchSame, r.Standby.ConfigDiffers():
 		return role.Complete
 	}
 	return role.Matches
 }
+
+func (r replica) hasCatalog() bool { return r.Publisher.Serving(apexOf(r.Catalog())) != nil }
+
+func (r replica) RegainsKeys() bool {
+	self := r.fleet().Member(r.fleet().Self)
+	return self != nil && self.Signer && r.hasCatalog()
+}
+
+func (r replica) Flaw() role.Flaw { return r.takeover.flaw() }
 
 // Stored reads the store, because a version that could not be written may be served all the same.
 func (r replica) Stored(name string) (lineage.Version, error) {

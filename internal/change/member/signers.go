@@ -52,6 +52,8 @@ type keyReport struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// Unsure is true if a zone has not arrived yet, so that it is unknown which keys it needs.
 	Unsure bool `json:"unsure,omitempty"`
+
+	compared bool // Lacks is known
 }
 
 // signers tracks which keys the other members have.
@@ -85,6 +87,18 @@ func (m *Member) Unstored(name, tags string) (names []string) {
 	for _, other := range m.fleet().Others() {
 		if p := m.signers.peers[other.Name]; other.Signer && (p == nil || p.stored[name] != tags) {
 			names = append(names, other.Name)
+		}
+	}
+	return names
+}
+
+// UnstoredOnSuccessors implements keys.Signers.
+func (m *Member) UnstoredOnSuccessors(name, tags string) (names []string) {
+	heard := m.keeper.View().Heard
+	for _, signer := range m.Unstored(name, tags) {
+		// Its flaw does not count, because that may pass at any moment.
+		if r := heard[signer]; r.Candidate && r.Fitness >= role.Complete {
+			names = append(names, signer)
 		}
 	}
 	return names
@@ -126,7 +140,11 @@ func (m *Member) copyKeys(ctx context.Context) {
 			have = &holdings{now, revision, sync.OnceValue(func() map[string]string { return m.Keys.Holdings(m.zones()) })}
 			unsure := m.awaitsZones() // first, so that a zone that arrives now counts in one of the two
 			lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
-			m.editReport(func(r *keyReport) { r.Lacks, r.Unsure = lacks, unsure })
+			m.editReport(func(r *keyReport) {
+				r.Lacks = lacks
+				r.Unsure = unsure
+				r.compared = true
+			})
 		}
 		m.sendKeys(&sending, have)
 		pause = max(keysEvery, min(resendKeys, keysShare*time.Since(begin)))

@@ -20,7 +20,6 @@ import (
 )
 
 const (
-	diagnoseEvery    = 5 * time.Second
 	unprotectedAfter = 10 * time.Minute
 	aloneAfter       = time.Minute
 	manyTakeovers    = 3
@@ -34,10 +33,11 @@ type takeover struct {
 	client    *etcd.Client
 	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
+	store     storeProof
 }
 
 func (t *takeover) run(ctx context.Context) {
-	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = diagnoseEvery {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = role.RehearseEvery {
 		if pause == 0 || t.protection().WhyNot == nil {
 			t.protected.Store(new(time.Now()))
 		}
@@ -52,8 +52,26 @@ func (t *takeover) lastDiagnosis() *etcd.Diagnosis {
 // protection also considers etcd's own members, since a site usually takes one with it.
 func (t *takeover) protection() role.Protection {
 	p := t.auto.Protection()
-	p.WhyNot = cmp.Or(p.WhyNot, t.lastDiagnosis().Fragile)
+	switch d := t.lastDiagnosis(); {
+	case p.WhyNot == nil:
+		p.WhyNot = d.Fragile
+	case p.EtcdAnswers:
+		p.WhyNot = errors.Join(p.WhyNot, cmp.Or(d.Refusal, d.Fragile))
+	}
 	return p
+}
+
+// flaw implements role.Replica.Flaw.
+func (t *takeover) flaw() role.Flaw {
+	switch d := t.lastDiagnosis(); {
+	case !t.store.proven():
+		return role.FlawStore
+	case !d.Answers || d.Refusal != nil:
+		return role.FlawEtcd
+	case d.Fragile != nil:
+		return role.FlawQuorum
+	}
+	return ""
 }
 
 // markUnable corrects the readiness of the members that would not take over by themselves. Once the primary is
@@ -64,8 +82,9 @@ func (t *takeover) markUnable(r *control.Role) {
 	}
 	p := t.protection()
 	for i := range r.Servers {
-		if s := &r.Servers[i]; s.Ready == control.ReadyYes && !slices.Contains(p.Candidates, s.Name) {
-			s.Ready, s.Why = control.ReadyNo, "it cannot use etcd or its store; see geodns status there"
+		if s := &r.Servers[i]; s.Ready == control.ReadyYes && p.Unable[s.Name] != "" {
+			s.Ready = control.ReadyNo
+			s.Why = "it " + p.Unable[s.Name] + "; see geodns status there"
 		}
 	}
 }
@@ -111,7 +130,7 @@ func (t *takeover) status() *control.Takeover {
 	p := t.protection()
 	s := &control.Takeover{
 		Etcd: p.EtcdAnswers, Set: p.Set, Protected: p.WhyNot == nil, Alone: !p.AloneSince.IsZero(),
-		Awaited: append([]string{}, p.Awaited...), Takeovers: p.Takeovers,
+		Awaited: append([]string{}, p.Awaited...), Takeovers: p.Takeovers, EtcdRefuses: t.lastDiagnosis().Refusal != nil,
 	}
 	if p.WhyNot != nil {
 		s.WhyNot = oneLine(p.WhyNot)

@@ -20,7 +20,7 @@ type Fitness int
 // Values of Fitness. It is 0 if the store fails, or without fleet.etcd.
 const (
 	Stores   Fitness = 1 + iota // its store works
-	Complete                    // it has the catalog, the zones and all signing keys
+	Complete                    // it has the catalog, and the signing keys of the zones that it has
 	Matches                     // its checkout matches, and its configuration is not known to differ
 )
 
@@ -28,6 +28,10 @@ const (
 type Replica interface {
 	Site(member string) string
 	Fitness() Fitness
+	// RegainsKeys reports whether this server has the catalog, and would be sent the signing keys that it lacks.
+	RegainsKeys() bool
+	// Flaw returns the result of the rehearsal with the store and with etcd.
+	Flaw() Flaw
 	// Catalog returns the name of the members' catalog.
 	Catalog() string
 	// Stored returns the served version of a zone, which is zero if there is none, or an error if it is not stored.
@@ -55,7 +59,9 @@ type Auto struct {
 	// unguarded is a role whose primary was heard without fleet.etcd, and so did not keep the set in sync.
 	unguarded atomic.Pointer[lineage.Role]
 	gaveUp    atomic.Pointer[time.Time]
-	unwritten atomic.Pointer[error] // the result of the last attempt to write a term or a set
+	unwritten atomic.Pointer[error]     // the result of the last attempt to write a term or a set
+	testimony atomic.Pointer[testimony] // the last one
+	loss      atomic.Pointer[Loss]      // the last one
 
 	// Keeper.acting guards these.
 	vacantSince time.Time
@@ -153,6 +159,7 @@ func (a *Auto) resting() bool {
 // run begins the work that needs the zones. The store has its own watcher, because a disk that hangs can block the Keeper.
 func (a *Auto) run() {
 	a.runTerm()
+	a.work.Go(a.callWitness)
 	a.work.Go(func() {
 		for due.Sleep(a.ctx, reviewEvery) {
 			if r, _ := a.register.last(); r.Leader == a.id && a.replica.Fitness() < Stores {

@@ -119,11 +119,20 @@ func (k *Keeper) logAhead() {
 
 // tooEarly reports whether a new primary should wait before it compares versions.
 func (k *Keeper) tooEarly(heard map[string]Report) bool {
-	s, others := k.State(), k.o.Host.Others()
-	// A member that has not adopted the role may still receive versions from the former primary.
-	unfenced := slices.ContainsFunc(others, func(name string) bool { r, ok := heard[name]; return ok && r.Role != s.Role })
-	return time.Now().Before(k.retryAt) ||
-		len(heard) < len(others) && time.Since(k.started) < HeardFor || unfenced && time.Since(s.Since) < HeardFor
+	mayHearMore := len(heard) < len(k.o.Host.Others()) && time.Since(k.started) < HeardFor
+	return mayHearMore || time.Now().Before(k.retryAt)
+}
+
+// awaitsFence reports whether a new primary should wait for one of the members to adopt its role. Until then, that
+// member may still receive versions from the former primary.
+func (k *Keeper) awaitsFence(members map[string]Report) bool {
+	s := k.State()
+	for _, r := range members {
+		if r.Role != s.Role {
+			return time.Since(s.Since) < HeardFor
+		}
+	}
+	return false
 }
 
 // establish lets the primary write, once it has the newest versions of the members that it hears.
@@ -132,7 +141,7 @@ func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
 	if s.Auto && !k.unchecked {
 		k.Auto.establish(ctx, heard)
 		return
-	} else if k.tooEarly(heard) || len(heard) == 0 && !alone {
+	} else if k.tooEarly(heard) || k.awaitsFence(heard) || (len(heard) == 0 && !alone) {
 		return
 	}
 	answers := survey(ctx, heard, k.ask)

@@ -50,6 +50,9 @@ type machine struct {
 	noEtcd            bool // it cannot reach etcd
 	lacksKey          bool // its configuration has no fleet.etcd
 	noKeys, staleFile bool
+	signer            bool // it would be sent the keys that it lacks
+	readOnly          bool // etcd refuses its writes
+	receivesNothing   bool // its own reports still arrive
 	fullDisk          atomic.Bool
 	frozenUntil       atomic.Int64
 	// These are for the next process of an upgrade.
@@ -174,6 +177,9 @@ func (p process) Read(ctx context.Context) (Reading, error) {
 
 func (p process) Write(ctx context.Context, revision int64, record Record) (Reading, error) {
 	r, err := p.send(ctx, func(c *cluster) error {
+		if p.readOnly {
+			return errors.New("permission denied")
+		}
 		if c.held.Revision != revision {
 			return ErrOutdated
 		}
@@ -230,6 +236,22 @@ func (p process) Fitness() (f Fitness) {
 			f = Complete
 		default:
 			f = Matches
+		}
+	})
+	return f
+}
+
+func (p process) RegainsKeys() (regains bool) {
+	p.do(func() { regains = p.signer && p.zone != nil })
+	return regains
+}
+
+func (p process) Flaw() (f Flaw) {
+	p.do(func() {
+		if p.fullDisk.Load() {
+			f = FlawStore
+		} else if p.readOnly {
+			f = FlawEtcd
 		}
 	})
 	return f
@@ -345,6 +367,10 @@ func (f *fleet) heal() {
 	f.setEtcd(true)
 	for _, s := range f.servers {
 		f.locked(func() { s.noEtcd, s.deaf, f.etcd.unreliable = false, false, false })
+		f.locked(func() {
+			s.readOnly = false
+			s.receivesNothing = false
+		})
 		s.fullDisk.Store(false)
 		s.freeze(0)
 		s.isolate(false)

@@ -94,14 +94,19 @@ func (t *term) keepSet() {
 	}
 }
 
-// checkStandby has the catalog confirmed, and gives up on a standby that is late.
+// checkStandby has the catalog confirmed, and gives up on a standby that is late or cannot store.
 func (t *term) checkStandby() {
 	s := t.chosen
 	if s == nil {
 		return
 	}
-	err := errors.New("it did not confirm an update in time")
-	if !s.late.Load() {
+	var err error
+	switch report := t.k.heard()[s.Name]; {
+	case s.late.Load():
+		err = errors.New("it did not confirm an update in time")
+	case report.Flaw == FlawStore && report.Fitness < Stores: // it can still confirm what it stored earlier
+		err = errors.New("its store does not work")
+	default:
 		err = t.confirm(t.ctx, s.Process, nil)
 	}
 	if err != nil && t.ctx.Err() == nil && !errors.Is(err, errStore) {
@@ -120,7 +125,11 @@ func (t *term) improve(hurry bool) {
 		return
 	}
 	remote := func(name string) int { return count(t.replica.Site(name) != t.replica.Site(t.k.o.Name)) }
-	best := slices.MaxFunc(names, func(a, b string) int { return cmp.Or(remote(a)-remote(b), int(heard[a].Fitness-heard[b].Fitness)) })
+	// A member that is heard in an earlier term may be receiving nothing.
+	follows := func(name string) int { return count(heard[name].Role == t.role) }
+	best := slices.MaxFunc(names, func(a, b string) int {
+		return cmp.Or(follows(a)-follows(b), remote(a)-remote(b), int(heard[a].Fitness-heard[b].Fitness))
+	})
 	if t.chosen != nil && remote(best) <= remote(t.chosen.Name) {
 		return
 	}

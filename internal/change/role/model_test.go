@@ -150,7 +150,8 @@ func (s *server) isolate(isolated bool) {
 // reach returns a running server that s can connect to, or nil. The lock is held.
 func (s *server) reach(name string) *server {
 	for _, other := range s.servers {
-		if other.name == name && other != s && other.keeper != nil && other.frozenFor() <= 0 && !s.cut[[2]string{s.name, name}] {
+		listens := other.keeper != nil && other.frozenFor() <= 0 && !other.receivesNothing
+		if other.name == name && other != s && listens && !s.cut[[2]string{s.name, name}] {
 			return other
 		}
 	}
@@ -385,7 +386,7 @@ func (p process) call(ctx context.Context, member string, f func(*server)) error
 	reached := false
 	due.Sleep(ctx, 100*time.Millisecond)
 	p.do(func() {
-		if other := p.reach(member); other != nil && !other.deaf {
+		if other := p.reach(member); other != nil && !other.deaf && !p.receivesNothing {
 			reached = true
 			f(other)
 		}

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -11,13 +14,15 @@ import (
 type Protection struct {
 	EtcdAnswers bool
 	Set         []string
-	// WhyNot is nil if etcd answers, a standby at another site confirms, and another site has a candidate.
+	// WhyNot is nil if a standby at another site confirms, and the primary and a member at another site pass the rehearsal.
 	WhyNot error
 	// Obstacle is why this server could not take over, and Awaited lists the members that it would wait for.
 	Obstacle error
 	Awaited  []string
-	// Candidates lists the members that report that they could take over.
-	Candidates []string
+	// Unable says of each heard member that could not take over all zones why not. The text follows its name.
+	Unable map[string]string
+	// Loss is nil unless this process has found that acknowledged updates may be gone.
+	Loss *Loss
 	// AloneSince is zero unless this server acknowledges updates without a standby.
 	AloneSince time.Time
 	// Stalled is true if updates time out here. Awaited then lists the members that they wait for.
@@ -32,13 +37,15 @@ func (a *Auto) Protection() Protection {
 	p := Protection{EtcdAnswers: err == nil, Set: namesOf(r.Set), Takeovers: len(recent(r.Takeovers))}
 	_, p.Obstacle = a.basis(own.Role, direct(reports))
 	p.Awaited, _ = errors.AsType[awaitedError](p.Obstacle)
-	if p.Obstacle == nil && own.Fitness < Complete && own.Primary != a.k.o.Name {
+	if p.Obstacle == nil && !a.fit(own.Fitness, own.Role) {
 		p.Obstacle = errors.New("this server lacks zones or signing keys")
 	}
 	reports[a.k.o.Name] = own
+	p.Loss = a.loss.Load()
+	p.Unable = map[string]string{}
 	for name, report := range reports {
-		if report.Candidate {
-			p.Candidates = append(p.Candidates, name)
+		if !report.Succeeds() {
+			p.Unable[name] = report.inability()
 		}
 	}
 	p.WhyNot = cmp.Or(err, a.unprotected(r, reports))
@@ -77,6 +84,8 @@ func (a *Auto) unprotected(r Reading, reports map[string]Report) error {
 		return fmt.Errorf("the primary %s is not accepting changes", role.Primary)
 	case r.Role != role || r.Lease == 0 || r.Set[0].ID != primary.Process || !primary.Candidate:
 		return fmt.Errorf("the primary %s is not writing to etcd or to its store", role.Primary)
+	case primary.Flaw != "": // it could not write a set without the standby, or keep its lease without another site
+		return fmt.Errorf("the primary %s %s", role.Primary, primary.Flaw.describe())
 	case len(r.Set) == 1:
 		return fmt.Errorf("the primary %s has no standby", role.Primary)
 	case !primary.InSync || reports[r.Set[1].Name].Process != r.Set[1].ID:
@@ -84,10 +93,30 @@ func (a *Auto) unprotected(r Reading, reports map[string]Report) error {
 	case a.replica.Site(r.Set[1].Name) == site:
 		return fmt.Errorf("the standby %s is at the primary's site", r.Set[1].Name)
 	}
-	for name, report := range reports {
-		if report.Candidate && a.replica.Site(name) != site {
+	var reasons []string
+	for _, name := range slices.Sorted(maps.Keys(reports)) {
+		switch report := reports[name]; {
+		case a.replica.Site(name) == site:
+		case report.Succeeds() && report.Flaw == "":
 			return nil
+		default:
+			reasons = append(reasons, name+" "+report.inability())
 		}
 	}
-	return errors.New("no server at another site has a working store, all zones and signing keys, and a connection to etcd")
+	return errors.New("no server at another site could take over: " + strings.Join(reasons, "; "))
+}
+
+// inability says why a member does not count as a successor. The text follows its name.
+func (r Report) inability() string {
+	switch {
+	case r.Process == 0:
+		return "runs without fleet.etcd"
+	case r.Fitness < Stores:
+		return FlawStore.describe()
+	case r.Fitness < Complete:
+		return "lacks zones or signing keys"
+	case r.Flaw != "":
+		return r.Flaw.describe()
+	}
+	return "cannot begin a term now"
 }

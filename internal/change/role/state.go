@@ -70,15 +70,19 @@ type Report struct {
 	Ready bool   `json:"ready,omitempty"`
 	// HandsTo is the request for which the primary has stopped writing.
 	HandsTo uint64 `json:"hands-to,omitempty"`
-	// These four are sent only with fleet.etcd. Process is the sender's Process.ID.
+	// These five are sent only with fleet.etcd. Process is the sender's Process.ID.
 	Process uint64  `json:"process,omitempty"`
 	Fitness Fitness `json:"fitness,omitempty"`
 	// Candidate is true if it could begin a term now, and InSync if it is the primary and its standby confirms.
 	Candidate bool `json:"candidate,omitempty"`
 	InSync    bool `json:"in-sync,omitempty"`
+	Flaw      Flaw `json:"flaw,omitempty"`
 	// Relayed is set by the receiver if the report came by way of a third server.
 	Relayed bool `json:"-"`
 }
+
+// Succeeds reports whether the sender could take over all zones now.
+func (r Report) Succeeds() bool { return r.Candidate && r.Fitness >= Complete && !r.Flaw.disables() }
 
 // Network carries reports.
 type Network interface {

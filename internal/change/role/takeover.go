@@ -3,16 +3,15 @@ package role
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"geodns/internal/dns/lineage"
 )
 
-// This file decides who takes over, and has rule 3: a new term is first written to etcd, and then needs a witness.
+// This file decides who takes over, and has the first half of rule 3: a new term is first written to etcd.
 
 const (
 	// yieldFor is how long a candidate waits for a better one.
@@ -33,20 +32,25 @@ func (a *Auto) step(ctx context.Context) {
 	if primary, ok := heard[s.Primary]; ok && primary.Role == s.Role && primary.Process == 0 {
 		a.unguarded.Store(&s.Role)
 	}
-	own, named := Report{Fitness: a.fitness()}, s.Primary == a.k.o.Name
+	named := s.Primary == a.k.o.Name
 	r, err := a.basis(s.Role, direct(heard))
-	// The primary is the last resort, or a zone whose keys no server has would stop all changes after a restart.
-	own.Candidate = err == nil && s.Term != 0 && !a.resting() && (own.Fitness >= Complete || named)
-	a.k.tell(func(r *Report) { r.Fitness, r.Candidate = own.Fitness, own.Candidate })
+	own := Report{Fitness: a.fitness(), Flaw: a.rehearse(r, direct(heard))}
+	own.Candidate = err == nil && s.Term != 0 && !a.resting() && a.fit(own.Fitness, s.Role)
+	a.k.tell(func(r *Report) {
+		r.Fitness = own.Fitness
+		r.Candidate = own.Candidate
+		r.Flaw = own.Flaw
+	})
 
 	leading := a.leads(r, s.Role) || a.k.unchecked || a.term.Load() != nil
 	restarted := named && own.Fitness >= Complete
-	if leading || !own.Candidate || r.Lease != 0 && !restarted {
+	taken := r.Lease != 0 && !restarted
+	if leading || !own.Candidate || taken {
 		a.vacantSince = time.Time{}
 		return
 	}
 	a.vacantSince = cmp.Or(a.vacantSince, time.Now())
-	if !due || !restarted && a.hearsBetter(r, own, heard) && (time.Since(a.vacantSince) < yieldFor || own.Fitness < Complete) {
+	if !due || (!restarted && a.yields(r, own, heard)) {
 		return
 	}
 	if !named {
@@ -66,29 +70,41 @@ func (a *Auto) fitness() Fitness {
 	return a.replica.Fitness()
 }
 
+// fit reports whether this server may lead the term after role. The primary and the signers may do so without all
+// keys, or one zone whose keys no server has would stop the changes to all others.
+func (a *Auto) fit(f Fitness, role lineage.Role) bool {
+	return f >= Complete || role.Primary == a.k.o.Name || a.replica.RegainsKeys()
+}
+
 func recent(times []int64) []int64 {
 	return slices.DeleteFunc(slices.Clone(times), func(at int64) bool { return time.Since(time.Unix(at, 0)) > TakeoversKept })
 }
 
-// hearsBetter reports whether another candidate should go first. So does a primary that still works, or has
-// just restarted.
-func (a *Auto) hearsBetter(r Reading, own Report, heard map[string]Report) bool {
-	inSet := func(p Process) int { return count(slices.Contains(r.Set, p)) }
+// yields reports whether this candidate leaves the term to another one for now.
+func (a *Auto) yields(r Reading, own Report, heard map[string]Report) bool {
 	for name, other := range heard {
-		order := cmp.Or(count(other.Process == r.Leader), int(other.Fitness-own.Fitness),
-			inSet(Process{name, other.Process})-inSet(a.self()), cmp.Compare(a.k.o.Name, name))
-		if other.Candidate && order > 0 || name == r.Primary && other.Phase == Starting {
+		if own.Fitness < Complete && other.Succeeds() {
+			return true
+		}
+		restarting := name == r.Primary && other.Phase == Starting
+		better := other.Candidate && a.precedes(r, Process{name, other.Process}, other, own)
+		if (restarting || better) && time.Since(a.vacantSince) < yieldFor {
 			return true
 		}
 	}
 	return false
 }
 
-// awaitedError names the members of the set that a new term must hear from.
-type awaitedError []string
-
-func (e awaitedError) Error() string {
-	return "waiting for " + strings.Join(e, ", ") + ", which may have the only copy of acknowledged updates"
+// precedes reports whether another candidate should go before this one. A primary that still works always does.
+func (a *Auto) precedes(r Reading, p Process, other, own Report) bool {
+	inSet := func(p Process) int { return count(slices.Contains(r.Set, p)) }
+	return cmp.Or(
+		count(p.ID == r.Leader),
+		count(other.Succeeds())-count(own.Succeeds()),
+		int(other.Fitness-own.Fitness),
+		inSet(p)-inSet(a.self()),
+		cmp.Compare(a.k.o.Name, p.Name),
+	) > 0
 }
 
 // basis returns the record that the term after role would continue, and why this server cannot begin that term.
@@ -114,31 +130,7 @@ func (a *Auto) basis(role lineage.Role, heard map[string]Report) (Reading, error
 			r.Set = append(r.Set, Process{Name: name})
 		}
 	}
-	able := map[string]uint64{}
-	for name, report := range heard {
-		if report.Process == 0 || report.Fitness >= Stores {
-			able[name] = report.Process
-		}
-	}
-	return r, a.witnessed(r.Set, able)
-}
-
-// witnessed returns nil if this process and some others, given with their IDs, have all acknowledged updates.
-// That takes a member of the set that has not restarted, or else all of them, since one store may be lost.
-func (a *Auto) witnessed(set []Process, others map[string]uint64) error {
-	var missing awaitedError
-	for _, p := range set {
-		switch id, ok := others[p.Name]; {
-		case p == a.self(), id == p.ID && id != 0:
-			return nil
-		case !ok && p.Name != a.k.o.Name:
-			missing = append(missing, p.Name)
-		}
-	}
-	if missing != nil {
-		return missing
-	}
-	return nil
+	return r, a.witnessed(r.Set, able(heard))
 }
 
 // propose writes the next term to etcd, with the set unchanged. The members learn it from there.
@@ -173,51 +165,20 @@ func (a *Auto) vet(p *Promotion) {
 func (a *Auto) establish(ctx context.Context, heard map[string]Report) {
 	k, s := a.k, a.k.State()
 	r, _ := a.register.last()
-	if !a.leads(r, s.Role) || a.storedRole() != s.Role || k.tooEarly(heard) {
+	// survey fences the members that have fleet.etcd, so only the others need time to learn the role.
+	unfenceable := maps.Clone(heard)
+	maps.DeleteFunc(unfenceable, func(_ string, report Report) bool { return report.Process != 0 })
+	if !a.leads(r, s.Role) || a.storedRole() != s.Role || k.tooEarly(heard) || k.awaitsFence(unfenceable) {
 		return
 	}
 	if answers, err := a.survey(ctx, r.Set, heard); err != nil {
 		k.postpone(err)
 	} else {
-		k.carryOut(ctx, plan(s, k.o.Host.History(), answers))
+		own := k.o.Host.History()
+		a.noteLoss(r.Set, own.Versions, answers)
+		k.carryOut(ctx, plan(s, own, answers))
 	}
 	if v := k.View(); v.Obstacle != nil && time.Since(v.Since) > stuckAfter {
 		a.giveUp(v.Obstacle)
 	}
-}
-
-// survey returns the lists of the members that have stored the role, or an error if those may lack an
-// acknowledged update.
-func (a *Auto) survey(ctx context.Context, set []Process, heard map[string]Report) ([]answer, error) {
-	var answers []answer
-	var failures error
-	listed := map[string]uint64{}
-	for _, one := range survey(ctx, heard, a.testify) {
-		if failures = errors.Join(failures, one.err); one.err == nil {
-			answers, listed[one.member] = append(answers, one), one.report.Process
-		}
-	}
-	if err := a.witnessed(set, listed); err != nil {
-		return nil, errors.Join(err, failures)
-	}
-	return answers, nil
-}
-
-// testify asks a member for its versions between two confirmations, which prove that one process stored the role
-// and then made the list. A member without fleet.etcd confirms nothing to any primary, so it needs no such proof.
-func (a *Auto) testify(ctx context.Context, name string, report Report) answer {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	fenced := func() error {
-		if report.Process == 0 {
-			return nil
-		}
-		return a.insist(ctx, askTimeout, name, Request{Process: report.Process, Role: a.k.State().Role})
-	}
-	if err := fenced(); err != nil {
-		return answer{member: name, err: err}
-	}
-	list := a.k.ask(ctx, name, report)
-	list.err = cmp.Or(list.err, fenced())
-	return list
 }

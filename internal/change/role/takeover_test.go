@@ -164,6 +164,9 @@ func TestProgress(t *testing.T) {
 		{"the primary freezes", func(f cast) { f.primary.freeze(time.Hour) }, 16, 2, "ns2 ns3"},
 		{"the primary is cut off", func(f cast) { f.primary.cutOff() }, 16, 2, "ns2 ns3"},
 		{"the primary loses etcd", func(f cast) { f.locked(func() { f.primary.noEtcd, f.primary.noKeys = true, true }) }, 16, 2, "ns2 ns3"},
+		{"the primary receives nothing", func(f cast) {
+			f.locked(func() { f.primary.receivesNothing, f.primary.noEtcd = true, true })
+		}, 13, 2, "ns2 ns3"},
 		{"the primary reaches only etcd", func(f cast) { f.primary.isolate(true) }, 5, 1, "ns1"},
 		{"the primary's disk is full", func(f cast) { f.primary.fullDisk.Store(true) }, 12, 2, "ns2 ns3"},
 		{"the primary's disk fills up before there is a candidate", func(f cast) {
@@ -192,7 +195,21 @@ func TestProgress(t *testing.T) {
 		{"the best candidate cannot ask the witness", func(f cast) {
 			f.locked(func() { f.standby.staleFile, f.standby.deaf = true, true })
 			f.primary.crash()
-		}, 45, 3, "ns2 ns3"},
+		}, 16, 2, "ns2 ns3"},
+		{"the best candidate loses the witness too late for the rehearsal", func(f cast) {
+			f.locked(func() { f.standby.staleFile = true })
+			f.primary.crash()
+			f.play(8 * time.Second)
+			f.locked(func() { f.standby.deaf = true })
+		}, 40, 3, "ns2 ns3"},
+		{"the best candidate cannot write to etcd", func(f cast) {
+			f.locked(func() { f.standby.readOnly = true })
+			f.primary.crash()
+		}, 12, 2, "ns3 ns2"},
+		{"only the lost primary has a key", func(f cast) {
+			f.each(func(s *server) { f.locked(func() { s.noKeys, s.signer = true, true }) })
+			f.primary.crash()
+		}, 16, 2, "ns2 ns3"},
 		{"no server has the keys", func(f cast) {
 			f.locked(func() { f.primary.noKeys, f.standby.noKeys, f.third.noKeys = true, true, true })
 			f.primary.restart()

@@ -73,6 +73,9 @@ func etcdDown(s *survey) []control.Incident {
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)
 	}
+	if r := s.Status.Role; r != nil && r.Takeover != nil && r.Takeover.EtcdRefuses {
+		return problemIncident(kindEtcd, "etcd refuses writes.", "No. But the loss of a server can stop changes.", problems)
+	}
 	return problemIncident(kindEtcdMember, "An etcd server cannot be used.", "No. The others still answer.", problems)
 }
 

@@ -7,6 +7,8 @@ type Takeover struct {
 	// Etcd is true if etcd answers. Set is the in-sync set as last read, with the primary that wrote it first.
 	Etcd bool     `json:"etcd"`
 	Set  []string `json:"set"`
+	// EtcdRefuses is true if etcd answers reads, but takes no write from this server.
+	EtcdRefuses bool `json:"etcd-refuses"`
 	// Protected is true if any one server or site can be lost. Otherwise WhyNot has the reason.
 	Protected bool   `json:"protected"`
 	WhyNot    string `json:"why-not"`

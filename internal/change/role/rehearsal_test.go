@@ -1,0 +1,73 @@
+package role
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// All members find the trouble without an update, and without the loss of a server.
+func TestRehearsal(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		trouble func(cast)
+		want    string // in WhyNot, or "" if the fleet stays protected
+	}{
+		{"the primary cannot write to etcd", func(f cast) { f.primary.readOnly = true }, "the primary ns1 cannot write to etcd"},
+		{"one candidate cannot write to etcd", func(f cast) { f.standby.readOnly = true }, ""},
+		{"no candidate can write to etcd", func(f cast) {
+			f.standby.readOnly = true
+			f.third.noKeys = true
+		}, "ns2 cannot write to etcd; ns3 lacks zones or signing keys"},
+		{"the standby's store fails, and the third server replaces it", func(f cast) { f.standby.fullDisk.Store(true) }, ""},
+		{"the only candidate reaches the standby", func(f cast) { f.standby.noKeys = true }, ""},
+		{"the only candidate hears only the primary", func(f cast) {
+			f.standby.noKeys = true
+			f.cut[[2]string{"ns2", "ns3"}] = true
+		}, "ns3 does not reach the standby"},
+		{"the only candidate hears the standby, but cannot ask it", func(f cast) {
+			f.standby.noKeys = true
+			f.cut[[2]string{"ns3", "ns2"}] = true
+		}, "ns3 does not reach the standby"},
+		{"the signers lack a key", func(f cast) {
+			f.each(func(s *server) { s.noKeys, s.signer = true, true })
+		}, "ns2 lacks zones or signing keys"},
+	} {
+		withCast(t, tt.name, 0, func(t *testing.T, f cast) {
+			f.locked(func() { tt.trouble(f) })
+			time.Sleep(ProofLasts + time.Second)
+			f.each(func(s *server) {
+				got := s.running().Auto.Protection().WhyNot
+				if (got == nil) != (tt.want == "") || (got != nil && !strings.Contains(got.Error(), tt.want)) {
+					t.Errorf("%s is not protected because %v, want %q", s.name, got, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestLossOfALonePrimary(t *testing.T) {
+	for name, tt := range map[string]struct{ alone, restored bool }{
+		"alone and restored":      {true, true},
+		"alone and restarted":     {true, false},
+		"restored with a standby": {false, true},
+	} {
+		withCast(t, name, 0, func(t *testing.T, f cast) {
+			f.locked(func() { f.primary.backup = new(f.primary.disk) })
+			f.play(2 * time.Second)
+			f.primary.isolate(tt.alone)
+			f.play(5 * time.Second)
+			if f.primary.crash(); tt.restored {
+				f.primary.replaceDisk(true, map[string]bool{})
+			}
+			f.heal()
+			auto := f.primary.running().Auto
+			if got, want := auto.Protection().Loss, tt.alone && tt.restored; (got != nil) != want {
+				t.Errorf("the loss is %+v, want one: %t", got, want)
+			}
+			if auto.ForgetLoss(); auto.Protection().Loss != nil {
+				t.Error("the loss is still reported after ForgetLoss")
+			}
+		})
+	}
+}

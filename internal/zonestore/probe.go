@@ -1,0 +1,24 @@
+package zonestore
+
+import bolt "go.etcd.io/bbolt"
+
+// leastRoom is the free space below which a disk counts as full. Writes may still succeed in the file's free pages.
+const leastRoom = 1 << 20
+
+// Probe returns an error unless a write reaches the disk now. The contents stay as they are.
+func (s *Store) Probe() error {
+	return s.update(func(tx *bolt.Tx) error {
+		payload, err := get(tx, bucketMeta, keyLayout)
+		if err != nil {
+			return err
+		}
+		return put(tx, bucketMeta, keyLayout, payload)
+	})
+}
+
+// NearlyFull reports whether the file has hardly any room to grow.
+func (s *Store) NearlyFull() bool {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	return lacksSpace(s.file, leastRoom)
+}
