@@ -48,11 +48,10 @@ func newZoneRevert() *cobra.Command {
 		Use:   "revert ZONE [NAME...]",
 		Short: "Put back the records of a zone's file that updates have deleted",
 		Long: `Revert puts back the records of the zone file that dynamic updates have deleted, and keeps
-all other updates. It removes only what cannot stay beside them, such as a CNAME or a second
-SPF record, and the addresses that geodns status reports beside the file's new ones.
+all other updates. It removes only what cannot stay beside them, such as a second SPF record.
 
-An address that an update has replaced stays, because the file may only have a placeholder.
-To put that back too, give its NAME. Only the given names are then changed.`,
+An address that an update has put in place of the file's stays, because the file may only have
+a placeholder. To take that back too, give its NAME. Only the given names are then changed.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("specify a zone")
@@ -83,8 +82,8 @@ func revertText(w *printer, res *control.RevertResult) {
 		w.printf("%s: put back %s, and removed %d (published as %d); to undo that, run geodns zone rollback %[1]s %[5]d\n",
 			res.Zone, back, res.Removed.All, res.After, res.Before)
 	}
-	if res.Replaced > 0 {
+	if res.Left > 0 {
 		w.printf("updates still replace %s of the file; geodns zone diff %s lists the names that you can add to this command\n",
-			plain.Count(res.Replaced, "record"), res.Zone)
+			plain.Count(res.Left, "record"), res.Zone)
 	}
 }

@@ -66,7 +66,6 @@ func (d *instance) reload(force bool) control.Reload {
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
-	d.admin.Notifications.Changed.Wake()
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r
@@ -93,6 +92,7 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 		if judged != nil {
 			judged()
 		}
+		d.admin.Notifications.Changed.Wake()
 		if d.member != nil {
 			d.member.Standby.Reloaded(force)
 		}

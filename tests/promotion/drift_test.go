@@ -2,6 +2,7 @@ package promotion
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -73,4 +74,51 @@ func TestNewMemberWaitsForTheFleet(t *testing.T) {
 	ns1.start()
 	ns1.must("promote", "--force")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1)
+}
+
+// A pull after a promotion removes the zones that git has deleted, but no more at once than shrink-limit allows.
+func TestPullRemovesDeletedZones(t *testing.T) {
+	c, _, ns2, _ := newCluster(t)
+	for i := range 12 {
+		c.write(fmt.Sprintf("zones/z%d.example.zone", i), plainZone)
+	}
+	c.begin()
+	c.awaitAnswer("ns1.z11.example.", "192.0.2.53")
+	const commit = "git add -A zones; git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main; "
+	c.inCheckout(ns2, "git init -qb main; git init -q --bare remote; git remote add origin ~/remote; "+commit+"rm zones/z*; "+commit)
+	ns2.must("promote")
+	c.inCheckout(ns2, `"$geodns" pull --config geodns.yaml`)
+	for i := range 12 {
+		c.note(ns2.expect(fmt.Sprintf("ns1.z%d.example.", i), "192.0.2.53"))
+	}
+	ns2.must("reload", "--force")
+	c.must(ns2.expect("ns1.z0.example.", "REFUSED"))
+}
+
+// If the configuration of a promoted server's commit is invalid, its files wait, and are then still held like any others.
+func TestPromotionWithInvalidCommit(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.begin()
+	valid := c.common() + c.list()
+	breakCommit := func() {
+		ns2.write("geodns.yaml", valid+"typo: 1\n")
+		c.inCheckout(ns2, "git init -qb main; git add geodns.yaml")
+	}
+	ns2.write("zones/removed.example.zone", plainZone)
+	breakCommit()
+	ns2.must("promote")
+	c.awaitProblem(ns2, problem.ReloadFailed, true)
+	c.awaitProblem(ns2, problem.FileMissing, false)
+	ns2.write("geodns.yaml", valid)
+	ns2.reload()
+	c.must(ns2.expect("ns1.removed.example.", "REFUSED"))
+
+	// The failure must not outlast its cause on a server that no longer reads files.
+	breakCommit()
+	ns2.write(zoneFile, c.zone("new A "+added))
+	c.awaitProblem(ns2, problem.ReloadFailed, true)
+	ns1.must("promote")
+	ns2.write("geodns.yaml", valid)
+	ns2.reload()
+	c.awaitProblem(ns2, problem.ReloadFailed, false)
 }

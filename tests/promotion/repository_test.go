@@ -20,10 +20,10 @@ var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollbac
 const lateChanges = "late-grant@1.1 late-rollback@2.1 hand-edit@1.1 late-zone@1.1 late-zone@2.2"
 
 // inCheckout runs a script in a server's directory. It finds the program in $geodns.
-func (h *history) inCheckout(s *server, script string) string {
-	h.Helper()
+func (c *cluster) inCheckout(s *server, script string) string {
+	c.Helper()
 	const prelude = `unset ${!GIT_@}; export HOME=$0 GIT_CONFIG_NOSYSTEM=1; geodns=$(realpath "$1"); cd; `
-	return strings.TrimSpace(harness.MustRun(h.T, "bash", "-ec", prelude+script, s.dir, s.program()))
+	return strings.TrimSpace(harness.MustRun(c.T, "bash", "-ec", prelude+script, s.dir, s.program()))
 }
 
 func (h *history) createRepository() {

@@ -58,9 +58,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		if was == heldUpdated {
 			ld.RolledBack(r.Apex)
 		}
-		if was != notHeld {
-			ld.findUncommitted(r)
-		}
+		ld.findUncommitted(r)
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {

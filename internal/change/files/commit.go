@@ -3,7 +3,6 @@ package files
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
@@ -49,8 +48,8 @@ func (c *configFile) comesFirst(zones string) bool {
 	return c.awaited
 }
 
-// changedByGit reports whether the file has changed in the checkout of the zones. Git writes its index last, so a
-// later change was made by hand, may be unfinished, and waits for geodns reload.
+// changedByGit reports whether the file has changed in the checkout of the zones, and git has it as it is now. An edit by hand
+// may be unfinished, and waits for geodns reload.
 func (c *configFile) changedByGit(zones string) bool {
 	now, err := os.Stat(c.Path)
 	if err != nil || c.applied == nil || !now.Mode().IsRegular() {
@@ -63,13 +62,19 @@ func (c *configFile) changedByGit(zones string) bool {
 	if _, ofZones := gitdir.Locate(zones); own == "" || own != ofZones {
 		return false
 	}
-	index, err := os.Stat(filepath.Join(own, "index"))
-	return err == nil && !now.ModTime().After(index.ModTime())
+	return gitdir.Indexed(own, now)
 }
 
 // loadCommit reloads the configuration and all changed files, and then does what o asks for.
 func (ld *Loader) loadCommit(o Options) ([]zonedir.Result, error) {
-	results, err := ld.reloadAll(&control.Reload{}, false)
+	var r control.Reload
+	results, err := ld.reloadAll(&r, false)
+	if err == nil {
+		ld.History.restartNeeded(r.Restart)
+	}
+	for _, text := range r.Warnings {
+		ld.Log.Warn("configuration warning", "event", "config-warning", "warning", text) // no command is there to print it
+	}
 	if err != nil && ld.config.awaited {
 		return nil, fmt.Errorf("git has changed %s, so the zone files wait until geodns reload succeeds: %w", ld.config.Path, err)
 	} else if err != nil {

@@ -8,22 +8,24 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
 // driftProblems lists the zones in which updates have changed the records of the file.
 func (ld *Loader) driftProblems() (list []plain.Problem) {
-	for apex, d := range ld.Publisher.Drifts.All() {
+	for apex, d := range ld.Publisher.Drifts.All(ld.ignoresDrift) {
 		list = append(list, ld.problemsOf([]byte(apex), d)...)
 	}
 	return list
 }
 
+func (ld *Loader) ignoresDrift(apex []byte) bool {
+	return ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore
+}
+
 func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []plain.Problem) {
-	if ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore {
-		return nil
-	}
 	name := wire.NameString(apex)
 	add := func(code plain.Code, text, remedy string) {
 		list = append(list, plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy})
@@ -32,17 +34,24 @@ func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []plain.Problem
 	if ld.Settings.Start.Fleet.Self != "" {
 		where = " on the primary"
 	}
+	revertName := func(rr *wire.RR) string {
+		owner := rr.Owner
+		if z := ld.Publisher.Serving(apex); z != nil {
+			owner = alias.NameOf(z, rr)
+		}
+		return revert + " " + wire.NameString(owner) + where
+	}
 	if n := len(d.Missing); n > 0 {
 		add(problem.RecordsMissing, fmt.Sprintf("updates have deleted %s of its file: %s", plain.Count(n, "record"), firstOf(d.Missing)),
 			"run "+revert+where+" to put them back, or delete them from the file too; geodns zone diff "+name+" lists them")
 	}
 	if len(d.StandIns) > 0 {
 		add(problem.StandInServed, standInText(d.StandIns),
-			"run "+revert+where+" to serve only the file's address, or add this one to the file")
+			"run "+revertName(&d.StandIns[0])+" to serve only the file's address, or add this one to the file")
 	}
 	if n := len(d.Replaced); n > 0 {
 		add(problem.AddressReplaced, fmt.Sprintf("updates have replaced %s of its file: %s", plain.Count(n, "record"), firstOf(d.Replaced)),
-			"if that is intended, delete them from the file; otherwise run "+revert+" "+wire.NameString(d.Replaced[0].Owner)+where)
+			"if that is intended, delete them from the file; otherwise run "+revertName(&d.Replaced[0]))
 	}
 	return list
 }
@@ -64,6 +73,9 @@ func firstOf(list []wire.RR) string {
 
 // warnStandIns tells whoever loads a file that its new addresses will not be the only ones.
 func (ld *Loader) warnStandIns(r *zonedir.Result, list []wire.RR) {
+	if ld.ignoresDrift(r.Apex) {
+		return
+	}
 	for _, p := range ld.problemsOf(r.Apex, publish.Drift{StandIns: list}) {
 		r.Warn(ruleStandIn, standInText(list), p.Remedy)
 	}

@@ -38,6 +38,8 @@ type Loader struct {
 	watcher   *zonedir.Watcher
 	broken    atomic.Pointer[brokenFiles]
 	zones     change.Notes[zoneState]
+	// unread is set while every scan since this server was promoted has failed.
+	unread atomic.Bool
 	// retry holds the names of the files whose with= zone has changed, and retrying signals additions.
 	retry    sync.Map
 	retrying due.Signal
@@ -61,6 +63,9 @@ type zoneState struct {
 	ineffective             string // truncated or misnamed steering records
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
+	committed               zone.Digest    // see Committed
+	// edited is true if the file that is held is not the one that the former primary loaded.
+	edited bool
 	// shrinks is true if the file that is held would exceed the shrink limit.
 	shrinks    bool
 	rolledBack bool // the zone may still differ from its file

@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/lineage"
-	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/world"
@@ -15,10 +15,20 @@ import (
 // After a promotion, geodns pull brings the zones in line with git. What only the former primary's checkout had must not
 // vanish without a word.
 
-// findUncommitted warns if a held file that is being accepted replaces one that was edited by hand.
+// Committed notes that this checkout had a file from git, which the primary may have loaded before it was committed.
+func (ld *Loader) Committed(apex []byte, file zone.Digest) {
+	ld.zones.Edit(apex, func(z *zoneState) { z.committed = file })
+}
+
+// uncommitted reports whether a zone comes from a former primary's file that git may not have.
+func (ld *Loader) uncommitted(apex []byte) bool {
+	stamp := lineage.Of(ld.Publisher.Serving(apex))
+	return stamp.Uncommitted && stamp.File != ld.zones.Get(apex).committed && ld.Publisher.Storage.Inherited(apex)
+}
+
+// findUncommitted warns if a file replaces such a one.
 func (ld *Loader) findUncommitted(r *zonedir.Result) {
-	stamp := lineage.Of(ld.Publisher.Serving(r.Apex))
-	if stamp.Uncommitted && stamp.File != r.Zone.Digest() {
+	if ld.uncommitted(r.Apex) && lineage.Of(ld.Publisher.Serving(r.Apex)).File != r.Zone.Digest() {
 		r.Warn(ruleGivenUp, "this file replaces one that was edited in the former primary's checkout, so uncommitted edits may be lost",
 			"see geodns status for the names and a copy of the zone")
 	}
@@ -35,21 +45,27 @@ func (ld *Loader) reportGivenUp(results []zonedir.Result, before *world.Table) {
 	}
 }
 
-// FileDeleted removes a zone that is served without a file, under the same limits as if the file had been deleted here.
-func (ld *Loader) FileDeleted(apex []byte) control.Reload {
+// Deleted removes those of the named zones that are served without a file, under the same limits as if their files had
+// been deleted here.
+func (ld *Loader) Deleted(names []string) control.Reload {
+	deleted := map[string]bool{}
+	for _, name := range names {
+		deleted[name] = true
+	}
 	return ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) {
-		name, z := wire.NameString(apex), ld.Publisher.Serving(apex)
-		if !slices.Contains(ld.Fileless(), name) || ld.store.DB == nil {
+		if ld.store.DB == nil || !ld.Settings.Role().Phase.Writes() || ld.unread.Load() {
 			return nil, nil
 		}
-		if lineage.Of(z).Uncommitted {
-			return nil, nil // git's deletion may be of an earlier file; the status goes on reporting the zone
+		for _, name := range ld.Fileless() {
+			// What git has deleted may be an earlier file than an uncommitted one.
+			if apex := []byte(zonefile.Apex(name)); deleted[name] && !ld.uncommitted(apex) {
+				info, err := ld.store.DB.Zone(apex)
+				if err != nil {
+					return nil, fmt.Errorf("cannot remove %s: %w", name, err)
+				}
+				ld.Dir.Expect(ld.store.GuessFileName(&info), apex, 0)
+			}
 		}
-		info, err := ld.store.DB.Zone(apex)
-		if err != nil {
-			return nil, fmt.Errorf("cannot remove %s: %w", name, err)
-		}
-		ld.Dir.Expect(ld.store.GuessFileName(&info), apex, 0)
 		return ld.Load(Options{})
 	})
 }

@@ -78,6 +78,8 @@ func (ld *Loader) restoreMembers() (restored bool) {
 func (ld *Loader) Release() {
 	ld.Dir.Clear()
 	ld.cacheBroken(nil)
+	ld.History.read(nil)
+	ld.unread.Store(false)
 	var stored []zonestore.Key
 	for apex := range ld.zones.Where(func(zoneState) bool { return true }) {
 		if ld.zones.Edit([]byte(apex), func(z *zoneState) { *z = zoneState{} }).held == heldUnlisted {
@@ -110,7 +112,10 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	}
 	if why == heldDiffers || why == heldUpdated {
 		shrinks := zonedir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
-		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks && lineage.Of(served).File != r.Zone.Digest() })
+		ld.zones.Edit(r.Apex, func(z *zoneState) {
+			z.edited = lineage.Of(served).File != r.Zone.Digest()
+			z.shrinks = z.edited && shrinks
+		})
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
@@ -147,8 +152,11 @@ func (ld *Loader) findStampedDigest(r *zonedir.Result) {
 	}
 }
 
-// takingOver reports whether the catalog is still that of an earlier term.
+// takingOver reports whether no file has been read in this term. The catalog is claimed after the first attempt.
 func (ld *Loader) takingOver() bool {
+	if ld.unread.Load() {
+		return true
+	}
 	stamp := lineage.Of(ld.Publisher.Serving([]byte(zonefile.Apex(ld.Settings.Config().Fleet.Catalog))))
 	return stamp.Term != 0 && stamp.Role != ld.Settings.Role().Role
 }
@@ -181,8 +189,12 @@ func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
 	case why == heldUpdated:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because the zone has dynamic updates, but this geodns.yaml allows none", name)
-		p.Remedy = "run geodns pull; without git, update an older geodns.yaml and run geodns reload; if it is newer, run geodns zone reload " +
-			name + ", after which an edit of the file deletes the dynamic records"
+		p.Remedy = "run geodns pull; without git, update an older geodns.yaml and run geodns reload; if it is newer, run geodns zone reload " + name
+		if ld.zones.Get(apex).edited {
+			p.Remedy += ", which deletes the dynamic records, because the file differs too"
+		} else {
+			p.Remedy += ", after which an edit of the file deletes the dynamic records"
+		}
 	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.Storage.MustGuess(ld.Publisher.Serving(apex)):
 		p.Remedy += ", which may then keep records that git has removed, because no server has sent the former primary's file"
 	case ld.Settings.Zones().Settings(apex).Updates:
@@ -264,6 +276,9 @@ func (ld *Loader) heldProblems() []plain.Problem {
 		return nil
 	}
 	list := ld.HeldFiles()
+	if ld.unread.Load() {
+		return list // the failed scan is reported
+	}
 	for _, name := range ld.Fileless() {
 		list = append(list, plain.Problem{
 			Code: problem.FileMissing, Zone: name, Text: name + " is served without a file",

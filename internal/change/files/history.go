@@ -59,6 +59,13 @@ func (h *History) configured(err error) {
 	h.r.configuration = err
 }
 
+// restartNeeded records the keys that a reload, which no command has asked for, could not apply.
+func (h *History) restartNeeded(keys []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.r.Restart = keys
+}
+
 // read records the result of reading zone files.
 func (h *History) read(err error) {
 	h.mu.Lock()

@@ -40,7 +40,10 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	if !o.collect {
 		defer ld.TuneGC()()
 	}
-	defer func() { ld.History.read(err) }()
+	defer func() {
+		ld.History.read(err)
+		ld.unread.Store(err != nil && ld.takingOver())
+	}()
 	results, err = ld.Dir.Scan(o.ScanOptions)
 	if errors.Is(err, zonedir.ErrPostponed) {
 		return ld.loadCommit(o)

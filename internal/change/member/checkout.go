@@ -140,6 +140,9 @@ func (m *Member) noteFiles(results []zonedir.Result) {
 			continue
 		}
 		f.digest, f.compared, f.matches = r.Zone.Digest(), identity(served), served != nil && publish.Matches(served, r.Zone)
+		if stamp := lineage.Of(served); stamp.Uncommitted && stamp.File == f.digest && !r.Uncommitted {
+			m.Files.Committed(r.Apex, f.digest)
+		}
 		if f.matches && m.baselines.needed(served) {
 			if err := m.Publisher.Storage.OfferFile(r.Zone); err != nil {
 				m.Store.PublishFailed(r.Apex, publish.StoreFailed, err)

@@ -15,7 +15,7 @@ import (
 type Drift struct {
 	// Missing has the file's records that are not served, apart from Replaced.
 	Missing []wire.RR
-	// Replaced has those for which the name has another address or CNAME, as is normal for dynamic DNS.
+	// Replaced has those for which the name has another address, CNAME or ALIAS, as is normal for dynamic DNS.
 	Replaced []wire.RR
 	// StandIns has the addresses that replaced the file's, and stayed when the file got new ones.
 	StandIns []wire.RR
@@ -32,9 +32,8 @@ type comparison struct {
 
 // drift sorts the file's records that are gone, and the noted stand-ins.
 func (c comparison) drift(gone, noted []wire.RR) (d Drift) {
-	leadsToHost := func(rr wire.RR) bool { return isAddress(rr.Type) || rr.Type == wire.TypeCNAME }
-	for _, rr := range Authored(c.served, gone) {
-		if slices.ContainsFunc(c.inPlaceOf(&rr), leadsToHost) {
+	for _, rr := range content(c.served, gone, nil) {
+		if slices.ContainsFunc(c.inPlaceOf(&rr), c.leadsToHost) {
 			d.Replaced = append(d.Replaced, rr)
 		} else {
 			d.Missing = append(d.Missing, rr)
@@ -66,19 +65,34 @@ func sortRecords(list []wire.RR) {
 
 // inPlaceOf returns the records from updates that must go if a record of the file comes back.
 func (c comparison) inPlaceOf(rr *wire.RR) (list []wire.RR) {
-	node, ok := c.served.Find(rr.Owner)
-	if !ok {
-		return nil
+	name := alias.NameOf(c.served, rr)
+	for _, owner := range [][]byte{name, alias.DeclaredAt(c.served, name)} {
+		if owner == nil {
+			continue
+		}
+		if node, ok := c.served.Find(owner); ok {
+			for it := node.All(); it.Next(); {
+				list = it.Set.AppendTo(list, owner)
+			}
+		}
 	}
-	for it := node.All(); it.Next(); {
-		list = it.Set.AppendTo(list, rr.Owner)
-	}
-	return slices.DeleteFunc(Authored(c.served, list), func(other wire.RR) bool { return c.inFile(&other) || !rivals(rr, &other) })
+	return slices.DeleteFunc(Authored(c.served, list), func(other wire.RR) bool { return c.inFile(&other) || !c.rivals(rr, &other) })
 }
 
-// rivals reports whether two records at one name do the same job, or cannot be served together.
-func rivals(a, b *wire.RR) bool {
+func (c comparison) isAlias(rr *wire.RR) bool {
+	_, ok := alias.Declaration(c.served, rr)
+	return ok
+}
+
+func (c comparison) leadsToHost(rr wire.RR) bool {
+	return isAddress(rr.Type) || rr.Type == wire.TypeCNAME || c.isAlias(&rr)
+}
+
+// rivals reports whether two records for one name do the same job, or cannot be served together.
+func (c comparison) rivals(a, b *wire.RR) bool {
 	switch {
+	case c.isAlias(a), c.isAlias(b):
+		return c.leadsToHost(*a) && c.leadsToHost(*b)
 	case a.Type != b.Type:
 		return (a.Type == wire.TypeCNAME && !zone.BesideCNAME(b.Type)) || (b.Type == wire.TypeCNAME && !zone.BesideCNAME(a.Type))
 	case a.Type == wire.TypeTXT:
@@ -129,16 +143,17 @@ func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
 	return c, nil
 }
 
-// Revert returns the version that has the file's records again, or nil if nothing changes. If owners is not empty, only those
-// names change. Otherwise replaced addresses stay, because the file may only have placeholders for them.
+// Revert returns the version that has the file's missing records again, or nil if nothing changes. If owners is not empty,
+// it changes only those names, and also their addresses. Those are not taken back unasked, because the file may only have
+// placeholders for them.
 func (c *FileComparison) Revert(owners [][]byte) (*zone.Zone, *zone.Changeset, error) {
-	changes := &zone.Changeset{Del: slices.Clone(c.StandIns), Add: slices.Clone(c.Missing)}
+	changes := &zone.Changeset{Add: slices.Clone(c.Missing)}
 	if len(owners) > 0 {
 		elsewhere := func(rr wire.RR) bool {
 			name := alias.NameOf(c.served, &rr)
-			return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) || bytes.Equal(owner, rr.Owner) })
+			return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) })
 		}
-		changes.Del = slices.DeleteFunc(changes.Del, elsewhere)
+		changes.Del = slices.DeleteFunc(slices.Clone(c.StandIns), elsewhere)
 		changes.Add = slices.DeleteFunc(append(changes.Add, c.Replaced...), elsewhere)
 	}
 	deleted := map[string]bool{}
@@ -156,17 +171,17 @@ func (c *FileComparison) Revert(owners [][]byte) (*zone.Zone, *zone.Changeset, e
 	if changes.Empty() {
 		return nil, nil, nil
 	}
+	if err := alias.Release(c.served, changes); err != nil {
+		return nil, nil, err
+	}
 	// An RRset has one TTL, and the journal must show each record whose TTL changes.
 	for i := range changes.Add {
 		rr := &changes.Add[i]
 		for _, other := range recordsAt(c.served, rr) {
-			if !deleted[zone.RecordKey(&other)] {
+			if !deleted[zone.RecordKey(&other)] && !alias.Generated(c.served, other.Owner, other.Type) {
 				rr.TTL = other.TTL
 			}
 		}
-	}
-	if err := alias.Release(c.served, changes); err != nil {
-		return nil, nil, err
 	}
 	return Advance(c.served, changes)
 }

@@ -47,7 +47,7 @@ func TestDriftFollowsTheZone(t *testing.T) {
 			} else {
 				updateTo(t, p, draw("update"))
 			}
-			cached := p.Drifts.All()[string(apex)]
+			cached := p.Drifts.All(func([]byte) bool { return false })[string(apex)]
 			fresh, err := p.Storage.CompareWithFile(p.Serving(apex))
 			if err != nil || driftText(cached) != driftText(fresh.Drift) {
 				t.Fatalf("the cached drift is %s, want %s (%v)", driftText(cached), driftText(fresh.Drift), err)

@@ -7,9 +7,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
 )
 
@@ -19,10 +21,17 @@ type Drifts struct {
 	st *Storage
 
 	outdated sync.Map // the apexes of the zones whose version or baseline has changed since All looked at them
+	trackers sync.Map // the *tracker of each zone that takes updates, by apex
 
-	mu      sync.Mutex
-	tracked map[string]*trackedZone // by apex
-	found   map[string]Drift        // by apex; none is empty
+	// reviewing is held during All. Updates never wait for it, only for the tracker of their own zone.
+	reviewing sync.Mutex
+	found     map[string]Drift // by apex; none is empty
+}
+
+// tracker guards the trackedZone of one apex.
+type tracker struct {
+	sync.Mutex
+	zone *trackedZone // nil without updates or a baseline
 }
 
 // trackedZone follows one baseline through the versions of its zone.
@@ -36,51 +45,57 @@ type trackedZone struct {
 	gone []wire.RR
 }
 
-func newDrifts(st *Storage) *Drifts {
-	return &Drifts{st: st, tracked: map[string]*trackedZone{}, found: map[string]Drift{}}
-}
+func newDrifts(st *Storage) *Drifts { return &Drifts{st: st, found: map[string]Drift{}} }
 
 func (ds *Drifts) outdate(apex []byte) { ds.outdated.Store(string(apex), true) }
 
-// All returns the drifts that are not empty, by apex. The caller must not modify them.
-func (ds *Drifts) All() map[string]Drift {
+// All returns the drifts that are not empty, by apex. It spends nothing on the zones that are ignored, and leaves them out.
+// The caller must not modify the drifts.
+func (ds *Drifts) All(ignored func(apex []byte) bool) map[string]Drift {
+	ds.reviewing.Lock()
+	defer ds.reviewing.Unlock()
 	for key := range ds.outdated.Range {
-		ds.review([]byte(key.(string)))
+		if apex := []byte(key.(string)); !ignored(apex) {
+			ds.outdated.Delete(key)
+			ds.review(apex)
+		}
 	}
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	return maps.Clone(ds.found)
+	all := maps.Clone(ds.found)
+	maps.DeleteFunc(all, func(apex string, _ Drift) bool { return ignored([]byte(apex)) })
+	return all
 }
 
 func (ds *Drifts) review(apex []byte) {
-	mayDrift := func(z *zone.Zone) bool {
-		rules := ds.st.o.Rules.ZoneSettings(apex)
-		return z != nil && (rules.Updates || (rules.Copy && lineage.Of(z).Content == lineage.Updated))
-	}
-	if mayDrift(serving(ds.st.conditions, apex)) {
-		ds.st.behind.wait(apex) // a file's baseline is stored after its version is served
-	}
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.outdated.Delete(string(apex)) // under the lock, so that another caller of All waits for the result
 	delete(ds.found, string(apex))
-	z := serving(ds.st.conditions, apex)
-	if !mayDrift(z) {
-		delete(ds.tracked, string(apex))
+	z, rules := serving(ds.st.conditions, apex), ds.st.o.Rules.ZoneSettings(apex)
+	ofMembers := rules.Copy && lineage.Of(z).Term != 0
+	if z == nil || (!rules.Updates && !ofMembers) {
+		ds.trackers.Delete(string(apex))
 		return
 	}
-	if t := ds.track(z); t != nil {
+	ds.st.behind.wait(apex) // a file's baseline is stored after its version is served
+	ds.with(z, func(t *trackedZone) {
+		if t == nil {
+			return
+		}
 		if d := (comparison{z, t.inFile}).drift(t.gone, t.noted); !d.Empty() {
 			ds.found[string(apex)] = d
 		}
-	}
+	})
 }
 
-// track brings a zone's entry up to the version z. It returns nil if z has no updates, or no baseline. The caller holds ds.mu.
-func (ds *Drifts) track(z *zone.Zone) *trackedZone {
-	apex := string(z.Apex())
-	t := ds.tracked[apex]
-	delete(ds.tracked, apex)
+// with calls f with the result of track, under the zone's lock.
+func (ds *Drifts) with(z *zone.Zone, f func(*trackedZone)) {
+	entry, _ := ds.trackers.LoadOrStore(string(z.Apex()), &tracker{})
+	tr := entry.(*tracker)
+	tr.Lock()
+	defer tr.Unlock()
+	tr.zone = ds.track(tr.zone, z)
+	f(tr.zone)
+}
+
+// track brings t, which may be nil, to the version z. It returns nil if z has no updates, or no baseline.
+func (ds *Drifts) track(t *trackedZone, z *zone.Zone) *trackedZone {
 	if ds.st.o.Store == nil {
 		return nil
 	}
@@ -96,7 +111,6 @@ func (ds *Drifts) track(z *zone.Zone) *trackedZone {
 		t = &trackedZone{baseline: kept.baseline, records: hashesOf(file), noted: notedStandIns(file), last: file}
 	}
 	t.advance(z)
-	ds.tracked[apex] = t
 	return t
 }
 
@@ -138,21 +152,31 @@ func (t *trackedZone) advance(z *zone.Zone) {
 }
 
 // refusal returns an error if an update deletes or replaces a record of the file, and the zone does not allow that.
-func (ds *Drifts) refusal(d *draft, updates []Version) *RiskError {
-	if !d.rules.RefuseDrift {
-		return nil
+func (ds *Drifts) refusal(d *draft, updates []Version) (refused *RiskError) {
+	switch {
+	case !d.rules.RefuseDrift:
+	case d.kept.lacksUpdates(d.cur):
+		refused = deletion(d, updates, func(rr *wire.RR) bool { return has(d.cur, rr) })
+	default:
+		ds.with(d.cur, func(t *trackedZone) {
+			if t != nil {
+				refused = deletion(d, updates, t.inFile)
+			}
+		})
 	}
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	inFile := func(rr *wire.RR) bool { return d.kept.lacksUpdates(d.cur) && has(d.cur, rr) }
-	if t := ds.track(d.cur); t != nil {
-		inFile = t.inFile
-	}
+	return refused
+}
+
+// maxQuoted leaves a refusal small enough to be sent to the other members.
+const maxQuoted = 120
+
+// deletion describes the first record of the file that an update deletes, or returns nil.
+func deletion(d *draft, updates []Version, inFile func(*wire.RR) bool) *RiskError {
 	for _, v := range updates {
 		for _, rr := range Authored(d.cur, v.Changes.Del) {
 			if inFile(&rr) && !has(v.Zone, &rr) {
 				return &RiskError{
-					Harm:    "deletes a record of the zone file: " + wire.NameString(rr.Owner) + " " + wire.TypeString(rr.Type),
+					Harm:    "deletes a record of the zone file: " + plain.Clip(zonefile.Lines([]wire.RR{rr}, 1)[0], maxQuoted, "..."),
 					Summary: "deletes a record of the zone file",
 					Remedy:  `stop or correct the program that sent it; if it is intended, change the file instead, or set "drift: warn" for the zone`,
 				}

@@ -30,7 +30,8 @@ func (d *draft) carryStamp() (err error) {
 
 // withInputs returns s with what the draft knows of its file, its baseline and its updates.
 func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
-	if d.Zone != nil && d.Zone.Digest() != s.File {
+	// A file that is read again looks committed after any git command. One in the next primary's checkout really is.
+	if d.Zone != nil && (d.Zone.Digest() != s.File || d.kept.source.Inherited()) {
 		s.File = d.Zone.Digest()
 		s.Uncommitted = d.Uncommitted
 	} else if d.Zone == nil && d.cur == nil {

@@ -97,7 +97,7 @@ func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, res *control.Rever
 	if err != nil {
 		return v, err
 	}
-	res.Replaced = len(c.Replaced)
+	res.Left = len(c.Replaced) + len(c.StandIns)
 	if v.Zone, v.Changes, err = c.Revert(owners); err != nil || v.Zone == nil {
 		return v, err
 	}
@@ -105,7 +105,7 @@ func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, res *control.Rever
 	res.Added = allOf(publish.Authored(v.Zone, v.Changes.Add))
 	after, err := vs.compareWithFile(v.Zone)
 	if err == nil {
-		res.Replaced = len(after.Replaced)
+		res.Left = len(after.Replaced) + len(after.StandIns)
 	}
 	return v, err
 }
@@ -125,11 +125,7 @@ func ownersIn(apex []byte, names []string) (owners [][]byte, err error) {
 	return owners, nil
 }
 
-// FileDeleted removes a zone that a promoted server serves without a file.
-func (vs *Commands) FileDeleted(name string) (control.Reload, error) {
-	apex, _, err := vs.Find(name)
-	if err != nil {
-		return control.Reload{}, err
-	}
-	return vs.Files.FileDeleted(apex), nil
+// FilesDeleted removes those of the named zones that a promoted server serves without a file.
+func (vs *Commands) FilesDeleted(o control.FilesDeletedRequest) (control.Reload, error) {
+	return vs.Files.Deleted(o.Zones), nil
 }

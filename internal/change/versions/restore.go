@@ -171,6 +171,9 @@ func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions, anySize bool
 	}
 	scan.Names = []string{vs.Dir.Name(file)}
 	results, err := vs.Dir.Scan(scan)
+	if errors.Is(err, zonedir.ErrPostponed) {
+		return nil, errors.New("git has changed the configuration, so no zone file is read until geodns reload succeeds")
+	}
 	if anySize && slices.ContainsFunc(results, func(r zonedir.Result) bool { return r.Shrunk }) {
 		fresh := zonedir.New(vs.Settings.Start.Zones) // it knows no earlier size
 		files.Configure(fresh, vs.Settings.Config())

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,22 +35,17 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	}
 	// A fresh clone, or a git pull by hand, has skipped the checks.
 	verify := sync.OnceValue(func() error { return j.verify(ctx, j.resolve(ctx, "HEAD")) })
-	deleted := sync.OnceValue(func() map[string]bool { return j.deletedZones(ctx) })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
-		var settle func(context.Context, *control.Client, string) error
-		switch {
-		case p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks):
-			settle = j.accept
-		case p.Code == problem.FileMissing && deleted()[p.Zone]:
-			settle = j.remove
-		default:
-			continue
+		if p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks) {
+			if rejected := verify(); rejected != nil {
+				return fmt.Errorf("the commit in the checkout is rejected, so %s is not loaded: %w", p.Zone, rejected)
+			}
+			err = errors.Join(err, j.accept(ctx, server, p.Zone))
 		}
-		if rejected := verify(); rejected != nil {
-			return fmt.Errorf("the commit in the checkout is rejected, so %s is not changed: %w", p.Zone, rejected)
-		}
-		err = errors.Join(err, settle(ctx, server, p.Zone))
+	}
+	if slices.ContainsFunc(status.Problems, func(p plain.Problem) bool { return p.Code == problem.FileMissing }) {
+		err = errors.Join(err, j.removeDeleted(ctx, server, verify))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot load the files that wait after a promotion: %w", err)
@@ -79,16 +75,28 @@ func (j *Job) accept(ctx context.Context, server *control.Client, zone string) e
 	return nil
 }
 
-func (j *Job) remove(ctx context.Context, server *control.Client, zone string) error {
-	res, err := server.FileDeleted(ctx, zone)
-	if err == nil && res.GoneAll > 0 {
+// removeDeleted names all deleted zones at once, so that shrink-limit counts them together.
+func (j *Job) removeDeleted(ctx context.Context, server *control.Client, verify func() error) error {
+	zones := slices.Sorted(maps.Keys(j.deletedZones(ctx)))
+	if len(zones) == 0 {
+		return nil
+	}
+	if rejected := verify(); rejected != nil {
+		return fmt.Errorf("the commit in the checkout is rejected, so no zone is removed: %w", rejected)
+	}
+	res, err := server.FilesDeleted(ctx, zones)
+	for _, zone := range res.Gone {
 		j.Note("removed " + zone + ", because git has deleted its file")
 	}
 	return err
 }
 
-// maxDeletions limits the commits that deletedZones reads. A primary that has missed more is not a matter of one late pull.
-const maxDeletions = "20"
+// deletedZones reads this many commits that delete files, and gives up if they delete more than maxDeleted. A primary that has
+// missed more is not a matter of one late pull.
+const (
+	maxDeletions = "20"
+	maxDeleted   = 200
+)
 
 // deletedZones returns the zones whose files the last commits have deleted. After an error it returns fewer, which only
 // leaves them in service.
@@ -103,7 +111,11 @@ func (j *Job) deletedZones(ctx context.Context) map[string]bool {
 	// Each file has two fields: ":MODE MODE BLOB BLOB D", and its path.
 	out, _ := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=D", "--no-renames", "--raw", "--no-abbrev", "-z",
 		"--format=", "--", dir)
-	for entry := range slices.Chunk(strings.Split(out, "\x00"), 2) {
+	fields := strings.Split(out, "\x00")
+	if len(fields)/2 > maxDeleted {
+		return zones
+	}
+	for entry := range slices.Chunk(fields, 2) {
 		words := strings.Fields(entry[0])
 		if len(entry) < 2 || len(words) < 3 {
 			continue

@@ -41,6 +41,8 @@ type Commands interface {
 
 	// Promote makes this server the primary of fleet.servers.
 	Promote(PromoteRequest) (Promotion, error)
+	// FilesDeleted removes those of the named zones that a promoted server serves without a file.
+	FilesDeleted(FilesDeletedRequest) (Reload, error)
 	// Route takes this server out of anycast or a load balancer, or puts it back.
 	Route(RouteRequest) (RouteResult, error)
 
@@ -63,8 +65,6 @@ type Commands interface {
 	// Diff returns what updates have changed since the zone file was merged. Revert puts the file's records back.
 	Diff(zone string) (ZoneDiff, error)
 	Revert(zone string, o RevertRequest, by string) (RevertResult, error)
-	// FileDeleted removes a zone that a promoted server serves without a file.
-	FileDeleted(zone string) (Reload, error)
 	// Restore recovers a zone whose newest version was lost.
 	Restore(zone string, o RestoreRequest, by string) (RestoreResult, error)
 	// Retransfer triggers a refresh of a secondary zone, by AXFR if full is set.

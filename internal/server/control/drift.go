@@ -28,7 +28,7 @@ type ZoneDiff struct {
 
 // RevertRequest is the body of POST /v1/zones/NAME/revert.
 type RevertRequest struct {
-	// Names limits the revert to these owners, and includes their replaced addresses. A relative name is in the zone.
+	// Names limits the revert to these owners, and includes their replaced addresses and stand-ins. A relative name is in the zone.
 	Names  []string `json:"names"`
 	DryRun bool     `json:"dry-run"`
 }
@@ -40,10 +40,17 @@ type RevertResult struct {
 	After   uint32     `json:"after"`  // the same if nothing has changed
 	Removed RecordList `json:"removed"`
 	Added   RecordList `json:"added"`
-	// Replaced counts the file's records that stay replaced.
-	Replaced int  `json:"replaced"`
-	DryRun   bool `json:"dry-run"`
+	// Left counts the replaced records and stand-ins that remain.
+	Left   int  `json:"left"`
+	DryRun bool `json:"dry-run"`
 }
+
+// FilesDeletedRequest is the body of POST /v1/files-deleted.
+type FilesDeletedRequest struct {
+	Zones []string `json:"zones"` // in lower case, with the final dot
+}
+
+const pathFilesDeleted = "/v1/files-deleted"
 
 // driftRoutes returns the routes that compare a zone with its file, or bring it in line.
 func (h *Handlers) driftRoutes() map[string]route {
@@ -53,9 +60,8 @@ func (h *Handlers) driftRoutes() map[string]route {
 			`{"names": ["www"], "dry-run": false}, or empty`, func(o *RevertRequest) []any {
 				return []any{"names", o.Names, "dry-run", o.DryRun}
 			}),
-		zonePrefix + "file-deleted": postZone(h, "zone file-deleted", func(c Commands, zone string, _ struct{}, _ string) (Reload, error) {
-			return c.FileDeleted(zone)
-		}, "{}, or empty", nil),
+		pathFilesDeleted: post(h, "files-deleted", Commands.FilesDeleted, `{"zones": ["example.org."]}`,
+			func(o *FilesDeletedRequest) []any { return []any{"zones", len(o.Zones)} }),
 	}
 }
 
@@ -69,7 +75,7 @@ func (c *Client) Revert(ctx context.Context, name string, o RevertRequest) (r Re
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "revert"), o, &r)
 }
 
-// FileDeleted tells a promoted server that git has deleted the file of a zone that it serves without one.
-func (c *Client) FileDeleted(ctx context.Context, name string) (r Reload, err error) {
-	return r, c.do(ctx, http.MethodPost, zonePath(name, "file-deleted"), struct{}{}, &r)
+// FilesDeleted tells a promoted server the zones whose files git has deleted.
+func (c *Client) FilesDeleted(ctx context.Context, zones []string) (r Reload, err error) {
+	return r, c.do(ctx, http.MethodPost, pathFilesDeleted, FilesDeletedRequest{zones}, &r)
 }
