@@ -66,6 +66,7 @@ func (ld *Loader) Deleted(names []string) control.Reload {
 				ld.Dir.Expect(ld.store.GuessFileName(&info), apex, 0)
 			}
 		}
+		defer ld.primary.Catalog.Rebuild()
 		return ld.Load(Options{})
 	})
 }

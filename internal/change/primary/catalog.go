@@ -43,6 +43,14 @@ type Catalog struct {
 // Refresh schedules a call of Produce.
 func (ct *Catalog) Refresh() { ct.outdated.Wake() }
 
+// Rebuild is like Refresh, after a zone has gone that the zones directory never listed.
+func (ct *Catalog) Rebuild() {
+	ct.mu.Lock()
+	defer ct.mu.Unlock()
+	ct.complete = nil
+	ct.Refresh()
+}
+
 // Produce updates the catalog of local zones. If force is set, it ignores shrink-limit.
 func (ct *Catalog) Produce(force bool) {
 	ct.mu.Lock()
