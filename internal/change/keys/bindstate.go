@@ -34,8 +34,8 @@ func bindState(k key, p *pair) string {
 
 // length returns the key's size in bits.
 func (p *pair) length() int {
-	if public, ok := p.private.Public().(*rsa.PublicKey); ok {
-		return public.N.BitLen()
+	if private, ok := p.private.(*rsa.PrivateKey); ok {
+		return private.N.BitLen()
 	}
 	return bits[p.Algorithm]
 }
