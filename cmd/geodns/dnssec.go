@@ -279,7 +279,7 @@ func readAnyFiles(paths []string) (map[string][]control.KeyFile, error) {
 	for _, path := range paths {
 		entries, notDir := os.ReadDir(path)
 		var names []string
-		if notDir != nil {
+		if notDir != nil && !strings.HasSuffix(path, ".state") { // a shell pattern also matches BIND's state file
 			names = []string{path}
 		}
 		for _, e := range entries {
