@@ -17,7 +17,7 @@ import (
 var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member")
 
 // lateChanges has each of those faults, so that every run tries them.
-const lateChanges = "late-grant@1.1 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 late-zone@2.66"
+const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 late-zone@2.66"
 
 // inCheckout runs a script in a server's directory. It finds the program in $geodns.
 func (c *cluster) inCheckout(s *server, script string) string {
