@@ -377,6 +377,7 @@ func (r *reader) readPassword(e *checkEntry) {
 		r.failKey(key, "%s has more than one line; it must contain only the password", file)
 	default:
 		e.Password = newSecret([]byte(s))
+		r.warnTypography(key, file, s)
 		if s != strings.TrimSpace(s) {
 			r.warnKey(key, "the password in %s begins or ends with a space; remove the space unless it is part of the password", file)
 		}

@@ -29,6 +29,7 @@ func readCA(r *reader, key, file string) (pem string) {
 	if pem = string(data); ok && roots(pem) == nil {
 		r.failKey(key, "%s: no certificate found; %s", file, remedy)
 	}
+	r.warnSkippedCertificates(key, file)
 	return pem
 }
 

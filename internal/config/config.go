@@ -40,6 +40,7 @@ func load(r *reader) (*Config, error) {
 		r.checkAddresses(c)
 		r.checkSources(c)
 		r.checkPermissions(c)
+		r.warnSkippedCertificates("tls.certificate", c.TLS.Certificate)
 		r.checkSync(c)
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)

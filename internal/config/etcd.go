@@ -113,6 +113,7 @@ func readEtcdFiles(r *reader, e *Etcd) {
 	if _, ok := r.secretFile("fleet.etcd.key-file", e.KeyFile, remedy); !ok || len(r.errs) > before || skips(r, key, e.CertFile) {
 		return
 	}
+	r.warnSkippedCertificates(key, e.CertFile)
 	switch pair, err := e.Certificate(); {
 	case err != nil:
 		r.failKey(key, "%s: %v; %s", e.CertFile, err, remedy)

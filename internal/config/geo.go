@@ -67,16 +67,17 @@ func (g *Geo) HasFiles() bool {
 
 // Key reads the licence key from KeyFile. Load skips that file, so the server does not need access
 // to it.
-func (u *GeoUpdate) Key() (key Secret, warnings Errors, err error) {
+func (u *GeoUpdate) Key() (_ Secret, warnings Errors, err error) {
 	r := reader{name: u.KeyFile}
 	data, err := r.readSecret("geo.update.key-file", u.KeyFile, "save your MaxMind licence key in this file")
 	if err != nil {
 		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %w", err)
 	}
-	if len(bytes.Fields(data)) != 1 {
-		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s must contain only the licence key", u.KeyFile)
+	key := bytes.TrimSpace(data)
+	if !regexp.MustCompile(`^[\w-]+$`).Match(key) {
+		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s must contain only the licence key, without quotes or a name", u.KeyFile)
 	}
-	return newSecret(bytes.TrimSpace(data)), r.warnings, nil
+	return newSecret(key), r.warnings, nil
 }
 
 func geoSection(g *Geo) field {

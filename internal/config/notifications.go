@@ -75,6 +75,10 @@ func readReceivers(r *reader, list []Receiver) {
 		} else if data, ok := r.secretFile(key+".url-file", to.URLFile, remedy); ok {
 			if text := strings.TrimSpace(string(data)); isWebURL(text) {
 				list[i].URL = newSecret([]byte(text))
+				r.warnTypography(key+".url-file", to.URLFile, text)
+				if strings.Contains(text, " ") {
+					r.warnKey(key+".url-file", "the URL in %s contains a space; remove any comment after it", to.URLFile)
+				}
 			} else {
 				r.failKey(key+".url-file", "%s must contain one URL that begins with https:// or http://", to.URLFile)
 			}
