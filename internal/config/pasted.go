@@ -21,7 +21,7 @@ func (r *reader) warnTypography(key, file, secret string) {
 // warnSkippedCertificates warns if a PEM file has certificates that cannot be read. The decoder skips them
 // silently, as when a file without a final line break has had another appended.
 func (r *reader) warnSkippedCertificates(key, file string) {
-	data, _ := readSmallFile(file) // whoever loads the file reports an error
+	data, _ := readSmallFile(file) // an error is reported where the file is loaded
 	data = bulk.Decode(data)
 	readable := 0
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {

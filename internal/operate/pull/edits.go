@@ -99,8 +99,8 @@ func (r repository) stage(ctx context.Context, commit string, local edits) error
 	return err
 }
 
-// checkoutRemedy returns what to do if git refuses to check out a commit. git advises git stash for an edit that
-// it has been told to overlook, but then finds nothing to stash.
+// checkoutRemedy returns what to do if git refuses to check out a commit. git advises git stash for a file that
+// is marked as unchanged, but then finds nothing to stash.
 func (r repository) checkoutRemedy(ctx context.Context, commit string) string {
 	changed, _ := r.git(ctx, "diff", "--name-only", "--no-renames", "-z", "HEAD", commit, "--")
 	changes := nulFields(changed)

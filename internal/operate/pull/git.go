@@ -47,7 +47,7 @@ func (r repository) lock(ctx context.Context, timeout time.Duration) (*os.File, 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutError(timeout))
 	defer cancel()
-	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = 50 * time.Millisecond {
+	for inTime := true; inTime; inTime = due.Sleep(ctx, 50*time.Millisecond) {
 		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
 			return f, err
 		}

@@ -67,8 +67,8 @@ func (j *Job) Run(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		failure := plain.Clip(plain.Text(strings.ReplaceAll(err.Error(), "\n", "; ")), 1000, "...")
-		return errors.Join(err, gitdir.Record(j.dir, failure, cmp.Or(last.Since, time.Now())))
+		text := plain.Clip(plain.Text(strings.ReplaceAll(err.Error(), "\n", "; ")), 1000, "...")
+		return errors.Join(err, gitdir.Record(j.dir, text, cmp.Or(last.Since, time.Now())))
 	}
 	return cmp.Or(gitdir.Record(j.dir, "", time.Time{}), j.asServer(j.readable))
 }
