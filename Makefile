@@ -156,7 +156,7 @@ timings: ## on an idle machine: enforce the time limits of failovers, the fleet 
 	scripts/deps
 	GEODNS_TEST_KILLS=5 $(GO) test -count=1 -timeout 30m ./tests/failover
 	GEODNS_TEST_DRILLS=1 $(GO) test -count=1 -p 1 -timeout 30m ./tests/fleet ./tests/promotion ./internal/steer/fleet
-	GEODNS_TEST_OUTAGES=1 $(GO) test -count=1 -timeout 30m -run TestOutages ./tests/takeover
+	GEODNS_TEST_OUTAGES=1 $(GO) test -count=1 -timeout 30m -run 'TestOutages|TestMaintenanceIsQuiet' ./tests/takeover
 	GEODNS_TEST_ROUNDS=100 $(GO) test -count=1 -timeout 40m -run TestProtection ./tests/takeover
 	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Code identifies a kind of problem, and never changes. Package problem lists all codes.
@@ -19,6 +20,9 @@ type Problem struct {
 	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
 	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning
 	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
+	Node    string `json:"-"`                // the address or host of the node that it is about, if any
+	// Since is when it began. It is set only for problems that often end by themselves.
+	Since time.Time `json:"-"`
 }
 
 // String returns the text and the remedy as one line.

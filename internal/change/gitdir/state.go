@@ -52,5 +52,6 @@ func (s State) Problems() []plain.Problem {
 	}
 	return []plain.Problem{{
 		Code: problem.PullFailed, Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,
+		Since: s.Since,
 	}}
 }

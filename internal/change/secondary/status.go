@@ -157,7 +157,7 @@ func copyState(s *refresh.State) string {
 func copyInfo(s *refresh.State) *control.TransferStatus {
 	c := &control.TransferStatus{
 		Zone: wire.NameString(s.Apex), Kind: s.Kind, Confirmed: s.LastOK, LastAttempt: s.LastTry, Next: s.Next, Expires: s.Expires,
-		Behind: s.Behind, Seen: s.SeenSerial, Lost: s.Lost, Error: s.LastError, Warning: s.Warning,
+		Behind: s.Behind, Seen: s.SeenSerial, Lost: s.Lost, Error: s.LastError, Warning: s.Warning, FailingSince: s.FailingSince,
 	}
 	if s.Primary != (netip.AddrPort{}) {
 		c.Primary = s.Primary.String()

@@ -78,7 +78,7 @@ func Problems(r *control.Role) (list []plain.Problem) {
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
 			list = append(list, plain.Problem{
-				Code: problem.MemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name,
+				Code: problem.MemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name, Since: s.PullSince,
 				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
 			})
 		}

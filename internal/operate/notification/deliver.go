@@ -9,15 +9,21 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/config"
 )
 
-// timeout limits one attempt.
-const timeout = 20 * time.Second
+const (
+	// timeout limits one attempt.
+	timeout = 20 * time.Second
+	// maxRetryAfter keeps one wrong header from silencing a receiver for good.
+	maxRetryAfter = time.Hour
+)
 
 // deliver makes one attempt. connected may cancel a webhook's request by returning an error.
 func deliver(ctx context.Context, to config.Receiver, m message, connected func() error) (err error) {
@@ -25,6 +31,8 @@ func deliver(ctx context.Context, to config.Receiver, m message, connected func(
 	defer cancel()
 	lines := m.lines()
 	m.Text = forChat(lines)
+	m.New = m.New[:min(len(m.New), maxParts)]
+	m.Ended = m.Ended[:min(len(m.Ended), maxParts)]
 	body, _ := json.Marshal(m) // the type has no field that can fail
 	if to.Command != nil {
 		err = run(ctx, to.Command, append(body, '\n'), lines)
@@ -66,10 +74,40 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 		return errors.New(strings.ReplaceAll(unquoted, req.URL.Hostname(), "HOST"))
 	}
 	defer res.Body.Close()
-	if res.StatusCode/100 != 2 {
-		return fmt.Errorf("the webhook returned %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+	if res.StatusCode/100 == 2 {
+		return nil
 	}
-	return nil
+	err = fmt.Errorf("the webhook returned %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+	if pause := retryAfter(res.Header, time.Now()); pause > 0 {
+		return &busyError{err, pause}
+	}
+	return err
+}
+
+// busyError is the refusal of a webhook that has said when to try again.
+type busyError struct {
+	error
+	retryAfter time.Duration
+}
+
+func (e *busyError) Error() string {
+	return fmt.Sprintf("%v, and asks for a pause of %s", e.error, plain.Span(e.retryAfter))
+}
+
+// retryAfter returns the pause that a response asks for (RFC 9110 10.2.3), up to maxRetryAfter. It is not positive if there is none.
+func retryAfter(h http.Header, now time.Time) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	until, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+	if theirs, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = theirs // the clocks may differ
+	}
+	return min(until.Sub(now), maxRetryAfter)
 }
 
 // run keeps the server's environment from the command, and the command's output from its error's text,

@@ -1,4 +1,4 @@
-// Package notification owns the messages that webhooks and commands get when an incident starts, worsens and ends.
+// Package notification owns the messages that webhooks and commands get when an incident starts, changes and ends.
 //
 // There is no queue and no leader. For each receiver, the servers share which incidents they see and the last
 // message about each, and a message is due where the two differ. The willing servers take turns to send it.
@@ -139,25 +139,33 @@ func (s *Sender) decide(receiver string, v view) (id string, r record, ok bool) 
 	maps.DeleteFunc(s.failures, func(_ string, f failure) bool { return f.alone && !alone || v.now.Sub(f.at) > keep })
 	t, values := s.tracker(receiver, v.now), map[string][]byte{}
 	id, r, ok = t.next(v)
-	for id, e := range t.entries {
+	for id, c := range t.claims(v.now) {
 		var b bytes.Buffer
 		encoder := json.NewEncoder(&b)
 		encoder.SetEscapeHTML(false) // a headline must fit fleet.MaxSharedSize
-		_ = encoder.Encode(e.claim)
+		_ = encoder.Encode(c)
 		values[id] = b.Bytes()
 	}
 	s.Fleet.Share(topic+receiver, values)
 	return id, r, ok
 }
 
+// savedRecord is a record in Uses.File, with the parts that its sketch stands for.
+type savedRecord struct {
+	record
+	Parts []string `json:"parts,omitempty"`
+}
+
 // tracker returns a receiver's tracker. A new one continues from the saved records.
 func (s *Sender) tracker(receiver string, now time.Time) *tracker {
 	if s.trackers[receiver] == nil {
 		s.trackers[receiver] = &tracker{self: s.Name, entries: map[string]*entry{}}
-		var all map[string]map[string]record
+		var all map[string]map[string]savedRecord
 		_ = json.Unmarshal(s.saved, &all)
 		for id, r := range all[receiver] {
-			s.trackers[receiver].entry(id, now).adopt(r)
+			e := s.trackers[receiver].entry(id, now)
+			e.adopt(r.record)
+			e.parts.reportOnly(r.Parts, now)
 		}
 	}
 	return s.trackers[receiver]
@@ -165,13 +173,13 @@ func (s *Sender) tracker(receiver string, now time.Time) *tracker {
 
 // save writes the records if they have changed. The store reports a full disk, and the next call tries again.
 func (s *Sender) save() {
-	all := map[string]map[string]record{}
+	all := map[string]map[string]savedRecord{}
 	s.mu.Lock()
 	for receiver, t := range s.trackers {
-		all[receiver] = map[string]record{}
+		all[receiver] = map[string]savedRecord{}
 		for id, e := range t.entries {
 			if e.Last.At != 0 {
-				all[receiver][id] = e.Last
+				all[receiver][id] = savedRecord{e.Last, e.parts.reported()}
 			}
 		}
 	}
@@ -184,20 +192,32 @@ func (s *Sender) save() {
 
 func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r record) {
 	all := uncover(s.Incidents(true))
-	m, current, err := ended(s.Name, id, r, all), true, errOutdated
+	s.mu.Lock()
+	t := s.trackers[to.Name]
+	c := t.describe(id, &r, all)
+	grew := r.Extent.Critical > t.entries[id].Last.Extent.Critical
+	s.mu.Unlock()
+
+	m, current := ended(s.Name, id, r, all), true
 	if r.Open {
-		m, current = started(s.Name, id, all)
-		if r.Worsened {
-			m.Event = "worsened"
-		}
-		r.Kind, r.Level, r.Headline = m.Incident.Kind, m.Incident.Level, plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
+		m, current = ongoing(s.Name, id, eventOf(r, c, grew), all)
+		m.New = c.added
+		r.Kind = m.Incident.Kind
+		r.Level = m.Incident.Level
+		r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
 	}
+	m.Ended = c.ended
+	err := errOutdated
 	if current {
 		err = s.attempt(ctx, to, m)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.trackers[to.Name].done(time.Now(), id, r, err == nil)
+	if busy, ok := errors.AsType[*busyError](err); ok {
+		t.pause = time.Now().Add(busy.retryAfter)
+	}
+	t.done(time.Now(), id, r, err == nil)
 	s.Changed.Wake()
 }
 
@@ -238,7 +258,7 @@ func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
 	for i, to := range receivers {
 		sending.Go(func() {
 			list[i].Receiver = to.Name
-			err := s.attempt(ctx, to, message{Event: "test", Server: s.Name, Incident: x})
+			err := s.attempt(ctx, to, message{Event: eventTest, Server: s.Name, Incident: x})
 			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				list[i].Error = err.Error() + plain.Aside(strings.Join(strings.Fields(string(exit.Stderr)), " "))
 			} else if err != nil {

@@ -36,12 +36,15 @@ type record struct {
 	Extent   extent        `json:"extent"`
 	// Worsened is set if the incident was open before this message.
 	Worsened bool `json:"worsened"`
+	// Failed stands for the parts that the message counted as failed.
+	Failed sketch `json:"failed,omitempty"`
 }
 
-// extent measures an outage. It only grows in the records of an open incident, which bounds their number.
+// extent measures an outage, so that one that turns critical is reported again, although it has no new part. It only
+// grows in the records of an open incident, which bounds their number.
 type extent struct {
 	Critical int `json:"critical"` // subjects of the critical incidents, among the cause and its consequences
-	Subjects int `json:"subjects"` // of the cause
+	Subjects int `json:"subjects"` // of the cause; only release 1.1 acts on it
 }
 
 func extentOf(id string, all []control.Incident) (n extent) {
@@ -70,6 +73,8 @@ type claim struct {
 	Willing bool `json:"willing"`
 	Tries   int  `json:"tries"`
 	Sending bool `json:"sending"`
+	// Failing is the checksum of the parts that it sees. Recoveries are reported once the servers agree on them.
+	Failing uint32 `json:"failing,omitempty"`
 }
 
 type entry struct {
@@ -78,10 +83,17 @@ type entry struct {
 	extent   extent
 	worse    time.Time // since when it exceeds what the last message said, or zero
 	witness  bool      // this server has seen it since its last end
+	seenNow  bool      // some server sees it
 	since    time.Time // when it appeared here
 	root     time.Time // since when it deserves a message, or zero
 	// seen and explained are when any server last claimed that.
 	seen, explained, retry time.Time
+
+	parts    parts
+	changeAt time.Time // when a message about its parts is due, or zero
+	sending  change    // what the message in flight says
+	// inherited is what had failed when this server last saw a cause for it, or nil.
+	inherited map[string]bool
 }
 
 // view is all that a decision depends on.
@@ -99,11 +111,13 @@ type tracker struct {
 	entries map[string]*entry // by the incident's ID
 	alone   time.Time         // when that was last so
 	busy    bool
+	// pause is the time before which the receiver has asked for no further message.
+	pause time.Time
 }
 
 func (t *tracker) entry(id string, now time.Time) *entry {
 	if t.entries[id] == nil {
-		t.entries[id] = &entry{seen: now}
+		t.entries[id] = &entry{seen: now, parts: parts{}}
 	}
 	return t.entries[id]
 }
@@ -115,16 +129,41 @@ func (t *tracker) next(v view) (id string, r record, ok bool) {
 		t.alone = v.now
 	}
 	// A server that was cut off first learns what the others have sent.
-	if t.busy || !v.alone && v.now.Sub(t.alone) < v.wait {
+	catchingUp := !v.alone && v.now.Sub(t.alone) < v.wait
+	if t.busy || catchingUp || v.now.Before(t.pause) {
 		return "", r, false
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.entries)) {
 		if e := t.entries[id]; e.due(v) && t.hasTurn(e, v.peers[id]) {
 			t.busy, e.Sending = true, true
-			return id, e.successor(t.self, v.now), true
+			r = e.successor(t.self, v.now)
+			t.describe(id, &r, v.incidents)
+			return id, r, true
 		}
 	}
 	return "", r, false
+}
+
+// describe notes what the message in flight says about the parts, according to the incidents that it is made from.
+func (t *tracker) describe(id string, r *record, all []control.Incident) change {
+	e := t.entries[id]
+	e.sending = e.parts.compare(id, failuresOf(all), !e.root.IsZero())
+	r.Failed = ""
+	if r.Open {
+		r.Failed = sketchOf(e.sending.failed)
+	}
+	return e.sending
+}
+
+// claims returns what this server shares. While the receiver wants a pause, they make the others wait too.
+func (t *tracker) claims(now time.Time) map[string]claim {
+	all := map[string]claim{}
+	for id, e := range t.entries {
+		c := e.claim
+		c.Sending = c.Sending || now.Before(t.pause)
+		all[id] = c
+	}
+	return all
 }
 
 // observe updates the entries from this server's incidents and the others' claims.
@@ -134,7 +173,10 @@ func (t *tracker) observe(v view) {
 		if e := t.entries[x.Continues]; e != nil && e.Last.Open { // a drain does not repair a lost site
 			own[x.Continues], x.Cause = control.Incident{ID: x.Continues}, x.Continues
 		}
-		own[x.ID] = x
+		// Names that are dead for different reasons share an ID. One with a cause must not hide one without.
+		if other, shared := own[x.ID]; !shared || x.Cause == "" || other.Cause != "" {
+			own[x.ID] = x
+		}
 		if e := t.entry(x.ID, v.now); !e.Sees {
 			e.since = v.now
 		}
@@ -146,11 +188,14 @@ func (t *tracker) observe(v view) {
 			}
 		}
 	}
+	failed := failuresOf(v.incidents)
 	for id, e := range t.entries {
 		e.incident, e.Sees = own[id]
 		e.extent = extentOf(id, v.incidents)
 		e.Explains = t.vouchesFor(e.incident.Cause, v)
-		e.update(v.now, t.self, v.peers[id])
+		e.updateSight(v.now, v.peers[id])
+		e.updateParts(id, failed, v)
+		e.updateWill(t.self, v)
 		if e.Last.expired(v.now) && v.now.Sub(e.seen) > linger && !e.Sending {
 			delete(t.entries, id)
 		}
@@ -167,21 +212,41 @@ func (t *tracker) vouchesFor(cause string, v view) bool {
 func (r record) expired(now time.Time) bool { return !r.Open && now.Sub(time.UnixMilli(r.At)) > keep }
 
 func (e *entry) adopt(r record) {
-	if cmp.Or(cmp.Compare(r.At, e.Last.At), cmp.Compare(r.By, e.Last.By)) > 0 {
-		e.Last, e.Tries, e.retry, e.witness = r, 0, time.Time{}, e.witness && r.Open
-		e.worse = time.Time{}
+	if r.compare(e.Last) <= 0 {
+		return
+	}
+	e.Last = r
+	e.witness = e.witness && r.Open
+	e.worse = time.Time{}
+	e.resetTries()
+	for _, p := range e.parts {
+		p.differs = time.Time{} // each message waits anew, so that the servers can agree on its sender
+		p.reported = p.reported && r.Open
 	}
 }
 
-func (e *entry) update(now time.Time, self string, peers map[string]claim) {
+// compare orders records by age. It ignores their contents, because release 1.1 passes them on without the sketch.
+func (r record) compare(o record) int {
+	return cmp.Or(cmp.Compare(r.At, o.At), cmp.Compare(r.By, o.By))
+}
+
+func (e *entry) resetTries() {
+	e.Tries = 0
+	e.retry = time.Time{}
+}
+
+// updateSight notes whether any server sees the incident, and whether it needs a message of its own.
+func (e *entry) updateSight(now time.Time, peers map[string]claim) {
 	seen, explained := e.Sees, e.incident.Cause != ""
 	for _, c := range peers {
 		seen, explained = seen || c.Sees, explained || c.Explains
 	}
+	e.seenNow = seen
 	if seen {
 		e.seen, e.witness = now, e.witness || e.Sees
 	} else if !e.Last.Open {
-		e.Tries, e.retry, e.witness = 0, time.Time{}, false
+		e.resetTries()
+		e.witness = false
 	}
 	switch {
 	case explained:
@@ -191,14 +256,69 @@ func (e *entry) update(now time.Time, self string, peers map[string]claim) {
 	case e.root.IsZero():
 		e.root = now
 	}
-	worse := e.Last.Open && !e.root.IsZero() && e.extent.union(e.Last.Extent) != e.Last.Extent
+}
+
+// updateParts compares what has failed with the last message.
+func (e *entry) updateParts(id string, f failures, v view) {
+	isRoot := !e.root.IsZero()
+	c := e.parts.compare(id, f, isRoot)
+	if e.Last.Open && isRoot && !e.Last.Failed.valid() {
+		// Release 1.1 sent it. It is taken to have named everything, unless the incident has grown since.
+		e.Last.Failed = sketchOf(nil)
+		if e.extent.union(e.Last.Extent) == e.Last.Extent {
+			e.Last.Failed = sketchOf(c.failed)
+		}
+	}
+	if e.Last.Open && len(c.added)+len(c.ended) > 0 {
+		e.parts.learn(c, e.Last.Failed, v.now)
+		c = e.parts.compare(id, f, isRoot)
+	}
+
+	e.Failing = checksum(f.byIncident[id])
+	agreed := true
+	for _, peer := range v.peers[id] {
+		agreed = agreed && (peer.Failing == 0 || peer.Failing == e.Failing)
+	}
+	differing := c.added
+	if agreed && deservesMessage(&e.incident) {
+		differing = slices.Concat(c.added, c.ended)
+	}
+	begun := e.parts.watch(differing, v.now)
+	pending := !e.changeAt.IsZero()
+	e.changeAt = e.parts.due(v.wait)
+	switch {
+	case begun && e.Tries >= maxTries: // giving up on an old failure must not silence a new one
+		e.Tries = 0
+		e.retry = v.now.Add(v.wait)
+	case pending && e.changeAt.IsZero(): // the end gets its own tries
+		e.resetTries()
+	}
+
+	switch {
+	case e.incident.Cause != "":
+		e.inherited = f.anywhere
+	case !e.Sees:
+		e.inherited = nil
+	case e.inherited != nil && slices.ContainsFunc(c.added, func(name string) bool { return !e.inherited[name] }):
+		e.explained = time.Time{} // a new failure is not the remainder of the cause, so it need not linger
+	}
+}
+
+// updateWill decides whether this server offers to send the next message.
+func (e *entry) updateWill(self string, v view) {
+	now := v.now
+	worse := e.Last.Open && !e.root.IsZero() && e.extent.Critical > e.Last.Extent.Critical
 	if worse && e.worse.IsZero() {
 		e.worse = now
 	} else if !worse && !e.worse.IsZero() { // the end gets its own tries
-		e.worse, e.Tries, e.retry = time.Time{}, 0, time.Time{}
+		e.worse = time.Time{}
+		e.resetTries()
 	}
-	e.Willing = !e.root.IsZero() && e.Tries < maxTries && (worse || !e.Last.Open)
-	if e.Last.Open && !seen { // a server that never saw a full disk cannot tell that there is room again
+	starts := !e.Last.Open && !e.root.IsZero()
+	// The others defer to a willing server, so it offers no sooner than wait ahead.
+	changes := e.Last.Open && !e.changeAt.IsZero() && e.changeAt.Sub(now) <= v.wait
+	e.Willing = e.Tries < maxTries && (starts || worse || changes)
+	if e.Last.Open && !e.seenNow { // a server that never saw a full disk cannot tell that there is room again
 		e.Willing = e.witness || e.Last.By == self || now.Sub(e.seen) > keep
 	}
 }
@@ -218,14 +338,18 @@ func uncover(all []control.Incident) []control.Incident {
 	return all
 }
 
+// continues reports whether the next message is neither a start nor an end.
+func (e *entry) continues() bool { return e.Last.Open && e.Sees }
+
 func (e *entry) due(v view) bool {
 	switch {
 	case !e.Willing || v.now.Before(e.retry):
 		return false
-	case !e.worse.IsZero():
-		return v.now.Sub(e.worse) >= v.wait
+	case e.continues():
+		worse := !e.worse.IsZero() && v.now.Sub(e.worse) >= v.wait
+		return worse || (!e.changeAt.IsZero() && !v.now.Before(e.changeAt))
 	case e.Last.Open:
-		return v.now.Sub(e.seen) >= min(v.wait<<min(e.Last.Flaps, maxFlaps), flapWindow)
+		return v.now.Sub(e.seen) >= calmNeeded(v.wait, e.Last.Flaps)
 	}
 	return v.now.Sub(e.root) >= v.wait && v.now.Sub(e.explained) >= v.wait+linger
 }
@@ -233,7 +357,7 @@ func (e *entry) due(v view) bool {
 // hasTurn reports whether this is the willing server with the fewest failures, and the first by name among those.
 func (t *tracker) hasTurn(e *entry, peers map[string]claim) bool {
 	for name, c := range peers {
-		if c.Last != e.Last { // it has yet to hear of the last message
+		if c.Last.compare(e.Last) != 0 { // it has yet to hear of the last message
 			c.Tries = 0
 		}
 		if c.Sending || c.Willing && cmp.Or(c.Tries-e.Tries, cmp.Compare(name, t.self)) < 0 {
@@ -253,7 +377,8 @@ func (e *entry) successor(self string, now time.Time) record {
 			r.Flaps = 0
 		}
 	}
-	r.Worsened, r.Extent = !e.worse.IsZero(), r.Extent.union(e.extent)
+	r.Worsened = e.continues()
+	r.Extent = r.Extent.union(e.extent)
 	r.At, r.By, r.Open = max(now.UnixMilli(), r.At+1), self, !r.Open || r.Worsened
 	return r
 }
@@ -263,7 +388,11 @@ func (t *tracker) done(now time.Time, id string, r record, delivered bool) {
 	e := t.entries[id]
 	t.busy, e.Sending = false, false
 	e.retry = now.Add(min(firstRetry<<e.Tries, lastRetry))
-	if e.Tries++; delivered || !r.Open && e.Tries >= maxTries {
+	e.Tries++
+	if delivered || (!r.Open && e.Tries >= maxTries) {
 		e.adopt(r)
+	}
+	if delivered && e.Last.Open && r.Open {
+		e.parts.reportOnly(e.sending.failed, now)
 	}
 }

@@ -3,7 +3,9 @@ package notification
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +20,7 @@ type simulation struct {
 	*rand.Rand
 	second  int
 	servers []*simulated
-	got     []string // at the receiver: +ID or -ID
+	got     []string // at the receiver: +ID for a start or a worsening, ~ID for an improvement, -ID for an end
 }
 
 type simulated struct {
@@ -56,6 +58,7 @@ func (w *simulation) show(servers, incidents string, seconds int) {
 		for word := range strings.FieldsSeq(incidents) {
 			id, cause, _ := strings.Cut(word, "<")
 			x := control.Incident{ID: id[:1], Subjects: strings.Split(id[1:], ""), Cause: cause, Level: control.LevelWarning}
+			x.Failed = x.Subjects
 			if x.ID == "!" {
 				x.Level = control.LevelCritical
 			}
@@ -98,13 +101,16 @@ func (w *simulation) step(s *simulated) {
 		s.attempts++
 		s.arrives, s.finish = w.second+1+w.IntN(15), func() { s.done(now(), id, r, delivered) }
 		if delivered {
-			w.got = append(w.got, map[bool]string{true: "+", false: "-"}[r.Open]+id)
+			sign, e := "+", s.entries[id]
+			if !r.Open {
+				sign = "-"
+			} else if eventOf(r, e.sending, r.Extent.Critical > e.Last.Extent.Critical) == eventImproved {
+				sign = "~"
+			}
+			w.got = append(w.got, sign+id)
 		}
 	}
-	claims := map[string]claim{}
-	for id, e := range s.entries {
-		claims[id] = e.claim
-	}
+	claims := s.claims(now())
 	for _, o := range heard {
 		if w.IntN(10) > 0 {
 			o.shared[s.self] = claims
@@ -116,6 +122,8 @@ func (w *simulation) step(s *simulated) {
 // Each story ends with a dot at the receiver, after which all is repaired.
 func TestWhoSendsWhat(t *testing.T) {
 	type server = *simulated
+	sequences, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
+	seeds := 15 * max(1, sequences)
 	for name, tt := range map[string]struct {
 		want string
 		play func(w *simulation, a, b, c server)
@@ -196,11 +204,68 @@ func TestWhoSendsWhat(t *testing.T) {
 			w.show("abc", "x !<x", 15)
 			w.show("abc", "x y<x", 100)
 		}},
-		"a second node fails repeatedly": {"+x +x . -x", func(w *simulation, _, _, _ server) {
-			for range 3 {
+		"a second node fails repeatedly": {"+x +x ~x +x ~x +x . -x", func(w *simulation, _, _, _ server) {
+			for range 8 {
 				w.show("abc", "x1", 100)
 				w.show("abc", "x12", 100)
 			}
+		}},
+		"a forgotten node hides no other": {"+x +x ~x +x ~x . -x", func(w *simulation, _, _, _ server) {
+			for _, nodes := range []string{"x1", "x12", "x1", "x13", "x1"} {
+				w.show("abc", nodes, 100)
+			}
+		}},
+		"one node replaces another": {"+x +x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x12", 100)
+			w.show("abc", "x13", 100)
+		}},
+		"other nodes fail briefly, one after another": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x1", 100)
+			for _, nodes := range []string{"x12", "x13", "x14", "x15", "x1"} {
+				w.show("abc", nodes, 15)
+			}
+		}},
+		"only one sees the second node": {"+x +x ~x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x1", 100)
+			w.show("c", "x12", 300)
+			w.show("c", "x1", 100)
+		}},
+		"only one sees a recovery": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x12", 100)
+			w.show("a", "x1", 300)
+		}},
+		"a server returns empty, and reports the next node": {"+x +x . -x", func(w *simulation, a, _, _ server) {
+			w.show("abc", "x12", 100)
+			a.wipe()
+			w.pass(200)
+			w.show("a", "x123", 100)
+		}},
+		"a node recovers after its incident got a cause": {"+x +y ~x ~y -y . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x12", 100)
+			w.show("abc", "y3 x12<y", 100)
+			w.show("abc", "y3 x1<y", 100)
+			w.show("abc", "x1", 200)
+		}},
+		"a new failure does not wait for the cause to linger": {"+x +y . -x -y", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x1 y2<x", 100)
+			w.show("abc", "y23 x1<y", 70)
+		}},
+		"the receiver returns after the last try": {"+x . -x", func(w *simulation, a, b, c server) {
+			a.barred, b.barred, c.barred = true, true, true
+			w.show("abc", "x1", 100)
+			for _, s := range w.servers {
+				s.entries["x"].Tries = maxTries
+			}
+			w.pass(100)
+			a.barred, b.barred, c.barred = false, false, false
+			w.show("abc", "x12", 100)
+		}},
+		"the receiver asks one server for a pause": {"resume +x . -x", func(w *simulation, a, _, _ server) {
+			w.show("abc", "x", 10)
+			a.pause = time.Unix(1e9+int64(w.second)+200, 0).Add(a.skew)
+			w.pass(190)
+			w.got = append(w.got, "resume")
+			w.pass(100)
 		}},
 		"it flaps": {"+x -x +x -x +x . -x", func(w *simulation, _, _, _ server) {
 			for range 8 {
@@ -209,7 +274,7 @@ func TestWhoSendsWhat(t *testing.T) {
 			}
 		}},
 	} {
-		for seed := range uint64(40) {
+		for seed := range uint64(seeds) {
 			w := newSimulation(seed)
 			tt.play(w, w.servers[0], w.servers[1], w.servers[2])
 			w.got = append(w.got, ".")

@@ -8,6 +8,7 @@ import (
 	"time"
 	"weak"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -84,6 +85,8 @@ func unsteered(s *survey) []control.Incident {
 	}
 	return []control.Incident{{
 		Kind: kindUnsteered, Headline: "Steering does not work as written in " + which + ".",
+		Failed:          lists.Map(list, func(u control.Unsteered) string { return short(u.Zone) }),
+		FailedTruncated: s.Status.UnsteeredAll > len(list),
 		Advice: []control.Advice{
 			users("Possibly.", "They can be sent to dead, drained or distant nodes, and no failure there is reported."),
 			done("It serves the records that it could read.", ""),

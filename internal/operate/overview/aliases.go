@@ -28,7 +28,17 @@ func aliasTargets(a *control.Aliases, now time.Time) []control.Incident {
 			failing = append(failing, aliasFailing(t))
 		}
 	}
-	return append(first(gone, maxAliasIncidents), first(failing, maxAliasIncidents)...)
+	return append(firstAliases(gone), firstAliases(failing)...)
+}
+
+// firstAliases limits the incidents of one kind. The last one stands for the rest, so that those are notified too.
+func firstAliases(list []control.Incident) []control.Incident {
+	kept := first(list, maxAliasIncidents)
+	for _, x := range list[len(kept):] {
+		last := &kept[len(kept)-1]
+		last.Failed = append(last.Failed, x.Subjects...)
+	}
+	return kept
 }
 
 func aliasGone(t *control.AliasTarget) control.Incident {

@@ -15,11 +15,21 @@ import (
 // fromProblems reports the kinds that have their headline in the table.
 func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
-		if k := table[name]; k.headline != "" {
-			if name == kindPull && failingPulls(s) != nil {
-				k.headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
+		k := table[name]
+		if k.headline == "" {
+			continue
+		}
+		problems := s.problems(k.explains...)
+		lasting := where(problems, func(p plain.Problem) bool { return s.Now.Sub(p.Since) >= k.patience })
+		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
+			if len(lasting) == 0 {
+				x.Level = control.LevelNotice
 			}
-			list = append(list, problemIncident(name, k.headline, k.affected, s.problems(k.explains...))...)
+			if name == kindPull && failingPulls(s) != nil {
+				x.Headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
+				x.Failed = members(s, func(m control.RoleServer) bool { return m.PullFailure != "" && s.Now.Sub(m.PullSince) >= k.patience })
+			}
+			list = append(list, x)
 		}
 	}
 	return list
@@ -35,8 +45,15 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 	if len(problems) > 1 {
 		detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
 	}
-	return []control.Incident{{Kind: kind, Headline: headline, Detail: detail, Advice: []control.Advice{users(affected, ""), fix}}}
+	return []control.Incident{{
+		Kind: kind, Headline: headline, Detail: detail, Advice: []control.Advice{users(affected, ""), fix},
+		Failed:          where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" }),
+		FailedTruncated: len(problems) > plain.MaxListed,
+	}}
 }
+
+// subjectOf returns the node or zone that a problem is about, or "".
+func subjectOf(p plain.Problem) string { return short(cmp.Or(p.Node, p.Zone)) }
 
 // problems returns the problems with any of the codes, in the order of the codes.
 func (s *survey) problems(codes ...plain.Code) (list []plain.Problem) {
@@ -90,6 +107,9 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 		if x.Subjects = first(x.Subjects, plain.MaxListed); x != r {
 			x.Cause = r.ID
 		}
+		if x != r && !table[x.Kind].aboutUsers() {
+			x.Failed = nil // such consequences come and go with their cause
+		}
 		// A lost site's nodes may stay down for hours, while a new primary can move its names.
 		open := r.Next == nil || x.Kind == kindPrimary && r.Kind == kindSiteDown
 		if table[x.Kind].urgent && open && !comesFirst(r) {
@@ -104,9 +124,10 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 }
 
 // comesFirst reports whether a cause must be repaired before an urgent consequence. A server that may be cut off must
-// not act on what it sees, without etcd a promotion is unsafe, and a server with another key still runs.
+// not act on what it sees, without etcd a promotion is unsafe, and a server with another key or address still runs.
 func comesFirst(cause *control.Incident) bool {
-	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, cause.Kind) || slices.Contains(cause.Explains, problem.FleetWrongKey)
+	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd, kindAddress}, cause.Kind) ||
+		slices.Contains(cause.Explains, problem.FleetWrongKey)
 }
 
 // explainer returns the index of the cause of an incident that only collects problems, if others explain all of them, or -1.
@@ -136,6 +157,11 @@ func covers(s *survey, table map[string]kind, cause, effect *control.Incident) b
 	case kindCutOff:
 		home, _ := cutOff(s.Status)
 		hit = func(p part) bool { return p.node == nil || p.node.site.Label != home }
+	case kindDrain:
+		sites := serverSites(s.Status)
+		hit = func(p part) bool {
+			return failed[p] || (slices.Equal(cause.Subjects, []string{sites[p.server]}) && s.underMaintenance(sites[p.server]))
+		}
 	case kindRelayed:
 		sites := serverSites(s.Status)
 		hit = func(p part) bool {
@@ -174,7 +200,7 @@ func (k kind) parts(s *survey, subjects []string) map[part]bool {
 			nodes = append(nodes, n.failed...)
 		}
 	case ofSite:
-		// A drained site that still runs explains nothing.
+		// A site whose nodes still run explains nothing.
 		nodes = where(s.nodes, func(n *node) bool { return has(n.site.ID) && n.failure != nil })
 		for name, label := range serverSites(s.Status) {
 			if len(nodes) > 0 && nodes[0].site.Label == label {

@@ -82,6 +82,19 @@ func TestCauses(t *testing.T) {
 			in.Status.Role.Servers[1].Fleet, in.Status.Problems[0].Peer = f.Unreached[0], sender+":40000"
 		}
 	}
+	endless := func(in *Input) {
+		member("ns3", "KkK")(in)
+		in.Status.Nodes.Drains[0].Until = time.Time{}
+	}
+	mostInNYC := func(in *Input) {
+		member("ns1", "Kkk")(in)
+		in.Status.Fleet.Servers[2].Site = "nyc"
+	}
+	typo := func(in *Input) {
+		member("ns2", "KKK", silent)(in)
+		in.Status.Role.Servers[0].Fleet = "10.0.1.35:7946"
+		in.Status.Fleet.Unreached = []string{"10.0.1.35:7946"}
+	}
 	held := func(in *Input) {
 		member("ns1", "KKK", problem.FileHeld)(in)
 		in.Status.Problems[0].Remedy = "run geodns zone reload example."
@@ -106,7 +119,11 @@ func TestCauses(t *testing.T) {
 		{scene{name: "every node", down: "10."}, "name-down[site-down site-down]", "Bring back a node"},
 		{scene{name: "node", down: "10.0.1.1"}, "nodes-down[]", "Repair web1"},
 		{scene{name: "drained and off", down: nyc, drained: "nyc", edit: member("ns3", "KkK")}, "drain:nyc[fleet-silent]", "Finish by"},
-		{scene{name: "drained, but running", drained: "nyc", edit: member("ns3", "KkK")}, "fleet-silent:ns2[] drain:nyc[]", "geodns runs there"},
+		{scene{name: "drained, and its server off", drained: "nyc", edit: member("ns3", "KkK")}, "drain:nyc[fleet-silent]", "Finish by"},
+		{scene{name: "drained, and a server elsewhere", drained: "nyc", edit: member("ns2", "KKk")}, "fleet-silent:ns3[] drain:nyc[]", "geodns runs there"},
+		{scene{name: "drained for good, but running", drained: "nyc", edit: endless}, "fleet-silent:ns2[] drain:nyc[]", "geodns runs there"},
+		{scene{name: "drained with most servers", drained: "nyc", edit: mostInNYC}, "drain:nyc[secondary secondary fleet-silent]", "Finish by"},
+		{scene{name: "a typo in the primary's address", edit: typo}, "fleet-address:ns1[primary]", "fleet.servers"},
 		{scene{name: "primary", edit: member("ns2", "kKK", silent)}, "fleet-silent:ns1[primary]", "[geodns promote]"},
 		{scene{name: "secondary", edit: member("ns1", "KKk")}, "fleet-silent:ns3[secondary]", "geodns runs there"},
 		{scene{name: "link", edit: relayed(1, member("ns1", "KKK"))}, "fleet-relayed:ns1,ns2[]", "Repair the link"},

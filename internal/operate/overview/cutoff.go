@@ -62,6 +62,12 @@ func cutOffServer(s *survey) []control.Incident {
 	if _, alone := cutOff(s.Status); !alone || r != nil && r.Term == 0 {
 		return nil
 	}
+	unexpected := func(x control.FleetServer) bool {
+		return !x.Heard && !x.Self && !s.underMaintenance(strings.ToLower(x.Site))
+	}
+	if !slices.ContainsFunc(allServers(s.Status), unexpected) {
+		return nil
+	}
 	affected := users("Unknown from here.", "")
 	if s.problems(problem.FleetWrongKey) != nil {
 		fix := todo("Compare fleet.key-file with another server's, and do not promote.",

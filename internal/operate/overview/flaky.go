@@ -14,7 +14,7 @@ func flakyNodes(s *survey) []control.Incident {
 	}
 	oldest := slices.MinFunc(nodes, func(a, b *node) int { return a.flaky.Flaky.Since.Compare(b.flaky.Flaky.Since) })
 	x := control.Incident{
-		Kind: kindFlaky, Subjects: distinct(nodes), Since: oldest.flaky.Flaky.Since,
+		Kind: kindFlaky, Subjects: distinct(nodes), Failed: failedNodes(nodes), Since: oldest.flaky.Flaky.Since,
 		Headline: clause(nodes, "fails many of its", "fail many of their") + " probes.",
 		Detail:   sentence(oldest.Name + " is " + oldest.flaky.Flaky.String()),
 	}

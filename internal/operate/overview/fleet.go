@@ -25,13 +25,46 @@ func fleetProblems(s *survey) (list []control.Incident) {
 		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) })
 		names := lists.Map(servers, func(x control.FleetServer) string { return x.Name })
 		if p == control.FleetSilent {
-			for _, address := range f.Unreached {
+			for _, address := range where(f.Unreached, func(address string) bool { return s.heardElsewhere(address) == nil }) {
 				names = append(names, cmp.Or(s.Status.Role.NameAt(address), address))
 			}
 		}
 		if len(names) > 0 {
 			list = append(list, fleetProblem(s, p, names, append(servers, control.FleetServer{})[0]))
 		}
+	}
+	return list
+}
+
+// heardElsewhere returns the server that fleet.servers lists at an unreached address, if it is heard from another one.
+func (s *survey) heardElsewhere(address string) *control.FleetServer {
+	name := s.Status.Role.NameAt(address)
+	for _, x := range s.Status.Fleet.Servers {
+		if x.Name == name && (x.Heard || x.Self) {
+			return &x
+		}
+	}
+	return nil
+}
+
+// misaddressed reports the servers that run at another address than fleet.servers gives them.
+func misaddressed(s *survey) (list []control.Incident) {
+	if s.Status.Fleet == nil {
+		return nil
+	}
+	for _, address := range s.Status.Fleet.Unreached {
+		x := s.heardElsewhere(address)
+		if x == nil {
+			continue
+		}
+		list = append(list, control.Incident{
+			Kind: kindAddress, Subjects: []string{x.Name},
+			Headline: "The name server " + x.Name + " is at " + x.Address + ", but fleet.servers on " + s.Server + " has " + address + ".",
+			Advice: []control.Advice{
+				users("Possibly.", "Zones and updates are sent to the listed address, so they may not arrive."),
+				todo("Correct the entry of "+x.Name+" in fleet.servers.", "All servers need the same list. Then run:", s.CLI.Command("reload")),
+			},
+		})
 	}
 	return list
 }

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/server/control"
-	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
-	"geodns/internal/steer/report"
 )
 
 // fromHere begins a headline that may be true only for this server.
@@ -22,11 +20,12 @@ const fromHere = "As seen from here: "
 
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
-	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), deadNames(s, false), deadNames(s, true), overload(s),
+	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired),
+		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, stranded), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
-		noPrimary(s), unsteered(s), secondaries(s),
+		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s), flakyNodes(s),
-		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
+		disputes(s), misaddressed(s), fleetProblems(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
 		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
@@ -94,7 +93,7 @@ func unprobed(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: kindUnprobed, Headline: clause(nodes, "is", "are") + " not being probed.",
+		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.",
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
@@ -110,7 +109,7 @@ func unchecked(all []*name) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: kindUnchecked, Headline: "This server cannot check all nodes of " + join(names) + ".",
+		Kind: kindUnchecked, Failed: distinct(names), Headline: "This server cannot check all nodes of " + join(names) + ".",
 		Advice: []control.Advice{
 			users("Unknown.", "This server would notice neither a failure nor a recovery."),
 			done("It treats those nodes as up.", "Those that were down stay down."),
@@ -131,6 +130,16 @@ func failures(nodes []*node) (since time.Time, why string) {
 	return since, why
 }
 
+// failedNodes returns the entries of nodes in Incident.Failed. They include an address, because zones can share a label.
+func failedNodes(nodes []*node) []string {
+	return lists.Map(nodes, func(n *node) string {
+		if address := slices.Min(n.Addresses); address != n.Name {
+			return n.Name + plain.Aside(address)
+		}
+		return n.Name
+	})
+}
+
 // namesOf returns the names that match for any of the nodes, sorted.
 func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
 	for _, n := range nodes {
@@ -149,115 +158,6 @@ func namesUsing(nodes []*node, sites ...*site) []*name {
 	return names
 }
 
-func (n *node) deadNames() []*name {
-	return where(n.names, func(of *name) bool {
-		return of.dead() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
-	})
-}
-
-// noneLive returns the sentence that dead names have what, such as "no live node".
-func noneLive(names []*name, what string) string {
-	if !slices.ContainsFunc(names, func(n *name) bool { return n.census.Stranded == nil }) {
-		what += " for some clients"
-	}
-	return clause(names, "has", "have") + " " + what + "."
-}
-
-// deadNames reports the names that have no live node for any client, or for those of an only=yes.
-func deadNames(s *survey, stranded bool) []control.Incident {
-	names := where(s.names, func(n *name) bool {
-		return n.dead() && (n.census.Stranded != nil) == stranded && n.inputs.ActiveStep(n.rule).Alarm.IsZero()
-	})
-	if len(names) == 0 {
-		return nil
-	}
-	var failed []*node
-	for _, n := range first(names, maxNames) {
-		failed = append(failed, n.failed...)
-	}
-	n := names[0]
-	x := control.Incident{Kind: kindNameDown, Subjects: distinct(names), Headline: noneLive(names, "no live node")}
-	x.Since, x.Detail = failures(failed)
-	affected, did := fallbackOf(n)
-	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
-	switch {
-	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline, x.Runbook = n.Name+" points to a step that is down.", "runbooks/failback.md#the-active-step-is-down"
-		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
-		cli, at := failbackAt(s, n)
-		fix = todo("Switch to a live step.", at, cli.CommandOn("failback", n.Name))
-	case n.Records.Drained > 0:
-		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
-			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
-		for _, d := range s.drains {
-			if d.Active && n.coveredBy(&d) &&
-				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
-				cli, at := cliFor(s, &d)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
-					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
-				break
-			}
-		}
-	case len(n.failed) == 0:
-		fix.Short, fix.Long = "Check the policy and its probes.", ""
-	}
-	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
-		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
-	}
-	x.Advice = []control.Advice{affected, did, fix}
-	return []control.Incident{qualify(s, x, x.Headline, failed)}
-}
-
-// fallbackOf describes what users get from a name without a live node, and what the server does.
-func fallbackOf(n *name) (affected, did control.Advice) {
-	affected = users("Yes.", "Unless the health check is wrong, users get errors.")
-	did = done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
-	stage := n.census.Stage
-	if sites := n.census.Stranded; sites != nil {
-		did.Short = "It keeps those clients at " + join(sites) + " (only=yes)."
-		if empty := n.rule.Spec.Empty; empty == steertxt.EmptyNone {
-			stage = steer.Confined
-		} else if !empty.KeepsRecords() {
-			stage = steer.LastResort
-		} else if !slices.ContainsFunc(n.failed, func(x *node) bool { return slices.Contains(sites, x.site.key.label) }) {
-			stage = steer.AsIfUndrained
-		}
-	}
-	switch stage {
-	case steer.PartlyLive:
-		affected = users("Possibly.", "The nodes that they get work in part, and may be overloaded.")
-		did = done("It uses what still works.", "It ignores need=, and the other addresses of a node.")
-	case steer.Reached:
-		affected = users("Probably.", "Most probes of the nodes that they get have failed.")
-		did = done("It uses what still works.", "It returns the nodes that some name server reaches.")
-	case steer.LastResort:
-		affected.Long = "They get the last resort instead of your nodes."
-		did = done("Switched to the last resort.", "It is set by empty= in the policy.")
-	case steer.Nothing, steer.NoWriter, steer.Blocked, steer.Confined:
-		affected.Long = sentences("The name does not resolve.", afterRepair(n, stage))
-		did = done("Stopped returning addresses.", "")
-	case steer.AsIfUndrained:
-		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
-		did.Long = "It still returns the drained nodes."
-		if sites := n.census.Stranded; sites != nil {
-			affected.Long = "All nodes at " + join(sites) + " are drained."
-		}
-	}
-	return affected, did
-}
-
-// afterRepair says how long caches can keep the failure of a name that does not resolve.
-func afterRepair(n *name, stage steer.Stage) string {
-	switch stage {
-	case steer.Nothing:
-		negative := time.Duration(n.served.Zone.NegativeTTL()) * time.Second
-		return "Caches can keep that for " + plain.Span(negative) + " after the repair."
-	case steer.Confined:
-		return "Some resolvers give that failure to all their clients, until a minute after the repair."
-	}
-	return "Resolvers can keep that for a minute after the repair."
-}
-
 func sitesDown(s *survey) (list []control.Incident) {
 	for _, at := range first(where(s.sites, (*site).down), maxIncidents) {
 		if s.drilled(at) {
@@ -265,7 +165,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		nodes := where(at.nodes, (*node).down)
 		claim := at.Name + " is down."
-		x := control.Incident{Kind: kindSiteDown, Subjects: []string{at.ID}, Headline: claim}
+		x := control.Incident{Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim}
 		x.Since, x.Detail = failures(nodes)
 		m := s.impact(nodes, at)
 		s.expect(&m, at.Name)
@@ -283,6 +183,10 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
 			x.Level = control.LevelCritical
 			did = done("It has not switched yet.", "A failover waits for new probes of both steps.")
+		case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
+			x.Level = control.LevelCritical
+			did, fix = adviseOnStuck(s, dead[0])
+			did.Short = "It did not switch " + join(dead) + "."
 		case len(dead) > 0:
 			x.Level = control.LevelCritical
 			did.Short = "It cannot move names without other live nodes."
@@ -304,7 +208,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(at.movedTo) > 0 && m.over:
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
-		if len(fix.Commands) > 0 && s.needsPromotion(at) {
+		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
@@ -339,7 +243,8 @@ func nodesDown(s *survey) []control.Incident {
 	}
 	since, why := failures(nodes)
 	x := control.Incident{
-		Kind: kindNodesDown, Subjects: distinct(nodes), Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down.",
+		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes),
+		Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down.",
 	}
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))

@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"time"
+
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/server/control"
@@ -35,6 +37,8 @@ const (
 
 	kindPrimary    = control.KindPrimary
 	kindSecondary  = "secondary"
+	kindRefresh    = "refresh"
+	kindAddress    = "fleet-address"
 	kindEtcd       = "etcd"
 	kindEtcdMember = "etcd-member"
 	kindNoStandby  = "no-standby"
@@ -96,7 +100,12 @@ type kind struct {
 	explains []plain.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
 	headline, affected string
+	// patience is how long those problems only make a notice, because they often end by themselves.
+	patience time.Duration
 }
+
+// aboutUsers reports whether the kind is about the sites, nodes or names that users are sent to.
+func (k kind) aboutUsers() bool { return k.about == ofSite || k.about == ofNodes || k.about == ofNames }
 
 // kinds returns the table of all kinds.
 func kinds() map[string]kind {
@@ -157,12 +166,18 @@ func kinds() map[string]kind {
 		},
 
 		kindPrimary: {
-			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent), urgent: true,
+			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent, kindAddress), urgent: true,
 			explains: append(staleCodes(), problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting),
 		},
 		kindSecondary: {
-			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers, causes: networkOr(kindSilent, kindRelayed, kindDeaf),
+			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
+			causes: networkOr(kindSilent, kindAddress, kindRelayed, kindDeaf),
 		},
+		kindRefresh: {
+			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,
+			causes: networkOr(kindSilent, kindAddress, kindRelayed, kindPrimary),
+		},
+		kindAddress: {level: warning, runbook: server, about: ofServers},
 		kindSilent: {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
 			explains: []plain.Code{problem.Unprotected, problem.FleetCapacityPartial},
@@ -176,8 +191,11 @@ func kinds() map[string]kind {
 			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
 			causes: []string{kindRelayed, kindSiteDown, kindNodesDown},
 		},
-		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
-		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd, servers: etcdHosts},
+		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
+		kindEtcdMember: {
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed, kindDrain),
+			explains: etcd, servers: etcdHosts,
+		},
 		kindNoStandby: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []plain.Code{problem.PrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
@@ -199,6 +217,7 @@ func kinds() map[string]kind {
 		kindPull: {
 			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []plain.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.", affected: "No. But the latest edits may not be served.", servers: withoutCommits,
+			patience: 5 * time.Minute, // the next runs of the timer may succeed
 		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},

@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"geodns/internal/base/paged"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -26,6 +28,7 @@ import (
 	"geodns/internal/operate/handout"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
+	"geodns/internal/steer/decision"
 	"geodns/internal/steer/world"
 )
 
@@ -154,6 +157,20 @@ func scenes(t *testing.T) []scene {
 			in.Status.Nodes.Drains[i].Primary = true
 		}
 	}
+	stayAtLondon := func(in *Input) {
+		secondary(in)
+		b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+		states := make([]*steer.RuleState, len(b.Rules()))
+		now := make([]*steer.QueryState, len(states))
+		for i, r := range b.Rules() {
+			if r.FailsOver() {
+				now[i] = &steer.QueryState{Active: 1}
+				states[i] = &steer.RuleState{}
+				states[i].FailoverState = steer.FailoverState{Step: "lon", First: true, Held: true, Follows: true, Link: decision.Lost}
+			}
+		}
+		b.States, b.Now, b.Link = paged.Of(states), paged.Of(now), decision.Lost
+	}
 	behind := func(in *Input) {
 		in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, Behind: 1, LagSeconds: 900, List: []control.PeerZone{{Zone: "example."}}}}
 	}
@@ -185,6 +202,8 @@ func scenes(t *testing.T) []scene {
 			state.FailoverState = steer.FailoverState{Step: "nyc", Since: onset()}
 			b.States = paged.Of([]*steer.RuleState{state, nil})
 		}},
+		{name: "site down, manual failovers that have not switched", records: db + strings.ReplaceAll(db, "db", "ldap"), down: "10.0.1.", after: time.Hour, edit: stayAtLondon},
+		{name: "site down, such a failover and a name's only node", records: db + shop, down: "10.0.1.", after: time.Hour, edit: stayAtLondon},
 		{name: "drain begins", drained: "lon", after: time.Minute},
 		{name: "drained and switched off", drained: "lon", down: "10.0.1.", after: time.Hour},
 		{name: "drained with a name's only node", records: shop, drained: "lon", after: time.Hour},
@@ -238,6 +257,20 @@ func scenes(t *testing.T) []scene {
 		{name: "zone unavailable", edit: func(in *Input) { serve(in, world.Unavailable([]byte("\x04lost\x00"))) }},
 		{name: "isolated", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
 			in.Status.Nodes.Isolation = &control.Isolation{Isolated: true, Since: onset(), Until: onset().Add(10 * time.Minute)}
+		}},
+		{name: "a typo in fleet.servers", edit: func(in *Input) {
+			member("ns2", "KKK")(in)
+			f := in.Status.Fleet
+			f.Heard, f.Servers[0].Address, f.Unreached = 3, "10.0.1.53:7946", []string{"10.0.1.35:7946"}
+			in.Status.Role.Servers[0].Fleet = f.Unreached[0]
+		}},
+		{name: "a secondary cannot refresh", after: time.Hour, edit: func(in *Input) {
+			in.Status.Problems = []plain.Problem{{Code: problem.RefreshFailed, Text: "1 zone not refreshed"}}
+			in.Copies = func() []*control.TransferStatus {
+				return []*control.TransferStatus{{
+					Zone: "partner.example.", Error: "the TSIG signature is wrong", FailingSince: onset(), Confirmed: onset(), Expires: onset().Add(24 * time.Hour),
+				}}
+			}
 		}},
 		{name: "two writers", edit: func(in *Input) {
 			in.Status.Nodes.Sides = []control.FailoverState{{Name: "db.example.", Alarm: onset(), Writers: []string{"a", "b"}}}

@@ -119,6 +119,15 @@ func drains(s *survey) (list []control.Incident) {
 	return list
 }
 
+// underMaintenance reports whether a whole site is drained until a set time. Its machines may then stop and start in any
+// order. A drain without an end could hide the loss of a name server for good.
+func (s *survey) underMaintenance(label string) bool {
+	return slices.ContainsFunc(s.drains, func(d control.Drain) bool {
+		wholeSite := d.Name == label && d.Owner == "" && s.zoneFlag(&d) == ""
+		return wholeSite && d.Active && !d.Until.IsZero()
+	})
+}
+
 // drained returns what a drain covers.
 func (s *survey) drained(d *control.Drain) ([]*node, []*site) {
 	return where(s.nodes, func(n *node) bool { return n.coveredBy(d) }),

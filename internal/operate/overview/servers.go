@@ -72,7 +72,7 @@ func unavailableZones(s *survey) []control.Incident {
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
 	return []control.Incident{{
-		Kind: kindZoneDown, Headline: clause(names, "is", "are") + " not being served.",
+		Kind: kindZoneDown, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
@@ -106,13 +106,22 @@ func degraded(s *survey) (list []control.Incident) {
 		if s.Status.BrokenAll > len(s.Status.Broken) {
 			count = "At least " + count
 		}
+		for _, x := range list {
+			list[0].Failed = append(list[0].Failed, x.Subjects...)
+		}
 		list = list[:1]
+		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
 		list[0].Advice[1] = done("Kept the last good versions.", "")
 		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
 	texts, _ := plain.Lines(reasons)
-	return append(list, messages(kindDegraded, "This name server is degraded.", texts)...)
+	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
+		x.Failed = lists.Map(reasons, func(p plain.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
+		x.FailedTruncated = len(reasons) > plain.MaxListed
+		list = append(list, x)
+	}
+	return list
 }
 
 func warnings(s *survey) []control.Incident {

@@ -8,29 +8,34 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// bogus reports the zones that validating resolvers reject, or else those that cannot be signed.
-func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
-	if sum != nil && len(sum.Bogus) == 0 && len(sum.Failing) > 0 {
-		return []control.Incident{{
-			Kind: kindDNSSECFailing, Headline: short(sum.Failing[0]) + " is not being signed.",
+// bogus reports the zones that validating resolvers reject, and those that cannot be signed.
+func bogus(sum *control.SigningSummary, cli control.CLI) (list []control.Incident) {
+	if sum == nil {
+		return nil
+	}
+	if zones := lists.Map(sum.Bogus, short); len(zones) > 0 {
+		list = append(list, control.Incident{
+			Kind: kindDNSSECBogus, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
+			Headline: "DNSSEC validation fails for " + plain.List(zones, 3) + ".",
+			Advice: []control.Advice{
+				users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
+				done("It serves the last version that it has.", ""),
+				todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Bogus[0])),
+			},
+		})
+	}
+	if zones := lists.Map(sum.Failing, short); len(zones) > 0 {
+		list = append(list, control.Incident{
+			Kind: kindDNSSECFailing, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
+			Headline: clause(zones, "is", "are") + " not being signed.",
 			Advice: []control.Advice{
 				users("Not yet.", "Validating resolvers will reject the zone once its signatures expire."),
 				done("It serves the last version that it has.", "Edits, updates and drains are not published."),
 				todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Failing[0])),
 			},
-		}}
+		})
 	}
-	if sum == nil || len(sum.Bogus) == 0 {
-		return nil
-	}
-	return []control.Incident{{
-		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(lists.Map(sum.Bogus, short), 3) + ".",
-		Advice: []control.Advice{
-			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
-			done("It serves the last version that it has.", ""),
-			todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Bogus[0])),
-		},
-	}}
+	return list
 }
 
 // waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.

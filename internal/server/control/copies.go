@@ -33,6 +33,8 @@ type TransferStatus struct {
 	// one of them.
 	Error   string `json:"error"`
 	Warning string `json:"warning"`
+	// FailingSince is when the refreshes began to fail, if Error is set.
+	FailingSince time.Time `json:"-"`
 }
 
 // NotifyStatus is the NOTIFY status of one secondary for one zone.

@@ -61,6 +61,10 @@ type Incident struct {
 	ID string `json:"id"`
 	// Subjects names the first of the sites, servers, nodes or names that it is about.
 	Subjects []string `json:"subjects,omitempty"`
+	// Failed names all the names, nodes or zones that have failed, if they come and go while the incident lasts.
+	// Notifications follow them. FailedTruncated is set if there may be more than the server keeps track of.
+	Failed          []string `json:"-"`
+	FailedTruncated bool     `json:"-"`
 	// Cause is the ID of the incident that explains this one. That one has no Cause.
 	Cause string `json:"cause,omitempty"`
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.

@@ -20,6 +20,7 @@ func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
 		}
 		ends := t.last.Certificate.NotAfter
 		p := plain.Problem{Code: problem.CertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
+		p.Node = t.key.Node()
 		verb := "expires"
 		if now.After(ends) {
 			p.Code = problem.CertificateExpired

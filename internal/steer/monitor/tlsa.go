@@ -39,6 +39,7 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 				if record := c.Mismatch(records); record != "" {
 					list = append(list, plain.Problem{
 						Code: problem.TLSAMismatch,
+						Node: a.String(),
 						Text: fmt.Sprintf("the certificate of %s at %s matches no TLSA record that counts, "+
 							"so senders that use DANE don't deliver to it", host, a),
 						Remedy: "if it is the right certificate, add \"" + wire.NameString(owner) + " TLSA " + record + `"`,

@@ -104,6 +104,8 @@ type State struct {
 	LastOK, LastTry time.Time
 	// LastError is the reason the last round failed, or empty if it succeeded.
 	LastError string
+	// FailingSince is when the first of the consecutive rounds failed, if LastError is set.
+	FailingSince time.Time
 	// Warning holds any errors from individual primaries if the last round succeeded.
 	Warning string
 	// Next is the time of the next attempt, or zero if one is running or queued. For a settled zone, it

@@ -118,6 +118,9 @@ func (r *Refresher) report(e *entry, tried bool) {
 	if text == s.LastError || !tried && len(e.primaries) > 0 || moving {
 		log = r.o.Log.Debug // already logged, for this zone or for the primary
 	}
+	if s.LastError == "" {
+		s.FailingSince = time.Now()
+	}
 	s.LastError, s.Warning = text, ""
 	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex),
 		"error", text, "next", e.due, "expires", e.expires)

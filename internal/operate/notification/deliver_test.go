@@ -1,0 +1,83 @@
+package notification
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/server/control"
+)
+
+func TestRetryAfter(t *testing.T) {
+	now := time.Date(2026, 11, 20, 2, 14, 0, 0, time.UTC)
+	for _, c := range []struct {
+		value, date string
+		want        time.Duration
+	}{
+		{value: "120", want: 2 * time.Minute},
+		{value: "Fri, 20 Nov 2026 02:15:30 GMT", want: 90 * time.Second},
+		{value: "Fri, 20 Nov 2026 02:15:30 GMT", date: "Fri, 20 Nov 2026 02:15:00 GMT", want: 30 * time.Second},
+		{value: "Fri, 20 Nov 2026 02:00:00 GMT"},
+		{value: "Fri, 31 Dec 9999 23:59:59 GMT", want: maxRetryAfter},
+		{value: "99999999999999999999999", want: maxRetryAfter},
+		{value: "-5"},
+		{value: "soon"},
+		{},
+	} {
+		if got := max(0, retryAfter(http.Header{"Retry-After": {c.value}, "Date": {c.date}}, now)); got != c.want {
+			t.Errorf("Retry-After %q with the date %q gives a pause of %v, want %v", c.value, c.date, got, c.want)
+		}
+	}
+}
+
+// The pause holds back the retry, and the messages about other incidents too.
+func TestWebhookGetsItsPause(t *testing.T) {
+	var requests atomic.Int32
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.Header().Set("Retry-After", "600")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
+	defer hook.Close()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"url": hook.URL, "yaml": `{zones: ., notifications: {receivers: [{name: chat, url-file: url}]}}`} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg, err := config.Load(filepath.Join(dir, "yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Uses{
+			Log: slog.New(slog.DiscardHandler), Name: "ns1", Config: func() *config.Config { return cfg },
+			Incidents: func(bool) []control.Incident {
+				return []control.Incident{{ID: "a", Level: control.LevelWarning}, {ID: "b", Level: control.LevelWarning}}
+			},
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { s.Run(ctx) })
+		defer running.Wait()
+		defer stop()
+		time.Sleep(wait + 599*time.Second)
+		if got := requests.Load(); got != 1 {
+			t.Errorf("the webhook got %d requests before the end of its pause, want 1", got)
+		}
+		time.Sleep(10 * time.Second)
+		if got := requests.Load(); got != 3 {
+			t.Errorf("the webhook got %d requests after its pause, want 3", got)
+		}
+	})
+}

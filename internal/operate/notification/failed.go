@@ -1,0 +1,238 @@
+package notification
+
+import (
+	"encoding/base64"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/server/control"
+)
+
+// This file follows the parts of an incident, such as its names and nodes, which fail and recover while it lasts.
+
+// failures is what has failed in one status.
+type failures struct {
+	// byIncident lists the parts of each incident and of its consequences, worst first.
+	byIncident map[string][]string
+	anywhere   map[string]bool
+	// truncated holds the incidents that have more parts than the status lists.
+	truncated map[string]bool
+}
+
+func failuresOf(all []control.Incident) failures {
+	f := failures{byIncident: map[string][]string{}, anywhere: map[string]bool{}, truncated: map[string]bool{}}
+	for _, x := range all {
+		for _, name := range x.Failed {
+			f.anywhere[name] = true
+		}
+		f.truncated[x.ID] = f.truncated[x.ID] || x.FailedTruncated
+		owner := x.ID
+		if x.Cause != "" {
+			owner = x.Cause
+		}
+		f.byIncident[owner] = append(f.byIncident[owner], x.Failed...)
+	}
+	return f
+}
+
+// sketch tells other servers in few bytes which parts a message was about. The parts are spread over buckets, and
+// the sketch has a checksum of each bucket. A server with the same checksum knows that its parts in that bucket were
+// reported. Other releases read it, so neither the hash nor the sizes may change.
+type sketch string
+
+const (
+	buckets      = 16
+	bucketDigits = 4 // three bytes in base64
+)
+
+func hashOf(name string) (bucket int, sum uint32) {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(name))
+	mixed := h.Sum64() * 0x9e3779b97f4a7c15 // similar names must not give similar sums
+	mixed ^= mixed >> 32
+	mixed *= 0x9e3779b97f4a7c15
+	return int(mixed >> 60), uint32(mixed>>32) | 1
+}
+
+// sketchOf returns the sketch of distinct names, in any order.
+func sketchOf(names []string) sketch {
+	var sums [buckets]uint32
+	for _, name := range names {
+		bucket, sum := hashOf(name)
+		sums[bucket] += sum
+	}
+	var data []byte
+	for _, sum := range sums {
+		data = append(data, byte(sum>>16), byte(sum>>8), byte(sum))
+	}
+	return sketch(base64.StdEncoding.EncodeToString(data))
+}
+
+// valid is false for the records of release 1.1, which have no sketch.
+func (s sketch) valid() bool { return len(s) == buckets*bucketDigits }
+
+// agrees reports whether two sketches have the same parts in the bucket of a name.
+func (s sketch) agrees(other sketch, name string) bool {
+	bucket, _ := hashOf(name)
+	from, to := bucket*bucketDigits, (bucket+1)*bucketDigits
+	return s.valid() && other.valid() && s[from:to] == other[from:to]
+}
+
+// checksum identifies a set of names among servers. It is 0 for none.
+func checksum(names []string) (total uint32) {
+	for _, name := range distinct(names) {
+		_, sum := hashOf(name)
+		total += sum
+	}
+	return total
+}
+
+func distinct(names []string) (list []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		if !seen[name] {
+			seen[name] = true
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// part is what a receiver knows about one name, node or zone.
+type part struct {
+	reported bool      // the last message counted it as failed
+	differs  time.Time // since when that is wrong, or zero
+	ended    time.Time // when its recovery was last reported
+	flaps    uint
+}
+
+// report notes what a message said about the part.
+func (p *part) report(failed bool, now time.Time) {
+	switch {
+	case failed == p.reported:
+	case !failed:
+		p.ended = now
+	case now.Sub(p.ended) > flapWindow:
+		p.flaps = 0
+	default:
+		p.flaps++
+	}
+	p.reported = failed
+}
+
+// parts holds those of one incident, by name.
+type parts map[string]*part
+
+func (all parts) get(name string) *part {
+	if all[name] == nil {
+		all[name] = &part{}
+	}
+	return all[name]
+}
+
+// reported returns the sorted names that the last message counted as failed.
+func (all parts) reported() (names []string) {
+	for name, p := range all {
+		if p.reported {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// change is how the parts of an incident differ from the last message.
+type change struct {
+	failed       []string // all that count as failed now
+	added, ended []string
+}
+
+// compare returns the change of the incident with an ID. It gains parts only as a root. A reported part
+// stays as long as it may still fail, even if another incident has taken it over.
+func (all parts) compare(id string, f failures, isRoot bool) (c change) {
+	if isRoot {
+		c.failed = slices.Clone(f.byIncident[id])
+	}
+	for _, name := range all.reported() {
+		if f.anywhere[name] || f.truncated[id] {
+			c.failed = append(c.failed, name)
+		} else {
+			c.ended = append(c.ended, name)
+		}
+	}
+	c.failed = distinct(c.failed)
+	for _, name := range c.failed {
+		if all[name] == nil || !all[name].reported {
+			c.added = append(c.added, name)
+		}
+	}
+	return c
+}
+
+// learn marks as reported what the last message had in common with this server's view, whoever sent it.
+func (all parts) learn(c change, sent sketch, now time.Time) {
+	own := sketchOf(c.failed)
+	for _, name := range c.added {
+		if own.agrees(sent, name) {
+			all.get(name).report(true, now)
+		}
+	}
+	for _, name := range c.ended {
+		if own.agrees(sent, name) {
+			all.get(name).report(false, now)
+		}
+	}
+}
+
+// reportOnly notes a message that counted exactly these parts as failed.
+func (all parts) reportOnly(failed []string, now time.Time) {
+	set := map[string]bool{}
+	for _, name := range failed {
+		set[name] = true
+		all.get(name)
+	}
+	for name, p := range all {
+		p.report(set[name], now)
+	}
+}
+
+// watch runs the clocks of the parts that differ from the last message, and stops all others. It reports
+// whether one has just begun to differ.
+func (all parts) watch(differing []string, now time.Time) (begun bool) {
+	since := map[string]time.Time{}
+	for _, name := range differing {
+		since[name] = all.get(name).differs
+		if since[name].IsZero() {
+			since[name] = now
+			begun = true
+		}
+	}
+	for name, p := range all {
+		p.differs = since[name]
+		if !p.reported && p.differs.IsZero() && now.Sub(p.ended) > flapWindow {
+			delete(all, name)
+		}
+	}
+	return begun
+}
+
+// due returns when the first difference will have lasted long enough for a message, or zero if there is none.
+func (all parts) due(wait time.Duration) (first time.Time) {
+	for _, p := range all {
+		switch {
+		case p.differs.IsZero():
+		case p.reported:
+			first = due.First(first, p.differs.Add(calmNeeded(wait, p.flaps)))
+		default:
+			first = due.First(first, p.differs.Add(wait))
+		}
+	}
+	return first
+}
+
+// calmNeeded returns how long something must be over before its end is reported.
+func calmNeeded(wait time.Duration, flaps uint) time.Duration {
+	return min(wait<<min(flaps, maxFlaps), flapWindow)
+}

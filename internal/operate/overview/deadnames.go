@@ -1,0 +1,166 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/report"
+)
+
+// loss says why a name gives its clients no live node.
+type loss int
+
+const (
+	noLoss loss = iota
+	noNode
+	stuck    // a failover has a live step, but has not switched to it
+	stranded // only=yes keeps some clients from the live nodes
+)
+
+func (n *name) loss() loss {
+	switch {
+	case !n.dead():
+		return noLoss
+	case n.census.Stranded != nil:
+		return stranded
+	case n.Records.Live > 0 && n.rule.FailsOver():
+		return stuck
+	}
+	return noNode
+}
+
+func isStuck(n *name) bool { return n.loss() == stuck }
+
+func (n *node) deadNames() []*name {
+	return where(n.names, func(of *name) bool {
+		return of.dead() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
+	})
+}
+
+// noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that is down.
+func noneLive(names []*name, what string) string {
+	var without, pointing string
+	if rest := where(names, func(n *name) bool { return !isStuck(n) }); len(rest) > 0 {
+		if !slices.ContainsFunc(rest, func(n *name) bool { return n.loss() == noNode }) {
+			what += " for some clients"
+		}
+		without = clause(rest, "has", "have") + " " + what + "."
+	}
+	if failovers := where(names, isStuck); len(failovers) > 0 {
+		pointing = clause(failovers, "points", "point") + " to a step that is down."
+	}
+	return sentences(without, pointing)
+}
+
+// asFailed returns the entry of a dead name in Incident.Failed.
+func (n *name) asFailed() string {
+	if n.loss() == stranded {
+		return n.Name + " " + n.Type + " (some clients)"
+	}
+	return n.Name + " " + n.Type
+}
+
+// deadNames reports the names that have one kind of loss.
+func deadNames(s *survey, why loss) []control.Incident {
+	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
+	if len(names) == 0 {
+		return nil
+	}
+	var failed []*node
+	for _, n := range first(names, maxNames) {
+		failed = append(failed, n.failed...)
+	}
+	n := names[0]
+	x := control.Incident{
+		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed), Headline: noneLive(names, "no live node"),
+	}
+	x.Since, x.Detail = failures(failed)
+	affected, did := fallbackOf(n)
+	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
+	switch {
+	case why == stuck:
+		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
+		did, fix = adviseOnStuck(s, n)
+	case n.Records.Drained > 0:
+		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
+			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
+		for _, d := range s.drains {
+			if d.Active && n.coveredBy(&d) &&
+				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
+				cli, at := cliFor(s, &d)
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
+					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
+				break
+			}
+		}
+	case len(n.failed) == 0:
+		fix.Short, fix.Long = "Check the policy and its probes.", ""
+	}
+	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
+		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
+	}
+	x.Advice = []control.Advice{affected, did, fix}
+	return []control.Incident{qualify(s, x, x.Headline, failed)}
+}
+
+// fallbackOf describes what users get from a name without a live node, and what the server does.
+func fallbackOf(n *name) (affected, did control.Advice) {
+	affected = users("Yes.", "Unless the health check is wrong, users get errors.")
+	did = done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
+	stage := n.census.Stage
+	if sites := n.census.Stranded; sites != nil {
+		did.Short = "It keeps those clients at " + join(sites) + " (only=yes)."
+		if empty := n.rule.Spec.Empty; empty == steertxt.EmptyNone {
+			stage = steer.Confined
+		} else if !empty.KeepsRecords() {
+			stage = steer.LastResort
+		} else if !slices.ContainsFunc(n.failed, func(x *node) bool { return slices.Contains(sites, x.site.key.label) }) {
+			stage = steer.AsIfUndrained
+		}
+	}
+	switch stage {
+	case steer.PartlyLive:
+		affected = users("Possibly.", "The nodes that they get work in part, and may be overloaded.")
+		did = done("It uses what still works.", "It ignores need=, and the other addresses of a node.")
+	case steer.Reached:
+		affected = users("Probably.", "Most probes of the nodes that they get have failed.")
+		did = done("It uses what still works.", "It returns the nodes that some name server reaches.")
+	case steer.LastResort:
+		affected.Long = "They get the last resort instead of your nodes."
+		did = done("Switched to the last resort.", "It is set by empty= in the policy.")
+	case steer.Nothing, steer.NoWriter, steer.Blocked, steer.Confined:
+		affected.Long = sentences("The name does not resolve.", afterRepair(n, stage))
+		did = done("Stopped returning addresses.", "")
+	case steer.AsIfUndrained:
+		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
+		did.Long = "It still returns the drained nodes."
+		if sites := n.census.Stranded; sites != nil {
+			affected.Long = "All nodes at " + join(sites) + " are drained."
+		}
+	}
+	return affected, did
+}
+
+// afterRepair says how long caches can keep the failure of a name that does not resolve.
+func afterRepair(n *name, stage steer.Stage) string {
+	switch stage {
+	case steer.Nothing:
+		negative := time.Duration(n.served.Zone.NegativeTTL()) * time.Second
+		return "Caches can keep that for " + plain.Span(negative) + " after the repair."
+	case steer.Confined:
+		return "Some resolvers give that failure to all their clients, until a minute after the repair."
+	}
+	return "Resolvers can keep that for a minute after the repair."
+}
+
+// adviseOnStuck says why a failover has not switched to a live step, and how to switch it.
+func adviseOnStuck(s *survey, n *name) (did, fix control.Advice) {
+	cli, at := failbackAt(s, n)
+	did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
+	return did, todo("Switch to a live step.", at, cli.CommandOn("failback", n.Name))
+}

@@ -1,0 +1,69 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// refreshPatience is how long refreshes may fail before that is an incident, as in GeodnsPrimariesFail.
+const refreshPatience = 30 * time.Minute
+
+// unrefreshedCopies returns the served secondary zones that need attention, with the first to expire first.
+func unrefreshedCopies(s *survey) []*control.TransferStatus {
+	if s.problems(staleCodes()...) == nil {
+		return nil // listing the copies takes long if there are many
+	}
+	copies := where(s.Copies(), func(c *control.TransferStatus) bool {
+		if c.Error == "" || !c.Expires.After(s.Now) {
+			return false
+		}
+		failsForLong := s.Now.Sub(c.FailingSince) >= refreshPatience
+		halfExpired := c.Expires.Sub(s.Now) <= s.Now.Sub(cmp.Or(c.Confirmed, c.FailingSince))
+		return failsForLong || halfExpired
+	})
+	slices.SortFunc(copies, func(a, b *control.TransferStatus) int {
+		return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.Zone, b.Zone))
+	})
+	return copies
+}
+
+// unrefreshed reports the secondary zones that will expire unless a primary responds. A primary outside
+// the fleet tells nobody.
+func unrefreshed(s *survey) []control.Incident {
+	copies := unrefreshedCopies(s)
+	if len(copies) == 0 {
+		return nil
+	}
+	zones := lists.Map(copies, func(c *control.TransferStatus) string { return short(c.Zone) })
+	next := copies[0]
+	return []control.Incident{{
+		Kind: kindRefresh, Failed: zones, Since: next.FailingSince,
+		Headline: s.Server + " cannot refresh " + join(zones) + ".",
+		Detail:   sentence("The last error for " + zones[0] + ": " + next.Error),
+		Advice: []control.Advice{
+			users("Not yet, but they miss recent changes.",
+				zones[0]+" expires in "+plain.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
+			done("It serves its copy, and keeps trying.", ""),
+			todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":",
+				s.CLI.CommandOn("zone retransfer", zones[0])),
+		},
+	}}
+}
+
+// failingPrimaries returns the servers that the unrefreshed zones come from, or "" for one outside the fleet.
+func failingPrimaries(s *survey) (names []string) {
+	for _, c := range unrefreshedCopies(s) {
+		name := s.silentServer(c.Primary)
+		if name == "" && s.PrimaryOf != nil {
+			name = s.PrimaryOf([]byte(zonefile.Apex(c.Zone)))
+		}
+		names = lists.AppendNew(names, name)
+	}
+	return names
+}

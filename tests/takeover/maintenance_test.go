@@ -1,0 +1,46 @@
+package takeover
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+)
+
+// A drained site is switched off and on again. Its name server and its member of etcd go first, and return last.
+// Nobody is notified.
+func TestMaintenanceIsQuiet(t *testing.T) {
+	if os.Getenv(envOutages) == "" {
+		t.Skip("needs an idle machine and several minutes; make timings sets " + envOutages)
+	}
+	for _, withEtcd := range []bool{false, true} {
+		t.Run(fmt.Sprint("etcd ", withEtcd), func(t *testing.T) {
+			t.Parallel()
+			e := newEstate(t, withEtcd)
+			primary := e.servers[0]
+			command := func(verb, site string) {
+				_, err := primary.run(e.binary, verb, site, "--socket", primary.path("socket"))
+				e.must(err)
+			}
+			command("drain", "tyo")
+			time.Sleep(35 * time.Second) // the TTL
+			m := e.servers[2]
+			start := m.startServer
+			if withEtcd {
+				start = m.start
+			}
+			m.kill()
+			time.Sleep(calmLasts) // the nodes are stopped later
+			startNodes := e.stopNodes(nodesOf(m))
+			time.Sleep(calmLasts) // the work
+			startNodes()
+			time.Sleep(outageLasts + calmLasts) // a consequence is reported a minute after its cause has ended
+			start()
+			time.Sleep(calmLasts) // the operator checks the site
+			command("undrain", "tyo")
+			e.awaitCalm()
+			time.Sleep(calmLasts) // a message would be due after noticeWait
+			e.wantMessages()
+		})
+	}
+}
