@@ -18,8 +18,7 @@ func nodesText(w *printer, n *control.Nodes, now time.Time) {
 		w.printf("\ntargets: %s\n", countsText(&n.Counts))
 	}
 	if n.Unprobed != nil {
-		w.printf("%s "+control.UnprobedText+" this in geodns.yaml and run geodns reload:\n  %s\n",
-			w.paint(yellow, "!"), n.Unprobed.ProbeAllow)
+		w.remarkWith(yellow, control.UnprobedText+" this in geodns.yaml and run geodns reload:", n.Unprobed.ProbeAllow)
 	}
 	if n.Isolation != nil {
 		w.printf("anchors: %s\n", anchorsText(n.Isolation))

@@ -18,6 +18,8 @@ type printer struct {
 	w      io.Writer
 	colour bool
 	err    error
+	// onRemark, if set, gets the text of each remark.
+	onRemark func(text string)
 }
 
 func newPrinter(out io.Writer) *printer { return &printer{w: out, colour: colours(out)} }
@@ -103,6 +105,17 @@ func (p *printer) line(code, text string) { p.printf("%s\n", p.paint(code, text)
 // remark prints a line that needs the operator's attention.
 func (p *printer) remark(code, text string) {
 	p.printf("%s %s\n", p.paint(code, "!"), text)
+	if p.onRemark != nil {
+		p.onRemark(text)
+	}
+}
+
+// remarkWith is like remark, with something to copy on a line of its own.
+func (p *printer) remarkWith(code, text, snippet string) {
+	p.printf("%s %s\n  %s\n", p.paint(code, "!"), text, snippet)
+	if p.onRemark != nil {
+		p.onRemark(text + " " + snippet)
+	}
 }
 
 // columns aligns tab-separated output. Only the last column may be coloured, because escape

@@ -158,8 +158,7 @@ func detailsText(w *printer, s *control.Status, now time.Time) {
 		w.remark(yellow, "restart required for: "+strings.Join(s.Restart, ", "))
 	}
 	for _, z := range firstOf(s.Removed, maxRemoved) {
-		w.printf("%s %s removed %s ago; to recover it, run geodns zone restore %s\n",
-			w.paint(yellow, "!"), z.Name, plain.Age(now.Sub(z.At)), z.Name)
+		w.remark(yellow, z.Name+" removed "+plain.Age(now.Sub(z.At))+" ago; to recover it, run geodns zone restore "+z.Name)
 	}
 	w.more(len(s.Removed)-maxRemoved, "removed zones")
 	if s.Drill != nil {

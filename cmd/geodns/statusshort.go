@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -92,22 +93,18 @@ func outageLines(w *printer, o *control.Outage, limit int) []styled {
 
 // unexplained returns the remarks of the long status, without the problems that an incident explains.
 func unexplained(s *control.Status, now time.Time) (list []string) {
-	var long strings.Builder
-	detailsText(&printer{w: &long}, s, now)
-	for line := range strings.SplitSeq(strings.ReplaceAll(long.String(), ":\n  ", ": "), "\n") {
-		if text, ok := strings.CutPrefix(line, "! "); ok {
-			list = append(list, text)
-		}
-	}
 	// The other outages show only their headlines, so their remedies stay.
 	worst := control.Outages(s.Incidents)[0]
+	var explained []plain.Code
 	for _, x := range append(worst.Consequences, worst.Incident) {
-		for _, p := range s.Problems {
-			if slices.Contains(x.Explains, p.Code) {
-				list = slices.DeleteFunc(list, func(text string) bool { return text == plain.Text(p.String()) })
-			}
-		}
+		explained = append(explained, x.Explains...)
 	}
+	rest := *s
+	if len(explained) > 0 { // early releases send only the lines, and explain nothing
+		problems := slices.DeleteFunc(slices.Clone(s.Problems), func(p plain.Problem) bool { return slices.Contains(explained, p.Code) })
+		rest.Reasons, rest.Warnings = plain.Lines(problems)
+	}
+	detailsText(&printer{w: io.Discard, onRemark: func(text string) { list = append(list, text) }}, &rest, now)
 	return list
 }
 

@@ -55,14 +55,15 @@ func headers(name string, e *checkEntry) field {
 
 // addHeader adds a line to the entry's headers, or returns what is wrong with it.
 func (e *checkEntry) addHeader(line string) (wrong string) {
-	h, wrong := steertxt.ParseHeader(line)
+	h, wrong, remedy := steertxt.ParseHeader(line)
 	switch {
 	case len(h) > maxText || len(e.Headers) == steertxt.MaxHeaders:
 		return "exceeds a limit; use at most 16 headers of 4096 bytes each"
-	case wrong == "":
-		e.Headers = append(e.Headers, newSecret([]byte(h)))
+	case wrong != "":
+		return wrong + "; " + remedy
 	}
-	return wrong
+	e.Headers = append(e.Headers, newSecret([]byte(h)))
+	return ""
 }
 
 // readHeaders reads a file with one header a line.

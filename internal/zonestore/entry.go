@@ -3,7 +3,9 @@ package zonestore
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -43,11 +45,13 @@ type Entry struct {
 }
 
 const (
-	// maxStates is the maximum number of commands, and maxField is the maximum field length in
-	// bytes.
-	maxStates = 10_000
-	maxField  = 1024
+	// MaxEntries limits the entries, because each change rewrites all of them.
+	MaxEntries = 10_000
+	maxField   = 1024 // bytes
 )
+
+// ErrTooManyEntries means that a change would exceed MaxEntries.
+var ErrTooManyEntries = errors.New("too many active drains and other commands")
 
 // Entries returns the stored commands, sorted by key.
 func (s *Store) Entries() ([]Entry, error) { return viewValue(s, readEntries) }
@@ -60,9 +64,15 @@ func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
 			return err
 		}
 	}
-	forgotten := make(map[Key]bool, len(forget))
+	added := make(map[Key]Entry, len(keep))
+	replaced := make(map[Key]bool, len(keep)+len(forget))
+	for _, e := range keep {
+		e.newer = nil // only decodeEntries may set fields from newer releases
+		added[e.Key] = e
+		replaced[e.Key] = true
+	}
 	for _, k := range forget {
-		forgotten[k] = true
+		replaced[k] = true
 	}
 	var note []byte
 	err := s.update(func(tx *bolt.Tx) error {
@@ -70,18 +80,11 @@ func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(all, func(s Entry) bool { return forgotten[s.Key] })
-		for _, state := range keep {
-			state.newer = nil // only decodeEntries may set fields from newer releases
-			i, found := slices.BinarySearchFunc(all, state.Key, Entry.Compare)
-			if found {
-				all[i] = state
-			} else {
-				all = slices.Insert(all, i, state)
-			}
-		}
-		if len(all) > maxStates {
-			return fmt.Errorf("too many active drains and other commands (%d, limit %d); cancel some first", len(all), maxStates)
+		all = slices.DeleteFunc(all, func(e Entry) bool { return replaced[e.Key] })
+		all = slices.AppendSeq(all, maps.Values(added))
+		slices.SortFunc(all, func(a, b Entry) int { return a.Compare(b.Key) })
+		if len(all) > MaxEntries {
+			return fmt.Errorf("%w (%d, limit %d); cancel some first", ErrTooManyEntries, len(all), MaxEntries)
 		}
 		payload := encodeEntries(all)
 		note = line(notedCommands, serialEntry{sum: checksum(bucketState, keyAll, payload)})

@@ -40,7 +40,7 @@ func TestReplaceStates(t *testing.T) {
 		t.Error("a command without a name is kept")
 	}
 	var many []Entry
-	for i := range maxStates + 1 {
+	for i := range MaxEntries + 1 {
 		many = append(many, named(i, "x"))
 	}
 	if err := s.ReplaceEntries(many, nil); err == nil || !strings.Contains(err.Error(), "limit 10000") {

@@ -281,7 +281,7 @@ func TestBounds(t *testing.T) {
 	holds(t, s, sampleVerdicts(), sampleStates())
 
 	must(t, s.update(func(tx *bolt.Tx) error {
-		all := make([]Entry, maxStates)
+		all := make([]Entry, MaxEntries)
 		for i := range all {
 			all[i].Key = Key{"", "node", fmt.Sprintf("%06d", i), "drain"}
 		}

@@ -117,7 +117,7 @@ var mayImport = map[string][]string{
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "server/control", "steer/world"},
 	"internal/config":               {"base/lists", "base/bulk", "base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
 
-	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "server/control", "resolver/explain", "base/plain"},
+	"internal/operate/page":        {"dns/steertxt", "base/lists", "base/due", "base/limit", "server/control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
 
 	"internal/base/atomicfile": {"base/osfile"},
@@ -130,7 +130,7 @@ var mayImport = map[string][]string{
 	"internal/change/member":             {"change/risk", "base/atomicfile", "base/due", "base/plain", "change", "change/etcd", "change/files", "change/keys", "change/persist", "change/primary", "change/publish", "change/role", "change/secondary", "change/settings", "change/standby", "change/transfer/fetch", "change/transfer/report", "change/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer/conditions", "steer/fleet", "steer/world", "zonestore"},
 	"internal/change/files":              {"dns/alias", "change/gitdir", "base/due", "base/limit", "base/plain", "change", "change/persist", "change/primary", "change/publish", "change/secondary", "change/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd"},
 	"internal/change/geography":          {"base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/plain"},
-	"internal/change/persist":            {"base/plain", "change", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "server/control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
+	"internal/change/persist":            {"base/due", "base/plain", "change", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "server/control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
 	"internal/change/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "change", "change/persist", "change/publish", "change/settings", "change/transfer", "change/transfer/converge", "change/transfer/fetch", "change/transfer/notify", "change/transfer/report", "change/transfer/send", "change/update", "change/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec"},
 	"internal/change/secondary":          {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/publish", "change/settings", "change/transfer/fetch", "change/transfer/refresh", "change/transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore", "change/role", "dns/lineage"},
 	"internal/change/settings":           {"base/guard", "change/publish", "change/transfer", "change/transfer/fetch", "change/transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "change/role"},

@@ -34,7 +34,9 @@ func observedNames() map[string][]int {
 // Among overlapping faults, each name that loses its last live node is named in a message, and each message gets its end.
 // The observer knows only the answers and the messages. GEODNS_TEST_SEQUENCES adds runs of three servers, which also restart.
 func TestEveryOutageIsNotified(t *testing.T) {
-	t.Parallel()
+	if !measuring {
+		t.Parallel()
+	}
 	seed, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
 	t.Run("lone server", func(t *testing.T) { newObserver(t, 1, seed).play(3) })
 	sequences, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))

@@ -51,8 +51,6 @@ type Loader struct {
 	warned     map[string][]string // the last warnings for each file
 	ignored    []string            // the last warnings about files that zone-files: detect passed over
 	stale      string              // the stale git lock that was last logged
-	stored     []zonestore.Key     // the stored warnings about ineffective steering
-	held       bool                // heldKey is stored
 	reapplying bool                // the scan in progress is that of geodns zone reload
 	first      *world.World        // the zones after the first scan, until Run
 }
@@ -176,35 +174,22 @@ func (ld *Loader) Served(apex []byte) {
 	}
 }
 
-// heldKey is stored while zone removal is blocked because too many files disappeared at once. The
+// storeMarks stores what a scan has found. If zone removal is blocked because too many files disappeared at once, the
 // block survives a restart, even if only a few files are still missing.
-var heldKey = zonestore.Key{Subject: "directory", Name: "zones", Kind: "missing"}
-
-// noteHeld stores or deletes heldKey.
-func (ld *Loader) noteHeld() {
-	var put []zonestore.Entry
-	held := ld.Dir.Counts().Missing > 0
-	if held == ld.held {
-		return
-	} else if held {
-		put = []zonestore.Entry{{Key: heldKey}}
+func (ld *Loader) storeMarks() {
+	if missing := ld.store.Marks(persist.FilesMissing); ld.Dir.Counts().Missing > 0 {
+		missing.Set(persist.AllZones, persist.Mark{})
+	} else {
+		missing.Clear(persist.AllZones)
 	}
-	if err := ld.store.Replace(put, heldKey); err != nil {
-		ld.Log.Warn(
-			"cannot save to the store whether zone files are missing: after a restart, zones without a file may no longer be served",
-			"event", "missing-files-store-failed", "error", err,
-			"remedy", "fix the store error and restore any missing zone files before restarting")
-		return
-	}
-	ld.held = held
+	_ = ld.store.SaveMarks() // it logs a failure
 }
 
 // expectZones registers the zone files from the previous run, so that missing ones are detected. It
 // runs before any file is read, and returns the previous run's secondary zones.
 func (ld *Loader) expectZones() (copies [][]byte) {
 	zones := ld.store.PreviousZones()
-	ld.held = len(ld.store.Entries(heldKey.Kind)) > 0
-	ld.Dir.KeepMissing = ld.held
+	_, ld.Dir.KeepMissing = ld.store.Marks(persist.FilesMissing).Get(persist.AllZones)
 	rules, fleet := ld.Settings.Zones(), &ld.Settings.Start.Fleet
 	for i := range zones {
 		switch z := &zones[i]; {

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -18,17 +19,10 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
-	"geodns/internal/zonestore"
 )
 
 // In fleet.servers only the primary loads files. A promoted server's checkout may be stale, so a file that
 // is not the one that the former primary loaded is held: it would undo changes, or bring back a zone.
-
-const (
-	// kindUnlisted marks a file whose zone was not served at the promotion.
-	kindUnlisted = "unlisted"
-	maxUnlisted  = 1000 // leaves room in the store for drains
-)
 
 // hold is why a file is not loaded.
 type hold uint8
@@ -40,11 +34,6 @@ const (
 	heldUpdated // the zone has updates, and this server's configuration would let the file replace them
 )
 
-func unlistedKey(apex []byte) zonestore.Key {
-	name := wire.NameString(apex)
-	return zonestore.Key{Zone: name, Subject: "file", Name: name, Kind: kindUnlisted}
-}
-
 // restoreMembers serves the members' zones from the store, whichever server made them, and reports whether
 // there were any. The files wait until this server is known to be the primary.
 func (ld *Loader) restoreMembers() (restored bool) {
@@ -52,8 +41,8 @@ func (ld *Loader) restoreMembers() (restored bool) {
 	if fleet.Self == "" {
 		return false
 	}
-	for _, e := range ld.store.Entries(kindUnlisted) {
-		ld.zones.Edit([]byte(zonefile.Apex(e.Zone)), func(z *zoneState) { z.held = heldUnlisted })
+	for name := range ld.store.Marks(persist.Unlisted).All() {
+		ld.zones.Edit([]byte(zonefile.Apex(name)), func(z *zoneState) { z.held = heldUnlisted })
 	}
 	catalog := zonefile.Apex(fleet.Catalog)
 	listed := fleet.Follows() && ld.Publisher.Serving([]byte(catalog)) != nil // the copy of the catalog is complete
@@ -80,14 +69,10 @@ func (ld *Loader) Release() {
 	ld.cacheBroken(nil)
 	ld.History.read(nil)
 	ld.unread.Store(false)
-	var stored []zonestore.Key
 	for apex := range ld.zones.Where(func(zoneState) bool { return true }) {
 		if ld.zones.Edit([]byte(apex), func(z *zoneState) { *z = zoneState{} }).held == heldUnlisted {
-			stored = append(stored, unlistedKey([]byte(apex)))
+			ld.store.Marks(persist.Unlisted).Clear(wire.NameString([]byte(apex)))
 		}
-	}
-	if len(stored) > 0 {
-		_ = ld.store.Replace(nil, stored...) // counted as a store error
 	}
 }
 
@@ -167,9 +152,9 @@ func (ld *Loader) noteHold(apex []byte, why hold) {
 	case was == why:
 		return
 	case was == heldUnlisted:
-		_ = ld.store.Replace(nil, unlistedKey(apex)) // counted as a store error
-	case why == heldUnlisted && len(ld.store.Entries(kindUnlisted)) < maxUnlisted:
-		_ = ld.store.Replace([]zonestore.Entry{{Key: unlistedKey(apex)}})
+		ld.store.Marks(persist.Unlisted).Clear(wire.NameString(apex))
+	case why == heldUnlisted:
+		ld.store.Marks(persist.Unlisted).Set(wire.NameString(apex), persist.Mark{})
 	}
 	if why != notHeld {
 		p := ld.heldProblem(apex, why)

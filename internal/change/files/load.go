@@ -75,6 +75,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			}
 		}
 	}
+	_ = ld.store.SaveMarks() // files must be held after a crash too; it logs a failure
 	before := ld.World.Load().Zones
 	ld.Publisher.Publish(changes)
 	ld.reportGivenUp(results, before)
@@ -89,7 +90,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	ld.cacheBroken(results)
 	ld.noteIneffective(results)
-	ld.noteHeld()
+	ld.storeMarks()
 	ld.Log.With("event", "zone-files-read").Info("zone files read", ld.summary(results)...)
 	return results, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/persist"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -15,7 +16,6 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
-	"geodns/internal/zonestore"
 )
 
 // Problems lists a failed reload and the broken files. Its warnings are about served zones that differ from
@@ -199,18 +199,14 @@ func (ld *Loader) logIgnored() {
 	}
 }
 
-// Warnings about truncated or misnamed steering records are also stored, because a restart may serve
-// the stored version of a file that has since become unreadable.
-const (
-	kindIneffective = "ineffective"
-	maxIneffective  = 1024 // bytes in a warning; the store refuses longer values
-)
+// maxIneffective limits the bytes in a warning. The store refuses longer values.
+const maxIneffective = 1024
 
-// restoreIneffective loads the previous run's warnings, before any file is read.
+// restoreIneffective loads the previous run's warnings about truncated or misnamed steering records, before any
+// file is read. A restart may serve the stored version of a file that has since become unreadable.
 func (ld *Loader) restoreIneffective() {
-	for _, e := range ld.store.Entries(kindIneffective) {
-		ld.zones.Edit([]byte(zonefile.Apex(e.Zone)), func(z *zoneState) { z.ineffective = e.Value })
-		ld.stored = append(ld.stored, e.Key)
+	for name, mark := range ld.store.Marks(persist.Ineffective).All() {
+		ld.zones.Edit([]byte(zonefile.Apex(name)), func(z *zoneState) { z.ineffective = mark.Value })
 	}
 }
 
@@ -227,19 +223,17 @@ func (ld *Loader) noteIneffective(results []zonedir.Result) {
 	if !changed {
 		return
 	}
-	var entries []zonestore.Entry
-	var keys []zonestore.Key
-	all := ld.Ineffective()
-	for _, u := range all[:min(len(all), plain.MaxListed)] {
-		key := zonestore.Key{Zone: u.Zone, Subject: "file", Name: "steering", Kind: kindIneffective}
-		entries, keys = append(entries, zonestore.Entry{Key: key, Value: u.Reason}), append(keys, key)
+	marks := ld.store.Marks(persist.Ineffective)
+	kept := ld.Ineffective()
+	kept = kept[:min(len(kept), plain.MaxListed)]
+	for name := range marks.All() {
+		if !slices.ContainsFunc(kept, func(u control.Unsteered) bool { return u.Zone == name }) {
+			marks.Clear(name)
+		}
 	}
-	if err := ld.store.Replace(entries, ld.stored...); err != nil {
-		ld.Log.Warn("cannot store steering warnings: geodns status may omit them after a restart",
-			"event", "steering-warnings-store-failed", "error", err)
-		return
+	for _, u := range kept {
+		marks.Set(u.Zone, persist.Mark{Value: u.Reason})
 	}
-	ld.stored = keys
 }
 
 // ineffectiveText returns the warning for a file, or "".

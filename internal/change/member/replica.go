@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -109,5 +108,5 @@ func inOwnWords(err error) error {
 	case e.Cause == fetch.Denied:
 		return errors.New("it lacks the term or a version, or cannot store them; see geodns status there")
 	}
-	return errors.New(strings.ReplaceAll(e.Problem, "the primary", "it"))
+	return errors.New(e.Problem)
 }

@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -54,9 +55,12 @@ func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) e
 	slices.SortFunc(old, compareStates)
 	slices.SortFunc(list, compareStates)
 	if reflect.DeepEqual(old, list) {
+		s.tooManyEntries.Store(false)
 		return nil
 	}
-	if err := s.DB.ReplaceEntries(list, forget); err != nil {
+	err := s.DB.ReplaceEntries(list, forget)
+	s.tooManyEntries.Store(errors.Is(err, zonestore.ErrTooManyEntries))
+	if err != nil {
 		s.commands = nil
 		return err
 	}

@@ -174,6 +174,7 @@ func (st *Store) ForgetRemoved() {
 			continue
 		}
 		st.Conditions.ForgetSteps(apex)
+		st.clearMarks(wire.NameString(apex))
 		st.zones.Edit(apex, func(z *zoneState) { z.removed = time.Time{} })
 	}
 }

@@ -1,5 +1,5 @@
-// Package persist owns the store of a running server: opening it, saving node health and commands,
-// and the zones that were removed or lost.
+// Package persist owns the store of a running server: opening it, saving node health, commands and
+// the other owners' marks, and the zones that were removed or lost.
 //
 // A save appends the zones and probe targets that changed to the last snapshot. A new snapshot is
 // written by the first save, at shutdown, and when the amendments would outgrow it. Drains and
@@ -56,6 +56,9 @@ type Store struct {
 	errors atomic.Uint64 // failed store operations
 	// healthUnstored is set while the last write of node health and steering state has failed.
 	healthUnstored atomic.Bool
+	// tooManyEntries is set while the drains do not fit into the store's entries.
+	tooManyEntries atomic.Bool
+	marks          markTable
 	zones          change.Notes[zoneState]
 	closed         sync.Once
 }
@@ -215,7 +218,7 @@ func (st *Store) Writable() error {
 func (st *Store) SaveAll(verify bool) error {
 	st.Publisher.Storage.Flush()
 	st.Conditions.Save()
-	err := st.Writable()
+	err := cmp.Or(st.Writable(), st.SaveMarks())
 	switch zones, state := st.Publisher.Storage.UnstoredCount(), st.Conditions.Unstored(); {
 	case err != nil:
 	case zones > 0:
@@ -235,11 +238,17 @@ func (st *Store) SaveAll(verify bool) error {
 	return nil
 }
 
-// Run stores node health on each change, periodically and when ctx is done.
+// Run stores the marks, and node health on each change, periodically and when ctx is done.
 func (st *Store) Run(ctx context.Context) {
+	if st.DB == nil {
+		return
+	}
+	var marking sync.WaitGroup
+	marking.Go(func() { st.writeMarks(ctx) })
+	defer marking.Wait()
 	pending, tick := &st.Conditions.Pending, time.NewTicker(storeInterval)
 	defer tick.Stop()
-	for st.DB != nil {
+	for {
 		select {
 		case <-ctx.Done():
 			st.Conditions.SaveAll() // older releases can't read amendments
@@ -274,6 +283,7 @@ func (st *Store) Close() {
 		if st.Publisher != nil {
 			st.Publisher.Storage.Close()
 		}
+		_ = st.SaveMarks() // it logs a failure
 		if err := st.DB.Close(); err != nil {
 			st.Log.Warn("cannot close the store cleanly", "event", "store-close-failed", "error", err)
 		}

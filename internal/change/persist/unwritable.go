@@ -29,7 +29,10 @@ func (st *Store) WriteProblems() (list []plain.Problem) {
 			path, zone, f.At.UTC().Format(time.RFC3339), f.Err)
 		list = append(list, plain.Problem{Code: problem.StoreRefusesChanges, Zone: zone, Text: text, Remedy: remedy})
 	}
-	if st.healthUnstored.Load() || st.Conditions.Unstored() != "" {
+	if st.tooManyEntries.Load() {
+		text := "there are too many drains for the store " + path + ": new drains and failovers will be lost on restart"
+		list = append(list, plain.Problem{Code: problem.StoreLosesState, Text: text, Remedy: "cancel some with geodns undrain"})
+	} else if st.healthUnstored.Load() || st.Conditions.Unstored() != "" {
 		text := "cannot write to the store " + path + ": drains, failovers and node health will be lost on restart"
 		list = append(list, plain.Problem{Code: problem.StoreLosesState, Text: text, Remedy: remedy})
 	}

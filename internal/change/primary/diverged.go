@@ -16,12 +16,6 @@ import (
 // diverged if a secondary has such a version, and replacing it might destroy the only copy of some
 // records. The operator resolves this by raising the serial in the zone file.
 
-const (
-	kindDiverged = "diverged"
-	// noteDiverged marks versions that need a full transfer.
-	noteDiverged = "a secondary had this serial from elsewhere"
-)
-
 // Numbered records versions created from files at startup. Until the first transfer, no secondary
 // can have received them from this server.
 func (pr *Primary) Numbered(z *zone.Zone) {
@@ -50,7 +44,7 @@ func (pr *Primary) checkSerial(apex []byte, peer netip.AddrPort, serial uint32) 
 	case pr.Settings.GuardFor(peer) != nil || pr.zones.Edit(apex, take).unsent != theirs:
 	case pr.store.New && !pr.store.StoresUpdates(apex):
 		defer pr.briefer.late(apex, peer)()
-		pr.raiseSerial(apex, peer, serial, noteDiverged)
+		pr.raiseSerial(apex, peer, serial, zonestore.NoteDiverged)
 	default:
 		pr.diverge(apex, peer, serial)
 	}
@@ -58,19 +52,14 @@ func (pr *Primary) checkSerial(apex []byte, peer netip.AddrPort, serial uint32) 
 
 // diverge records that a secondary has a zone version unknown to this server.
 func (pr *Primary) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
-	if theirs := pr.zones.Get(apex).diverged; theirs.ok && !wire.NewerSerial(serial, theirs.n) {
+	if theirs := pr.diverged.serial(apex); theirs.ok && !wire.NewerSerial(serial, theirs.n) {
 		return
 	}
-	pr.zones.Edit(apex, func(z *zoneState) { z.diverged = optionalSerial{serial, true} })
+	pr.diverged.setSerial(apex, serial)
 	name := wire.NameString(apex)
 	pr.Log.Error("secondary has a zone version unknown to this server: the local store may have been lost or restored from a backup",
 		"event", "zone-diverged",
 		"zone", name, "secondary", peer, "serial", serial, "remedy", divergedRemedy(name, serial))
-	key := zonestore.Key{Zone: name, Subject: "peers", Name: "serial", Kind: kindDiverged}
-	if err := pr.store.Replace([]zonestore.Entry{{Key: key, Value: fmt.Sprint(serial)}}); err != nil {
-		pr.Log.Warn("cannot store the secondary's serial: resolve the conflict before the next restart",
-			"event", "serial-store-failed", "zone", name, "error", err)
-	}
 }
 
 func divergedRemedy(name string, serial uint32) string {
@@ -81,7 +70,7 @@ func divergedRemedy(name string, serial uint32) string {
 // DivergenceError returns an error if a secondary's newer version may hold the only copy of a
 // zone's dynamic records. Publishing a new version would destroy those records.
 func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
-	known := pr.zones.Get(apex).diverged
+	known := pr.diverged.serial(apex)
 	if !known.ok || !pr.store.StoresUpdates(apex) {
 		return 0, nil
 	}
@@ -97,14 +86,14 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 
 // divergedProblems lists the diverged zones that the operator must resolve.
 func (pr *Primary) divergedProblems() (list []plain.Problem) {
-	for key, x := range pr.zones.Where(func(z zoneState) bool { return z.diverged.ok }) {
-		apex, theirs := []byte(key), x.diverged.n
+	for _, apex := range pr.diverged.apexes() {
+		theirs := pr.diverged.serial(apex)
 		p := plain.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex), Unready: true}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			p.Text = err.Error()
 			list = append(list, p)
-		} else if z := pr.Publisher.Serving(apex); z != nil && z.Serial() == theirs && !pr.Settings.Secondary(apex) {
-			p.Text = fmt.Sprintf("a secondary received serial %d of %s from another source and may have different records", theirs, p.Zone)
+		} else if z := pr.Publisher.Serving(apex); z != nil && theirs == (optionalSerial{z.Serial(), true}) && !pr.Settings.Secondary(apex) {
+			p.Text = fmt.Sprintf("a secondary received serial %d of %s from another source and may have different records", theirs.n, p.Zone)
 			p.Remedy = "unless another server is the primary now, " + divergedRemedy(p.Zone, z.Serial())
 			list = append(list, p)
 		}

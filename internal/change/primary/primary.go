@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -30,7 +29,6 @@ import (
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
 )
@@ -50,6 +48,9 @@ type Primary struct {
 	relay    *update.Relay
 	briefer  *briefer
 	zones    change.Notes[zoneState]
+	diverged serialMarks
+	// recovered keeps a restart from recovering the same drains again, which would undo the commands given since.
+	recovered serialMarks
 
 	reconfigured due.Signal
 	overtaken    sync.Map // the secondaries that overtake has dealt with
@@ -66,9 +67,8 @@ type Primary struct {
 
 // zoneState is what is known of a local zone's versions on its secondaries.
 type zoneState struct {
-	// unsent is a serial that has not been transferred yet. diverged is a secondary's serial that
-	// this server never sent.
-	unsent, diverged optionalSerial
+	// unsent is a serial that has not been transferred yet.
+	unsent optionalSerial
 	// briefed is a newer serial from a secondary's decisions or briefing, and briefedBy its source.
 	briefed   uint32
 	briefedBy netip.AddrPort
@@ -89,12 +89,12 @@ func New(parts *change.Parts, store *persist.Store) *Primary {
 	})
 	pr.Catalog = &Catalog{Parts: parts, store: store, outdated: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
-	pr.briefer = newBriefer(pr)
-	for _, e := range store.Entries(kindDiverged) {
-		if n, err := strconv.ParseUint(e.Value, 10, 32); err == nil {
-			pr.zones.Edit([]byte(zonefile.Apex(e.Zone)), func(z *zoneState) { z.diverged = optionalSerial{uint32(n), true} })
-		}
+	pr.diverged = serialMarks{store.Marks(persist.Diverged)}
+	pr.recovered = serialMarks{store.Marks(persist.Recovered)}
+	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
+		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
+	pr.briefer = newBriefer(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})
 	pr.watcher = converge.New(converge.Options{
 		Peers: pr, Notifier: pr.notifier, Ahead: pr.overtake, OnNoLongerAhead: func() { pr.Publisher.State.Refresh() }, Log: pr.Log,
@@ -167,6 +167,7 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	pr.announce(z)
+	pr.clearPassedMarks(z.Apex())
 	_, behind := pr.NewerSerial(z.Apex())
 	pr.watcher.Published(z.Apex(), z.Serial())
 	if pr.moves.Load() != moves {
@@ -209,11 +210,11 @@ func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetc
 
 // Changes implements send.Journal.
 func (pr *Primary) Changes(apex []byte, from uint32, f func(*send.Change) error) error {
-	if pr.zones.Get(apex).diverged == (optionalSerial{from, true}) {
-		return errors.New(noteDiverged)
+	if pr.diverged.serial(apex) == (optionalSerial{from, true}) {
+		return errors.New(zonestore.NoteDiverged)
 	}
 	return pr.store.DB.Journal(apex, from, func(c *zonestore.Change) error {
-		if c.Note == noteStrip || c.Note == noteDiverged {
+		if c.NeedsFullTransfer() {
 			return errors.New(c.Note)
 		}
 		return f(&send.Change{From: c.From, To: c.Serial, Del: c.Del, Add: c.Add})

@@ -2,26 +2,16 @@ package primary
 
 import (
 	"slices"
-	"strconv"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/report"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer/world"
-	"geodns/internal/zonestore"
 )
 
 // A copy that is newer than the stored version of a primary zone has the drains that were in force
 // when the store was lost or replaced by a backup. Any other copy may have cancelled ones.
-
-const (
-	// kindRecovered marks the serial whose drains were recovered, while the zone is still behind it.
-	// Without it, each restart would undo the commands given since.
-	kindRecovered = "recovered"
-	maxRecovered  = 1000 // leaves room in the store for drains
-)
 
 func newBriefer(pr *Primary) *briefer {
 	b := &briefer{Parts: pr.Parts, pr: pr, known: map[string]uint32{}, newZones: make(chan *world.Served, 1024)}
@@ -38,9 +28,9 @@ func newBriefer(pr *Primary) *briefer {
 			}
 		}
 	}
-	for _, s := range pr.store.Entries(kindRecovered) {
-		if serial, err := strconv.ParseUint(s.Value, 10, 32); err == nil && b.isNews(zonefile.Apex(s.Zone), uint32(serial)) {
-			b.known[zonefile.Apex(s.Zone)] = uint32(serial)
+	for _, apex := range pr.recovered.apexes() {
+		if theirs := pr.recovered.serial(apex); theirs.ok && b.isNews(string(apex), theirs.n) {
+			b.known[string(apex)] = theirs.n
 		}
 	}
 	return b
@@ -86,7 +76,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	}
 	local, _ := b.Conditions.Drains()
 	var cancelled, missing health.Drains
-	var marks []zonestore.Entry
+	var behind []*report.Briefing
 	theirs := map[*world.Served]health.Drains{}
 	for apex, x := range best {
 		b.pr.passSerial(x.Apex, x.From, x.Serial)
@@ -95,10 +85,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 			continue
 		}
 		if wire.NewerSerial(x.Serial, s.Zone.Serial()) {
-			marks = append(marks, zonestore.Entry{
-				Key:   zonestore.Key{Zone: name, Subject: "peers", Name: "drains", Kind: kindRecovered},
-				Value: strconv.FormatUint(uint64(x.Serial), 10),
-			})
+			behind = append(behind, x)
 		}
 		for _, one := range slices.Concat(x.Drains, x.NameDrains) {
 			one.Zone, one.Immediate, one.Isolated = name, one.Unscheduled, false
@@ -117,9 +104,10 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	b.Conditions.RecoverDrains(cancelled, missing)
 	b.Publisher.State.Changed() // before a secondary transfers a version without the drains
 	b.Conditions.Save()
-	if len(marks) > 0 {
-		_ = b.pr.store.Replace(marks[:min(len(marks), maxRecovered)]) // counted as a store error
+	for _, x := range behind { // only now, because a mark claims that the drains are stored
+		b.pr.recovered.setSerial(x.Apex, x.Serial)
 	}
+	_ = b.pr.store.SaveMarks() // it logs a failure
 }
 
 // unpublished returns the drains of list that give a zone a record which others do not give it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/transfer"
@@ -20,9 +21,6 @@ import (
 // Changing the "strip" option in transfer.allow changes the records that secondaries get, even if
 // no zone changed. Every steered zone therefore gets a new version that can't be sent incrementally
 // (see Primary.Changes), which forces a full transfer.
-
-// noteStrip marks versions created by a change to the "strip" option.
-const noteStrip = "strip: in transfer.allow has changed"
 
 // maxKeptSerials limits the logged list of zones whose serial can't be raised.
 const maxKeptSerials = 20
@@ -72,15 +70,10 @@ func peersOverlap(a, b transfer.Peer) bool {
 // the result of the previous call, or "" on the first.
 func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now string) {
 	now = viewsFingerprint(r, pr.Settings.Config().Catalog.Produce)
-	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
-	if before == "" && pr.store.DB != nil {
-		stored, err := pr.store.DB.Entries()
-		if err != nil {
-			return now // the error was logged at startup
-		}
-		if i := slices.IndexFunc(stored, func(e zonestore.Entry) bool { return e.Key == key }); i >= 0 {
-			before = stored[i].Value
-		}
+	marks := pr.store.Marks(persist.Strips)
+	if before == "" {
+		stored, _ := marks.Get(persist.AllZones)
+		before = stored.Value
 	}
 	if before == now {
 		return now
@@ -88,10 +81,8 @@ func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now stri
 	if before != "" {
 		pr.renewZones()
 	}
-	if err := pr.store.Replace([]zonestore.Entry{{Key: key, Value: now}}); err != nil {
-		pr.Log.Warn("cannot store the transfer.allow settings: zones may get new serials at the next start",
-			"event", "strip-store-failed", "error", err)
-	}
+	marks.Set(persist.AllZones, persist.Mark{Value: now})
+	_ = pr.store.SaveMarks() // it logs a failure
 	return now
 }
 
@@ -118,7 +109,7 @@ func (pr *Primary) renewZones() {
 			if err != nil {
 				return nil // changing only the SOA can't fail
 			}
-			return []publish.Version{{Zone: next, Changes: changes, Note: noteStrip}}
+			return []publish.Version{{Zone: next, Changes: changes, Note: zonestore.NoteStripChanged}}
 		})
 		if err != nil {
 			pr.Log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: "+

@@ -10,12 +10,12 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/change/persist"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/zonestore"
 )
 
 // consumed is the state of one consumed catalog.
@@ -152,17 +152,9 @@ func (sec *Secondary) readServed(cfg *config.Config) {
 // geodns reload --force returns before a consumed catalog is transferred, so the command is stored
 // until then. Its value is the serial of the version to replace, so it applies to one change only.
 
-const (
-	kindForced = "forced"
-	// forcedLifetime is how long a stored command survives restarts. If the primary withdrew the
-	// rejected version, the next one may come months later and must be checked.
-	forcedLifetime = 24 * time.Hour
-)
-
-func forcedKey(apex string) zonestore.Key {
-	name := wire.NameString([]byte(apex))
-	return zonestore.Key{Zone: name, Subject: "catalog", Name: name, Kind: kindForced}
-}
+// forcedLifetime is how long a stored command survives restarts. If the primary withdrew the
+// rejected version, the next one may come months later and must be checked.
+const forcedLifetime = 24 * time.Hour
 
 func forcedValue(c *catalog.Catalog) string { return strconv.FormatUint(uint64(c.Serial), 10) }
 
@@ -173,14 +165,17 @@ func (sec *Secondary) setForced(apex string) error {
 	if c == nil {
 		return nil
 	}
-	return sec.store.Replace([]zonestore.Entry{{Key: forcedKey(apex), Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)}})
+	mark := persist.Mark{Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)}
+	sec.store.Marks(persist.Forced).Set(wire.NameString([]byte(apex)), mark)
+	return sec.store.SaveMarks()
 }
 
 // endForced undoes setForced. The caller holds sec.mu.
 func (sec *Secondary) endForced(apex string) {
 	if sec.catalogs[apex].forced {
 		sec.edit(apex, func(c *consumed) { c.forced = false })
-		_ = sec.store.Replace(nil, forcedKey(apex)) // else restoreForced deletes it once the catalog has changed
+		sec.store.Marks(persist.Forced).Clear(wire.NameString([]byte(apex)))
+		_ = sec.store.SaveMarks() // else restoreForced clears it once the catalog has changed
 	}
 }
 
@@ -188,11 +183,12 @@ func (sec *Secondary) endForced(apex string) {
 func (sec *Secondary) restoreForced() {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	for _, s := range sec.store.Entries(kindForced) {
-		if c := sec.catalogs[zonefile.Apex(s.Zone)].last; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
-			sec.edit(zonefile.Apex(s.Zone), func(c *consumed) { c.forced = true })
+	marks := sec.store.Marks(persist.Forced)
+	for name, s := range marks.All() {
+		if c := sec.catalogs[zonefile.Apex(name)].last; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
+			sec.edit(zonefile.Apex(name), func(c *consumed) { c.forced = true })
 		} else {
-			_ = sec.store.Replace(nil, s.Key) // tried again at the next start
+			marks.Clear(name)
 		}
 	}
 }

@@ -100,7 +100,7 @@ func (vs *Commands) summaries(apex []byte, n int) ([]zonestore.Summary, error) {
 // Describe converts a stored version. reachable is true if it can be rebuilt.
 func Describe(s *zonestore.Summary, reachable bool) control.Version {
 	return control.Version{
-		Serial: s.Serial, From: s.From, At: s.At, Origin: string(s.Origin), By: s.By, Note: s.Note,
+		Serial: s.Serial, From: s.From, At: s.At, Origin: string(s.Origin), By: s.By, Note: s.Note, Rollback: s.IsRollback(),
 		Added: max(0, s.Add-1), Deleted: max(0, s.Del-1), Initial: s.Whole, DiffOmitted: s.Cut, Reachable: reachable,
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
+	"geodns/internal/zonestore"
 )
 
 // shownLines limits the lists of added and deleted records in a rollback result.
@@ -39,7 +40,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil {
 			return nil
 		}
-		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Force: o.Force, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
+		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Force: o.Force, Note: zonestore.RollbackNote(o.Serial)}}
 		return editions
 	})
 	switch {

@@ -17,22 +17,22 @@ const tokenChars = "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 var reservedHeaders = strings.Fields(`connection content-length expect keep-alive proxy-connection te trailer
 	transfer-encoding upgrade x-http-method x-http-method-override x-method-override`)
 
-// ParseHeader returns a request header as "Name: value", or what is wrong with it. The message never
+// ParseHeader returns a request header as "Name: value", or what is wrong with it and the remedy. The message never
 // quotes the line, which may be a secret.
-func ParseHeader(line string) (header, wrong string) {
+func ParseHeader(line string) (header, wrong, remedy string) {
 	name, value, _ := strings.Cut(line, ":")
 	name, value = trim(name), trim(value)
 	switch lower := strings.ToLower(name); {
 	case name == "" || strings.Trim(lower, tokenChars) != "" || value == "":
-		return "", `is not a valid header; expected "Name: value"`
+		return "", "is not a valid header", `expected "Name: value"`
 	case strings.ContainsFunc(name+value, func(r rune) bool { return r < ' ' || r > '~' }):
-		return "", "contains a line break, control character or non-ASCII character; remove it"
+		return "", "contains a line break, control character or non-ASCII character", "remove it"
 	case lower == "host":
-		return "", "sets Host; use the check's host= tag instead"
+		return "", "sets Host", "use the check's host= tag instead"
 	case slices.Contains(reservedHeaders, lower):
-		return "", "sets " + lower + ", which would change how the request is sent; remove it"
+		return "", "sets " + lower + ", which would change how the request is sent", "remove it"
 	}
-	return name + ": " + value, ""
+	return name + ": " + value, "", ""
 }
 
 func (c *Check) header(p *parser, t *Tag) {
@@ -40,12 +40,11 @@ func (c *Check) header(p *parser, t *Tag) {
 	if !ok {
 		return
 	}
-	h, wrong := ParseHeader(line)
+	h, wrong, remedy := ParseHeader(line)
 	name, _, _ := strings.Cut(strings.ToLower(h), ":")
 	switch {
 	case wrong != "":
-		text, remedy, _ := strings.Cut(wrong, "; ")
-		p.bad(t, "header= "+text, remedy)
+		p.bad(t, "header= "+wrong, remedy)
 	case len(h) > 255 || len(c.Headers) == MaxHeaders:
 		p.bad(t, "header= exceeds a limit", fmt.Sprintf("use at most %d headers of 255 bytes each", MaxHeaders))
 	case p.once(t, name, "the header "+name+" appears twice", "join the values with a comma"):

@@ -232,9 +232,6 @@ func addFleet(n *control.NameServers, f *control.Fleet) {
 	has := func(serials string) bool {
 		return slices.ContainsFunc(f.Servers, func(x control.FleetServer) bool { return x.Serials == serials })
 	}
-	if n.Summary == noneMonitored {
-		n.Summary, n.Details = "Zone versions agree in the fleet.", nil
-	}
 	switch {
 	case n.Level != control.LevelOK:
 	case has(control.SerialsDiffer):

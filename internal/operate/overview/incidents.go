@@ -165,7 +165,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		nodes := where(at.nodes, (*node).down)
 		claim := at.Name + " is down."
-		x := control.Incident{Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim}
+		x := control.Incident{Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim + dampingNote(nodes)}
 		x.Since, x.Detail = failures(nodes)
 		m := s.impact(nodes, at)
 		s.expect(&m, at.Name)
@@ -211,8 +211,8 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
 		}
-		x.Advice = []control.Advice{m.Advice, did, fix}
-		list = append(list, qualify(s, noteDamping(x, claim, nodes), claim, nodes))
+		x.Advice = []control.Advice{m.Advice, did, adviseOnDamping(fix, nodes)}
+		list = append(list, qualify(s, x, claim, nodes))
 	}
 	return list
 }
@@ -249,7 +249,9 @@ func nodesDown(s *survey) []control.Incident {
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
 	}
-	claim, m := x.Headline, s.impact(nodes)
+	claim := x.Headline
+	x.Headline += dampingNote(nodes)
+	m := s.impact(nodes)
 	s.expect(&m, join(nodes))
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
 	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
@@ -266,8 +268,8 @@ func nodesDown(s *survey) []control.Incident {
 	} else if m.over {
 		x.Headline += " Other nodes serve the users."
 	}
-	x.Advice = []control.Advice{m.Advice, did, fix}
-	return []control.Incident{qualify(s, noteDamping(x, claim, nodes), claim, nodes)}
+	x.Advice = []control.Advice{m.Advice, did, adviseOnDamping(fix, nodes)}
+	return []control.Incident{qualify(s, x, claim, nodes)}
 }
 
 func writers(s *survey) (list []control.Incident) {

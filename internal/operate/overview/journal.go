@@ -187,7 +187,8 @@ func describe(s *survey, e entry) control.Event {
 	if strings.HasPrefix(e.fields["event"], "drain-") {
 		out.Text += (&control.Drain{Owner: e.fields["owner"]}).For()
 	}
-	if out.Text == "down" || e.fields["event"] == "drain-set" {
+	wentDown := e.fields["event"] == "node-health-changed" && e.fields["to"] == "down"
+	if wentDown || e.fields["event"] == "drain-set" {
 		out.Text = because(out.Text, e.fields["reason"])
 	}
 	if token := e.fields["token"]; token != "" && out.By != "verdict" {

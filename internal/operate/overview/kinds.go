@@ -243,7 +243,7 @@ func kinds() map[string]kind {
 		},
 		kindStore: {
 			level: warning, about: ofThisServer, explains: []plain.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
-			headline: "This name server cannot write to its disk.", affected: "No. But changes may be refused, or lost at a restart.",
+			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
 		kindRateLimited: {level: notice, runbook: general + "#the-server-is-overloaded", about: ofThisServer},

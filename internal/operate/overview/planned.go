@@ -167,14 +167,17 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
 			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
 	}
-	off := control.Advice{Question: control.SwitchOffQuestion}
-	off.Short, off.Long = s.canSwitchOff(d, nodes, sites)
-	warnOfRole(s, &off, d)
+	short, long, safe := s.canSwitchOff(d, nodes, sites)
+	notes := roleWarnings(s, d)
+	if safe && len(notes) > 0 {
+		short = "The nodes, yes; the name server, not yet."
+	}
+	off := control.Advice{Question: control.SwitchOffQuestion, Short: short, Long: sentences(long, sentences(notes...))}
 	x.Advice = []control.Advice{affected, off, fix}
 }
 
-// canSwitchOff answers whether clients can still be sent to drained nodes.
-func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string) {
+// canSwitchOff answers whether clients can still be sent to drained nodes. safe is set if there is proof that they cannot.
+func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, safe bool) {
 	names := namesUsing(nodes, sites...)
 	e := s.exposure(nodes, sites...)
 	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
@@ -186,19 +189,19 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	}
 	switch {
 	case d.Owner != "":
-		return "No.", "This drain is only" + d.For() + "."
+		return "No.", "This drain is only" + d.For() + ".", false
 	case len(e.steered) > 0:
-		return "No.", clause(e.steered, "still points", "still point") + " to it."
+		return "No.", clause(e.steered, "still points", "still point") + " to it.", false
 	case len(namesOf(nodes, (*node).deadNames)) > 0:
-		return "No.", "It may be needed to end the outage."
+		return "No.", "It may be needed to end the outage.", false
 	case d.Isolated || !d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy }):
-		return "No.", "This drain applies only to this name server."
+		return "No.", "This drain applies only to this name server.", false
 	case e.elsewhere != "":
-		return "No.", e.elsewhere
+		return "No.", e.elsewhere, false
 	case len(names) == 0:
-		return "Unknown.", "No steered name uses it."
+		return "Unknown.", "No steered name uses it.", false
 	case s.Status.Role.PrimaryLacksKeys():
-		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain."
+		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", false
 	case e.late:
 		short, long = "Not yet.", e.doubt
 	case d.Primary && !inFleet && s.primaryTrouble(d.Zone) != "":
@@ -215,7 +218,8 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
 	default:
-		short = offSince + s.deadline(due.Later(e.spareExpires, d.From)) + "."
+		safe = true
+		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired. Check its traffic first: connections may be open, and browsers keep an address for a minute."
 		if s.Now.Sub(s.knownSince) < 24*time.Hour {
 			long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
@@ -227,7 +231,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	if len(e.plain) > 0 {
 		long += " " + e.plainText()
 	}
-	return short, long
+	return short, long, safe
 }
 
 func (s *survey) drilled(x *site) bool {

@@ -150,14 +150,13 @@ func successor(r *control.Role, eligible func(control.RoleServer) bool) string {
 	}).Name
 }
 
-// warnOfRole adds to the answer to "Can I switch it off?" if the primary, or the only copy of a key, is in a drained site.
-func warnOfRole(s *survey, off *control.Advice, d *control.Drain) {
+// roleWarnings returns a sentence each if the primary, or the only copy of a key, is in a drained site.
+func roleWarnings(s *survey, d *control.Drain) (notes []string) {
 	r := s.Status.Role
 	if r == nil || d.Owner != "" {
-		return
+		return nil
 	}
 	elsewhere := func(x control.RoleServer) bool { return !strings.EqualFold(x.Site, d.Name) }
-	var notes []string
 	if strings.EqualFold(r.PrimarySite, d.Name) {
 		remedy := "no server at another site is heard"
 		if next := successor(r, elsewhere); next != "" {
@@ -170,10 +169,7 @@ func warnOfRole(s *survey, off *control.Advice, d *control.Drain) {
 		notes = append(notes,
 			"The only known copy of a signing key is in this site: another site needs a running server with signer: true.")
 	}
-	if len(notes) > 0 && strings.HasPrefix(off.Short, "Yes") {
-		off.Short = "The nodes, yes; the name server, not yet."
-	}
-	off.Long = sentences(append([]string{off.Long}, notes...)...)
+	return notes
 }
 
 // onPrimary returns the words that send the operator to the primary of a zone, by name if that is known.

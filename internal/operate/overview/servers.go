@@ -210,8 +210,6 @@ func theSecondary(s *survey, address string) string {
 	return "The secondary " + cmp.Or(s.Status.Role.NameAt(address), address)
 }
 
-const noneMonitored = "No others are monitored."
-
 func nameServers(s *survey) control.NameServers {
 	n, waiting := control.NameServers{Level: control.LevelOK}, ""
 	for _, p := range first(s.Peers.Peers, maxEvents) {
@@ -252,8 +250,10 @@ func nameServers(s *survey) control.NameServers {
 		oldest := slices.MinFunc(copies, func(a, b *control.TransferStatus) int { return a.Confirmed.Compare(b.Confirmed) })
 		n.Summary = "Up to date as of " + s.clock(oldest.Confirmed) + "."
 		n.Details = append(n.Details, "Only the primary knows whether there is a newer version")
+	case len(n.Details) == 0 && s.Status.Fleet != nil && len(s.Status.Fleet.Servers) > 1:
+		n.Summary = "Zone versions agree in the fleet."
 	case len(n.Details) == 0:
-		n.Summary, n.Details = noneMonitored, []string{"List secondaries under transfer.notify to see them here."}
+		n.Summary, n.Details = "No others are monitored.", []string{"List secondaries under transfer.notify to see them here."}
 	case len(unmonitored) > 0:
 		n.Summary = cmp.Or(waiting, "The monitored secondaries are in sync.")
 		n.Details = append(n.Details, "The name "+notMonitored(unmonitored))
@@ -313,7 +313,7 @@ func addZones(s *survey, o *control.Overview) {
 				v.Changed, v.By = version.At, by
 			}
 			// Versions that only replicate a drain or a decision are listed as those.
-			if !version.Initial && (version.Origin != "command" || strings.HasPrefix(version.Note, "rollback")) {
+			if !version.Initial && (version.Origin != "command" || version.Rollback) {
 				text := fmt.Sprintf("changed: %s added, %d removed", plain.Count(version.Added, "record"), version.Deleted)
 				o.Changes = append(o.Changes, control.Event{At: version.At, Subject: v.Name, Text: text, By: by})
 			}

@@ -4,14 +4,10 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"geodns/internal/server/control"
 )
-
-// offSince begins the short answer of canSwitchOff if there is proof.
-const offSince = "Yes, since "
 
 // cacheSlack is added to the expiry of answers, because a program acts on the result at once. Resolvers count
 // TTLs in whole seconds, and from the arrival of the answer.
@@ -86,8 +82,9 @@ func switchOff(s *survey, zone, name string) control.SwitchOff {
 		}
 		seen[d.Zone] = true
 		nodes, sites := s.drained(&d)
-		short, long := s.canSwitchOff(&d, nodes, sites)
-		out.Safe, out.Why = strings.HasPrefix(short, offSince), short+" "+long
+		short, long, safe := s.canSwitchOff(&d, nodes, sites)
+		out.Safe = safe
+		out.Why = short + " " + long
 		if !out.Safe {
 			break
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/resolver/explain"
 )
 
@@ -104,10 +105,8 @@ func (d *diagram) preference() (order []string) {
 	for _, k := range d.Ranking {
 		order = append(order, k.Site)
 	}
-	for tag := range strings.SplitSeq(strings.ReplaceAll(d.Text, " ", ""), ";") {
-		if list, ok := strings.CutPrefix(tag, "order="); ok {
-			order = append(order, strings.Split(strings.ReplaceAll(list, "+", ","), ",")...)
-		}
+	for _, step := range d.Order {
+		order = append(order, steertxt.Parts(step)...)
 	}
 	return order
 }
@@ -186,7 +185,8 @@ func (d *diagram) label(l *lane, v *view, zone string) {
 	if i := slices.IndexFunc(d.Ranking, func(k explain.Ranked) bool { return k.Site == l.key }); i >= 0 {
 		k := d.Ranking[i]
 		zone = k.Zone
-		if strings.Contains(k.By, "=") {
+		bySelector := k.Basis == explain.ByMap && d.Map != nil && d.Map.Selector != ""
+		if k.Basis == explain.ByTag || bySelector {
 			notes = append(notes, k.By)
 		}
 		if k.RouteKm != nil {
@@ -272,11 +272,11 @@ func (d *diagram) reason() string {
 		return ", because " + first.Name + " " + first.cause
 	case len(d.Ranking) == 0:
 		return ", the active failover step"
-	case first.End != chosen || d.Ranking[0].By == "nothing":
+	case first.End != chosen || d.Ranking[0].Basis == explain.ByNothing:
 		return ", the best remaining site"
-	case d.Map != nil && strings.HasPrefix(d.Ranking[0].By, "map "):
+	case d.Map != nil && d.Ranking[0].Basis == explain.ByMap:
 		return ", because it matches " + cmp.Or(d.Map.Selector, "the default record") + " in map " + d.Map.Name
-	case d.Ranking[0].By == "distance":
+	case d.Ranking[0].Basis == explain.ByDistance:
 		return ", the nearest site"
 	}
 	return ", because it matches " + d.Ranking[0].By

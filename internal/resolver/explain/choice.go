@@ -9,6 +9,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
+	"geodns/internal/steer/ranking"
 	"geodns/internal/steer/report"
 )
 
@@ -18,6 +19,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		Owner: wire.NameString(c.Owner), Type: wire.TypeString(c.Type), Hint: c.Use == resolver.ForHint,
 		Fallback: c.Use == resolver.ForLastResort,
 		Record:   r.SteerName, Text: r.Spec.Tags.String(), Policy: r.PolicyName(), Pick: r.PickName(), Active: activeOf(c),
+		Order: r.Spec.Order,
 		Stage: c.Result.Stage.String(), Site: c.Moment.SiteName(r, c.Result.Site), Ranking: []Ranked{},
 	}
 	e.rank(c, &out)
@@ -54,7 +56,7 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 	ranked := r.Rank(c.Moment.Located(&c.Result))
 	for _, k := range ranked {
 		s := c.Moment.Sites[c.Moment.SiteOf(r, k.Site)]
-		one := Ranked{Site: s.Name, Zone: s.Zone, Step: k.Step + 1, By: k.Word}
+		one := Ranked{Site: s.Name, Zone: s.Zone, Step: k.Step + 1, By: k.Word, Basis: basisOf(&k)}
 		if k.Measured {
 			km := math.Round(10*k.Route.Straight) / 10 // round to 0.1 km; coordinates are no more precise
 			one.Km, one.RouteKm = &km, new(math.Round(10*k.Route.Km)/10)
@@ -83,6 +85,18 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 			out.RankingWhy = "the client location is unknown; using default=" + d
 		}
 	}
+}
+
+func basisOf(k *ranking.Ranked) Basis {
+	switch {
+	case k.Mapped:
+		return ByMap
+	case k.Word != "":
+		return ByTag
+	case k.Measured:
+		return ByDistance
+	}
+	return ByNothing
 }
 
 // ttl returns the answer's TTL and the reason for it.

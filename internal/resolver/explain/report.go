@@ -113,6 +113,8 @@ type Choice struct {
 	Text     string `json:"text"`   // the policy record's content
 	Policy   string `json:"policy"`
 	Pick     string `json:"pick"`
+	// Order lists the steps of a failover, as in order=.
+	Order []string `json:"-"`
 	// Stage is the fallback stage that produced the answer: "normal", "below-floor", "partly-live",
 	// "reached", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
 	// "invalid-policy" or "no-listed-site".
@@ -167,8 +169,9 @@ type Ranked struct {
 	Step int `json:"step"`
 	// By is the reason for the site's rank: a matching tag such as "country=US", "distance" or
 	// "nothing".
-	By string   `json:"by"`
-	Km *float64 `json:"km"` // straight-line distance, or null if unknown
+	By    string   `json:"by"`
+	Basis Basis    `json:"-"`
+	Km    *float64 `json:"km"` // straight-line distance, or null if unknown
 	// RouteKm is the estimated network route length, which is used to rank sites.
 	RouteKm *float64 `json:"route-km"`
 	Via     string   `json:"via"` // the route's first hub, or empty if direct
@@ -253,4 +256,15 @@ func (r *Report) Served() bool { return r.Zone != nil && r.Zone.State == serving
 const (
 	serving  = "serving"
 	notReady = "not-ready"
+)
+
+// Basis is the kind of reason that Ranked.By describes.
+type Basis uint8
+
+// What can decide a site's rank.
+const (
+	ByNothing Basis = iota
+	ByDistance
+	ByTag
+	ByMap
 )

@@ -37,6 +37,8 @@ type Version struct {
 	Origin string    `json:"origin"` // file, transfer, update, command
 	By     string    `json:"by"`     // author: a file, key, primary or user
 	Note   string    `json:"note"`
+	// Rollback is set if geodns zone rollback made it. Only the overview uses it.
+	Rollback bool `json:"-"`
 	// Added and Deleted count records, without the SOA.
 	Added   int `json:"added"`
 	Deleted int `json:"deleted"`

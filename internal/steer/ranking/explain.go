@@ -19,6 +19,8 @@ type Ranked struct {
 	Step int
 	// Word is the tag that decided the rank, such as country=US, or "" if distance did.
 	Word string
+	// Mapped is set if a map decided the rank. Word then names the map and its record.
+	Mapped bool
 	// Route is the route from the client to the site, if both locations are known.
 	Route    route.Route
 	Measured bool
@@ -49,6 +51,7 @@ func (r *Ranking) explain(p place.Place, record uint32, match *MapMatch) []Ranke
 			site := &r.Sites[id]
 			one := Ranked{Site: id, Step: i, Word: wordOf(ranks[id].class(), site, &s.place), Measured: site.Placed && s.place.Located}
 			if one.Word == "" && slices.Contains(match.sites, id) {
+				one.Mapped = true
 				one.Word = "map " + match.Map + ": " + cmp.Or(match.Selector, "default")
 			}
 			if one.Measured {

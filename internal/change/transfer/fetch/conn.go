@@ -211,7 +211,7 @@ func (s *stream) fault(ctx context.Context, err error) *Error {
 		cause = Broken
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return withCause(err, fault(cause, seeLog, "the primary closed the connection after %d bytes, before the response was complete",
+		return withCause(err, fault(cause, seeLog, "the connection was closed after %d bytes, before the response was complete",
 			s.meter.octets))
 	}
 	return withCause(err, fault(cause, seeNetwork, "connection lost after %d bytes: %v", s.meter.octets, err))

@@ -1,0 +1,281 @@
+package persist
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/zonestore"
+)
+
+// MarkKind names a fact about a zone that outlasts a restart. It is the Kind of the stored entry.
+type MarkKind string
+
+// The kinds of marks. The owner that sets a mark also clears it once it no longer applies.
+const (
+	// Diverged holds a secondary's serial that this server never sent.
+	Diverged MarkKind = "diverged"
+	// Recovered holds the serial of the copy that a zone's drains were recovered from.
+	Recovered MarkKind = "recovered"
+	// Unlisted marks a file whose zone was not served at the promotion.
+	Unlisted MarkKind = "unlisted"
+	// Ineffective holds the warning about a file's truncated or misnamed steering records.
+	Ineffective MarkKind = "ineffective"
+	// Forced holds the serial of a consumed catalog whose next version may exceed the limits.
+	Forced MarkKind = "forced"
+	// FilesMissing is set for AllZones while removals are blocked because too many files have disappeared.
+	FilesMissing MarkKind = "missing"
+	// Strips holds, for AllZones, the fingerprint of the peers that get stripped zones.
+	Strips MarkKind = "strip"
+)
+
+// AllZones takes the place of the zone in a mark about the whole server.
+const AllZones = ""
+
+// markLayout says how a kind of mark is stored. Other releases read the keys.
+type markLayout struct {
+	subject, name string // of the key; an empty name stands for the zone
+	// max limits the stored marks. They share the store's entries with drains, which must always have room.
+	max int
+	// event and loss are logged if a mark cannot be stored.
+	event, loss string
+}
+
+func markLayouts() map[MarkKind]markLayout {
+	return map[MarkKind]markLayout{
+		Diverged: {
+			subject: "peers", name: "serial", max: 1800, event: "serial-store-failed",
+			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
+		},
+		Recovered: {
+			subject: "peers", name: "drains", max: 1000, event: "recovery-store-failed",
+			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
+		},
+		Unlisted: {
+			subject: "file", max: 1000, event: "held-files-store-failed",
+			loss: "cannot store all held zone files: a restart may load them",
+		},
+		Ineffective: {
+			subject: "file", name: "steering", max: plain.MaxListed, event: "steering-warnings-store-failed",
+			loss: "cannot store steering warnings: geodns status may omit them after a restart",
+		},
+		Forced: {
+			subject: "catalog", max: 50, event: "forced-catalog-store-failed",
+			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart",
+		},
+		FilesMissing: {
+			subject: "directory", name: "zones", max: 1, event: "missing-files-store-failed",
+			loss: "cannot store whether zone files are missing: restore any missing files before the next restart",
+		},
+		Strips: {
+			subject: "peers", name: "transfer.allow", max: 1, event: "strip-store-failed",
+			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
+		},
+	}
+}
+
+func (l markLayout) key(kind MarkKind, zone string) zonestore.Key {
+	return zonestore.Key{Zone: zone, Subject: l.subject, Name: cmp.Or(l.name, zone), Kind: string(kind)}
+}
+
+// Mark is one fact about one zone.
+type Mark struct {
+	Value string
+	Until time.Time // for its owner to check
+}
+
+// Marks holds the marks of one kind, by the zone's name. All of them are kept in memory, also without a store. Changes
+// are written soon and in batches, or at once by Store.SaveMarks. If there are too many, the newest are stored.
+type Marks struct {
+	changed due.Signal
+
+	mu    sync.Mutex
+	all   map[string]numberedMark
+	count uint64 // of the calls of Set
+	dirty bool
+
+	// markTable.writing guards the rest.
+	stored map[string]Mark
+	warned bool // some are not stored, and that has been logged
+}
+
+type numberedMark struct {
+	Mark
+	number uint64
+}
+
+// markTable holds all kinds, which are read on first use.
+type markTable struct {
+	read    sync.Once
+	kinds   map[MarkKind]*Marks
+	changed due.Signal
+	writing sync.Mutex
+}
+
+// Marks returns the marks of a kind. It must not be called before Open.
+func (st *Store) Marks(kind MarkKind) *Marks { return st.markTable().kinds[kind] }
+
+func (st *Store) markTable() *markTable {
+	t := &st.marks
+	t.read.Do(func() {
+		t.changed = due.NewSignal()
+		t.kinds = map[MarkKind]*Marks{}
+		for kind, layout := range markLayouts() {
+			m := &Marks{changed: t.changed, all: map[string]numberedMark{}, stored: map[string]Mark{}}
+			for _, e := range st.Entries(string(kind)) {
+				m.stored[e.Zone] = Mark{e.Value, e.Until}
+				m.all[e.Zone] = numberedMark{Mark: m.stored[e.Zone]}
+			}
+			if len(m.all) > layout.max { // from a release without the limit
+				m.noteChange()
+			}
+			t.kinds[kind] = m
+		}
+	})
+	return t
+}
+
+// Get returns a zone's mark.
+func (m *Marks) Get(zone string) (Mark, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	x, ok := m.all[zone]
+	return x.Mark, ok
+}
+
+// All returns a copy of the marks.
+func (m *Marks) All() map[string]Mark {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := make(map[string]Mark, len(m.all))
+	for zone, x := range m.all {
+		all[zone] = x.Mark
+	}
+	return all
+}
+
+// Set adds or replaces a zone's mark.
+func (m *Marks) Set(zone string, mark Mark) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if was, ok := m.all[zone]; ok && was.Mark == mark {
+		return
+	}
+	m.count++
+	m.all[zone] = numberedMark{mark, m.count}
+	m.noteChange()
+}
+
+// Clear deletes a zone's mark, if there is one.
+func (m *Marks) Clear(zone string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.all[zone]; ok {
+		delete(m.all, zone)
+		m.noteChange()
+	}
+}
+
+func (m *Marks) noteChange() {
+	m.dirty = true
+	m.changed.Wake()
+}
+
+// takeNewest returns up to limit marks to store and the number of all, unless nothing has changed since the last call.
+func (m *Marks) takeNewest(limit int) (newest map[string]Mark, total int, changed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.dirty {
+		return nil, 0, false
+	}
+	m.dirty = false
+	zones := slices.Collect(maps.Keys(m.all))
+	slices.SortFunc(zones, func(a, b string) int { return cmp.Or(cmp.Compare(m.all[b].number, m.all[a].number), cmp.Compare(a, b)) })
+	newest = map[string]Mark{}
+	for _, zone := range zones[:min(len(zones), limit)] {
+		newest[zone] = m.all[zone].Mark
+	}
+	return newest, len(zones), true
+}
+
+// SaveMarks writes the marks that have changed. Failures are logged, and Run retries them.
+func (st *Store) SaveMarks() (err error) {
+	if st.DB == nil {
+		return nil
+	}
+	t := st.markTable()
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	for kind, layout := range markLayouts() {
+		err = cmp.Or(st.saveKind(t.kinds[kind], kind, layout), err)
+	}
+	return err
+}
+
+func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error) {
+	wanted, total, changed := m.takeNewest(layout.max)
+	if !changed {
+		return nil
+	}
+	var put []zonestore.Entry
+	var forget []zonestore.Key
+	for zone, mark := range wanted {
+		if was, ok := m.stored[zone]; !ok || was != mark {
+			put = append(put, zonestore.Entry{Key: layout.key(kind, zone), Value: mark.Value, Until: mark.Until})
+		}
+	}
+	for zone := range m.stored {
+		if _, ok := wanted[zone]; !ok {
+			forget = append(forget, layout.key(kind, zone))
+		}
+	}
+	if len(put)+len(forget) > 0 {
+		err = st.Replace(put, forget...)
+	}
+	if err == nil {
+		m.stored = wanted
+	} else {
+		m.mu.Lock()
+		m.dirty = true // without a signal, so that the retry waits
+		m.mu.Unlock()
+	}
+	switch {
+	case m.warned:
+	case err != nil:
+		st.Log.Warn(layout.loss, "event", layout.event, "error", err)
+	case total > layout.max:
+		st.Log.Warn(layout.loss, "event", layout.event, "limit", layout.max)
+	}
+	m.warned = err != nil || total > layout.max
+	return err
+}
+
+// writeMarks saves the marks after each change, until ctx is done. The changes during a write and its pause form one batch.
+func (st *Store) writeMarks(ctx context.Context) {
+	for st.DB.ReadOnly() == nil {
+		begin := time.Now()
+		var retry <-chan time.Time
+		if st.SaveMarks() != nil {
+			retry = time.After(storeInterval)
+		}
+		due.Sleep(ctx, max(storePause, storePauseFactor*time.Since(begin)))
+		select {
+		case <-ctx.Done():
+			return
+		case <-st.markTable().changed:
+		case <-retry:
+		}
+	}
+}
+
+// clearMarks deletes all marks of a zone.
+func (st *Store) clearMarks(zone string) {
+	for _, m := range st.markTable().kinds {
+		m.Clear(zone)
+	}
+}

@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"log/slog"
+	"testing"
+
+	"geodns/internal/change"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/primary"
+	"geodns/internal/dns/wire"
+)
+
+// Regression: the marks of repaired zones stayed in the store for good.
+func TestPassedMarksAreCleared(t *testing.T) {
+	l := openLibrary(t)
+	l.file(fileText("10", "ns"))
+	l.file(fileText("20", "ns www"))
+	l.want(20, "ns www")
+	l.Storage.Flush()
+	zone := wire.NameString(l.served().Apex())
+	for _, c := range []struct {
+		kind   persist.MarkKind
+		serial string
+		stays  bool
+	}{
+		{persist.Diverged, "15", false},
+		{persist.Diverged, "10", true}, // a secondary with other records must not get the journal
+		{persist.Diverged, "20", true},
+		{persist.Diverged, "25", true},
+		{persist.Recovered, "10", false},
+		{persist.Recovered, "25", true},
+	} {
+		parts := &change.Parts{Log: slog.New(slog.DiscardHandler)}
+		store := &persist.Store{Parts: parts, DB: l.store}
+		store.Marks(c.kind).Set(zone, persist.Mark{Value: c.serial})
+		primary.New(parts, store)
+		if _, stays := store.Marks(c.kind).Get(zone); stays != c.stays {
+			t.Errorf("at serial 20, the mark %s with serial %s stays: %t, want %t", c.kind, c.serial, stays, c.stays)
+		}
+	}
+}
