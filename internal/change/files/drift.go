@@ -71,7 +71,7 @@ func firstOf(list []wire.RR) string {
 	return text
 }
 
-// warnStandIns tells whoever loads a file that its new addresses will not be the only ones.
+// warnStandIns warns that the new addresses of a file will not be the only ones.
 func (ld *Loader) warnStandIns(r *zonedir.Result, list []wire.RR) {
 	if ld.ignoresDrift(r.Apex) {
 		return

@@ -118,7 +118,7 @@ func versionTag(data []byte) string {
 	return string(text)
 }
 
-// ErrNoBaseline means that a zone's updates cannot be told from its file.
+// ErrNoBaseline means that a zone's updates cannot be distinguished from its file.
 var ErrNoBaseline = errors.New("the file that its updates were applied to is not stored here")
 
 // FileComparison is the whole difference between a version and its file.
