@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// Regression: the marks of repaired zones stayed in the store for good.
+// Regression: the marks of repaired zones stayed in the store permanently.
 func TestPassedMarksAreCleared(t *testing.T) {
 	l := openLibrary(t)
 	l.file(fileText("10", "ns"))

@@ -21,7 +21,7 @@ import (
 const (
 	// timeout limits one attempt.
 	timeout = 20 * time.Second
-	// maxRetryAfter keeps one wrong header from silencing a receiver for good.
+	// maxRetryAfter keeps one wrong header from silencing a receiver permanently.
 	maxRetryAfter = time.Hour
 )
 

@@ -171,7 +171,7 @@ func (all parts) compare(id string, f failures, isRoot bool) (c change) {
 	return c
 }
 
-// learn marks as reported what the last message had in common with this server's view, whoever sent it.
+// learn marks as reported what the last message had in common with this server's view, from any sender.
 func (all parts) learn(c change, sent sketch, now time.Time) {
 	own := sketchOf(c.failed)
 	for _, name := range c.added {

@@ -220,7 +220,7 @@ func (e *entry) adopt(r record) {
 	e.worse = time.Time{}
 	e.resetTries()
 	for _, p := range e.parts {
-		p.differs = time.Time{} // each message waits anew, so that the servers can agree on its sender
+		p.differs = time.Time{} // each message waits again, so that the servers can agree on its sender
 		p.reported = p.reported && r.Open
 	}
 }

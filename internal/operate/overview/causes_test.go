@@ -121,7 +121,7 @@ func TestCauses(t *testing.T) {
 		{scene{name: "drained and off", down: nyc, drained: "nyc", edit: member("ns3", "KkK")}, "drain:nyc[fleet-silent]", "Finish by"},
 		{scene{name: "drained, and its server off", drained: "nyc", edit: member("ns3", "KkK")}, "drain:nyc[fleet-silent]", "Finish by"},
 		{scene{name: "drained, and a server elsewhere", drained: "nyc", edit: member("ns2", "KKk")}, "fleet-silent:ns3[] drain:nyc[]", "geodns runs there"},
-		{scene{name: "drained for good, but running", drained: "nyc", edit: endless}, "fleet-silent:ns2[] drain:nyc[]", "geodns runs there"},
+		{scene{name: "drained without an end, but running", drained: "nyc", edit: endless}, "fleet-silent:ns2[] drain:nyc[]", "geodns runs there"},
 		{scene{name: "drained with most servers", drained: "nyc", edit: mostInNYC}, "drain:nyc[secondary secondary fleet-silent]", "Finish by"},
 		{scene{name: "a typo in the primary's address", edit: typo}, "fleet-address:ns1[primary]", "fleet.servers"},
 		{scene{name: "primary", edit: member("ns2", "kKK", silent)}, "fleet-silent:ns1[primary]", "[geodns promote]"},

@@ -120,7 +120,7 @@ func drains(s *survey) (list []control.Incident) {
 }
 
 // underMaintenance reports whether a whole site is drained until a set time. Its machines may then stop and start in any
-// order. A drain without an end could hide the loss of a name server for good.
+// order. A drain without an end could hide the loss of a name server permanently.
 func (s *survey) underMaintenance(label string) bool {
 	return slices.ContainsFunc(s.drains, func(d control.Drain) bool {
 		wholeSite := d.Name == label && d.Owner == "" && s.zoneFlag(&d) == ""
