@@ -66,6 +66,9 @@ func (d *instance) reload(force bool) control.Reload {
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
+	if force {
+		d.member.ForgetLoss()
+	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r

@@ -68,6 +68,28 @@ var takeoverCases = []remedy{
 		_, primary := l.withChangedConfiguration()
 		primary.reports().run("geodns reload --force")
 	}},
+	{code: problem.UpdatesUnrecovered, play: func(l *lab) {
+		l.withEtcd()
+		for _, s := range l.servers {
+			s.set(acceptsUpdates)
+		}
+		l.begin()
+		lone := l.awaitProtected()
+		for _, s := range l.servers {
+			if s != lone {
+				s.stop()
+			}
+		}
+		l.await("the primary goes on alone", func() error { return lone.add("lost A 192.0.2.1") })
+		lone.kill()
+		lone.sh("rm -r state/*")
+		l.startAll()
+		primary := l.awaitProtected()
+		r := primary.reports()
+		r.says("repeat those updates")
+		l.await("the update is repeated", func() error { return primary.add("lost A 192.0.2.1") })
+		r.run("geodns reload --force")
+	}},
 }
 
 // etcd is a cluster with one member on each server's machine.

@@ -140,10 +140,11 @@ var (
 
 // The servers with fleet.etcd. Metrics export each of these codes.
 var (
-	EtcdUnusable    = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers` cannot be used.")
-	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken", "Something else uses `fleet.etcd.prefix`.")
-	Unprotected     = OfTakeover.add("unprotected", "One more fault could stop changes.")
-	PrimaryAlone    = OfTakeover.add("primary-alone", "This primary acknowledges updates without a standby.")
-	ManyTakeovers   = OfTakeover.add("takeovers-frequent", "There have been many takeovers in the last hour.")
-	TakeoverConfig  = OfTakeover.add("takeover-config-differs", "This server took over with a different configuration.")
+	EtcdUnusable       = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers` cannot be used.")
+	EtcdPrefixTaken    = OfTakeover.add("etcd-prefix-taken", "Something else uses `fleet.etcd.prefix`.")
+	Unprotected        = OfTakeover.add("unprotected", "One more fault could stop changes.")
+	PrimaryAlone       = OfTakeover.add("primary-alone", "This primary acknowledges updates without a standby.")
+	ManyTakeovers      = OfTakeover.add("takeovers-frequent", "There have been many takeovers in the last hour.")
+	TakeoverConfig     = OfTakeover.add("takeover-config-differs", "This server took over with a different configuration.")
+	UpdatesUnrecovered = OfTakeover.add("updates-unrecovered", "A primary without a standby has lost its store, and acknowledged updates with it.")
 )

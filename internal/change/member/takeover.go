@@ -105,6 +105,13 @@ func (m *Member) Carry() *role.Carried {
 	return m.takeover.auto.Carry()
 }
 
+// ForgetLoss ends the warning about lost updates.
+func (m *Member) ForgetLoss() {
+	if m != nil && m.takeover != nil {
+		m.takeover.auto.ForgetLoss()
+	}
+}
+
 // BeginUpdate implements primary.Members.
 func (m *Member) BeginUpdate(zone string) (acknowledge func() error) {
 	return m.takeover.auto.BeginUpdate(zone)
@@ -186,6 +193,14 @@ func protectionProblems(p role.Protection, unprotected time.Duration) (list []pl
 			Code:   problem.Unprotected,
 			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
 			Remedy: "another fault can stop changes; see geodns status --peers and geodns check --etcd",
+		})
+	}
+	if p.Loss != nil {
+		list = append(list, plain.Problem{
+			Code: problem.UpdatesUnrecovered,
+			Text: fmt.Sprintf("%s came back with an empty or older store at %s, so the updates that it had acknowledged without a standby are lost",
+				p.Loss.Member, p.Loss.At.UTC().Format(time.RFC3339)),
+			Remedy: "repeat those updates, then run geodns reload --force here to end this warning",
 		})
 	}
 	if p.Takeovers >= manyTakeovers {
