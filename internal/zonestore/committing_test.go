@@ -1,7 +1,6 @@
 package zonestore
 
 import (
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -34,9 +33,16 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	before := s.db.Stats().TxStats.Write
-	if err := errors.Join(s.Probe(), s.Verify()); err != nil || s.db.Stats().TxStats.Write == before {
-		t.Errorf("a probe gave the error %v, or wrote nothing; want a write that leaves the store valid", err)
+	commits := func() int {
+		id, _ := viewValue(s, func(tx *bolt.Tx) (int, error) { return tx.ID(), nil }) // Verify reports an error
+		return id
+	}
+	before := commits()
+	if err := s.Probe(); err != nil || commits() != before+1 {
+		t.Errorf("a probe made %d commits with the error %v, want one", commits()-before, err)
+	}
+	if err := s.Verify(); err != nil {
+		t.Errorf("Verify() = %v after a probe, want nil", err)
 	}
 	if err := os.Remove(path); err != nil || s.Probe() == nil {
 		t.Errorf("a probe succeeded after the file was removed (error: %v), want a failure", err)
