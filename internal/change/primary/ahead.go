@@ -173,6 +173,9 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 			"make this server its secondary (see \"When the old primary returns\" in docs/runbooks/manual-recovery.md); "+
 			"if not, save its version with %s there, then raise the serials in the zone files here",
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours, control.OnPrimary().CommandOn("zone export", z.Zone))
+		if pr.OnlyFromNS(p.Address) {
+			text += `; if it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses`
+		}
 		list = append(list, plain.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
 	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {

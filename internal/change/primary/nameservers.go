@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
+	"time"
 
 	"geodns/internal/base/guard"
 	"geodns/internal/change/transfer/notify"
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -63,6 +66,13 @@ func (pr *Primary) localAddresses(host string) (addrs []netip.Addr, outside stri
 // not in its own zone. host is in lower-case wire form.
 func (pr *Primary) LookedUp(host []byte) []netip.Addr { return pr.hosts.Get(string(host)).addrs }
 
+// OnlyFromNS reports whether a watched secondary, given with its port, is known only from NS records.
+func (pr *Primary) OnlyFromNS(address string) bool {
+	at, _ := netip.ParseAddrPort(address)
+	rules := pr.Settings.Zones().Any
+	return rules.NotifyNS && !rules.Notifies(at)
+}
+
 // selection is the outcome of "ns" for one zone.
 type selection struct {
 	// addrs lacks this server and the configured peers.
@@ -79,36 +89,43 @@ type omission struct {
 	harmless bool
 }
 
-// selector makes selections. It remembers the guard's verdicts, which take system calls, so it serves for one
-// pass over the zones.
+// selector makes selections for one zone, or for one pass over the zones.
 type selector struct {
-	pr       *Primary
-	own      func(netip.Addr) bool
-	refusals map[netip.Addr]*guard.Refusal
+	pr *Primary
+	*addressFacts
 	// localOnly ignores the name servers that only a resolver knows.
 	localOnly bool
 }
 
-func (pr *Primary) newSelector() *selector { return &selector{pr: pr} }
-
-// isOwn reports whether an address is this server's. Most zones never need to know.
-func (s *selector) isOwn(a netip.Addr) bool {
-	if s.own == nil {
-		s.own = s.pr.Settings.OwnAddresses()
+func (pr *Primary) newSelector() *selector {
+	facts := pr.facts.Load()
+	if facts == nil || time.Since(facts.made) > factsLifetime {
+		facts = &addressFacts{made: time.Now(), own: sync.OnceValue(pr.Settings.OwnAddresses)}
+		pr.facts.Store(facts)
 	}
-	return s.own(a)
+	return &selector{pr: pr, addressFacts: facts}
 }
 
+// factsLifetime is short, because this machine's addresses can change at any time.
+const factsLifetime = time.Second
+
+// addressFacts remembers what takes system calls to find out. Selectors share it, so that the calls are not
+// repeated for each zone.
+type addressFacts struct {
+	made     time.Time
+	own      func() func(netip.Addr) bool // most zones never need it
+	refusals sync.Map                     // from netip.Addr to *guard.Refusal
+}
+
+// isOwn reports whether an address is this server's.
+func (s *selector) isOwn(a netip.Addr) bool { return s.own()(a) }
+
 func (s *selector) refusal(a netip.Addr) *guard.Refusal {
-	refusal, known := s.refusals[a]
+	refusal, known := s.refusals.Load(a)
 	if !known {
-		if s.refusals == nil {
-			s.refusals = map[netip.Addr]*guard.Refusal{}
-		}
-		refusal = s.pr.Settings.Guard.Check(a)
-		s.refusals[a] = refusal
+		refusal, _ = s.refusals.LoadOrStore(a, s.pr.Settings.Guard.Check(a))
 	}
-	return refusal
+	return refusal.(*guard.Refusal)
 }
 
 // addresses returns what is known of a host. The result is zero if it has not been looked up.
@@ -125,10 +142,12 @@ func (s *selector) addresses(host string) lookup {
 	return lookup{addrs: addrs}
 }
 
-// covered reports whether an address needs no "ns": it is this server's, or a configured peer's.
+// covered reports whether an address needs no "ns": it is this server's, a configured peer's, or in
+// fleet.servers, whose primary notifies the others.
 func (s *selector) covered(z *zone.Zone, a netip.Addr) bool {
 	listed := s.pr.Settings.Zones().Zone(z.Apex()).Notify
-	return s.isOwn(a) || slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a })
+	member := slices.ContainsFunc(s.pr.Settings.Config().Fleet.Servers, func(m config.Member) bool { return m.Address.Addr() == a })
+	return member || s.isOwn(a) || slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a })
 }
 
 // nameServers returns which of a zone's name servers "ns" notifies, and which it leaves out.

@@ -61,6 +61,7 @@ func (s *selector) peers(z *zone.Zone) []notify.Peer {
 func (pr *Primary) reloadPeers() {
 	pr.peering.Lock()
 	defer pr.peering.Unlock()
+	pr.facts.Store(nil) // the guard may have changed
 	pr.watcher.ReloadPeers()
 	pr.announceAll(pr.peersChanged)
 	pr.logUnnotified()

@@ -60,6 +60,7 @@ type Primary struct {
 	routes routeTable
 	moves  atomic.Uint64
 	moved  due.Signal
+	facts  atomic.Pointer[addressFacts]
 
 	peering sync.Mutex // held during a pass over the peers of all zones
 	logged  []omission // the list that logUnnotified last logged

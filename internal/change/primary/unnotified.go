@@ -12,6 +12,8 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/transfer"
+	"geodns/internal/change/transfer/notify"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -49,7 +51,7 @@ func (pr *Primary) unnotified(matches func(omission) bool) (list []omission) {
 		case s.Zone == nil || len(rules.Allow) == 0:
 		case rules.NotifyNS:
 			omitted = choose.nameServers(s.Zone).omitted
-		case !r.Secondary(s.Apex()):
+		case !r.Secondary(s.Apex()) && pr.allowsOutsiders(rules.Allow):
 			omitted = choose.unlisted(s.Zone)
 		}
 		for _, o := range omitted {
@@ -66,10 +68,22 @@ func (pr *Primary) unnotified(matches func(omission) bool) (list []omission) {
 	return list
 }
 
+// allowsOutsiders reports whether any server outside fleet.servers may transfer a zone.
+func (pr *Primary) allowsOutsiders(allow []transfer.Peer) bool {
+	fleet := &pr.Settings.Config().Fleet
+	return slices.ContainsFunc(allow, func(p transfer.Peer) bool { return !fleet.IsMemberKey(p.Key) })
+}
+
+// hasOutsiders reports whether any of the peers is outside fleet.servers.
+func (pr *Primary) hasOutsiders(peers []notify.Peer) bool {
+	fleet := &pr.Settings.Config().Fleet
+	return slices.ContainsFunc(peers, func(p notify.Peer) bool { return !fleet.IsMember(p.Addr) })
+}
+
 // unlisted returns the name servers of a zone that are left out because it lacks "ns". They have no cause.
 func (s *selector) unlisted(z *zone.Zone) (list []omission) {
 	// Nothing is looked up for this zone, so an outside host may be any of the configured peers.
-	hasPeers := len(s.pr.Settings.Zones().Any.Notify) > 0
+	hasPeers := s.pr.hasOutsiders(s.pr.Settings.Zones().Any.Notify)
 	for _, host := range secondaryHosts(z) {
 		addrs, outside := s.pr.localAddresses(host)
 		o := omission{host: wire.NameString([]byte(host)), harmless: hasPeers || s.pr.Settings.Zones().Any.NotifyNS}
@@ -114,7 +128,7 @@ func (o omission) matters() bool { return !o.harmless }
 
 // unnotifiedWarning reports the name servers that are known to get no NOTIFY at all.
 func (pr *Primary) unnotifiedWarning() []plain.Problem {
-	if r := pr.Settings.Zones().Any; len(r.Notify) > 0 && !r.NotifyNS {
+	if r := pr.Settings.Zones().Any; pr.hasOutsiders(r.Notify) && !r.NotifyNS {
 		return nil
 	}
 	list := pr.unnotified(omission.matters)
@@ -152,7 +166,7 @@ func (pr *Primary) notifyRemedy(list []omission) string {
 	var steps []string
 	switch r := pr.Settings.Zones().All; {
 	case len(items) == 0:
-	case len(r.Notify) > 0 || r.NotifyNS:
+	case pr.hasOutsiders(r.Notify) || r.NotifyNS:
 		steps = append(steps, "add "+strings.Join(items, ", ")+" to transfer.notify")
 	default:
 		steps = append(steps, "set transfer.notify to ["+strings.Join(items, ", ")+"]")

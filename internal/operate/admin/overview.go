@@ -36,7 +36,7 @@ func (ad *Admin) overviewInput(s *control.Status) *overview.Input {
 		Target: func(slot uint32) control.Target { return TargetOf(new(ad.Monitor.Target(slot))) },
 		Zones:  ad.zonesIn, Versions: ad.newestVersions, Journal: ad.Journal, Meter: &ad.meter, Reports: ad.drainReports(),
 		Own: ad.Settings.OwnAddresses(), Secondaries: ad.secondariesOf, Ask: ad.askSecondary, LookedUp: ad.Primary.LookedUp,
-		PrimaryOf: ad.Settings.PrimaryOf, Catalog: ad.Settings.Config().Fleet.Catalog,
+		PrimaryOf: ad.Settings.PrimaryOf, Catalog: ad.Settings.Config().Fleet.Catalog, OnlyFromNS: ad.Primary.OnlyFromNS,
 		Copies: func() (list []*control.TransferStatus) {
 			for _, z := range ad.Secondary.Zones(func([]byte) bool { return true }) {
 				list = append(list, z.Copy)

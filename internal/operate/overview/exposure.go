@@ -255,7 +255,7 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 		switch {
 		case slices.ContainsFunc(addrs, s.Own):
 			listed = true
-		case secondary || !slices.ContainsFunc(addrs, s.monitored):
+		case secondary || !s.monitored(z, addrs):
 			hosts = append(hosts, short(wire.NameString(host)))
 		}
 	}
@@ -270,11 +270,10 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 	return where(hosts, func(host string) bool { return host != mname })
 }
 
-func (s *survey) monitored(a netip.Addr) bool {
-	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool {
-		at, _ := netip.ParseAddrPort(p.Address)
-		return at.Addr() == a
-	})
+// monitored reports whether a name server with these addresses is watched for a zone, or assumed to be off.
+func (s *survey) monitored(z *world.Served, addrs []netip.Addr) bool {
+	isIt := func(at netip.AddrPort) bool { return slices.Contains(addrs, at.Addr()) }
+	return slices.ContainsFunc(s.assumedOff, isIt) || slices.ContainsFunc(s.Secondaries(z.Apex()), isIt)
 }
 
 // impact is the effect on users of nodes that are down.

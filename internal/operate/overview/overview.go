@@ -58,6 +58,8 @@ type Input struct {
 	Copies      func() []*control.TransferStatus
 	// LookedUp, if not nil, returns the addresses of a name server that is outside the zones here.
 	LookedUp func(host []byte) []netip.Addr
+	// OnlyFromNS, if not nil, reports whether a secondary is known only from NS records.
+	OnlyFromNS func(address string) bool
 	// Catalog lists the zones of fleet.servers. PrimaryOf, if not nil, names the server in that list that a zone comes from.
 	Catalog   string
 	PrimaryOf func(apex []byte) string

@@ -187,6 +187,9 @@ func secondaries(s *survey) (list []control.Incident) {
 					"They would replace the newer version. Was this server restored, or was the secondary promoted? For details:",
 					s.CLI.Command("status", "--peers"))
 			}
+			if s.OnlyFromNS != nil && s.OnlyFromNS(p.Address) {
+				next.Long = `If it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses. ` + next.Long
+			}
 			list = append(list, control.Incident{
 				Kind: kindSecondary, Subjects: []string{peerName(s, &p)}, Since: since,
 				Headline: "The secondary " + p.Label() + " " + text + ".", Detail: p.Error,

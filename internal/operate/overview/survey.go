@@ -48,6 +48,8 @@ type survey struct {
 	expiries []control.Event
 	// outages collects this server's reports for OutageReports. Otherwise it is nil.
 	outages map[string]DrainReport
+	// assumedOff lists the secondaries that assumeOff has left out.
+	assumedOff []netip.AddrPort
 }
 
 // siteKey identifies a data centre. Zones that declare it alike mean the same one.

@@ -37,7 +37,7 @@ func assumeOff(s *survey) (names []string) {
 	if _, alone := cutOff(s.Status); alone || isolation(s) != nil {
 		return nil // the others probably run
 	}
-	status, secondaries, off := *s.Status, s.Secondaries, map[netip.AddrPort]bool{}
+	status, secondaries := *s.Status, s.Secondaries
 	f := *cmp.Or(status.Fleet, &control.Fleet{})
 	s.Peers.Peers = slices.Clone(s.Peers.Peers)
 	for i, p := range s.Peers.Peers {
@@ -52,11 +52,13 @@ func assumeOff(s *survey) (names []string) {
 		}
 		f.Servers = where(f.Servers, func(x control.FleetServer) bool { return !same(x.Name, x.Address) })
 		f.Unreached = where(f.Unreached, func(address string) bool { return !same(status.Role.NameAt(address), address) })
-		names, off[at], s.Peers.Peers[i] = append(names, p.Label()), true, control.Peer{Address: p.Address}
+		names = append(names, p.Label())
+		s.assumedOff = append(s.assumedOff, at)
+		s.Peers.Peers[i] = control.Peer{Address: p.Address}
 	}
 	status.Fleet, s.Status, s.askUntil = &f, &status, time.Time{}
 	s.Secondaries = func(apex []byte) []netip.AddrPort {
-		return where(secondaries(apex), func(at netip.AddrPort) bool { return !off[at] })
+		return where(secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(s.assumedOff, at) })
 	}
 	for i, o := range s.offers {
 		if !o.ExpiresIfOff.IsZero() {
