@@ -42,7 +42,7 @@ func (r repository) obstacle(ctx context.Context) string {
 	found := r.inspect()
 	switch {
 	case found.foreign != "":
-		return fmt.Sprintf("%s belongs to another user, as after sudo git; run chown -R %d on %s", found.foreign, os.Geteuid(), r.top)
+		return found.foreign + " belongs to another user, as after sudo git; " + r.ownerRemedy(os.Geteuid())
 	case len(found.leftovers) > 0:
 		return "an interrupted git command or a power cut has left files behind; if no git command is running, delete " +
 			plain.List(found.leftovers, 3)
@@ -57,6 +57,13 @@ func (r repository) obstacle(ctx context.Context) string {
 	return ""
 }
 
+// ownerRemedy returns how to give git's files back to a user. Untracked files, such as the server's secrets,
+// must keep their owner.
+func (r repository) ownerRemedy(user int) string {
+	return fmt.Sprintf("run sudo chown -R %d %s, and then in %s: git ls-tree -rtz --name-only HEAD | xargs -0 sudo chown -h %[1]d",
+		user, r.dir, r.top)
+}
+
 func (r repository) has(name string) bool {
 	_, err := os.Lstat(filepath.Join(r.dir, name))
 	return err == nil
@@ -66,8 +73,12 @@ func (r repository) has(name string) bool {
 // would also fail for harmless flaws in old commits.
 func (r repository) damaged(ctx context.Context) bool {
 	_, err := r.run(ctx, nil, "rev-list", "--quiet", "--objects", "--all", "--indexed-objects", "--missing=allow-promisor")
-	_, slow := errors.AsType[timeoutError](err)
-	return err != nil && !slow
+	if _, slow := errors.AsType[timeoutError](err); err == nil || slow {
+		return false
+	}
+	// This command needs nothing from the repository. If it fails too, git is missing or its settings are invalid.
+	_, err = r.run(ctx, nil, "hash-object", "--stdin")
+	return err == nil
 }
 
 // findings holds the suspicious files of a git directory.

@@ -112,5 +112,6 @@ func (r repository) checkoutRemedy(ctx context.Context, commit string) string {
 			return fmt.Sprintf("git overlooks edits in %s; run git update-index --no-%s on that file", name, mark)
 		}
 	}
-	return "move away any untracked file that git names; after a timeout, look for a hook or filter that hangs, or raise --timeout"
+	return "move away any untracked file that git names; after a timeout, look for a hook or filter that hangs, " +
+		"or raise --timeout, which limits every step"
 }

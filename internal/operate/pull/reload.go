@@ -62,7 +62,8 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 		j.Note("not reloaded: no server is running at " + cfg.Control)
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("the reload %w, and may still finish; see geodns status, or raise --timeout", timeoutError(j.Timeout))
+		return fmt.Errorf("the reload %w, and may still finish; see geodns status, or raise --timeout, which limits every step",
+			timeoutError(j.Timeout))
 	case err != nil:
 		return fmt.Errorf("the reload failed: %w", err)
 	case res.Error != "":
