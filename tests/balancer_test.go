@@ -77,8 +77,9 @@ dnstap: {file: tap}
 	if program == "haproxy" {
 		networks = []string{"tcp"}
 		local := strings.NewReplacer("192.0.2.53:53", front.String(), "127.0.0.1:5353", s.Addr(), "8053", fmt.Sprint(web.Port()))
+		// Debian's haproxy.cfg has "mode http" in its defaults.
 		write("haproxy.cfg", "global\n maxconn 50\ndefaults\n timeout connect 30s\n timeout client 30s\n timeout server 30s\n timeout check 30s\n"+
-			" option log-health-checks\n default-server inter 100ms\n"+local.Replace(snippet("haproxy")))
+			" mode http\n option log-health-checks\n default-server inter 100ms\n"+local.Replace(snippet("haproxy")))
 		balancer = exec.Command("/usr/sbin/haproxy", "-db", "-f", filepath.Join(dir, "haproxy.cfg"))
 	}
 	balancer.Stdout, balancer.Stderr = &output, &output
