@@ -94,6 +94,10 @@ func (m *Member) Unstored(name, tags string) (names []string) {
 
 // UnstoredOnSuccessors implements keys.Signers.
 func (m *Member) UnstoredOnSuccessors(name, tags string) (names []string) {
+	if m.takeover != nil && !m.Writing() {
+		// A primary that starts again has heard no successor yet, and one may have signed the zone with another key.
+		return m.Unstored(name, tags)
+	}
 	heard := m.keeper.View().Heard
 	for _, signer := range m.Unstored(name, tags) {
 		// Its flaw does not count, because that may pass at any moment.

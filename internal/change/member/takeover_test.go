@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
+	"geodns/internal/config"
 )
 
 func TestProtectionProblems(t *testing.T) {
@@ -51,5 +52,18 @@ func TestExplainWait(t *testing.T) {
 		if explainWait(&p, tt.obstacle, tt.silence); !strings.Contains(p.String(), tt.want) {
 			t.Errorf("%s with %v after %v: got %q, want %q", tt.code, tt.obstacle, tt.silence, p, tt.want)
 		}
+	}
+}
+
+// Regression: a replaced primary signed a zone at its start with the key that it had held back, which blocked
+// the zone on its successor.
+func TestStartingPrimaryHoldsBackANewKey(t *testing.T) {
+	m := newMember(t)
+	m.takeover = &takeover{}
+	m.fleet().Self = "ns1"
+	m.fleet().Servers = []config.Member{{Name: "ns1", Signer: true}, {Name: "ns2", Signer: true}}
+	m.Settings.SetRole(role.State{Phase: role.Starting})
+	if got := m.UnstoredOnSuccessors("a.", "13+1"); len(got) != 1 || got[0] != "ns2" {
+		t.Errorf("the key waits for %q, want ns2", got)
 	}
 }
