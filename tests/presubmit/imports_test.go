@@ -85,7 +85,7 @@ var mayImport = map[string][]string{
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
 	"internal/steer/conditions": {"steer/decision", "base/due", "base/paged", "base/plain", "dns/wire", "steer/world", "steer", "health", "steer/spill", "dns/zonefile", "steer/report", "dns/steertxt"},
-	"internal/change/publish":   {"steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health", "base/due", "base/background", "dns/dnssec", "dns/zonefile", "dns/lineage", "steer/tables", "dns/alias"},
+	"internal/change/publish":   {"base/plain", "steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health", "base/due", "base/background", "dns/dnssec", "dns/zonefile", "dns/lineage", "steer/tables", "dns/alias"},
 	"internal/change/transfer":  {"base/limit", "dns/dnssec", "dns/wire", "dns/zone", "steer/world", "server", "steer", "change/transfer/report", "change/transfer/send", "change/update", "change/publish", "steer/conditions", "dns/catalog"},
 
 	// What goes to secondaries, and what comes from primaries.
