@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/change"
+	"geodns/internal/change/files"
 	"geodns/internal/change/geography"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/risk"
@@ -41,14 +42,19 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-func serve(t *testing.T, cfg *config.Config) *rig {
+func serve(t *testing.T, cfg *config.Config) *rig { return serveWith(t, cfg, nil) }
+
+func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	s, err := settings.New(cfg)
 	p := &change.Parts{Log: slog.New(slog.DiscardHandler), Settings: s, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	g, noGeography := geography.Open(cfg, p.Log)
 	must(t, err, noGeography)
 	r := &rig{Inspector: &Inspector{Parts: p}, t: t}
 	r.judge = risk.New(p, r.Inspector)
-	p.Publisher = publish.New(conditions.New(p.World, conditions.Options{}), publish.Options{Rankings: g.Rankings(), Rules: s, Judge: r.judge})
+	p.Publisher = publish.New(conditions.New(p.World, conditions.Options{}), publish.Options{
+		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
+	})
+	files.Configure(p.Dir, cfg)
 	p.Dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p.Publisher, list) }
 	results, err := p.Dir.Scan(zonedir.ScanOptions{})
 	must(t, err)
@@ -80,14 +86,19 @@ func (r *rig) records(text string) (list []wire.RR) {
 	return list
 }
 
-// update checks that an update is refused with a text, or is accepted if that is "".
-func (r *rig) update(del, add, refusal string) {
-	r.t.Helper()
-	err := r.Publisher.Edit([]byte(apex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
+// send applies an update.
+func (r *rig) send(del, add string) error {
+	return r.Publisher.Edit([]byte(apex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
 		z, c, err := publish.Advance(cur, &zone.Changeset{Del: r.records(del), Add: r.records(add)})
 		must(r.t, err)
 		return []publish.Version{{Zone: z, Changes: c, By: "k."}}
 	})
+}
+
+// update checks that an update is refused with a text, or is accepted if that is "".
+func (r *rig) update(del, add, refusal string) {
+	r.t.Helper()
+	err := r.send(del, add)
 	if (err == nil) != (refusal == "") || !strings.Contains(fmt.Sprint(err), refusal) {
 		r.t.Errorf("deleting %q and adding %q: got %v, want the refusal %q", del, add, err, refusal)
 	}
