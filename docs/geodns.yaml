@@ -34,7 +34,7 @@ watch: auto
 shrink-limit: 50%
 
 # What to do with a change that looks like a mistake: warn, or refuse it unless it is forced.
-# See mistakes.md.
+# strict also refuses harm to other zones, and shrunken included and geolocation files. See mistakes.md.
 risky-changes: warn
 
 # Per-zone settings, by zone name:

@@ -210,3 +210,17 @@ func TestPullAppliesAReplacedSecret(t *testing.T) {
 	term.expect("mv ~/away ~/remote; signed $old", "status: NOTAUTH")
 	term.refuses("echo '?' > a.secret; pull", "the reload failed.*a.secret")
 }
+
+// A pull compares a commit with the one that it replaces, as the server does.
+func TestPullJudgesTheChange(t *testing.T) {
+	term := newPullTerminal(t)
+	const warned = ` && pull 2>&1 | grep -c `
+	term.expect(`push 'printf "\$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n@ MX 1 www.example.org.\n" > zones/brand.zone
+		seq -f "h%g A 192.0.2.9" 20 >> $zone' && pull && current`, "...")
+	term.expect(`push 'sed -i s/^www/web/ $zone'`+warned+`'warning about commit.*/ns1/zones/brand.zone:4:.*www.example.org.' && current`, "1")
+	term.expect(`push 'sed -i /^h/d $zone'`+warned+`'/ns1/zones/example.org.zone loses 20 of 24 records' && current`, "1")
+
+	term.rejects(`push 'echo "@ MX 1 gone" >> $zone'`, "is rejected.*gone.example.org. does not exist")
+	term.expect(`git pull -q && push 'sed -i "2a new A 192.0.2.7" $zone' && pull && current`, "...")
+	term.rejects(`push 'echo "new MX 1 gone" >> $zone'`, "is rejected.*example.org.zone:8:")
+}

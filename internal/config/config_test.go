@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"geodns/internal/base/mistake"
 )
 
 var compareAddrs = cmp.Options{
@@ -180,16 +182,16 @@ cookies: {enabled: false}
 			netip.MustParseAddrPort("192.0.2.1:53"), netip.MustParseAddrPort("[2001:db8::1]:53"),
 			netip.MustParseAddrPort("0.0.0.0:5300"), netip.MustParseAddrPort("[::]:5300"),
 		},
-		Workers:     8,
-		Zones:       "/srv/zones",
-		Watch:       WatchPoll,
-		ShrinkLimit: 7,
-		RefuseRisky: true,
-		Store:       "/etc/geodns/state/geodns.db",
-		Journal:     Default().Journal,
-		HTTP:        netip.MustParseAddrPort("[::1]:80"),
-		PageAllow:   []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
-		Geo:         Geo{Databases: []string{"/etc/geodns/world.mmdb"}, Networks: "/etc/geodns/own/networks.csv"},
+		Workers:      8,
+		Zones:        "/srv/zones",
+		Watch:        WatchPoll,
+		ShrinkLimit:  7,
+		RiskyChanges: mistake.Refuse,
+		Store:        "/etc/geodns/state/geodns.db",
+		Journal:      Default().Journal,
+		HTTP:         netip.MustParseAddrPort("[::1]:80"),
+		PageAllow:    []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
+		Geo:          Geo{Databases: []string{"/etc/geodns/world.mmdb"}, Networks: "/etc/geodns/own/networks.csv"},
 		Keys: []Key{
 			{Name: "xfer.", Algorithm: "hmac-sha512", Secret: newSecret([]byte("0123456789abcdef"))},
 			{Name: "old.example.", Algorithm: "hmac-md5", Secret: newSecret([]byte("0123456789abcdef"))},

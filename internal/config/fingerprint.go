@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+
+	"geodns/internal/base/mistake"
 )
 
 // Fingerprint holds keyed hashes of the settings that would govern a member as the primary. It leaves out
@@ -34,7 +36,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		"keys":          canonical(keys),
 		"limits":        canonical(Limits{ZoneFile: c.Limits.ZoneFile, UpdateRate: c.Limits.UpdateRate}),
 		"probe-allow":   canonical(c.ProbeAllow),
-		"risky-changes": canonical(c.RefuseRisky),
+		"risky-changes": canonical(c.RefusesRisky()),
 		"secondary":     canonical(c.Secondary),
 		"shrink-limit":  canonical(c.ShrinkLimit),
 		"transfer": canonical(Transfer{
@@ -44,6 +46,9 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		}),
 		"zone":       canonical(zones),
 		"zone-files": canonical(c.DetectZones),
+	}
+	if c.RiskyChanges == mistake.Strict { // older members know only the other two levels
+		sections["risky-changes"] += "strict"
 	}
 	if f.Etcd.Enabled() {
 		sections["fleet"] += canonical(f.Etcd.Prefix)

@@ -56,6 +56,7 @@ func TestFingerprintNamesWhatDiffers(t *testing.T) {
 		{"site: dub", "site: dub, signer: true", "fleet"},
 		{"", "catalog: {produce: c.example}\ndnssec: {resolver: off}\nlimits: {updates-per-second: 9}\n", "catalog dnssec limits"},
 		{"", "risky-changes: refuse\n", "risky-changes"},
+		{"", "risky-changes: strict\n", "risky-changes"},
 		{"", "probe-allow: [10.0.0.0/8]\nshrink-limit: 9%\nzone-files: detect\n", "probe-allow shrink-limit zone-files"},
 		{"", "secondary: [{zone: b.example, primaries: [\"192.0.2.7:53\"]}]\n", "secondary"},
 	} {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
+
+	"geodns/internal/base/mistake"
 )
 
 // Each key has a Config field, a default and an entry in schema, here or in its section's file, and a
@@ -37,8 +39,8 @@ type Config struct {
 	// ShrinkLimit is the maximum percentage of a zone's records that a reload may remove unless it
 	// is forced; 0 disables the limit (shrink-limit: 50%).
 	ShrinkLimit int
-	// RefuseRisky refuses the changes that look like mistakes, instead of warning about them (risky-changes: warn).
-	RefuseRisky bool
+	// RiskyChanges decides which of the changes that look like mistakes are refused (risky-changes: warn).
+	RiskyChanges mistake.Level
 	// Store is the database file; "" disables persistence (store: /var/lib/geodns/geodns.db).
 	Store   string
 	Journal Journal
@@ -254,7 +256,7 @@ func schema(c *Config) []field {
 		choice("zone-files", &c.DetectZones, "suffix, detect", false, true),
 		atStart(choice("watch", &c.Watch, "auto, poll, off", WatchAuto, WatchPoll, WatchOff)),
 		percent("shrink-limit", &c.ShrinkLimit),
-		choice("risky-changes", &c.RefuseRisky, "warn, refuse", false, true),
+		choice("risky-changes", &c.RiskyChanges, "warn, refuse, strict", mistake.Warn, mistake.Refuse, mistake.Strict),
 		zones("zone", &c.ZoneList),
 		atStart(path("store", &c.Store, true)),
 		section("journal",

@@ -125,7 +125,7 @@ func (p *inProcess) settle() {
 	}
 }
 
-func (p *inProcess) geography() { p.d.reloadGeography() }
+func (p *inProcess) geography() { p.d.reloadGeography(false) }
 
 func (p *inProcess) said() string { return warnings(p.log) }
 

@@ -69,6 +69,10 @@ func (d *instance) reload(force bool) control.Reload {
 	if force {
 		d.member.ForgetLoss()
 	}
+	if r.Error == "" && d.geography.HasLosses() {
+		d.reloadGeography(force) // the limits may have changed too
+		r.Warnings = append(r.Warnings, d.geography.Lines()...)
+	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r
@@ -177,10 +181,10 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	}
 }
 
-// reloadGeography reloads the geolocation files.
-func (d *instance) reloadGeography() {
+// reloadGeography reloads the geolocation files. force overrides the shrink limit.
+func (d *instance) reloadGeography(force bool) {
 	d.files.Lock()
 	defer d.files.Unlock()
 	defer d.files.TuneGC()()
-	d.geography.Update(d.Publisher.Programs.Rankings())
+	d.geography.Update(d.Publisher.Programs.Rankings(), force)
 }

@@ -154,7 +154,7 @@ func (d *instance) prepare() (err error) {
 	files.Configure(d.Dir, cfg)
 	d.gate, d.upgrade.requests, d.upgrade.carried.Replays = newGate(), make(chan process.Upgrade, 1), update.NewReplays()
 	if d.resumed != nil {
-		d.geography = &geography.Data{Keeper: d.shared.geography, Files: cfg.Geo, Log: d.Log}
+		d.geography = &geography.Data{Keeper: d.shared.geography, Files: cfg.Geo, Log: d.Log, Config: d.Settings.Config}
 		return nil
 	}
 	if err := d.shared.certificates.Open(cfg.TLS, d.Log); err != nil {
@@ -163,6 +163,7 @@ func (d *instance) prepare() (err error) {
 	if d.geography, err = geography.Open(cfg, d.Log); err != nil && d.fatalDuringUpgrade(err) == nil {
 		d.Log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
+	d.geography.Config = d.Settings.Config
 	d.shared.geography = d.geography.Keeper
 	return d.fatalDuringUpgrade(err)
 }

@@ -27,7 +27,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	})
 	d.work.Go(func() {
 		d.geography.Follow(ctx, func() {
-			d.reloadGeography()
+			d.reloadGeography(false)
 			debug.FreeOSMemory() // the old table, and what loading the new one needed
 		})
 	})

@@ -103,29 +103,34 @@ func layersOf(o Options) (list []*layer) {
 func (l *layer) stale() bool { return stampOf(l.File) != l.stamp }
 
 // reload rereads the file if it was modified, and reports whether the table changed.
-func (l *layer) reload(o Options) (changed bool) {
+func (l *layer) reload(o Options, g *guard) (changed bool) {
 	if !l.stale() {
 		return false
 	}
 	var content []byte
 	if content, l.stamp, l.err = readFile(l.File); l.err != nil {
-		return l.handleReadError()
+		return l.handleReadError(g)
 	}
 	t, err := l.read(content, o)
 	l.err = err
-	if err == nil {
-		l.table = t
+	if err != nil || !g.accepts(l.File, t.Describe()[0].Networks) {
+		return false
 	}
-	return err == nil
+	l.table = t
+	return true
 }
 
 // handleReadError adjusts l.err if the file is missing. A missing whois file is not an error,
 // because it is only a cache.
-func (l *layer) handleReadError() (changed bool) {
+func (l *layer) handleReadError(g *guard) (changed bool) {
 	switch _, err := os.Stat(l.File); {
 	case !errors.Is(err, fs.ErrNotExist), l.source.IsDatabase():
 	case l.source == place.Whois:
-		changed, l.table, l.err = l.table != nil, nil, nil
+		l.err = nil
+		changed = l.table != nil && g.accepts(l.File, 0)
+		if changed {
+			l.table = nil
+		}
 	default:
 		l.err = Error{File: l.File, Message: "file not found; fetch it with \"geodns geo update\", or correct the path"}
 	}

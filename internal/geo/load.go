@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/osfile"
 	"geodns/internal/geo/place"
 )
@@ -40,14 +41,16 @@ type Keeper struct {
 	base              *Table // the databases and the built-in data
 	networks          stamp  // file metadata at the last load attempt
 	databases, layers []*layer
+	guard             guard
 	networksErr       error
 	networksLoaded    bool  // the networks file has loaded at least once
 	err               error // the error from the last Reload
 }
 
 type outcome struct {
-	table *Table
-	err   error
+	table  *Table
+	err    error
+	losses []loss
 }
 
 // NewKeeper returns an empty Keeper. Call Reload to load the sources.
@@ -62,8 +65,16 @@ func NewKeeper(o Options) *Keeper {
 // still have changed the Table. A file that has never loaded is omitted. Until a database has
 // loaded, the built-in data is used.
 func (k *Keeper) Reload() (t *Table, changed bool, err error) {
+	return k.ReloadWithin(mistake.Policy{})
+}
+
+// ReloadWithin is like Reload, but applies the shrink limit to each file. A file that exceeds it is no error, but
+// is listed by Losses. The zero Policy accepts the files that were held back.
+func (k *Keeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	defer func() { k.last.Store(&outcome{k.table, k.err, k.guard.losses}) }()
+	k.markChanged(k.guard.setPolicy(p))
 	networks := stampOf(k.o.Networks)
 	if (k.table != nil || k.err != nil) && !k.filesChanged() {
 		return k.table, false, k.err
@@ -72,7 +83,7 @@ func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 	var errs []error
 	rebase := k.base == nil
 	for _, l := range k.databases {
-		rebase = l.reload(k.o) || rebase
+		rebase = l.reload(k.o, &k.guard) || rebase
 		errs = append(errs, l.err)
 	}
 	if rebase {
@@ -83,7 +94,7 @@ func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 		}
 	}
 	for _, l := range k.layers {
-		fresh = l.reload(k.o) || fresh
+		fresh = l.reload(k.o, &k.guard) || fresh
 		errs = append(errs, l.err)
 	}
 	k.networks = networks
@@ -91,15 +102,26 @@ func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 		lower := k.o.withLayers(k.base, k.layers)
 		t, stamp, err := k.overlayNetworks(lower)
 		k.networks, k.networksErr = stamp, err
-		if err == nil {
+		if t != nil {
 			k.table, k.networksLoaded, changed = t, true, true
 		} else if !k.networksLoaded {
 			k.table, changed = lower, true
 		}
 	}
 	k.err = errors.Join(append(errs, k.networksErr)...)
-	k.last.Store(&outcome{k.table, k.err})
 	return k.table, changed, k.err
+}
+
+// markChanged makes the next reload read some files again.
+func (k *Keeper) markChanged(files []string) {
+	if slices.Contains(files, k.o.Networks) {
+		k.networks = stamp{}
+	}
+	for _, l := range slices.Concat(k.databases, k.layers) {
+		if slices.Contains(files, l.File) {
+			l.stamp = stamp{}
+		}
+	}
 }
 
 // Loaded returns the Table from the last Reload, or nil.
@@ -164,7 +186,8 @@ func readBuiltIn(o Options) (*Table, error) {
 	return readWorld(world, o)
 }
 
-// overlayNetworks reads the custom networks file and applies it on top of lower.
+// overlayNetworks reads the custom networks file and applies it on top of lower. The Table is nil if the
+// file has an error, or is held back.
 func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 	if k.o.Networks == "" {
 		return lower, stamp{}, nil
@@ -178,7 +201,11 @@ func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 	if err != nil {
 		return nil, s, err
 	}
-	return over.Table(list.four, list.six, list.info(Networks, k.o.Networks, s)), s, nil
+	info := list.info(Networks, k.o.Networks, s)
+	if !k.guard.accepts(info.File, info.Networks) {
+		return nil, s, nil
+	}
+	return over.Table(list.four, list.six, info), s, nil
 }
 
 // stamp is the metadata used to detect changes to a file. The zero value means that no file is

@@ -2,6 +2,7 @@ package geo
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"geodns/internal/base/plain"
@@ -11,9 +12,13 @@ import (
 // maxAge is the database age that triggers a warning.
 const maxAge = 365 * 24 * time.Hour
 
-// Warnings returns warnings about outdated databases, skipped lines and suspicious positions.
+// Warnings returns warnings about empty files, outdated databases, skipped lines and suspicious positions.
 func Warnings(sources []Info, now time.Time) (list []Error) {
 	for _, s := range sources {
+		// Unlike a loss, this is also seen after a restart. Whois results begin empty.
+		if s.Networks == 0 && s.File != "" && s.Source != place.Whois {
+			list = append(list, Error{File: s.File, Message: "the file locates no networks; restore it, or remove it from the configuration"})
+		}
 		if s.Source.IsDatabase() && !s.Built.IsZero() && now.Sub(s.Built) > maxAge {
 			list = append(list, Error{File: s.File, Message: fmt.Sprintf(
 				"the database was built on %s and is more than a year old; replace it, or set geo.update and run \"geodns geo update\"",
@@ -37,11 +42,16 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 	return list
 }
 
-// Warnings returns the warnings for the current Table.
+// Warnings returns the warnings for the current Table, and its Losses.
 func (k *Keeper) Warnings(now time.Time) []Error {
 	t := k.Loaded()
 	if t == nil {
 		return nil
 	}
-	return Warnings(t.Describe(), now)
+	losses := k.Losses(now)
+	// A loss says more about an emptied file.
+	sources := slices.DeleteFunc(slices.Clone(t.Describe()), func(s Info) bool {
+		return s.Networks == 0 && slices.ContainsFunc(losses, func(e Error) bool { return e.File == s.File })
+	})
+	return append(losses, Warnings(sources, now)...)
 }

@@ -227,3 +227,27 @@ func (r *Rule) each(f func(*member)) {
 		}
 	}
 }
+
+// EachTargetAt calls f with the local slots of the members at the sites that are marked, by index in Sites. The
+// addresses of a member's host count too, unless they have a site of their own.
+func (p *Program) EachTargetAt(sites []bool, f func(local uint32)) {
+	visit := func(x *member) {
+		if x.siteUnit == noUnit || !sites[int(x.siteUnit)-len(p.Nodes)] {
+			return
+		}
+		for _, local := range x.targets {
+			f(local)
+		}
+		addresses := x.addresses()
+		for i := range addresses {
+			if a := &addresses[i]; a.siteUnit == noUnit {
+				for _, local := range a.targets {
+					f(local)
+				}
+			}
+		}
+	}
+	for _, r := range p.rules.All {
+		r.each(visit)
+	}
+}

@@ -239,29 +239,45 @@ func (r *Rule) AfterCommand(was *RuleState, s FailoverState) *RuleState {
 
 // SimulateOutage updates lp as if the verdicts had changed from v to lost. Ramps are left unchanged.
 func (lp *LiveProgram) SimulateOutage(v, lost *health.Verdicts, at time.Time) {
-	in, after := &Inputs{LiveProgram: lp, Verdicts: v}, &Inputs{LiveProgram: lp, Verdicts: lost}
 	next := make([]*QueryState, lp.rules.Len())
+	in := &Inputs{LiveProgram: lp, Verdicts: v}
+	after := &Inputs{LiveProgram: lp, Verdicts: lost}
 	for i, r := range lp.rules.All {
-		state := &RuleState{}
-		step := r.active(in)
-		if r.FailsOver() {
-			if step < 0 {
-				step = r.under(in).firstUp(-1)
-			}
-			if step >= 0 {
-				state.Step = r.steps[step].name
-			}
-			if s := lp.ActiveStep(r); s.Step != "" {
-				state.FailoverState = s
-			}
-		}
-		state, _, _ = r.Next(in, state, at)
-		_, now, _ := r.Next(after, state, at)
-		if ramp := lp.ramp(r); ramp != nil || now != nil && now.Ramp != nil {
-			n := *cmp.Or(now, &QueryState{})
-			n.Ramp, now = ramp, &n
-		}
-		next[i] = now
+		next[i] = r.stateAfter(in, after, at)
 	}
 	lp.Now = paged.Of(next)
+}
+
+// SimulateRule is like SimulateOutage for one rule. lp must have no states but those that SimulateRule gave it.
+func (lp *LiveProgram) SimulateRule(r *Rule, v, lost *health.Verdicts, at time.Time) {
+	state := r.stateAfter(&Inputs{LiveProgram: lp, Verdicts: v}, &Inputs{LiveProgram: lp, Verdicts: lost}, at)
+	if lp.Now.Len() == 0 {
+		lp.Now = paged.Of(make([]*QueryState, lp.rules.Len()))
+	}
+	lp.Now.Set(r.Number, state)
+}
+
+// stateAfter returns the rule's state once the inputs have changed from in to after.
+func (r *Rule) stateAfter(in, after *Inputs, at time.Time) *QueryState {
+	state := &RuleState{}
+	step := r.active(in)
+	if r.FailsOver() {
+		if step < 0 {
+			step = r.under(in).firstUp(-1)
+		}
+		if step >= 0 {
+			state.Step = r.steps[step].name
+		}
+		if s := in.ActiveStep(r); s.Step != "" {
+			state.FailoverState = s
+		}
+	}
+	state, _, _ = r.Next(in, state, at)
+	_, now, _ := r.Next(after, state, at)
+	if ramp := in.ramp(r); ramp != nil || (now != nil && now.Ramp != nil) {
+		n := *cmp.Or(now, &QueryState{})
+		n.Ramp = ramp
+		now = &n
+	}
+	return now
 }

@@ -72,6 +72,15 @@ func Signed(p *Program, z *zone.Zone, changed []wire.RR) *Program {
 	return &n
 }
 
+// Unsigned returns a copy of p that chooses as it would in an unsigned zone. z must be derived with Apply from the
+// program's zone, and differ only in records that signing added.
+func Unsigned(p *Program, z *zone.Zone) *Program {
+	n := *p
+	n.zone = z
+	n.Signatures = nil
+	return &n
+}
+
 // readSignatures returns p.Signatures, updated for the changed records or else read afresh.
 func readSignatures(p *Program, changed []wire.RR) *Signatures {
 	if !dnssec.Managed(p.zone) {

@@ -4,18 +4,24 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
-// BenchmarkJudgedUpdate sends each update to this build and to the baseline in turn, so that both suffer the same
-// load. The zone has 10,000 steered names, and expectations for 100 of them, which only "expected" changes.
+// BenchmarkJudgedUpdate compares the CPU time of updates that an expectation covers with that of others. The kinds take
+// turns, and each update goes to this build and to the baseline, so that all suffer the same load. The zone has 10,000
+// steered names. 100 of them are "expected" with all nodes up, and 100 "outage" names also with a site down.
 func BenchmarkJudgedUpdate(b *testing.B) {
-	zones, text, expect := b.TempDir(), []byte(changeHead+changeSites(b)), ""
-	for i := range 9900 {
+	zones := b.TempDir()
+	text := []byte(changeHead + changeSites(b))
+	expect := ""
+	for i := range 9800 {
 		text = append(text, changeFailover(fmt.Sprint("steered", i), i, "check=up")...)
 	}
 	for i := range 100 {
 		text = append(text, changeFailover(fmt.Sprint("expected", i), i, "check=up")...)
+		text = append(text, changeFailover(fmt.Sprint("outage", i), i, "check=up")...)
 		expect += fmt.Sprintf("world expected%d A gets lon\n", i)
+		expect += fmt.Sprintf("world outage%d A gets lon\nworld outage%[1]d A down=lon gets nyc\n", i)
 	}
 	write(b, filepath.Join(zones, "z0.example.zone"), string(text))
 	write(b, filepath.Join(zones, "z0.example.expect"), expect)
@@ -24,18 +30,30 @@ func BenchmarkJudgedUpdate(b *testing.B) {
 		servers[s.name] = s.changeServe(b, zones)
 		servers[s.name].update(0, "expected0", "127.1.9.1", true) // stores the baseline, and loads the geolocation data
 	}
-	for kind, updates := range map[string]int{"plain": 3000, "steered": 3000, "expected": 400} {
-		used := map[string]float64{}
-		for name, x := range servers {
-			used[name] = cpuTime(b, x.pid).Seconds()
-		}
-		for i := range updates {
-			for _, x := range servers {
-				x.update(0, fmt.Sprint(kind, i/2%100), fmt.Sprint("127.1.10.", 1+i/2%250), i%2 == 0)
+	const rounds = 10
+	perRound := map[string]int{"plain": 200, "steered": 200, "expected": 200, "outage": 20}
+	type series struct{ kind, server string }
+	used := map[series]time.Duration{}
+	for range rounds {
+		for kind, updates := range perRound {
+			for name, x := range servers {
+				used[series{kind, name}] -= cpuTime(b, x.pid)
+			}
+			for i := range updates {
+				for _, x := range servers {
+					x.update(0, fmt.Sprint(kind, i/2), fmt.Sprint("127.1.10.", 1+i/2), i%2 == 0)
+				}
+			}
+			for name, x := range servers {
+				used[series{kind, name}] += cpuTime(b, x.pid)
 			}
 		}
-		for name, x := range servers {
-			b.ReportMetric((cpuTime(b, x.pid).Seconds()-used[name])*1e6/float64(updates), kind+"-"+name+"-cpu-us")
+	}
+	each := func(s series) float64 { return float64(used[s].Microseconds()) / float64(rounds*perRound[s.kind]) }
+	for s := range used {
+		b.ReportMetric(each(s), s.kind+"-"+s.server+"-cpu-us")
+		if s.kind == "expected" || s.kind == "outage" {
+			b.ReportMetric(each(s)/each(series{"steered", s.server}), s.kind+"-"+s.server+"-ratio")
 		}
 	}
 }

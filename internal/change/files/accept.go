@@ -90,7 +90,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 // refuseIneffective applies risky-changes to the errors of geodns check that only a file's text shows. If the
 // file is accepted, noteIneffective reports them.
 func (ld *Loader) refuseIneffective(r *zonedir.Result) {
-	if ld.Settings.Config().RefuseRisky && r.Served != nil && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
+	if ld.Settings.Config().RefusesRisky() && r.Served != nil && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
 		r.Risk = &publish.RiskError{Harm: "fails geodns check: " + r.Ineffective[0].Message, Remedy: publish.FileRemedy(r.Apex)}
 	}
 }

@@ -90,7 +90,8 @@ func New(
 // Configure applies the zone file settings.
 func Configure(dir *zonedir.Dir, cfg *config.Config) {
 	dir.ShrinkLimit, dir.MaxSize = cfg.ShrinkLimit, cfg.Limits.ZoneFile
-	dir.KeepZones = cfg.RefuseRisky
+	dir.KeepZones = cfg.RefusesRisky()
+	dir.RiskyChanges = cfg.RiskyChanges
 	dir.SetLayout(zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones})
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/persist"
@@ -96,7 +97,7 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
 	if why == heldDiffers || why == heldUpdated {
-		shrinks := zonedir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
+		shrinks := mistake.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
 		ld.zones.Edit(r.Apex, func(z *zoneState) {
 			z.edited = lineage.Of(served).File != r.Zone.Digest()
 			z.shrinks = z.edited && shrinks

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/base/background"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
@@ -34,6 +35,8 @@ type Data struct {
 	*geo.Keeper
 	Files config.Geo
 	Log   *slog.Logger
+	// Config returns the configuration in force.
+	Config func() *config.Config
 
 	identity identity
 }
@@ -41,7 +44,7 @@ type Data struct {
 // Open loads any configured geolocation files. The built-in data is loaded lazily, when a
 // policy first needs it. The result is usable even with an error.
 func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
-	g := &Data{Keeper: geo.NewKeeper(Options(cfg)), Files: cfg.Geo, Log: log}
+	g := &Data{Keeper: geo.NewKeeper(Options(cfg)), Files: cfg.Geo, Log: log, Config: func() *config.Config { return cfg }}
 	if !cfg.Geo.HasFiles() {
 		return g, nil
 	}
@@ -56,7 +59,7 @@ func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
 // Rankings returns rankings based on the current geolocation data.
 func (g *Data) Rankings() *steer.Rankings {
 	return steer.NewRankings(func() *geo.Table {
-		t, _ := g.reload()
+		t, _ := g.reload(g.Config().Mistakes())
 		if t == nil {
 			// Only the built-in data is loaded lazily, so this should not happen. Answering without
 			// geolocation is better than not answering.
@@ -67,8 +70,11 @@ func (g *Data) Rankings() *steer.Rankings {
 }
 
 // reload reads changed files. On error, the previous table stays in use.
-func (g *Data) reload() (t *geo.Table, changed bool) {
-	t, changed, err := g.Reload()
+func (g *Data) reload(p mistake.Policy) (t *geo.Table, changed bool) {
+	t, changed, err := g.ReloadWithin(p)
+	if !changed { // otherwise logSources reports them
+		g.logWarnings(g.Losses(time.Now()))
+	}
 	if err != nil {
 		g.Log.Error("cannot reload geolocation data: keeping the previous data", "event", "geography-reload-failed", "error", err)
 	}
@@ -80,7 +86,11 @@ func (g *Data) logSources(t *geo.Table) {
 		g.Log.Info("geolocation data loaded", "event", "geography-loaded", "source", s.Source.String(), "file", s.File,
 			"type", s.Type, "built", s.Built.Format(time.DateOnly), "networks", s.Networks)
 	}
-	for _, w := range g.Warnings(time.Now()) {
+	g.logWarnings(g.Warnings(time.Now()))
+}
+
+func (g *Data) logWarnings(list []geo.Error) {
+	for _, w := range list {
 		g.Log.Warn("geolocation file warning", "event", "geography-warning", "problem", w.Error())
 	}
 }
@@ -96,6 +106,9 @@ func (g *Data) Problems() (list []plain.Problem) {
 	}
 	return list
 }
+
+// Lines returns the warnings about files that have exceeded the shrink limit, for a command's output.
+func (g *Data) Lines() []string { return lists.Map(g.Losses(time.Now()), geo.Error.Error) }
 
 // WarnIfStale warns if the built-in geolocation data is out of date.
 func (g *Data) WarnIfStale() {
@@ -114,13 +127,17 @@ func (g *Data) Follow(ctx context.Context, changed func()) {
 	}
 }
 
-// Update reloads the files, and ranks the sites again if they changed.
-func (g *Data) Update(r *steer.Rankings) {
+// Update reloads the files, and ranks the sites again if they changed. force overrides the shrink limit.
+func (g *Data) Update(r *steer.Rankings, force bool) {
+	policy := g.Config().Mistakes()
+	if force {
+		policy = mistake.Policy{}
+	}
 	var t *geo.Table
 	var changed bool
 	// This work blocks zone reloads, so limit how long it can be starved of CPU.
 	run := func(f func()) { background.Run(time.Second, f) }
-	run(func() { t, changed = g.reload() })
+	run(func() { t, changed = g.reload(policy) })
 	if changed {
 		g.logSources(t)
 		r.SetTable(t, run)

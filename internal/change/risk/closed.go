@@ -44,7 +44,7 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 		}
 	}
 	// The same slip may have deleted the key.
-	if texts != nil && (cfg.RefuseRisky || j.Settings.Config().RefuseRisky) {
+	if texts != nil && (cfg.RefusesRisky() || j.Settings.Config().RefusesRisky()) {
 		return nil, fmt.Errorf("%s (%s in all); correct it before the next restart, or accept it with geodns reload --force",
 			slices.Min(texts), plain.Count(len(texts), "zone"))
 	}

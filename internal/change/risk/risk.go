@@ -1,4 +1,4 @@
-// Package risk owns the judgement of changes that look like mistakes, and the warnings about them.
+// Package risk submits the changes of a running server to mistake.Decide, and owns the warnings about them.
 //
 // A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
 // a file's verdict depends only on the files, the configuration and the zone's last version.
@@ -9,41 +9,28 @@ import (
 	"fmt"
 	"slices"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/change"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/world"
 )
 
-// Flaw is an error of geodns check, or a failure of geodns test.
-type Flaw struct {
-	// Command is "check" or "test". ID is the same in each version that has the flaw.
-	Command, ID, Text string
-}
-
-// Scope is the part of a zone that a change can affect.
-type Scope struct {
-	// Names has the changed names and those that point to them, in lower-case wire form.
-	Names []string
-	// AllAnswers is true if the answers for other names must be tested too.
-	AllAnswers bool
-}
-
 // Inspector finds flaws. inspect.Inspector implements it.
 type Inspector interface {
 	// Flaws is given the name of the zone's file, if it is being read.
-	Flaws(c publish.Candidate, file string, s Scope) []Flaw
+	Flaws(c publish.Candidate, file string, s Scope) []mistake.Flaw
 }
 
 // Judge reviews changes. It is safe for concurrent use.
 type Judge struct {
 	*change.Parts
-	inspector Inspector
-	tallies   change.Notes[*tally] // of the zones that updates have changed
-	warnings  warnings
+	inspector  Inspector
+	tallies    change.Notes[*tally] // of the zones that updates have changed
+	neighbours neighbours
+	warnings   warnings
 }
 
 // New returns a Judge.
@@ -59,6 +46,8 @@ type harm struct {
 	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
 	lasts func(*world.Served) bool
+	// acrossZones is true if a change to another zone may repair the harm.
+	acrossZones bool
 	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.
 	needs int
 	// earlier is the part of a loss that is already served, or nil.
@@ -74,13 +63,26 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		return nil, p.Refusal
 	}
 	names := changedNames(p)
-	t := j.tallyFor(p, names)
+	r := reachOf(p, names)
+	t := j.tallyFor(p, r)
 	size := t.sizeAfter(p, names)
-	h := j.loss(p, t, size)
-	if h == nil {
-		h = j.newFlaws(p, t.scope(p, names))
+	scope := t.scope(p, r)
+	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r)
+
+	c := j.inspect(p, scope)
+	if size < int(t.size.Load()) { // a zone that stays too small has been judged already
+		c.Before.Sizes = records(t.baseline(size))
+		c.After.Sizes = records(size)
 	}
-	if h != nil && j.Settings.Config().RefuseRisky {
+	verdict := mistake.Decide(c, j.Settings.Config().Mistakes())
+	var h *harm
+	switch {
+	case len(verdict.Losses) > 0:
+		h = j.lossHarm(p, t, verdict.Losses[0])
+	case len(verdict.Flaws) > 0:
+		h = j.flawHarm(p, scope, verdict.Flaws)
+	}
+	if verdict.Refused {
 		return nil, j.refuse(p, h)
 	}
 	return func() {
@@ -96,21 +98,17 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	}, nil
 }
 
-// loss applies shrink-limit to a change that leaves size records.
-func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
-	before, current := p.Before.Zone.Serial(), int(t.size.Load())
-	top, limit := t.highest(before), j.Settings.Config().ShrinkLimit
-	had := t.oldestSize() // so temporary records may go again
-	if had < zonedir.ShrinkFrom {
-		had = top.size // the zone has just been filled
-	}
-	if size < had {
-		had = max(had, current) // more than temporary records go
-	}
-	if size >= current || !zonedir.Shrinks(had, size, limit) {
-		return nil
-	}
-	text := fmt.Sprintf("removes %d of %d records", top.size-size, top.size)
+// records returns the size of a served zone. zonedir also judges the size of a file, which updates don't change.
+func records(count int) []mistake.Size {
+	return []mistake.Size{{Unit: "records", Count: count, RefusedFrom: mistake.Refuse}}
+}
+
+// lossHarm describes a loss, together with that of the other updates in the window.
+func (j *Judge) lossHarm(p *publish.Proposal, t *tally, loss mistake.Loss) *harm {
+	before := p.Before.Zone.Serial()
+	current := int(t.size.Load())
+	top := t.highest(before)
+	text := fmt.Sprintf("removes %d of %d records", top.size-loss.Count, top.size)
 	var earlier *harm
 	if top.serial != before {
 		text += ", together with other updates in the last ten minutes"
@@ -119,7 +117,7 @@ func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
 			needs: top.size, lasts: j.smallerThan(top.size),
 		}
 	}
-	needs := had - had*limit/100
+	needs := loss.Had - loss.Had*j.Settings.Config().ShrinkLimit/100
 	return &harm{
 		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial, earlier: earlier,
 		needs: needs, lasts: j.smallerThan(needs),
@@ -130,34 +128,39 @@ func (j *Judge) smallerThan(records int) func(*world.Served) bool {
 	return func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < records }
 }
 
-// newFlaws reports the flaws that the previous version does not have.
-func (j *Judge) newFlaws(p *publish.Proposal, scope Scope) *harm {
-	file, key := "", func(f Flaw) string { return f.ID }
+// inspect returns a change with the flaws of both versions.
+func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c mistake.Change) {
+	file := ""
 	if p.Kind == publish.KindFile {
-		// A file often comes with new expectations, which the previous version fails in another way.
-		file, key = p.By[0], func(f Flaw) string { return f.Text }
+		file = p.By[0]
+		c.NewExpectations = true // they often come with a file, and the old ones are not stored
 	}
-	found := j.inspector.Flaws(p.After, file, scope)
-	if len(found) == 0 {
-		return nil
+	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
+	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
+		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 	}
-	old, added := map[string]bool{}, map[string]bool{}
-	for _, f := range j.inspector.Flaws(p.Before, file, scope) {
-		old[key(f)] = true
+	return c
+}
+
+// flawHarm describes the flaws that a change adds.
+func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw) *harm {
+	first := flaws[0]
+	h := &harm{id: first.ID, summary: first.Summary, good: p.Before.Zone.Serial()}
+	h.text = first.Summary + ": " + plain.Clip(first.Text, maxQuoted, "...")
+	if len(flaws) > 1 {
+		h.text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
 	}
-	if found = slices.DeleteFunc(found, func(f Flaw) bool { return old[key(f)] }); len(found) == 0 {
-		return nil
-	}
-	for _, f := range found {
+	added := map[string]bool{}
+	for _, f := range flaws {
 		added[f.ID] = true
-	}
-	h := &harm{id: found[0].ID, summary: "fails geodns " + found[0].Command, good: p.Before.Zone.Serial()}
-	if h.text = h.summary + ": " + plain.Clip(found[0].Text, maxQuoted, "..."); len(found) > 1 {
-		h.text += fmt.Sprintf(" (and %d more)", len(found)-1)
+		h.acrossZones = h.acrossZones || f.AcrossZones
 	}
 	h.lasts = func(s *world.Served) bool {
-		return s != nil && s.Zone != nil &&
-			slices.ContainsFunc(j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope), func(f Flaw) bool { return added[f.ID] })
+		if s == nil || s.Zone == nil {
+			return false
+		}
+		now := j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope)
+		return slices.ContainsFunc(now, func(f mistake.Flaw) bool { return added[f.ID] })
 	}
 	return h
 }

@@ -1,16 +1,14 @@
 package risk
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -36,9 +34,8 @@ type tally struct {
 	peaks []peak
 	// past holds the recent versions, at most one a second, oldest first.
 	past []peak
-	// pointers maps a name in the zone to the owners of the records that point to it, or once did. links counts them.
-	pointers map[string]nameSet
-	links    int
+	// pointers holds the owners of the records that point to each name in the zone.
+	pointers links[string]
 }
 
 type peak struct {
@@ -51,10 +48,13 @@ type peak struct {
 func (j *Judge) Replaced(apex []byte) { j.tallies.Edit(apex, func(t **tally) { *t = nil }) }
 
 // tallyFor returns the tally of the version before a change. Only that of updates is complete, and kept.
-func (j *Judge) tallyFor(p *publish.Proposal, changed nameSet) *tally {
+func (j *Judge) tallyFor(p *publish.Proposal, r reach) *tally {
 	z := p.Before.Zone
+	if p.Kind != publish.KindUpdate && r.subtrees == nil {
+		return newTally(z, r.names)
+	}
 	if p.Kind != publish.KindUpdate {
-		return newTally(z, changed)
+		return newTally(z, nil)
 	}
 	t := j.tallies.Get(z.Apex())
 	if t == nil {
@@ -74,12 +74,9 @@ func (j *Judge) sizeOf(z *zone.Zone) int {
 
 // newTally reads a zone. If only is not nil, it may omit the pointers to other names.
 func newTally(z *zone.Zone, only nameSet) *tally {
-	for name := range only {
-		if strings.HasPrefix(name, wildcardLabel) {
-			only = nil
-		}
-	}
-	t, size, aliases := &tally{pointers: map[string]nameSet{}}, 0, alias.Present(z)
+	t := &tally{}
+	size := 0
+	aliases := alias.Present(z)
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		size += counted(z, owner, s, aliases)
 		t.link(z, owner, s, only)
@@ -110,33 +107,30 @@ func isChallenge(owner, text string) bool {
 }
 
 func (t *tally) link(z *zone.Zone, owner []byte, s *zone.RRset, only nameSet) {
-	if s.Type != wire.TypeNS && s.Type != wire.TypeMX && s.Type != wire.TypeSRV && s.Type != wire.TypeCNAME {
-		return
-	}
-	var lower [wire.MaxName]byte
-	for data := range wire.Records(s.Records) {
-		to := wire.AppendLower(lower[:0], wire.Target(s.Type, data))
-		if only != nil && !only[string(to)] || !z.Contains(to) || t.pointers[string(to)][string(owner)] {
-			continue
+	eachTarget(z, owner, s, func(target []byte) {
+		wanted := only == nil || only[string(target)]
+		if wanted && z.Contains(target) {
+			t.pointers.add(target, string(owner))
 		}
-		if t.pointers[string(to)] == nil {
-			t.pointers[string(to)] = nameSet{}
-		}
-		t.pointers[string(to)][string(owner)] = true
-		t.links++
-	}
+	})
 }
 
 func changedNames(p *publish.Proposal) nameSet {
+	if p.Changed == nil {
+		return changedBetween(p.Before.Zone, p.After.Zone)
+	}
 	names := nameSet{}
 	for i := range p.Changed {
 		if rr := &p.Changed[i]; rr.Type != wire.TypeSOA {
 			names[string(wire.AppendLower(nil, rr.Owner))] = true
 		}
 	}
-	if z := p.After.Zone; p.Changed == nil {
-		zone.EachChanged(p.Before.Zone, z, func(rel []byte) { names[string(rel)+string(z.Apex())] = true })
-	}
+	return names
+}
+
+func changedBetween(before, after *zone.Zone) nameSet {
+	names := nameSet{}
+	zone.EachChanged(before, after, func(rel []byte) { names[string(rel)+string(after.Apex())] = true })
 	return names
 }
 
@@ -168,6 +162,18 @@ func (t *tally) highest(serial uint32) peak {
 	return peak{size: int(t.size.Load()), serial: serial}
 }
 
+// baseline returns the size with which a version of the given size is compared.
+func (t *tally) baseline(size int) int {
+	had := t.oldestSize() // so temporary records may go again
+	if had < mistake.ShrinkFrom {
+		had = t.highest(0).size // the zone has just been filled
+	}
+	if size < had {
+		had = max(had, int(t.size.Load())) // more than temporary records go
+	}
+	return had
+}
+
 // oldestSize returns the size at the start of the window.
 func (t *tally) oldestSize() int {
 	if t.past = inWindow(t.past); len(t.past) > 0 {
@@ -195,34 +201,7 @@ func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
 	}
 	z := p.After.Zone
 	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(z, owner, s, nil) })
-	if t.links > 2*z.Records() { // most of them are outdated
-		fresh := newTally(z, nil)
-		t.pointers, t.links = fresh.pointers, fresh.links
+	if t.pointers.count > 2*z.Records() { // most of them are outdated
+		t.pointers = newTally(z, nil).pointers
 	}
-}
-
-func (t *tally) scope(p *publish.Proposal, changed nameSet) Scope {
-	s, seen := Scope{Names: slices.Collect(maps.Keys(changed)), AllAnswers: p.Kind != publish.KindUpdate}, maps.Clone(changed)
-	add := func(name string) {
-		if !seen[name] {
-			seen[name], s.Names = true, append(s.Names, name)
-		}
-	}
-	for i := 0; i < len(s.Names); i++ {
-		name := s.Names[i]
-		rel := p.After.Zone.Relative([]byte(name))
-		s.AllAnswers = s.AllAnswers || steer.Hidden(rel) || steertxt.InMaps(rel)
-		for owner := range t.pointers[name] {
-			add(owner)
-		}
-		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
-			for target := range t.pointers {
-				if strings.HasSuffix(target, parent) {
-					add(target)
-				}
-			}
-		}
-	}
-	slices.Sort(s.Names)
-	return s
 }

@@ -5,11 +5,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
 )
 
@@ -29,8 +31,36 @@ type warning struct {
 	at   time.Time
 	// adopted is true if a former primary has judged the change.
 	adopted bool
-	// confirmed is the last entry of the zone in which the harm was found.
-	confirmed atomic.Pointer[world.Served]
+	// confirmed is the last state in which the harm was found, or nil.
+	confirmed atomic.Pointer[evidence]
+}
+
+// evidence is the state that decides whether a harm lasts. The pointers are weak, so that old zones can be freed.
+type evidence struct {
+	zone   weak.Pointer[zone.Zone]
+	access *world.Access
+	// zones is set only for a harm across zones.
+	zones weak.Pointer[world.Table]
+}
+
+// stillApplies reports whether the harm lasts. It examines the zone only if that has changed.
+func (w *warning) stillApplies(zones *world.Table) bool {
+	s := zones.Get(w.apex)
+	if s == nil {
+		return w.lasts(nil)
+	}
+	now := evidence{zone: weak.Make(s.Zone), access: s.Access}
+	if w.acrossZones {
+		now.zones = weak.Make(zones)
+	}
+	if last := w.confirmed.Load(); last != nil && *last == now {
+		return true
+	}
+	if !w.lasts(s) {
+		return false
+	}
+	w.confirmed.Store(&now)
+	return true
 }
 
 // remove deletes the warnings that match, and returns the others.
@@ -113,9 +143,7 @@ func (j *Judge) current() (list []*warning) {
 		return nil
 	}
 	for _, w := range j.warnings.remove((*warning).expired) {
-		s, last := j.World.Load().Zones.Get(w.apex), w.confirmed.Load()
-		if s != nil && last != nil && s.Zone == last.Zone && s.Access == last.Access || w.lasts(s) {
-			w.confirmed.Store(s)
+		if w.stillApplies(j.World.Load().Zones) {
 			list = append(list, w)
 		} else {
 			j.warnings.remove(func(o *warning) bool { return o == w })

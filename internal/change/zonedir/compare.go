@@ -2,28 +2,48 @@ package zonedir
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 )
 
-// compare rejects a new version that would remove more records than ShrinkLimit allows. It ignores
-// serials, which are assigned when a version is published.
+// compare applies ShrinkLimit to a new version, and to each file that it includes. It ignores serials, which are
+// assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
-	had := max(f.records, r.Replaces)
-	if lost := had - r.Stats.Records; !s.o.Force && Shrinks(had, r.Stats.Records, s.ShrinkLimit) {
-		r.problem("shrink-limit",
-			fmt.Sprintf("the new version would remove %d of %d records (more than %d percent)", lost, had, s.ShrinkLimit),
-			"undo the edit or revert the commit; if it is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
-		r.Zone, r.Shrunk = nil, true
+	var c mistake.Change
+	c.Before.Sizes = Sizes(r.File, max(f.records, r.Replaces), f.included)
+	c.After.Sizes = Sizes(r.File, r.Stats.Records, r.Stats.Included)
+	verdict := mistake.Decide(c, mistake.Policy{Level: s.RiskyChanges, ShrinkLimit: s.ShrinkLimit})
+	if s.o.Force || len(verdict.Losses) == 0 {
+		return
 	}
+	loss := verdict.Losses[0]
+	text := loss.String()
+	if loss.Name != r.File {
+		text += " of the included file " + loss.Name
+	}
+	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
+	if !verdict.Refused {
+		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
+		return
+	}
+	r.problem("shrink-limit", "the new version would remove "+text,
+		"undo the edit or revert the commit; if it is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
+	r.Zone = nil
+	r.Shrunk = true
 }
 
-// Shrinks reports whether going from had to has records exceeds a shrink limit.
-func Shrinks(had, has, limit int) bool {
-	return limit > 0 && had >= ShrinkFrom && (had-has)*100 > limit*had
+// Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
+func Sizes(file string, records int, included map[string]int) []mistake.Size {
+	list := []mistake.Size{{Name: file, Unit: "records", Count: records, RefusedFrom: mistake.Always}}
+	for _, name := range slices.Sorted(maps.Keys(included)) {
+		list = append(list, mistake.Size{Name: name, Unit: "records", Count: included[name], RefusedFrom: mistake.Strict})
+	}
+	return list
 }
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.

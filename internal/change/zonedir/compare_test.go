@@ -5,13 +5,15 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"geodns/internal/base/mistake"
 )
 
 func TestShrinkLimit(t *testing.T) {
 	f := newFolder(t)
 	const more = 3 // records that text adds besides the addresses
 	f.write("a.test.zone", text(1, 20-more))
-	f.write("small.test.zone", text(1, ShrinkFrom-1-more))
+	f.write("small.test.zone", text(1, mistake.ShrinkFrom-1-more))
 	f.changed("a.test.zone a.test. 1", "small.test.zone small.test. 1")
 	f.write("a.test.zone", text(2, 10-more)) // half of the records
 	f.write("small.test.zone", text(2, 0))
@@ -152,4 +154,24 @@ func TestZonesMissing(t *testing.T) {
 	f.write("c.test.zone", text(1, 1))
 	f.changed("c.test.zone c.test. 1")
 	f.expect(ScanOptions{Force: true}, "other.zone b.test. gone")
+}
+
+func TestEmptiedInclude(t *testing.T) {
+	f := newFolder(t)
+	f.write("a.test.zone", text(1, 20)+"$INCLUDE map.inc\n")
+	for level, want := range map[mistake.Level]string{mistake.Refuse: "removes 1 of 1", mistake.Strict: "would remove 1 of 1"} {
+		f.dir.RiskyChanges = level
+		var results []Result
+		for _, included := range []string{"office 60 A 192.0.2.1\n", ""} {
+			f.write("map.inc", included)
+			var err error
+			if results, err = f.dir.Scan(ScanOptions{All: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r := &results[0]
+		if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Message, want) || r.Kept != (level == mistake.Strict) {
+			t.Errorf("at level %d: got %v (kept: %t), want a finding with %q", level, r.Findings, r.Kept, want)
+		}
+	}
 }

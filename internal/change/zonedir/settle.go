@@ -168,6 +168,7 @@ func (t *reconciler) take(r *reading) bool {
 	f.reported = now
 	if r.Zone != nil {
 		f.loaded, f.records, f.names = true, r.Stats.Records, r.Zone.Names()
+		f.included = r.Stats.Included
 	}
 	t.states.note(name, &r.Result)
 	return true

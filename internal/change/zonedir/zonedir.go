@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/osfile"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
@@ -36,17 +37,15 @@ const (
 	DefaultMaxSize     = 1 << 30
 )
 
-// ShrinkFrom is the minimum number of records for the shrink limit to apply. Small zones routinely
-// change by a large fraction.
-const ShrinkFrom = 10
-
 // Dir is a directory of zone files. It is not safe for concurrent use, except for States, Counts
 // and Stale.
 type Dir struct {
 	// ShrinkLimit is the maximum percentage of records that a new version may remove from a zone
-	// with at least ShrinkFrom records. It also limits the percentage of zones removed at once.
+	// with at least mistake.ShrinkFrom records. It also limits the percentage of zones removed at once.
 	// Zero disables the limit. It may be changed between scans.
 	ShrinkLimit int
+	// RiskyChanges decides whether an included file beyond ShrinkLimit is refused. It may be changed between scans.
+	RiskyChanges mistake.Level
 	// KeepZones means that removing any zone requires Force. It may be changed between scans.
 	KeepZones bool
 	// KeepMissing means that the previous run kept zones because too many files were missing. If it is
@@ -99,13 +98,14 @@ type Dir struct {
 
 // file is the tracked state of one zone file.
 type file struct {
-	stamps      []stamp // metadata of the file and its includes; nil forces a read
-	apex        []byte  // the zone assigned to this file, or nil
-	records     int     // records in the accepted version
-	names       int     // names in the accepted version, or 0 if unknown
-	reported    verdict // the last outcome reported
-	loaded      bool    // a valid version has been loaded
-	nameDiffers bool    // the file is not named after its zone
+	stamps      []stamp        // metadata of the file and its includes; nil forces a read
+	apex        []byte         // the zone assigned to this file, or nil
+	records     int            // records in the accepted version
+	included    map[string]int // zonefile.Stats.Included of the accepted version
+	names       int            // names in the accepted version, or 0 if unknown
+	reported    verdict        // the last outcome reported
+	loaded      bool           // a valid version has been loaded
+	nameDiffers bool           // the file is not named after its zone
 }
 
 // verdict identifies the outcome of a read, so that it is reported only once.

@@ -180,7 +180,12 @@ func (p *parser) read(t *token, f io.ReadCloser, name string, origin []byte) {
 		ownerState: outer.ownerState, stated: stated,
 	}
 	p.setOrigin(origin)
+	records := p.stats.Records
 	p.run()
+	if p.stats.Included == nil {
+		p.stats.Included = map[string]int{}
+	}
+	p.stats.Included[name] += p.stats.Records - records
 	read := p.lx.read
 	p.source = outer
 	p.charge(t, read) // comments count towards the size limit, since they take time to read

@@ -113,6 +113,8 @@ type Stats struct {
 	// MayLackApex is set if a rejected entry may have held the SOA or an NS record, so that their
 	// absence is no further error.
 	MayLackApex bool
+	// Included has the records that came from each of Files, directly or through further includes.
+	Included map[string]int
 }
 
 const (

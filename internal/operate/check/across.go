@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -23,6 +24,8 @@ type zoneSet struct {
 	reverse     bool // at least one of the zones is a reverse zone
 	blank       *zone.Zone
 	mailChecked map[netip.Addr]bool // mail exchanger addresses already checked
+	// served is set in a running server, where zones is filled on demand.
+	served ZoneFinder
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
@@ -74,6 +77,9 @@ func matchingFilesFirst(checks []*checker, o *Options) []*checker {
 
 // zoneOf returns the checker for the closest zone that contains name, or nil if there is none.
 func (zs *zoneSet) zoneOf(name []byte) *checker {
+	if zs.served != nil {
+		return zs.servedZoneOf(name)
+	}
 	for name = lowered(name); name != nil; name = wire.Parent(name) {
 		if c := zs.zones[string(name)]; c != nil {
 			return c
@@ -165,9 +171,9 @@ func (zs *zoneSet) sameKeys(p, child *checker, cut nameID) {
 			return
 		}
 	}
-	what := "no DNSKEY in the child zone (" + child.z.file +
-		") matches the delegation's DS records, so validating resolvers will reject the whole zone"
-	p.at("ds-no-key", first, what, "add a DS record for a key that signs the zone, or remove the DS records")
+	what := "no DNSKEY in the child zone" + child.z.inFile() +
+		" matches the delegation's DS records, so validating resolvers will reject the whole zone"
+	p.harmAt("ds-no-key", first, breaksOtherZone, what, "add a DS record for a key that signs the zone, or remove the DS records")
 }
 
 // dsMatchesKey reports whether a DS record matches a key (RFC 4034 5.1.4, RFC 4509, RFC 6605). An
@@ -191,23 +197,41 @@ func dnskey(owner, data []byte) *dns.DNSKEY {
 // targets checks the NS, MX and SRV targets that point into another checked zone.
 func (zs *zoneSet) targets(c *checker) {
 	for r := range c.z.all(wire.TypeNS, wire.TypeMX, wire.TypeSRV) {
-		typ := c.z.rec(r).typ
-		target := wire.Target(typ, c.z.data(r))
-		other, k, n := zs.resolve(target)
-		if other == nil || other == c || isRoot(target) || wire.Below(target, c.z.apex) {
-			continue
-		}
-		what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
-		what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + " (" + other.z.file + ") "
-		switch {
-		case k == missing:
-			c.at("target-elsewhere", r, what+"does not exist", "add an A or AAAA record to that zone, or correct the name")
-		case k == redirected, k.found() && n.HasCNAME():
-			c.at("target-elsewhere", r, what+"is an alias", "use the canonical hostname (RFC 2181 10.3)")
-		case k.found() && !hasAddress(n):
-			c.at("target-elsewhere", r, what+"has no address", "add an A or AAAA record to that zone")
-		}
+		zs.target(c, r)
 	}
+}
+
+// breaksOtherZone is the harm of a finding that would be an error within one zone.
+var breaksOtherZone = harm{refusedFrom: mistake.Strict, acrossZones: true}
+
+func (zs *zoneSet) target(c *checker, r recID) {
+	typ := c.z.rec(r).typ
+	target := wire.Target(typ, c.z.data(r))
+	if isRoot(target) || wire.Below(target, c.z.apex) {
+		return
+	}
+	other, k, n := zs.resolve(target)
+	if other == nil {
+		return
+	}
+	what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
+	what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + other.z.inFile() + " "
+	switch {
+	case k == missing:
+		c.harmAt("target-elsewhere", r, breaksOtherZone, what+"does not exist", "add an A or AAAA record to that zone, or correct the name")
+	case k == redirected, k.found() && n.HasCNAME():
+		c.at("target-elsewhere", r, what+"is an alias", "use the canonical hostname (RFC 2181 10.3)")
+	case k.found() && !hasAddress(n):
+		c.harmAt("target-elsewhere", r, breaksOtherZone, what+"has no address", "add an A or AAAA record to that zone")
+	}
+}
+
+// inFile returns the zone's file in brackets after a space, or "" if it was not read from a file.
+func (z *zoneData) inFile() string {
+	if z.file == "" {
+		return ""
+	}
+	return " (" + z.file + ")"
 }
 
 // addresses checks that a zone's A, AAAA and PTR records agree with the corresponding forward and

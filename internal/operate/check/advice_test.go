@@ -10,8 +10,8 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// mistake is a faulty zone, and what a reader does about the remedy.
-type mistake struct {
+// slip is a faulty zone, and what a reader does about the remedy.
+type slip struct {
 	rule, zone string
 	// remedy matches the words that the reader follows. The reader replaces old with new, in which
 	// $1 stands for the text that remedy captures.
@@ -38,15 +38,15 @@ func aliased(tags string) string {
 }
 
 // misnamed writes the owner right of a record in zone as wrong.
-func misnamed(zone, right, wrong string) mistake {
-	return mistake{"steer-misplaced", strings.Replace(zone, right+" ", wrong+" ", 1), `rename it to (\S+)`, wrong + ` TXT "v=`, `$1 TXT "v=`}
+func misnamed(zone, right, wrong string) slip {
+	return slip{"steer-misplaced", strings.Replace(zone, right+" ", wrong+" ", 1), `rename it to (\S+)`, wrong + ` TXT "v=`, `$1 TXT "v=`}
 }
 
-func adviceTable() []mistake {
+func adviceTable() []slip {
 	const srv = "_sip._tcp SRV 1 1 5060 www\n_sip._tcp._steer TXT \"v=steer1; type=SRV\"\n"
 	const host = "site A 192.0.2.1\nsite._steer TXT \"v=steer1\"\n"
 	const node = "node1._node TXT \"v=node1; addr=192.0.2.10\"\n"
-	list := []mistake{
+	list := []slip{
 		misnamed(nearest, "lon._site", "lon._sit"),
 		misnamed(nearest, "lon._site", "lon._dc"),
 		misnamed(nearest, "lon._site", "_site.lon"),

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
@@ -55,6 +56,10 @@ type Options struct {
 	Registers func(z *zone.Zone, name []byte) bool
 	// Private, if not nil, reports whether a zone refuses clients that may query another.
 	Private func(apex, other []byte) bool
+	// Fleet lists the entries of fleet.servers.
+	Fleet []Member
+	// Policy turns the warnings that it would refuse into errors.
+	Policy mistake.Policy
 	// Keys is nil if the key directory is unknown.
 	Keys Keys
 }
@@ -83,6 +88,8 @@ type Report struct {
 	Skipped []string
 	// Gaps lists the zone data that could not be checked.
 	Gaps plain.Gaps
+	// Version describes the files for mistake.Decide. It omits the warnings that the options suppress.
+	Version mistake.Version
 	// nonZone counts the findings outside zone files, by severity.
 	nonZone [2]int
 }
@@ -90,7 +97,11 @@ type Report struct {
 // Add adds findings that do not belong to a zone file.
 func (r *Report) Add(nonZone []zonefile.Finding) {
 	for i := range nonZone {
-		r.nonZone[nonZone[i].Severity]++
+		f := &nonZone[i]
+		r.nonZone[f.Severity]++
+		if f.Severity == zonefile.Error {
+			r.Version.Flaws = append(r.Version.Flaws, mistake.Flaw{Summary: mistake.FailsCheck, Text: f.String(), RefusedFrom: mistake.Always})
+		}
 	}
 	r.Findings = append(r.Findings, nonZone...)
 	slices.SortStableFunc(r.Findings, byPosition)
@@ -208,6 +219,7 @@ type checker struct {
 	broken   bool           // the file has errors other than steering errors
 	counts   map[string]int // findings per rule
 	found    []zonefile.Finding
+	harms    map[findingKey]harm
 	omitted  int // findings beyond maxPerRule
 	took     time.Duration
 	steering steering
@@ -275,6 +287,10 @@ func (c *checker) checkName(n *node) {
 
 // at adds a finding at the position of a record.
 func (c *checker) at(rule string, rec recID, message, remedy string) {
+	if ruleOf(rule).Severity == zonefile.Error {
+		c.harmAt(rule, rec, harm{refusedFrom: mistake.Refuse}, message, remedy)
+		return
+	}
 	c.atPos(rule, c.z.pos(rec), message, remedy)
 }
 
@@ -331,6 +347,8 @@ func reportOf(checks []*checker) Report {
 		}
 		r.Zones = append(r.Zones, c.summary())
 		r.Findings = append(r.Findings, c.found...)
+		r.Version.Flaws = append(r.Version.Flaws, c.fileFlaws()...)
+		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(c.z.file, c.stats.Records, c.stats.Included)...)
 		r.Probes = append(r.Probes, c.steering.probes...)
 	}
 	slices.SortStableFunc(r.Findings, byPosition)

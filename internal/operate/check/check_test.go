@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -102,6 +103,9 @@ func TestRules(t *testing.T) {
 			}
 			if tt.name == ruleStranger {
 				o.Registers = func(_ *zone.Zone, name []byte) bool { return !strings.HasPrefix(string(name), "\x05fixed") }
+			}
+			if tt.name == "ns-fleet" {
+				o.Fleet = []Member{{"ns1", netip.MustParseAddr("192.0.2.53")}, {"hidden", netip.MustParseAddr("192.0.2.54")}, {"NS2", netip.MustParseAddr("198.51.100.53")}}
 			}
 			o.Secondaries.Steers = tt.name == "steer-upgrade"
 			report := Files(tt.files, o)

@@ -97,6 +97,7 @@ func (c *checker) nameServers() {
 	for _, r := range recs {
 		c.delegate(&c.apexNode, r)
 	}
+	c.fleetAddresses(recs)
 	switch {
 	case len(recs) == 1:
 		c.at("ns-single", recs[0], "the zone has only one name server, which is a single point of failure",

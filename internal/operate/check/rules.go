@@ -56,6 +56,7 @@ var rules = []Rule{
 	{"ns-no-address", errs, "delegation", "an NS target in the zone has no address"},
 	{"ns-single", warns, "delegation", "the zone has only one name server (RFC 2182 5)"},
 	{"ns-one-address", warns, "delegation", "all of the zone's name servers share one address"},
+	{"ns-fleet", warns, "delegation", "a name server whose address is not in `fleet.servers`, while no name server has a member's address"},
 	{"glue-missing", errs, "delegation", "a name server inside the zone that it serves has no glue"},
 	{"glue-sibling", warns, "delegation", "a name server below another delegation has no glue"},
 	{"occluded-by-cut", warns, "delegation", "a record that is never served because it is at or below a delegation"},
@@ -112,7 +113,7 @@ var rules = []Rule{
 	{"glue-differs", warns, "zones", "glue does not match the addresses in the child zone (needs both zones)"},
 	{"not-delegated", warns, "zones", "a zone is not delegated by its parent (needs both zones)"},
 	{"ds-no-key", errs, "zones", "no DS record matches a DNSKEY in the child zone (needs both zones)"},
-	{"target-elsewhere", warns, "zones", "a target in another checked zone is an alias or has no address"},
+	{"target-elsewhere", warns, "zones", "a target in another checked zone is an alias or has no address; `risky-changes: strict` makes the latter an error"},
 
 	{"rrsig-expired", warns, "dnssec", "signatures have expired"},
 	{"rrsig-expires", warns, "dnssec", "signatures expire within three days"},

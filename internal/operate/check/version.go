@@ -1,6 +1,8 @@
 package check
 
 import (
+	"geodns/internal/base/mistake"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -8,11 +10,14 @@ import (
 	"geodns/internal/steer/positions"
 )
 
-// Names returns the errors in the records of some names in a compiled zone. The names are in lower-case wire
-// form. Each finding has its name in place of a file.
-func Names(z *zone.Zone, names []string) (found []zonefile.Finding) {
-	c := &checker{o: &Options{NoWarnings: true}, z: newZoneData(""), counts: map[string]int{}}
-	c.z.apex, c.z.zone = z.Apex(), z
+// ZoneFinder returns the served zone that is closest to a lower-case name, or nil.
+type ZoneFinder func(name []byte) *zone.Zone
+
+// Names returns the flaws in the records of some names in a compiled zone, which is served among others. The names
+// are in lower-case wire form. Only Signing, Fleet and Policy of the options are used.
+func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []mistake.Flaw {
+	c := servedChecker(z, o)
+	zs := &zoneSet{zones: map[string]*checker{string(z.Apex()): c}, served: others}
 	for _, name := range names {
 		c.z.copyName([]byte(name))
 	}
@@ -29,14 +34,48 @@ func Names(z *zone.Zone, names []string) (found []zonefile.Finding) {
 			c.nameServers()
 		}
 		c.checkName(n)
-		for _, f := range c.found {
-			f.Pos.File = text(n.owner)
-			found = append(found, f)
-		}
-		c.found = nil
-		clear(c.counts)
+		zs.servedName(c, n)
+		clear(c.counts) // a flaw must not depend on which other names are asked for
 	}
-	return found
+	return c.flaws()
+}
+
+func servedChecker(z *zone.Zone, o *Options) *checker {
+	c := &checker{o: o, z: newZoneData(""), counts: map[string]int{}}
+	c.z.apex = z.Apex()
+	c.z.zone = z
+	return c
+}
+
+// servedZoneOf is zoneOf in a running server.
+func (zs *zoneSet) servedZoneOf(name []byte) *checker {
+	z := zs.served(lowered(name))
+	if z == nil {
+		return nil
+	}
+	if zs.zones[string(z.Apex())] == nil {
+		zs.zones[string(z.Apex())] = servedChecker(z, nil) // it gets no findings
+	}
+	return zs.zones[string(z.Apex())]
+}
+
+// servedName applies those rules across zones that can find a flaw to one name.
+func (zs *zoneSet) servedName(c *checker, n *node) {
+	if n.hidden {
+		return
+	}
+	for r := range c.z.of(n.id, wire.TypeNS, wire.TypeMX, wire.TypeSRV) {
+		zs.target(c, r)
+	}
+	if !n.cut || n.get(wire.TypeDS) == nil || dnssec.Generated(c.z.zone, n.owner, wire.TypeDS) {
+		return
+	}
+	if z := zs.served(n.owner); z != nil && len(z.Apex()) == len(n.owner) {
+		child := servedChecker(z, c.o)
+		child.z.copyName(z.Apex())
+		child.apexNode.load(child.z, child.z.find(z.Apex()))
+		zs.sameKeys(c, child, n.id)
+	}
 }
 
 // copyName adds a name's records from the compiled zone, once.
@@ -45,7 +84,7 @@ func (z *zoneData) copyName(name []byte) {
 		return
 	}
 	for _, rr := range RecordsAt(z.zone, name) {
-		_ = z.add(&rr, zonefile.Pos{}) // they fit into a zone
+		_ = z.add(&rr, zonefile.Pos{Line: len(z.records)}) // they fit into a zone; the line tells their findings apart
 	}
 }
 
@@ -59,9 +98,9 @@ func RecordsAt(z *zone.Zone, name []byte) (list []wire.RR) {
 	return list
 }
 
-// Entries returns the errors about checks whose use= names none of the known entries.
-func Entries(p *steer.Program, known map[string]bool) []zonefile.Finding {
+// Entries returns the flaws of checks whose use= names none of the known entries.
+func Entries(p *steer.Program, known map[string]bool) []mistake.Flaw {
 	c := &checker{o: &Options{}, z: &zoneData{apex: p.Zone().Apex()}, places: positions.In(""), counts: map[string]int{}}
 	c.entries(p, known)
-	return c.found
+	return c.flaws()
 }

@@ -20,33 +20,77 @@ type cachedCells struct {
 	// The pointers are weak, so that replaced geolocation data can be freed.
 	table    weak.Pointer[place.Table]
 	rankings map[weak.Pointer[steer.Ranking]]bool
-	cells    []*Client
+	crowds   Crowds
 }
 
-// Use calls ask, which asks m, with cells that are fine enough for the policies that it meets. If the last ones
-// turn out too coarse, it calls ask again. That saves looking at every policy of every zone.
-func (c *CellCache) Use(m *Model, ask func([]*Client)) {
-	table := weak.Make(m.Table())
+// Use calls ask, which asks m, with cells that are fine enough for the policies that it meets. If they turn out
+// too coarse, it calls ask again. That saves looking at every policy of every zone.
+func (c *CellCache) Use(m *Model, ask func(*Crowds)) {
+	defer func() { m.meet = nil }()
 	last := c.last.Load()
-	if last != nil && last.table == table {
-		covered := true
-		m.meet = func(k *steer.Ranking) { covered = covered && (k == nil || last.rankings[weak.Make(k)]) }
-		ask(last.cells)
-		if m.meet = nil; covered {
-			return
+	for {
+		if last != nil && last.table == weak.Make(m.Table()) {
+			covered := true
+			m.meet = func(k *steer.Ranking) { covered = covered && (k == nil || last.rankings[weak.Make(k)]) }
+			ask(&last.crowds)
+			if covered {
+				return
+			}
 		}
+		last = c.replace(last, m)
 	}
+}
+
+// replace returns newer cells than stale: those of m, unless another caller has just made some.
+func (c *CellCache) replace(stale *cachedCells, m *Model) *cachedCells {
 	c.filling.Lock()
-	if c.last.Load() != last {
-		c.filling.Unlock()
-		c.Use(m, ask)
-		return
-	}
 	defer c.filling.Unlock()
-	next := &cachedCells{table, map[weak.Pointer[steer.Ranking]]bool{}, Cells(m, m, ByUsers)}
+	if last := c.last.Load(); last != stale {
+		return last
+	}
+	next := &cachedCells{table: weak.Make(m.Table()), rankings: map[weak.Pointer[steer.Ranking]]bool{}}
+	next.crowds.Cells = Cells(m, m, ByUsers)
 	for _, k := range rankingsOf(m) {
 		next.rankings[weak.Make(k)] = true
 	}
 	c.last.Store(next)
-	ask(next.cells)
+	return next
+}
+
+const (
+	// maxCrowds and maxGrouped limit the memory of Crowds to a few tens of megabytes.
+	maxCrowds  = 1024
+	maxGrouped = 1 << 21
+)
+
+// Crowds keeps the crowds that were chosen from some cells, because dividing a crowd into groups takes far longer
+// than asking the groups. It is safe for concurrent use.
+type Crowds struct {
+	Cells []*Client
+
+	mu      sync.Mutex
+	byKey   map[string]*Crowd
+	grouped atomic.Int64
+}
+
+// Get returns the Crowd of the clients that choose returns. Calls with the same key must choose the same clients.
+func (c *Crowds) Get(key string, choose func() ([]*Client, error)) (*Crowd, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byKey == nil || len(c.byKey) >= maxCrowds || c.grouped.Load() > maxGrouped {
+		c.byKey = map[string]*Crowd{}
+		c.grouped.Store(0)
+	}
+	if crowd := c.byKey[key]; crowd != nil {
+		return crowd, nil
+	}
+	clients, err := choose()
+	if err != nil {
+		return nil, err
+	}
+	crowd := NewCrowd(clients)
+	crowd.stored = &c.grouped
+	c.byKey[key] = crowd
+	c.grouped.Add(int64(len(clients)))
+	return crowd, nil
 }

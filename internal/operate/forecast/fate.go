@@ -29,23 +29,8 @@ func cutOff(p *steer.Program, lost func(zone, name string) bool, refused func(*s
 	if !u.Any() {
 		return u
 	}
-	all := p.AllUp()
-	for _, r := range p.Rules() {
-		for _, x := range all.AllMembers(r) {
-			if x.Site == nil || !u.Sites[x.SiteIndex] {
-				continue
-			}
-			// Losing a site also makes the probe targets of its nodes unreachable.
-			for _, local := range x.Targets {
-				u.Targets[local] = true
-			}
-			for _, a := range x.Addresses() {
-				for _, local := range a.Targets {
-					u.Targets[local] = u.Targets[local] || a.Site == nil // otherwise its own site decides
-				}
-			}
-		}
-	}
+	// Losing a site also makes the probe targets of its nodes unreachable.
+	p.EachTargetAt(u.Sites, func(local uint32) { u.Targets[local] = true })
 	for i := range p.UsedTargets {
 		t := &p.Targets[i]
 		if site := p.SiteAt(t.Addr); !t.Own && site >= 0 && u.Sites[site] {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/miekg/dns"
@@ -34,19 +35,40 @@ type version struct {
 	Table func() *place.Table
 	// Unprobed reports whether probing a target is forbidden, so that its failure goes undetected.
 	Unprobed func(*steer.Target) bool
+	// Prepare, if not nil, returns the entry that answers in the place of a zone's. It is called for each zone
+	// that a question leads to, and must return the same entry every time.
+	Prepare func(*world.Served) *world.Served
+	// OnDemand simulates an outage only for the policies that a question meets, so that its cost hardly grows with
+	// the zone. The policies must have no state, and a Scene serves only Resolve.
+	OnDemand bool
 	// Now is the time at which outages begin.
 	Now time.Time
 
-	resolver resolver.Resolver
-	scratch  ranking.Scratch
-	query    wire.Query
-	reply    *wire.Reply
+	*workspace
 	members  map[memberKey][]steer.Member
 	shares   map[shareKey][]float64                         // see sharesOf
 	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
 	outages  outages
 	used     dependencies
 	meet     func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
+}
+
+// workspace holds the buffers for answering, which take longer to allocate than a few questions take to answer.
+type workspace struct {
+	resolver resolver.Resolver
+	scratch  ranking.Scratch
+	query    wire.Query
+	reply    *wire.Reply
+}
+
+var workspaces = sync.Pool{New: func() any { return &workspace{reply: wire.NewReply()} }}
+
+// Release lets a later Model use the buffers of m. Neither m nor the models derived from it may be asked afterwards.
+// A caller that makes few models need not call it.
+func (m *Model) Release() {
+	m.resolver.Permissions = nil
+	workspaces.Put(m.workspace)
+	m.workspace = nil
 }
 
 type memberKey struct {
@@ -58,7 +80,7 @@ type memberKey struct {
 func New(w *world.World, table func() *place.Table) *Model {
 	return &Model{version: &version{
 		World: w, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
-		reply: wire.NewReply(), members: map[memberKey][]steer.Member{},
+		workspace: workspaces.Get().(*workspace), members: map[memberKey][]steer.Member{},
 		shares:   map[shareKey][]float64{},
 		standIns: map[*world.Served]map[netip.Addr]steertxt.Name{},
 		outages:  outages{nodes: map[*steer.Program]map[string][]uint32{}},
@@ -87,7 +109,16 @@ func (m *Model) ZoneOf(name string) *world.Served {
 		return nil
 	}
 	s, _ := m.World.Zones.Find(&n, false)
-	return s
+	if s == nil || m.Prepare == nil {
+		return s
+	}
+	prepared := m.Prepare(s)
+	if prepared != s {
+		w := *m.World
+		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{prepared}})
+		m.World = &w
+	}
+	return prepared
 }
 
 // Steered returns a question for each name and type that a zone steers.
@@ -120,6 +151,9 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 	}
 	request := resolver.Request{TCP: true, Source: steer.ClientOf(c.Prefix.Addr()), Trace: &trace}
 	outcome := m.resolver.Resolve(m.WorldFor(q), &m.query, request, m.reply)
+	if m.simulateMet(q, trace.Choices) {
+		return m.Resolve(q, c)
+	}
 	m.noteAccess(q)
 	var a Answer
 	var choice *resolver.Choice // the policy of the name, or of its last resort

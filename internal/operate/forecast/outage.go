@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"geodns/internal/health"
+	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
@@ -63,6 +64,8 @@ type Scene struct {
 	Before, After steer.Inputs
 
 	world *world.World // answers as After does
+	// simulated lists the rules that have the state of the outage, if Model.OnDemand is set.
+	simulated map[*steer.Rule]bool
 }
 
 // WorldFor returns the World in which the zone of a question has the model's outage.
@@ -89,7 +92,7 @@ func (m *Model) Scene(z *world.Served) *Scene {
 }
 
 func (m *Model) simulate(z *world.Served) *Scene {
-	s := &Scene{Zone: z, Unreachable: m.unreachable(z.Program())}
+	s := &Scene{Zone: z, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
 	before := *z.Steering
 	before.Slots = make([]uint32, len(before.Targets))
 	for i := range before.Slots {
@@ -106,13 +109,31 @@ func (m *Model) simulate(z *world.Served) *Scene {
 		if drains != nil {
 			b.Drained, _ = b.DrainedBy(steer.IndexDrains(drains, m.Now))
 		}
-		if b.Remembers() {
+		if !m.OnDemand && b.Remembers() {
 			b.SimulateOutage(s.Before.Verdicts, s.After.Verdicts, m.Now)
 		}
 	})
 	s.After.LiveProgram = during.Steering
 	s.world = &world.World{Verdicts: s.After.Verdicts, Zones: m.World.Zones.With(world.Change{Put: []*world.Served{during}})}
 	return s
+}
+
+// simulateMet gives the rules that a question has met their state during the outage. It reports whether any lacked
+// it, so that the question must be asked again.
+func (m *Model) simulateMet(q Question, met []resolver.Choice) (lacked bool) {
+	z := m.ZoneOf(q.Name)
+	if !m.OnDemand || m.outage == (Outage{}) || z == nil || z.Steering == nil {
+		return false
+	}
+	s := m.Scene(z)
+	for i := range met {
+		if r := met[i].Rule; r != nil && r.Remembers() && !s.simulated[r] {
+			s.After.SimulateRule(r, s.Before.Verdicts, s.After.Verdicts, m.Now)
+			s.simulated[r] = true
+			lacked = true
+		}
+	}
+	return lacked
 }
 
 // unreachable returns the sites and targets of a program that the model's outage takes down.
@@ -122,7 +143,8 @@ func (m *Model) unreachable(p *steer.Program) *Unreachable {
 		return slices.Contains(down, site) || site == o.Site && (o.Zone == "" || strings.EqualFold(zone, o.Zone))
 	}, m.Unprobed)
 	for _, name := range down {
-		for _, target := range m.NodesOf(p)[name] {
+		targets, _ := m.TargetsOf(p, name)
+		for _, target := range targets {
 			u.Targets[target] = true
 		}
 	}
@@ -151,8 +173,19 @@ func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
 	return table.Verdicts()
 }
 
-// NodesOf returns the probe targets of each node, address and host that a program steers.
-func (m *Model) NodesOf(p *steer.Program) map[string][]uint32 {
+// TargetsOf returns the probe targets of a node, address or host. found is false unless the program steers it.
+func (m *Model) TargetsOf(p *steer.Program, name string) (targets []uint32, found bool) {
+	// Most names are sites or words such as NXDOMAIN, and need no pass over all policies.
+	isLabel := !strings.ContainsAny(name, ".:")
+	if isLabel && !slices.ContainsFunc(p.Nodes, func(n steer.Node) bool { return n.Name == name }) {
+		return nil, false
+	}
+	targets, found = m.nodesOf(p)[name]
+	return targets, found
+}
+
+// nodesOf returns the probe targets of each node, address and host that a program steers.
+func (m *Model) nodesOf(p *steer.Program) map[string][]uint32 {
 	if nodes := m.outages.nodes[p]; nodes != nil {
 		return nodes
 	}

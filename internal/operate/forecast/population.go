@@ -4,6 +4,9 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
+	"weak"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/resolver"
@@ -19,24 +22,41 @@ type Group struct {
 	Networks  []netip.Prefix
 }
 
-// Population groups a set of clients.
-type Population struct {
+// Crowd is a set of clients, and the groups into which it has been divided. It depends on no version of the zones,
+// and is safe for concurrent use.
+type Crowd struct {
+	Clients []*Client
 	// Countries holds the weight of the clients by country.
 	Countries map[string]float64
 
-	clients []*Client
-	models  []*Model
-	numbers map[*steer.Ranking]rune
+	mu      sync.Mutex
+	numbers map[weak.Pointer[steer.Ranking]]rune
 	groups  map[string][]*Group // by the depth and the numbers of the rankings
+	// stored, if not nil, counts the clients in groups.
+	stored *atomic.Int64
 }
 
-// NewPopulation returns a Population that asks the given models, or those derived from them.
-func NewPopulation(clients []*Client, models ...*Model) *Population {
+// NewCrowd returns a Crowd of the clients.
+func NewCrowd(clients []*Client) *Crowd {
 	countries := map[string]float64{}
 	for _, c := range clients {
 		countries[c.Country] += c.Weight
 	}
-	return &Population{countries, clients, models, map[*steer.Ranking]rune{}, map[string][]*Group{}}
+	return &Crowd{Clients: clients, Countries: countries, numbers: map[weak.Pointer[steer.Ranking]]rune{}, groups: map[string][]*Group{}}
+}
+
+// Population is a Crowd that asks some models.
+type Population struct {
+	*Crowd
+	models []*Model
+}
+
+// Asking returns a Population that asks the given models, or those derived from them.
+func (c *Crowd) Asking(models ...*Model) *Population { return &Population{c, models} }
+
+// NewPopulation is short for NewCrowd and Crowd.Asking.
+func NewPopulation(clients []*Client, models ...*Model) *Population {
+	return NewCrowd(clients).Asking(models...)
 }
 
 // dependencies lists what answers have depended on.
@@ -79,19 +99,22 @@ func (p *Population) used() (all dependencies) {
 
 // groupBy returns the groups of clients that are alike in all that d lists.
 func (p *Population) groupBy(d dependencies) (list []*Group) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	id := []rune{rune(d.depth)}
 	for _, k := range d.rankings {
-		if p.numbers[k] == 0 {
-			p.numbers[k] = rune(0x10000 + len(p.numbers)) // above the surrogates
+		key := weak.Make(k)
+		if p.numbers[key] == 0 {
+			p.numbers[key] = rune(0x10000 + len(p.numbers)) // above the surrogates
 		}
-		id = append(id, p.numbers[k])
+		id = append(id, p.numbers[key])
 	}
 	if list := p.groups[string(id)]; list != nil {
 		return list
 	}
 	known := map[string]*Group{}
 	var key []byte
-	for _, c := range p.clients {
+	for _, c := range p.Clients {
 		key = strconv.AppendBool(key[:0], c.Exact)
 		for _, k := range d.rankings {
 			if k != nil {
@@ -112,6 +135,9 @@ func (p *Population) groupBy(d dependencies) (list []*Group) {
 		}
 	}
 	p.groups[string(id)] = list
+	if p.stored != nil {
+		p.stored.Add(int64(len(p.Clients)))
+	}
 	return list
 }
 

@@ -12,9 +12,14 @@ func (strangers) MayUpdate([]byte, string) bool         { return false }
 // its query-allow. Other models answer as if every client had a resolver there.
 func (m *Model) WithQueryAllow() *Model {
 	n := New(m.World, m.Table)
-	n.Unprobed, n.Now, n.resolver.Permissions = m.Unprobed, m.Now, strangers{}
+	n.Unprobed = m.Unprobed
+	n.Now = m.Now
+	n.ApplyQueryAllow()
 	return n
 }
+
+// ApplyQueryAllow is like WithQueryAllow, but changes a Model that has not been asked yet.
+func (m *Model) ApplyQueryAllow() { m.resolver.Permissions = strangers{} }
 
 // noteAccess notes that an answer from a private zone depends on the client's own network.
 func (m *Model) noteAccess(q Question) {

@@ -3,27 +3,23 @@ package inspect
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/base/mistake"
 	"geodns/internal/change"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/risk"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/dns/alias"
-	"geodns/internal/dns/dnssec"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review"
-	"geodns/internal/steer"
-	"geodns/internal/steer/world"
 )
 
 // Inspector implements risk.Inspector. It is safe for concurrent use.
@@ -39,40 +35,97 @@ type expectFile struct {
 }
 
 // Flaws implements risk.Inspector.
-func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) (list []risk.Flaw) {
-	found := check.Names(c.Zone, scope.Names)
-	if found != nil { // rare, so most updates need no second version
-		found = check.Names(in.settled(c, scope), scope.Names)
+func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) []mistake.Flaw {
+	v := &view{Inspector: in, candidate: c, scope: scope, others: c.Others()}
+	list := v.checkRecords(v.version)
+	if list != nil { // rare, so most updates need no prepared version
+		list = v.checkRecords(v.settledVersion)
 	}
-	for _, f := range found {
-		text := f.Pos.File + ": " + f.Message
-		list = append(list, risk.Flaw{Command: "check", ID: text, Text: text})
-	}
-	if c.Program == nil {
-		c.Program = c.Compile(c.Zone)
-	}
-	if scope.AllAnswers && c.Program != nil {
-		known := map[string]bool{}
-		for _, entry := range in.Settings.Config().Checks {
-			known[entry.Name] = true
+	return slices.Concat(list, v.checkSteering(), v.test(file))
+}
+
+// checkRecords applies the rules of geodns check to the names in scope. It takes the zones from version.
+func (v *view) checkRecords(version func(apex []byte) *zone.Zone) []mistake.Flaw {
+	var o check.Options
+	offline.JudgeBy(v.Settings.Config(), &o)
+	find := v.finder(version)
+	apex := v.candidate.Zone.Apex()
+	list := check.Names(version(apex), v.scope.Names, find, &o)
+	for _, n := range v.scope.Neighbours {
+		if z := version([]byte(n.Apex)); z != nil && n.Names != nil {
+			list = append(list, check.Names(z, n.Names, find, &o)...)
 		}
-		for _, f := range check.Entries(c.Program, known) {
-			list = append(list, risk.Flaw{Command: "check", ID: f.Message, Text: f.Message})
-		}
 	}
-	apex := c.Zone.Apex()
-	suite, some := in.suite(apex, file).Select(func(name string) bool {
-		return scope.AllAnswers || slices.ContainsFunc(scope.Names, func(changed string) bool {
-			// A wildcard, a delegation and a DNAME also decide the answers below them.
-			return name == changed || len(changed) > len(apex) && strings.HasSuffix(name, strings.TrimPrefix(changed, "\x01*"))
-		})
-	})
-	if some {
-		for _, r := range suite.Failures(in.model(c, scope), &in.cells) {
-			list = append(list, risk.Flaw{Command: "test", ID: r.Text, Text: fmt.Sprintf("%s:%d: %s: %s", r.File, r.Line, r.Text, r.Why)})
+	// The DS records in a served parent must match the keys at the apex.
+	if above := wire.Parent(apex); above != nil && slices.Contains(v.scope.Names, string(apex)) {
+		if parent := find(above); parent != nil {
+			list = append(list, check.Names(parent, []string{string(apex)}, find, &o)...)
 		}
 	}
 	return list
+}
+
+// checkSteering returns the errors in steering records that publishing does not find.
+func (v *view) checkSteering() (list []mistake.Flaw) {
+	c := v.candidate
+	if v.scope.AllAnswers {
+		if c.Program == nil {
+			v.candidate.Program = c.Compile(c.Zone)
+		}
+		if program := v.candidate.Program; program != nil {
+			list = check.Entries(program, offline.Entries(v.Settings.Config()))
+		}
+	}
+	for _, n := range v.scope.Neighbours {
+		if !n.Borrows || v.version([]byte(n.Apex)) == nil {
+			continue
+		}
+		for _, p := range v.steered([]byte(n.Apex)).problems {
+			if !p.Warning {
+				text := p.Error()
+				list = append(list, inOtherZone(mistake.Flaw{Summary: mistake.FailsCheck, ID: text, Text: text}))
+			}
+		}
+	}
+	return list
+}
+
+// inOtherZone marks a flaw that a change to one zone causes in another.
+func inOtherZone(f mistake.Flaw) mistake.Flaw {
+	f.AcrossZones = true
+	f.RefusedFrom = mistake.Strict
+	return f
+}
+
+// test returns the failures among the expectations in scope.
+func (v *view) test(file string) (list []mistake.Flaw) {
+	run := func(suite review.Suite) []mistake.Flaw {
+		m := v.model()
+		defer m.Release()
+		return suite.Flaws(m, &v.cells)
+	}
+	if suite, some := v.suite(v.candidate.Zone.Apex(), file).Select(v.covers); some {
+		list = run(suite)
+	}
+	for _, n := range v.scope.Neighbours {
+		if !n.Follows {
+			continue
+		}
+		if suite, some := v.suite([]byte(n.Apex), "").Select(func(string) bool { return true }); some {
+			list = append(list, lists.Map(run(suite), inOtherZone)...)
+		}
+	}
+	return list
+}
+
+// covers reports whether the change can affect the answers for a name of the candidate.
+func (v *view) covers(name string) bool {
+	apex := v.candidate.Zone.Apex()
+	return v.scope.AllAnswers || slices.ContainsFunc(v.scope.Names, func(changed string) bool {
+		// A wildcard, a delegation and a DNAME also decide the answers below them.
+		below := len(changed) > len(apex) && strings.HasSuffix(name, strings.TrimPrefix(changed, "\x01*"))
+		return name == changed || below
+	})
 }
 
 // suite returns the expectations beside a zone's file.
@@ -103,59 +156,3 @@ func (in *Inspector) suite(apex []byte, file string) review.Suite {
 	}
 	return review.Suite{}
 }
-
-// withoutOrphans removes the deleted names that signatures keep in existence until z is signed again.
-func withoutOrphans(z *zone.Zone, names []string) *zone.Zone {
-	var c zone.Changeset
-	for _, name := range names {
-		list := check.RecordsAt(z, []byte(name))
-		if !slices.ContainsFunc(list, func(rr wire.RR) bool { return !dnssec.Generated(z, rr.Owner, rr.Type) }) {
-			c.Del = append(c.Del, list...)
-		}
-	}
-	if c.Empty() {
-		return z
-	}
-	next, _ := z.Apply(&c) // it has all of these records
-	return cmp.Or(next, z)
-}
-
-// settled returns a version that depends neither on signing nor on the look-ups of its aliases.
-func (in *Inspector) settled(c publish.Candidate, scope risk.Scope) *zone.Zone {
-	z, from := withoutOrphans(c.Zone, scope.Names), sources{c.Others(), in.Settings.Zones().Zone(c.Zone.Apex()).Access}
-	if bare, err := alias.Bare(z); err == nil && alias.Present(bare) {
-		expanded, _ := steer.Expanded(bare, alias.Expand(bare, nil, alias.Owners(bare), from))
-		z = cmp.Or(expanded, z)
-	}
-	return z
-}
-
-// model returns a version as geodns test sees it: with all nodes up, and no drains.
-func (in *Inspector) model(c publish.Candidate, scope risk.Scope) *forecast.Model {
-	z, others := in.settled(c, scope), c.Others()
-	if c.Program != nil && c.Program.Zone() != z {
-		c.Program = c.Compile(z)
-	}
-	s := world.Serve(z)
-	if c.Program != nil {
-		s = world.Steered(c.Program)
-	}
-	s.Access = in.Settings.Zones().Zone(z.Apex()).Access
-	return forecast.New(&world.World{Zones: others.With(world.Change{Put: []*world.Served{s}})}, in.Publisher.Programs.Rankings().Table)
-}
-
-// sources implements alias.Sources for a zone with the given access.
-type sources struct {
-	zones  *world.Table
-	access *world.Access
-}
-
-func (s sources) Zone(apex []byte) (alias.Source, bool) {
-	z := s.zones.Get(apex)
-	if z == nil {
-		return alias.Source{}, false
-	}
-	return alias.Source{Zone: z.Zone, Private: !z.Access.Covers(s.access)}, true
-}
-
-func (sources) Answer(host steertxt.Name) (alias.Answer, bool) { return alias.StandIns(host), true }

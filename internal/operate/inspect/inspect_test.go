@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/change"
 	"geodns/internal/change/files"
 	"geodns/internal/change/geography"
@@ -19,6 +20,7 @@ import (
 	"geodns/internal/change/settings"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -70,7 +72,10 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 
 func serveZone(t *testing.T, records, expect string, refuse bool) *rig {
 	cfg := config.Default()
-	cfg.Zones, cfg.RefuseRisky = t.TempDir(), refuse
+	cfg.Zones = t.TempDir()
+	if refuse {
+		cfg.RiskyChanges = mistake.Refuse
+	}
 	text := "$TTL 60\n@ SOA ns h 1 3600 600 604800 60\n@ NS ns\nns A 192.0.2.53\n" + records + "\n"
 	must(t, os.WriteFile(filepath.Join(cfg.Zones, "example.zone"), []byte(text), 0o600),
 		os.WriteFile(filepath.Join(cfg.Zones, "example.expect"), []byte(expect), 0o600))
@@ -89,7 +94,9 @@ func (r *rig) records(text string) (list []wire.RR) {
 // send applies an update.
 func (r *rig) send(del, add string) error {
 	return r.Publisher.Edit([]byte(apex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
-		z, c, err := publish.Advance(cur, &zone.Changeset{Del: r.records(del), Add: r.records(add)})
+		c := &zone.Changeset{Del: r.records(del), Add: r.records(add)}
+		must(r.t, alias.Release(cur, c)) // as package update does
+		z, c, err := publish.Advance(cur, c)
 		must(r.t, err)
 		return []publish.Version{{Zone: z, Changes: c, By: "k."}}
 	})
@@ -113,7 +120,7 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 	for s := range r.World.Load().Zones.Each {
 		all := risk.Scope{AllAnswers: true}
 		zone.EachChanged(nil, s.Zone, func(rel []byte) { all.Names = append(all.Names, string(rel)+string(s.Apex())) })
-		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); flaws != nil {
+		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); len(flaws) > 0 {
 			t.Errorf("%s has the flaws %v, want none", wire.NameString(s.Apex()), flaws)
 		}
 		if r.files.Get(s.Apex()) != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -18,7 +19,9 @@ func TestSecondaryMovesToFile(t *testing.T) {
 	z := serveZone(t, "", "", true).Publisher.Serving([]byte(apex))
 	for file, detect := range map[string]bool{"example.zone": false, "db.main": true} {
 		cfg := config.Default()
-		cfg.Zones, cfg.RefuseRisky, cfg.DetectZones = t.TempDir(), true, detect
+		cfg.Zones = t.TempDir()
+		cfg.RiskyChanges = mistake.Refuse
+		cfg.DetectZones = detect
 		next := *cfg
 		cfg.Secondary = []config.Secondary{{Zone: "example.", Primaries: []config.Primary{{Addr: netip.MustParseAddrPort("127.0.0.1:1")}}}}
 		r := serve(t, cfg)

@@ -80,8 +80,8 @@ func TestVerdicts(t *testing.T) {
 	var got strings.Builder
 	table := tabwriter.NewWriter(&got, 0, 0, 2, ' ', 0)
 	database := smallDatabase(t)
-	for _, level := range []string{"refuse"} {
-		fmt.Fprintf(table, "RISKY-CHANGES: %s\tCHECK\tTEST\tFILE\tSIGNED\tUPDATE\tSIGNED\n", strings.ToUpper(level))
+	for _, level := range []string{"warn", "refuse", "strict"} {
+		fmt.Fprintf(table, "RISKY-CHANGES: %s\tCHECK\tTEST\tPULL\tFILE\tSIGNED\tUPDATE\tSIGNED\n", strings.ToUpper(level))
 		for _, c := range changes {
 			before := sampleTree()
 			before["example.zone"] += c.has
@@ -90,8 +90,8 @@ func TestVerdicts(t *testing.T) {
 				text = strings.Replace(before["example.zone"], c.from, c.to, 1)
 			}
 			e := &edit{t: t, level: level, database: database, before: before, after: before.with("example.zone", text)}
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-				c.name, e.byCheck(), e.byTest(), e.byFile(false), e.byFile(true), e.byUpdate(false), e.byUpdate(true))
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+				c.name, e.byCheck(), e.byTest(), e.byPull(), e.byFile(false), e.byFile(true), e.byUpdate(false), e.byUpdate(true))
 		}
 	}
 	must(t, table.Flush())

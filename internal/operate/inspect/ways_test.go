@@ -73,6 +73,13 @@ func (files tree) with(name, text string) tree {
 	return next
 }
 
+// only returns the lines of example.zone that another tree lacks.
+func (files tree) only(other tree) string {
+	theirs := strings.Split(other["example.zone"], "\n")
+	lines := strings.Split(files["example.zone"], "\n")
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(theirs, line) }), "\n")
+}
+
 // install writes a configuration with its zones, and returns its path.
 func (e *edit) install(files tree) string {
 	dir := e.t.TempDir()
@@ -145,12 +152,7 @@ func (e *edit) byFile(signed bool) outcome {
 // byUpdate sends the difference to a running server.
 func (e *edit) byUpdate(signed bool) outcome {
 	r := e.start(signed)
-	only := func(in, other tree) string {
-		others := strings.Split(other["example.zone"], "\n")
-		lines := slices.DeleteFunc(strings.Split(in["example.zone"], "\n"), func(line string) bool { return slices.Contains(others, line) })
-		return strings.Join(lines, "\n")
-	}
-	if r.send(only(e.before, e.after), only(e.after, e.before)) != nil {
+	if r.send(e.before.only(e.after), e.after.only(e.before)) != nil {
 		return refused
 	}
 	return r.served()
@@ -188,6 +190,24 @@ func (e *edit) byTest() outcome {
 	results := e.test(e.after)
 	if results == nil || slices.ContainsFunc(results, func(r review.Result) bool { return r.Status == review.Failed }) {
 		return refused
+	}
+	return accepted
+}
+
+// byPull judges the change as geodns pull judges a commit.
+func (e *edit) byPull() outcome {
+	path := e.install(e.before)
+	cfg := e.load(path)
+	before, err := offline.TakeSurvey(path, cfg, true)
+	must(e.t, err)
+	e.after.write(e.t, cfg.Zones)
+	after, err := offline.TakeSurvey(path, cfg, true)
+	must(e.t, err)
+	switch warnings, rejected := after.Judge(before); {
+	case rejected != nil:
+		return refused
+	case warnings != nil:
+		return warned
 	}
 	return accepted
 }

@@ -9,11 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/dns/zonefile"
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/review"
 )
 
 // Candidate is a temporary copy of a server's checkout as it would be at another commit. Unlike a
@@ -80,45 +76,25 @@ func (n Candidate) locate(path string) string {
 	return path
 }
 
-// Verify returns the first error that geodns check or geodns test would report once the commit is
-// checked out. configuration is the absolute path of the server's own.
-func (n Candidate) Verify(configuration string) error {
+// Survey is like TakeSurvey for the server's files once the commit is checked out. configuration is the absolute
+// path of the server's own.
+func (n Candidate) Survey(configuration string, tests bool) (s Survey, err error) {
 	cfg, err := config.LoadCopy(configuration, n.locate)
 	if err == nil {
-		err = firstError(configuration, cfg)
+		s, err = TakeSurvey(configuration, cfg, tests)
 	}
-	if err == nil {
-		err = firstFailure(cfg)
-	}
+	// The paths of the copy would also keep two surveys from being compared.
+	inCheckout := strings.NewReplacer(n.c.tree, n.c.top).Replace
 	if err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
+		return s, errors.New(inCheckout(err.Error()))
 	}
-	return nil
-}
-
-func firstError(configuration string, cfg *config.Config) error {
-	report, err := (&configCheck{config: configuration}).run(cfg, check.Options{NoWarnings: true})
-	for _, f := range report.Findings {
-		if f.Severity == zonefile.Error {
-			return errors.New(f.String())
-		}
+	for i := range s.Flaws {
+		f := &s.Flaws[i]
+		f.ID = inCheckout(f.ID)
+		f.Text = inCheckout(f.Text)
 	}
-	return err
-}
-
-func firstFailure(cfg *config.Config) error {
-	if names, err := zonedir.NewFinder(cfg.Zones, layoutOf(cfg)).Expectations(); len(names) == 0 {
-		return err
+	for i := range s.Sizes {
+		s.Sizes[i].Name = inCheckout(s.Sizes[i].Name)
 	}
-	v := &Version{}
-	if err := v.load(Source{onDemand: true}, cfg, cfg.Zones); err != nil || v.Broken != nil {
-		return cmp.Or(err, v.Broken)
-	}
-	results, err := v.Test(nil)
-	for i := range results {
-		if r := &results[i]; r.Status == review.Failed {
-			return fmt.Errorf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why)
-		}
-	}
-	return err
+	return s, nil
 }

@@ -147,13 +147,11 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		o.Rankings = steer.NewRankings(func() *geo.Table { return table })
 	}
 	o.Layout, o.MaxSize = layoutOf(cfg), cfg.Limits.ZoneFile
-	o.Secondaries, o.Signing = secondariesOf(cfg.AllTransfers()), cfg
+	o.Secondaries = secondariesOf(cfg.AllTransfers())
+	JudgeBy(cfg, &o)
 	o.Dynamic, o.Private = cfg.AcceptsUpdates, fileRules{cfg}.private
 	o.Registers = fileRules{cfg}.registers
-	o.Entries = map[string]bool{}
-	for i := range cfg.Checks {
-		o.Entries[cfg.Checks[i].Name] = true
-	}
+	o.Entries = Entries(cfg)
 	files, err := check.List(cfg.Zones, &o)
 	if err != nil {
 		return check.Report{}, err
@@ -163,6 +161,9 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	}
 	o.AllZones = true
 	report := check.Files(files, o)
+	if table != nil {
+		report.Version.Sizes = append(report.Version.Sizes, geo.Sizes(table.Describe())...)
+	}
 	report.Skipped = skipped(cfg)
 	c.sharing(cfg, report.Zones)
 	c.found = append(c.found, otherFiles(c.config, o.Finder, &report)...)
@@ -185,6 +186,24 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil
+}
+
+// JudgeBy sets the options that decide which findings are flaws, so that a server and the commands agree on them.
+func JudgeBy(cfg *config.Config, o *check.Options) {
+	o.Signing = cfg
+	o.Policy = cfg.Mistakes()
+	for _, m := range cfg.Fleet.Servers {
+		o.Fleet = append(o.Fleet, check.Member{Name: m.Name, Addr: m.Address.Addr().Unmap()})
+	}
+}
+
+// Entries returns check.Options.Entries for a configuration.
+func Entries(cfg *config.Config) map[string]bool {
+	known := map[string]bool{}
+	for i := range cfg.Checks {
+		known[cfg.Checks[i].Name] = true
+	}
+	return known
 }
 
 // wanted removes the warnings that the options turn off.

@@ -34,7 +34,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 		return nil
 	}
 	// A fresh clone, or a git pull by hand, has skipped the checks.
-	verify := sync.OnceValue(func() error { return j.verify(ctx, j.resolve(ctx, "HEAD")) })
+	verify := sync.OnceValue(func() error { return j.judge(ctx, j.resolve(ctx, "HEAD"), "") })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
 		if p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks) {

@@ -91,7 +91,7 @@ func (j *Job) update(ctx context.Context) error {
 	if err != nil || commit == j.resolve(ctx, "HEAD") {
 		return err
 	}
-	if err := j.verify(ctx, commit); errors.As(err, new(failure)) {
+	if err := j.judge(ctx, commit, j.resolve(ctx, "HEAD")); errors.As(err, new(failure)) {
 		return err // no fault of the commit
 	} else if err != nil {
 		return fmt.Errorf("commit %.8s is rejected, so the checkout is unchanged: %w", commit, err)
@@ -106,8 +106,8 @@ func (j *Job) update(ctx context.Context) error {
 	return nil
 }
 
-// verify checks a copy of a commit. An error of type failure means that the checks could not be completed.
-func (j *Job) verify(ctx context.Context, commit string) error {
+// withCopy runs checks on a copy of a commit. An error of type failure means that they could not be completed.
+func (j *Job) withCopy(ctx context.Context, commit string, checks func(offline.Candidate) error) error {
 	temp, err := os.MkdirTemp("", "geodns-")
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (j *Job) verify(ctx context.Context, commit string) error {
 		return err
 	}
 	return j.asServer(func() error {
-		return j.await(ctx, commit, func() error { return candidate.Verify(j.Config) })
+		return j.await(ctx, commit, func() error { return checks(candidate) })
 	})
 }
 

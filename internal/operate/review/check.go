@@ -61,14 +61,15 @@ type Tester struct {
 	Server *Server
 
 	m      *forecast.Model
-	cells  []*forecast.Client
+	crowds *forecast.Crowds
 	limits map[*steer.Ranking][]string // caches limitsOf
 }
 
 // NewTester returns a Tester for the zones of m.
 func NewTester(m *forecast.Model) *Tester {
 	m = m.WithQueryAllow()
-	return &Tester{m: m, cells: forecast.Cells(m, m, forecast.ByUsers), limits: map[*steer.Ranking][]string{}}
+	crowds := &forecast.Crowds{Cells: forecast.Cells(m, m, forecast.ByUsers)}
+	return &Tester{m: m, crowds: crowds, limits: map[*steer.Ranking][]string{}}
 }
 
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
@@ -103,11 +104,11 @@ func (t *Tester) run(s Suite) (results []Result, err error) {
 // check adds the failures of an expectation to r. It returns an error if the line names something
 // that does not exist, because a typing mistake must not pass.
 func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
-	clients, err := t.clients(x)
+	crowd, err := t.crowds.Get(x.clients, func() ([]*forecast.Client, error) { return t.clients(x) })
 	if err != nil {
 		return err
 	}
-	zones := t.zonesOf(x.Question, clients[0])
+	zones := t.zonesOf(x.Question, crowd.Clients[0])
 	words, err := t.meanings(x.words, apex, zones)
 	if err != nil {
 		return err
@@ -116,7 +117,8 @@ func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
 	if err != nil {
 		return err
 	}
-	p, named := forecast.NewPopulation(clients, t.m), unitsNamed(words, zones)
+	p := crowd.Asking(t.m)
+	named := unitsNamed(words, zones)
 	asked := false
 	for _, o := range outages {
 		groups, answers := t.m.With(o).Answers(p, x.Question)
@@ -275,7 +277,7 @@ func (t *Tester) clients(x *expectation) (list []*forecast.Client, err error) {
 		found := []*forecast.Client{}
 		if s.prefix.IsValid() {
 			found = append(found, forecast.ExactClient(t.m.Table(), s.prefix))
-		} else if found = slices.DeleteFunc(slices.Clone(t.cells),
+		} else if found = slices.DeleteFunc(slices.Clone(t.crowds.Cells),
 			func(c *forecast.Client) bool { return !s.matches(c) }); len(found) == 0 {
 			return nil, fmt.Errorf("the geolocation data has no network for %s; use an address instead", strings.ToUpper(s.text))
 		}
@@ -308,7 +310,7 @@ func (t *Tester) declared(name string, zones []*world.Served) bool {
 		if z.Steering == nil {
 			return false
 		}
-		_, found := t.m.NodesOf(z.Program())[name]
+		_, found := t.m.TargetsOf(z.Program(), name)
 		return found
 	})
 }

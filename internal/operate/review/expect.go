@@ -45,6 +45,7 @@ type expectation struct {
 	line         int
 	text         string
 	from, except []selector
+	clients      string // the text of from and except
 	forecast.Question
 	forecast.Outage
 	verb  string
@@ -140,6 +141,7 @@ func (x *expectation) parse(fields []string, apex []byte) (err error) {
 	if len(fields) < 4 {
 		return errors.New("the line is incomplete; " + lineForm)
 	}
+	x.clients = strings.ToLower(fields[0])
 	if x.from, err = parseClients(fields[0]); err != nil {
 		return err
 	}
@@ -201,6 +203,7 @@ func (x *expectation) condition(field string) (err error) {
 	case key == "drained" && x.Drained == "":
 		x.Drained = strings.Join(names, ",")
 	case key == "except" && x.except == nil:
+		x.clients += " " + value
 		x.except, err = parseClients(value)
 	default:
 		return fmt.Errorf("%s= is unknown or repeated; use each of down=, drained= and except= at most once", key)

@@ -1,8 +1,10 @@
 package review
 
 import (
+	"fmt"
 	"slices"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/operate/forecast"
 )
 
@@ -30,12 +32,24 @@ func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
 	return some, some.lines != nil
 }
 
-// Failures returns the lines that m fails.
-func (s Suite) Failures(m *forecast.Model, cells *forecast.CellCache) []Result {
+// Flaws returns the lines that m fails. m must apply query-allow.
+func (s Suite) Flaws(m *forecast.Model, cells *forecast.CellCache) []mistake.Flaw {
 	var results []Result
-	m = m.WithQueryAllow()
-	cells.Use(m, func(list []*forecast.Client) {
-		results, _ = (&Tester{m: m, cells: list}).run(s) // only a server can cause an error
+	cells.Use(m, func(crowds *forecast.Crowds) {
+		results, _ = (&Tester{m: m, crowds: crowds}).run(s) // only a server can cause an error
 	})
-	return slices.DeleteFunc(results, func(r Result) bool { return r.Status != Failed })
+	return Flaws(results)
+}
+
+// Flaws returns the failed results, for mistake.Decide.
+func Flaws(results []Result) (list []mistake.Flaw) {
+	for i := range results {
+		if r := &results[i]; r.Status == Failed {
+			list = append(list, mistake.Flaw{
+				Summary: mistake.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: mistake.Refuse,
+				Text: fmt.Sprintf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why),
+			})
+		}
+	}
+	return list
 }

@@ -1,0 +1,150 @@
+// Package mistake decides whether a change looks like a mistake, and whether it is refused.
+//
+// The running server, geodns check and geodns pull measure the versions that they have, and all ask Decide.
+//
+// Invariant: Decide is pure. It reads no file, zone or clock, so every server reaches the same verdict.
+package mistake
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Level is the value of risky-changes. Each level refuses all that the lower ones refuse.
+type Level uint8
+
+// Values of Level. A new kind of mistake must not be refused below Strict, because that would break
+// configurations that work today.
+const (
+	Warn Level = iota
+	Refuse
+	Strict
+)
+
+// Values of RefusedFrom that mean every level, and none.
+const (
+	Always = Warn
+	Never  = Strict + 1
+)
+
+// Policy holds the settings that decide about changes. The zero value has no shrink limit.
+type Policy struct {
+	Level Level
+	// ShrinkLimit is the greatest percentage that a change may remove, or 0 for no limit.
+	ShrinkLimit int
+}
+
+// Refuses reports whether the policy refuses a kind of mistake.
+func (p Policy) Refuses(from Level) bool { return p.Level >= from }
+
+// Values of Flaw.Summary.
+const (
+	FailsCheck   = "fails geodns check"
+	FailsTest    = "fails geodns test"
+	CheckWarning = "adds a warning of geodns check"
+)
+
+// Flaw is a finding of geodns check that harms clients, or a failure of geodns test.
+type Flaw struct {
+	// Summary follows "this change", and quotes nothing from the zone.
+	Summary string
+	// ID is the same in each version that has the flaw. Text says where and how it shows.
+	ID, Text string
+	// AcrossZones is true if the flaw takes two zones, so that a change to either can end it.
+	AcrossZones bool
+	// RefusedFrom is Always if the version cannot be loaded. Such a flaw counts even if it is old.
+	RefusedFrom Level
+}
+
+// Size is how much a zone or a file holds.
+type Size struct {
+	// Name is the same in each version. Unit is a plural, such as "records".
+	Name, Unit  string
+	Count       int
+	RefusedFrom Level
+}
+
+// Version is what is known of the state before or after a change.
+type Version struct {
+	Sizes []Size
+	Flaws []Flaw
+}
+
+// Change is a version and its successor. Before is empty if there is nothing to compare with.
+type Change struct {
+	Before, After Version
+	// NewExpectations is true if Before was tested against the expectations of After. Before may fail a line
+	// that was written for After, so a flaw is then old only if its Text is the same.
+	NewExpectations bool
+}
+
+// Loss is a Size that has fallen beyond the shrink limit.
+type Loss struct {
+	Size
+	Had int
+}
+
+// String returns a text such as "40 of 56 records".
+func (l Loss) String() string { return fmt.Sprintf("%d of %d %s", l.Had-l.Count, l.Had, l.Unit) }
+
+// Verdict is the decision about a change. A change without losses and flaws is no mistake.
+type Verdict struct {
+	Refused bool
+	// Losses and Flaws are what the change adds. Each list begins with the most serious entry.
+	Losses []Loss
+	Flaws  []Flaw
+}
+
+// Decide judges a change.
+func Decide(c Change, p Policy) Verdict {
+	v := Verdict{Losses: losses(c, p.ShrinkLimit), Flaws: newFlaws(c)}
+	refusesLoss := len(v.Losses) > 0 && p.Refuses(v.Losses[0].RefusedFrom)
+	refusesFlaw := len(v.Flaws) > 0 && p.Refuses(v.Flaws[0].RefusedFrom)
+	v.Refused = refusesLoss || refusesFlaw
+	return v
+}
+
+// ShrinkFrom is the least count to which the shrink limit applies, unless nothing is left. Small zones
+// routinely change by a large fraction.
+const ShrinkFrom = 10
+
+// Shrinks reports whether going from had to has exceeds a shrink limit.
+func Shrinks(had, has, limit int) bool {
+	applies := limit > 0 && (had >= ShrinkFrom || has == 0)
+	return applies && (had-has)*100 > limit*had
+}
+
+func losses(c Change, limit int) (list []Loss) {
+	had := map[string]int{}
+	for _, s := range c.Before.Sizes {
+		had[s.Name] = s.Count
+	}
+	for _, s := range c.After.Sizes {
+		if Shrinks(had[s.Name], s.Count, limit) {
+			list = append(list, Loss{Size: s, Had: had[s.Name]})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Loss) int { return cmp.Compare(a.RefusedFrom, b.RefusedFrom) })
+	return list
+}
+
+func newFlaws(c Change) (list []Flaw) {
+	key := func(f Flaw) string {
+		if c.NewExpectations {
+			return f.Text
+		}
+		return f.ID
+	}
+	old := map[string]bool{}
+	for _, f := range c.Before.Flaws {
+		old[key(f)] = true
+	}
+	for _, f := range c.After.Flaws {
+		if f.RefusedFrom == Always || !old[key(f)] {
+			list = append(list, f)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Flaw) int { return cmp.Compare(a.RefusedFrom, b.RefusedFrom) })
+	return list
+}

@@ -1,0 +1,132 @@
+package risk
+
+import (
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+)
+
+const root = "\x00"
+
+// links maps a name to the places that point to it, or once did. Names are absolute, in lower-case wire form.
+type links[Place comparable] struct {
+	// to also has an entry without places for each ancestor of a target.
+	to map[string]map[Place]bool
+	// children lists the entries of to that are directly below a name.
+	children map[string][]string
+	count    int
+}
+
+func (l *links[Place]) add(target []byte, from Place) {
+	if l.to[string(target)] == nil {
+		name := string(target)
+		l.addName(name)
+		l.to[name] = map[Place]bool{}
+	}
+	if places := l.to[string(target)]; !places[from] {
+		places[from] = true
+		l.count++
+	}
+}
+
+// addName makes sure that a name and its ancestors have entries.
+func (l *links[Place]) addName(name string) {
+	if l.to == nil {
+		l.to = map[string]map[Place]bool{root: nil}
+		l.children = map[string][]string{}
+	}
+	if _, known := l.to[name]; known {
+		return
+	}
+	parent := name[1+int(name[0]):]
+	l.to[name] = nil
+	l.children[parent] = append(l.children[parent], name)
+	l.addName(parent)
+}
+
+// below returns the entries below any of the names.
+func (l *links[Place]) below(tops ...string) (names []string) {
+	for _, top := range tops {
+		names = append(names, l.children[top]...)
+	}
+	for i := 0; i < len(names); i++ {
+		names = append(names, l.children[names[i]]...)
+	}
+	return names
+}
+
+// matching returns the targets that stand for a name: itself, and the wildcards above it that have entries.
+func (l *links[Place]) matching(name string) []string {
+	targets := []string{name}
+	key := make([]byte, 0, len(wildcardLabel)+wire.MaxName)
+	for above := name; above != root; {
+		above = above[1+int(above[0]):]
+		if key = append(append(key[:0], wildcardLabel...), above...); l.to[string(key)] != nil {
+			targets = append(targets, string(key))
+		}
+	}
+	return targets
+}
+
+// declarationsOf returns the target that stands for the sites, nodes, checks and maps of a zone.
+func declarationsOf(apex []byte) string { return "\x05_site" + string(apex) }
+
+// isSteering reports whether a name holds steering records, which can affect any answer of the zone.
+func isSteering(z *zone.Zone, name []byte) bool {
+	rel := z.Relative(name)
+	return steer.Hidden(rel) || steertxt.InMaps(rel)
+}
+
+// eachTarget calls f with each name that an RRset points to, in lower case. f must not keep the name.
+func eachTarget(z *zone.Zone, owner []byte, s *zone.RRset, f func(target []byte)) {
+	switch s.Type {
+	case wire.TypeNS, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME:
+		var lower [wire.MaxName]byte
+		for data := range wire.Records(s.Records) {
+			f(wire.AppendLower(lower[:0], wire.Target(s.Type, data)))
+		}
+	case wire.TypeDNAME: // it points to all names below its target
+		if all := wire.AppendLower([]byte(wildcardLabel), s.First()); len(all) <= wire.MaxName {
+			f(all)
+		}
+	case wire.TypeTXT:
+		if !steer.Hidden(z.Relative(owner)) {
+			return
+		}
+		for data := range wire.Records(s.Records) {
+			for _, target := range steeringTargets(data, z.Apex()) {
+				if target != "" {
+					f(wire.AppendLower(nil, []byte(target)))
+				}
+			}
+		}
+	}
+}
+
+// steeringTargets returns the names that a steering record refers to. Some may be empty. Errors are ignored,
+// because compiling reports them.
+func steeringTargets(data, apex []byte) []steertxt.Name {
+	if steertxt.IsAlias(data) {
+		target, _ := steertxt.ParseAlias(data, apex)
+		return []steertxt.Name{target}
+	}
+	text, _ := wire.JoinText(data)
+	origin := steertxt.Origin{Apex: apex, Lenient: true}
+	switch steertxt.KindOf(text) {
+	case "node":
+		node, _ := steertxt.ParseNode(text, origin)
+		return []steertxt.Name{node.Target}
+	case "steer":
+		policy, _ := steertxt.ParseSteer(text, origin)
+		targets := []steertxt.Name{policy.EmptyHost}
+		for _, c := range policy.CNAMEs {
+			targets = append(targets, c.Target)
+		}
+		if policy.With != "" {
+			targets = append(targets, steertxt.Name(declarationsOf([]byte(policy.With))))
+		}
+		return targets
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package risk
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"weak"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer/world"
+)
+
+const (
+	// maxPointers limits the records that are examined for one target, such as a provider's mail host. They
+	// all break in the same way, so a sample gives the same verdict unless only a few zones have expectations.
+	maxPointers = 100
+	// spareLinks is by how many links the index may exceed twice its fresh size before it is built again.
+	spareLinks = 1000
+)
+
+// pointer is the owner of records that point out of their zone.
+type pointer struct{ apex, owner string }
+
+// neighbours finds the records of other zones that point to a name. It reads a zone when it is first asked, and
+// later only what has changed. It is safe for concurrent use.
+type neighbours struct {
+	mu       sync.Mutex
+	pointers links[pointer]
+	// fresh is the number of pointers when none was outdated.
+	fresh int
+	// read has the digest of the version of each zone that was read last.
+	read map[string]zone.Digest
+	// last is weak, so that the index keeps no replaced zone in memory.
+	last weak.Pointer[world.Table]
+}
+
+// affected returns the zones that point to the names of a change to z. s has the names, and r what lies below them.
+func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach) []Neighbour {
+	if zones.Len() < 2 {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.catchUp(zones)
+	declarations := declarationsOf(z.Apex())
+	targets := n.pointers.below(r.subtrees...)
+	for _, name := range s.Names {
+		targets = append(targets, n.pointers.matching(name)...)
+	}
+	if r.declarations {
+		targets = append(targets, declarations)
+	}
+	if s.AllAnswers {
+		targets = append(targets, string(z.Apex()))
+		targets = append(targets, n.pointers.below(string(z.Apex()))...)
+	}
+	found := map[string]Neighbour{}
+	seen := nameSet{}
+	for i := 0; i < len(targets); i++ {
+		target := targets[i]
+		if seen[target] {
+			continue
+		}
+		seen[target] = true
+		n.eachPointer(zones, z.Apex(), target, func(p pointer, t wire.Type) {
+			other := found[p.apex]
+			other.Apex = p.apex
+			switch t {
+			case wire.TypeCNAME, wire.TypeDNAME:
+				other.Follows = true
+				targets = append(targets, p.owner) // a third zone may point there
+			case wire.TypeTXT:
+				other.Follows = true
+				other.Borrows = other.Borrows || (target == declarations && r.declarations)
+			default:
+				other.Names = append(other.Names, p.owner)
+			}
+			found[p.apex] = other
+		})
+	}
+	var list []Neighbour
+	for _, apex := range slices.Sorted(maps.Keys(found)) {
+		slices.Sort(found[apex].Names)
+		list = append(list, found[apex])
+	}
+	return list
+}
+
+// eachPointer calls f for the records outside the changed zone that still point to a target.
+func (n *neighbours) eachPointer(zones *world.Table, changed []byte, target string, f func(pointer, wire.Type)) {
+	left := maxPointers
+	for p := range n.pointers.to[target] {
+		s := zones.Get([]byte(p.apex))
+		if s == nil || s.Zone == nil || p.apex == string(changed) {
+			continue
+		}
+		nameSet{p.owner: true}.each(s.Zone, func(owner []byte, set *zone.RRset) {
+			eachTarget(s.Zone, owner, set, func(to []byte) {
+				if string(to) == target {
+					left--
+					f(p, set.Type)
+				}
+			})
+		})
+		if left <= 0 {
+			return
+		}
+	}
+}
+
+// catchUp reads the zones that have changed since the last call.
+func (n *neighbours) catchUp(zones *world.Table) {
+	rebuild := n.read == nil || n.pointers.count > 2*n.fresh+spareLinks
+	if rebuild {
+		n.pointers = links[pointer]{}
+		n.read = map[string]zone.Digest{}
+	}
+	if last := n.last.Value(); last != nil && !rebuild {
+		zones.EachChanged(last, func(was, is *world.Served) { n.readZone(was.Zone, is.Zone) })
+	} else {
+		for s := range zones.Each {
+			n.readZone(nil, s.Zone)
+		}
+	}
+	n.last = weak.Make(zones)
+	if rebuild {
+		n.fresh = n.pointers.count
+	}
+}
+
+// readZone adds the pointers of z, which may be nil. was is an earlier version, or nil.
+func (n *neighbours) readZone(was, z *zone.Zone) {
+	if z == nil {
+		return
+	}
+	digest, known := n.read[string(z.Apex())]
+	if known && digest == z.Digest() {
+		return
+	}
+	apex := string(z.Apex())
+	n.read[apex] = z.Digest()
+	link := func(owner []byte, s *zone.RRset) {
+		eachTarget(z, owner, s, func(target []byte) {
+			if !z.Contains(target) {
+				n.pointers.add(target, pointer{apex, string(owner)})
+			}
+		})
+	}
+	if was != nil && known && digest == was.Digest() {
+		changedBetween(was, z).each(z, link)
+		return
+	}
+	for owner, s := range z.Each {
+		link(owner, s)
+	}
+}

@@ -1,0 +1,137 @@
+package risk
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// Scope is what a change can affect. Names are absolute, in lower-case wire form.
+type Scope struct {
+	// Names has the changed names and those in the zone that point to them, sorted.
+	Names []string
+	// AllAnswers is true if the answers for the zone's other names must be tested too.
+	AllAnswers bool
+	// Neighbours lists the other zones that point to Names, sorted by apex.
+	Neighbours []Neighbour
+}
+
+// Neighbour is another zone that a change can affect.
+type Neighbour struct {
+	Apex string
+	// Names has the owners of its NS, MX and SRV records that point to the change.
+	Names []string
+	// Follows is true if its answers depend on the change. Borrows is true if they do so through with=.
+	Follows, Borrows bool
+}
+
+// reach is where a change makes look-ups in its zone end differently.
+type reach struct {
+	names nameSet
+	// subtrees lists the names below which that may be so for any name.
+	subtrees []string
+	// declarations is true if steering records have changed.
+	declarations bool
+}
+
+func reachOf(p *publish.Proposal, changed nameSet) reach {
+	before, after := p.Before.Zone, p.After.Zone
+	r := reach{names: maps.Clone(changed)}
+	for name := range changed {
+		owner := []byte(name)
+		if isSteering(after, owner) {
+			r.declarations = r.declarations || !publish.IsStateName(after, owner)
+			continue
+		}
+		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
+			r.subtrees = append(r.subtrees, parent)
+		}
+		if redirects(before, owner) != redirects(after, owner) {
+			r.subtrees = append(r.subtrees, name)
+		}
+		r.addNewAncestors(before, owner)
+		r.addEmptyAncestors(after, owner)
+	}
+	slices.Sort(r.subtrees)
+	r.subtrees = slices.Compact(r.subtrees)
+	return r
+}
+
+// addNewAncestors adds the names that begin to exist with a changed name. No wildcard matches at or below them
+// any more (RFC 4592 2.2.2).
+func (r *reach) addNewAncestors(before *zone.Zone, name []byte) {
+	var top []byte
+	for ; !exists(before, name); name = wire.Parent(name) {
+		top = name
+		r.names[string(name)] = true
+	}
+	if top != nil && exists(before, slices.Concat([]byte(wildcardLabel), name)) {
+		r.subtrees = append(r.subtrees, string(top))
+	}
+}
+
+// addEmptyAncestors adds the names that may cease to exist with a deleted name. A signed zone keeps them all until
+// it is signed again, so their existence proves nothing.
+func (r *reach) addEmptyAncestors(after *zone.Zone, name []byte) {
+	for ; !HasOwnRecords(after, name); name = wire.Parent(name) {
+		if after.Signed() || !exists(after, name) {
+			r.names[string(name)] = true
+		}
+	}
+}
+
+func exists(z *zone.Zone, name []byte) bool {
+	_, found := z.Find(name)
+	return found
+}
+
+// redirects reports whether a name is a delegation or has a DNAME.
+func redirects(z *zone.Zone, name []byte) bool {
+	return z.Set(name, wire.TypeNS).Records != nil || z.Set(name, wire.TypeDNAME).Records != nil
+}
+
+// HasOwnRecords reports whether a name has records that signing did not add.
+func HasOwnRecords(z *zone.Zone, name []byte) bool {
+	if n, ok := z.Find(name); ok {
+		for it := n.All(); it.Next(); {
+			if !dnssec.Generated(z, name, it.Set.Type) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// scope follows the pointers within the zone.
+func (t *tally) scope(p *publish.Proposal, r reach) Scope {
+	s := Scope{AllAnswers: p.Kind != publish.KindUpdate}
+	seen := nameSet{}
+	add := func(name string) {
+		if !seen[name] {
+			seen[name] = true
+			s.Names = append(s.Names, name)
+		}
+	}
+	for name := range r.names {
+		add(name)
+	}
+	for _, target := range t.pointers.below(r.subtrees...) {
+		add(target)
+	}
+	for i := 0; i < len(s.Names); i++ {
+		name := s.Names[i]
+		s.AllAnswers = s.AllAnswers || isSteering(p.After.Zone, []byte(name))
+		for _, target := range t.pointers.matching(name) {
+			for owner := range t.pointers.to[target] {
+				add(owner)
+			}
+		}
+	}
+	slices.Sort(s.Names)
+	return s
+}

@@ -1,0 +1,109 @@
+package geo
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"geodns/internal/base/mistake"
+)
+
+// lossShownFor ends the warning about a loss that is in use. It was probably intended, since it has not been undone.
+const lossShownFor = time.Hour
+
+// Sizes returns what the shrink limit measures in the sources of a Table.
+func Sizes(sources []Info) (list []mistake.Size) {
+	for _, s := range sources {
+		if s.File != "" {
+			list = append(list, sizeOf(s.File, s.Networks))
+		}
+	}
+	return list
+}
+
+func sizeOf(file string, networks int) mistake.Size {
+	return mistake.Size{Name: file, Unit: "networks", Count: networks, RefusedFrom: mistake.Strict}
+}
+
+// loss is a file that has lost more networks than the shrink limit allows.
+type loss struct {
+	mistake.Loss
+	// held is true if the file's previous content stays in use.
+	held bool
+	at   time.Time
+}
+
+func (l loss) applies(now time.Time) bool { return l.held || now.Sub(l.at) < lossShownFor }
+
+func (l loss) warning() Error {
+	if l.held {
+		return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so its previous data stays in use; "+
+			"restore the file before the next restart, or accept it with geodns reload --force", l.Loss)}
+	}
+	return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so their clients may have moved to other sites; "+
+		"restore the file, or end this warning with geodns reload --force", l.Loss)}
+}
+
+// guard applies the shrink limit to the files of a Keeper, whose lock protects it.
+type guard struct {
+	policy mistake.Policy
+	// inUse has the number of networks in the accepted content of each file.
+	inUse  map[string]int
+	losses []loss // replaced, never changed, because readers share it
+}
+
+// accepts reports whether a file's new content may replace the one in use.
+func (g *guard) accepts(file string, networks int) bool {
+	had := g.inUse[file]
+	same := func(l loss) bool { return l.Name == file }
+	if i := slices.IndexFunc(g.losses, same); i >= 0 && g.losses[i].applies(time.Now()) {
+		if l := g.losses[i]; !l.held && networks == l.Count {
+			return true // the same loss, which is in use already
+		}
+		had = max(had, g.losses[i].Had) // a partial repair does not end the warning
+	}
+	var c mistake.Change
+	c.Before.Sizes = []mistake.Size{sizeOf(file, had)}
+	c.After.Sizes = []mistake.Size{sizeOf(file, networks)}
+	verdict := mistake.Decide(c, g.policy)
+	g.losses = slices.DeleteFunc(slices.Clone(g.losses), same)
+	for _, l := range verdict.Losses {
+		g.losses = append(g.losses, loss{Loss: l, held: verdict.Refused, at: time.Now()})
+	}
+	if verdict.Refused {
+		return false
+	}
+	if g.inUse == nil {
+		g.inUse = map[string]int{}
+	}
+	g.inUse[file] = networks
+	return true
+}
+
+// setPolicy ends the losses that a new policy allows, and returns the held files, which must be read again.
+func (g *guard) setPolicy(p mistake.Policy) (held []string) {
+	if p == g.policy {
+		return nil
+	}
+	g.policy = p
+	for _, l := range g.losses {
+		if l.held {
+			held = append(held, l.Name)
+		}
+	}
+	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !mistake.Shrinks(l.Had, l.Count, p.ShrinkLimit) })
+	return held
+}
+
+// HasLosses reports whether a file has exceeded the shrink limit, so that another policy may change something.
+func (k *Keeper) HasLosses() bool { return len(k.last.Load().losses) > 0 }
+
+// Losses returns a warning for each file that has exceeded the shrink limit, and has not been repaired.
+func (k *Keeper) Losses(now time.Time) (list []Error) {
+	for _, l := range k.last.Load().losses {
+		if l.applies(now) {
+			list = append(list, l.warning())
+		}
+	}
+	return list
+}

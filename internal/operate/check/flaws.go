@@ -1,0 +1,89 @@
+package check
+
+import (
+	"slices"
+
+	"geodns/internal/base/mistake"
+	"geodns/internal/dns/zonefile"
+)
+
+// harm is how a finding counts in a change. Every error counts, and so do the few warnings that have a harm.
+type harm struct {
+	refusedFrom mistake.Level
+	acrossZones bool
+	// owner is the name that has the flaw. It identifies the flaw when lines move.
+	owner string
+}
+
+type findingKey struct {
+	pos     zonefile.Pos
+	message string
+}
+
+// harmAt is like at for a finding that makes a change risky.
+func (c *checker) harmAt(rule string, rec recID, h harm, message, remedy string) {
+	f := zonefile.Finding{Pos: c.z.pos(rec), Severity: ruleOf(rule).Severity, Rule: rule, Message: message, Remedy: remedy}
+	if c.o.Policy.Refuses(h.refusedFrom) {
+		f.Severity = zonefile.Error
+	}
+	before := len(c.found)
+	if c.addBounded(f); len(c.found) == before {
+		return
+	}
+	if owner := c.z.rec(rec).owner; owner != 0 {
+		h.owner = text(c.z.owner(owner))
+	}
+	if c.harms == nil {
+		c.harms = map[findingKey]harm{}
+	}
+	c.harms[findingKey{f.Pos, message}] = h
+}
+
+// flawOf returns a finding as a flaw whose Text is its ID. ok is false for a harmless finding.
+func (c *checker) flawOf(f *zonefile.Finding) (flaw mistake.Flaw, ok bool) {
+	h, ok := c.harms[findingKey{f.Pos, f.Message}]
+	if !ok && f.Severity != zonefile.Error {
+		return flaw, false
+	}
+	if !ok {
+		h = harm{refusedFrom: mistake.Refuse, owner: text(c.z.apex)}
+	}
+	id := h.owner + ": " + f.Message
+	flaw = mistake.Flaw{Summary: mistake.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
+	if f.Severity != zonefile.Error {
+		flaw.Summary = mistake.CheckWarning
+	}
+	return flaw, true
+}
+
+// flaws returns the findings that make a change risky.
+func (c *checker) flaws() (list []mistake.Flaw) {
+	for i := range c.found {
+		if flaw, ok := c.flawOf(&c.found[i]); ok {
+			list = append(list, flaw)
+		}
+	}
+	return list
+}
+
+// fileFlaws is like flaws for a zone that was read from a file.
+func (c *checker) fileFlaws() (list []mistake.Flaw) {
+	slices.SortStableFunc(c.found, byPosition)
+	for i := range c.found {
+		f := &c.found[i]
+		flaw, ok := c.flawOf(f)
+		if !ok {
+			continue
+		}
+		flaw.Text = f.String()
+		if f.Severity == zonefile.Error {
+			flaw.RefusedFrom = min(flaw.RefusedFrom, mistake.Refuse)
+			// Beyond maxPerRule, new errors may be missing from the findings.
+			if c.refused || c.counts[f.Rule] == maxPerRule {
+				flaw.RefusedFrom = mistake.Always
+			}
+		}
+		list = append(list, flaw)
+	}
+	return list
+}
