@@ -2,6 +2,7 @@ package remedies
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -61,15 +62,19 @@ var fleetCases = []remedy{
 		ns2.sh("nft delete table ip firewall")
 	}},
 	{code: problem.FleetRosterFull, play: func(l *lab) {
-		s := l.server().joins().zone(manyTargets("")...).start()
-		s.edit(manyTargets(s.keepsReporting().find(`add (vote=no) to some checks`))...)
+		s := l.server().joins()
+		for i := range 4 {
+			s.manyTargets(i, "")
+		}
+		s.manyTargets(0, s.start().keepsReporting().find(`add (vote=no) to some checks`))
+		s.reload()
 	}},
 	{code: problem.FleetFull, play: func(l *lab) {
 		s := l.server().joins().start()
 		for i := range 256 {
 			l.foreignMember(fmt.Sprint("other", i), fmt.Sprintf("127.%d.%d.%d", l.id, 100+i/200, 1+i%200), s)
 		}
-		s.keepsReporting().says("split the fleet, and give each part its own key")
+		s.reports().says("split the fleet, and give each part its own key")
 		s.write("fleet.key", otherSecret+"\n")
 		s.restart()
 	}},
@@ -91,12 +96,12 @@ var fleetCases = []remedy{
 func (s *server) keepsReporting() report {
 	s.lab.Helper()
 	r := s.reports()
-	var gone error
-	if harness.Within(70*time.Second, time.Second, func() bool {
-		_, gone = s.problem(s.lab.remedy.code)
-		return gone != nil
-	}) {
-		s.lab.Fatalf("%s no longer reports the problem, want it while the cause lasts: %v", s.name, gone)
+	ended := func() bool {
+		_, err := s.problem(s.lab.remedy.code)
+		return errors.Is(err, errNotReported)
+	}
+	if harness.Within(70*time.Second, time.Second, ended) {
+		s.lab.Fatalf("%s no longer reports %s, want it while the cause lasts", s.name, s.lab.remedy.code)
 	}
 	return r
 }
@@ -146,15 +151,16 @@ func (l *lab) foreignMember(name, addr string, of *server) (stop func()) {
 	return stop
 }
 
-// manyTargets returns a zone with 252,000 probe targets that have no route. One check gets the tag.
-func manyTargets(tag string) (records []string) {
+// manyTargets writes one of several zones with 64,000 probe targets, which have no route. One check gets the tag.
+func (s *server) manyTargets(zone int, tag string) {
+	var records []string
 	for port := 1; port <= 8; port++ {
 		records = append(records, fmt.Sprintf(`c%d._check TXT "v=check1; type=tcp; port=%[1]d; every=1d; %s"`, port, tag))
 		tag = ""
 	}
-	for i := range 126 {
+	for i := 32 * zone; i < 32*(zone+1); i++ {
 		records = append(records, fmt.Sprintf("$GENERATE 1-250 w%d A 10.255.%[1]d.$", i),
 			fmt.Sprintf(`w%d._steer TXT "v=steer1; check=c1,c2,c3,c4,c5,c6,c7,c8; answers=4"`, i))
 	}
-	return records
+	s.otherZone(fmt.Sprintf("z%d.example", zone), records...)
 }

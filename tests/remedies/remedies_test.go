@@ -6,6 +6,7 @@ package remedies
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -91,6 +92,8 @@ func (s *server) reportsOther(code plain.Code) report {
 	return report{from: s, line: p.String()}
 }
 
+var errNotReported = errors.New("the problem is not listed")
+
 // problem returns the first problem with a code, or an error if there is none.
 func (s *server) problem(code plain.Code) (plain.Problem, error) {
 	status, err := s.status()
@@ -99,7 +102,7 @@ func (s *server) problem(code plain.Code) (plain.Problem, error) {
 			return p, nil
 		}
 	}
-	return plain.Problem{}, cmp.Or(err, fmt.Errorf("its problems are %s", describe(status.Problems)))
+	return plain.Problem{}, cmp.Or(err, fmt.Errorf("%w among %s", errNotReported, describe(status.Problems)))
 }
 
 // says checks that the report advises what the case does next, where that is not a command.
