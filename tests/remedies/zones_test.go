@@ -59,18 +59,19 @@ var zoneCases = []remedy{
 		s.awaitName("dynamic")
 	}},
 	{code: problem.RecordsKept, play: func(l *lab) {
-		ns1, ns2, ns3 := l.members()
-		ns1.zone("old A 192.0.2.1")
+		// A secondary outside fleet.servers does not fetch the primary's file, so it has to guess once it is promoted.
+		member := l.server(acceptsUpdates, allowsTransfers).zone("old A 192.0.2.1")
+		l.list("ns1")
 		l.begin()
-		ns1.stop()
-		ns3.stop()
-		ns2.zone("new A 192.0.2.2").reload(acceptsUpdates)
-		ns2.eventually("geodns promote --force")
-		ns2.reportsOther(problem.FileHeld).run("geodns zone reload")
-		r := ns2.reports()
+		l.must(member.add("dynamic A 192.0.2.3"))
+		s := l.secondary(member.feeds("shop.example")).start()
+		s.awaitName("dynamic")
+		member.stop()
+		s.zone("new A 192.0.2.2").restart("secondary:", acceptsUpdates)
+		r := s.reports()
 		r.run("geodns zone export")
 		r.says("delete outdated records with a dynamic update")
-		l.must(ns2.remove("old A 192.0.2.1"))
+		l.must(s.remove("old A 192.0.2.1"))
 		r.run("geodns zone reload")
 	}},
 	{code: problem.RecordsMissing, variant: "reverted", quick: true, play: func(l *lab) {
