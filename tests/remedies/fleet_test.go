@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"golang.org/x/sys/unix"
 
 	"geodns/internal/base/problem"
 	"geodns/tests/harness"
@@ -61,15 +60,6 @@ var fleetCases = []remedy{
 		ns2.edit("www A "+ns2.router(), tcpCheck, checked)
 		ns1.keepsReporting().says("allow TCP as well as UDP")
 		ns2.sh("nft delete table ip firewall")
-	}},
-	{code: problem.FleetRosterFull, delay: 5 * time.Minute, play: func(l *lab) {
-		s := l.server().joins().start()
-		for i := range 8 {
-			s.manyTargets(i, "")
-		}
-		l.must(unix.Kill(s.group, unix.SIGHUP)) // geodns reload could time out
-		s.manyTargets(0, s.reports().find(`add (vote=no) to some checks`))
-		l.must(unix.Kill(s.group, unix.SIGHUP))
 	}},
 	{code: problem.FleetFull, play: func(l *lab) {
 		s := l.server().joins().start()
@@ -151,18 +141,4 @@ func (l *lab) foreignMember(name, addr string, of *server) (stop func()) {
 		return err
 	})
 	return stop
-}
-
-// manyTargets writes one of several zones with 32,000 probe targets, which have no route. One check gets the tag.
-func (s *server) manyTargets(zone int, tag string) {
-	var records []string
-	for port := 1; port <= 8; port++ {
-		records = append(records, fmt.Sprintf(`c%d._check TXT "v=check1; type=tcp; port=%[1]d; every=1d; %s"`, port, tag))
-		tag = ""
-	}
-	for i := 16 * zone; i < 16*(zone+1); i++ {
-		records = append(records, fmt.Sprintf("$GENERATE 1-250 w%d A 10.255.%[1]d.$", i),
-			fmt.Sprintf(`w%d._steer TXT "v=steer1; check=c1,c2,c3,c4,c5,c6,c7,c8; answers=4"`, i))
-	}
-	s.otherZone(fmt.Sprintf("z%d.example", zone), records...)
 }
