@@ -23,30 +23,33 @@ import (
 
 // controlSeeds holds requests for each method of control.Commands. Those with a body are POSTs.
 var controlSeeds = map[string][]string{
-	"Status":     {"status?all=true"},
-	"Peers":      {"peers?all=true"},
-	"Explain":    {"explain?name=near.a.example&type=A&client=192.0.2.1&ecs=2001:db8::/56&draw=1", "explain?name=db.a.example&type=ANY&client=::1"},
-	"Reload":     {`reload {"force":true}`},
-	"DrillPlan":  {`drill/plan {"site":"lon","zone":"a.example","names":["near.a.example"],"log":{"lines":9,"first":"2026-01-01T00:00:00Z","last":"2026-01-02T00:00:00Z","queries":[{"client":"86.128.0.0/24","name":"near.a.example.","type":"A","count":9}]}}`},
-	"Drill":      {`drill {"site":"lon","zone":"a.example","seconds":60,"how":"timeout","force":true}`},
-	"DrillStop":  {"drill/stop {}"},
-	"Drain":      {`drain {"name":"lon","zone":"a.example","seconds":60,"reason":"x","force":true,"dry-run":false}`, `drain {"name":"127.0.2.1","at":"2099-01-01T00:00:00+24:00"}`, `drain {"name":"nyc","at":"9999-12-31T23:59:59Z","seconds":60,"force":true}`, `drain {"name":"nyc","seconds":1e99,"force":true}`},
-	"Undrain":    {`undrain {"name":"lon","zone":"a.example","dry-run":false}`},
-	"Failback":   {`failback {"name":"db.a.example","zone":"a.example","to":"nyc","reason":"x","force":true,"dry-run":false}`},
-	"Route":      {`route {"out":true,"force":true}`, `route {"out":false}`},
-	"SwitchOff":  {"switch-off?name=lon&zone=a.example"},
-	"Promote":    {`promote {"force":true,"dry-run":false}`}, // refused, because there is no fleet.servers
-	"Zones":      {"zones", "zones/b.example"},
-	"ReloadZone": {`zones/a.example/reload {"force":true}`},
-	"History":    {"zones/a.example/history?n=5"},
-	"Change":     {"zones/a.example/history/2"},
-	"Export":     {"zones/a.example/export?serial=1&stripped=true", "zones/a.example/export?all=true"},
-	"WriteZone":  {"zones/a.example/write {}", "zones/..%2F..%2Fa.example/write {}"},
-	"Rollback":   {`zones/a.example/rollback {"serial":1,"dry-run":false}`},
-	"Restore":    {`zones/a.example/restore {"from-file":true,"dry-run":false}`},
-	"Retransfer": {`zones/b.example/retransfer {"full":true}`},
-	"Notify":     {"zones/a.example/notify {}"},
-	"Upgrade":    {`upgrade {"timeout":1,"force":true}`}, // refused, because Options.Command is empty
+	"Status":       {"status?all=true"},
+	"Peers":        {"peers?all=true"},
+	"Explain":      {"explain?name=near.a.example&type=A&client=192.0.2.1&ecs=2001:db8::/56&draw=1", "explain?name=db.a.example&type=ANY&client=::1"},
+	"Reload":       {`reload {"force":true}`},
+	"DrillPlan":    {`drill/plan {"site":"lon","zone":"a.example","names":["near.a.example"],"log":{"lines":9,"first":"2026-01-01T00:00:00Z","last":"2026-01-02T00:00:00Z","queries":[{"client":"86.128.0.0/24","name":"near.a.example.","type":"A","count":9}]}}`},
+	"Drill":        {`drill {"site":"lon","zone":"a.example","seconds":60,"how":"timeout","force":true}`},
+	"DrillStop":    {"drill/stop {}"},
+	"Drain":        {`drain {"name":"lon","zone":"a.example","seconds":60,"reason":"x","force":true,"dry-run":false}`, `drain {"name":"127.0.2.1","at":"2099-01-01T00:00:00+24:00"}`, `drain {"name":"nyc","at":"9999-12-31T23:59:59Z","seconds":60,"force":true}`, `drain {"name":"nyc","seconds":1e99,"force":true}`},
+	"Undrain":      {`undrain {"name":"lon","zone":"a.example","dry-run":false}`},
+	"Failback":     {`failback {"name":"db.a.example","zone":"a.example","to":"nyc","reason":"x","force":true,"dry-run":false}`},
+	"Route":        {`route {"out":true,"force":true}`, `route {"out":false}`},
+	"SwitchOff":    {"switch-off?name=lon&zone=a.example"},
+	"Promote":      {`promote {"force":true,"dry-run":false}`}, // refused, because there is no fleet.servers
+	"Zones":        {"zones", "zones/b.example"},
+	"ReloadZone":   {`zones/a.example/reload {"force":true}`},
+	"History":      {"zones/a.example/history?n=5"},
+	"Change":       {"zones/a.example/history/2"},
+	"Export":       {"zones/a.example/export?serial=1&stripped=true", "zones/a.example/export?all=true"},
+	"WriteZone":    {"zones/a.example/write {}", "zones/..%2F..%2Fa.example/write {}"},
+	"Rollback":     {`zones/a.example/rollback {"serial":1,"dry-run":false}`},
+	"Diff":         {"zones/a.example/diff"},
+	"Revert":       {`zones/a.example/revert {"names":["www","@"],"dry-run":false}`},
+	"FilesDeleted": {`files-deleted {"zones":["a.example."]}`},
+	"Restore":      {`zones/a.example/restore {"from-file":true,"dry-run":false}`},
+	"Retransfer":   {`zones/b.example/retransfer {"full":true}`},
+	"Notify":       {"zones/a.example/notify {}"},
+	"Upgrade":      {`upgrade {"timeout":1,"force":true}`}, // refused, because Options.Command is empty
 }
 
 // startFuzzed starts a server in root/x/y. No request supplies a file name or an address to

@@ -191,7 +191,7 @@ func (h *history) editByHand(s *server) {
 	h.fetch(former)
 	h.await("the status names the edit that was given up", func(s *server) error {
 		exports := fmt.Sprint(s.problems(problem.Exported))
-		return unless(strings.Contains(exports, handLabel+"."+zone), exports)
+		return unless(strings.Contains(exports, "("+handLabel+"."+zone+")"), exports)
 	}, s)
 	h.deleteExports()
 }

@@ -30,7 +30,7 @@ func (ld *Loader) uncommitted(apex []byte) bool {
 func (ld *Loader) findUncommitted(r *zonedir.Result) {
 	if ld.uncommitted(r.Apex) && lineage.Of(ld.Publisher.Serving(r.Apex)).File != r.Zone.Digest() {
 		r.Warn(ruleGivenUp, "this file replaces one that was edited in the former primary's checkout, so uncommitted edits may be lost",
-			"see geodns status for the names and a copy of the zone")
+			"if any are, geodns status names them, and a copy of the zone")
 	}
 }
 

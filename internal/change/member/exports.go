@@ -50,7 +50,7 @@ func (m *Member) GaveUp(was, is *zone.Zone) {
 	if is == nil {
 		return
 	}
-	if err := m.export(was, changedNames(was, is, nil)); err != nil {
+	if err := m.export(was, changedNames(was, is, m.Publisher.Storage.UncommittedNames(was))); err != nil {
 		m.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
 			"zone", wire.NameString(was.Apex()), "error", err)
 	}

@@ -48,6 +48,35 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 	return b
 }
 
+// UncommittedNames returns the names that files have changed since a zone's file was last known to be in git. It returns nil
+// if the history does not reach that far.
+func (st *Storage) UncommittedNames(z *zone.Zone) (names map[string]bool) {
+	st.behind.wait(z.Apex())
+	info, err := st.o.Store.Zone(z.Apex())
+	if err != nil {
+		return nil
+	}
+	err = st.o.Store.Journal(z.Apex(), info.Oldest, func(c *zonestore.Change) error {
+		was, is := lineage.Among(c.Del), lineage.Among(c.Add)
+		if !is.Uncommitted || was.File == is.File {
+			return nil
+		}
+		if !was.Uncommitted {
+			names = map[string]bool{}
+		}
+		for _, rr := range Authored(z, slices.Concat(c.Del, c.Add)) {
+			if names != nil {
+				names[string(rr.Owner)] = true
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return names
+}
+
 // origin says what last added or deleted a record, and what last added it. Both are "" if the history does not show that.
 type origin struct{ changed, added zonestore.Origin }
 

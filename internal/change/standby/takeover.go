@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"slices"
 	"strings"
 
 	"geodns/internal/base/plain"
@@ -47,8 +48,9 @@ func (t *Tracker) TakeoverProblems() []plain.Problem {
 	if len(c.Revived) > 0 {
 		text += ", and accepts what that server had revoked or never had: " + plain.List(c.Revived, plain.MaxListed)
 	}
-	return []plain.Problem{{
-		Code: problem.TakeoverConfig, Text: text,
-		Remedy: "if this geodns.yaml is older, update it and run geodns reload; if it is newer, run geodns reload --force",
-	}}
+	remedy := "if this geodns.yaml is older, update it and run geodns reload; if it is newer, run geodns reload --force"
+	if slices.Contains(c.Differing, "keys") {
+		remedy = "first compare the key files, which a pull does not bring, and install the newer ones; " + remedy
+	}
+	return []plain.Problem{{Code: problem.TakeoverConfig, Text: text, Remedy: remedy}}
 }

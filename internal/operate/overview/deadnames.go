@@ -2,6 +2,7 @@ package overview
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/lists"
@@ -65,6 +66,20 @@ func (n *name) asFailed() string {
 	return n.Name + " " + n.Type
 }
 
+// nodesNeeded says which nodes would bring the first names back.
+func nodesNeeded(names []*name) string {
+	var uses []string
+	for i, n := range names {
+		if i == 0 || n.Name != names[i-1].Name {
+			uses = append(uses, n.Name+" uses "+join(n.failed))
+		}
+	}
+	if len(uses) == 1 {
+		return "One is enough: " + uses[0] + "."
+	}
+	return "Each name needs one: " + strings.Join(first(uses, maxNames), "; ") + "."
+}
+
 // deadNames reports the names that have one kind of loss.
 func deadNames(s *survey, why loss) []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
@@ -81,7 +96,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 	}
 	x.Since, x.Detail = failures(failed)
 	affected, did := fallbackOf(n)
-	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
+	fix := todo("Bring back a node.", nodesNeeded(names))
 	switch {
 	case why == stuck:
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"

@@ -109,8 +109,8 @@ func wrongAnswers() []hostile {
 		{"CNAME and other", BadZone, "cname-and-other", inserted("ns1.example. 60 IN CNAME x.example.")},
 		{"two CNAMEs", BadZone, "single", records(append(base(7), rr("c.example. 60 IN CNAME a."), rr("c.example. 60 IN CNAME b."), soa(7))...)},
 		{"other class of a record", Broken, "class 3", inserted("x.example. 60 CH TXT \"a\"")},
-		{"no final SOA", Broken, "closed the connection", records(base(7)...)},
-		{"nothing", Unreachable, "closed the connection", func(*conversation) {}},
+		{"no final SOA", Broken, "the connection was closed", records(base(7)...)},
+		{"nothing", Unreachable, "the connection was closed", func(*conversation) {}},
 	}
 }
 
@@ -124,8 +124,8 @@ func malformed() []hostile {
 	return []hostile{
 		{"shorter than a header", Broken, "shorter than a DNS header", func(c *conversation) { _ = c.send([]byte{0, 1, 2}) }},
 		{"empty message", Broken, "shorter than a DNS header", func(c *conversation) { _ = c.send(nil) }},
-		{"cut in the length", Broken, "closed the connection", func(c *conversation) { _, _ = c.Write([]byte{1}) }},
-		{"cut in a message", Broken, "closed the connection", func(c *conversation) {
+		{"cut in the length", Broken, "the connection was closed", func(c *conversation) { _, _ = c.Write([]byte{1}) }},
+		{"cut in a message", Broken, "the connection was closed", func(c *conversation) {
 			b := c.rawMessage(2, packed(base(7)[:2]...))
 			_, _ = c.Write(append([]byte{0, byte(len(b) + 10)}, b...))
 		}},
