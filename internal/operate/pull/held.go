@@ -33,8 +33,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	if errors.As(err, new(control.StoppedError)) {
 		return nil
 	}
-	// A fresh clone, or a git pull by hand, has skipped the checks.
-	verify := sync.OnceValue(func() error { return j.judge(ctx, j.resolve(ctx, "HEAD"), "") })
+	verify := sync.OnceValue(func() error { return j.judgeCheckout(ctx) })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
 		if p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks) {
@@ -91,7 +90,7 @@ func (j *Job) removeDeleted(ctx context.Context, server *control.Client, verify 
 	return err
 }
 
-// deletedZones reads this many commits that delete files, and gives up if they delete more than maxDeleted. A primary that has
+// deletedFiles reads this many commits that delete files, and gives up if they delete more than maxDeleted. A primary that has
 // missed more is not a matter of one late pull.
 const (
 	maxDeletions = "20"
@@ -107,21 +106,13 @@ func (j *Job) deletedZones(ctx context.Context) map[string]bool {
 		return zones
 	}
 	defer os.RemoveAll(temp)
-	dir, _ := filepath.EvalSymlinks(j.zones)
-	// Each file has two fields: ":MODE MODE BLOB BLOB D", and its path.
-	out, _ := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=D", "--no-renames", "--raw", "--no-abbrev", "-z",
-		"--format=", "--", dir)
-	fields := strings.Split(out, "\x00")
-	if len(fields)/2 > maxDeleted {
-		return zones
+	files, err := j.deletedFiles(ctx)
+	if err != nil {
+		j.Note(fmt.Sprintf("cannot tell which zones git has deleted (%v), so none is removed; see geodns status", err))
 	}
-	for entry := range slices.Chunk(fields, 2) {
-		words := strings.Fields(entry[0])
-		if len(entry) < 2 || len(words) < 3 {
-			continue
-		}
-		text, _ := j.git(ctx, "cat-file", "blob", words[2])
-		path := filepath.Join(temp, filepath.Base(entry[1]))
+	for _, f := range files {
+		text, _ := j.git(ctx, "cat-file", "blob", f.blob)
+		path := filepath.Join(temp, f.name)
 		if os.WriteFile(path, []byte(text+"\n"), 0o600) != nil {
 			continue
 		}
@@ -130,6 +121,39 @@ func (j *Job) deletedZones(ctx context.Context) map[string]bool {
 		}
 	}
 	return zones
+}
+
+// deletedFile has the name of a file without its folder, and the ID of its last contents.
+type deletedFile struct{ name, blob string }
+
+// deletedFiles returns the files that the last commits have deleted from the zones directory. A file that has only moved to
+// another folder is left out. A renamed file is not, because its name may decide its zone.
+func (j *Job) deletedFiles(ctx context.Context) ([]deletedFile, error) {
+	dir, _ := filepath.EvalSymlinks(j.zones)
+	out, err := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=DR", "--find-renames=100%", "--raw",
+		"--no-abbrev", "-z", "--format=", "--", dir)
+	var files []deletedFile
+	// Each file has the fields ":MODE MODE BLOB BLOB STATUS" and its path. A renamed file also has its new path.
+	for fields := nulFields(out); len(fields) >= 2; {
+		words := strings.Fields(fields[0])
+		name := filepath.Base(fields[1])
+		fields = fields[2:]
+		if len(words) < 5 {
+			continue
+		}
+		moved := false
+		if words[4] != "D" && len(fields) > 0 {
+			moved = filepath.Base(fields[0]) == name
+			fields = fields[1:]
+		}
+		if !moved {
+			files = append(files, deletedFile{name, words[2]})
+		}
+	}
+	if len(files) > maxDeleted {
+		return nil, fmt.Errorf("the last commits delete or rename more than %d files", maxDeleted)
+	}
+	return files, err
 }
 
 // tracks reports whether a file is in git.

@@ -5,10 +5,32 @@ package pull
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 
+	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/operate/offline"
 )
+
+// acceptedFile, in the git directory, holds the last commit that a pull has judged and checked out. If it is lost or
+// damaged, the checkout is only judged more strictly.
+const acceptedFile = "geodns-accepted"
+
+func (r repository) recordAccepted(commit string) error {
+	return atomicfile.Replace(filepath.Join(r.dir, acceptedFile), nil, atomicfile.Bytes([]byte(commit)))
+}
+
+// judgeCheckout judges the commit in the checkout if it has skipped the checks, as after a fresh clone or a git pull by hand.
+func (j *Job) judgeCheckout(ctx context.Context) error {
+	head := j.resolve(ctx, "HEAD")
+	recorded, _ := os.ReadFile(filepath.Join(j.dir, acceptedFile))
+	accepted := j.resolve(ctx, string(recorded))
+	if accepted != "" && accepted == head {
+		return nil
+	}
+	return j.judge(ctx, head, accepted)
+}
 
 // judge returns an error if a commit is rejected, and notes its warnings. previous is the commit that it would
 // replace, or "" if no flaw may count as old.

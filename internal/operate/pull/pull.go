@@ -23,6 +23,8 @@ import (
 	"geodns/internal/operate/offline"
 )
 
+const raiseTimeout = "raise --timeout, which limits every step"
+
 // Job is one run of geodns pull.
 type Job struct {
 	Config string // an absolute path
@@ -103,7 +105,7 @@ func (j *Job) update(ctx context.Context) error {
 		return err
 	}
 	j.Note(fmt.Sprintf("checked out commit %.8s", commit))
-	return nil
+	return j.recordAccepted(commit)
 }
 
 // withCopy runs checks on a copy of a commit. An error of type failure means that they could not be completed.
@@ -118,7 +120,7 @@ func (j *Job) withCopy(ctx context.Context, commit string, checks func(offline.C
 	if errors.As(err, new(gitError)) {
 		return failure{
 			fmt.Sprintf("cannot copy commit %.8s for the checks (%v)", commit, err),
-			"check the free space in " + os.TempDir() + ", and any filter such as Git LFS; after a timeout, raise --timeout",
+			"check the free space in " + os.TempDir() + ", and any filter such as Git LFS; after a timeout, " + raiseTimeout,
 		}
 	}
 	if err == nil && j.User != nil {
@@ -143,7 +145,7 @@ func (j *Job) await(ctx context.Context, commit string, checks func() error) err
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return failure{fmt.Sprintf("the checks of commit %.8s %v", commit, context.Cause(ctx)), "raise --timeout"}
+		return failure{fmt.Sprintf("the checks of commit %.8s %v", commit, context.Cause(ctx)), raiseTimeout}
 	}
 }
 

@@ -33,7 +33,7 @@ func TestChecksTimeOut(t *testing.T) {
 		endless := make(chan error)
 		defer close(endless)
 		err := (&Job{Timeout: time.Minute}).await(t.Context(), "0123abcd", func() error { return <-endless })
-		if want := "timed out after 1m0s; raise --timeout"; !strings.HasSuffix(fmt.Sprint(err), want) {
+		if want := "timed out after 1m0s; raise --timeout, which limits every step"; !strings.HasSuffix(fmt.Sprint(err), want) {
 			t.Errorf("checks that never end: got %v, want %q", err, want)
 		}
 	})
