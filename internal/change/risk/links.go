@@ -7,7 +7,10 @@ import (
 	"geodns/internal/steer"
 )
 
-const root = "\x00"
+const (
+	root      = "\x00"
+	siteLabel = "\x05_site"
+)
 
 // links maps a name to the places that point to it, or once did. Names are absolute, in lower-case wire form.
 type links[Place comparable] struct {
@@ -70,7 +73,7 @@ func (l *links[Place]) matching(name string) []string {
 }
 
 // declarationsOf returns the target that stands for the sites, nodes, checks and maps of a zone.
-func declarationsOf(apex []byte) string { return "\x05_site" + string(apex) }
+func declarationsOf(apex []byte) string { return siteLabel + string(apex) }
 
 // isSteering reports whether a name holds steering records, which can affect any answer of the zone.
 func isSteering(z *zone.Zone, name []byte) bool {

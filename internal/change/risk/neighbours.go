@@ -1,6 +1,8 @@
 package risk
 
 import (
+	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -19,8 +21,16 @@ const (
 	spareLinks = 1000
 )
 
-// pointer is the owner of records that point out of their zone.
+// pointer is the owner of records that point into another zone. All policies of a zone that have the same with=
+// share one pointer, whose owner is "".
 type pointer struct{ apex, owner string }
+
+func comparePointers(a, b pointer) int {
+	if a.apex != b.apex {
+		return cmp.Compare(a.apex, b.apex)
+	}
+	return cmp.Compare(a.owner, b.owner)
+}
 
 // neighbours finds the records of other zones that point to a name. It reads a zone when it is first asked, and
 // later only what has changed. It is safe for concurrent use.
@@ -31,6 +41,8 @@ type neighbours struct {
 	fresh int
 	// read has the digest of the version of each zone that was read last.
 	read map[string]zone.Digest
+	// parents lists the zones that must be read again, because a zone has appeared below them.
+	parents []string
 	// last is weak, so that the index keeps no replaced zone in memory.
 	last weak.Pointer[world.Table]
 }
@@ -90,19 +102,25 @@ func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach
 // eachPointer calls f for the records outside the changed zone that still point to a target.
 func (n *neighbours) eachPointer(zones *world.Table, changed []byte, target string, f func(pointer, wire.Type)) {
 	left := maxPointers
-	for p := range n.pointers.to[target] {
+	// The order is fixed, so that the limit always leaves the same sample.
+	for _, p := range slices.SortedFunc(maps.Keys(n.pointers.to[target]), comparePointers) {
 		s := zones.Get([]byte(p.apex))
 		if s == nil || s.Zone == nil || p.apex == string(changed) {
 			continue
 		}
-		nameSet{p.owner: true}.each(s.Zone, func(owner []byte, set *zone.RRset) {
-			eachTarget(s.Zone, owner, set, func(to []byte) {
-				if string(to) == target {
-					left--
-					f(p, set.Type)
-				}
+		if p.owner == "" { // if it is outdated, the zone is only tested in vain
+			left--
+			f(p, wire.TypeTXT)
+		} else {
+			nameSet{p.owner: true}.each(s.Zone, func(owner []byte, set *zone.RRset) {
+				eachTarget(s.Zone, owner, set, func(to []byte) {
+					if string(to) == target {
+						left--
+						f(p, set.Type)
+					}
+				})
 			})
-		})
+		}
 		if left <= 0 {
 			return
 		}
@@ -123,6 +141,12 @@ func (n *neighbours) catchUp(zones *world.Table) {
 			n.readZone(nil, s.Zone)
 		}
 	}
+	for _, apex := range n.parents {
+		if s := zones.Get([]byte(apex)); s != nil {
+			n.readZone(nil, s.Zone)
+		}
+	}
+	n.parents = nil
 	n.last = weak.Make(zones)
 	if rebuild {
 		n.fresh = n.pointers.count
@@ -139,10 +163,21 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 		return
 	}
 	apex := string(z.Apex())
+	if !known {
+		if parent := n.zoneOf(z.Apex()); parent != nil {
+			var unread zone.Digest
+			n.read[string(parent)] = unread
+			n.parents = append(n.parents, string(parent))
+		}
+	}
 	n.read[apex] = z.Digest()
 	link := func(owner []byte, s *zone.RRset) {
 		eachTarget(z, owner, s, func(target []byte) {
-			if !z.Contains(target) {
+			switch {
+			case z.Contains(target) && len(n.zoneOf(target)) == len(apex):
+			case s.Type == wire.TypeTXT && bytes.HasPrefix(target, []byte(siteLabel)):
+				n.pointers.add(target, pointer{apex: apex})
+			default:
 				n.pointers.add(target, pointer{apex, string(owner)})
 			}
 		})
@@ -154,4 +189,14 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 	for owner, s := range z.Each {
 		link(owner, s)
 	}
+}
+
+// zoneOf returns the apex of the closest zone that contains a name and has been read, or nil.
+func (n *neighbours) zoneOf(name []byte) []byte {
+	for ; name != nil; name = wire.Parent(name) {
+		if _, known := n.read[string(name)]; known {
+			return name
+		}
+	}
+	return nil
 }

@@ -74,7 +74,12 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		c.Before.Sizes = records(t.baseline(size))
 		c.After.Sizes = records(size)
 	}
-	verdict := mistake.Decide(c, j.Settings.Config().Mistakes())
+	policy := j.Settings.Config().Mistakes()
+	verdict := mistake.Decide(c, policy)
+	if verdict.Refused && len(verdict.Flaws) > 0 && !policy.Refuses(mistake.Strict) {
+		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
+		verdict = mistake.Decide(c, policy)
+	}
 	var h *harm
 	switch {
 	case len(verdict.Losses) > 0:
@@ -130,16 +135,34 @@ func (j *Judge) smallerThan(records int) func(*world.Served) bool {
 
 // inspect returns a change with the flaws of both versions.
 func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c mistake.Change) {
-	file := ""
-	if p.Kind == publish.KindFile {
-		file = p.By[0]
-		c.NewExpectations = true // they often come with a file, and the old ones are not stored
-	}
+	file := fileOf(p)
+	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
 	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 	}
 	return c
+}
+
+// fileOf returns the name of the file that a change comes from, or "".
+func fileOf(p *publish.Proposal) string {
+	if p.Kind == publish.KindFile {
+		return p.By[0]
+	}
+	return ""
+}
+
+// spareIndirect marks the flaws outside the direct scope as refused only from Strict, because release 1.1.0 accepted them.
+func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []mistake.Flaw) {
+	isDirect := map[string]bool{}
+	for _, f := range j.inspector.Flaws(p.After, fileOf(p), direct) {
+		isDirect[f.ID] = true
+	}
+	for i := range flaws {
+		if f := &flaws[i]; !isDirect[f.ID] {
+			f.RefusedFrom = max(f.RefusedFrom, mistake.Strict)
+		}
+	}
 }
 
 // flawHarm describes the flaws that a change adds.

@@ -135,3 +135,40 @@ func (t *tally) scope(p *publish.Proposal, r reach) Scope {
 	slices.Sort(s.Names)
 	return s
 }
+
+// directScope is the part of a scope in which risky-changes: refuse applies. It starts from the changed names alone,
+// and follows only NS, MX, SRV and CNAME records.
+func (t *tally) directScope(p *publish.Proposal, changed nameSet) Scope {
+	s := Scope{Names: slices.Collect(maps.Keys(changed)), AllAnswers: p.Kind != publish.KindUpdate}
+	seen := maps.Clone(changed)
+	for i := 0; i < len(s.Names); i++ {
+		name := s.Names[i]
+		s.AllAnswers = s.AllAnswers || isSteering(p.After.Zone, []byte(name))
+		targets := []string{name}
+		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
+			targets = append(targets, t.pointers.below(parent)...)
+		}
+		for _, target := range targets {
+			for owner := range t.pointers.to[target] {
+				if !seen[owner] && pointsDirectly(p.Before.Zone, owner, target) {
+					seen[owner] = true
+					s.Names = append(s.Names, owner)
+				}
+			}
+		}
+	}
+	slices.Sort(s.Names)
+	return s
+}
+
+// pointsDirectly reports whether a name has an NS, MX, SRV or CNAME record with the given target.
+func pointsDirectly(z *zone.Zone, owner, target string) bool {
+	for _, t := range []wire.Type{wire.TypeNS, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME} {
+		for data := range wire.Records(z.Set([]byte(owner), t).Records) {
+			if wire.EqualFold(wire.Target(t, data), []byte(target)) {
+				return true
+			}
+		}
+	}
+	return false
+}

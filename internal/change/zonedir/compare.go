@@ -15,9 +15,10 @@ import (
 // assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
 	var c mistake.Change
-	c.Before.Sizes = Sizes(r.File, max(f.records, r.Replaces), f.included)
+	c.Before.Sizes = Guarded(Sizes(r.File, max(f.records, r.Replaces), f.included))
 	c.After.Sizes = Sizes(r.File, r.Stats.Records, r.Stats.Included)
-	verdict := mistake.Decide(c, mistake.Policy{Level: s.RiskyChanges, ShrinkLimit: s.ShrinkLimit})
+	f.policy = s.policy()
+	verdict := mistake.Decide(c, f.policy)
 	if s.o.Force || len(verdict.Losses) == 0 {
 		return
 	}
@@ -37,13 +38,28 @@ func (s *scan) compare(f *file, r *reading) {
 	r.Shrunk = true
 }
 
+func (d *Dir) policy() mistake.Policy {
+	return mistake.Policy{Level: d.RiskyChanges, ShrinkLimit: d.ShrinkLimit}
+}
+
+const recordsUnit = "records"
+
 // Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
 func Sizes(file string, records int, included map[string]int) []mistake.Size {
-	list := []mistake.Size{{Name: file, Unit: "records", Count: records, RefusedFrom: mistake.Always}}
+	list := []mistake.Size{{Name: file, Unit: recordsUnit, Count: records, RefusedFrom: mistake.Always}}
 	for _, name := range slices.Sorted(maps.Keys(included)) {
-		list = append(list, mistake.Size{Name: name, Unit: "records", Count: included[name], RefusedFrom: mistake.Strict})
+		list = append(list, mistake.Size{Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: mistake.Strict})
 	}
 	return list
+}
+
+// Guarded returns the sizes of an old version without those of small included files. Programs routinely empty
+// such a file, as after an ACME challenge.
+func Guarded(sizes []mistake.Size) []mistake.Size {
+	return slices.DeleteFunc(slices.Clone(sizes), func(s mistake.Size) bool {
+		included := s.Unit == recordsUnit && s.RefusedFrom == mistake.Strict
+		return included && s.Count < mistake.ShrinkFrom
+	})
 }
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.

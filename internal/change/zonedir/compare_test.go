@@ -159,10 +159,10 @@ func TestZonesMissing(t *testing.T) {
 func TestEmptiedInclude(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 20)+"$INCLUDE map.inc\n")
-	for level, want := range map[mistake.Level]string{mistake.Refuse: "removes 1 of 1", mistake.Strict: "would remove 1 of 1"} {
+	for level, want := range map[mistake.Level]string{mistake.Refuse: "removes 10 of 10", mistake.Strict: "would remove 10 of 10"} {
 		f.dir.RiskyChanges = level
 		var results []Result
-		for _, included := range []string{"office 60 A 192.0.2.1\n", ""} {
+		for _, included := range []string{"$GENERATE 1-10 office$ 60 A 192.0.2.$\n", ""} {
 			f.write("map.inc", included)
 			var err error
 			if results, err = f.dir.Scan(ScanOptions{All: true}); err != nil {
@@ -174,4 +174,25 @@ func TestEmptiedInclude(t *testing.T) {
 			t.Errorf("at level %d: got %v (kept: %t), want a finding with %q", level, r.Findings, r.Kept, want)
 		}
 	}
+}
+
+func TestSmallIncludeMayBeEmptied(t *testing.T) {
+	f := newFolder(t)
+	f.dir.RiskyChanges = mistake.Strict
+	f.write("a.test.zone", text(1, 20)+"$INCLUDE acme.inc\n")
+	for _, included := range []string{"_acme-challenge 60 TXT token\n", ""} {
+		f.write("acme.inc", included)
+		f.expect(ScanOptions{All: true}, "a.test.zone a.test. 1")
+	}
+}
+
+func TestRaisedLimitAcceptsShrunkFile(t *testing.T) {
+	f := newFolder(t)
+	f.write("a.test.zone", text(1, 20))
+	f.changed("a.test.zone a.test. 1")
+	f.write("a.test.zone", text(2, 5))
+	f.changed("a.test.zone a.test. kept shrink-limit")
+	f.dir.files["a.test.zone"].stamps[0].young = false // otherwise a refused file is read again anyway
+	f.dir.ShrinkLimit = 90
+	f.changed("a.test.zone a.test. 2")
 }

@@ -175,7 +175,8 @@ func (s *scan) todo(there []string) (names []string) {
 			continue
 		}
 		f := s.files[name]
-		if s.o.All || s.o.Again[name] || f == nil || f.reported.what == risky || s.o.Force && f.reported.what == shrunk ||
+		if s.o.All || s.o.Again[name] || f == nil || f.reported.what == risky ||
+			f.reported.what == shrunk && (s.o.Force || f.policy != s.policy()) ||
 			f.reported.what == broken && s.size != s.MaxSize || s.free(name) || s.changed(f) {
 			names = append(names, name)
 		}

@@ -102,6 +102,7 @@ type file struct {
 	apex        []byte         // the zone assigned to this file, or nil
 	records     int            // records in the accepted version
 	included    map[string]int // zonefile.Stats.Included of the accepted version
+	policy      mistake.Policy // the settings with which its size was last judged
 	names       int            // names in the accepted version, or 0 if unknown
 	reported    verdict        // the last outcome reported
 	loaded      bool           // a valid version has been loaded

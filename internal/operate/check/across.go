@@ -207,22 +207,29 @@ var breaksOtherZone = harm{refusedFrom: mistake.Strict, acrossZones: true}
 func (zs *zoneSet) target(c *checker, r recID) {
 	typ := c.z.rec(r).typ
 	target := wire.Target(typ, c.z.data(r))
-	if isRoot(target) || wire.Below(target, c.z.apex) {
+	if here, _ := c.z.resolve(target); isRoot(target) || here != outside && here != delegated {
 		return
 	}
 	other, k, n := zs.resolve(target)
-	if other == nil {
+	if other == nil || other == c {
 		return
 	}
 	what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
 	what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + other.z.inFile() + " "
+	noHost := func(message, remedy string) {
+		if c.o.Dynamic != nil && c.o.Dynamic(wire.NameString(other.z.apex)) { // only a server knows what updates have added
+			c.at("target-elsewhere", r, message, "unless an update adds the host, "+remedy)
+		} else {
+			c.harmAt("target-elsewhere", r, breaksOtherZone, message, remedy)
+		}
+	}
 	switch {
 	case k == missing:
-		c.harmAt("target-elsewhere", r, breaksOtherZone, what+"does not exist", "add an A or AAAA record to that zone, or correct the name")
+		noHost(what+"does not exist", "add an A or AAAA record to that zone, or correct the name")
 	case k == redirected, k.found() && n.HasCNAME():
 		c.at("target-elsewhere", r, what+"is an alias", "use the canonical hostname (RFC 2181 10.3)")
 	case k.found() && !hasAddress(n):
-		c.harmAt("target-elsewhere", r, breaksOtherZone, what+"has no address", "add an A or AAAA record to that zone")
+		noHost(what+"has no address", "add an A or AAAA record to that zone")
 	}
 }
 

@@ -130,14 +130,12 @@ func TestOneVerdict(t *testing.T) {
 			if got := e.byFile(true); got != want {
 				t.Errorf("the signed file is %s, want %s like the unsigned one", got, want)
 			}
-			for _, signed := range []bool{false, true} {
-				got := e.byUpdate(signed)
-				if got == warned && e.level == "warn" && e.loses() {
-					got = refused // only a file's loss is refused at every level
-				}
-				if got != want {
-					t.Errorf("the update (signed: %t) is %s, want %s like the file", signed, got, want)
-				}
+			updated := e.byUpdate(false)
+			if got := e.byUpdate(true); got != updated {
+				t.Errorf("the signed update is %s, want %s like the unsigned one", got, updated)
+			}
+			if spared := updated == warned && want == refused && e.sparesUpdate(); updated != want && !spared {
+				t.Errorf("the update is %s, want %s like the file", updated, want)
 			}
 			if pulled := e.byPull(); !e.agrees(pulled, want) {
 				t.Errorf("the commit is %s, but the file is %s", pulled, want)
@@ -152,6 +150,17 @@ func TestOneVerdict(t *testing.T) {
 
 // loses reports whether the change exceeds the shrink limit.
 func (e *edit) loses() bool { return strings.Contains(e.before.only(e.after), "$GENERATE") }
+
+// sparesUpdate reports whether an update may only get a warning although the file is refused.
+func (e *edit) sparesUpdate() bool {
+	switch e.level {
+	case "warn": // only a file's loss is refused at every level
+		return e.loses()
+	case "refuse": // an update may reach the failed expectation only indirectly
+		return !e.loses() && e.byTest() == refused
+	}
+	return false
+}
 
 // agrees reports whether geodns pull and the server have the same verdict. Below strict, a pull rejects mistakes of
 // which the server only warns. It leaves a loss to the server, which can be forced.

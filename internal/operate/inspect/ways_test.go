@@ -34,6 +34,8 @@ type edit struct {
 	// level is the value of risky-changes, and database the path of geo.database.
 	level, database string
 	before, after   tree
+	// settings is added to the configuration.
+	settings string
 }
 
 // outcome is what an operator sees of a change.
@@ -95,7 +97,7 @@ fleet:
   servers:
     - {name: ns1, address: 192.0.2.53, site: a}
     - {name: ns2, address: 198.51.100.53, site: b}
-`}.write(e.t, dir)
+` + e.settings}.write(e.t, dir)
 	return filepath.Join(dir, "geodns.yaml")
 }
 

@@ -56,6 +56,7 @@ func (s Survey) FailsTest() bool {
 func (s Survey) Judge(before Survey) (warnings []string, err error) {
 	gate := mistake.Policy{Level: max(s.Policy.Level, mistake.Refuse)} // without a shrink limit
 	change := mistake.Change{Before: before.Version, After: s.Version}
+	change.Before.Sizes = zonedir.Guarded(before.Sizes)
 	if verdict := mistake.Decide(change, gate); verdict.Refused {
 		return nil, errors.New(verdict.Flaws[0].Text)
 	}
