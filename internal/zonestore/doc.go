@@ -50,7 +50,7 @@
 //   - 1.7 changed no encoding. A seed's version has its digest as the author, and notes a guess or a transfer.
 //     A stamp can end with the seed's digest and a flag for a rollback. Package notification keeps a file beside the store.
 //   - 1.8 changed no encoding. A stamp can end with flags for updates and uncommitted files, and a seed can note the
-//     addresses that stand in for its own. A state entry marks a server that started unconfigured.
-//     The file of package notification lists the parts of each incident.
+//     addresses that stand in for its own. A state entry marks a server that started unconfigured, and
+//     another that acknowledged updates were lost. The file of package notification lists the parts of each incident.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

@@ -58,7 +58,7 @@ func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) e
 		s.tooManyEntries.Store(false)
 		return nil
 	}
-	err := s.DB.ReplaceEntries(list, forget)
+	err := s.replaceEntries(list, forget)
 	s.tooManyEntries.Store(errors.Is(err, zonestore.ErrTooManyEntries))
 	if err != nil {
 		s.commands = nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -32,6 +31,8 @@ const (
 	FilesMissing MarkKind = "missing"
 	// Strips holds, for AllZones, the fingerprint of the peers that get stripped zones.
 	Strips MarkKind = "strip"
+	// Unrecovered holds, for AllZones, when acknowledged updates were found to be lost, and on which member.
+	Unrecovered MarkKind = "unrecovered"
 )
 
 // AllZones takes the place of the zone in a mark about the whole server.
@@ -76,6 +77,10 @@ func markLayouts() map[MarkKind]markLayout {
 			subject: "peers", name: "transfer.allow", max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
 		},
+		Unrecovered: {
+			subject: "peers", name: "updates", max: 1, event: "loss-store-failed",
+			loss: "cannot store that acknowledged updates were lost: geodns status may omit that after a restart",
+		},
 	}
 }
 
@@ -90,7 +95,8 @@ type Mark struct {
 }
 
 // Marks holds the marks of one kind, by the zone's name. All of them are kept in memory, also without a store. Changes
-// are written soon and in batches, or at once by Store.SaveMarks. If there are too many, the newest are stored.
+// are written soon and in batches, or at once by Store.SaveMarks. If there are too many, Store.surplus picks
+// the marks that are not stored.
 type Marks struct {
 	changed due.Signal
 
@@ -125,14 +131,11 @@ func (st *Store) markTable() *markTable {
 	t.read.Do(func() {
 		t.changed = due.NewSignal()
 		t.kinds = map[MarkKind]*Marks{}
-		for kind, layout := range markLayouts() {
+		for kind := range markLayouts() {
 			m := &Marks{changed: t.changed, all: map[string]numberedMark{}, stored: map[string]Mark{}}
 			for _, e := range st.Entries(string(kind)) {
 				m.stored[e.Zone] = Mark{e.Value, e.Until}
 				m.all[e.Zone] = numberedMark{Mark: m.stored[e.Zone]}
-			}
-			if len(m.all) > layout.max { // from a release without the limit
-				m.noteChange()
 			}
 			t.kinds[kind] = m
 		}
@@ -186,21 +189,15 @@ func (m *Marks) noteChange() {
 	m.changed.Wake()
 }
 
-// takeNewest returns up to limit marks to store and the number of all, unless nothing has changed since the last call.
-func (m *Marks) takeNewest(limit int) (newest map[string]Mark, total int, changed bool) {
+// takeChanged returns a copy of the marks, unless nothing has changed since the last call.
+func (m *Marks) takeChanged() (all map[string]numberedMark, changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.dirty {
-		return nil, 0, false
+		return nil, false
 	}
 	m.dirty = false
-	zones := slices.Collect(maps.Keys(m.all))
-	slices.SortFunc(zones, func(a, b string) int { return cmp.Or(cmp.Compare(m.all[b].number, m.all[a].number), cmp.Compare(a, b)) })
-	newest = map[string]Mark{}
-	for _, zone := range zones[:min(len(zones), limit)] {
-		newest[zone] = m.all[zone].Mark
-	}
-	return newest, len(zones), true
+	return maps.Clone(m.all), true
 }
 
 // SaveMarks writes the marks that have changed. Failures are logged, and Run retries them.
@@ -218,9 +215,18 @@ func (st *Store) SaveMarks() (err error) {
 }
 
 func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error) {
-	wanted, total, changed := m.takeNewest(layout.max)
+	all, changed := m.takeChanged()
 	if !changed {
 		return nil
+	}
+	total := len(all)
+	limit := max(layout.max, len(m.stored)) // a longer list from release 1.1 may only shrink
+	for _, x := range st.surplus(kind, all, limit) {
+		delete(all, x.zone)
+	}
+	wanted := make(map[string]Mark, len(all))
+	for zone, x := range all {
+		wanted[zone] = x.Mark
 	}
 	var put []zonestore.Entry
 	var forget []zonestore.Key
@@ -235,11 +241,12 @@ func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error
 		}
 	}
 	if len(put)+len(forget) > 0 {
-		err = st.Replace(put, forget...)
+		err = st.replaceMakingRoom(put, forget)
 	}
 	if err == nil {
 		m.stored = wanted
 	} else {
+		st.CountError()
 		m.mu.Lock()
 		m.dirty = true // without a signal, so that the retry waits
 		m.mu.Unlock()
@@ -248,10 +255,10 @@ func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error
 	case m.warned:
 	case err != nil:
 		st.Log.Warn(layout.loss, "event", layout.event, "error", err)
-	case total > layout.max:
-		st.Log.Warn(layout.loss, "event", layout.event, "limit", layout.max)
+	case total > limit:
+		st.Log.Warn(layout.loss, "event", layout.event, "limit", limit)
 	}
-	m.warned = err != nil || total > layout.max
+	m.warned = err != nil || total > limit
 	return err
 }
 

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/change/settings"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
@@ -33,7 +36,7 @@ func zoneName(i int) string { return fmt.Sprintf("z%d.example.", i) }
 // Regression: the marks of 10,020 diverged zones filled the store, and a restart lost the next drain.
 func TestManyMarks(t *testing.T) {
 	var log strings.Builder
-	s := testState(t, slog.New(slog.NewTextHandler(&log, nil)), monitor.New(monitor.Options{}))
+	s := stateWithUpdates(t, slog.New(slog.NewTextHandler(&log, nil)))
 	const zones = 10_020
 	marks := s.Marks(Diverged)
 	for i := range zones {
@@ -56,24 +59,67 @@ func TestManyMarks(t *testing.T) {
 	}
 }
 
-func TestStoreFilledByOlderRelease(t *testing.T) {
-	s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
-	var full []zonestore.Entry
-	for i := range zonestore.MaxEntries {
-		full = append(full, zonestore.Entry{Key: markLayouts()[Diverged].key(Diverged, zoneName(i)), Value: "7"})
-	}
-	if err := s.Replace(full); err != nil {
+// lastZone sorts after every zoneName.
+const lastZone = "zz.example."
+
+// stateWithUpdates returns a store in which only lastZone accepts updates. That zone has serial 5.
+func stateWithUpdates(t *testing.T, log *slog.Logger) *stateStore {
+	s := testState(t, log, monitor.New(monitor.Options{}))
+	cfg := config.Default()
+	cfg.ZoneList = []config.Zone{{Name: lastZone, Updates: []config.Updates{{Key: "key."}}}}
+	var err error
+	if s.Settings, err = settings.New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	drained := conditions.SavedState{Drains: []health.Drain{{Name: "lon"}}}
-	if err := s.Save(drained); err == nil || !s.tooManyEntries.Load() {
-		t.Errorf("Save with a full list = %v, want an error that does not blame the disk", err)
+	if err := s.DB.Begin([]byte(zonefile.Apex(lastZone)), zonestore.Version{Serial: 5}, zonestore.Hash{}); err != nil {
+		t.Fatal(err)
 	}
-	if err := s.SaveMarks(); err != nil || len(s.Marks(Diverged).All()) != len(full) {
-		t.Errorf("SaveMarks = %v with %d marks in memory, want all %d", err, len(s.Marks(Diverged).All()), len(full))
+	return s
+}
+
+// Regression: the first start deleted all but 1,800 marks, by name.
+func TestStoreFilledByOlderRelease(t *testing.T) {
+	var log strings.Builder
+	s := stateWithUpdates(t, slog.New(slog.NewTextHandler(&log, nil)))
+	full := []zonestore.Entry{{Key: markLayouts()[Diverged].key(Diverged, lastZone), Value: "7"}}
+	for i := 1; i < zonestore.MaxEntries; i++ {
+		full = append(full, zonestore.Entry{Key: markLayouts()[Diverged].key(Diverged, zoneName(i)), Value: "7"})
 	}
-	if err := s.Save(drained); err != nil || s.tooManyEntries.Load() {
-		t.Errorf("Save after the marks have made room = %v, want no error", err)
+	if err := s.DB.ReplaceEntries(full, nil); err != nil {
+		t.Fatal(err)
+	}
+	wantStored := func(after string, err error, want int) {
+		t.Helper()
+		got := restarted(s.Store).Marks(Diverged).All()
+		if _, guarded := got[lastZone]; err != nil || len(got) != want || !guarded {
+			t.Fatalf("after %s (error: %v), %d marks are stored, want %d; that of %s is among them: %t", after, err, len(got), want, lastZone, guarded)
+		}
+	}
+	wantStored("the start", s.SaveMarks(), len(full))
+	s.Marks(Diverged).Clear(zoneName(1))
+	wantStored("a repair", s.SaveMarks(), len(full)-1)
+	drains := []health.Drain{{Name: "ams"}, {Name: "lon"}, {Name: "nyc"}}
+	wantStored("three drains", s.Save(conditions.SavedState{Drains: drains}), len(full)-3)
+	s.Marks(Strips).Set(AllZones, Mark{Value: "1"})
+	wantStored("a mark of another kind", s.SaveMarks(), len(full)-4)
+	s.Marks(Diverged).Set("new.example.", Mark{Value: "7"})
+	wantStored("a new divergence", s.SaveMarks(), len(full)-4)
+	if n := strings.Count(log.String(), "serial-store-failed"); n != 1 || len(s.Marks(Diverged).All()) != len(full) {
+		t.Errorf("got %d warnings and %d marks in memory, want 1 and %d", n, len(s.Marks(Diverged).All()), len(full))
+	}
+}
+
+func TestTooManyDrains(t *testing.T) {
+	s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
+	var drains []health.Drain
+	for i := range zonestore.MaxEntries + 1 {
+		drains = append(drains, health.Drain{Name: fmt.Sprint("node", i)})
+	}
+	if err := s.Save(conditions.SavedState{Drains: drains}); err == nil || !s.tooManyEntries.Load() {
+		t.Errorf("Save with too many drains = %v, want an error that does not blame the disk", err)
+	}
+	if err := s.Save(conditions.SavedState{Drains: drains[:1]}); err != nil || s.tooManyEntries.Load() {
+		t.Errorf("Save with one drain = %v, want no error", err)
 	}
 }
 

@@ -94,6 +94,15 @@ func (st *Store) StoresUpdates(apex []byte) bool {
 	return st.DB != nil && st.Settings.Zones().Zone(apex).Updates != nil
 }
 
+// LacksUpdates reports whether a secondary's serial may stand for updates that the stored zone does not have.
+func (st *Store) LacksUpdates(apex []byte, theirs uint32) bool {
+	if !st.StoresUpdates(apex) {
+		return false
+	}
+	info, err := st.DB.Zone(apex)
+	return err == nil && info.Removed.IsZero() && wire.NewerSerial(theirs, info.Newest.Serial)
+}
+
 // RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It
 // does nothing if the zone is already served, or waits for geodns zone restore, and reports whether it is served afterwards.
 func (st *Store) RestoreLocal(apex []byte) bool {

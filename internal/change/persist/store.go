@@ -126,7 +126,7 @@ func (st *Store) Entries(kind string) []zonestore.Entry {
 // Replace stores some entries and deletes others.
 func (st *Store) Replace(put []zonestore.Entry, forget ...zonestore.Key) (err error) {
 	if st.DB != nil {
-		if err = st.DB.ReplaceEntries(put, forget); err != nil {
+		if err = st.replaceEntries(put, forget); err != nil {
 			st.CountError()
 		}
 	}

@@ -76,7 +76,7 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 	}
 	pr.Publisher.Storage.WaitStored(apex)
 	theirs, name := known.n, wire.NameString(apex)
-	if info, err := pr.store.DB.Zone(apex); err != nil || !info.Removed.IsZero() || !wire.NewerSerial(theirs, info.Newest.Serial) {
+	if !pr.store.LacksUpdates(apex, theirs) {
 		return 0, nil
 	}
 	return theirs,

@@ -1,0 +1,114 @@
+package persist
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/zonestore"
+)
+
+// This file decides which marks are not stored when there are too many. Release 1.1 had no limit for a kind, so its
+// marks can fill the store's entries. They stay until another entry needs the room.
+
+// rankedMark is a mark with what decides whether it is stored.
+type rankedMark struct {
+	kind   MarkKind
+	zone   string
+	guards bool // it protects a secondary's only copy of updates
+	number uint64
+}
+
+// leastNeededFirst puts the marks that guard updates last, and otherwise the oldest first.
+func leastNeededFirst(a, b rankedMark) int {
+	switch {
+	case a.guards == b.guards:
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.zone, a.zone), cmp.Compare(a.kind, b.kind))
+	case a.guards:
+		return 1
+	}
+	return -1
+}
+
+// surplus returns the least needed marks, as many as exceed the limit.
+func (st *Store) surplus(kind MarkKind, marks map[string]numberedMark, limit int) (list []rankedMark) {
+	if len(marks) <= limit {
+		return nil
+	}
+	for zone, mark := range marks {
+		list = append(list, rankedMark{kind, zone, kind == Diverged && st.guardsUpdates(zone, mark.Mark), mark.number})
+	}
+	slices.SortFunc(list, leastNeededFirst)
+	return list[:len(list)-limit]
+}
+
+func (st *Store) guardsUpdates(zone string, diverged Mark) bool {
+	serial, err := strconv.ParseUint(diverged.Value, 10, 32)
+	return err == nil && st.LacksUpdates([]byte(zonefile.Apex(zone)), uint32(serial))
+}
+
+// replaceEntries is replaceMakingRoom for a caller that does not hold markTable.writing.
+func (st *Store) replaceEntries(put []zonestore.Entry, forget []zonestore.Key) error {
+	t := st.markTable()
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	return st.replaceMakingRoom(put, forget)
+}
+
+// replaceMakingRoom stores some entries and deletes others. If they do not fit, the same write deletes just enough of
+// the marks that exceed the limit of their kind. Those marks stay in memory.
+func (st *Store) replaceMakingRoom(put []zonestore.Entry, forget []zonestore.Key) error {
+	err := st.DB.ReplaceEntries(put, forget)
+	if !errors.Is(err, zonestore.ErrTooManyEntries) {
+		return err
+	}
+	excess, err := st.excess(put, forget)
+	if err != nil {
+		return err
+	}
+	kinds, layouts := st.markTable().kinds, markLayouts()
+	var dropped []rankedMark
+	for kind, m := range kinds {
+		stored := make(map[string]numberedMark, len(m.stored))
+		for zone, mark := range m.stored {
+			stored[zone] = numberedMark{Mark: mark}
+		}
+		dropped = append(dropped, st.surplus(kind, stored, layouts[kind].max)...)
+	}
+	slices.SortFunc(dropped, leastNeededFirst)
+	dropped = dropped[:min(len(dropped), excess)]
+	forget = slices.Clone(forget)
+	for _, x := range dropped {
+		forget = append(forget, layouts[x.kind].key(x.kind, x.zone))
+	}
+	if err := st.DB.ReplaceEntries(put, forget); err != nil {
+		return err
+	}
+	for _, x := range dropped {
+		m, layout := kinds[x.kind], layouts[x.kind]
+		delete(m.stored, x.zone)
+		if !m.warned {
+			st.Log.Warn(layout.loss, "event", layout.event, "limit", layout.max)
+			m.warned = true
+		}
+	}
+	return nil
+}
+
+// excess returns by how many entries a change would exceed zonestore.MaxEntries.
+func (st *Store) excess(put []zonestore.Entry, forget []zonestore.Key) (int, error) {
+	stored, err := st.DB.Entries()
+	keys := map[zonestore.Key]bool{}
+	for _, e := range stored {
+		keys[e.Key] = true
+	}
+	for _, key := range forget {
+		delete(keys, key)
+	}
+	for _, e := range put {
+		keys[e.Key] = true
+	}
+	return max(0, len(keys)-zonestore.MaxEntries), err
+}
