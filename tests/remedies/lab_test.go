@@ -2,7 +2,6 @@ package remedies
 
 import (
 	"bufio"
-	"cmp"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -53,11 +52,17 @@ func newLab(t *testing.T, c remedy) *lab {
 	}
 	harness.NeedsNamespaces(t)
 	l := &lab{T: t, remedy: c, id: int(labs.Add(1)%250 + 1)}
-	var err error
-	l.dir, err = os.MkdirTemp("", "remedy") // Unix socket paths must be short
-	l.must(cmp.Or(err, harness.NoteSources("../..")))
-	t.Cleanup(func() { _ = os.RemoveAll(l.dir) })
+	l.must(harness.NoteSources("../.."))
+	l.workBelow(os.TempDir())
 	return l
+}
+
+// workBelow makes the directory for the servers that are added from now on.
+func (l *lab) workBelow(parent string) {
+	dir, err := os.MkdirTemp(parent, "remedy") // Unix socket paths must be short
+	l.must(err)
+	l.Cleanup(func() { _ = os.RemoveAll(dir) })
+	l.dir = dir
 }
 
 func (l *lab) must(err error) {

@@ -109,6 +109,7 @@ var serverCases = []remedy{
 		r.run("geodns reload")
 	}},
 	{code: problem.SecretExposed, quick: true, play: func(l *lab) {
+		l.workBelow("/tmp") // a private TMPDIR would hide the file from other users
 		s := l.server()
 		s.sh("chmod o+rx .. . geodns.yaml")
 		s.start().reports().run("chmod")
