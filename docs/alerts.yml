@@ -447,6 +447,13 @@ groups:
         annotations:
           summary: 'For ten minutes, one more fault could have stopped changes; geodns status says why'
           runbook: runbooks/fleet.md#the-fleet-is-not-protected
+      - alert: GeodnsUpdatesUnrecovered
+        expr: max by (job) (geodns_role_problems{problem="updates-unrecovered"} > 0)
+        for: 0m
+        labels: {severity: page}
+        annotations:
+          summary: 'A primary without a standby has lost acknowledged updates; repeat them, then run geodns reload --force'
+          runbook: runbooks/fleet.md#acknowledged-updates-are-lost
       - alert: GeodnsEtcdUnusable
         expr: max by (job) (geodns_role_problems{problem=~"etcd-unusable|etcd-prefix-taken"} > 0)
         for: 10m

@@ -226,6 +226,7 @@ var sick = []struct {
 	{alert: "GeodnsPrimaryWaiting", metric: `geodns_role_problems{job="geodns", instance="two", problem="primary-waiting"}`, values: "1x3000", minute: 2},
 	{alert: "GeodnsPrimaryAlone", metric: `geodns_role_problems{job="geodns", instance="two", problem="primary-alone"}`, values: "1x3000", minute: 1},
 	{alert: "GeodnsUnprotected", metric: `geodns_role_problems{job="geodns", instance="two", problem="unprotected"}`, values: "1x3000", minute: 1},
+	{alert: "GeodnsUpdatesUnrecovered", metric: `geodns_role_problems{job="geodns", instance="two", problem="updates-unrecovered"}`, values: "1x3000", minute: 1},
 	{alert: "GeodnsEtcdUnusable", metric: `geodns_role_problems{job="geodns", instance="two", problem="etcd-unusable"}`, values: "1x3000", minute: 11},
 	{alert: "GeodnsTakeoversFrequent", metric: `geodns_role_problems{job="geodns", instance="two", problem="takeovers-frequent"}`, values: "1x3000", minute: 1},
 	{alert: "GeodnsNoPrimary", metric: `geodns_role_problems{job="geodns", instance="two", problem="no-primary"}`, values: "1x3000", minute: 16},

@@ -138,6 +138,9 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	if m.fleet().Follows() {
 		m.applyCopiedDrains()
 	}
+	if loss, ok := m.storedLoss(); ok && m.takeover != nil {
+		m.takeover.auto.RestoreLoss(loss)
+	}
 	work.Go(func() { m.keeper.Run(ctx) })
 	work.Go(func() { m.watchCheckout(ctx) })
 	work.Go(func() { m.baselines.run(ctx) })

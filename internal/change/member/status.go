@@ -67,7 +67,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 	r := m.Role()
 	list = slices.Concat(m.takeover.problems(r, m.roleProblems(r)),
 		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r), m.Standby.TakeoverProblems())
-	list = slices.Concat(list, m.exportProblems(problem.Exported, "this server"), m.notices.problems())
+	list = slices.Concat(list, m.exportProblems(problem.Exported, "this server"), m.notices.problems(), m.rehearsalProblems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string
 		for _, d := range e.list {

@@ -2,10 +2,13 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/role"
 	"geodns/internal/zonestore"
 )
@@ -40,4 +43,32 @@ func (p *storeProof) failed() bool {
 func (p *storeProof) proven() bool {
 	last := p.last.Load()
 	return last != nil && last.err == nil && !last.nearlyFull && time.Since(last.at) < role.ProofLasts
+}
+
+// problems says why the last write to the store at path proves nothing.
+func (p *storeProof) problems(path string) []plain.Problem {
+	var text string
+	switch last := p.last.Load(); {
+	case last == nil:
+		return nil
+	case last.err != nil:
+		text = fmt.Sprintf("cannot write to the store %s, so this server cannot take over, and new drains will be lost on restart: %v", path, last.err)
+	case last.nearlyFull:
+		text = "the disk of the store " + path + " is almost full: a takeover by this server may fail, and new drains may be lost on restart"
+	default:
+		return nil
+	}
+	return []plain.Problem{{Code: problem.StoreLosesState, Text: text, Remedy: "check for a full disk"}}
+}
+
+// rehearsalProblems reports a store that fails the rehearsal, unless the store already reports a failure.
+func (m *Member) rehearsalProblems() []plain.Problem {
+	if m.takeover == nil {
+		return nil
+	}
+	list := m.takeover.store.problems(m.Settings.Start.Store)
+	if list != nil && m.Store.Failing() {
+		return nil
+	}
+	return list
 }

@@ -105,13 +105,6 @@ func (m *Member) Carry() *role.Carried {
 	return m.takeover.auto.Carry()
 }
 
-// ForgetLoss ends the warning about lost updates.
-func (m *Member) ForgetLoss() {
-	if m != nil && m.takeover != nil {
-		m.takeover.auto.ForgetLoss()
-	}
-}
-
 // BeginUpdate implements primary.Members.
 func (m *Member) BeginUpdate(zone string) (acknowledge func() error) {
 	return m.takeover.auto.BeginUpdate(zone)

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/persist"
 	"geodns/internal/change/role"
 	"geodns/internal/config"
 )
@@ -65,5 +66,39 @@ func TestStartingPrimaryHoldsBackANewKey(t *testing.T) {
 	m.Settings.SetRole(role.State{Phase: role.Starting})
 	if got := m.UnstoredOnSuccessors("a.", "13+1"); len(got) != 1 || got[0] != "ns2" {
 		t.Errorf("the key waits for %q, want ns2", got)
+	}
+}
+
+func TestLossIsKeptUntilForgotten(t *testing.T) {
+	m := newMember(t)
+	m.Store = new(persist.Store)
+	want := role.Loss{Member: "ns1", At: time.Unix(1_800_000_000, 0)}
+	replica{m}.StoreLoss(want)
+	if got, ok := m.storedLoss(); !ok || got.Member != want.Member || !got.At.Equal(want.At) {
+		t.Errorf("the stored loss is %+v (found: %t), want %+v", got, ok, want)
+	}
+	m.ForgetLoss()
+	if got, ok := m.storedLoss(); ok {
+		t.Errorf("the stored loss is %+v after ForgetLoss, want none", got)
+	}
+}
+
+// Regression: an idle server that failed the rehearsal did not say why.
+func TestRehearsalProblems(t *testing.T) {
+	m := newMember(t)
+	m.Store = new(persist.Store)
+	m.takeover = &takeover{}
+	for want, probe := range map[string]*storeProbe{
+		"input/output error": {err: errors.New("input/output error")},
+		"almost full":        {nearlyFull: true},
+	} {
+		m.takeover.store.last.Store(probe)
+		if got := m.rehearsalProblems(); len(got) != 1 || got[0].Code != problem.StoreLosesState || !strings.Contains(got[0].Text, want) {
+			t.Errorf("got %v, want one problem of the store with %q", got, want)
+		}
+	}
+	m.takeover.store.last.Store(&storeProbe{})
+	if got := m.rehearsalProblems(); got != nil {
+		t.Errorf("got %v after a successful write, want no problem", got)
 	}
 }

@@ -38,6 +38,8 @@ type Replica interface {
 	Stored(zone string) (lineage.Version, error)
 	// Await has zones transferred from the primary, until it serves these versions or ctx is done.
 	Await(context.Context, Versions)
+	// StoreLoss keeps a Loss for Auto.RestoreLoss in the next process.
+	StoreLoss(Loss)
 	// Request returns the result of a member's Auto.Confirm.
 	Request(ctx context.Context, member string, r Request) error
 }
@@ -172,7 +174,7 @@ func (a *Auto) run() {
 // giveUp ends the lease, if another member could use it.
 func (a *Auto) giveUp(why error) {
 	for _, r := range a.k.heard() {
-		if r.Candidate && !a.resting() {
+		if r.canBegin() && !a.resting() {
 			a.k.o.Log.Warn("this primary cannot accept changes: letting another server take over", "event", "lease-given-up", "reason", why)
 			a.gaveUp.Store(new(time.Now()))
 		}

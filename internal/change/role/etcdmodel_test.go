@@ -54,6 +54,7 @@ type machine struct {
 	readOnly          bool // etcd refuses its writes
 	receivesNothing   bool // its own reports still arrive
 	fullDisk          atomic.Bool
+	storedLoss        atomic.Pointer[Loss]
 	frozenUntil       atomic.Int64
 	// These are for the next process of an upgrade.
 	carried *Carried
@@ -245,6 +246,8 @@ func (p process) RegainsKeys() (regains bool) {
 	p.do(func() { regains = p.signer && p.zone != nil })
 	return regains
 }
+
+func (p process) StoreLoss(loss Loss) { p.storedLoss.Store(&loss) }
 
 func (p process) Flaw() (f Flaw) {
 	p.do(func() {

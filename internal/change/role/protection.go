@@ -21,7 +21,7 @@ type Protection struct {
 	Awaited  []string
 	// Unable says of each heard member that could not take over all zones why not. The text follows its name.
 	Unable map[string]string
-	// Loss is nil unless this process has found that acknowledged updates may be gone.
+	// Loss is nil unless this server has found that acknowledged updates may be gone.
 	Loss *Loss
 	// AloneSince is zero unless this server acknowledges updates without a standby.
 	AloneSince time.Time

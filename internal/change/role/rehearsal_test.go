@@ -46,6 +46,20 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+// Regression: a primary on release 1.1 reported "protected" because of a signer that lacked keys.
+func TestSignerWithoutKeysIsNoCandidate(t *testing.T) {
+	withCast(t, "no server has the keys", 0, func(t *testing.T, f cast) {
+		f.each(func(s *server) { f.locked(func() { s.noKeys, s.signer = true, true }) })
+		time.Sleep(ProofLasts)
+		f.each(func(s *server) {
+			got, primary := s.running().ownReport(), s == f.primary
+			if got.Candidate != primary || got.LastResort == primary {
+				t.Errorf("%s reports %+v, want Candidate from the primary and LastResort from the others", s.name, got)
+			}
+		})
+	})
+}
+
 func TestLossOfALonePrimary(t *testing.T) {
 	for name, tt := range map[string]struct{ alone, restored bool }{
 		"alone and restored":      {true, true},
@@ -64,6 +78,9 @@ func TestLossOfALonePrimary(t *testing.T) {
 			auto := f.primary.running().Auto
 			if got, want := auto.Protection().Loss, tt.alone && tt.restored; (got != nil) != want {
 				t.Errorf("the loss is %+v, want one: %t", got, want)
+			}
+			if got, want := f.primary.storedLoss.Load() != nil, tt.alone && tt.restored; got != want {
+				t.Errorf("a loss is stored: %t, want %t", got, want)
 			}
 			if auto.ForgetLoss(); auto.Protection().Loss != nil {
 				t.Error("the loss is still reported after ForgetLoss")

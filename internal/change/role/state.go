@@ -70,16 +70,22 @@ type Report struct {
 	Ready bool   `json:"ready,omitempty"`
 	// HandsTo is the request for which the primary has stopped writing.
 	HandsTo uint64 `json:"hands-to,omitempty"`
-	// These five are sent only with fleet.etcd. Process is the sender's Process.ID.
+	// These six are sent only with fleet.etcd. Process is the sender's Process.ID.
 	Process uint64  `json:"process,omitempty"`
 	Fitness Fitness `json:"fitness,omitempty"`
-	// Candidate is true if it could begin a term now, and InSync if it is the primary and its standby confirms.
-	Candidate bool `json:"candidate,omitempty"`
-	InSync    bool `json:"in-sync,omitempty"`
-	Flaw      Flaw `json:"flaw,omitempty"`
+	// Candidate is true if it could begin a term now, and has all keys or is the primary. Release 1.1 counts every
+	// such member as a successor, so any other member that could begin a term sets LastResort instead.
+	Candidate  bool `json:"candidate,omitempty"`
+	LastResort bool `json:"last-resort,omitempty"`
+	// InSync is true if it is the primary and its standby confirms.
+	InSync bool `json:"in-sync,omitempty"`
+	Flaw   Flaw `json:"flaw,omitempty"`
 	// Relayed is set by the receiver if the report came by way of a third server.
 	Relayed bool `json:"-"`
 }
+
+// canBegin reports whether the sender could begin a term now, with or without all keys.
+func (r Report) canBegin() bool { return r.Candidate || r.LastResort }
 
 // Succeeds reports whether the sender could take over all zones now.
 func (r Report) Succeeds() bool { return r.Candidate && r.Fitness >= Complete && !r.Flaw.disables() }

@@ -35,17 +35,21 @@ func (a *Auto) step(ctx context.Context) {
 	named := s.Primary == a.k.o.Name
 	r, err := a.basis(s.Role, direct(heard))
 	own := Report{Fitness: a.fitness(), Flaw: a.rehearse(r, direct(heard))}
-	own.Candidate = err == nil && s.Term != 0 && !a.resting() && a.fit(own.Fitness, s.Role)
+	if err == nil && s.Term != 0 && !a.resting() && a.fit(own.Fitness, s.Role) {
+		own.Candidate = own.Fitness >= Complete || named
+		own.LastResort = !own.Candidate
+	}
 	a.k.tell(func(r *Report) {
 		r.Fitness = own.Fitness
 		r.Candidate = own.Candidate
+		r.LastResort = own.LastResort
 		r.Flaw = own.Flaw
 	})
 
 	leading := a.leads(r, s.Role) || a.k.unchecked || a.term.Load() != nil
 	restarted := named && own.Fitness >= Complete
 	taken := r.Lease != 0 && !restarted
-	if leading || !own.Candidate || taken {
+	if leading || !own.canBegin() || taken {
 		a.vacantSince = time.Time{}
 		return
 	}
@@ -87,7 +91,7 @@ func (a *Auto) yields(r Reading, own Report, heard map[string]Report) bool {
 			return true
 		}
 		restarting := name == r.Primary && other.Phase == Starting
-		better := other.Candidate && a.precedes(r, Process{name, other.Process}, other, own)
+		better := other.canBegin() && a.precedes(r, Process{name, other.Process}, other, own)
 		if (restarting || better) && time.Since(a.vacantSince) < yieldFor {
 			return true
 		}

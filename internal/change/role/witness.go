@@ -132,10 +132,15 @@ func (a *Auto) warnOfLoss(member string) {
 	if last := a.loss.Load(); last != nil && last.At.After(a.k.State().Since) {
 		return // the term makes another attempt
 	}
-	a.loss.Store(&Loss{Member: member, At: time.Now()})
+	loss := Loss{Member: member, At: time.Now()}
+	a.loss.Store(&loss)
+	a.replica.StoreLoss(loss)
 	a.k.o.Log.Error("a primary without a standby has lost its store: the updates that it acknowledged alone are gone",
 		"event", "updates-unrecovered", "member", member, "remedy", "repeat the updates that were sent while it had no standby")
 }
+
+// RestoreLoss reports a Loss that an earlier process has found.
+func (a *Auto) RestoreLoss(loss Loss) { a.loss.Store(&loss) }
 
 // ForgetLoss removes the Loss from the Protection, once a person has dealt with it.
 func (a *Auto) ForgetLoss() { a.loss.Store(nil) }

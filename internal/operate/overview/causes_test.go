@@ -160,6 +160,19 @@ func TestCauses(t *testing.T) {
 			scene{name: "no standby, though one is heard", edit: member("ns1", "KkK", problem.PrimaryAlone)},
 			"fleet-silent:ns2[secondary] no-standby[warnings]", "runs there",
 		},
+		{scene{name: "unprotected", edit: member("ns1", "KKK", problem.Unprotected)}, "unprotected[warnings]", "Mend unprotected"},
+		{
+			scene{name: "unprotected without a server", edit: member("ns3", "KkK", problem.Unprotected)},
+			"fleet-silent:ns2[unprotected warnings]", "runs there",
+		},
+		{
+			scene{name: "unprotected during maintenance", drained: "nyc", edit: member("ns3", "KkK", problem.Unprotected)},
+			"drain:nyc[fleet-silent unprotected warnings]", "Finish by",
+		},
+		{
+			scene{name: "lost updates", edit: member("ns1", "KKK", problem.UpdatesUnrecovered)},
+			"updates-unrecovered[warnings]", "Mend updates-unrecovered",
+		},
 		{scene{name: "exported", edit: member("ns2", "KKK", problem.Exported)}, "exported[warnings]", "Mend versions-exported"},
 		{scene{name: "held file", edit: held}, "file-held[warnings]", "reload example. "},
 		{scene{name: "pull", edit: drifted(1)}, "pull[drifted warnings]", "pull-failed"},

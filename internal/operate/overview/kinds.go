@@ -42,6 +42,8 @@ const (
 	kindEtcd       = "etcd"
 	kindEtcdMember = "etcd-member"
 	kindNoStandby  = "no-standby"
+	kindAtRisk     = "unprotected"
+	kindLost       = "updates-unrecovered"
 	kindExported   = "exported"
 	kindFileHeld   = "file-held"
 	kindDrifted    = "drifted"
@@ -199,6 +201,15 @@ func kinds() map[string]kind {
 		kindNoStandby: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []plain.Code{problem.PrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
+		},
+		kindAtRisk: {
+			level: warning, runbook: unprotected, explains: []plain.Code{problem.Unprotected},
+			causes:   networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore),
+			headline: "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
+		},
+		kindLost: {
+			level: warning, runbook: fleet + "#acknowledged-updates-are-lost", explains: []plain.Code{problem.UpdatesUnrecovered},
+			headline: "Acknowledged updates have been lost.", affected: "Possibly. Those updates are not being served.",
 		},
 		kindExported: {
 			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
