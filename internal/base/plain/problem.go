@@ -21,6 +21,7 @@ type Problem struct {
 	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning
 	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
 	Node    string `json:"-"`                // the address or host of the node that it is about, if any
+	File    string `json:"-"`                // the name of the exported file that it is about, if any
 	// Since is when it began. It is set only for problems that often end by themselves.
 	Since time.Time `json:"-"`
 }

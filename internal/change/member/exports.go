@@ -156,7 +156,7 @@ func (m *Member) exportProblems(code plain.Code, who string) (list []plain.Probl
 		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
 		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
 			", repeat the updates or pull the commits that you need, then delete the file"
-		list = append(list, plain.Problem{Code: code, Text: text, Remedy: remedy})
+		list = append(list, plain.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {
 		list = append(list, plain.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})

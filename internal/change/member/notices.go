@@ -24,13 +24,31 @@ const (
 
 // notices carries the problems that one member observes and another's status must show: a member's exports
 // to the primary, the primary's lost zones to the members, and risky changes to all.
-// Each is a risk.Notice in JSON.
+// Each is a sharedNotice in JSON.
 type notices struct {
 	m *Member
 
 	mu sync.Mutex
 	// last holds each member's notices. They outlast its silence, because the exported changes are still missing.
 	last map[string][]risk.Notice
+}
+
+// sharedNotice adds the file of an export, which the JSON of a problem omits. Release 1.1 ignores it.
+type sharedNotice struct {
+	risk.Notice
+	Export string `json:"export,omitempty"`
+}
+
+func encodeNotice(key string, p risk.Notice) []byte {
+	shared := sharedNotice{Notice: p, Export: p.File}
+	return fleet.Fit(key, &shared, &shared.Text)
+}
+
+func decodeNotice(data []byte) (risk.Notice, error) {
+	var shared sharedNotice
+	err := json.Unmarshal(data, &shared)
+	shared.File = shared.Export
+	return shared.Notice, err
 }
 
 func (n *notices) run(ctx context.Context) {
@@ -45,7 +63,7 @@ func (n *notices) run(ctx context.Context) {
 		values := map[string][]byte{keyCount: []byte(strconv.Itoa(len(own)))}
 		for i, p := range own {
 			key := strconv.Itoa(i)
-			values[key] = fleet.Fit(key, &p, &p.Text)
+			values[key] = encodeNotice(key, p)
 		}
 		n.m.Fleet.Share(topicNotices, values)
 	}
@@ -88,8 +106,10 @@ func (n *notices) collect() {
 		n.last[sender.Server] = nil
 		for i := range min(count, len(all)) {
 			for _, s := range all[strconv.Itoa(i)] {
-				var p risk.Notice
-				if s.Server == sender.Server && json.Unmarshal(s.Value, &p) == nil {
+				if s.Server != sender.Server {
+					continue
+				}
+				if p, err := decodeNotice(s.Value); err == nil {
 					n.last[s.Server] = append(n.last[s.Server], p)
 				}
 			}

@@ -1,7 +1,6 @@
 package notification
 
 import (
-	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -39,38 +38,51 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
-// The pause holds back the retry, and the messages about other incidents too.
-func TestWebhookGetsItsPause(t *testing.T) {
-	var requests atomic.Int32
+// busyWebhook asks for a pause of ten minutes after its first request. load returns a configuration with a path of it.
+func busyWebhook(t *testing.T) (requests *atomic.Int32, load func(path string) *config.Config) {
+	requests = new(atomic.Int32)
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if requests.Add(1) == 1 {
 			w.Header().Set("Retry-After", "600")
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
 	}))
-	defer hook.Close()
-	dir := t.TempDir()
-	for name, text := range map[string]string{"url": hook.URL, "yaml": `{zones: ., notifications: {receivers: [{name: chat, url-file: url}]}}`} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+	t.Cleanup(hook.Close)
+	return requests, func(path string) *config.Config {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"url": hook.URL + path, "yaml": `{zones: ., notifications: {receivers: [{name: chat, url-file: url}]}}`} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cfg, err := config.Load(filepath.Join(dir, "yaml"))
+		if err != nil {
 			t.Fatal(err)
 		}
+		return cfg
 	}
-	cfg, err := config.Load(filepath.Join(dir, "yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+}
+
+// runWithTwoIncidents runs a Sender until the test ends.
+func runWithTwoIncidents(t *testing.T, cfg func() *config.Config) *Sender {
+	s := New(Uses{
+		Log: slog.New(slog.DiscardHandler), Name: "ns1", Config: cfg,
+		Incidents: func(bool) []control.Incident {
+			return []control.Incident{{ID: "a", Level: control.LevelWarning}, {ID: "b", Level: control.LevelWarning}}
+		},
+	})
+	var running sync.WaitGroup
+	running.Go(func() { s.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	return s
+}
+
+// The pause holds back the retry, and the messages about other incidents too.
+func TestWebhookGetsItsPause(t *testing.T) {
+	requests, load := busyWebhook(t)
+	cfg := load("/")
 	synctest.Test(t, func(t *testing.T) {
-		s := New(Uses{
-			Log: slog.New(slog.DiscardHandler), Name: "ns1", Config: func() *config.Config { return cfg },
-			Incidents: func(bool) []control.Incident {
-				return []control.Incident{{ID: "a", Level: control.LevelWarning}, {ID: "b", Level: control.LevelWarning}}
-			},
-		})
-		ctx, stop := context.WithCancel(t.Context())
-		var running sync.WaitGroup
-		running.Go(func() { s.Run(ctx) })
-		defer running.Wait()
-		defer stop()
+		runWithTwoIncidents(t, func() *config.Config { return cfg })
 		time.Sleep(wait + 599*time.Second)
 		if got := requests.Load(); got != 1 {
 			t.Errorf("the webhook got %d requests before the end of its pause, want 1", got)
@@ -80,4 +92,37 @@ func TestWebhookGetsItsPause(t *testing.T) {
 			t.Errorf("the webhook got %d requests after its pause, want 3", got)
 		}
 	})
+}
+
+func TestPauseEndsEarly(t *testing.T) {
+	for _, c := range []struct {
+		name, path string
+		test       bool
+		want       int32
+	}{
+		{name: "a reload", path: "/old", want: 1},
+		{name: "a new URL", path: "/new", want: 3},
+		{name: "a test message", path: "/old", test: true, want: 4},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			requests, load := busyWebhook(t)
+			var cfg atomic.Pointer[config.Config]
+			cfg.Store(load("/old"))
+			reloaded := load(c.path)
+			synctest.Test(t, func(t *testing.T) {
+				s := runWithTwoIncidents(t, cfg.Load)
+				time.Sleep(2 * wait)
+				cfg.Store(reloaded)
+				if c.test {
+					if got, err := s.Test(t.Context()); err != nil || got[0].Error != "" {
+						t.Fatalf("the test message gives %+v and %v, want it to arrive", got, err)
+					}
+				}
+				time.Sleep(wait)
+				if got := requests.Load(); got != c.want {
+					t.Errorf("the webhook got %d requests, want %d", got, c.want)
+				}
+			})
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"hash/fnv"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/due"
@@ -16,16 +17,25 @@ import (
 type failures struct {
 	// byIncident lists the parts of each incident and of its consequences, worst first.
 	byIncident map[string][]string
-	anywhere   map[string]bool
+	// anywhere holds the parts that count for all incidents, and forKind those that count for one kind.
+	anywhere map[string]bool
+	forKind  map[kindPart]bool
 	// truncated holds the incidents that have more parts than the status lists.
 	truncated map[string]bool
 }
 
+type kindPart struct{ kind, name string }
+
 func failuresOf(all []control.Incident) failures {
-	f := failures{byIncident: map[string][]string{}, anywhere: map[string]bool{}, truncated: map[string]bool{}}
+	f := failures{byIncident: map[string][]string{}, anywhere: map[string]bool{}, forKind: map[kindPart]bool{}, truncated: map[string]bool{}}
 	for _, x := range all {
 		for _, name := range x.Failed {
-			f.anywhere[name] = true
+			if x.FailedFor == nil {
+				f.anywhere[name] = true
+			}
+			for _, kind := range x.FailedFor {
+				f.forKind[kindPart{kind, name}] = true
+			}
 		}
 		f.truncated[x.ID] = f.truncated[x.ID] || x.FailedTruncated
 		owner := x.ID
@@ -35,6 +45,12 @@ func failuresOf(all []control.Incident) failures {
 		f.byIncident[owner] = append(f.byIncident[owner], x.Failed...)
 	}
 	return f
+}
+
+// mayFail reports whether a part of the incident with an ID has not certainly recovered.
+func (f failures) mayFail(id, name string) bool {
+	kind, _, _ := strings.Cut(id, ":")
+	return f.anywhere[name] || f.forKind[kindPart{kind, name}] || f.truncated[id]
 }
 
 // sketch tells other servers in few bytes which parts a message was about. The parts are spread over buckets, and
@@ -106,11 +122,19 @@ type part struct {
 	differs  time.Time // since when that is wrong, or zero
 	ended    time.Time // when its recovery was last reported
 	flaps    uint
+
+	over time.Time // since when this server has seen a reported part recovered, or zero
+	// withheld is set if its recovery was due, but the servers did not agree. Its next failure is new all the same.
+	withheld bool
+	// outdated is set if that recovery outlasted the last message, whose sketch is then about the previous failure.
+	outdated bool
 }
 
 // report notes what a message said about the part.
 func (p *part) report(failed bool, now time.Time) {
 	switch {
+	case failed && p.withheld:
+		p.flaps++
 	case failed == p.reported:
 	case !failed:
 		p.ended = now
@@ -120,6 +144,8 @@ func (p *part) report(failed bool, now time.Time) {
 		p.flaps++
 	}
 	p.reported = failed
+	p.withheld = false
+	p.outdated = false
 }
 
 // parts holds those of one incident, by name.
@@ -153,29 +179,50 @@ type change struct {
 // stays as long as it may still fail, even if another incident has taken it over.
 func (all parts) compare(id string, f failures, isRoot bool) (c change) {
 	if isRoot {
-		c.failed = slices.Clone(f.byIncident[id])
+		c.failed = distinct(f.byIncident[id])
+	}
+	for _, name := range c.failed {
+		if p := all[name]; p == nil || !p.reported || p.withheld {
+			c.added = append(c.added, name)
+		}
 	}
 	for _, name := range all.reported() {
-		if f.anywhere[name] || f.truncated[id] {
+		if f.mayFail(id, name) {
 			c.failed = append(c.failed, name)
 		} else {
 			c.ended = append(c.ended, name)
 		}
 	}
 	c.failed = distinct(c.failed)
-	for _, name := range c.failed {
-		if all[name] == nil || !all[name].reported {
-			c.added = append(c.added, name)
+	return c
+}
+
+// trackRecoveries runs the clocks of the reported parts that have recovered here, and stops all others.
+func (all parts) trackRecoveries(ended []string, agreed bool, v view) {
+	recovered := map[string]bool{}
+	for _, name := range ended {
+		recovered[name] = true
+	}
+	for name, p := range all {
+		switch {
+		case recovered[name] && p.over.IsZero():
+			p.over = v.now
+			p.differs = time.Time{}
+		case !recovered[name] && !p.over.IsZero():
+			p.over = time.Time{}
+			p.differs = time.Time{}
+		case recovered[name] && !agreed && v.now.Sub(p.over) >= calmNeeded(v.wait, p.flaps):
+			p.withheld = true
+			p.outdated = true
 		}
 	}
-	return c
 }
 
 // learn marks as reported what the last message had in common with this server's view, from any sender.
 func (all parts) learn(c change, sent sketch, now time.Time) {
 	own := sketchOf(c.failed)
 	for _, name := range c.added {
-		if own.agrees(sent, name) {
+		if own.agrees(sent, name) && !all.get(name).outdated {
 			all.get(name).report(true, now)
 		}
 	}
@@ -223,7 +270,7 @@ func (all parts) due(wait time.Duration) (first time.Time) {
 	for _, p := range all {
 		switch {
 		case p.differs.IsZero():
-		case p.reported:
+		case !p.over.IsZero():
 			first = due.First(first, p.differs.Add(calmNeeded(wait, p.flaps)))
 		default:
 			first = due.First(first, p.differs.Add(wait))

@@ -90,7 +90,7 @@ func (s *Sender) Run(ctx context.Context) {
 			v := view{now: time.Now(), wait: c.Wait, incidents: uncover(s.Incidents(false))}
 			again = time.After(min(maxPause, max(c.Wait/6, pauseFactor*time.Since(v.now))))
 			for _, to := range c.Receivers {
-				if id, r, ok := s.decide(to.Name, v); ok {
+				if id, r, ok := s.decide(to, v); ok {
 					sending.Go(func() { s.send(ctx, to, id, r) })
 				}
 			}
@@ -118,10 +118,10 @@ func (s *Sender) heard() (names []string, alone bool) {
 }
 
 // decide calls a receiver's tracker with the others' claims, and shares its own.
-func (s *Sender) decide(receiver string, v view) (id string, r record, ok bool) {
+func (s *Sender) decide(to config.Receiver, v view) (id string, r record, ok bool) {
 	heard, alone := s.heard()
 	v.peers, v.alone = map[string]map[string]claim{}, alone
-	for id, list := range s.Fleet.Shared(topic + receiver) {
+	for id, list := range s.Fleet.Shared(topic + to.Name) {
 		v.peers[id] = map[string]claim{}
 		for _, x := range list {
 			var c claim
@@ -137,7 +137,10 @@ func (s *Sender) decide(receiver string, v view) (id string, r record, ok bool) 
 	defer s.mu.Unlock()
 	// A failure while this server was cut off says nothing about the receiver.
 	maps.DeleteFunc(s.failures, func(_ string, f failure) bool { return f.alone && !alone || v.now.Sub(f.at) > keep })
-	t, values := s.tracker(receiver, v.now), map[string][]byte{}
+	t, values := s.tracker(to.Name, v.now), map[string][]byte{}
+	if !bytes.Equal(t.pausedURL.Reveal(), to.URL.Reveal()) {
+		t.pause = time.Time{}
+	}
 	id, r, ok = t.next(v)
 	for id, c := range t.claims(v.now) {
 		var b bytes.Buffer
@@ -146,7 +149,7 @@ func (s *Sender) decide(receiver string, v view) (id string, r record, ok bool) 
 		_ = encoder.Encode(c)
 		values[id] = b.Bytes()
 	}
-	s.Fleet.Share(topic+receiver, values)
+	s.Fleet.Share(topic+to.Name, values)
 	return id, r, ok
 }
 
@@ -216,6 +219,7 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	defer s.mu.Unlock()
 	if busy, ok := errors.AsType[*busyError](err); ok {
 		t.pause = time.Now().Add(busy.retryAfter)
+		t.pausedURL = to.URL
 	}
 	t.done(time.Now(), id, r, err == nil)
 	s.Changed.Wake()
@@ -238,6 +242,9 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 	log := s.Log.With("receiver", to.Name, "incident", m.Incident.ID, "state", m.Event)
 	if err == nil {
 		delete(s.failures, to.Name)
+		if t := s.trackers[to.Name]; t != nil {
+			t.pause = time.Time{}
+		}
 		log.Info("notification sent", "event", "notification-sent")
 	} else if ctx.Err() == nil && !errors.Is(err, errOutdated) {
 		s.failures[to.Name] = failure{err, time.Now(), alone}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/config"
 	"geodns/internal/server/control"
 )
 
@@ -111,8 +112,9 @@ type tracker struct {
 	entries map[string]*entry // by the incident's ID
 	alone   time.Time         // when that was last so
 	busy    bool
-	// pause is the time before which the receiver has asked for no further message.
-	pause time.Time
+	// pause is the time before which the receiver has asked for no further message, and pausedURL is where it did.
+	pause     time.Time
+	pausedURL config.Secret
 }
 
 func (t *tracker) entry(id string, now time.Time) *entry {
@@ -222,6 +224,8 @@ func (e *entry) adopt(r record) {
 	for _, p := range e.parts {
 		p.differs = time.Time{} // each message waits again, so that the servers can agree on its sender
 		p.reported = p.reported && r.Open
+		p.withheld = p.withheld && r.Open
+		p.outdated = false
 	}
 }
 
@@ -279,9 +283,14 @@ func (e *entry) updateParts(id string, f failures, v view) {
 	for _, peer := range v.peers[id] {
 		agreed = agreed && (peer.Failing == 0 || peer.Failing == e.Failing)
 	}
+	var recovered []string
+	if deservesMessage(&e.incident) {
+		recovered = c.ended
+	}
+	e.parts.trackRecoveries(recovered, agreed, v)
 	differing := c.added
-	if agreed && deservesMessage(&e.incident) {
-		differing = slices.Concat(c.added, c.ended)
+	if agreed {
+		differing = slices.Concat(c.added, recovered)
 	}
 	begun := e.parts.watch(differing, v.now)
 	pending := !e.changeAt.IsZero()

@@ -234,6 +234,16 @@ func TestWhoSendsWhat(t *testing.T) {
 			w.show("abc", "x12", 100)
 			w.show("a", "x1", 300)
 		}},
+		"a node fails again while the servers disagree about another": {"+x +x +x +x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x1", 100)
+			w.show("c", "x13", 100)
+			for range 2 {
+				w.show("ab", "x12", 0)
+				w.show("c", "x123", 100)
+				w.show("ab", "x1", 0)
+				w.show("c", "x13", 100)
+			}
+		}},
 		"a server returns empty, and reports the next node": {"+x +x . -x", func(w *simulation, a, _, _ server) {
 			w.show("abc", "x12", 100)
 			a.wipe()

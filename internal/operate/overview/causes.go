@@ -52,8 +52,13 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 	}}
 }
 
-// subjectOf returns the node or zone that a problem is about, or "".
-func subjectOf(p plain.Problem) string { return short(cmp.Or(p.Node, p.Zone)) }
+// subjectOf returns the node, file or zone that a problem is about, or "".
+func subjectOf(p plain.Problem) string {
+	if p.Code == problem.StoreRefusesChanges { // its zone is only the last that was refused
+		return ""
+	}
+	return short(cmp.Or(p.Node, p.File, p.Zone))
+}
 
 // problems returns the problems with any of the codes, in the order of the codes.
 func (s *survey) problems(codes ...plain.Code) (list []plain.Problem) {
@@ -74,11 +79,26 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	if len(x.Subjects) > 0 && k.about != ofNodes && k.about != ofNames {
 		x.ID += ":" + strings.Join(x.Subjects, ",")
 	}
+	x.FailedFor = k.failedFor(x.Kind)
 	explained := s.problems(append(x.Explains, k.explains...)...)
 	x.Explains = nil
 	for _, p := range explained {
 		x.Explains = lists.AppendNew(x.Explains, p.Code)
 	}
+}
+
+// failedFor returns Incident.FailedFor for the kind with a name. One fault of a zone must not hide the end of
+// another, but a part that moves on to a worse kind has not recovered.
+func (k kind) failedFor(name string) []string {
+	switch {
+	case k.aboutUsers(), name == kindUnprobed, name == kindZoneDown:
+		return nil
+	case name == kindDNSSECBogus:
+		return []string{name, kindDNSSECFailing}
+	case name == kindExpired:
+		return []string{name, kindExpiring}
+	}
+	return []string{name}
 }
 
 // link sets the Cause of each consequence, and the Next step of each incident that has no cause.
@@ -108,7 +128,9 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 			x.Cause = r.ID
 		}
 		if x != r && !table[x.Kind].aboutUsers() {
-			x.Failed = nil // such consequences come and go with their cause
+			// Such consequences come and go with their cause. Their reported parts have not recovered.
+			x.Failed = nil
+			x.FailedTruncated = true
 		}
 		// A lost site's nodes may stay down for hours, while a new primary can move its names.
 		open := r.Next == nil || x.Kind == kindPrimary && r.Kind == kindSiteDown

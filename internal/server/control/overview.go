@@ -65,6 +65,8 @@ type Incident struct {
 	// Notifications follow them. FailedTruncated is set if there may be more than the server keeps track of.
 	Failed          []string `json:"-"`
 	FailedTruncated bool     `json:"-"`
+	// FailedFor lists the kinds of incident for which those parts count as failed. If it is nil, they count for all.
+	FailedFor []string `json:"-"`
 	// Cause is the ID of the incident that explains this one. That one has no Cause.
 	Cause string `json:"cause,omitempty"`
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
