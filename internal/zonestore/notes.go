@@ -22,4 +22,6 @@ func RollbackNote(serial uint32) string { return noteRollback + strconv.FormatUi
 func (v Version) IsRollback() bool { return strings.HasPrefix(v.Note, noteRollback) }
 
 // NeedsFullTransfer reports whether the change to this version must not be sent by IXFR.
-func (v Version) NeedsFullTransfer() bool { return v.Note == NoteStripChanged || v.Note == NoteDiverged }
+func (v Version) NeedsFullTransfer() bool {
+	return v.Note == NoteStripChanged || v.Note == NoteDiverged
+}
