@@ -215,7 +215,9 @@ func worksWithoutScript(t *testing.T, c *cluster, b *browser) {
 	if !eval[bool](b, `!!document.querySelector("meta[http-equiv=refresh]")`) {
 		t.Error("the page does not refresh itself")
 	}
-	eval[string](b, `document.querySelector("[name=name]").value = "www.example.org"`)
+	// On a slow machine that refresh would empty the form, or cancel its request. This page has the same form, and no refresh.
+	b.open(eval[string](b, `new URL("explain?name=www.example.org", location.href).href`))
+	eval[string](b, `document.querySelector("[name=client]").value = ""`)
 	b.do(chromedp.SendKeys(chromedp.CSS("[name=client]"), inTokyo+"\r"))
 	b.await("h1", "gets Tokyo, the nearest site")
 	answer := slices.Sorted(slices.Values(c.dig("www.example.org", "+subnet="+inTokyo)))
