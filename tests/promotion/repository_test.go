@@ -160,6 +160,7 @@ func (h *history) pushLate(next commit, successor *server) {
 	}
 	h.push(next, missing)
 	h.update(h.primary)
+	h.compare() // without etcd, an update that has not left the primary is lost with it
 	h.succeed(successor)
 }
 
@@ -191,7 +192,8 @@ func (h *history) editByHand(s *server) {
 	h.fetch(former)
 	h.await("the status names the edit that was given up", func(s *server) error {
 		exports := fmt.Sprint(s.problems(problem.Exported))
-		return unless(strings.Contains(exports, "("+handLabel+"."+zone+")"), exports)
+		// There may be more names, because any edit of a file also brings back those that were rolled back.
+		return unless(strings.Contains(exports, "("+handLabel+"."+zone), exports)
 	}, s)
 	h.deleteExports()
 }
