@@ -14,7 +14,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// listener stands for a secondary on port 53. It confirms each NOTIFY, and claims the serial that it was told last.
+// listener stands for a secondary on port 53. It confirms each NOTIFY, and claims the serial of the last one.
 type listener struct {
 	mu      sync.Mutex
 	serials map[string]uint32 // by the address of the sender

@@ -8,7 +8,7 @@ import (
 )
 
 // A drained site is switched off and on again. Its name server and its member of etcd go first, and return last.
-// Nobody is notified.
+// No message is sent.
 func TestMaintenanceIsQuiet(t *testing.T) {
 	if os.Getenv(envOutages) == "" {
 		t.Skip("needs an idle machine and several minutes; make timings sets " + envOutages)

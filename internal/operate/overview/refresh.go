@@ -34,7 +34,7 @@ func unrefreshedCopies(s *survey) []*control.TransferStatus {
 }
 
 // unrefreshed reports the secondary zones that will expire unless a primary responds. A primary outside
-// the fleet tells nobody.
+// the fleet sends no message.
 func unrefreshed(s *survey) []control.Incident {
 	copies := unrefreshedCopies(s)
 	if len(copies) == 0 {
