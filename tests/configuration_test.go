@@ -83,11 +83,18 @@ func (k *schemaKey) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*plain)(k))
 }
 
+// twinKeys maps a key to the key of the same form that geodns.yaml describes.
+var twinKeys = strings.NewReplacer("catalog.consume[]", "secondary[]", "zone.NAME.transfer.", "transfer.")
+
 // sections returns the section of a key, followed by those of the keys below it.
 func (k *schemaKey) sections(level, name string) string {
 	k.handDownParagraphs()
 	text := fmt.Sprintf("\n%s `%s`\n", level, name)
-	for _, paragraph := range []string{descriptionMarkdown(k.Description), k.facts(name)} {
+	paragraphs := []string{descriptionMarkdown(k.Description), k.facts(name)}
+	if twin := twinKeys.Replace(name); twin != name && !k.explained {
+		paragraphs = []string{fmt.Sprintf("This key works like [`%s`](#%s).", twin, slug(twin))}
+	}
+	for _, paragraph := range paragraphs {
 		if paragraph != "" {
 			text += "\n" + paragraph + "\n"
 		}
