@@ -5,11 +5,12 @@ var (
 	NotServing    = OfServer.add("not-serving", "A listener has stopped, or the server is shutting down.")
 	UpgradeFailed = OfServer.add("upgrade-failed", "The last upgrade failed, and the old process still serves.")
 	ResumeFailed  = OfServer.add("resume-failed", "An upgrade failed, and the old process could not resume all its work.")
-	ReloadFailed  = OfServer.add("reload-failed", "The last reload failed, so the previous configuration is in force.")
-	Isolated      = OfServer.add("isolation-started",
-		"This server seems cut off from the network: it reaches neither the hosts in `anchors` nor any node at another site.")
-	QueryLogFailed     = OfServer.add("dnstap-failed", "The query log cannot be written.")
-	XDPUnavailable     = OfServer.add("xdp-unavailable", "AF_XDP is configured, but not in use.")
+	ReloadFailed  = OfServer.add("reload-failed",
+		"The last reload failed, so geodns still uses the previous configuration.")
+	Isolated = OfServer.add("isolation-started",
+		"This server seems cut off from the network. It reaches no host in `anchors`, and no node at another site.")
+	QueryLogFailed     = OfServer.add("dnstap-failed", "geodns cannot write the query log.")
+	XDPUnavailable     = OfServer.add("xdp-unavailable", "`xdp.interfaces` is set, but geodns cannot use AF_XDP.")
 	ProxyHeaderInvalid = OfServer.add("proxy-header-invalid", "A load balancer in `proxy-allow` sends no valid PROXY header.")
 	ProxyUnlisted      = OfServer.add("proxy-unlisted", "An address that is not in `proxy-allow` sends PROXY headers.")
 	TLSReloadFailed    = OfServer.add("tls-reload-failed", "The new TLS certificate or key cannot be loaded.")
@@ -18,41 +19,45 @@ var (
 	SecretExposed      = OfServer.add("secret-exposed", "Other users can access a file that holds a secret.")
 	NotificationFailed = OfServer.add("notification-failed", "The last notification to a webhook or command was not delivered.")
 	RouteWithdrawn     = OfServer.add("route-withdrawn",
-		"`geodns route out` has taken this server out of anycast or a load balancer, so its `/routez` fails.")
+		"You ran `geodns route out`, so this server's `/routez` fails. Anycast or your load balancer then sends it no queries.")
 	RouteNone = OfServer.add("route-none",
-		"`/routez` fails on all servers: you ran `geodns route out` on this server, and no other server is ready for clients.")
+		"No server is ready for clients: `/routez` fails on all of them. On this server, the cause is `geodns route out`.")
 )
 
 // The store.
 var (
-	StoreOpenFailed     = OfStore.add("store-open-failed", "The store cannot be opened.")
-	StoreReadOnly       = OfStore.add("store-read-only", "The store is open only for reading.")
-	StoreRebuilt        = OfStore.add("store-rebuilt", "The store was corrupt at startup, and has been rebuilt.")
+	StoreOpenFailed     = OfStore.add("store-open-failed", "geodns cannot open the store, its database file.")
+	StoreReadOnly       = OfStore.add("store-read-only", "geodns can read the store, but cannot write to it.")
+	StoreRebuilt        = OfStore.add("store-rebuilt", "The store was corrupt at startup, so geodns rebuilt it.")
 	StoreFailed         = OfStore.add("store-failed", "A zone's current version could not be written to the store.")
-	StoreRefusesChanges = OfStore.add("store-refuses-changes", "An update or a command was refused because it could not be stored.")
-	StoreLosesState     = OfStore.add("store-loses-state", "Drains, failover decisions or node health cannot be written to the store.")
-	UpdatesLost         = OfStore.add("updates-lost",
+	StoreRefusesChanges = OfStore.add("store-refuses-changes",
+		"geodns refused a dynamic update or a command, because it could not store the change.")
+	StoreLosesState = OfStore.add("store-loses-state", "Drains, failover decisions or node health cannot be written to the store.")
+	UpdatesLost     = OfStore.add("updates-lost",
 		"A zone that accepts dynamic updates is missing from the store, so its updates are lost.")
 )
 
 // Zone files, and changes to zones.
 var (
 	FileBroken  = OfZones.add("zone-file-broken", "A zone file has an error.")
-	FileDiffers = OfZones.add("zone-file-differs", "A zone was rolled back or updated, so its file is out of date.")
+	FileDiffers = OfZones.add("zone-file-differs",
+		"A rollback or dynamic update has changed a zone, so the zone's file is out of date.")
 	FileMissing = OfZones.add("zone-file-missing",
 		"This server has become the primary, and serves a zone for which it has no zone file.")
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"Loading a zone file has deleted records that came from dynamic updates or a former primary.")
+		"When geodns loaded a zone file, it deleted records that came from dynamic updates or a former primary.")
 	RecordsKept = OfZones.add("records-kept",
 		"geodns still serves records that are not in a zone's file, because they may have come from dynamic updates.")
-	RecordsMissing  = OfZones.add("records-missing", "Updates have deleted records that the zone file has.")
-	AddressReplaced = OfZones.add("address-replaced", "Updates have replaced addresses that the zone file has.")
-	StandInServed   = OfZones.add("stand-in-served",
+	RecordsMissing = OfZones.add("records-missing",
+		"Dynamic updates have deleted records that are still in the zone file.")
+	AddressReplaced = OfZones.add("address-replaced",
+		"Dynamic updates have replaced addresses that are still in the zone file.")
+	StandInServed = OfZones.add("stand-in-served",
 		"A dynamic update and an edit of the zone file gave a name different addresses. Clients get both addresses.")
 	RiskyChange     = OfZones.add("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).")
-	RiskyRefused    = OfZones.add("risky-update-refused", "An update that looks like a mistake was refused.")
+	RiskyRefused    = OfZones.add("risky-update-refused", "geodns refused a dynamic update that looks like a mistake.")
 	ChildZonePublic = OfZones.add("child-zone-public",
 		"A zone is private (`query-allow`), but one of its child zones answers all clients.")
 	PullFailed = OfZones.add("pull-failed", "`geodns pull` is failing on this server.")
@@ -65,19 +70,21 @@ var (
 	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
 	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
 	AliasPartial = OfAliases.add("alias-partial",
-		"An ALIAS returns only some of its target's addresses. The target is a steered CNAME, or has more than 64 addresses of one "+
-			"family.")
+		"An ALIAS returns only some of its target's addresses. The target is a steered CNAME, or has more than 64 IPv4 or 64 IPv6 "+
+			"addresses.")
 	AliasTargetGone     = OfAliases.add("alias-target-gone", "The external target of an ALIAS has no usable address.")
 	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
 	AliasAddressDropped = OfAliases.add("alias-address-dropped",
 		"geodns does not publish an address of an external ALIAS target, because the address is private or local.")
-	AliasesOutdated = OfAliases.add("aliases-outdated", "The new addresses of a zone's ALIAS targets cannot be published.")
+	AliasesOutdated = OfAliases.add("aliases-outdated",
+		"The addresses of an ALIAS target have changed, but geodns cannot publish the new addresses.")
 )
 
 // Steering, health checks and geolocation.
 var (
-	Unsteered       = OfSteering.add("steering-problems-found", "A served zone has a steering error.")
-	PolicyOutdated  = OfSteering.add("policy-outdated", "A `_steer` record is invalid, so answers follow its last valid version.")
+	Unsteered      = OfSteering.add("steering-problems-found", "A served zone has a steering error.")
+	PolicyOutdated = OfSteering.add("policy-outdated",
+		"A `_steer` record is invalid, so geodns uses the record's last valid version.")
 	PolicyIdle      = OfSteering.add("policy-idle", "A name has a `_steer` record, but no records to steer.")
 	TagUnmatched    = OfSteering.add("tag-unmatched", "A tag such as `country=` matches no client in the geolocation data.")
 	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
@@ -85,14 +92,14 @@ var (
 		"A name's MX records have several priorities, but its `_steer` record lacks [`backup=`](steering.md#backup-mail-servers).")
 	WithZoneMissing = OfSteering.add("with-zone-missing", "A `with=` tag names a zone that this server does not serve.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A transferred zone names another zone in `with=`, but its primary is [not allowed to read the other "+
+		"A transferred zone refers to a second zone in `with=`. The first zone's primary is [not allowed to read the second "+
 			"zone](steering.md#sharing).")
 	WithZoneRemoved = OfSteering.add("with-zone-removed", "A `with=` tag names a zone that has been removed.")
 	CheckOnTrial    = OfSteering.add("check-on-trial",
 		"You edited a health check, and no node passes it. geodns [uses the old check for a "+
 			"while](health.md#an-edited-check-is-on-trial).")
 	CheckTrialExpired = OfSteering.add("check-trial-expired",
-		"You edited a health check, and no node passes it. geodns now uses the edited check, so the nodes are down.")
+		"You edited a health check, and no node passes it. geodns has stopped using the old check, so the nodes are down.")
 	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "The file of a `type=file` check lists names that match no node.")
 	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
@@ -105,42 +112,44 @@ var (
 var (
 	NotNotified         = OfPrimary.add("name-servers-not-notified", "Some of a zone's name servers get no NOTIFY.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"Secondaries cannot report their failover decisions to this primary, because their key is not in "+
-			"`transfer.decisions`.")
+		"This primary does not accept its secondaries' failover decisions, because their key is not in `transfer.decisions`.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
-		"A secondary had a newer version of a zone. This primary has overwritten that version, and discarded its changes.")
+		"This primary has overwritten a secondary's newer version of a zone. The changes in that version are lost.")
 	ZoneDiverged        = OfPrimary.add("zone-diverged", "A secondary has a version of a zone that did not come from this primary.")
 	CatalogUpdateFailed = OfPrimary.add("catalog-update-failed", "The catalog zone that this server produces could not be updated.")
 )
 
 // Secondary zones and consumed catalogs.
 var (
-	NotTransferred    = OfSecondary.add("zone-not-transferred", "A zone has not been transferred yet.")
-	ZoneExpired       = OfSecondary.add("zone-expired", "A zone has expired.")
+	NotTransferred = OfSecondary.add("zone-not-transferred", "A zone has not been transferred yet.")
+	ZoneExpired    = OfSecondary.add("zone-expired",
+		"This secondary could not refresh a zone in time, so queries for the zone get SERVFAIL.")
 	MoreZonesUnserved = OfSecondary.add("more-zones-unserved",
 		"The status omits some expired or untransferred zones, because there are too many to list.")
-	RefreshFailed = OfSecondary.add("refresh-failed", "Some zones cannot be refreshed.")
+	RefreshFailed = OfSecondary.add("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
 	PrimaryLost   = OfSecondary.add("primary-lost",
 		"This secondary has failed to refresh its zones for so long that it treats the primary as lost.")
-	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "The newest version of a catalog was refused.")
+	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
 	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
-		"geodns does not serve some zones of a catalog, because they would hide names of a parent zone from another source.")
+		"geodns refuses a zone that a catalog lists, because the zone would hide names of its parent zone, which is not in that "+
+			"catalog.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
-		"Some zones of a catalog also have a local zone file, and geodns serves the file.")
+		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
 )
 
 // The messages between the name servers of a fleet.
 var (
-	FleetCannotListen      = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
-	FleetWrongKey          = OfFleet.add("fleet-wrong-key", "A message from another name server cannot be decrypted with the fleet's keys.")
+	FleetCannotListen = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
+	FleetWrongKey     = OfFleet.add("fleet-wrong-key",
+		"A message from another name server cannot be decrypted with the fleet's keys.")
 	FleetFormatUnknown     = OfFleet.add("fleet-format-unknown", "Another name server's release uses an unknown message format.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
 		"This server cannot fetch another name server's list of probed addresses over TCP.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
-		"There are more probed addresses than a fleet [can vote on](fleet.md#limits-of-the-fleet).")
+		"The name servers probe more addresses than they [can vote on](fleet.md#limits-of-the-fleet).")
 	FleetFull            = OfFleet.add("fleet-full", "There are more servers than a fleet can have.")
 	FleetCapacityLocal   = OfFleet.add("fleet-capacity-local", "A zone uses `fleet-capacity=`, but this server is in no fleet.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
@@ -151,10 +160,10 @@ var (
 var (
 	NoPrimary     = OfRole.add("no-primary", "The fleet has no primary, because `geodns promote` has not been run yet.")
 	PrimarySilent = OfRole.add("primary-silent",
-		"The primary seems to be down. This server gets no reports from it, directly or through other servers.")
-	PrimaryCutOff  = OfRole.add("primary-unreachable", "The primary's reports reach other servers, but not this server.")
+		"The primary seems to be down. This server hears nothing from it, even through other servers.")
+	PrimaryCutOff  = OfRole.add("primary-unreachable", "Other servers hear from the primary, but this server does not.")
 	PrimaryWaiting = OfRole.add("primary-waiting",
-		"This primary accepts no changes yet. It must first learn from the other servers that none of them has become the primary.")
+		"This primary accepts no changes until the other servers confirm that it is still the primary.")
 	PrimaryDamaged = OfRole.add("primary-damaged", "The primary's store has lost a zone.")
 	Exported       = OfRole.add("versions-exported", "This server had changes that the primary lacks, and saved them in a file.")
 	MemberExported = OfRole.add("member-exported", "Another server had changes that the primary lacks, and saved them in a file.")
@@ -162,13 +171,12 @@ var (
 		"Some drains ended when the primary changed. Repeat them on the new primary if you still need them.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
-		"This server has become the primary, but [has not loaded a zone file](servers.md#files-and-updates), because the file differs "+
-			"from the old primary's file.")
+		"This new primary [has not loaded a zone file](servers.md#files-and-updates), because the old primary had a different file.")
 	HeldFileShrinks = OfRole.add("held-file-shrinks",
-		"This new primary has not loaded one of its zone files. That file would remove more records than `shrink-limit` "+
-			"allows.")
+		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.")
 	KeysNotCopied = OfRole.add("keys-not-copied", "The primary, or a server with `signer: true`, lacks DNSSEC keys.")
-	KeysLeft      = OfRole.add("keys-left", "This server has private DNSSEC keys, although it lacks `signer: true`.")
+	KeysLeft      = OfRole.add("keys-left",
+		"This server has private DNSSEC keys, although its entry in `fleet.servers` lacks `signer: true`.")
 	CommitDiffers = OfRole.add("commit-differs", "Another server has checked out a different git commit than this primary.")
 	MemberDrifted = OfRole.add("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
@@ -181,7 +189,8 @@ var (
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken", "Another fleet or program uses the keys below `fleet.etcd.prefix`.")
 	Unprotected     = OfTakeover.add("unprotected",
 		"Automatic takeover is at risk. After one more fault, you might be unable to change zones.")
-	PrimaryAlone   = OfTakeover.add("primary-alone", "This primary acknowledges updates that no second server has stored.")
+	PrimaryAlone = OfTakeover.add("primary-alone",
+		"This primary accepts dynamic updates without storing a copy on a second server.")
 	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")
 	TakeoverConfig = OfTakeover.add("takeover-config-differs",
 		"This server has become the primary, and its configuration differs from the old primary's.")

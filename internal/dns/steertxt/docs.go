@@ -45,10 +45,10 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "How many answers per second each name server may point to this site or node. Further clients go elsewhere"
-	textFleetCap = "How many answers per second all name servers together may point to this site or node. capacity= applies too"
-	textOverride = " for the probes of this site or node"
-	textDrain    = "Sends no new clients to the site or node, whatever its health"
+	textCapacity = "Each name server points at most this many answers per second to the site or node. Further clients go elsewhere"
+	textFleetCap = "All name servers together point at most this many answers per second to the site or node"
+	textOverride = " instead of the check's own, for this site or node"
+	textDrain    = "geodns sends no new clients to the site or node, whatever its health"
 )
 
 // versionDoc documents v=, which every record kind has.
@@ -66,12 +66,13 @@ var placeDocs = []TagDoc{
 	versionDoc(site),
 	{
 		Record: site, Tag: "net", Values: "PREFIX", Repeats: true,
-		Text:    "A network of this site. If several sites contain a node's address, the longest prefix wins",
+		Text: "Nodes with an address in this network belong to the site. If the networks of several sites match, the longest " +
+			"prefix wins",
 		Example: "net=192.0.2.0/24",
 	},
 	{
 		Record: site, Tag: "at", Values: "LATITUDE,LONGITUDE in degrees, north and east positive",
-		Text: "The site's coordinates, which policy=nearest uses", Example: "at=51.51,-0.13",
+		Text: "With policy=nearest, geodns measures a client's distance to these coordinates", Example: "at=51.51,-0.13",
 	},
 	{
 		Record: site, Tag: "subdivision", Values: "ISO 3166-2", Repeats: true,
@@ -94,73 +95,72 @@ var placeDocs = []TagDoc{
 	{Record: site, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{
 		Record: site, Tag: "name", Values: "TEXT of at most 255 bytes",
-		Text: "The site's name on the status page", Example: "name=New York",
+		Text: "The status page shows this name for the site", Example: "name=New York",
 	},
 	{
 		Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "Replaces the check's port=" + textOverride, Example: "check-port=web:8443",
+		Text: "Probes use this port" + textOverride, Example: "check-port=web:8443",
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces the check's host=" + textOverride, Example: "check-host=origin",
+		Text: "Probes use this host name" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Replaces the check's path=" + textOverride, Example: "check-path=/ready",
+		Text: "Probes use this path" + textOverride, Example: "check-path=/ready",
 	},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
 	versionDoc(node),
 	{
 		Record: node, Tag: "addr", Values: "ADDRESS", Repeats: true,
-		Text: "An address of the node. If one of its addresses fails, the whole node is down", Example: "addr=192.0.2.10",
+		Text: "The node has this address. If one of a node's addresses fails, the whole node is down", Example: "addr=192.0.2.10",
 	},
 	{
 		Record: node, Tag: "target", Values: "NAME",
-		Text:    "The node's host name, as an alternative to addr=. Use it for a node that a CNAME (pool=) or an ALIAS points to",
+		Text: "Declares a node by its host name instead of its addresses, for example a CDN. A steered CNAME (pool=) or an " +
+			"[ALIAS](alias.md) can point to this host",
 		Example: "target=shop.cdn-a.example.",
 	},
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
-		Text: "If the node is a [load balancer](steering.md#nodes-that-are-load-balancers), the address of a server behind it. " +
-			"List this address in probe-allow in geodns.yaml too",
+		Text: "For a node that is a [load balancer](steering.md#nodes-that-are-load-balancers), geodns probes this server behind " +
+			"the balancer. Also list the address under probe-allow in geodns.yaml",
 		Example: "probe=192.0.2.201",
 	},
 	{
 		Record: node, Tag: "need", Values: "NUMBER from 1 to the number of probe= tags", Default: "1",
-		Text:    "How many of the servers in probe= must pass their checks for the node to be up",
-		Example: "need=1",
+		Text: "The node is up if at least this many of its probe= addresses pass their checks", Example: "need=1",
 	},
 	{
 		Record: node, Tag: "probe-addr", Values: "yes|no", Default: "no",
-		Text: "Whether geodns probes the load balancer at addr=, as well as the servers in probe=. `geodns check` warns if a node " +
-			"has probe= without this tag. Checks of type agent or file ignore the tag",
+		Text:    "With yes, geodns probes the load balancer itself (addr=) as well as the servers behind it (probe=)",
 		Example: "probe-addr=yes",
 	},
 	{
 		Record: node, Tag: "weight", Values: "NUMBER from 0 to 65535", Default: "1",
-		Text: "The node's weight for pick=weighted. A weight= in the _steer record overrides it. geodns uses a node with weight 0 " +
-			"only if no other node is left",
+		Text: "With pick=weighted, a node with weight 3 gets three times as many clients as a node with weight 1. Weight 0 makes " +
+			"the node a last resort",
 		Example: "weight=3",
 	},
 	{
 		Record: node, Tag: "site", Values: "SITE", Default: "the site whose net= matches",
-		Text: "The site that the node belongs to", Example: "site=lon",
+		Text: "The node belongs to this site", Example: "site=lon",
 	},
 	{Record: node, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: node, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
 	{Record: node, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{
 		Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "Replaces the check's port=" + textOverride, Example: "check-port=web:8443",
+		Text: "Probes use this port" + textOverride, Example: "check-port=web:8443",
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces the check's host=" + textOverride, Example: "check-host=origin",
+		Text: "Probes use this host name" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Replaces the check's path=" + textOverride, Example: "check-path=/ready",
+		Text: "Probes use this path" + textOverride, Example: "check-path=/ready",
 	},
 	{Record: node, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=addr"},
 }
@@ -170,8 +170,8 @@ var answerDocs = []TagDoc{
 	versionDoc(siteMap),
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
-		Text: "The sites for the matching clients, best first. With sfo+dfw, clients get both sites together. Sites that are not " +
-			"listed come last, ordered by distance",
+		Text: "The matching clients go to the first of these sites that is up. With sfo+dfw, they get both sites together. " +
+			"Unlisted sites come last, nearest first",
 		Example: "order=ams,sfo+dfw",
 	},
 	{
@@ -188,7 +188,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: siteMap, Tag: "subdivision", Values: "ISO 3166-2", Repeats: true,
-		Text: "Matches the clients in this subdivision", Example: "subdivision=US-CA",
+		Text: "Matches the clients in this state or province", Example: "subdivision=US-CA",
 	},
 	{
 		Record: siteMap, Tag: "country", Values: "ISO 3166-1 alpha-2", Repeats: true,
@@ -196,8 +196,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: siteMap, Tag: "group", Values: "EU|EEA", Repeats: true,
-		Text: "Matches the clients in the countries of the EU or the EEA, including outermost regions such as Martinique. If " +
-			"records for both groups match, the EU record wins",
+		Text: "Matches the clients in the European Union (EU) or the European Economic Area (EEA). A record for the EU wins over a " +
+			"record for the EEA",
 		Example: "group=EU",
 	},
 	{
@@ -209,115 +209,114 @@ var answerDocs = []TagDoc{
 	versionDoc(steer),
 	{
 		Record: steer, Tag: "type", Values: "A|AAAA|MX|SRV[,...]", Default: "A,AAAA",
-		Text:    "The record types to steer. geodns leaves out an MX or SRV record if all addresses of its host are down or drained",
-		Example: "type=MX",
+		Text: "geodns steers the name's records of these types", Example: "type=MX",
 	},
 	{
 		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
-		Text: "Which sites a client gets: all sites, the nearest site that is up, or the first entry of order= that is up. See " +
-			"[Policies](steering.md#policies)",
+		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the client gets all sites. With nearest, it gets " +
+			"the nearest site that is up. With failover, it gets the first entry of order= that is up",
 		Example: "policy=nearest",
 	},
 	{
 		Record: steer, Tag: "order", Values: "SITE|NODE|ADDRESS[,...]",
-		Text: "With policy=failover, the sites, nodes or addresses to use, best first. Each entry is called a *step*. The step " +
-			"lon+ams uses both sites together",
+		Text: "With policy=failover, clients get the first of these sites, nodes or addresses that is up. An entry such as lon+ams " +
+			"uses both sites together",
 		Example: "order=lon,nyc",
 	},
 	{
 		Record: steer, Tag: "failback", Values: "auto|manual|DURATION from 1s to 30d", Default: "auto",
-		Text: "Decides when clients return to a preferred site that has recovered. With auto, they return at once. With manual, you " +
-			"must run `geodns failback`. With 10m, the site must first be up for 10 minutes. Only for policy=failover",
+		Text: "With policy=failover, decides when clients return to a preferred site that has recovered. With auto, they return at " +
+			"once. With 10m, the site must first be up for 10 minutes. With manual, you run `geodns failback`",
 		Example: "failback=10m",
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "Whether a secondary may [move clients to another site](fleet.md#failover-across-name-servers) while its primary is " +
-			"unreachable. With self, the secondary follows its own probes. With primary, clients stay where they are. Only for " +
-			"failback=manual",
+		Text: "With self, a secondary may [move clients to another site](fleet.md#failover-across-name-servers) while it cannot " +
+			"reach its primary. With primary, the secondary waits for the primary. lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
 		Record: steer, Tag: "default", Values: "SITE", Default: "all sites",
-		Text: "With policy=nearest, the site for clients whose location is unknown", Example: "default=lon",
+		Text: "With policy=nearest, clients whose location is unknown go to this site", Example: "default=lon",
 	},
 	{
 		Record: steer, Tag: "map", Values: "MAP",
-		Text: "With policy=nearest, the [map](maps.md) that orders the sites for each client. The policy then ignores tags such as " +
+		Text: "With policy=nearest, this [map](maps.md) chooses the sites for each client. geodns then ignores tags such as " +
 			"country= in the _site records",
 		Example: "map=world",
 	},
 	{
 		Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true,
-		Text:    "Sends a country's clients to a site. This tag overrides the _site records and the map",
+		Text: "Sends a country's clients to a site: here, clients in China go to the site tarpit. The tag overrides _site records " +
+			"and maps",
 		Example: "country=CN:tarpit",
 	},
 	{
 		Record: steer, Tag: "check", Values: "CHECK[,CHECK...]",
-		Text:    "The names of the _check records to apply. A node must pass all these checks",
-		Example: "check=web",
+		Text: "geodns probes the name's nodes with these _check records. A node must pass all of them", Example: "check=web",
 	},
 	{
 		Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER",
-		Text:    "How many of a site's records must be live for the site to get clients. A and AAAA records are counted separately",
+		Text: "A site gets clients only while at least this many of its addresses are live. geodns counts IPv4 and IPv6 addresses " +
+			"separately",
 		Example: "floor=50%",
 	},
 	{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME",
 		Default: "hold for policy=failover, all for other policies",
-		Text: "[What clients get if no node is live](steering.md#when-nothing-is-live). With all, they get the answer as if all " +
-			"nodes were up. With none, they get NODATA. With hold, they get the nodes that were live last. With an address or a " +
-			"host name, they get that address or the host's addresses",
+		Text: "[What clients get if no node is live](steering.md#when-nothing-is-live). With all, geodns answers as if all nodes " +
+			"were up. With none, it answers NODATA. With hold, it returns the nodes that failed last. You can also give a fallback " +
+			"address or host name",
 		Example: "empty=192.0.2.99",
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "How geodns [picks the records](steering.md#picks) when more are live than answers= allows. rotate takes turns, " +
-			"weighted follows the weights, and sticky keeps each client network on one node",
+		Text: "How geodns [picks records](steering.md#picks) if more are live than answers= allows. With rotate, the records take " +
+			"turns. With weighted, geodns follows their weights. With sticky, each client network stays on one node",
 		Example: "pick=sticky",
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
-		Text: "The weight of a site, node or address, for pick=weighted. geodns uses a record with weight 0 only if no other " +
-			"record is left",
+		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. geodns uses " +
+			"weight 0 only as a last resort",
 		Example: "weight=3@lon",
 	},
 	{
 		Record: steer, Tag: "answers", Values: "NUMBER from 1 to 65535", Default: "all",
-		Text: "The most records in one answer. For MX and SRV, the limit applies to each priority", Example: "answers=2",
+		Text:    "geodns returns at most this many records in one answer. For MX and SRV, the limit applies to each priority",
+		Example: "answers=2",
 	},
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
-		Text: "With type=MX, whether your [backup mail servers](steering.md#backup-mail-servers) deliver mail themselves, or " +
-			"forward it to the main servers. With forwards, a main server stays in the answer even if it is down, so that the " +
-			"backups do not bounce mail. `geodns check` asks for this tag if the MX records have several priorities",
+		Text: "With type=MX, write forwards if your [backup mail servers](steering.md#backup-mail-servers) pass mail on to the " +
+			"main servers. geodns then keeps a failed main server in the answer, so that the backups do not bounce mail",
 		Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
-		Text:    "The CNAME target for the clients that go to this site. The name's ordinary CNAME record is the default target",
+		Text:    "Clients that go to the site (here lon) get a CNAME to this host. The name's ordinary CNAME record is the default",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "For a name with a CNAME record, the nodes that the CNAME may point to. Each of these nodes needs a host name in " +
-			"target=",
+		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a host name in target=, and the steered name " +
+			"needs an ordinary CNAME record",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
 		Record: steer, Tag: "ttl", Values: "SECONDS-SECONDS, or SECONDS", Default: "the zone's TTLs",
-		Text: "The TTL of answers. With 30-300, the TTL is 300 seconds while all nodes are healthy. It is 30 seconds [during and " +
-			"shortly after a failure](steering.md#ttls)",
+		Text: "With 30-300, answers have a TTL of 300 seconds while all nodes are healthy, and 30 seconds [during and shortly " +
+			"after a failure](steering.md#ttls)",
 		Example: "ttl=30-300",
 	},
 	{
 		Record: steer, Tag: "ramp", Values: "DURATION from 1s to 1d",
-		Text: "How long a recovered site takes to regain its full share of traffic", Example: "ramp=5m",
+		Text: "After a site recovers, geodns returns its clients gradually over this time", Example: "ramp=5m",
 	},
 	{
 		Record: steer, Tag: "with", Values: "ZONE, always absolute",
-		Text: "Another zone on this server. If the policy's own zone lacks a site, check, node or map, geodns [looks for it in the " +
-			"other zone](steering.md#sharing)",
+		Text: "The policy may also [use the sites, nodes, checks and maps](steering.md#sharing) of this other zone on the same " +
+			"server",
 		Example: "with=infra.example",
 	},
 	{Record: steer, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=policy"},
@@ -326,64 +325,56 @@ var answerDocs = []TagDoc{
 	{Record: state, Tag: "drain", Values: "yes (the value may be omitted)", Bare: true, Text: textDrain, Example: "drain"},
 	{
 		Record: state, Tag: "from", Values: "TIME as in RFC 3339, whole seconds", Default: "now",
-		Text: "When the drain begins", Example: "from=2026-11-20T02:00:00Z",
+		Text: "The drain begins at this time", Example: "from=2026-11-20T02:00:00Z",
 	},
 	{
 		Record: state, Tag: "until", Values: "TIME as in RFC 3339, whole seconds", Default: "never",
-		Text: "When the drain ends", Example: "until=2026-11-20T14:00:00Z",
+		Text: "The drain ends at this time", Example: "until=2026-11-20T14:00:00Z",
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text:    "Applies the drain at once, even on a secondary whose clock has not reached from= yet",
+		Text:    "With yes, a secondary starts the drain at once, even if its clock has not reached from= yet",
 		Example: "immediate=yes",
 	},
 	{
 		Record: state, Tag: "name", Values: "NAME", Default: "all names",
-		Text: "Limits the drain to this steered name. geodns also writes must=name, so that an older release ignores the drain " +
-			"instead of applying it to all names",
-		Example: "name=www",
+		Text: "The drain applies only to this steered name", Example: "name=www",
 	},
 	{
 		Record: state, Tag: "token", Values: "TEXT of at most 255 bytes",
-		Text: "The name of the API token that set the drain", Example: "token=deploy",
+		Text: "This API token set the drain", Example: "token=deploy",
 	},
 	{
 		Record: state, Tag: "active", Values: "SITE|NODE|ADDRESS",
-		Text:    "With policy=failover, the entry of order= that gets the clients now",
-		Example: "active=lon",
+		Text: "This entry of a failover policy's order= gets the clients now", Example: "active=lon",
 	},
 	{
 		Record: state, Tag: "type", Values: "A|AAAA", Default: "all types",
-		Text:    "The record type that this _state record applies to, if the name has separate failover policies for A and AAAA",
+		Text:    "If a name has separate failover policies for A and AAAA, the record applies to the policy for this type",
 		Example: "type=AAAA",
 	},
 	{
 		Record: state, Tag: "commands", Values: "N", Default: "0",
-		Text: "How often an operator has set active= with a command. If name servers disagree on active=, the record with the " +
-			"higher count wins",
+		Text:    "Counts how often an operator has set active=. Name servers use the count to find the newest decision",
 		Example: "commands=2",
 	},
 	{
 		Record: state, Tag: "turns", Values: "N", Default: "0",
-		Text: "How often active= has changed automatically since an operator last set it. If two records have the same commands=, " +
-			"the record with the higher turns= wins",
-		Example: "turns=1",
+		Text: "Counts how often geodns has changed active= since an operator last set it", Example: "turns=1",
 	},
 	{
 		Record: state, Tag: "force", Values: "yes|no", Default: "no",
-		Text: "An operator set active= with `geodns failback --force`. geodns does not change active= automatically until that site " +
-			"or node has come up",
+		Text: "An operator ran `geodns failback --force`. Clients stay at the site in active=, even if that site has not come up " +
+			"yet",
 		Example: "force=yes",
 	},
 	{
 		Record: state, Tag: "by", Values: "TEXT of at most 255 bytes",
-		Text:    "The name server that set active=",
-		Example: "by=ns2",
+		Text: "This name server set active=", Example: "by=ns2",
 	},
 	{
 		Record: state, Tag: "since", Values: "TIME as in RFC 3339, whole seconds",
-		Text:    "When active= was set. geodns only displays this time",
-		Example: "since=2026-11-20T02:00:00Z",
+		Text: "active= was set at this time", Example: "since=2026-11-20T02:00:00Z",
 	},
 	{Record: state, Tag: "reason", Values: "TEXT of at most 255 bytes", Text: "A note for operators", Example: "reason=new switch"},
 	{Record: state, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=drain"},
