@@ -20,7 +20,7 @@ func newBackup() *cobra.Command {
 	var r remote
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Save the running server's store, keys, configuration and zone files",
+		Short: "Save the running server's database, keys, configuration and zone files",
 		Long: `Backup writes a new tar archive, with every update that was acknowledged before it began. The archive
 holds secrets, so only its owner can read it. If FILE is -, the archive goes to standard output.
 To restore it, stop the server, set its directories aside, and run tar -C / -xf FILE.`,
@@ -28,7 +28,7 @@ To restore it, stop the server, set its directories aside, and run tar -C / -xf 
 		RunE: func(cmd *cobra.Command, args []string) error { return runBackup(cmd, &r, args[0]) },
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flag("config").Usage = "the server's configuration `FILE`, which names the files to save; needed even with --socket"
+	cmd.Flag("config").Usage = "the server's configuration `FILE`, which lists the files to save; geodns reads it even if you use --socket"
 	return cmd
 }
 

@@ -27,7 +27,7 @@ func newDiff() *cobra.Command {
 	var f diffFlags
 	cmd := &cobra.Command{
 		Use:   "diff OLD NEW",
-		Short: "Show which records change, and which clients move",
+		Short: "Compare two versions of the zones, and show which clients change site",
 		Long: `Diff compares two versions of the zones offline. It shows the changed records, the clients
 that get another site, and the fallbacks that change.
 
@@ -50,10 +50,11 @@ public, or the input was not fully read. See docs/review.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
-	flags.StringVar(&f.queries, "queries", "", "weight clients by this query log or dnstap `FILE`; - for standard input")
-	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers), "without --queries, weight clients by this `UNIT`: users or addresses")
+	flags.StringVar(&f.queries, "queries", "", "count the clients in this query log or dnstap `FILE`; - for standard input")
+	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
+		"without --queries, count clients in this `UNIT`: users (estimated Internet users) or addresses")
 	flags.StringVar(&f.maxMove, "max-move", "",
-		"exit with 0 if at most this `PERCENT` of the clients change site, such as 10%, and no private zone becomes public")
+		"exit with 0 despite differences, unless over this `PERCENT` of the clients change site or a private zone becomes public")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
 		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")

@@ -26,14 +26,14 @@ func newDNSSEC() *cobra.Command {
 			`This command prints the DS record for the parent zone. It fails until all name servers serve the signed
 zone and older answers have expired from caches, because an early DS makes validating
 resolvers reject the zone. With -o json it also prints the DNSKEY, which some registrars want.`,
-			"print the DS without waiting; safe only if the zone is not delegated yet"),
+			"print the DS even before all name servers and caches have the signed zone; safe only if the zone is not delegated yet"),
 		newDNSSECRoll(), newDNSSECImport(), newDNSSECExport(),
 		newKeyCommand("off", "Stop signing a zone", `This command asks the parent to remove the DS (RFC 8078), and stops signing once it has
 expired from caches.
 
 Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
 			"stop signing at once; validating resolvers reject the zone while they see a DS"),
-		newKeyCommand("confirm", "Confirm a DNSSEC step that the server cannot verify itself",
+		newKeyCommand("confirm", "Continue a DNSSEC change when geodns cannot query the parent or a name server",
 			`Confirm lets a zone move to its next DNSSEC state although the server cannot query a name server
 or the parent. Check them with dig first. The wait for caches still applies.
 

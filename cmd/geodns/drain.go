@@ -63,16 +63,17 @@ older release ignore such a drain.`,
 	x.flags(cmd, readTimeout)
 	x.networkFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site or node declared in this `ZONE`; default: all zones")
+	flags.StringVar(&x.order.Zone, "zone", "", "drain only the site or node declared in this `ZONE`; default: all zones")
 	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain only in the answers for this `NAME` (repeatable); default: all names")
 	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; use forever to drain until cancelled")
 	flags.StringVar(&x.at, "at", "",
 		"start `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" in local time, or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.wait, "wait", "",
 		"wait up to this `DURATION` until the site or node is safe to switch off; exit with 1 if it is not")
-	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false, "with --wait, assume that unreachable name servers are switched off")
+	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false,
+		"with --wait, do not wait for unreachable name servers; use it only if no client reaches them")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
-	flags.BoolVar(&x.order.Force, "force", false, "drain even if a steered name loses its last live node")
+	flags.BoolVar(&x.order.Force, "force", false, "drain even if that leaves a DNS name without a healthy node")
 	flags.BoolVar(&x.order.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
@@ -146,7 +147,7 @@ func newUndrain() *cobra.Command {
 	var o control.UndrainRequest
 	cmd := &cobra.Command{
 		Use:   "undrain SITE|NODE|ADDRESS",
-		Short: "Cancel a drain",
+		Short: "Cancel a drain, so that a site or node gets clients again",
 		Long: `Undrain cancels the active drain of a site or node. If there is none, it
 cancels its active drains for single names (--name), or else any scheduled drains.`,
 		Args: exactly(1, siteOrNodeUsage),
@@ -159,7 +160,7 @@ cancels its active drains for single names (--name), or else any scheduled drain
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel only the drain set for this `ZONE`; default: all zones")
-	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain for this steered `NAME` (repeatable)")
+	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain set with --name for this `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }

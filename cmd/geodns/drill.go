@@ -47,9 +47,9 @@ timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also wo
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
 	flags.StringVar(&x.question.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
-	flags.StringVar(&x.queries, "queries", "", "a query log `FILE`; - for standard input")
+	flags.StringVar(&x.queries, "queries", "", "count the clients in this query log `FILE`; - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"without --queries, count clients in this `UNIT`: users or addresses; default: users, but addresses with -o json")
+		"without --queries, the `UNIT` to count: users (Internet users) or addresses; default: users, but addresses with -o json")
 	x.offlineFlags(cmd)
 	return cmd
 }

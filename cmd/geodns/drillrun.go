@@ -51,7 +51,7 @@ otherwise.`,
 	flags.StringVar(&x.length, "for", "5m", "`DURATION`, such as 90s or 5m; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout),
 		"failure to simulate: timeout (no response) or refused (connection refused)")
-	flags.BoolVar(&x.order.Force, "force", false, "run even if a steered name loses its last live node")
+	flags.BoolVar(&x.order.Force, "force", false, "run even if that leaves a DNS name without a healthy node")
 	return cmd
 }
 

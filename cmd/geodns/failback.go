@@ -20,7 +20,7 @@ func newFailback() *cobra.Command {
 	var o control.FailbackRequest
 	cmd := &cobra.Command{
 		Use:   "failback NAME",
-		Short: "Switch a name to its preferred or a specified failover step",
+		Short: "Move a name's clients back to the preferred site after a failover",
 		Long: `Failback switches a name to the first healthy step in its "order=" list, or to the
 step given with --to. It prints the answers before and after the switch. The zone's
 policy takes over again when the step goes down or the "failback=" duration elapses.
@@ -40,9 +40,10 @@ as writable.`,
 	r.networkFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.Zone, "zone", "", "restrict to this `ZONE`; NAME may then be relative to it")
-	flags.StringVar(&o.To, "to", "", "the `STEP` of \"order=\" to activate; default: the first that is up")
+	flags.StringVar(&o.To, "to", "",
+		"move the clients to this `STEP`, a site or other entry in the policy's \"order=\" list; default: the first that is up")
 	flags.StringVar(&o.Reason, "reason", "", "the reason to show in geodns status")
-	flags.BoolVar(&o.Force, "force", false, "activate the step even if it is down or drained")
+	flags.BoolVar(&o.Force, "force", false, "move the clients even if the site is down or drained")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }

@@ -60,7 +60,7 @@ A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivi
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text, json or svg (a map)")
 	cmd.Flags().BoolVar(&all, "all", false, "include countries with few users")
-	cmd.Flags().StringVar(&name, "name", "", "report on this steered `NAME` instead of a list of sites")
+	cmd.Flags().StringVar(&name, "name", "", "use the sites and the policy of this DNS `NAME` instead of SITE arguments")
 	cmd.Flags().StringVar(&config, "config", "", "with --name, read the zones of this configuration `FILE`; default: "+defaultConfig)
 	return cmd
 }

@@ -47,8 +47,9 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	addUserFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
-	flags.StringVar(&w.out, "out", "", "use this `FILE` instead of the configuration's geo.whois")
-	flags.StringVar(&w.queries, "queries", "", "query log `FILE` (see geodns drill plan --help for the format); - for standard input")
+	flags.StringVar(&w.out, "out", "", "save the results in this `FILE`; default: the configuration's geo.whois")
+	flags.StringVar(&w.queries, "queries", "",
+		"look up the clients in this query log `FILE` whose location is unknown or imprecise; - for standard input")
 	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients in these `COUNTRIES` (such as US,CA) if their region is unknown")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
 	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this duration")

@@ -35,7 +35,7 @@ func newMap() *cobra.Command {
 	var x mapLearn
 	cmd := &cobra.Command{
 		Use:   "learn SITE=FILE SITE=FILE...",
-		Short: "Print map records that send clients to their fastest sites",
+		Short: "Read each site's latency log, and print records that send clients to the fastest site",
 		Long: `Learn reads round-trip times from each site's log, and prints _map records that send
 each country and each well-measured network to its fastest sites. It works offline,
 and reports the expected gain on standard error.
@@ -50,9 +50,11 @@ With --config it starts from the current steering, and changes it only for a cle
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.config, "config", "", "read the current steering and the geolocation data from this configuration `FILE`")
-	flags.StringVar(&x.within, "within", "", "print records that extend this existing `MAP`, and that keep to its only=yes restrictions")
+	flags.StringVar(&x.within, "within", "",
+		"print additions to this existing `MAP`; clients that it restricts to certain sites (only=yes) stay restricted")
 	flags.StringVar(&x.name, "name", "", "compare with the current steering of this `NAME`; default: a name that uses all the given sites")
-	flags.IntVar(&x.minSamples, "min-samples", 10, "the `NUMBER` of samples that a network needs from each of two sites")
+	flags.IntVar(&x.minSamples, "min-samples", 10,
+		"the minimum `NUMBER` of measurements per site to compare two sites for a client network")
 	addNoSecretsFlag(cmd, &x.noSecrets)
 	return newGroup("map", "Generate map records", cmd)
 }

@@ -16,7 +16,7 @@ func newPromote() *cobra.Command {
 	var o control.PromoteRequest
 	cmd := &cobra.Command{
 		Use:   "promote",
-		Short: "Make this server the primary of fleet.servers",
+		Short: "Make this server the primary name server",
 		Long: `Promote makes this server the primary of the servers in "fleet.servers". Run it to choose
 the first primary, to replace a lost primary, or before you switch the primary off.
 
@@ -41,7 +41,7 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.Force, "force", false,
-		"take over even if the old primary still runs; on a primary that is starting, stop waiting for the other servers")
+		"take over even if the old primary still runs, or end a restarted primary's wait for the other servers; can lose updates")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

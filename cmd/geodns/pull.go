@@ -48,7 +48,7 @@ never discarded. After a failure, geodns status says why. See docs/servers.md#zo
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
-		"the maximum `DURATION` of each step; the default applies only to git commands, and other steps default to 30m")
+		"the maximum `DURATION` of each step; without this flag, the check and the reload get 30m, and git gets the default")
 	flags.StringVar(&user, "user", "",
 		"if run as root, check the files as this `USER`; default: the user geodns if --config has its default value")
 	return cmd

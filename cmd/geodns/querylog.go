@@ -48,7 +48,7 @@ A TIME is an age such as 90m or 3d, a local time such as 14:30, 14:30:05, 2026-1
 	flags.StringVar(&x.config, "config", defaultConfig, "the server's configuration `FILE`, used to find the log and the geolocation data")
 	flags.StringVar(&x.client, "client", "", "only queries whose source or client subnet overlaps this `ADDRESS` or prefix")
 	flags.StringVar(&x.name, "name", "", "only queries for this `NAME`; *.example.org selects all names below it")
-	flags.StringVar(&x.since, "since", "", "only queries from this `TIME` on")
+	flags.StringVar(&x.since, "since", "", "only queries from this `TIME` on, such as 14:30, or 90m for 90 minutes ago")
 	flags.StringVar(&x.until, "until", "", "only queries before this `TIME`")
 	flags.BoolVarP(&x.follow, "follow", "f", false, "show new entries as they arrive; with --since, start at that time")
 	flags.StringVar(&x.top, "top", "", "count queries by `KEY`: names, zones, countries or networks")

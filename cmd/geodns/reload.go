@@ -32,7 +32,8 @@ configuration key needs a restart.`,
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept risky changes, and zone files and catalogs that shrank by more than \"shrink-limit\"")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"accept changes that geodns refused as likely mistakes, such as a zone file or catalog that lost most of its records")
 	return cmd
 }
 

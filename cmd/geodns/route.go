@@ -10,11 +10,11 @@ import (
 
 func newRoute() *cobra.Command {
 	o := control.RouteRequest{Out: true}
-	out := routeCommand("out", "Make /routez fail, so that clients go to other name servers", &o)
+	out := routeCommand("out", "Tell your load balancer or router, through /routez, to avoid this server", &o)
 	out.Long = `Out makes /routez fail, so that your routing daemon or load balancer sends clients to
 other name servers. This server keeps answering. It stays out until geodns route in,
 also after a restart.`
-	out.Flags().BoolVar(&o.Force, "force", false, "take this server out even if /routez fails on all other servers of the fleet")
+	out.Flags().BoolVar(&o.Force, "force", false, "proceed even if no other name server is ready for clients")
 	in := routeCommand("in", "Cancel geodns route out", &control.RouteRequest{})
 	return newGroup("route", "Take this name server out of anycast or a load balancer", out, in)
 }

@@ -57,7 +57,7 @@ it prints one summary line per update.
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "do not truncate long lists")
-	cmd.Flags().BoolVar(&long, "long", false, "show all details (default in a pipe or file)")
+	cmd.Flags().BoolVar(&long, "long", false, "show all details (default if the output is redirected)")
 	cmd.Flags().BoolVar(&short, "short", false, "fit one screen (default on a terminal)")
 	cmd.Flags().BoolVar(&peers, "peers", false, "show the sync status of the secondaries")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "update every second")

@@ -26,7 +26,7 @@ func newTest() *cobra.Command {
 	var f testFlags
 	cmd := &cobra.Command{
 		Use:   "test [DIRECTORY|CONFIG|REVISION]",
-		Short: "Check the answers against the expectations in NAME.expect",
+		Short: "Test that clients get the answers listed in each zone's .expect file",
 		Long: `Test checks the expectations in the NAME.expect files beside the zone files. It works
 offline, and reads the current directory by default. Each line has this form:
 
@@ -44,8 +44,10 @@ read. See docs/review.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json or junit")
-	flags.BoolVar(&f.record, "record", false, "write the current answers to the expectation files, below your own lines")
-	flags.StringVar(&f.server, "server", "", "test the running name server at this `ADDRESS`, and skip expectations with down= or drained=")
+	flags.BoolVar(&f.record, "record", false,
+		"write the current answers to the .expect files, replacing everything below their marker line")
+	flags.StringVar(&f.server, "server", "",
+		"test the running name server at this `ADDRESS`, and skip tests that simulate an outage or a drain")
 	flags.StringVar(&f.source.Path, "config", "", "the configuration `FILE`; a DIRECTORY argument replaces its zones directory")
 	addNoSecretsFlag(cmd, &f.source.NoSecrets)
 	return cmd

@@ -35,7 +35,8 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"how long the new process may take to read its files, and again to open the store")
-	cmd.Flags().BoolVar(&force, "force", false, "skip the safety checks; this can lose unsaved data, or stop a supervised service")
+		"time limit for each of the new process's two steps: reading its files, and opening the database")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"skip the safety checks; this can lose unsaved data, or make a process supervisor stop geodns")
 	return cmd
 }

@@ -16,7 +16,7 @@ import (
 // switch, so the kernel keeps that user's other processes from taking this one over, along with
 // root's terminal.
 func addUserFlag(cmd *cobra.Command) {
-	name := cmd.Flags().String("user", "", "if run as root, switch to this `USER`; name the server's user, usually geodns")
+	name := cmd.Flags().String("user", "", "if run as root, switch to this `USER`, who should be the server's user (usually geodns)")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if *name == "" {
 			return nil

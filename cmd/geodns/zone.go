@@ -98,6 +98,6 @@ func newZoneReload() *cobra.Command {
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if it is a risky change, or shrank by more than \"shrink-limit\"")
+	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if the change looks like a mistake, such as deleting most records")
 	return cmd
 }

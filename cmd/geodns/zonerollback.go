@@ -31,7 +31,7 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
-	cmd.Flags().BoolVar(&o.Force, "force", false, "accept a risky change")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "roll back even if that looks like a mistake, such as deleting most records")
 	return cmd
 }
 
