@@ -4,43 +4,43 @@
 # A relative path starts at the directory of the configuration file. An unknown key is an error.
 # A key without a value keeps its default.
 
-# The addresses on which geodns answers over UDP and TCP, each as "IPv4:port" or "[IPv6]:port". To
-# use all addresses of the machine, list "0.0.0.0:53" and "[::]:53".
+# geodns answers over UDP and TCP on these addresses, each written as "IPv4:port" or "[IPv6]:port".
+# To use all addresses of the machine, list "0.0.0.0:53" and "[::]:53".
 listen: ["127.0.0.1:5353", "[::1]:5353"]
 
-# How many UDP sockets geodns opens for each listen address. 0 means one for each CPU.
+# geodns opens this many UDP sockets for each listen address. 0 means one for each CPU.
 workers: 0
 
-# The directory with the zone files. It must exist. The file NAME.zone holds the zone NAME, unless
+# This directory holds the zone files. It must exist. The file NAME.zone holds the zone NAME, unless
 # the file's first $ORIGIN names another zone.
 #
 # Let only trusted people write zone files. Through $INCLUDE and symbolic links, a zone file can
 # read anything that the server can read.
 zones: zones
 
-# Which files in the zones directory geodns serves. With suffix, geodns serves the files called
-# NAME.zone. With detect, geodns also serves db.NAME, NAME and NAME.db, and searches subfolders. See
-# zones.md.
+# With suffix, geodns serves the files in the zones directory that are called NAME.zone, where NAME
+# is the zone's name. With detect, geodns also serves db.NAME, NAME and NAME.db, and searches
+# subfolders. See zones.md.
 zone-files: suffix
 
-# How geodns notices a changed zone file. With auto, geodns uses file system events, or polls if
-# events are not available. With poll, geodns looks at the files every few seconds. With off, geodns
-# rereads the files only when you run geodns reload.
+# This key sets how geodns notices a changed zone file. With auto, geodns uses file system events,
+# or polls if events are not available. With poll, geodns looks at the files every few seconds. With
+# off, geodns rereads the files only when you run geodns reload.
 watch: auto
 
-# Protects against truncated zone files. With 50%, geodns refuses an edit that removes more than
-# half of a zone's records, until you run geodns reload --force. 0% turns the limit off.
+# This limit protects against truncated zone files. With 50%, geodns refuses an edit that removes
+# more than half of a zone's records, until you run geodns reload --force. 0% turns the limit off.
 #
 # The limit also protects whole zones. With 50%, if more than half of the zones vanish at once from
 # the zones directory or from a catalog, geodns keeps serving those zones.
 shrink-limit: 50%
 
-# What geodns does with a change that looks like a mistake. With warn, geodns serves the change and
-# prints a warning. With refuse, geodns rejects the change until you force it. With strict, geodns
-# rejects more kinds of change. See mistakes.md.
+# Some changes look like mistakes, such as adding an MX host without an address. With warn, geodns
+# serves most such changes and logs a warning. With refuse, geodns rejects the most harmful changes.
+# With strict, geodns rejects nearly all such changes. To force a rejected change, see mistakes.md.
 risky-changes: warn
 
-# Settings for single zones, by zone name:
+# This key holds the settings of individual zones, by zone name:
 #   example.org: {file: db.example.org}
 #   cluster.example: {serial: strict}
 #   farm.example: {zonemd: make, updates: [{key: farm., names: ["*.web"], types: [A, AAAA]}]}
@@ -48,221 +48,234 @@ risky-changes: warn
 # "*.shop.example" covers all zones below shop.example, and "*" covers all zones. If several entries
 # have the same setting, the most specific entry wins.
 #
-# file: The path of the zone's file in the zones directory, such as reverse/db.192.0.2.
+# file: geodns loads the zone from this path in the zones directory, such as reverse/db.192.0.2.
 #
-# serial: What geodns does if you edit the zone's file without raising the serial. With auto, geodns
-# raises the serial itself. With strict, geodns refuses the file.
+# serial: This key applies when you edit the zone's file without raising the serial. With auto,
+# geodns raises the serial itself. With strict, geodns refuses the file.
 #
-# updates: The TSIG keys that may change the zone with dynamic updates (RFC 2136). Each entry names
-# one key, and what that key may change. See update.md.
+# updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry names one
+# key, and what that key may change. See update.md.
 #
-# updates.key: The name of the TSIG key that may send dynamic updates.
+# updates.key: The TSIG key with this name may send dynamic updates.
 #
-# updates.names: The names that the TSIG key may update, relative to the zone. "@" is the apex, and
-# "*.web" is everything below web. The default is all names.
+# updates.names: The TSIG key may update these names, which are relative to the zone. "@" is the
+# apex, and "*.web" is everything below web. The default is all names.
 #
-# updates.types: The record types that the TSIG key may update, such as [A, AAAA]. By default, the
-# key may update most types. At the apex, the default excludes SOA, NS, DNAME, DNSKEY, DS, CDS,
-# CDNSKEY, CSYNC and ZONEMD. Elsewhere, the default includes NS and DNAME only if the key may also
-# update all names below.
+# updates.types: The TSIG key may update these record types, such as [A, AAAA]. By default, the key
+# may update most types. At the apex, the default excludes SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY,
+# CSYNC and ZONEMD. At another name, such as web, the default includes NS and DNAME only if the key
+# may also update "*.web".
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's lists of names and types still apply.
 #
-# drift: What geodns does if a dynamic update deletes or replaces a record that came from the zone
+# drift: This key applies when a dynamic update deletes or replaces a record that came from the zone
 # file. With warn, geodns accepts the update and reports it. With refuse, geodns rejects the update.
 # With ignore, geodns accepts the update silently.
 #
-# transfer.allow: The secondaries that may transfer this zone, in addition to the secondaries in the
+# transfer.allow: These secondaries may transfer this zone, in addition to the secondaries in the
 # top-level transfer.allow. Both lists have the same format.
 #
-# transfer.notify: The secondaries that get a NOTIFY for this zone, in addition to the secondaries
-# in the top-level transfer.notify. Both lists have the same format.
+# transfer.notify: These secondaries get a NOTIFY for this zone, in addition to the secondaries in
+# the top-level transfer.notify. Both lists have the same format.
 #
-# query-allow: Makes the zone private: only clients in these networks get answers. See access.md.
+# query-allow: This list makes the zone private: only clients in these networks get answers. See
+# access.md.
 #
 # zonemd: With make, geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, other zones may use this zone's sites, nodes, checks and maps. To use them, a
-# _steer record names this zone in its with= tag.
+# shared: A _steer record can use another zone's sites, nodes, checks and maps, with a tag such as
+# with=infra.example. If shared is true, any _steer record may use this zone in that way, even a
+# record from a dynamic update or a transfer. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
-# dnssec.algorithm: The algorithm of the zone's first DNSSEC key. The default is ecdsap256sha256.
-# Setting an algorithm also turns signing on.
+# dnssec.algorithm: geodns creates the zone's first DNSSEC key with this algorithm. The default is
+# ecdsap256sha256. Setting an algorithm also turns signing on. To change the algorithm later, use
+# "geodns dnssec roll --algorithm".
 zone: {}
 
-# The database file in which geodns keeps zones, node health, drains and failover decisions across
+# The store is the database file that keeps zones, node health, drains and failover state across
 # restarts. geodns creates the file and its directory. "" turns the store off. If geodns cannot
 # create the default file, it warns and runs without a store.
 #
 # If you move the store, also move the files geodns.db.serials and geodns.db.answers beside it.
 store: /var/lib/geodns/geodns.db
 
-# How much zone history geodns keeps for incremental transfers (IXFR) and for the command
-# "geodns zone history". geodns drops the oldest changes first. Write sizes in KiB, MiB or GiB.
+# These settings limit the zone history that geodns keeps for incremental transfers (IXFR) and for
+# the command "geodns zone history". geodns drops the oldest changes first. Write sizes in KiB, MiB
+# or GiB.
 journal:
-  # The maximum size of one zone's history. A zone that is larger than this limit may keep as much
-  # history as its own size.
+  # One zone's history may grow to this size. If the zone itself is larger, its history may grow as
+  # large as the zone.
   zone: 64MiB
-  # The maximum size of the store, geodns's database file. At this size, geodns drops zone history.
-  # If that frees too little, writes fail.
+  # geodns's whole database file (the store) may grow to this size. At this size, geodns drops zone
+  # history. If that frees too little space, writes to the file fail.
   total: 8GiB
-  # How many changes geodns keeps at most for one zone.
+  # geodns keeps at most this many changes for one zone.
   changes: 200000
 
-# The Unix socket through which commands such as "geodns status" reach the server. "" turns the
-# socket off.
+# Commands such as "geodns status" reach the server through this Unix socket. "" turns the socket
+# off.
 control: /run/geodns/control.sock
 
-# The HTTP address for metrics, health endpoints and the status page. "" turns it off.
+# geodns serves metrics, health endpoints and the status page on this HTTP address. "" turns HTTP
+# off.
 http: 127.0.0.1:8053
 
-# The host names under which you open the status page, such as [ns1.example.org]. geodns refuses to
-# show the page under other names, to prevent DNS rebinding attacks. IP addresses and localhost
-# always work. Metrics work under any name.
+# List the host names under which you open the status page, such as [ns1.example.org]. geodns
+# refuses to show the page under other names, to prevent DNS rebinding attacks. IP addresses and
+# localhost always work. Metrics work under any name.
 http-hosts: []
 
-# The addresses and prefixes that may read the status page and its API, which reveal your nodes and
-# steering. [] turns the page and its API off.
+# These addresses and prefixes may read the status page and its API. Both reveal your nodes and
+# steering rules. [] turns the page and its API off.
 #
 # Any client may read /metrics, /healthz, /routez and /readyz. Only the listed clients see why
 # /readyz fails.
 page-allow: [127.0.0.0/8, "::1"]
 
 api:
-  # The addresses on which geodns accepts remote commands such as drain and status, for example
+  # geodns accepts remote commands (drain, status and others) on these addresses, such as
   # "192.0.2.53:8443". To use an address other than loopback, also set tls.certificate. See
   # access.md.
   listen: []
-  # The tokens that may send remote commands. "geodns api token NAME" prints a new token, and the
-  # entry to add here. Add the token's rights to the entry (see access.md):
+  # These tokens may send remote commands. "geodns api token NAME" prints a new token, and the entry
+  # to add here. Add the token's rights to the entry (see access.md). In this example, the token
+  # deploy may drain two nodes:
   #   deploy: {sha256: "9f86d0..", drain: [fra1, fra2], drain-for: 2h}
   #
-  # sha256: The token's hash: the 64 hexadecimal digits that "geodns api token" prints.
+  # sha256: This is the token's hash: the 64 hexadecimal digits that "geodns api token" prints.
   #
-  # drain: The sites, nodes or addresses that the token may drain. ["*"] allows all.
+  # drain: The token may drain these sites, nodes or addresses, so that they get no new clients.
+  # ["*"] allows all.
   #
-  # drain-for: The longest drain that the token may set, such as 2h. By default, there is no limit.
+  # drain-for: A drain that the token sets may last at most this long, such as 2h. By default, there
+  # is no limit.
   #
   # failback: If true, the token may run "geodns failback".
   #
-  # force: If true, the token may use --force, and cancel drains that it did not set.
+  # force: If true, the token may run "geodns drain" and "geodns failback" with --force. The token
+  # may also cancel drains that it did not set.
   #
   # status: If true, the token may run "geodns status" and "geodns explain".
   #
   # from: The token works only from these networks, such as [10.0.0.0/8].
   tokens: {}
 
-# The data with which geodns locates clients. See geo.md.
+# These keys name the data with which geodns locates clients. See geo.md.
 geo:
-  # The geolocation database: an .mmdb file, or a list of up to 8, such as [city.mmdb, asn.mmdb].
-  # The files must exist. If several files know an address, the earlier file wins. With "", geodns
-  # uses its built-in data.
+  # The geolocation database is an .mmdb file, or a list of up to 8 files, such as
+  # [city.mmdb, asn.mmdb]. The files must exist. If several files know an address, the earlier file
+  # wins. With "", geodns uses its built-in data.
   database: ""
-  # A file with the locations of your own prefixes, as CSV or an RFC 8805 geofeed. It overrides all
-  # other sources.
+  # This file gives the locations of your own prefixes, as CSV or an RFC 8805 geofeed. It overrides
+  # all other sources.
   networks: ""
   # If true, geodns skips invalid lines in the geo.networks file, instead of refusing the whole
   # file.
   skip-bad: false
-  # Up to 24 geofeeds, in which other operators publish the locations of their networks. Feeds
+  # List up to 24 geofeeds, in which other operators publish the locations of their networks. Feeds
   # override geo.database, and later feeds override earlier feeds. An entry looks like this:
   #   {file: feed.csv, url: "https://example.net/geofeed.csv", within: [192.0.2.0/24]}
   #
-  # file: The file from which geodns reads the feed.
+  # file: geodns reads the feed from this file.
   #
-  # url: The URL from which "geodns geo update" downloads the feed.
+  # url: "geodns geo update" downloads the feed from this URL.
   #
   # within: geodns accepts locations from this feed only for addresses within these prefixes.
   feeds: []
-  # The file in which "geodns geo whois" saves the locations that it finds. It need not exist yet.
+  # "geodns geo whois" asks the Internet registries where addresses are, and saves the answers in
+  # this file. The file need not exist yet.
   whois: ""
-  # Where "geodns geo update" downloads the database. Choose one source: geo.update.maxmind,
-  # geo.update.db-ip or geo.update.url. If geo.database lists several files, write a list with one
-  # source for each file, in the same order.
+  # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
+  # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
+  # several files, write a list with one source for each file, in the same order.
   update:
-    # The MaxMind edition to download, such as GeoLite2-City.
+    # geodns downloads this MaxMind edition, such as GeoLite2-City.
     maxmind: ""
-    # Your MaxMind account ID, for downloads from MaxMind.
+    # Downloads from MaxMind need your MaxMind account ID.
     account: 0
-    # A file with your MaxMind licence key.
+    # This file holds your MaxMind licence key.
     key-file: ""
-    # The edition of DB-IP Lite to download: city, country or asn.
+    # geodns downloads this edition of DB-IP Lite: city, country or asn.
     db-ip: ""
-    # The URL of an .mmdb, .mmdb.gz or .tar.gz file to download.
+    # geodns downloads an .mmdb, .mmdb.gz or .tar.gz file from this URL.
     url: ""
-    # The URL of the download's SHA-256 checksum, if one is published.
+    # If the download has a SHA-256 checksum, give the checksum's URL here.
     checksum-url: ""
 
-# The TSIG keys (RFC 8945) that sign transfers and updates. Each entry has one of these forms:
+# These TSIG keys (RFC 8945) sign transfers and updates. Each entry has one of these forms:
 #   {file: xfer.key}
 #   {name: xfer., algorithm: hmac-sha256, secret-file: xfer.secret}
 #   {name: xfer., algorithm: hmac-sha256, secret: "c2VjcmV0IHNlY3JldCBzZWNyZXQ="}
 # After you change a key, run geodns reload.
 #
-# file: A key file from "geodns tsig keygen" or from BIND. It may hold several keys.
+# file: geodns reads TSIG keys from this file, which comes from "geodns tsig keygen" or from BIND.
+# It may hold several keys.
 #
-# name: The TSIG key's name, of at most 96 octets.
+# name: The TSIG key's name may have at most 96 octets.
 #
-# algorithm: The TSIG key's algorithm, such as hmac-sha256.
+# algorithm: The TSIG key uses this algorithm, such as hmac-sha256.
 #
 # allow-md5: Set this to true if the key's algorithm is hmac-md5. Otherwise geodns refuses the key.
 #
-# secret: The TSIG key's secret, in base64. Use 32 random octets; the minimum is 8.
+# secret: This is the TSIG key's secret, in base64. Use 32 random octets; the minimum is 8.
 #
-# secret-file: A file that contains only the TSIG key's secret, in base64.
+# secret-file: This file contains only the TSIG key's secret, in base64.
 keys: []
 
 transfer:
-  # The addresses, prefixes and TSIG keys ("key:xfer.") that may transfer zones. An ordinary query
-  # that is signed with a listed key gets all of a name's records, without steering. Such a query
-  # can also read the steering records.
+  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. If an ordinary query
+  # is signed with a listed key, geodns returns all of the name's records instead of choosing among
+  # them. Such a query can also read the steering records.
   #
-  # peer: The secondary's address, prefix or TSIG key ("key:NAME"), as in
+  # peer: Give the secondary's address, prefix or TSIG key ("key:NAME"), as in
   # {peer: 192.0.2.9, strip: true}.
   #
   # strip: If true, this secondary gets the zones without their steering records.
   allow: []
-  # The secondaries that get a NOTIFY when a zone changes, each as "IP:port". The entry "ns" stands
-  # for all servers in the zone's NS records, except the primary in its SOA.
+  # These secondaries, each written as "IP:port", get a NOTIFY when a zone changes. The entry "ns"
+  # stands for all servers in the zone's NS records, except the primary in its SOA.
   #
-  # to: The secondary's "IP:port", as in {to: "192.0.2.9:53", key: xfer.}.
+  # to: Give the secondary's "IP:port", as in {to: "192.0.2.9:53", key: xfer.}.
   #
-  # key: The name of the TSIG key with which geodns signs the NOTIFY.
+  # key: geodns signs the NOTIFY with the TSIG key of this name.
   notify: []
-  # While this primary is unreachable, a secondary may move a failover policy's clients to another
-  # site. The primary later accepts that decision if the secondary uses one of these TSIG keys, such
-  # as [xfer.]. See replication.md.
+  # On the primary, list your secondaries' TSIG keys, such as [xfer.]. While the primary is
+  # unreachable, the secondaries may fail clients over to another site. If their key is not listed,
+  # the primary undoes that failover when it is back. See replication.md.
   #
   # Give these keys only to your own name servers. Anyone with such a key can move the clients of
   # any failover policy.
   decisions: []
-  # How many incoming transfers may run at once. One primary may use a quarter of this number.
+  # At most this many incoming transfers run at once. One primary may use a quarter of this number.
   max: 16
-  # The local addresses from which geodns sends transfer requests, SOA queries and NOTIFY, such as
+  # geodns sends transfer requests, SOA queries and NOTIFY from these local addresses, such as
   # [192.0.2.53, "2001:db8::53"]. If you list no address for IPv4 or for IPv6, geodns uses one of
   # its listen addresses for that family.
   source: []
 
-# The zones that this server transfers from other servers:
+# This server is a secondary for the zones that you list here:
 #   - {zone: example.org, primaries: ["192.0.2.53:53"], key: xfer.}
 #   - {zone: example.net, primaries: [{at: "192.0.2.54:853", tls: verify, tls-name: ns1.example.net}]}
 #
-# zone: The name of the zone to transfer.
+# zone: geodns transfers the zone with this name.
 #
-# primaries: The servers from which geodns transfers the zone. Write each server as "IP:port", or as
-# a mapping such as {at: "192.0.2.54:853", tls: verify}.
+# primaries: geodns transfers the zone from these servers. Write each server as "IP:port", or as a
+# mapping such as {at: "192.0.2.54:853", tls: verify}.
 #
-# primaries.at: The primary's address, as "IP:port".
+# primaries.at: Give the primary's address as "IP:port".
 #
-# primaries.key: The TSIG key for this primary. It overrides secondary[].key.
+# primaries.key: For this primary, geodns uses this TSIG key instead of secondary[].key.
 #
-# primaries.tls: Whether geodns uses TLS with this primary. It overrides secondary[].tls.
+# primaries.tls: This key sets whether geodns uses TLS with this primary. It overrides
+# secondary[].tls.
 #
-# primaries.tls-name: The name in this primary's certificate. It overrides secondary[].tls-name.
+# primaries.tls-name: This primary's certificate must be valid for this name, if geodns verifies the
+# certificate. This key overrides secondary[].tls-name.
 #
-# key: The name of the TSIG key with which geodns signs its requests to the zone's primaries.
+# key: geodns signs its requests to the zone's primaries with the TSIG key of this name.
 #
 # tls: With on, geodns transfers the zone over TLS. With verify, geodns also checks the primary's
 # certificate.
@@ -271,27 +284,28 @@ transfer:
 # is the primary's address.
 secondary: []
 
-# Catalog zones (RFC 9432).
+# geodns can produce and consume catalog zones (RFC 9432).
 catalog:
   # geodns creates a catalog zone with this name, which lists the zones in the zones directory. With
   # "", geodns creates no catalog.
   produce: ""
-  # The catalog zones that this server follows. geodns transfers and serves each zone that a catalog
+  # This server follows these catalog zones. geodns transfers and serves each zone that a catalog
   # lists. An entry looks like this:
   #   {zone: catalog.example, primaries: ["192.0.2.53:53"], key: xfer.}
   consume: []
 
-# DNSSEC signing, for zones with "dnssec: on".
+# These settings apply to the zones that geodns signs ("dnssec: on").
 dnssec:
-  # The directory in which geodns keeps the private DNSSEC keys. Back it up. "" means the directory
-  # "keys" beside the store.
+  # geodns keeps the private DNSSEC keys in this directory. Back it up. "" means the directory
+  # "keys" beside geodns's database file (the store).
   keys: ""
-  # The resolver that geodns asks for DS records and for the addresses of name servers, as IP:PORT.
+  # geodns compares its DNSSEC keys with the parent's DS records and with the keys on the zone's
+  # name servers. It looks up the DS records and the servers' addresses at this resolver (IP:PORT).
   # With "", geodns uses /etc/resolv.conf. With off, geodns makes no such look-ups.
   resolver: ""
 
-# Commands, files and secrets for health checks. For security, you set them here and not in a zone.
-# A _check record with use=app uses the entry called app:
+# This key holds the commands, files and secrets for health checks. For security, you set them here
+# and not in a zone. A _check record with use=app uses the entry called app:
 #   app:   {command: [/usr/local/bin/check-app, "-w", "5"], env: {LANG: C}}
 #   state: {file: app.state, unlisted: up}
 #   db:    {user: geodns, password-file: db.password, database: app,
@@ -299,30 +313,29 @@ dnssec:
 #   web:   {ca-file: ca.pem, headers-file: web.headers, networks: [192.0.2.0/24]}
 # geodns never logs passwords, headers or environment variables. See health.md.
 #
-# command: The program that a check with type=exec runs: an absolute path, followed by the
+# command: A check with type=exec runs this program. Give an absolute path, followed by the
 # arguments. geodns runs the program without a shell, and logs the first line that it prints.
 #
-# env: Environment variables for the check's command. geodns also sets PATH, LANG and variables that
-# identify the node, such as GEODNS_ADDR.
+# env: The check's command gets these environment variables. geodns also sets PATH, LANG and
+# variables that identify the node, such as GEODNS_ADDR.
 #
-# file: The file that a check with type=file reads. It need not exist yet.
+# file: A check with type=file reads this file. It need not exist yet.
 #
-# unlisted: Whether a check with type=file treats a node as up or down if the file does not list the
-# node.
+# unlisted: If the file of a check with type=file does not list a node, the node gets this state.
 #
-# user: The user as which a MySQL or PostgreSQL check logs in.
+# user: A MySQL or PostgreSQL check logs in as this user.
 #
-# database: The database to which a MySQL or PostgreSQL check connects.
+# database: A MySQL or PostgreSQL check connects to this database.
 #
-# password: The password with which a MySQL or PostgreSQL check logs in. Omit it if the user has no
+# password: A MySQL or PostgreSQL check logs in with this password. Omit it if the user has no
 # password.
 #
-# password-file: A file that contains only the database password. Use it instead of
+# password-file: This file contains only the database password. Use it instead of
 # checks.NAME.password.
 #
 # networks: geodns sends the check's password or secret headers only to nodes in these networks. A
-# check with such secrets requires this key. If you set this key for a command, geodns runs the
-# command only for nodes in these networks.
+# check with such secrets requires this key. If the check runs a command, this key also limits the
+# command to nodes in these networks.
 #
 # tls: With on, a database check uses TLS. With verify, geodns also checks the database's
 # certificate.
@@ -330,232 +343,239 @@ dnssec:
 # tls-name: With "tls: verify", the database's certificate must be valid for this name. The default
 # is the database's address.
 #
-# server-key: A copy of MySQL's public_key.pem, with which geodns encrypts the password. A login
-# with caching_sha2_password needs either this file or "tls: verify".
+# server-key: This file is a copy of MySQL's public_key.pem. geodns encrypts the password with that
+# key. A login with caching_sha2_password needs either this file or "tls: verify".
 #
-# ca-file: A file with the CA certificates that geodns trusts when it probes nodes. For a database
+# ca-file: When geodns probes nodes, it trusts the CA certificates in this file. For a database
 # check, also set "tls: verify".
 #
-# headers: Secret headers that http and https checks send, such as {Authorization: "Bearer TOKEN"}.
+# headers: Checks of type http and https send these secret headers, such as
+# {Authorization: "Bearer TOKEN"}.
 #
-# headers-file: A file with secret headers for http and https checks, one "Name: value" on each
+# headers-file: This file holds secret headers for http and https checks, one "Name: value" on each
 # line.
 checks: {}
 
-# The private or local addresses and prefixes that geodns may probe, such as [10.0.0.0/8]. By
-# default, geodns probes only public addresses in a zone's A and AAAA records, and never this
-# machine. The limits on the probe rate (limits.md) do not apply to the listed addresses.
+# geodns may probe these private or local addresses and prefixes, such as [10.0.0.0/8]. Without this
+# list, geodns probes only public addresses in a zone's A and AAAA records, and not this machine's
+# own addresses. The limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
-# The lines that a tcp check may send to the addresses in probe-allow. For example, a check with
-# send=PING needs [PING] here.
+# A tcp check may send only these lines of text to the addresses in probe-allow. For example, a
+# check with send=PING needs [PING] here.
 probe-send: []
 
-# The local addresses from which geodns sends its health probes. If you list no address for IPv4 or
-# for IPv6, the operating system chooses the address for that family.
+# geodns sends its health probes from these local addresses. If you list no address for IPv4 or for
+# IPv6, the operating system chooses the address for that family.
 probe-source: []
 
-# The resolver, as "IP:port", that geodns asks for the addresses of hosts. These hosts come from
-# ALIAS records, the tags target= and cname=, and the entry "ns" in transfer.notify. With "", geodns
-# uses the system's resolver.
+# geodns asks this resolver ("IP:port") for the addresses of host names. It looks up the hosts in
+# ALIAS records, the hosts after target= and cname= in steering records, and the name servers for
+# "ns" in transfer.notify. With "", geodns uses the system's resolver.
 probe-resolver: ""
 
-# How long a starting server waits at most for its first probe results before it answers queries,
-# from 0s to 1m. If transfer.decisions is set, a primary also waits this long at most for its
-# secondaries' failover decisions.
+# Before a starting server answers queries, it waits at most this long (0s to 1m) for its first
+# probe results. If transfer.decisions is set, a primary also waits at most this long to learn of
+# failovers from its secondaries.
 start-wait: 3s
 
-# Outside hosts that geodns probes to test its own connection. List 2 to 16 hosts in different
+# geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# If all these hosts and all nodes at other sites stop responding, geodns assumes that its own
-# uplink has failed. It then waits up to ten minutes before it marks those nodes down. See
-# health.md.
+# If all these hosts and all nodes (your service's machines) at other sites stop responding, geodns
+# assumes that its own uplink has failed. It then waits up to ten minutes before it marks those
+# nodes down. See health.md.
 anchors: []
 
-# The data centre where this server runs, named as in your _site records. Omit this key if you use
-# fleet.servers.
+# This key names the data centre where this server runs. Use a name from your _site records. Omit
+# this key if you use fleet.servers.
 #
-# When name servers vote on a node's health, all servers at one site share one vote. geodns also
-# needs the site to tell local nodes from remote nodes when its uplink fails.
+# When name servers vote on a node's health, all servers at one site share one vote. If this
+# server's uplink fails (see anchors), geodns still trusts its probes of the nodes at this site.
 site: ""
 
-# A fleet is a group of name servers that share their status, and vote on the health of nodes. See
-# fleet.md.
+# A fleet is a group of name servers that share their status, and vote on the health of nodes (your
+# service's machines). See fleet.md.
 fleet:
-  # The IP:PORT on which this server talks to the other name servers over UDP and TCP, such as
+  # This server talks to the other name servers over UDP and TCP on this IP:PORT, such as
   # "192.0.2.53:7946". "" means no fleet.
   listen: ""
-  # The IP:PORT at which the other name servers reach this server. Set it if this server is behind
-  # NAT, or if fleet.listen is a wildcard address.
+  # The other name servers reach this server at this IP:PORT. Set it if this server is behind NAT,
+  # or if fleet.listen is a wildcard address.
   advertise: ""
-  # The name servers that this server contacts to join the fleet, as IP:PORT or HOST:PORT. List all
+  # To join the fleet, this server contacts these name servers (IP:PORT or HOST:PORT). List all
   # servers of the fleet. The list may include this server.
   join: []
-  # The file with the keys from "geodns fleet keygen", one on each line. geodns encrypts its
-  # messages to other name servers with the first key, and accepts messages with any of the keys.
+  # This file holds the encryption keys from "geodns fleet keygen", one on each line. geodns
+  # encrypts its messages to other name servers with the first key, and accepts messages with any of
+  # the keys.
   key-file: ""
-  # All your name servers, if they share this configuration file. An entry looks like this:
+  # If your name servers share this configuration file, list them all here. An entry looks like
+  # this:
   #   {name: ns1, address: 192.0.2.53, site: fra, signer: true}
-  # geodns then sets up zone transfers and voting between these servers, so you need not set
-  # fleet.listen or fleet.join. Unless you set listen, each server listens on its entry's address.
-  # You choose the primary with "geodns promote". See servers.md.
+  # geodns then sets up zone transfers between these servers, and lets them vote on node health. You
+  # need not set fleet.listen or fleet.join. Unless you set listen, each server listens on its
+  # entry's address. You choose the primary with "geodns promote". See servers.md.
   #
-  # name: The name server's name, made of letters, digits, hyphens and dots.
+  # name: The name server's name may contain letters, digits, hyphens and dots.
   #
-  # address: The IP address at which the name server answers queries, with an optional port. The
-  # default port is 53.
+  # address: The name server answers queries at this IP address. You may add a port. The default
+  # port is 53.
   #
-  # site: The data centre where the name server runs, named as in your _site records.
+  # site: The name server runs in this data centre. Use a name from your _site records.
   #
   # signer: If true, the name server gets the private DNSSEC keys.
   #
-  # fleet: The IP:PORT at which the name server gets messages from the other servers. The default is
-  # the server's address, with port 7946.
+  # fleet: The name server gets messages from the other servers at this IP:PORT. The default is the
+  # server's address, with port 7946.
   servers: []
-  # The etcd cluster for automatic takeover. If the primary is lost, another name server then
-  # becomes the primary automatically. See servers.md.
+  # These keys connect geodns to an etcd cluster. With etcd, another name server automatically
+  # becomes the primary if the primary is lost. See servers.md.
   etcd:
-    # The client URLs of etcd, such as "https://192.0.2.53:2379".
+    # List the client URLs of etcd, such as "https://192.0.2.53:2379".
     servers: []
-    # The prefix of the keys that geodns writes to etcd. Fleets that share an etcd need different
+    # geodns writes its etcd keys under this prefix. Fleets that share an etcd need different
     # prefixes.
     prefix: /geodns/
-    # The CA that issued the certificates of the etcd servers.
+    # This file holds the certificate of the CA that signed the etcd servers' certificates.
     ca-file: ""
-    # The client certificate with which this server connects to etcd.
+    # This server connects to etcd with this client certificate.
     cert-file: ""
-    # The private key for fleet.etcd.cert-file.
+    # This file holds the private key for fleet.etcd.cert-file.
     key-file: ""
 
 log:
   # geodns logs the messages of this level and above: debug, info, warn or error.
   level: info
-  # The log format: text or json. With auto, geodns writes text to a terminal, and JSON elsewhere.
+  # geodns writes its log as text or json. With auto, geodns writes text to a terminal, and JSON
+  # elsewhere.
   format: auto
 
 limits:
-  # Largest UDP answer that geodns sends, in octets. A value above 1232 turns the Don't Fragment
-  # flag off, so large answers may be fragmented and lost. See limits.md.
+  # geodns sends UDP answers of at most this many octets. A value above 1232 turns the Don't
+  # Fragment flag off, so large answers may be fragmented and lost. See limits.md.
   udp-payload: 1232
-  # How many TCP connections may be open. At the limit, geodns closes the connection that has been
-  # idle longest. If all connections are busy, geodns closes a connection of the client that has the
-  # most. geodns never closes a zone transfer for this limit.
+  # At most this many TCP connections may be open. At the limit, geodns closes the connection that
+  # has been idle longest. If all are busy, geodns closes a connection of the client with the most
+  # connections. geodns never closes a zone transfer for this limit.
   tcp-clients: 1024
-  # How many TCP connections one IPv4 address or IPv6 /64 may have open.
+  # One IPv4 address or IPv6 /64 may have this many TCP connections open.
   tcp-per-client: 64
   # geodns closes a TCP connection that has been idle for this long, from 1s to 1h.
   tcp-idle: 10s
   # geodns closes a TCP connection after this many queries. 0 means no limit.
   tcp-queries: 0
-  # How much memory all incoming transfers may use together. At the limit, further transfers wait.
+  # All incoming transfers together may use this much memory. At the limit, further transfers wait.
   # One primary may use half of this memory.
   transfer-memory: 1GiB
-  # The largest zone that geodns accepts by transfer. A record counts as about 100 octets plus its
-  # data. Set this to at most half of limits.transfer-memory.
+  # geodns accepts a zone by transfer only up to this size. A record counts as about 100 octets plus
+  # its data. Set this to at most half of limits.transfer-memory.
   transfer-zone: 512MiB
-  # The largest zone that geodns loads from a file, including $INCLUDE and $GENERATE. A record
-  # counts as about 100 octets plus its data. geodns also refuses a dynamic update that would make
-  # the zone larger than this.
+  # geodns loads a zone from a file only up to this size, including the records from $INCLUDE and
+  # $GENERATE. A record counts as about 100 octets plus its data. geodns also refuses a dynamic
+  # update that would make the zone larger than this.
   zone-file: 1GiB
-  # How many zones a catalog in catalog.consume may list. If a catalog lists more, geodns keeps
+  # A catalog in catalog.consume may list this many zones. If a catalog lists more, geodns keeps
   # using the catalog's previous version.
   catalog-zones: 500000
-  # How many dynamic updates one TSIG key may send each second, across all zones. Further updates
+  # One TSIG key may send this many dynamic updates each second, across all zones. Further updates
   # get SERVFAIL.
   updates-per-second: 20000
-  # How many outgoing transfers may run at once. Further transfers wait for up to 5 seconds. geodns
-  # reserves a quarter of this number for secondaries that have no transfer running.
+  # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
+  # geodns reserves a quarter of these slots for secondaries that have no transfer running.
   transfers-out: 256
-  # A soft limit on geodns's memory. Near the limit, geodns collects garbage more often. With 0,
-  # geodns uses the variable GOMEMLIMIT. Without that variable, the limit is 90% of the memory of
-  # the cgroup or machine.
+  # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often.
+  # With 0, geodns uses the variable GOMEMLIMIT. Without that variable, the limit is 90% of the
+  # memory of the cgroup or machine.
   memory: 0
 
-# Response rate limiting for UDP. geodns truncates the responses over the limit, so that real
+# Response rate limiting applies to UDP. geodns truncates the responses over the limit, so that real
 # clients retry over TCP. See floods.md.
 rrl:
-  # Whether geodns limits the rate of responses: on or off. With log-only, geodns only logs what it
-  # would limit.
+  # This key turns response rate limiting on or off. With log-only, geodns only logs what it would
+  # limit.
   mode: on
-  # How many similar responses geodns sends each second to one client network (/24 or /56). Clients
-  # that have proved their address with a cookie or TCP get up to five times as many.
+  # geodns sends at most this many similar responses each second to one client network (/24 or /56).
+  # Answers for the same name and type are similar. Clients that have proved their address with a
+  # cookie or TCP get up to five times as many.
   responses-per-second: 200
-  # How many similar small responses (up to 300 octets) geodns sends each second to one client
-  # network (/24 or /56).
+  # geodns sends at most this many similar small responses (up to 300 octets) each second to one
+  # client network (/24 or /56). Answers for the same name and type are similar.
   small-responses-per-second: 2000
-  # The clients that geodns never rate-limits. Your list replaces the default, so include the
-  # loopback addresses.
+  # geodns never rate-limits these clients. Your list replaces the default, so include the loopback
+  # addresses.
   exempt: [127.0.0.0/8, "::1"]
 
-# DNS cookies (RFC 7873, RFC 9018).
+# geodns supports DNS cookies (RFC 7873, RFC 9018).
 cookies:
   # If true, geodns sends DNS cookies to the clients that support them.
   enabled: true
-  # A file with one or two cookie secrets, each a line of 32 hexadecimal digits. Servers that share
-  # an anycast address need the same secret. With "", geodns picks a random secret at each start.
+  # This file holds one or two cookie secrets, each a line of 32 hexadecimal digits. Servers that
+  # share an anycast address need the same secret. With "", geodns picks a random secret at each
+  # start.
   secret-file: ""
 
-# The addresses of load balancers that send the PROXY protocol, version 1 or 2. geodns drops a
-# request from these addresses if it has no PROXY header. See balancer.md.
+# List the addresses of your load balancers that send the PROXY protocol, version 1 or 2. geodns
+# drops a request from these addresses if it has no PROXY header. See balancer.md.
 proxy-allow: []
 
-# The query log, in dnstap format. To enable it, set dnstap.file or dnstap.socket. See log.md.
+# geodns can log queries in dnstap format. To enable this log, set dnstap.file or dnstap.socket. See
+# log.md.
 dnstap:
-  # The file to which geodns writes the query log, such as /var/log/geodns/dnstap. Rotated files get
-  # the time as a suffix.
+  # geodns writes the query log to this file, such as /var/log/geodns/dnstap. Rotated files get the
+  # time as a suffix.
   file: ""
-  # The maximum size of all query log files together, at least 8MiB. geodns deletes the oldest files
-  # first.
+  # All query log files together may grow to this size, which must be at least 8MiB. geodns deletes
+  # the oldest files first.
   max-size: 1GiB
-  # The dnstap collector that receives the log, as IP:PORT or the path of a Unix socket.
+  # geodns sends the query log to the dnstap collector at this IP:PORT or Unix socket path.
   socket: ""
   # With 1, geodns logs every response. With 100, it logs a random sample of one response in 100.
   sample: 1
-  # How many leading bits of a client's IPv4 address or subnet geodns logs.
+  # geodns logs this many leading bits of a client's IPv4 address or subnet.
   mask-ipv4: 32
-  # How many leading bits of a client's IPv6 address or subnet geodns logs.
+  # geodns logs this many leading bits of a client's IPv6 address or subnet.
   mask-ipv6: 128
 
 # geodns can send a message when an incident starts, and another when it ends. See notifications.md.
 notifications:
-  # How long an incident must last before geodns reports it, from 1s to 1h. geodns also waits this
-  # long before it reports the end of an incident.
+  # An incident must last this long (1s to 1h) before geodns reports it. geodns also waits this long
+  # before it reports the end of an incident.
   wait: 30s
-  # Where geodns sends its messages. A receiver is a webhook or a command:
+  # geodns sends its messages to these receivers. A receiver is a webhook or a command:
   #   {name: chat, url-file: chat.secret}
   #   {name: mail, command: [/usr/local/bin/mail-on-call]}
   #
-  # name: A name that you choose for the receiver.
+  # name: Give the receiver a name of your choice.
   #
-  # url-file: A file with the URL of the webhook that geodns calls.
+  # url-file: This file holds the URL of the webhook that geodns calls.
   #
-  # command: The program that geodns runs for each message, followed by its arguments.
+  # command: geodns runs this program for each message. List the arguments after the program.
   receivers: []
 
 tls:
-  # The addresses on which geodns serves transfers, queries and updates over TLS 1.3 (RFC 9103, RFC
-  # 7858), such as "192.0.2.53:853". A secondary must be in transfer.allow, and must offer the ALPN
-  # protocol "dot". TLS connections count towards the TCP limits.
+  # geodns serves transfers, queries and updates over TLS 1.3 (RFC 9103, RFC 7858) on these
+  # addresses, such as "192.0.2.53:853". A secondary must be in transfer.allow, and must offer the
+  # ALPN protocol "dot". TLS connections count towards the TCP limits.
   listen: []
-  # A PEM file with the server's certificate, followed by any intermediates. Run geodns reload after
-  # each renewal. If the new certificate is unusable, geodns keeps the old certificate, and /readyz
-  # reports the problem.
+  # This PEM file holds the server's certificate, followed by any intermediates. Run geodns reload
+  # after each renewal. If the new certificate is unusable, geodns keeps the old certificate, and
+  # /readyz reports the problem.
   certificate: ""
-  # A PEM file with the unencrypted private key for tls.certificate.
+  # This PEM file holds the unencrypted private key for tls.certificate.
   key: ""
 
 xdp:
-  # The network interfaces on which geodns receives UDP queries through AF_XDP. These queries bypass
-  # the kernel and its firewall. See xdp.md.
+  # geodns receives UDP queries through AF_XDP on these network interfaces. These queries bypass the
+  # kernel and its firewall. See xdp.md.
   interfaces: []
 
-# How the server identifies itself. Each value may have up to 255 octets. With "", the server does
-# not reveal that value.
+# These keys set how the server identifies itself. Each value may have up to 255 octets. With "",
+# the server does not reveal that value.
 identity:
-  # The text that geodns returns in the EDNS option NSID (RFC 5001).
+  # geodns returns this text in the EDNS option NSID (RFC 5001).
   nsid: ""
-  # The answer to CH TXT queries for version.bind and version.server.
+  # geodns answers CH TXT queries for version.bind and version.server with this text.
   version: ""
-  # The answer to CH TXT queries for id.server and hostname.bind (RFC 4892).
+  # geodns answers CH TXT queries for id.server and hostname.bind with this text (RFC 4892).
   id-server: ""
