@@ -24,18 +24,19 @@ func TestTagTables(t *testing.T) {
 	}
 }
 
-const overridesIntro = "`check-port=web:8443` applies to the check `web`, and `check-port=8443` to all checks. " +
-	"`check-host` and `check-path` work\nin the same way. A node's tag wins over its site's tag."
+const overridesIntro = "`check-port`, `check-host` and `check-path` change the health checks for one site or node. " +
+	"A prefix such as `web:`\nlimits the tag to the check named `web`. If both a node and its site have the tag, the node's value wins."
 
 // recordIntros has the text above each table.
 var recordIntros = map[string]string{
-	"site":  "A `_site` record declares a data centre.\n\n" + overridesIntro,
-	"node":  "A `_node` record gives a machine a name, or ties its addresses together.",
+	"site":  "A `_site` record declares a data centre. Its machines are called nodes.\n\n" + overridesIntro,
+	"node":  "A `_node` record names a machine and lists its addresses, so that geodns treats them as one node.",
 	"check": "A `_check` record defines a [health check](health.md). Some tags apply only to certain types of check.",
-	"map": "A `_map` record sets the [order of sites](maps.md) for the clients that it matches. If several records match, the tag\n" +
-		"that is higher in this table wins, from `net` down to `continent`. A record without such a tag matches all other clients.",
-	"steer": "A `_steer` record holds the policy of a name. To be *live*, a node must be neither down nor drained.",
-	"state": "geodns writes `_state` records itself, to pass drains and failover decisions to its secondaries.",
+	"map": "A `_map` record sets the [order of sites](maps.md) for the clients that it matches. If several records match, geodns\n" +
+		"prefers a match by `net`, then by `asn`, and so on down the table. A record with none of these tags matches all other clients.",
+	"steer": "A `_steer` record decides which of a name's records each client gets. A *drained* node is out for maintenance.",
+	"state": "geodns writes `_state` records itself, for its secondaries. A record holds the active site of a failover, or a *drain*:\n" +
+		"a site or node that an operator has taken out of the answers.",
 }
 
 // tagTables returns one table per kind of steering record.

@@ -4,11 +4,13 @@ package problem
 var (
 	NotServing    = OfServer.add("not-serving", "A listener has stopped, or the server is shutting down.")
 	UpgradeFailed = OfServer.add("upgrade-failed", "The last upgrade failed, and the old process still serves.")
-	ResumeFailed  = OfServer.add("resume-failed", "An upgrade failed, and the old process could not resume all its work.")
-	ReloadFailed  = OfServer.add("reload-failed",
+	ResumeFailed  = OfServer.add("resume-failed",
+		"An upgrade failed. The old process still answers queries, but accepts no updates or commands.")
+	ReloadFailed = OfServer.add("reload-failed",
 		"The last reload failed, so geodns still uses the previous configuration.")
 	Isolated = OfServer.add("isolation-started",
-		"This server seems cut off from the network. It reaches no host in `anchors`, and no node at another site.")
+		"This server seems cut off from the network. It reaches neither the test hosts in the setting `anchors`, nor any node "+
+			"at another site.")
 	QueryLogFailed     = OfServer.add("dnstap-failed", "geodns cannot write the query log.")
 	XDPUnavailable     = OfServer.add("xdp-unavailable", "`xdp.interfaces` is set, but geodns cannot use AF_XDP.")
 	ProxyHeaderInvalid = OfServer.add("proxy-header-invalid", "A load balancer in `proxy-allow` sends no valid PROXY header.")
@@ -19,21 +21,23 @@ var (
 	SecretExposed      = OfServer.add("secret-exposed", "Other users can access a file that holds a secret.")
 	NotificationFailed = OfServer.add("notification-failed", "The last notification to a webhook or command was not delivered.")
 	RouteWithdrawn     = OfServer.add("route-withdrawn",
-		"You ran `geodns route out`, so this server's `/routez` fails. Anycast or your load balancer then sends it no queries.")
+		"You ran `geodns route out`, so this server's HTTP check `/routez` fails. Routers and load balancers that use the check "+
+			"send no queries here.")
 	RouteNone = OfServer.add("route-none",
-		"No server is ready for clients: `/routez` fails on all of them. On this server, the cause is `geodns route out`.")
+		"You ran `geodns route out` on this server, and no other name server is known to be ready for clients.")
 )
 
 // The store.
 var (
 	StoreOpenFailed     = OfStore.add("store-open-failed", "geodns cannot open the store, its database file.")
 	StoreReadOnly       = OfStore.add("store-read-only", "geodns can read the store, but cannot write to it.")
-	StoreRebuilt        = OfStore.add("store-rebuilt", "The store was corrupt at startup, so geodns rebuilt it.")
+	StoreRebuilt        = OfStore.add("store-rebuilt", "The store was corrupt at startup, so geodns rebuilt it from the readable data.")
 	StoreFailed         = OfStore.add("store-failed", "A zone's current version could not be written to the store.")
 	StoreRefusesChanges = OfStore.add("store-refuses-changes",
 		"geodns refused a dynamic update or a command, because it could not store the change.")
-	StoreLosesState = OfStore.add("store-loses-state", "Drains, failover decisions or node health cannot be written to the store.")
-	UpdatesLost     = OfStore.add("updates-lost",
+	StoreLosesState = OfStore.add("store-loses-state",
+		"geodns cannot save which nodes are down or drained, or which failover site is active.")
+	UpdatesLost = OfStore.add("updates-lost",
 		"A zone that accepts dynamic updates is missing from the store, so its updates are lost.")
 )
 
@@ -41,19 +45,21 @@ var (
 var (
 	FileBroken  = OfZones.add("zone-file-broken", "A zone file has an error.")
 	FileDiffers = OfZones.add("zone-file-differs",
-		"A rollback or dynamic update has changed a zone, so the zone's file is out of date.")
+		"`geodns zone rollback` or a dynamic update has changed a zone, so the zone's file is out of date.")
 	FileMissing = OfZones.add("zone-file-missing",
 		"This server has become the primary, and serves a zone for which it has no zone file.")
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"When geodns loaded a zone file, it deleted records that came from dynamic updates or a former primary.")
+		"geodns deleted records because a newly loaded zone file lacks them. The records came from dynamic updates or a former "+
+			"primary.")
 	RecordsKept = OfZones.add("records-kept",
-		"geodns still serves records that are not in a zone's file, because they may have come from dynamic updates.")
+		"geodns still serves records that a zone's file lacks. It cannot determine whether you deleted them or dynamic updates "+
+			"added them.")
 	RecordsMissing = OfZones.add("records-missing",
 		"Dynamic updates have deleted records that are still in the zone file.")
 	AddressReplaced = OfZones.add("address-replaced",
-		"Dynamic updates have replaced addresses that are still in the zone file.")
+		"Dynamic updates have changed a name's addresses. The zone file still has the old addresses.")
 	StandInServed = OfZones.add("stand-in-served",
 		"A dynamic update and an edit of the zone file gave a name different addresses. Clients get both addresses.")
 	RiskyChange     = OfZones.add("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).")
@@ -66,18 +72,19 @@ var (
 
 // ALIAS records.
 var (
-	AliasInvalid = OfAliases.add("alias", "A served zone has an ALIAS record that cannot be used.")
+	AliasInvalid = OfAliases.add("alias", "An ALIAS record is invalid, for example because its name also has a CNAME.")
 	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
 	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
 	AliasPartial = OfAliases.add("alias-partial",
-		"An ALIAS returns only some of its target's addresses. The target is a steered CNAME, or has more than 64 IPv4 or 64 IPv6 "+
-			"addresses.")
-	AliasTargetGone     = OfAliases.add("alias-target-gone", "The external target of an ALIAS has no usable address.")
+		"An ALIAS returns only some of its target's addresses. The target has more than 64 IPv4 or 64 IPv6 addresses, or is a "+
+			"CNAME that varies by client.")
+	AliasTargetGone = OfAliases.add("alias-target-gone",
+		"An ALIAS target outside your zones no longer exists, or has no usable address.")
 	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
 	AliasAddressDropped = OfAliases.add("alias-address-dropped",
 		"geodns does not publish an address of an external ALIAS target, because the address is private or local.")
 	AliasesOutdated = OfAliases.add("aliases-outdated",
-		"The addresses of an ALIAS target have changed, but geodns cannot publish the new addresses.")
+		"An ALIAS target has new addresses, but geodns could not update the zone. Clients get the old addresses.")
 )
 
 // Steering, health checks and geolocation.
@@ -85,22 +92,26 @@ var (
 	Unsteered      = OfSteering.add("steering-problems-found", "A served zone has a steering error.")
 	PolicyOutdated = OfSteering.add("policy-outdated",
 		"A `_steer` record is invalid, so geodns uses the record's last valid version.")
-	PolicyIdle      = OfSteering.add("policy-idle", "A name has a `_steer` record, but no records to steer.")
-	TagUnmatched    = OfSteering.add("tag-unmatched", "A tag such as `country=` matches no client in the geolocation data.")
+	PolicyIdle   = OfSteering.add("policy-idle", "A name has a `_steer` record, but no records to steer.")
+	TagUnmatched = OfSteering.add("tag-unmatched",
+		"A tag such as `country=` names a place or network that the geolocation data lacks.")
 	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
 	MXBackupUnknown = OfSteering.add("mx-backup-unknown",
-		"A name's MX records have several priorities, but its `_steer` record lacks [`backup=`](steering.md#backup-mail-servers).")
-	WithZoneMissing = OfSteering.add("with-zone-missing", "A `with=` tag names a zone that this server does not serve.")
+		"A name's MX records have several priorities, but its `_steer` record lacks "+
+			"[`backup=`](steering.md#backup-mail-servers). Backup mail servers may bounce mail in an outage.")
+	WithZoneMissing = OfSteering.add("with-zone-missing",
+		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A transferred zone refers to a second zone in `with=`. The first zone's primary is [not allowed to read the second "+
-			"zone](steering.md#sharing).")
-	WithZoneRemoved = OfSteering.add("with-zone-removed", "A `with=` tag names a zone that has been removed.")
-	CheckOnTrial    = OfSteering.add("check-on-trial",
+		"geodns [refuses `with=ZONE`](steering.md#sharing) in a zone from another primary, because that primary is not allowed "+
+			"to transfer ZONE.")
+	WithZoneRemoved = OfSteering.add("with-zone-removed",
+		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
+	CheckOnTrial = OfSteering.add("check-on-trial",
 		"You edited a health check, and no node passes it. geodns [uses the old check for a "+
 			"while](health.md#an-edited-check-is-on-trial).")
 	CheckTrialExpired = OfSteering.add("check-trial-expired",
 		"You edited a health check, and no node passes it. geodns has stopped using the old check, so the nodes are down.")
-	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "The file of a `type=file` check lists names that match no node.")
+	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "A `type=file` health check reads a file that lists unknown nodes.")
 	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
 	TLSAMismatch        = OfSteering.add("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
@@ -112,11 +123,12 @@ var (
 var (
 	NotNotified         = OfPrimary.add("name-servers-not-notified", "Some of a zone's name servers get no NOTIFY.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"This primary does not accept its secondaries' failover decisions, because their key is not in `transfer.decisions`.")
+		"If secondaries fail over while this primary is down, the primary undoes the failover when it returns. To prevent this, "+
+			"add their TSIG key to `transfer.decisions`.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
-		"This primary has overwritten a secondary's newer version of a zone. The changes in that version are lost.")
+		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.")
 	ZoneDiverged        = OfPrimary.add("zone-diverged", "A secondary has a version of a zone that did not come from this primary.")
 	CatalogUpdateFailed = OfPrimary.add("catalog-update-failed", "The catalog zone that this server produces could not be updated.")
 )
@@ -130,11 +142,11 @@ var (
 		"The status omits some expired or untransferred zones, because there are too many to list.")
 	RefreshFailed = OfSecondary.add("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
 	PrimaryLost   = OfSecondary.add("primary-lost",
-		"This secondary has failed to refresh its zones for so long that it treats the primary as lost.")
+		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
 	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
 	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
-		"geodns refuses a zone that a catalog lists, because the zone would hide names of its parent zone, which is not in that "+
-			"catalog.")
+		"A catalog lists a child of a zone that this server has from another source. geodns refuses the child zone, which would "+
+			"override names in the parent.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
 		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
 )
@@ -143,15 +155,16 @@ var (
 var (
 	FleetCannotListen = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
 	FleetWrongKey     = OfFleet.add("fleet-wrong-key",
-		"A message from another name server cannot be decrypted with the fleet's keys.")
+		"A message from another name server cannot be decrypted with the keys in `fleet.key`.")
 	FleetFormatUnknown     = OfFleet.add("fleet-format-unknown", "Another name server's release uses an unknown message format.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
-		"This server cannot fetch another name server's list of probed addresses over TCP.")
+		"This server ignores another name server's probe results, because it cannot fetch that server's list of nodes over TCP.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
-		"The name servers probe more addresses than they [can vote on](fleet.md#limits-of-the-fleet).")
-	FleetFull            = OfFleet.add("fleet-full", "There are more servers than a fleet can have.")
-	FleetCapacityLocal   = OfFleet.add("fleet-capacity-local", "A zone uses `fleet-capacity=`, but this server is in no fleet.")
+		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only some.")
+	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
+	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
+		"`fleet-capacity=` counts only this server's answers, because geodns.yaml has no `fleet` section.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
 		"Some name servers are unreachable, so their answers do not count towards `fleet-capacity=`.")
 )
@@ -164,19 +177,21 @@ var (
 	PrimaryCutOff  = OfRole.add("primary-unreachable", "Other servers hear from the primary, but this server does not.")
 	PrimaryWaiting = OfRole.add("primary-waiting",
 		"This primary accepts no changes until the other servers confirm that it is still the primary.")
-	PrimaryDamaged = OfRole.add("primary-damaged", "The primary's store has lost a zone.")
+	PrimaryDamaged = OfRole.add("primary-damaged", "A zone is missing from the primary's database file.")
 	Exported       = OfRole.add("versions-exported", "This server had changes that the primary lacks, and saved them in a file.")
 	MemberExported = OfRole.add("member-exported", "Another server had changes that the primary lacks, and saved them in a file.")
 	DrainsEnded    = OfRole.add("drains-ended",
-		"Some drains ended when the primary changed. Repeat them on the new primary if you still need them.")
+		"A change of primary cancelled some `geodns drain` commands. Repeat them on the new primary if you still need them.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
-		"This new primary [has not loaded a zone file](servers.md#files-and-updates), because the old primary had a different file.")
+		"This new primary [has not loaded a zone file](servers.md#files-and-updates), because the file differs from the old "+
+			"primary's file. The old primary's version is still served.")
 	HeldFileShrinks = OfRole.add("held-file-shrinks",
 		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.")
-	KeysNotCopied = OfRole.add("keys-not-copied", "The primary, or a server with `signer: true`, lacks DNSSEC keys.")
-	KeysLeft      = OfRole.add("keys-left",
-		"This server has private DNSSEC keys, although its entry in `fleet.servers` lacks `signer: true`.")
+	KeysNotCopied = OfRole.add("keys-not-copied",
+		"Private DNSSEC keys are missing on the primary, or on a server that should have a copy (`signer: true`).")
+	KeysLeft = OfRole.add("keys-left",
+		"This server has private DNSSEC keys. Only servers with `signer: true` in `fleet.servers` should have them.")
 	CommitDiffers = OfRole.add("commit-differs", "Another server has checked out a different git commit than this primary.")
 	MemberDrifted = OfRole.add("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
@@ -186,14 +201,16 @@ var (
 // The servers with fleet.etcd. Metrics export each of these codes.
 var (
 	EtcdUnusable    = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers` cannot be used.")
-	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken", "Another fleet or program uses the keys below `fleet.etcd.prefix`.")
-	Unprotected     = OfTakeover.add("unprotected",
-		"Automatic takeover is at risk. After one more fault, you might be unable to change zones.")
+	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
+		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
+	Unprotected = OfTakeover.add("unprotected",
+		"If the primary fails now, automatic takeover may not work. You could then not change zones.")
 	PrimaryAlone = OfTakeover.add("primary-alone",
 		"This primary accepts dynamic updates without storing a copy on a second server.")
 	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")
 	TakeoverConfig = OfTakeover.add("takeover-config-differs",
 		"This server has become the primary, and its configuration differs from the old primary's.")
 	UpdatesUnrecovered = OfTakeover.add("updates-unrecovered",
-		"Acknowledged updates are lost. Only one server had stored them, and that server came back with an empty or older store.")
+		"Acknowledged updates are lost. Only one server had stored them, and that server came back with an empty or older "+
+			"database file.")
 )

@@ -39,7 +39,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "host", Values: "NAME", Default: "the address that is probed",
-		Text: "The probe sends this name as the HTTP Host header or gRPC authority", Example: "host=www",
+		Text: "The probe sends this name as the HTTP Host header or gRPC authority. Without a final dot, the zone's name is " +
+			"appended",
+		Example: "host=www",
 	},
 	{
 		Record: check, Tag: "method", Values: "GET|HEAD", Default: "GET",
@@ -64,7 +66,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "tls", Values: "no|yes|starttls (" + namesWhere(protocol.startsTLS) + ")", Default: "no",
-		Text:    "With yes, the probe uses TLS from the start. With starttls, the probe switches to TLS after the greeting",
+		Text: "With yes, the probe uses TLS from the start. With starttls (mail protocols only), the probe switches to TLS after " +
+			"the greeting",
 		Example: "tls=yes",
 	},
 	{
@@ -83,8 +86,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
-		Text: "The probe sends this line, followed by CR LF. For a node in probe-allow, also list the line under " +
-			"[probe-send](configuration.md#probe-send) in geodns.yaml",
+		Text: "The probe sends this line, followed by CR LF. If geodns.yaml lists the node's address under probe-allow, also list " +
+			"the line under [probe-send](configuration.md#probe-send)",
 		Example: "send=PING",
 	},
 	{
@@ -93,7 +96,7 @@ var checkDocs = []TagDoc{
 		Example: "expect=ESMTP",
 	},
 	{
-		Record: check, Tag: "helo", Values: "NAME", Default: "the server's own name",
+		Record: check, Tag: "helo", Values: "NAME", Default: "the name server's host name",
 		Text: "The probe sends this host name in EHLO", Example: "helo=ns1",
 	},
 	{
@@ -111,7 +114,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "answer", Values: "RDATA in zone file format", Repeats: true,
-		Text: "The answer must contain this record. A name without dots is relative to the zone", Example: "answer=192.0.2.10",
+		Text:    "The answer must contain a record with this data. In the data, a host name without dots is relative to the zone",
+		Example: "answer=192.0.2.10",
 	},
 	{
 		Record: check, Tag: "transport", Values: "udp|tcp", Default: "udp",
@@ -125,7 +129,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "role", Values: "any|writable|replica", Default: "any",
-		Text: "A database gets clients only while it has this role", Example: "role=writable",
+		Text:    "With writable, a database gets clients only if it accepts writes. With replica, it must be read-only",
+		Example: "role=writable",
 	},
 	{
 		Record: check, Tag: "lag", Values: "DURATION from 1s to 1d",
@@ -138,13 +143,14 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
 		Text: "What geodns does with a node that [fails many probes, but not in a row](health.md#nodes-that-half-fail). With " +
-			"report, geodns only warns. With out (short for the thresholds 8/9/30), geodns also leaves the node out of answers",
+			"report, geodns only warns. With out, geodns also leaves the node out of answers. To change the thresholds for out, " +
+			"write three numbers instead, as the linked section explains",
 		Example: "flaky=out",
 	},
 	{
 		Record: check, Tag: "vote", Values: "yes|no", Default: "yes",
-		Text: "With yes, your name servers [vote](fleet.md#the-vote) on each node's health. Write no for an anycast address, where " +
-			"each name server reaches a different machine",
+		Text: "With yes, your name servers [vote](fleet.md#the-vote) on whether a node is up. Write no if the node has an anycast " +
+			"address, because each name server may probe a different machine",
 		Example: "vote=no",
 	},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},

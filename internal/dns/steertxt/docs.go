@@ -45,10 +45,11 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "Each name server points at most this many answers per second to the site or node. Further clients go elsewhere"
-	textFleetCap = "All name servers together point at most this many answers per second to the site or node"
-	textOverride = " instead of the check's own, for this site or node"
-	textDrain    = "geodns sends no new clients to the site or node, whatever its health"
+	textCapacity = "Each name server gives out the site's or node's addresses at most this often. Further clients get another site " +
+		"or node"
+	textFleetCap = "All name servers together give out the site's or node's addresses at most this often"
+	textOverride = " for this site or node"
+	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
 )
 
 // versionDoc documents v=, which every record kind has.
@@ -72,7 +73,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "at", Values: "LATITUDE,LONGITUDE in degrees, north and east positive",
-		Text: "With policy=nearest, geodns measures a client's distance to these coordinates", Example: "at=51.51,-0.13",
+		Text: "The site's position. policy=nearest uses it to find the site nearest to a client", Example: "at=51.51,-0.13",
 	},
 	{
 		Record: site, Tag: "subdivision", Values: "ISO 3166-2", Repeats: true,
@@ -99,15 +100,16 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "Probes use this port" + textOverride, Example: "check-port=web:8443",
+		Text:    "The health check web uses port 8443" + textOverride + ". With check-port=8443, all checks use that port",
+		Example: "check-port=web:8443",
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Probes use this host name" + textOverride, Example: "check-host=origin",
+		Text: "Replaces the host name in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Probes use this path" + textOverride, Example: "check-path=/ready",
+		Text: "Replaces the URL path in the health checks" + textOverride, Example: "check-path=/ready",
 	},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
@@ -118,14 +120,14 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "target", Values: "NAME",
-		Text: "Declares a node by its host name instead of its addresses, for example a CDN. A steered CNAME (pool=) or an " +
-			"[ALIAS](alias.md) can point to this host",
+		Text: "Declares a node, such as a CDN, by host name instead of by address. Use the node in an [ALIAS](alias.md), or in " +
+			"pool= of a _steer record",
 		Example: "target=shop.cdn-a.example.",
 	},
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
-		Text: "For a node that is a [load balancer](steering.md#nodes-that-are-load-balancers), geodns probes this server behind " +
-			"the balancer. Also list the address under probe-allow in geodns.yaml",
+		Text: "For a node that is a [load balancer](steering.md#nodes-that-are-load-balancers), geodns probes this backend server " +
+			"instead of the balancer. Also list the address under probe-allow in geodns.yaml",
 		Example: "probe=192.0.2.201",
 	},
 	{
@@ -139,8 +141,8 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "weight", Values: "NUMBER from 0 to 65535", Default: "1",
-		Text: "With pick=weighted, a node with weight 3 gets three times as many clients as a node with weight 1. Weight 0 makes " +
-			"the node a last resort",
+		Text: "If the _steer record has pick=weighted, weight 3 gets three times as many clients as weight 1. A node with weight 0 " +
+			"gets clients only if no other node is left",
 		Example: "weight=3",
 	},
 	{
@@ -152,15 +154,16 @@ var placeDocs = []TagDoc{
 	{Record: node, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{
 		Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "Probes use this port" + textOverride, Example: "check-port=web:8443",
+		Text:    "The health check web uses port 8443" + textOverride + ". With check-port=8443, all checks use that port",
+		Example: "check-port=web:8443",
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Probes use this host name" + textOverride, Example: "check-host=origin",
+		Text: "Replaces the host name in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Probes use this path" + textOverride, Example: "check-path=/ready",
+		Text: "Replaces the URL path in the health checks" + textOverride, Example: "check-path=/ready",
 	},
 	{Record: node, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=addr"},
 }
@@ -170,8 +173,8 @@ var answerDocs = []TagDoc{
 	versionDoc(siteMap),
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
-		Text: "The matching clients go to the first of these sites that is up. With sfo+dfw, they get both sites together. " +
-			"Unlisted sites come last, nearest first",
+		Text: "In the example, clients get the site ams. If ams is down, they get both sfo and dfw. Unlisted sites come last, " +
+			"nearest first",
 		Example: "order=ams,sfo+dfw",
 	},
 	{
@@ -213,8 +216,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
-		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the client gets all sites. With nearest, it gets " +
-			"the nearest site that is up. With failover, it gets the first entry of order= that is up",
+		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the answer has addresses of all sites. With " +
+			"nearest, it has the nearest working site. With failover, it has the first working site or node in the order= tag",
 		Example: "policy=nearest",
 	},
 	{
@@ -231,8 +234,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With self, a secondary may [move clients to another site](fleet.md#failover-across-name-servers) while it cannot " +
-			"reach its primary. With primary, the secondary waits for the primary. lead=self requires failback=manual",
+		Text: "Applies when a secondary name server cannot reach its primary. With self, the secondary [fails " +
+			"over by itself](fleet.md#failover-across-name-servers). With primary, it keeps clients at the current site, even if " +
+			"that site is down. Use this tag only with failback=manual",
 		Example: "lead=self",
 	},
 	{
@@ -241,14 +245,14 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "map", Values: "MAP",
-		Text: "With policy=nearest, this [map](maps.md) chooses the sites for each client. geodns then ignores tags such as " +
-			"country= in the _site records",
+		Text: "With policy=nearest, the [_map records](maps.md) with this name choose each client's site. geodns then ignores tags " +
+			"such as country= in the _site records",
 		Example: "map=world",
 	},
 	{
 		Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true,
-		Text: "Sends a country's clients to a site: here, clients in China go to the site tarpit. The tag overrides _site records " +
-			"and maps",
+		Text: "Sends a country's clients to a site: here, clients in China go to a site that you named tarpit. The tag " +
+			"overrides _site records and maps",
 		Example: "country=CN:tarpit",
 	},
 	{
@@ -257,28 +261,28 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER",
-		Text: "A site gets clients only while at least this many of its addresses are live. geodns counts IPv4 and IPv6 addresses " +
+		Text: "With 50%, geodns skips a site if fewer than half of its addresses are up and not drained. IPv4 and IPv6 are counted " +
 			"separately",
 		Example: "floor=50%",
 	},
 	{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME",
 		Default: "hold for policy=failover, all for other policies",
-		Text: "[What clients get if no node is live](steering.md#when-nothing-is-live). With all, geodns answers as if all nodes " +
-			"were up. With none, it answers NODATA. With hold, it returns the nodes that failed last. You can also give a fallback " +
-			"address or host name",
+		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). With all, geodns answers as " +
+			"if all nodes were up. With none, it answers NODATA. With hold, it answers with the last nodes to go down. You can " +
+			"also give a fallback address or host name",
 		Example: "empty=192.0.2.99",
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "How geodns [picks records](steering.md#picks) if more are live than answers= allows. With rotate, the records take " +
+		Text: "[Which records](steering.md#picks) an answer gets if answers= limits their number. With rotate, the records take " +
 			"turns. With weighted, geodns follows their weights. With sticky, each client network stays on one node",
 		Example: "pick=sticky",
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
-		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. geodns uses " +
-			"weight 0 only as a last resort",
+		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. Weight 0 gets " +
+			"clients only if nothing else is left",
 		Example: "weight=3@lon",
 	},
 	{
@@ -288,19 +292,21 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
-		Text: "With type=MX, write forwards if your [backup mail servers](steering.md#backup-mail-servers) pass mail on to the " +
-			"main servers. geodns then keeps a failed main server in the answer, so that the backups do not bounce mail",
+		Text: "With type=MX, write forwards if your [backup mail servers](steering.md#backup-mail-servers) pass mail on to the main " +
+			"servers. geodns then keeps one main server in the answer even if all are down. Otherwise the backups would find no " +
+			"main server, and bounce mail",
 		Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
-		Text:    "Clients that go to the site (here lon) get a CNAME to this host. The name's ordinary CNAME record is the default",
+		Text: "Clients that go to the site (here lon) get a CNAME to this host. The name's ordinary CNAME record is the " +
+			"fallback, for example if a client's location is unknown",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a host name in target=, and the steered name " +
-			"needs an ordinary CNAME record",
+		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the " +
+			"steered name an ordinary CNAME record, for secondaries that do not run geodns",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
@@ -311,12 +317,12 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "ramp", Values: "DURATION from 1s to 1d",
-		Text: "After a site recovers, geodns returns its clients gradually over this time", Example: "ramp=5m",
+		Text: "After a site recovers, its share of clients grows back gradually over this time", Example: "ramp=5m",
 	},
 	{
 		Record: steer, Tag: "with", Values: "ZONE, always absolute",
-		Text: "The policy may also [use the sites, nodes, checks and maps](steering.md#sharing) of this other zone on the same " +
-			"server",
+		Text: "The policy may also [use the sites, nodes, checks and maps](steering.md#sharing) of this other zone. The name server " +
+			"must serve both zones",
 		Example: "with=infra.example",
 	},
 	{Record: steer, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=policy"},
@@ -333,7 +339,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text:    "With yes, a secondary starts the drain at once, even if its clock has not reached from= yet",
+		Text:    "With yes, the drain starts at once, even on a secondary whose clock is slow and has not reached from=",
 		Example: "immediate=yes",
 	},
 	{
@@ -342,11 +348,11 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "token", Values: "TEXT of at most 255 bytes",
-		Text: "This API token set the drain", Example: "token=deploy",
+		Text: "The name of the API token that was used to request the drain", Example: "token=deploy",
 	},
 	{
 		Record: state, Tag: "active", Values: "SITE|NODE|ADDRESS",
-		Text: "This entry of a failover policy's order= gets the clients now", Example: "active=lon",
+		Text: "With policy=failover, this site, node or address currently gets the clients", Example: "active=lon",
 	},
 	{
 		Record: state, Tag: "type", Values: "A|AAAA", Default: "all types",
@@ -355,17 +361,18 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "commands", Values: "N", Default: "0",
-		Text:    "Counts how often an operator has set active=. Name servers use the count to find the newest decision",
+		Text: "Counts the `geodns failback` commands for the name. If name servers disagree on the active site, the higher count " +
+			"wins",
 		Example: "commands=2",
 	},
 	{
 		Record: state, Tag: "turns", Values: "N", Default: "0",
-		Text: "Counts how often geodns has changed active= since an operator last set it", Example: "turns=1",
+		Text: "Counts the automatic changes of the active site since the last `geodns failback`", Example: "turns=1",
 	},
 	{
 		Record: state, Tag: "force", Values: "yes|no", Default: "no",
-		Text: "An operator ran `geodns failback --force`. Clients stay at the site in active=, even if that site has not come up " +
-			"yet",
+		Text: "An operator ran `geodns failback --force`. Clients stay at the site in active=, although it is down. Automatic " +
+			"failover resumes once that site is up",
 		Example: "force=yes",
 	},
 	{
