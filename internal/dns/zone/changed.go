@@ -8,25 +8,67 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 	if old == z {
 		return
 	}
-	added := 0
+	if old != nil && z != nil && !z.sharesArena(old) {
+		eachDifferent(old, z, func(was, is Node) {
+			if is.Valid() {
+				f(is.Rel())
+			} else {
+				f(was.Rel())
+			}
+		})
+		return
+	}
 	z.eachUnshared(old, func(is, was Node) {
-		if !was.Valid() {
-			added++
-		}
-		// What follows a node in its chunk may be written by the next version.
-		if !was.Valid() || !bytes.Equal(is.b[:is.length()], was.b[:was.length()]) {
+		if !was.Valid() || !is.equal(was) {
 			f(is.Rel())
 		}
 	})
-	// A zone that was read from its file shares nothing, so looking for removed names costs a look-up for every name.
-	if old != nil && z != nil && old.Names()+added == z.Names() {
-		return
-	}
 	old.eachUnshared(z, func(was, is Node) {
 		if !is.Valid() {
 			f(was.Rel())
 		}
 	})
+}
+
+// sharesArena reports whether two versions have their oldest nodes in the same memory. Versions that were
+// each read from a file do not.
+func (z *Zone) sharesArena(other *Zone) bool { return &z.chunks[0][0] == &other.chunks[0][0] }
+
+// equal compares only the nodes themselves. What follows a node in its chunk may be written by the next version.
+func (n Node) equal(other Node) bool { return bytes.Equal(n.b[:n.length()], other.b[:other.length()]) }
+
+// eachDifferent calls f with both nodes of each name that differs. A version that lacks the name has no node.
+//
+// Versions of a file list most names in the same order, so it reads both arenas sequentially, and needs the
+// index only where the orders diverge. It returns the number of those look-ups, each of which misses the CPU
+// cache in a large zone.
+func eachDifferent(old, z *Zone, f func(was, is Node)) (lookups int) {
+	unpaired := old.positions()
+	var next uint32 // position in old after the last node that was matched
+	for pos := range z.positions().each {
+		is := Node{z.at(pos)}
+		rel := is.Rel()
+		inStep := unpaired.has(next) && bytes.Equal(Node{old.at(next)}.Rel(), rel)
+		if !inStep {
+			lookups++
+			_, _, found, ok := old.index.find(&old.arena, old.index.hashRel(rel), nil, rel)
+			if !ok {
+				f(Node{}, is)
+				continue
+			}
+			next = found
+		}
+		was := Node{old.at(next)}
+		if !is.equal(was) {
+			f(was, is)
+		}
+		unpaired.remove(next)
+		next += uint32(was.length()+unit-1) / unit
+	}
+	for pos := range unpaired.each {
+		f(Node{old.at(pos)}, Node{})
+	}
+	return lookups
 }
 
 // eachUnshared calls f with each node that is not the same memory in other, and other's node of that name.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"geodns/internal/dns/wire"
@@ -46,5 +47,24 @@ func TestEachChanged(t *testing.T) {
 	}
 	if read > steps*z.Names()/10 {
 		t.Errorf("%d changes read %d nodes of a zone with %d", steps, read, z.Names())
+	}
+}
+
+// Two versions that were each read from a file share no memory. One name may go while another comes.
+func TestEachChangedBetweenFiles(t *testing.T) {
+	file := func(addresses map[string]int) *Zone {
+		list := basics(name("example"))
+		for host, n := range addresses {
+			list = append(list, rr(name(host, "example"), wire.TypeA, 60, address(n)))
+		}
+		return compile(t, NewBuilder(), list)
+	}
+	old := file(map[string]int{"same": 1, "edited": 2, "removed": 3})
+	z := file(map[string]int{"same": 1, "edited": 4, "added": 3})
+	var got []string
+	EachChanged(old, z, func(rel []byte) { got = append(got, string(rel)) })
+	slices.Sort(got)
+	if want := []string{"\x05added", "\x06edited", "\x07removed"}; !slices.Equal(got, want) {
+		t.Errorf("EachChanged reports %q, want %q", got, want)
 	}
 }

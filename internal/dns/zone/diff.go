@@ -18,7 +18,7 @@ func DiffExcept(old, new *Zone, skip func(rel []byte, t wire.Type) bool) *Change
 	if added := new.records - old.records; skip == nil && added > manyAdded {
 		d.Add = make([]wire.RR, 0, added+manyAdded) // growing the list would take twice the memory
 	}
-	d.run()
+	eachDifferent(old, new, d.compare)
 	return &d.Changeset
 }
 
@@ -36,40 +36,20 @@ func (c *Changeset) SOAFirst() {
 	}
 }
 
-// differ compares two versions in arena order. Versions of a file list most names in the same
-// order, so it reads both arenas sequentially and needs the index only where the orders diverge.
+// differ collects the records that differ between two versions.
 type differ struct {
 	Changeset
 	old, new *Zone
 	skip     func(rel []byte, t wire.Type) bool
-	lookups  int // index look-ups, each of which misses the CPU cache in a large zone
 }
 
-func (d *differ) run() {
-	empty := Node{[]byte{0, 0, 0, 0}}
-	unpaired := d.old.positions()
-	var next uint32 // position in old after the last node that was matched
-	for pos := range d.new.positions().each {
-		is := Node{d.new.at(pos)}
-		if rel := is.Rel(); !unpaired.has(next) || !bytes.Equal(Node{d.old.at(next)}.Rel(), rel) {
-			d.lookups++
-			_, _, found, ok := d.old.index.find(&d.old.arena, d.old.index.hashRel(rel), nil, rel)
-			if !ok {
-				d.Add = d.recordsNotIn(d.Add, is, empty)
-				continue
-			}
-			next = found
-		}
-		was := Node{d.old.at(next)}
-		size := was.length()
-		if !bytes.HasPrefix(is.b, was.b[:size]) {
-			d.Del, d.Add = d.recordsNotIn(d.Del, was, is), d.recordsNotIn(d.Add, is, was)
-		}
-		unpaired.remove(next)
-		next += uint32(size+unit-1) / unit
+// compare records the differences between two nodes of one name. A version that lacks the name has no node.
+func (d *differ) compare(was, is Node) {
+	if was.Valid() {
+		d.Del = d.recordsNotIn(d.Del, was, is)
 	}
-	for pos := range unpaired.each {
-		d.Del = d.recordsNotIn(d.Del, Node{d.old.at(pos)}, empty)
+	if is.Valid() {
+		d.Add = d.recordsNotIn(d.Add, is, was)
 	}
 }
 
@@ -95,6 +75,9 @@ func (d *differ) recordsNotIn(list []wire.RR, n, other Node) []wire.RR {
 
 // matching returns n's set with the same type and covered type as s, or the zero RRset.
 func matching(n Node, s *RRset) RRset {
+	if !n.Valid() {
+		return RRset{}
+	}
 	for it := n.All(); it.Next(); {
 		if it.Set.Type == s.Type && it.Set.Covered() == s.Covered() {
 			return it.Set

@@ -17,11 +17,12 @@ func TestDiffReadsSequentially(t *testing.T) {
 		for i := range size.names * size.passes {
 			list = append(list, rr(name(strconv.Itoa(i%size.names), "example"), wire.TypeA, 60, address(i)))
 		}
-		d := differ{old: compile(t, NewBuilder(), list)}
+		old := compile(t, NewBuilder(), list)
 		list[50] = rr(name("new", "example"), wire.TypeA, 60, address(0))
-		d.new = compile(t, NewBuilder(), list)
-		if d.run(); len(d.Del) != 1 || len(d.Add) != 1 || d.lookups > 10+len(d.old.chunks) {
-			t.Errorf("%+v: %d removed, %d added, %d look-ups", size, len(d.Del), len(d.Add), d.lookups)
+		d := differ{old: old, new: compile(t, NewBuilder(), list)}
+		lookups := eachDifferent(d.old, d.new, d.compare)
+		if len(d.Del) != 1 || len(d.Add) != 1 || lookups > 10+len(old.chunks) {
+			t.Errorf("%+v: %d removed, %d added, %d look-ups", size, len(d.Del), len(d.Add), lookups)
 		}
 	}
 }
