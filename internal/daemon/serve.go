@@ -330,7 +330,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.announceServing()
 	if !d.o.Embedded {
-		d.work.Go(func() { process.ReleaseMemorySoon(alive) })
+		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.LedgerStarted()) })
 	}
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{

@@ -84,10 +84,16 @@ func ReleaseStartupMemory() {
 }
 
 // ReleaseMemorySoon returns garbage to the OS once the work that follows a start has settled. Loading
-// a city database needs several times the memory that it keeps.
-func ReleaseMemorySoon(ctx context.Context) {
+// a city database needs several times the memory that it keeps, and so does the first scan of all zones,
+// whose end closes scanned.
+func ReleaseMemorySoon(ctx context.Context, scanned <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-scanned:
+	}
 	if due.Sleep(ctx, time.Second) {
-		debug.FreeOSMemory()
+		ReleaseStartupMemory()
 	}
 }
 

@@ -131,6 +131,9 @@ func (ad *Admin) startLedger(ctx context.Context, wg *sync.WaitGroup) {
 // WatchAnswers keeps the ledger in step with the answers until ctx is done, which may be after that of Start.
 func (ad *Admin) WatchAnswers(ctx context.Context) { ad.meter.Ledger.Watch(ctx) }
 
+// LedgerStarted is closed when the ledger has scanned all zones for the first time.
+func (ad *Admin) LedgerStarted() <-chan struct{} { return ad.meter.Ledger.Started() }
+
 // FlushLedger records what was answered after the context of Start was done, for the next process.
 func (ad *Admin) FlushLedger() { ad.meter.Ledger.Flush(ad.ledgerFile(), ad.Settings.Start.Store) }
 

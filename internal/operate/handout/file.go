@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/base/atomicfile"
@@ -73,9 +74,11 @@ func (l *Ledger) worthSaving(o *Offer) bool { return !o.Plain || l.steered[o.Add
 // Run follows the secondaries and keeps the file up to date until ctx is done. It then writes the file whole.
 // The file gets the permissions of like. There is none if path is empty.
 func (l *Ledger) Run(ctx context.Context, path, like string) {
+	started := sync.OnceFunc(func() { close(l.started) })
 	for tick := time.Tick(time.Second); ctx.Err() == nil; {
 		l.Update()
 		l.Flush(path, like)
+		started()
 		select {
 		case <-ctx.Done():
 		case <-tick:
@@ -84,6 +87,9 @@ func (l *Ledger) Run(ctx context.Context, path, like string) {
 	l.Update()
 	l.replace(path, like)
 }
+
+// Started is closed when Run has scanned all zones for the first time.
+func (l *Ledger) Started() <-chan struct{} { return l.started }
 
 // Flush writes what has changed. It must not be called while Run is running. It does not follow the
 // secondaries, which are not watched during an upgrade, so the next process finds their offers open.

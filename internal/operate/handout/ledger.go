@@ -90,6 +90,7 @@ func (o *Offer) expiry(at time.Time) time.Time {
 // Ledger tracks offers. It is safe for concurrent use.
 type Ledger struct {
 	reached func(zone string, t time.Time) (time.Time, netip.AddrPort)
+	started chan struct{} // see Started
 
 	served due.Signal
 	queued sync.Mutex // guards the next two fields, and is never held for long
@@ -130,8 +131,18 @@ type served struct {
 // the first World was served before, with all nodes up. reached is like converge.Watcher.Reached.
 func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.AddrPort)) *Ledger {
 	return &Ledger{
-		reached: reached, earlier: data, since: time.Now(), served: due.NewSignal(), changes: changes{zoneOf: map[*steer.Rule]string{}},
-		was: newScan(), is: newScan(), steered: map[netip.Addr]int{}, past: map[Key]Offer{}, open: map[Key]bool{}, room: -1,
+		reached: reached,
+		started: make(chan struct{}),
+		served:  due.NewSignal(),
+		earlier: data,
+		since:   time.Now(),
+		changes: changes{zoneOf: map[*steer.Rule]string{}},
+		was:     newScan(),
+		is:      newScan(),
+		steered: map[netip.Addr]int{},
+		past:    map[Key]Offer{},
+		open:    map[Key]bool{},
+		room:    -1,
 	}
 }
 
