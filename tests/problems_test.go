@@ -19,12 +19,14 @@ geodns status -o json | jq -r '.problems[].code'
 ~~~
 
 A problem with ~"unready": true~ makes ~/readyz~ fail. All other problems are warnings. The [metric](metrics.md)
-~geodns_role_problems~ counts the problems under "The fleet's primary" and "Automatic takeover". The
+~geodns_role_problems~ counts the problems in the sections "The fleet's primary" and "Automatic takeover". The
 [glossary](glossary.md) explains the terms.
 
-The status prints a remedy with each problem, and drops the problem when its cause is repaired. For a past event, such as
-~store-rebuilt~, the remedy says how to clear the warning. A warning about a bad message from another name server
-disappears after one minute, and a warning about a bad PROXY header after two minutes.
+~geodns status~ prints a remedy with each problem. Most problems disappear once you repair the cause. For a past event,
+such as ~store-rebuilt~, the remedy says how to clear the warning.
+
+A warning about a bad message from another name server disappears after one minute. A warning about a bad PROXY header
+disappears after two minutes.
 `
 
 // TestProblemReference checks that docs/problems.md matches the table of codes.

@@ -33,10 +33,11 @@ var recordIntros = map[string]string{
 	"node":  "A `_node` record names a machine and lists its addresses, so that geodns treats them as one node.",
 	"check": "A `_check` record defines a [health check](health.md). Some tags apply only to certain types of check.",
 	"map": "A `_map` record sets the [order of sites](maps.md) for the clients that it matches. If several records match, geodns\n" +
-		"prefers a match by `net`, then by `asn`, and so on down the table. A record with none of these tags matches all other clients.",
+		"prefers a match by `net`, then by `asn`, `subdivision`, `country`, `group` and `continent`. A record with none of these\n" +
+		"six tags matches all other clients.",
 	"steer": "A `_steer` record decides which of a name's records each client gets. A *drained* node is out for maintenance.",
-	"state": "geodns writes `_state` records itself, for its secondaries. A record holds the active site of a failover, or a *drain*:\n" +
-		"a site or node that an operator has taken out of the answers.",
+	"state": "geodns writes `_state` records itself, for its secondaries. A record either names the site that a failover policy\n" +
+		"currently uses, or describes a drain. A *drain* takes a site or node out of the answers for maintenance.",
 }
 
 // tagTables returns one table per kind of steering record.

@@ -24,7 +24,7 @@ var (
 		"You ran `geodns route out`, so this server's HTTP check `/routez` fails. Routers and load balancers that use the check "+
 			"send no queries here.")
 	RouteNone = OfServer.add("route-none",
-		"You ran `geodns route out` on this server, and no other name server is known to be ready for clients.")
+		"You took this server out of routing (`geodns route out`), and all other name servers are out too, or unreachable.")
 )
 
 // The store.
@@ -51,17 +51,17 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"geodns deleted records because a newly loaded zone file lacks them. The records came from dynamic updates or a former "+
-			"primary.")
+		"Loading a zone file deleted records that the file lacks. Dynamic updates or a former primary had added those records.")
 	RecordsKept = OfZones.add("records-kept",
-		"geodns still serves records that a zone's file lacks. It cannot determine whether you deleted them or dynamic updates "+
-			"added them.")
+		"geodns still serves records that a zone's file lacks. You may have deleted them from the file, but geodns keeps them in "+
+			"case dynamic updates added them.")
 	RecordsMissing = OfZones.add("records-missing",
 		"Dynamic updates have deleted records that are still in the zone file.")
 	AddressReplaced = OfZones.add("address-replaced",
 		"Dynamic updates have changed a name's addresses. The zone file still has the old addresses.")
 	StandInServed = OfZones.add("stand-in-served",
-		"A dynamic update and an edit of the zone file gave a name different addresses. Clients get both addresses.")
+		"A dynamic update replaced a name's address. Later, the zone file gave the name another address. Clients get both new "+
+			"addresses.")
 	RiskyChange     = OfZones.add("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).")
 	RiskyRefused    = OfZones.add("risky-update-refused", "geodns refused a dynamic update that looks like a mistake.")
 	ChildZonePublic = OfZones.add("child-zone-public",
@@ -102,8 +102,8 @@ var (
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"geodns [refuses `with=ZONE`](steering.md#sharing) in a zone from another primary, because that primary is not allowed "+
-			"to transfer ZONE.")
+		"geodns [refuses `with=ZONE`](steering.md#sharing) in a secondary zone. The tag could reveal ZONE's records to a primary "+
+			"that is not allowed to transfer ZONE.")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
@@ -123,8 +123,8 @@ var (
 var (
 	NotNotified         = OfPrimary.add("name-servers-not-notified", "Some of a zone's name servers get no NOTIFY.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"If secondaries fail over while this primary is down, the primary undoes the failover when it returns. To prevent this, "+
-			"add their TSIG key to `transfer.decisions`.")
+		"Secondaries can move clients to another site (`lead=self`) while this primary is down, but the primary would undo the move "+
+			"when it returns. Add the secondaries' TSIG key to `transfer.decisions`.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
@@ -145,8 +145,8 @@ var (
 		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
 	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
 	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
-		"A catalog lists a child of a zone that this server has from another source. geodns refuses the child zone, which would "+
-			"override names in the parent.")
+		"geodns refuses a zone that a catalog lists. The zone would override names in a parent zone that does not come from that "+
+			"catalog.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
 		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
 )
@@ -156,12 +156,14 @@ var (
 	FleetCannotListen = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
 	FleetWrongKey     = OfFleet.add("fleet-wrong-key",
 		"A message from another name server cannot be decrypted with the keys in `fleet.key`.")
-	FleetFormatUnknown     = OfFleet.add("fleet-format-unknown", "Another name server's release uses an unknown message format.")
+	FleetFormatUnknown = OfFleet.add("fleet-format-unknown", "Another name server runs a geodns release whose messages this "+
+		"server cannot read.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
 		"This server ignores another name server's probe results, because it cannot fetch that server's list of nodes over TCP.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
-		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only some.")
+		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
+			"250,000.")
 	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
 	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
 		"`fleet-capacity=` counts only this server's answers, because geodns.yaml has no `fleet` section.")
@@ -181,7 +183,8 @@ var (
 	Exported       = OfRole.add("versions-exported", "This server had changes that the primary lacks, and saved them in a file.")
 	MemberExported = OfRole.add("member-exported", "Another server had changes that the primary lacks, and saved them in a file.")
 	DrainsEnded    = OfRole.add("drains-ended",
-		"A change of primary cancelled some `geodns drain` commands. Repeat them on the new primary if you still need them.")
+		"Some sites or nodes are no longer drained, because the primary changed. If necessary, repeat `geodns drain` on the new "+
+			"primary.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
 		"This new primary [has not loaded a zone file](servers.md#files-and-updates), because the file differs from the old "+
@@ -191,7 +194,7 @@ var (
 	KeysNotCopied = OfRole.add("keys-not-copied",
 		"Private DNSSEC keys are missing on the primary, or on a server that should have a copy (`signer: true`).")
 	KeysLeft = OfRole.add("keys-left",
-		"This server has private DNSSEC keys. Only servers with `signer: true` in `fleet.servers` should have them.")
+		"This server has private DNSSEC keys that it should not have: its entry in `fleet.servers` lacks `signer: true`.")
 	CommitDiffers = OfRole.add("commit-differs", "Another server has checked out a different git commit than this primary.")
 	MemberDrifted = OfRole.add("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
@@ -204,13 +207,13 @@ var (
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
 	Unprotected = OfTakeover.add("unprotected",
-		"If the primary fails now, automatic takeover may not work. You could then not change zones.")
+		"Automatic takeover might not work now. If the primary fails, you might be unable to change zones.")
 	PrimaryAlone = OfTakeover.add("primary-alone",
-		"This primary accepts dynamic updates without storing a copy on a second server.")
+		"No second server stores this primary's new dynamic updates, so losing the primary would lose them.")
 	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")
 	TakeoverConfig = OfTakeover.add("takeover-config-differs",
 		"This server has become the primary, and its configuration differs from the old primary's.")
 	UpdatesUnrecovered = OfTakeover.add("updates-unrecovered",
-		"Acknowledged updates are lost. Only one server had stored them, and that server came back with an empty or older "+
+		"Acknowledged dynamic updates are lost. Only one server had stored them, and that server restarted with an empty or older "+
 			"database file.")
 )

@@ -86,8 +86,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
-		Text: "The probe sends this line, followed by CR LF. If geodns.yaml lists the node's address under probe-allow, also list " +
-			"the line under [probe-send](configuration.md#probe-send)",
+		Text: "The probe sends this line, followed by CR LF. To protect internal services, geodns sends only the lines listed in " +
+			"[probe-send](configuration.md#probe-send) to addresses in probe-allow (both in geodns.yaml)",
 		Example: "send=PING",
 	},
 	{
@@ -150,7 +150,7 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "vote", Values: "yes|no", Default: "yes",
 		Text: "With yes, your name servers [vote](fleet.md#the-vote) on whether a node is up. Write no if the node has an anycast " +
-			"address, because each name server may probe a different machine",
+			"address, because the name servers' probes might reach different machines",
 		Example: "vote=no",
 	},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},

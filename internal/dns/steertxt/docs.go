@@ -45,8 +45,8 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "Each name server gives out the site's or node's addresses at most this often. Further clients get another site " +
-		"or node"
+	textCapacity = "Each name server gives out the site's or node's addresses at most this often. Above that rate, clients get " +
+		"another site or node"
 	textFleetCap = "All name servers together give out the site's or node's addresses at most this often"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
@@ -105,7 +105,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces the host name in the health checks" + textOverride, Example: "check-host=origin",
+		Text: "Replaces host= in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -127,7 +127,7 @@ var placeDocs = []TagDoc{
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
 		Text: "For a node that is a [load balancer](steering.md#nodes-that-are-load-balancers), geodns probes this backend server " +
-			"instead of the balancer. Also list the address under probe-allow in geodns.yaml",
+			"instead of the balancer. Every probe= address must also be listed under probe-allow in geodns.yaml",
 		Example: "probe=192.0.2.201",
 	},
 	{
@@ -159,7 +159,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces the host name in the health checks" + textOverride, Example: "check-host=origin",
+		Text: "Replaces host= in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -173,8 +173,8 @@ var answerDocs = []TagDoc{
 	versionDoc(siteMap),
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
-		Text: "In the example, clients get the site ams. If ams is down, they get both sfo and dfw. Unlisted sites come last, " +
-			"nearest first",
+		Text: "In the example, clients get the site ams. If ams is down, they get both sfo and dfw. If those are down too, clients " +
+			"get the nearest unlisted site",
 		Example: "order=ams,sfo+dfw",
 	},
 	{
@@ -216,8 +216,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
-		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the answer has addresses of all sites. With " +
-			"nearest, it has the nearest working site. With failover, it has the first working site or node in the order= tag",
+		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the client gets addresses of all sites. With " +
+			"nearest, the client goes to the nearest working site. With failover, the client goes to the first working site or " +
+			"node in the order= tag",
 		Example: "policy=nearest",
 	},
 	{
@@ -234,9 +235,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "Applies when a secondary name server cannot reach its primary. With self, the secondary [fails " +
-			"over by itself](fleet.md#failover-across-name-servers). With primary, it keeps clients at the current site, even if " +
-			"that site is down. Use this tag only with failback=manual",
+		Text: "With failback=manual, the primary name server decides when to fail over. While the primary is unreachable, a " +
+			"secondary [fails over by itself](fleet.md#failover-across-name-servers) only with lead=self. With lead=primary, " +
+			"clients may be stuck at a dead site. lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
@@ -268,8 +269,8 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME",
 		Default: "hold for policy=failover, all for other policies",
-		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). With all, geodns answers as " +
-			"if all nodes were up. With none, it answers NODATA. With hold, it answers with the last nodes to go down. You can " +
+		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). With all, geodns answers as if " +
+			"all nodes were up. With none, it answers NODATA. With hold, it answers with the nodes that went down last. You can " +
 			"also give a fallback address or host name",
 		Example: "empty=192.0.2.99",
 	},
@@ -293,20 +294,20 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
 		Text: "With type=MX, write forwards if your [backup mail servers](steering.md#backup-mail-servers) pass mail on to the main " +
-			"servers. geodns then keeps one main server in the answer even if all are down. Otherwise the backups would find no " +
-			"main server, and bounce mail",
+			"servers. geodns then keeps one main server in the answer even if all are down, because a backup bounces mail if it " +
+			"finds no main server in the MX records",
 		Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
-		Text: "Clients that go to the site (here lon) get a CNAME to this host. The name's ordinary CNAME record is the " +
-			"fallback, for example if a client's location is unknown",
+		Text: "In the example, clients of the site lon get a CNAME to a.cdn.example. Also give the steered name an ordinary CNAME " +
+			"record. geodns falls back to that record if, for example, a client's location is unknown",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the " +
-			"steered name an ordinary CNAME record, for secondaries that do not run geodns",
+		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the steered " +
+			"name an ordinary CNAME record. Secondaries that do not run geodns return that record",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
@@ -371,13 +372,13 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "force", Values: "yes|no", Default: "no",
-		Text: "An operator ran `geodns failback --force`. Clients stay at the site in active=, although it is down. Automatic " +
-			"failover resumes once that site is up",
+		Text: "An operator sent the clients to a site that is down, with `geodns failback --force`. Automatic failover is suspended " +
+			"until that site has recovered",
 		Example: "force=yes",
 	},
 	{
 		Record: state, Tag: "by", Values: "TEXT of at most 255 bytes",
-		Text: "This name server set active=", Example: "by=ns2",
+		Text: "The name server that chose the site in active=", Example: "by=ns2",
 	},
 	{
 		Record: state, Tag: "since", Values: "TIME as in RFC 3339, whole seconds",
