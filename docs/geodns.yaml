@@ -18,9 +18,9 @@ workers: 0
 # read anything that the server can read.
 zones: zones
 
-# With suffix, geodns serves the files in the zones directory that are called NAME.zone, where NAME
-# is the zone's name. With detect, geodns also serves db.NAME, NAME and NAME.db, and searches
-# subfolders. See zones.md.
+# This key selects the files that geodns loads from the zones directory. The value "suffix" selects
+# names like example.org.zone. The value "detect" also selects db.example.org, example.org.db and
+# example.org, and searches subfolders. See zones.md.
 zone-files: suffix
 
 # This key sets how geodns notices a changed zone file. With auto, geodns uses file system events,
@@ -36,8 +36,9 @@ watch: auto
 shrink-limit: 50%
 
 # Some changes look like mistakes, such as adding an MX host without an address. With warn, geodns
-# serves most such changes and logs a warning. With refuse, geodns rejects the most harmful changes.
-# With strict, geodns rejects nearly all such changes. To force a rejected change, see mistakes.md.
+# serves such changes with a warning, but still enforces shrink-limit on zone files. With refuse,
+# geodns rejects the most harmful changes. With strict, geodns rejects nearly all risky changes. To
+# force a rejected change, see mistakes.md.
 risky-changes: warn
 
 # This key holds the settings of individual zones, by zone name:
@@ -61,13 +62,13 @@ risky-changes: warn
 # updates.names: The TSIG key may update these names, which are relative to the zone. "@" is the
 # apex, and "*.web" is everything below web. The default is all names.
 #
-# updates.types: The TSIG key may update these record types, such as [A, AAAA]. By default, the key
-# may update most types. At the apex, the default excludes SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY,
-# CSYNC and ZONEMD. At another name, such as web, the default includes NS and DNAME only if the key
-# may also update "*.web".
+# updates.types: The TSIG key may update these record types, such as [A, AAAA]. Without this list,
+# the key may update most types, but not the apex's SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC
+# or ZONEMD. An NS or DNAME record at a name such as web redirects all names below web. So without
+# this list, the key may change that record only if it may also update "*.web".
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
-# _map and _steer). The entry's lists of names and types still apply.
+# _map and _steer). The key is still limited to its allowed names and types.
 #
 # drift: This key applies when a dynamic update deletes or replaces a record that came from the zone
 # file. With warn, geodns accepts the update and reports it. With refuse, geodns rejects the update.
@@ -84,9 +85,9 @@ risky-changes: warn
 #
 # zonemd: With make, geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: A _steer record can use another zone's sites, nodes, checks and maps, with a tag such as
-# with=infra.example. If shared is true, any _steer record may use this zone in that way, even a
-# record from a dynamic update or a transfer. See steering.md.
+# shared: If true, every _steer record in other zones may use this zone's sites, nodes, checks and
+# maps, by naming this zone in its with= tag. By default, geodns restricts with= in _steer records
+# that come from dynamic updates or transfers. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -99,7 +100,7 @@ zone: {}
 # restarts. geodns creates the file and its directory. "" turns the store off. If geodns cannot
 # create the default file, it warns and runs without a store.
 #
-# If you move the store, also move the files geodns.db.serials and geodns.db.answers beside it.
+# If you move geodns.db, move geodns.db.serials and geodns.db.answers to the same directory.
 store: /var/lib/geodns/geodns.db
 
 # These settings limit the zone history that geodns keeps for incremental transfers (IXFR) and for
@@ -166,8 +167,8 @@ api:
 # These keys name the data with which geodns locates clients. See geo.md.
 geo:
   # The geolocation database is an .mmdb file, or a list of up to 8 files, such as
-  # [city.mmdb, asn.mmdb]. The files must exist. If several files know an address, the earlier file
-  # wins. With "", geodns uses its built-in data.
+  # [city.mmdb, asn.mmdb]. The files must exist. If several files locate the same address, the
+  # earlier file wins. With "", geodns uses its built-in data.
   database: ""
   # This file gives the locations of your own prefixes, as CSV or an RFC 8805 geofeed. It overrides
   # all other sources.
@@ -185,8 +186,8 @@ geo:
   #
   # within: geodns accepts locations from this feed only for addresses within these prefixes.
   feeds: []
-  # "geodns geo whois" asks the Internet registries where addresses are, and saves the answers in
-  # this file. The file need not exist yet.
+  # "geodns geo whois" looks up the locations of client addresses at the Internet registries, and
+  # saves them in this file. The server loads the file, which need not exist yet.
   whois: ""
   # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
   # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
@@ -226,11 +227,12 @@ geo:
 keys: []
 
 transfer:
-  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. If an ordinary query
-  # is signed with a listed key, geodns returns all of the name's records instead of choosing among
-  # them. Such a query can also read the steering records.
+  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. A listed key also
+  # works for ordinary queries. A query signed with that key gets all records of the queried name,
+  # regardless of health checks and client location. Such a query can also read the steering
+  # records.
   #
-  # peer: Give the secondary's address, prefix or TSIG key ("key:NAME"), as in
+  # peer: This is the secondary's address, prefix or TSIG key ("key:NAME"), in an entry such as
   # {peer: 192.0.2.9, strip: true}.
   #
   # strip: If true, this secondary gets the zones without their steering records.
@@ -243,11 +245,12 @@ transfer:
   # key: geodns signs the NOTIFY with the TSIG key of this name.
   notify: []
   # On the primary, list your secondaries' TSIG keys, such as [xfer.]. While the primary is
-  # unreachable, the secondaries may fail clients over to another site. If their key is not listed,
-  # the primary undoes that failover when it is back. See replication.md.
+  # unreachable, the secondaries may move clients from a failed site to another site. If the
+  # secondaries' key is not listed, the primary undoes this move when the primary is reachable
+  # again. See replication.md.
   #
-  # Give these keys only to your own name servers. Anyone with such a key can move the clients of
-  # any failover policy.
+  # Give these keys only to your own name servers. Anyone with such a key can trigger a failover in
+  # any zone.
   decisions: []
   # At most this many incoming transfers run at once. One primary may use a quarter of this number.
   max: 16
@@ -299,9 +302,9 @@ dnssec:
   # geodns keeps the private DNSSEC keys in this directory. Back it up. "" means the directory
   # "keys" beside geodns's database file (the store).
   keys: ""
-  # geodns compares its DNSSEC keys with the parent's DS records and with the keys on the zone's
-  # name servers. It looks up the DS records and the servers' addresses at this resolver (IP:PORT).
-  # With "", geodns uses /etc/resolv.conf. With off, geodns makes no such look-ups.
+  # geodns asks this resolver (IP:PORT) for a zone's DS records and the addresses of its name
+  # servers. These look-ups help geodns to avoid signing with a wrong key. With "", geodns uses
+  # /etc/resolv.conf. With off, geodns makes no such look-ups.
   resolver: ""
 
 # This key holds the commands, files and secrets for health checks. For security, you set them here
@@ -321,7 +324,8 @@ dnssec:
 #
 # file: A check with type=file reads this file. It need not exist yet.
 #
-# unlisted: If the file of a check with type=file does not list a node, the node gets this state.
+# unlisted: A check with type=file reads each node's state from a file. A node that is missing from
+# the file gets this state: up or down.
 #
 # user: A MySQL or PostgreSQL check logs in as this user.
 #
@@ -334,8 +338,8 @@ dnssec:
 # checks.NAME.password.
 #
 # networks: geodns sends the check's password or secret headers only to nodes in these networks. A
-# check with such secrets requires this key. If the check runs a command, this key also limits the
-# command to nodes in these networks.
+# check with such secrets requires this key. A check that runs a command also probes only nodes in
+# these networks.
 #
 # tls: With on, a database check uses TLS. With verify, geodns also checks the database's
 # certificate.
@@ -356,13 +360,13 @@ dnssec:
 # line.
 checks: {}
 
-# geodns may probe these private or local addresses and prefixes, such as [10.0.0.0/8]. Without this
-# list, geodns probes only public addresses in a zone's A and AAAA records, and not this machine's
-# own addresses. The limits on the probe rate (limits.md) do not apply to the listed addresses.
+# geodns may probe these private or local addresses and prefixes, such as [10.0.0.0/8]. Also list
+# this machine's own addresses and the addresses in probe= tags, if geodns must probe them. The
+# limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
-# A tcp check may send only these lines of text to the addresses in probe-allow. For example, a
-# check with send=PING needs [PING] here.
+# If a tcp check with send=PING probes an address in probe-allow, list PING here. geodns refuses to
+# send unlisted text, so that zone authors cannot send commands to your internal services.
 probe-send: []
 
 # geodns sends its health probes from these local addresses. If you list no address for IPv4 or for
@@ -375,23 +379,25 @@ probe-source: []
 probe-resolver: ""
 
 # Before a starting server answers queries, it waits at most this long (0s to 1m) for its first
-# probe results. If transfer.decisions is set, a primary also waits at most this long to learn of
-# failovers from its secondaries.
+# probe results. If transfer.decisions is set, a primary also waits at most this long for its
+# secondaries to report the failovers that it missed.
 start-wait: 3s
 
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# If all these hosts and all nodes (your service's machines) at other sites stop responding, geodns
-# assumes that its own uplink has failed. It then waits up to ten minutes before it marks those
-# nodes down. See health.md.
+# If none of these hosts responds, and no node (a machine of your service) at another site responds,
+# geodns assumes that its own uplink has failed. The remote nodes may still be healthy, so geodns
+# ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
 
 # This key names the data centre where this server runs. Use a name from your _site records. Omit
 # this key if you use fleet.servers.
 #
-# When name servers vote on a node's health, all servers at one site share one vote. If this
-# server's uplink fails (see anchors), geodns still trusts its probes of the nodes at this site.
+# When name servers vote on a node's health, all servers at one site share one vote.
+#
+# If this server's uplink fails (see anchors), geodns ignores failed probes of remote nodes, but not
+# of nodes at this site.
 site: ""
 
 # A fleet is a group of name servers that share their status, and vote on the health of nodes (your
@@ -414,8 +420,8 @@ fleet:
   # this:
   #   {name: ns1, address: 192.0.2.53, site: fra, signer: true}
   # geodns then sets up zone transfers between these servers, and lets them vote on node health. You
-  # need not set fleet.listen or fleet.join. Unless you set listen, each server listens on its
-  # entry's address. You choose the primary with "geodns promote". See servers.md.
+  # need not set fleet.listen or fleet.join. By default, each server answers queries at the address
+  # in its entry. You choose the primary with "geodns promote". See servers.md.
   #
   # name: The name server's name may contain letters, digits, hyphens and dots.
   #
@@ -452,12 +458,12 @@ log:
   format: auto
 
 limits:
-  # geodns sends UDP answers of at most this many octets. A value above 1232 turns the Don't
-  # Fragment flag off, so large answers may be fragmented and lost. See limits.md.
+  # Largest UDP answer that geodns sends, in octets. A value above 1232 turns the Don't Fragment
+  # flag off, so large answers may be fragmented and lost. See limits.md.
   udp-payload: 1232
   # At most this many TCP connections may be open. At the limit, geodns closes the connection that
   # has been idle longest. If all are busy, geodns closes a connection of the client with the most
-  # connections. geodns never closes a zone transfer for this limit.
+  # connections. Running zone transfers are never closed to make room.
   tcp-clients: 1024
   # One IPv4 address or IPv6 /64 may have this many TCP connections open.
   tcp-per-client: 64
@@ -469,7 +475,8 @@ limits:
   # One primary may use half of this memory.
   transfer-memory: 1GiB
   # geodns accepts a zone by transfer only up to this size. A record counts as about 100 octets plus
-  # its data. Set this to at most half of limits.transfer-memory.
+  # its data. Keep this limit at or below half of limits.transfer-memory, so that one transfer
+  # cannot block the others.
   transfer-zone: 512MiB
   # geodns loads a zone from a file only up to this size, including the records from $INCLUDE and
   # $GENERATE. A record counts as about 100 octets plus its data. geodns also refuses a dynamic
@@ -482,7 +489,8 @@ limits:
   # get SERVFAIL.
   updates-per-second: 20000
   # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
-  # geodns reserves a quarter of these slots for secondaries that have no transfer running.
+  # Above three quarters of this limit, a secondary may not start a second transfer, so that a few
+  # slow secondaries cannot block the others.
   transfers-out: 256
   # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often.
   # With 0, geodns uses the variable GOMEMLIMIT. Without that variable, the limit is 90% of the
@@ -495,12 +503,12 @@ rrl:
   # This key turns response rate limiting on or off. With log-only, geodns only logs what it would
   # limit.
   mode: on
-  # geodns sends at most this many similar responses each second to one client network (/24 or /56).
-  # Answers for the same name and type are similar. Clients that have proved their address with a
-  # cookie or TCP get up to five times as many.
+  # Each second, one client network (/24 or /56) gets at most this many UDP responses over 300
+  # octets for the same name and type. The limit is five times as high for a client that has proved
+  # its address, for example with a DNS cookie.
   responses-per-second: 200
-  # geodns sends at most this many similar small responses (up to 300 octets) each second to one
-  # client network (/24 or /56). Answers for the same name and type are similar.
+  # Each second, one client network (/24 or /56) gets at most this many UDP responses of up to 300
+  # octets for the same name and type.
   small-responses-per-second: 2000
   # geodns never rate-limits these clients. Your list replaces the default, so include the loopback
   # addresses.

@@ -29,8 +29,10 @@ A relative path starts at the directory of geodns.yaml. An unknown key is an err
 
 A reload applies all changes, except to these keys: %s.
 
-If you change one of these keys, a reload exits with 1. The status then lists the key until you restart or
-[upgrade](upgrade.md) the server. You must also restart if you add or remove the whole key fleet.servers.
+If you change one of these keys, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
+server to apply the change. For most keys, ["geodns upgrade"](upgrade.md) also works.
+
+You must also restart when you start or stop using fleet.servers.
 `
 
 // TestKeyReference checks that docs/configuration.md matches the schema.
