@@ -19,7 +19,7 @@ import (
 func newAPI() *cobra.Command {
 	return newGroup("api", "Set up commands over the network", &cobra.Command{
 		Use:   "token NAME",
-		Short: "Print a new API token, and a line to add to geodns.yaml",
+		Short: "Print a new API token, and its entry for api.tokens in geodns.yaml",
 		Long: `Print a new token on the first line, and then its entry for geodns.yaml, which holds only
 its hash. The token is not stored anywhere. --token-file reads the first line of a file.`,
 		Example: "  (umask 077; geodns api token deploy | tee token)",
@@ -47,10 +47,10 @@ type network struct {
 func (r *remote) networkFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&r.servers, "server", nil,
-		"`URL` of a server's remote API; if you list several servers, geodns uses the primary (default: $GEODNS_SERVER)")
+		"`URL` of a server's remote API; given several comma-separated URLs, geodns uses the primary (default: $GEODNS_SERVER)")
 	flags.StringVar(&r.tokenFile, "token-file", "",
 		"`FILE` with the token for --server (default: $GEODNS_TOKEN_FILE, or the text of $GEODNS_TOKEN)")
-	flags.StringVar(&r.caFile, "ca-file", "", "trust only the certificates in this PEM `FILE` for --server (default: $GEODNS_CA_FILE)")
+	flags.StringVar(&r.caFile, "ca-file", "", "with --server, trust only the certificates in this PEM `FILE` (default: $GEODNS_CA_FILE)")
 }
 
 // overNetwork returns a client for the servers in the flags or the environment, or nil for the control socket.

@@ -50,11 +50,11 @@ public, or the input was not fully read. See docs/review.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
-	flags.StringVar(&f.queries, "queries", "", "count the clients in this query log or dnstap `FILE`; - for standard input")
+	flags.StringVar(&f.queries, "queries", "", "take the clients from this query log or dnstap `FILE`; - for standard input")
 	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
 		"without --queries, count clients in this `UNIT`: users (estimated Internet users) or addresses")
 	flags.StringVar(&f.maxMove, "max-move", "",
-		"exit with 0 despite differences, unless over this `PERCENT` of the clients change site or a private zone becomes public")
+		"accept differences; fail only if more than this `PERCENT` of the clients change site, or if a private zone becomes public")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
 		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")

@@ -67,11 +67,11 @@ older release ignore such a drain.`,
 	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain only in the answers for this `NAME` (repeatable); default: all names")
 	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; use forever to drain until cancelled")
 	flags.StringVar(&x.at, "at", "",
-		"start `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" in local time, or 2026-11-20T02:00:00Z")
+		"start at this `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" (both local time), or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.wait, "wait", "",
-		"wait up to this `DURATION` until the site or node is safe to switch off; exit with 1 if it is not")
+		"wait up to this `DURATION` until the site or node is safe to switch off; exit with 1 on timeout")
 	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false,
-		"with --wait, do not wait for unreachable name servers; use it only if no client reaches them")
+		"with --wait, skip unreachable name servers; safe only if clients cannot reach them either")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
 	flags.BoolVar(&x.order.Force, "force", false, "drain even if that leaves a DNS name without a healthy node")
 	flags.BoolVar(&x.order.DryRun, "dry-run", false, "only show how the answers would change")
@@ -159,8 +159,8 @@ cancels its active drains for single names (--name), or else any scheduled drain
 	}
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
-	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel only the drain set for this `ZONE`; default: all zones")
-	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain set with --name for this `NAME` (repeatable)")
+	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel the drain only in this `ZONE`; default: all zones")
+	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain that you started with --name `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }

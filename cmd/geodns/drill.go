@@ -46,10 +46,10 @@ timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also wo
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
-	flags.StringVar(&x.question.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
-	flags.StringVar(&x.queries, "queries", "", "count the clients in this query log `FILE`; - for standard input")
+	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
+	flags.StringVar(&x.queries, "queries", "", "take the clients from this query log `FILE`; - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"without --queries, the `UNIT` to count: users (Internet users) or addresses; default: users, but addresses with -o json")
+		"without --queries, count clients in this `UNIT`: users or addresses; default: users for text output, addresses for JSON")
 	x.offlineFlags(cmd)
 	return cmd
 }

@@ -47,8 +47,8 @@ otherwise.`,
 	x.flags(cmd, noTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&x.order.Site, "lose", "", "simulate an outage of this `SITE`")
-	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
-	flags.StringVar(&x.length, "for", "5m", "`DURATION`, such as 90s or 5m; at most an hour")
+	flags.StringVar(&x.order.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
+	flags.StringVar(&x.length, "for", "5m", "`DURATION` of the outage, such as 90s; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout),
 		"failure to simulate: timeout (no response) or refused (connection refused)")
 	flags.BoolVar(&x.order.Force, "force", false, "run even if that leaves a DNS name without a healthy node")

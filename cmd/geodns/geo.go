@@ -58,7 +58,7 @@ func newGeoLookup() *cobra.Command {
 	var l lookup
 	cmd := &cobra.Command{
 		Use:   "lookup ADDRESS...",
-		Short: "Show where addresses are located and which source was used",
+		Short: "Show each address's location, and the data source of that location",
 		Long: `Lookup shows the location that the server uses for an address, the prefix it applies to,
 and the data source.
 

@@ -41,7 +41,8 @@ is kept, the remaining downloads continue, and the exit code is 1.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&u.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
-	flags.BoolVar(&u.force, "force", false, "download even if unchanged, and accept an older or much smaller file")
+	flags.BoolVar(&u.force, "force", false,
+		"download even unchanged files, and accept files that are older or much smaller than yours")
 	flags.DurationVar(&u.timeout, "timeout", 10*time.Minute, "time limit for each download")
 	addUserFlag(cmd)
 	return cmd

@@ -50,14 +50,15 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	flags.StringVar(&w.out, "out", "", "save the results in this `FILE`; default: the configuration's geo.whois")
 	flags.StringVar(&w.queries, "queries", "",
 		"look up the clients in this query log `FILE` whose location is unknown or imprecise; - for standard input")
-	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients in these `COUNTRIES` (such as US,CA) if their region is unknown")
+	flags.StringSliceVar(&w.doubt, "doubt", nil,
+		"with --queries, also look up clients in these `COUNTRIES` (such as US,CA) if their state or province is unknown")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
 	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this duration")
 	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "delay between requests")
 	flags.DurationVar(&w.client.Timeout, "timeout", 15*time.Second, "time limit for each request")
 	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap, "base `URL` for the RDAP bootstrap files; \"\" for whois only")
 	flags.StringVar(&w.client.Server, "server", whois.DefaultServer, "whois `HOST[:PORT]` to query if RDAP fails; \"\" for none")
-	flags.StringSliceVar(&w.allow, "allow", nil, "also follow referrals to servers in these private `PREFIXES`")
+	flags.StringSliceVar(&w.allow, "allow", nil, "let a registry refer geodns to whois or RDAP servers in these private `PREFIXES`")
 	return cmd
 }
 

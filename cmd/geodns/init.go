@@ -58,9 +58,10 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or the system's directories if run as root")
+	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or /etc/geodns if run as root")
 	flags.StringVar(&listen, "listen", "", "the name server's `ADDRESS:PORT`")
-	flags.StringArrayVar(&servers, "server", nil, "a name server for fleet.servers, as `NAME=ADDRESS@SITE`; may be repeated")
+	flags.StringArrayVar(&servers, "server", nil,
+		"`NAME=ADDRESS@SITE` of a name server, such as ns1=192.0.2.53@fra; repeat it for each server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")
 	return cmd

@@ -51,7 +51,7 @@ With --config it starts from the current steering, and changes it only for a cle
 	flags := cmd.Flags()
 	flags.StringVar(&x.config, "config", "", "read the current steering and the geolocation data from this configuration `FILE`")
 	flags.StringVar(&x.within, "within", "",
-		"print additions to this existing `MAP`; clients that it restricts to certain sites (only=yes) stay restricted")
+		"print records that extend this existing `MAP`, and that respect its only=yes limits on a client's sites")
 	flags.StringVar(&x.name, "name", "", "compare with the current steering of this `NAME`; default: a name that uses all the given sites")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"the minimum `NUMBER` of measurements per site to compare two sites for a client network")

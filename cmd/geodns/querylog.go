@@ -50,8 +50,8 @@ A TIME is an age such as 90m or 3d, a local time such as 14:30, 14:30:05, 2026-1
 	flags.StringVar(&x.name, "name", "", "only queries for this `NAME`; *.example.org selects all names below it")
 	flags.StringVar(&x.since, "since", "", "only queries from this `TIME` on, such as 14:30, or 90m for 90 minutes ago")
 	flags.StringVar(&x.until, "until", "", "only queries before this `TIME`")
-	flags.BoolVarP(&x.follow, "follow", "f", false, "show new entries as they arrive; with --since, start at that time")
-	flags.StringVar(&x.top, "top", "", "count queries by `KEY`: names, zones, countries or networks")
+	flags.BoolVarP(&x.follow, "follow", "f", false, "show new entries as they arrive; with --since, show past entries first")
+	flags.StringVar(&x.top, "top", "", "list the most frequent values of this `KEY`: names, zones, countries or networks")
 	flags.IntVar(&x.limit, "limit", 20, "the number of `ROWS` for --top; 0 shows all")
 	flags.StringVarP(&x.output, "output", "o", "text", "output format: text or json (one entry per line)")
 	return cmd

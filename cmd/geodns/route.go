@@ -10,7 +10,7 @@ import (
 
 func newRoute() *cobra.Command {
 	o := control.RouteRequest{Out: true}
-	out := routeCommand("out", "Tell your load balancer or router, through /routez, to avoid this server", &o)
+	out := routeCommand("out", "Make the HTTP check /routez fail, so that your load balancer or router avoids this server", &o)
 	out.Long = `Out makes /routez fail, so that your routing daemon or load balancer sends clients to
 other name servers. This server keeps answering. It stays out until geodns route in,
 also after a restart.`

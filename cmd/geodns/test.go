@@ -45,7 +45,7 @@ read. See docs/review.md.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json or junit")
 	flags.BoolVar(&f.record, "record", false,
-		"write the current answers to the .expect files, replacing everything below their marker line")
+		"write the current answers to the .expect files, replacing everything below the comment \"# Recorded by\"")
 	flags.StringVar(&f.server, "server", "",
 		"test the running name server at this `ADDRESS`, and skip tests that simulate an outage or a drain")
 	flags.StringVar(&f.source.Path, "config", "", "the configuration `FILE`; a DIRECTORY argument replaces its zones directory")

@@ -37,6 +37,6 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
 		"time limit for each of the new process's two steps: reading its files, and opening the database")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks; this can lose unsaved data, or make a process supervisor stop geodns")
+		"skip the safety checks; you risk losing unsaved data, and a supervisor such as tini may stop geodns")
 	return cmd
 }

@@ -11,7 +11,7 @@ func newZoneDiff() *cobra.Command {
 	var r remote
 	cmd := &cobra.Command{
 		Use:   "diff NAME",
-		Short: "Show how dynamic updates have changed a zone from its file",
+		Short: "Compare a zone with its file, to show what dynamic updates have changed",
 		Args:  exactly(1, "specify one zone"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			d, err := r.server.Diff(cmd.Context(), names[0])
@@ -46,7 +46,7 @@ func newZoneRevert() *cobra.Command {
 	var o control.RevertRequest
 	cmd := &cobra.Command{
 		Use:   "revert ZONE [NAME...]",
-		Short: "Put back zone file records that dynamic updates have deleted",
+		Short: "Restore records from the zone file after dynamic updates have deleted them",
 		Long: `Revert puts back the records of the zone file that dynamic updates have deleted, and keeps
 all other updates. It removes only records that conflict with the file's, such as a second
 SPF record.

@@ -36,7 +36,7 @@ change.`,
 	flags.StringVar(&x.serial, "serial", "", "export the version with this `SERIAL`; default: the current version")
 	flags.BoolVar(&x.order.Stripped, "stripped", false,
 		"export for other DNS software: omit the steering records, and replace each ALIAS with its current addresses")
-	flags.BoolVar(&x.order.All, "all", false, "include the _state records, in which geodns saves commands such as geodns drain")
+	flags.BoolVar(&x.order.All, "all", false, "include the _state records, in which geodns stores drains and failovers")
 	flags.BoolVar(&x.write, "write", false, "overwrite the zone file instead of printing")
 	return cmd
 }
