@@ -21,7 +21,14 @@ func newDemo() *cobra.Command {
 		Short: "Run a demo cluster on this machine",
 		Long: `Demo runs three name servers and six web nodes at three sites, all on loopback addresses, and
 prints a tour of things to try. It needs neither root nor a configuration, and every run
-starts from the same state. Its files are in ~/.cache/geodns-demo.`,
+starts from the same state. Its files are in ~/.cache/geodns-demo.
+
+Commands such as status and explain reach the demo only if you give them its control socket:
+
+  geodns status --socket ~/.cache/geodns-demo/control.sock
+
+After make run, or with --here or --samples, the socket is run/control.sock. Step 4 of the tour
+shows the path in use.`,
 		Args: unknownCommand, SuggestionsMinimumDistance: 2,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.Port == 0 || o.Port > demo.MaxPort {

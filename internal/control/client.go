@@ -105,7 +105,7 @@ func (c *Client) explain(err error) error {
 		return unanswered
 	case errors.Is(err, fs.ErrNotExist):
 		return StoppedError{fmt.Errorf("cannot find the control socket %s; start the server with geodns serve (packages: "+
-			"systemctl start geodns), or specify --socket or --config", c.path)}
+			"systemctl start geodns), or specify --socket or --config; to reach a running demo, see geodns demo --help", c.path)}
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return StoppedError{
 			fmt.Errorf("the server that opened the control socket %s is no longer running; restart it with geodns serve", c.path),

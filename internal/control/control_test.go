@@ -290,6 +290,8 @@ func TestClientErrors(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := NewClient(filepath.Join(dir, "none")).Status(t.Context(), false); err == nil || !strings.Contains(err.Error(), "start the server with geodns serve") {
 		t.Errorf("no socket: error %v", err)
+	} else if want := "geodns demo --help"; !strings.Contains(err.Error(), want) {
+		t.Errorf("no socket: error %v, want a pointer to %s", err, want)
 	}
 	denied := NewClient("/run/s").explain(&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.EACCES)})
 	if !strings.Contains(denied.Error(), "permission denied for the control socket") {
