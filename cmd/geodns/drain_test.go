@@ -316,9 +316,9 @@ NAME    TYPE  POLICY   LIVE  ANSWERED FROM
 www.s.  A     nearest  1/3   lon 1/2, nyc 0/1 drained; below-floor
 s.      MX    all      2/2   all
 
-PLACE  KIND  ZONE  LIVE  DRAINED
-lon    site  s.    1/2   no
-web1   node  s.    0/1   by command
+PLACE  KIND  ZONE  LIVE RECORDS  DRAINED
+lon    site  s.    1/2           no
+web1   node  s.    0/1           by command
 
 TARGET     CHECK       TOOK      LAST   NEXT   VERDICT
 192.0.2.1  web (http)  1.2ms     3s     2s     down for 1m30s: refused; no recent probe result; 1 of 8 successful probes, damped

@@ -162,7 +162,8 @@ func fromText(n *control.Name) string {
 }
 
 func placesTable(w *printer, n *control.Nodes) {
-	table(w, "PLACE\tKIND\tZONE\tLIVE\tDRAINED", n.Places, n.PlacesAll-len(n.Places), "sites and nodes", func(x *control.Place) {
+	const head = "PLACE\tKIND\tZONE\tLIVE RECORDS\tDRAINED"
+	table(w, head, n.Places, n.PlacesAll-len(n.Places), "sites and nodes", func(x *control.Place) {
 		drained, code := "no", green
 		var owners []string
 		for _, d := range n.Drains {

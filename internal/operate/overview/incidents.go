@@ -232,7 +232,8 @@ func (s *survey) expect(m *impact, subject string) {
 func loads(sites []*site) string {
 	var text []string
 	for _, x := range first(where(sites, func(x *site) bool { return x.Capacity > 0 }), 3) {
-		text = append(text, fmt.Sprintf("%s is at %.0f\u00a0%% of its capacity.", x, 100*x.Rate/float64(x.Capacity)))
+		percent := 100 * x.Rate / float64(x.Capacity)
+		text = append(text, fmt.Sprintf("%s is at %.0f\u00a0%% of its capacity on this name server.", x, percent))
 	}
 	return strings.Join(text, " ")
 }
@@ -344,7 +345,9 @@ func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
 func spills(s *survey) (list []control.Incident) {
 	for _, l := range s.Status.Nodes.Loads {
 		if l.Spill > 0 {
-			tag, detail := "capacity=", fmt.Sprintf("It gets %.0f answers per second and has a capacity of %d.", l.Rate, l.Capacity)
+			tag := "capacity="
+			detail := fmt.Sprintf("It gets %.0f answers per second from this name server, and has a capacity of %d for each server.",
+				l.Rate, l.Capacity)
 			if l.FleetIsFuller() {
 				tag = "fleet-capacity="
 				detail = fmt.Sprintf("It gets %.0f answers per second from %s, %.0f of them from this one, and has a capacity of %d.",
