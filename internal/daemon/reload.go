@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/operate/overview"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/settings"
 )
@@ -104,13 +105,16 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 			d.member.Standby.Reloaded(force)
 		}
 	}
-	return followed, d.apply(cfg, r)
+	return followed, d.apply(cfg, r, overview.CauseReload)
 }
 
 // Apply implements member.Reloader.
-func (d *instance) Apply(cfg *config.Config) error { return d.apply(cfg, &control.Reload{}) }
+func (d *instance) Apply(cfg *config.Config) error {
+	return d.apply(cfg, &control.Reload{}, overview.CauseRole)
+}
 
-func (d *instance) apply(cfg *config.Config, r *control.Reload) error {
+// apply puts cfg in force. cause is logged with the keys that have changed.
+func (d *instance) apply(cfg *config.Config, r *control.Reload, cause string) error {
 	// Check for fatal errors before changing anything.
 	if _, err := settings.New(cfg); err != nil {
 		return err
@@ -152,7 +156,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload) error {
 		changed = append(changed, "tls.certificate")
 	}
 	if len(changed) > 0 {
-		d.Log.Info("configuration changed", "event", "config-changed", "keys", strings.Join(changed, ", "))
+		d.Log.Info("configuration changed", "event", "config-changed", "keys", strings.Join(changed, ", "), "cause", cause)
 		r.Keys = changed
 	}
 	if len(restart) > 0 {

@@ -61,8 +61,16 @@ var wordings = map[string]struct{ subject, text, by string }{
 	"zone-expired":               {"$zone", "expired", "geodns"},
 	"zone-removed":               {"$zone", "removed", "geodns"},
 	"config-changed":             {"Configuration", "changed: $keys", "reload"},
+	"primary-changed":            {"Primary", "is now $primary (term $term)", "fleet"},
 	"server-started":             {"This server", "started", "geodns"},
 }
+
+// Values of the field "cause" of the event config-changed.
+const (
+	CauseReload = "reload"
+	// CauseRole marks the settings that a member of fleet.servers derives from its role.
+	CauseRole = "role"
+)
 
 // commandEvent identifies the user behind the changes that follow it.
 const commandEvent = "command-received"
@@ -105,6 +113,9 @@ func (j *Journal) add(event string, at time.Time, attrs []slog.Attr) {
 	}
 	if e.fields["from"] == "unknown" && e.fields["to"] != "down" {
 		return // a first good probe changes nothing
+	}
+	if event == "config-changed" && e.fields["cause"] == CauseRole {
+		return // the operator has edited nothing, and the change of primary has its own entry
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,5 +57,23 @@ func TestChangesListOnlyRealDisputes(t *testing.T) {
 		if got := strings.Join(texts, "; "); got != tt.want {
 			t.Errorf("%s: the changes are %q, want %q", name, got, tt.want)
 		}
+	}
+}
+
+// A promotion changes the settings that follow from the role, but the operator has edited nothing.
+func TestPromotionIsNoChangeOfConfiguration(t *testing.T) {
+	journal := &Journal{}
+	log := slog.New(journal.Tap(slog.DiscardHandler))
+	log.Warn("", "event", "primary-changed", "primary", "ns2", "term", 2, "was", "ns1")
+	log.Info("", "event", "config-changed", "keys", "catalog.consume", "cause", "role")
+	log.Info("", "event", "config-changed", "keys", "shrink-limit", "cause", "reload")
+	var got []string
+	for _, e := range journal.newest() {
+		change := describe(&survey{}, e)
+		got = append(got, change.Subject+" "+change.Text)
+	}
+	slices.Sort(got)
+	if want := []string{"Configuration changed: shrink-limit", "Primary is now ns2 (term 2)"}; !slices.Equal(got, want) {
+		t.Errorf("the changes are %q, want %q", got, want)
 	}
 }
