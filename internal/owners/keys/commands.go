@@ -35,7 +35,7 @@ func (k *Keeper) Signing(name string) (control.Signing, error) {
 	if err != nil {
 		return control.Signing{}, err
 	}
-	k.check(context.Background(), e)
+	k.check(context.Background(), e, onCommand)
 	return k.status(e, true), nil
 }
 

@@ -130,11 +130,29 @@ func TestFirstCheckDoesNotRepeatTheInquiry(t *testing.T) {
 		e := m.zones.entry(example)
 		m.inquireFirst(t.Context(), e, func() {})
 		// Each check asks the parent once for the state, and each inquiry once for the gate.
-		if m.check(t.Context(), e); n.dsQueries != 2 {
+		if m.check(t.Context(), e, onSchedule); n.dsQueries != 2 {
 			t.Errorf("the parent got %d queries from the first inquiry and check, want 2", n.dsQueries)
 		}
-		if m.check(t.Context(), e); n.dsQueries != 4 {
+		if m.check(t.Context(), e, onSchedule); n.dsQueries != 4 {
 			t.Errorf("the parent had got %d queries after the second check, want 4", n.dsQueries)
+		}
+	})
+}
+
+func TestCommandAlwaysAsks(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		n.silent[secondaryAddr] = true // so that the gate is not settled
+		m := n.newMachine(on)
+		m.open()
+		m.load()
+		defer m.run() // only to have the store closed
+		m.inquireFirst(t.Context(), m.zones.entry(example), func() {})
+		before := n.dsQueries
+		if _, err := m.Signing(example); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.dsQueries - before; got != 2 {
+			t.Errorf("the parent got %d queries from the command, want one for the gate and one for the state", got)
 		}
 	})
 }

@@ -26,6 +26,14 @@ const (
 	maxAwait = queryTimeout + 2*time.Second
 )
 
+// occasion is why a zone is asked about.
+type occasion uint8
+
+const (
+	onSchedule occasion = iota // answers that have just arrived are used again
+	onCommand                  // the operator may have changed something since then, so they are not
+)
+
 // inquiries queues the first inquiries, so that no zone waits for the routine checks of others.
 type inquiries struct {
 	mu sync.Mutex // taken after Keeper.mu
@@ -101,13 +109,13 @@ func (k *Keeper) inquireFirst(ctx context.Context, e *entry, yield func()) {
 	waiting := e.gate.asked != nil
 	k.mu.Unlock()
 	if waiting {
-		k.inquire(ctx, e, yield)
+		k.inquire(ctx, e, onSchedule, yield)
 	}
 }
 
 // inquire asks about a zone's keys, unless that is settled, and acts on the answers. yield is called
 // before it waits for the inquiries of other zones.
-func (k *Keeper) inquire(ctx context.Context, e *entry, yield func()) {
+func (k *Keeper) inquire(ctx context.Context, e *entry, why occasion, yield func()) {
 	k.mu.Lock()
 	name, earlier := e.state.Zone, e.gate.seen
 	k.mu.Unlock()
@@ -124,9 +132,9 @@ func (k *Keeper) inquire(ctx context.Context, e *entry, yield func()) {
 		z, slots = k.observer.zone(apexOf(name)), k.inquiries.routine.slots
 	}
 	answeredMeanwhile := e.gate.seen != earlier // by another inquiry, while this one waited for its turn
-	current := answeredMeanwhile || e.gate.justAsked
+	current := why == onSchedule && (answeredMeanwhile || e.gate.justAsked)
 	if !answeredMeanwhile {
-		e.gate.justAsked = false // it saves one inquiry, and has now done so
+		e.gate.justAsked = false // it saves one inquiry at most
 	}
 	awaited := e.gate.asked != nil // even without a version to ask about, those who wait must be released
 	needed := !current && !e.gate.settled && (z != nil || awaited)

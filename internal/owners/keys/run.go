@@ -34,7 +34,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if it != nil {
 			slots <- struct{}{}
 			checks.Go(func() {
-				k.check(ctx, it.Value.(*entry))
+				k.check(ctx, it.Value.(*entry), onSchedule)
 				<-slots
 			})
 		}
@@ -43,10 +43,10 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // check runs one round of checks for a zone, and takes the step that follows from it.
-func (k *Keeper) check(ctx context.Context, e *entry) {
+func (k *Keeper) check(ctx context.Context, e *entry, why occasion) {
 	e.checking.Lock()
 	defer e.checking.Unlock()
-	k.inquire(ctx, e, func() {})
+	k.inquire(ctx, e, why, func() {})
 	k.mu.Lock()
 	s := e.state
 	refused := e.refusal != nil
