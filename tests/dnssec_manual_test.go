@@ -45,7 +45,7 @@ func TestDNSSECManual(t *testing.T) {
 	}
 
 	// The server's other views show signing, and no private key.
-	m.check("geodns status | grep -c '^DNSSEC  *1 leaving, 1 standby; signatures valid for 1'", "1")
+	m.check("geodns status | grep -c '^DNSSEC  *1 zone in state leaving, 1 zone in state standby; signatures valid for 1'", "1")
 	m.check(ports.Replace(`curl 127.0.0.1:8053/metrics | grep -c '^geodns_dnssec_\(zones{state="leaving"} 1\|signatures_expire_seconds{zone="example.org."} 1\)'`), "2")
 	m.check(ports.Replace(`curl 127.0.0.1:8053/api/v1/overview | grep -c '; signed'`), "1")
 	m.check(ports.Replace(`curl 127.0.0.1:8053/{metrics,api/v1/overview,api/v1/status,v1/dnssec} > shown; geodns dnssec status -o json >> shown`), "")

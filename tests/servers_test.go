@@ -54,7 +54,7 @@ func TestServers(t *testing.T) {
 	run("geodns status"+ns1, "primary ns1, this server (term 1)\n...")
 	run(`curl 127.0.0.1:8001/api/v1/overview | grep -o 'is now ns1 (term 1)\|"changed: '`, "is now ns1 (term 1)")
 	run("geodns status --peers"+ns1+" | grep 'in sync$' | cut -d' ' -f1", "ns2\nns3")
-	run("geodns status"+ns2+" | cut -d';' -f1", "primary ns1 (term 1)\nDNSSEC 1 signed by the primary\n...")
+	run("geodns status"+ns2+" | cut -d';' -f1", "primary ns1 (term 1)\nDNSSEC 1 zone signed by the primary\n...")
 	run("geodns status --peers"+ns2+" | tail -1", "only the primary monitors zone transfers; for those, run this command on ns1")
 	run("geodns dnssec status"+ns2, "example.org.: signed by the primary; for its keys and DS, run this command on ns1\n...")
 	run("geodns drain a --force --for 1h"+ns1, "...")

@@ -166,19 +166,26 @@ func signingLine(w *printer, sum *control.SigningSummary, now time.Time) {
 	if sum == nil {
 		return
 	}
+	atRest := []control.KeyPhase{control.KeysSecure, control.KeysElsewhere, control.KeysStandby, control.KeysOff}
 	var states []string
+	hasNextStep := false
 	for _, p := range control.KeyPhases() {
 		n := sum.States[p]
 		if p == control.KeysElsewhere && sum.ByPrimary > 0 {
-			n, states = n-sum.ByPrimary, append(states, fmt.Sprint(sum.ByPrimary, " signed by the primary"))
+			n -= sum.ByPrimary
+			states = append(states, plain.Count(sum.ByPrimary, "zone")+" signed by the primary")
 		}
 		if n > 0 {
-			states = append(states, fmt.Sprint(n, " ", p))
+			states = append(states, plain.Count(n, "zone")+" in state "+string(p))
+			hasNextStep = hasNextStep || !slices.Contains(atRest, p)
 		}
 	}
 	text := strings.Join(states, ", ")
 	if sum.Expires.After(now) {
 		text += "; signatures valid for " + plain.Age(sum.Expires.Sub(now))
+	}
+	if hasNextStep {
+		text += "; geodns dnssec status shows the next step"
 	}
 	w.printf("DNSSEC\t%s\n", text)
 }
