@@ -92,8 +92,11 @@ func addKeyAndReplaceMember(t *testing.T, layout int) {
 	for _, s := range slices.Backward(c.servers) {
 		s.configure(c.recipe.fleet)
 		c.await("the check passes", func() error {
-			_, err := s.geodns("check", "--etcd")
-			return err
+			out, err := s.geodns("check", "--etcd")
+			if err != nil {
+				return err
+			}
+			return hasAll(out, []string{"note: etcd works: 3 servers answered"})
 		})
 		s.killServer()
 		s.startServer()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
@@ -118,6 +119,7 @@ func otherFiles(file string, finder *zonedir.Finder, r *check.Report) (list []zo
 type configCheck struct {
 	config   string             // path to the configuration file
 	found    []zonefile.Finding // findings outside zone files
+	notes    []string           // see check.Report.Notes
 	checkout *checkout          // nil unless a git revision is checked
 }
 
@@ -184,7 +186,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		line, column := config.Position(c.config, "zone")
 		c.warn(line, column, p.String())
 	}
-	report.Notes = c.unprobed(cfg, report.Probes)
+	report.Notes = slices.Concat(c.notes, c.unprobed(cfg, report.Probes))
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil
@@ -231,7 +233,7 @@ func (c *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 	}
 }
 
-// etcd reports what would keep this machine from using fleet.etcd.
+// etcd reports what would keep this machine from using fleet.etcd, or notes that etcd works.
 func (c *configCheck) etcd(fleet *config.Fleet) error {
 	if !fleet.Etcd.Enabled() {
 		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/servers.md#set-up-etcd")
@@ -242,7 +244,11 @@ func (c *configCheck) etcd(fleet *config.Fleet) error {
 	}
 	defer client.Close()
 	line, column := config.Position(c.config, "fleet.etcd")
-	for _, p := range client.Diagnose(context.Background()).Problems {
+	problems := client.Diagnose(context.Background()).Problems
+	if len(problems) == 0 {
+		c.notes = append(c.notes, "etcd works: "+plain.Count(len(fleet.Etcd.Servers), "server")+" answered, and a test write succeeded")
+	}
+	for _, p := range problems {
 		c.found = append(c.found, fileFinding(c.config, line, column, zonefile.Error, "configuration", p.String()))
 	}
 	return nil
