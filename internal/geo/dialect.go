@@ -13,6 +13,9 @@ type dialect struct {
 	// anyColumnIsHeader is set if the name of any column makes the first line a header. Otherwise only
 	// "prefix" does.
 	anyColumnIsHeader bool
+	// placeholderIsName is set if a header cell such as "-" counts as the name of an ignored column, so that
+	// rows may have extra fields. Otherwise it counts as an empty cell.
+	placeholderIsName bool
 
 	// The rest are the formats of errors. The comments list their arguments.
 	unknownColumn    string // the column
@@ -38,6 +41,7 @@ var serverDialect = dialect{
 var buildDialect = dialect{
 	checkCity:         checkStoredCity,
 	anyColumnIsHeader: true,
+	placeholderIsName: true,
 	unknownColumn:     "unknown column %q; valid columns are prefix, country, subdivision, city, lat, lon, asn and continent",
 	duplicateColumn:   "duplicate column %s; list each column only once",
 	extraFields:       "the line has %d fields, but the header has %d columns; quote values that contain commas",

@@ -177,7 +177,8 @@ func (r *networksReader) readHeader() bool {
 		switch {
 		case ignored:
 			n = int(ColIgnored)
-			r.lenient = r.lenient || name != ""
+			named := name != "" || (r.dialect.placeholderIsName && f.Text != "")
+			r.lenient = r.lenient || named
 		case n < 0 && r.feed != nil:
 			r.doubt(f.At, fmt.Sprintf("the unknown column %q is ignored; valid columns are %s", clip(f.Text), strings.Join(names, ", ")))
 			n = int(ColIgnored)

@@ -175,6 +175,19 @@ func TestCSV(t *testing.T) {
 	}
 }
 
+// Release 1.1.0 accepted extra fields below a header with a placeholder such as "-", but not with an empty cell.
+func TestCSVWithExtraFields(t *testing.T) {
+	for cell, accepted := range map[string]bool{"-": true, "_": true, "- -": true, "zip": true, "": false} {
+		text := "prefix," + cell + ",country\n192.0.2.0/24,,DE,extra\n"
+		d, err := Read(Options{Sources: []Source{{CSV, write(t, "t.csv", text)}}})
+		if (err == nil) != accepted {
+			t.Errorf("header cell %q: error %v, want accepted = %t", cell, err, accepted)
+		} else if want := "192.0.2.0 192.0.2.255 DE\n"; accepted && show(d) != want {
+			t.Errorf("header cell %q: the ranges are %q, want %q", cell, show(d), want)
+		}
+	}
+}
+
 // Each bad line is reported with its position, and skipped if SkipBad is set.
 func TestBadLines(t *testing.T) {
 	long := "192.0.2.0/24," + strings.Repeat("x", maxLine)
