@@ -100,6 +100,23 @@ var roleCases = []remedy{
 		ns1.sh("geodns pull")
 		ns3.sh("geodns pull")
 	}},
+	{code: problem.CatalogApplyFailed, variant: "last zone of a fleet", play: func(l *lab) {
+		ns1, ns2, ns3 := l.members()
+		l.begin()
+		ns2.sh("rm zones/*")
+		ns3.sh("rm zones/*")
+		ns2.reportsOther(problem.CheckoutDiffers)
+		ns1.sh("rm zones/*; geodns reload --force")
+		r := ns2.reports()
+		ns2.reportsOther(problem.RefreshFailed)
+		status, err := ns2.status()
+		l.must(err)
+		if got := describe(status.Problems); strings.Contains(got, "geodns pull") || strings.Contains(got, "retransfer") {
+			l.Errorf("ns2 reports %s, want no advice to pull or retransfer", got)
+		}
+		r.run("geodns reload")
+		ns3.reports().run("geodns reload")
+	}},
 	{code: problem.FileHeld, variant: "accepted", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		l.begin()

@@ -191,7 +191,9 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 		}
 	}
 	for _, name := range d.fileless {
-		add(name, name+" has no file here")
+		if !m.Secondary.Dropped(string(apexOf(name))) { // the primary has no file for a dropped zone either
+			add(name, name+" has no file here")
+		}
 	}
 	return list
 }

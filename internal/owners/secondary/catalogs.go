@@ -24,6 +24,7 @@ type consumed struct {
 	// held is why its newest version was refused. forced lets the next one bypass the limits.
 	held    error
 	forced  bool
+	dropped map[string]bool  // the members, by apex, that the refused version no longer lists
 	skipped [2]plain.Problem // warnings about members that are not served; see overlaps
 }
 
@@ -59,7 +60,7 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 		err := fmt.Errorf(
 			"the catalog lists %d zones, but the limit is %d; if that is intended, raise limits.catalog-zones and run geodns reload",
 			len(c.Members), most)
-		sec.edit(apex, func(c *consumed) { c.held = err })
+		sec.hold(c, err)
 		return err
 	}
 	if sec.catalogs[apex].forced {
@@ -70,9 +71,34 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 		sec.Reached.Add(limit.ZonesLost)
 	}
 	if err = cmp.Or(err, sec.overwrites(sec.catalogs[apex].last, c)); err != nil {
-		sec.edit(apex, func(c *consumed) { c.held = err })
+		sec.hold(c, err)
 	}
 	return err
+}
+
+// hold records why a version of a catalog was refused. The caller holds sec.mu.
+func (sec *Secondary) hold(refused *catalog.Catalog, why error) {
+	sec.edit(string(refused.Apex), func(c *consumed) {
+		c.held = why
+		c.dropped = map[string]bool{}
+		for _, m := range catalog.Compare(c.last, refused).Removed {
+			c.dropped[string(m.Name)] = true
+		}
+	})
+}
+
+// isHeld reports whether apex is a catalog whose newest version was refused.
+func (sec *Secondary) isHeld(apex []byte) bool {
+	sec.mu.Lock()
+	defer sec.mu.Unlock()
+	return sec.catalogs[string(apex)].held != nil
+}
+
+// Dropped reports whether a zone is only still here because the version of its catalog that removes it was refused.
+func (sec *Secondary) Dropped(apex string) bool {
+	sec.mu.Lock()
+	defer sec.mu.Unlock()
+	return sec.catalogs[sec.owners[apex].Catalog].dropped[apex]
 }
 
 // overwrites returns an error if a new version of a catalog adds a removed local zone whose
@@ -130,7 +156,11 @@ func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 	if sec.catalogs[apex].last == nil || len(changes.Added) > 0 {
 		sec.Listed.Wake()
 	}
-	sec.edit(apex, func(x *consumed) { x.last, x.held = c, nil })
+	sec.edit(apex, func(x *consumed) {
+		x.last = c
+		x.held = nil
+		x.dropped = nil
+	})
 	return changes
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,6 +191,21 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 		}
 		relist("x", "a.")
 		test(f, relist)
+	})
+}
+
+// A refused catalog explains only why the zones that it no longer lists are not refreshed.
+func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		relist("x", "a.", "b.", "c.", "d.")
+		relist("x", "a.")
+		f.suppliers[0].dead = true
+		f.pass(3 * time.Hour)
+		_, warnings := plain.Lines(f.Problems(time.Now()))
+		// The two zones are "a" and the catalog.
+		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "2 zones not refreshed") {
+			f.t.Errorf("the warnings are:\n%s\nwant 2 zones not refreshed", got)
+		}
 	})
 }
 

@@ -108,6 +108,9 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 		if !s.Held || s.LastError == "" || s.Lost != lost {
 			continue
 		}
+		if sec.Dropped(string(s.Apex)) {
+			continue // the primary has removed the zone, so no transfer helps
+		}
 		at := cmp.Or(s.LastOK, sec.Started)
 		if n++; n == 1 || at.Before(since) {
 			since = at
@@ -126,7 +129,11 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
-	return []plain.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
+	remedy := refreshRemedy(wire.NameString(first.Apex))
+	if !lost && sec.isHeld(first.Apex) { // the same version would be refused again
+		remedy = "first resolve the problem with catalog " + wire.NameString(first.Apex)
+	}
+	return []plain.Problem{{Code: code, Text: text, Remedy: remedy}}
 }
 
 // refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.
