@@ -38,16 +38,30 @@ func (t *Table) Merge(upper *Table, ownPoint func(Place) bool) *Table {
 // merged returns the place for addresses that have one in each table: see Table.Merge.
 func merged(below, above Place, ownPoint func(Place) bool) Place {
 	p := above
-	sameCountry := above.Country == below.Country || (above.Country == "" && above.Continent == below.Continent)
-	sameSubdivision := above.Subdivision == "" || slices.Contains(below.Subdivisions(), above.Subdivision)
-	aboveOnlyConfirms := above.City == "" && sameCountry && sameSubdivision
-	belowIsFiner := below.City != "" || below.Country != above.Country || below.Subdivision != above.Subdivision ||
-		len(below.Levels) > len(above.Levels)
-	aboveIsLessExact := aboveOnlyConfirms && !below.Registered && !ownPoint(above) && (belowIsFiner || ownPoint(below))
 	aboveIsWeaker := !above.Placed() || (above.Registered && !below.Registered)
-	if aboveIsLessExact || (below.Placed() && aboveIsWeaker) {
+	if refines(below, above, ownPoint) || (below.Placed() && aboveIsWeaker) {
 		p = below
 	}
 	p.ASN = cmp.Or(above.ASN, below.ASN)
 	return p
+}
+
+// refines reports whether below lies in the area that above names, and is more precise.
+func refines(below, above Place, ownPoint func(Place) bool) bool {
+	onlyContinent := above.Country == ""
+	inCountry := above.Country == below.Country || (onlyContinent && above.Continent == below.Continent)
+	inSubdivision := above.Subdivision == "" || slices.Contains(below.Subdivisions(), above.Subdivision)
+	if !inCountry || !inSubdivision {
+		return false
+	}
+	if below.Registered {
+		return false // a country of registration is not a location
+	}
+	if above.City != "" || ownPoint(above) {
+		return false // above names a point, not an area
+	}
+	// Since below lies in the area, any name that differs is that of a smaller area.
+	otherNames := below.Country != above.Country || below.Subdivision != above.Subdivision
+	smallerArea := otherNames || len(below.Levels) > len(above.Levels)
+	return smallerArea || below.City != "" || ownPoint(below)
 }

@@ -283,11 +283,7 @@ func upcoming(s *survey) (list []control.Event) {
 	n := &s.Status.Nodes
 	for _, d := range s.drains {
 		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained"+d.For(), d.Reason))
-		if !slices.ContainsFunc(s.drains, func(o control.Drain) bool {
-			coversAsMuch := o.Name == d.Name && (o.Zone == "" || o.Zone == d.Zone) && (o.Owner == "" || o.Owner == d.Owner)
-			outlasts := !o.From.After(d.Until) && (o.Until.IsZero() || o.Until.After(d.Until))
-			return coversAsMuch && outlasts
-		}) {
+		if !slices.ContainsFunc(s.drains, func(other control.Drain) bool { return prolongs(&other, &d) }) {
 			add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain"+d.For())
 		}
 	}
@@ -301,4 +297,17 @@ func upcoming(s *survey) (list []control.Event) {
 		add(n.Isolation.Until, "Unreachable nodes", "will be marked down")
 	}
 	return list
+}
+
+// prolongs reports whether other keeps everything drained that d drains, at the moment when d ends.
+func prolongs(other, d *control.Drain) bool {
+	// A drain without a zone applies to all zones, and a drain without an owner to all steered names.
+	coversZone := other.Zone == "" || other.Zone == d.Zone
+	coversOwner := other.Owner == "" || other.Owner == d.Owner
+	if other.Name != d.Name || !coversZone || !coversOwner {
+		return false
+	}
+	hasBegun := !other.From.After(d.Until)
+	endsLater := other.Until.IsZero() || other.Until.After(d.Until)
+	return hasBegun && endsLater
 }
