@@ -64,11 +64,20 @@ func TestRegistry(t *testing.T) {
 	})
 }
 
+// verdictsOf is healthtest.Verdicts, which this package cannot import.
+func verdictsOf(states []State, troubled []bool) *Verdicts {
+	var table Table
+	for i, s := range states {
+		table.Set(s, troubled != nil && troubled[i], AgentRequest{Slot: uint32(i), Share: WholeShare})
+	}
+	return table.Verdicts()
+}
+
 func TestVerdicts(t *testing.T) {
 	states := []State{Up, Down, Unknown, Up, Down, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Down, Up}
 	troubled := make([]bool, len(states))
 	troubled[17] = true
-	v := NewVerdicts(states, troubled)
+	v := verdictsOf(states, troubled)
 	for i, s := range states {
 		if v.State(uint32(i)) != s || v.Troubled(uint32(i)) != troubled[i] {
 			t.Errorf("slot %d: %v, troubled %t", i, v.State(uint32(i)), v.Troubled(uint32(i)))
@@ -81,7 +90,7 @@ func TestVerdicts(t *testing.T) {
 	if none.State(0) != Unknown || !none.Quiet() || !none.Calm() {
 		t.Error("nil Verdicts are not unknown, quiet and calm")
 	}
-	if v := NewVerdicts([]State{Up, Unknown}, nil); !v.Quiet() || !v.Calm() {
+	if v := verdictsOf([]State{Up, Unknown}, nil); !v.Quiet() || !v.Calm() {
 		t.Error("Verdicts with nothing down are not quiet and calm")
 	}
 }

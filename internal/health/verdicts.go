@@ -61,16 +61,6 @@ type Verdicts struct {
 	reached, flaky slotSet
 }
 
-// NewVerdicts returns verdicts for slots 0 to len(states)-1. troubled, if not nil, holds
-// Target.Troubled for each slot.
-func NewVerdicts(states []State, troubled []bool) *Verdicts {
-	var t Table
-	for i, s := range states {
-		t.Set(s, troubled != nil && troubled[i], AgentRequest{Slot: uint32(i), Share: WholeShare})
-	}
-	return t.Verdicts()
-}
-
 // AgentRequest holds the drain and share requested by a target's agent.
 type AgentRequest struct {
 	// Slot identifies the target.

@@ -21,6 +21,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/tables"
@@ -118,7 +119,7 @@ func pathOf(t testing.TB, program *steer.Program, down func(name string) bool) *
 		served.Steering.Slots = append(served.Steering.Slots, uint32(i))
 		states = append(states, map[bool]health.State{false: health.Up, true: health.Down}[down(target.Name())])
 	}
-	w.Zones, w.Verdicts = w.Zones.With(world.Change{Put: []*world.Served{served}}), health.NewVerdicts(states, nil)
+	w.Zones, w.Verdicts = w.Zones.With(world.Change{Put: []*world.Served{served}}), healthtest.Verdicts(states, nil)
 	p.world = &w
 	return p
 }

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/geo"
 	geoplace "geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -68,7 +69,7 @@ func (p *path) judge(verdict func(addr string) health.State) {
 			s.Steering.Slots = append(s.Steering.Slots[:i], uint32(i))
 			states = append(states, verdict(target.Addr.String()))
 		}
-		w.Verdicts = health.NewVerdicts(states, nil)
+		w.Verdicts = healthtest.Verdicts(states, nil)
 		return true
 	})
 	p.world = &w

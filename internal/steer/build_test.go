@@ -12,6 +12,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 )
 
@@ -187,7 +188,7 @@ func (c *cluster) judge(verdict func(a netip.Addr, check string) health.State) {
 		slot := len(states) - 1 - i
 		b.Slots[i], states[slot] = uint32(slot), verdict(addrOf(target), c.program.Checks[target.Check].Name)
 	}
-	c.moment.LiveProgram, c.moment.Verdicts = &b, health.NewVerdicts(states, nil)
+	c.moment.LiveProgram, c.moment.Verdicts = &b, healthtest.Verdicts(states, nil)
 }
 
 // down marks the given addresses down and all others up.

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/base/paged"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 )
@@ -56,7 +57,7 @@ func bound(t *testing.T, text string, down ...string) (*steer.LiveProgram, *heal
 		}
 		states = append(states, state)
 	}
-	return b, health.NewVerdicts(states, nil)
+	return b, healthtest.Verdicts(states, nil)
 }
 
 func ownerOf(r *steer.Rule) string {

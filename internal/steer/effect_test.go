@@ -16,6 +16,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/decision"
@@ -212,7 +213,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 			b.Link = decision.Lost
 		}
 		b.Drained = c.program.DrainedUnits(strings.Fields(step.drained))
-		c.moment.LiveProgram, c.moment.Verdicts = &b, health.NewVerdicts(states, troubled)
+		c.moment.LiveProgram, c.moment.Verdicts = &b, healthtest.Verdicts(states, troubled)
 		if i == 7 {
 			c.spill(map[string]float64{"lon": 0.2, "a": 0.2})
 		}

@@ -160,6 +160,7 @@ var mayImport = map[string][]string{
 	"internal/tools/migrate/bind":        {"base/guard", "base/lists", "base/plain", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "geo/region", "tools/migrate"},
 	"internal/tools/migrate/gdnsd":       {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo", "geo/country", "geo/region", "tools/migrate"},
 	"internal/steer/monitor/monitortest": {"dns/steertxt", "health/probe", "steer/monitor"},
+	"internal/health/healthtest":         {"health"},
 	"internal/cluster/fleet/fleettest":   {"cluster/fleet", "config", "health"},
 	"tests/moving":                       nil,
 	"internal/tools/migrate/route53":     {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "tools/migrate"},

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/report"
@@ -134,7 +135,7 @@ func (w *watch) Verdicts() *health.Verdicts {
 			states[s] = health.Down
 		}
 	}
-	return health.NewVerdicts(states, nil)
+	return healthtest.Verdicts(states, nil)
 }
 
 // server bundles a Publisher with the state that it publishes to.

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/operate/querylog"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -134,7 +135,7 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 		}
 		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s}})
 	}
-	w.Verdicts = health.NewVerdicts(states, nil)
+	w.Verdicts = healthtest.Verdicts(states, nil)
 	return w
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer/world"
 )
 
@@ -127,7 +128,7 @@ func open(t *testing.T, text string) *theatre {
 		}
 		return true
 	})
-	th.down.Verdicts = health.NewVerdicts(states, nil)
+	th.down.Verdicts = healthtest.Verdicts(states, nil)
 	th.runner = NewRunner(&th.loss, Server{
 		World: th.world, Refused: always, Table: func() *place.Table { return table },
 		PerSecond: func() float64 { return 42 }, Log: slog.New(slog.DiscardHandler),

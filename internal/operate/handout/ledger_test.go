@@ -17,6 +17,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -41,7 +42,7 @@ type stage struct {
 	file     string
 }
 
-func (s *stage) Verdicts() *health.Verdicts { return health.NewVerdicts(s.states, nil) }
+func (s *stage) Verdicts() *health.Verdicts { return healthtest.Verdicts(s.states, nil) }
 func (s *stage) Ask([]uint32)               {}
 func (s *stage) Isolated() bool             { return false }
 

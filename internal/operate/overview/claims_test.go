@@ -23,6 +23,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/operate/handout"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
@@ -127,7 +128,7 @@ func (m *simulation) worldOf(v version) *world.World {
 	}
 	bits, until := z.Steering.DrainedBy(steer.IndexDrains(v.drains, time.Now()))
 	z.Steering.Drained, z.Steering.Until = bits, paged.Of(until)
-	w.Zones, w.Verdicts, w.Clock = w.Zones.With(world.Change{Put: []*world.Served{z}}), health.NewVerdicts(states, nil), time.Now().UnixMilli()
+	w.Zones, w.Verdicts, w.Clock = w.Zones.With(world.Change{Put: []*world.Served{z}}), healthtest.Verdicts(states, nil), time.Now().UnixMilli()
 	return w
 }
 

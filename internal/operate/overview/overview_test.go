@@ -26,6 +26,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/operate/handout"
 	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
@@ -105,7 +106,7 @@ func (sc scene) input(t *testing.T) *Input {
 		b.Drained = []uint64{1 << b.SiteUnit(i)}
 		in.Status.Nodes.Drains = []control.Drain{{Name: sc.drained, Active: true, From: onset(), Until: onset().Add(2 * time.Hour), Reason: "it's $new"}}
 	}
-	in.World.Verdicts = health.NewVerdicts(states, nil)
+	in.World.Verdicts = healthtest.Verdicts(states, nil)
 	serve(in, served)
 	if sc.edit != nil {
 		sc.edit(in)
@@ -192,7 +193,7 @@ func scenes(t *testing.T) []scene {
 		{name: "hostile name", records: strings.ReplaceAll(shop, "shop", "a`id`"), down: "10.0.1.1", after: time.Hour},
 		{name: "drained, and the other site fails", drained: "lon", down: "10.0.2.", after: time.Hour},
 		{name: "site down, the other is not probed", down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-			in.World.Verdicts = health.NewVerdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
+			in.World.Verdicts = healthtest.Verdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
 			down := in.Target(0)
 			in.Target = func(slot uint32) control.Target { return []control.Target{down, {Refused: "private"}}[slot/2] }
 		}},
@@ -232,7 +233,7 @@ func scenes(t *testing.T) []scene {
 		{name: "site down, only=yes", records: kept, down: "10.0.1.", after: time.Hour},
 		{name: "site down, only=yes, and a name without any node", records: kept + shop, down: "10.0.1.", after: time.Hour},
 		{name: "probes fail on this machine", after: time.Hour, edit: func(in *Input) {
-			in.World.Verdicts = health.NewVerdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
+			in.World.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
 			in.Target = func(uint32) control.Target {
 				return control.Target{Verdict: "unknown", Local: true, Reason: "cannot look up the host: connection refused"}
 			}

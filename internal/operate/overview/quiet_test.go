@@ -17,6 +17,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/operate/notification"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -99,7 +100,7 @@ func (w *workplace) after(pause time.Duration, change func(*siteState)) {
 		}
 	}
 	next := *in.World
-	next.Verdicts = health.NewVerdicts(states, nil)
+	next.Verdicts = healthtest.Verdicts(states, nil)
 	next.Zones = next.Zones.With(world.Change{Put: []*world.Served{&served}})
 	in.World = &next
 	in.Meter.Ledger.Serve(in.World)

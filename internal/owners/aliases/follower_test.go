@@ -23,6 +23,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -89,7 +90,7 @@ func (*server) Isolated() bool       { return false }
 func (*server) Ask([]uint32)         {}
 
 func (s *server) Verdicts() *health.Verdicts {
-	return health.NewVerdicts([]health.State{map[bool]health.State{false: health.Up, true: health.Down}[s.down]}, nil)
+	return healthtest.Verdicts([]health.State{map[bool]health.State{false: health.Up, true: health.Down}[s.down]}, nil)
 }
 
 func (s *server) replies(f func(t uint16) (Reply, error)) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -34,7 +35,7 @@ func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
 	w.Keeper = New(world.NewCurrent(), Options{
-		Health: fakeHealth{verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
+		Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
 		Probes: &steer.ProbeResults{Last: func(slot uint32) (time.Time, health.Outcome) {
 			w.turns.Add(1)
 			if w.silent[slot] || w.states[slot] == health.Down && !w.rising[slot] {

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer/world"
 )
 
 // A verdict slot must not keep a zone's data in memory after the zone is removed.
 func TestZonesAreLetGo(t *testing.T) {
-	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return health.NewVerdicts(make([]health.State, 4), nil) }}})
+	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(make([]health.State, 4), nil) }}})
 	serve := func() *world.Served {
 		s := world.Steered(manyFailovers(t, 0, 2))
 		for local := range s.Steering.Targets {
@@ -33,7 +34,7 @@ func TestZonesAreLetGo(t *testing.T) {
 // Regression: each version of a zone leaked its scheduled failback until it was due.
 func TestDueTimesAreLetGo(t *testing.T) {
 	states := make([]health.State, 2)
-	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return health.NewVerdicts(states, nil) }}})
+	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(states, nil) }}})
 	serve := func(origin string, hours int) {
 		s := world.Steered(programOf(t, origin, "db A 192.0.2.1\ndb A 192.0.2.2\ndb._check TXT \"v=check1; type=tcp; port=3306\"\n"+
 			fmt.Sprintf("db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db; failback=%dh\"\n", hours)))

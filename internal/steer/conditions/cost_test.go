@@ -9,6 +9,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -20,9 +21,9 @@ func BenchmarkVerdict(b *testing.B) {
 	for _, each := range []int{100, rules} {
 		b.Run(fmt.Sprintf("%d a zone", each), func(b *testing.B) {
 			states := make([]health.State, 2*rules)
-			up := health.NewVerdicts(states, nil)
+			up := healthtest.Verdicts(states, nil)
 			states[0] = health.Down
-			now, next := up, health.NewVerdicts(states, nil)
+			now, next := up, healthtest.Verdicts(states, nil)
 			k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return now }}})
 			var c world.Change
 			for i := range rules / each {
