@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"runtime/debug"
 
 	"geodns/internal/control"
+	"geodns/internal/daemon/process"
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/web"
@@ -27,8 +27,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	})
 	d.work.Go(func() {
 		d.geography.Follow(ctx, func() {
-			d.reloadGeography(false)
-			debug.FreeOSMemory() // the old table, and what loading the new one needed
+			process.ReleaseMemoryAfter(func() { d.reloadGeography(false) })
 		})
 	})
 	d.http.Sources = web.SourcesOf(d.admin)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"syscall"
 	"time"
 	"unsafe"
@@ -95,6 +96,24 @@ func ReleaseMemorySoon(ctx context.Context, scanned <-chan struct{}) {
 	if due.Sleep(ctx, time.Second) {
 		ReleaseStartupMemory()
 	}
+}
+
+// ReleaseMemoryAfter runs work, and returns its garbage to the OS if that is large beside the live heap. A
+// collection of a large heap delays queries, so a little garbage is left to the next regular one.
+func ReleaseMemoryAfter(work func()) {
+	const allocatedBytes, liveBytes = "/gc/heap/allocs:bytes", "/gc/heap/live:bytes"
+	before := runtimeMetric(allocatedBytes)
+	work()
+	allocated := runtimeMetric(allocatedBytes) - before
+	if allocated > runtimeMetric(liveBytes)/4 {
+		debug.FreeOSMemory()
+	}
+}
+
+func runtimeMetric(name string) uint64 {
+	samples := []metrics.Sample{{Name: name}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64()
 }
 
 // SetMaxProcs sets GOMAXPROCS to one P per CPU plus one per socket. Otherwise sysmon would
