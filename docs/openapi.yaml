@@ -102,7 +102,7 @@ paths:
               properties:
                 name: {type: string, description: The steered name}
                 zone: {type: string}
-                to: {type: string, description: "An entry of order=; default: the first that is up"}
+                to: {type: string, description: "The entry of order= to move clients to. By default, they move to the first entry that is up."}
                 reason: {type: string}
                 force: {type: boolean, description: Move to a target that is not up. Needs force}
                 dry-run: {type: boolean}
