@@ -55,7 +55,7 @@ invalid.`,
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "omit the summary line for each zone")
 	flags.BoolVar(&f.rules, "rules", false, "list the rules that zones are checked against, and exit")
 	flags.StringVar(&f.zoneFiles, "zone-files", "suffix",
-		"which files in a DIRECTORY to check: suffix (only *.zone) or detect (*.zone and files named like db.example.org)")
+		"files to check in a DIRECTORY: 'suffix' selects *.zone; 'detect' also selects names like db.example.org")
 	flags.StringVar(&f.revision, "revision", "",
 		"check the files in this git `REVISION`, such as HEAD or HEAD:zones, without reading secret files")
 	flags.BoolVar(&f.etcd, "etcd", false, "also test the settings under fleet.etcd by contacting each etcd server")

@@ -44,7 +44,7 @@ shows the path in use.`,
 	flags.BoolVar(&o.Samples, "samples", false, "also serve the sample zones in ./zones, and keep files in ./run (used by make samples)")
 	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback to populate the status page")
 	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true),
-		newDemoBlind("blind", "Make one demo name server's probes of web nodes time out", true),
+		newDemoBlind("blind", "Simulate a broken link from one demo name server to web nodes", true),
 		newDemoBlind("unblind", "Let a demo name server reach web nodes again", false))
 	return cmd
 }

@@ -27,7 +27,7 @@ func newDiff() *cobra.Command {
 	var f diffFlags
 	cmd := &cobra.Command{
 		Use:   "diff OLD NEW",
-		Short: "Compare two versions of the zones, and show which clients change site",
+		Short: "Compare two versions of the zones, and show which clients get another site",
 		Long: `Diff compares two versions of the zones offline. It shows the changed records, the clients
 that get another site, and the fallbacks that change.
 
@@ -50,11 +50,11 @@ public, or the input was not fully read. See docs/review.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
-	flags.StringVar(&f.queries, "queries", "", "take the clients from this query log or dnstap `FILE`; - for standard input")
+	flags.StringVar(&f.queries, "queries", "", "analyze the real clients in this query log or dnstap `FILE`; - for standard input")
 	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
-		"without --queries, count clients in this `UNIT`: users (estimated Internet users) or addresses")
+		"without --queries, the `BASIS` of the client percentages: users (estimated Internet users) or addresses (IPv4)")
 	flags.StringVar(&f.maxMove, "max-move", "",
-		"accept differences; fail only if more than this `PERCENT` of the clients change site, or if a private zone becomes public")
+		"fail if more than `PERCENT` of clients get another site, or a private zone becomes public; default: fail on any difference")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
 		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")

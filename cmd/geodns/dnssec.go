@@ -33,14 +33,14 @@ expired from caches.
 
 Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
 			"stop signing at once; validating resolvers reject the zone while they see a DS"),
-		newKeyCommand("confirm", "Continue a DNSSEC change when geodns cannot query the parent or a name server",
+		newKeyCommand("confirm", "Continue a DNSSEC change that is stuck because geodns cannot query the parent or a name server",
 			`Confirm lets a zone move to its next DNSSEC state although the server cannot query a name server
 or the parent. Check them with dig first. The wait for caches still applies.
 
 If the zone is blocked, or its transfers are withheld, because a name server has or may have
 other keys, confirm replaces those keys.`,
 			"sign even if the parent's DS names another key; validating resolvers will then reject the zone"),
-		newKeyCommand("resign", "Resume signing after the clock has jumped",
+		newKeyCommand("resign", "Resume signing, which geodns pauses when the system clock jumps",
 			`Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
 Resign confirms that the clock is right, and renews the signatures that are due.`, ""))
 }

@@ -65,13 +65,14 @@ older release ignore such a drain.`,
 	flags := cmd.Flags()
 	flags.StringVar(&x.order.Zone, "zone", "", "drain only the site or node declared in this `ZONE`; default: all zones")
 	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain only in the answers for this `NAME` (repeatable); default: all names")
-	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; use forever to drain until cancelled")
+	flags.StringVar(&x.length, "for", "1h",
+		"`DURATION` of the drain, such as 90s, 30m, 2h or 3d; use 'forever' for no time limit")
 	flags.StringVar(&x.at, "at", "",
 		"start at this `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" (both local time), or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.wait, "wait", "",
 		"wait up to this `DURATION` until the site or node is safe to switch off; exit with 1 on timeout")
 	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false,
-		"with --wait, skip unreachable name servers; safe only if clients cannot reach them either")
+		"with --wait, do not wait for unreachable name servers; safe only if clients cannot reach them either")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
 	flags.BoolVar(&x.order.Force, "force", false, "drain even if that leaves a DNS name without a healthy node")
 	flags.BoolVar(&x.order.DryRun, "dry-run", false, "only show how the answers would change")

@@ -47,9 +47,9 @@ timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also wo
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
 	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
-	flags.StringVar(&x.queries, "queries", "", "take the clients from this query log `FILE`; - for standard input")
+	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"without --queries, count clients in this `UNIT`: users or addresses; default: users for text output, addresses for JSON")
+		"without --queries, the `BASIS` of the client percentages: users (Internet users; default) or addresses (IPv4; default for JSON)")
 	x.offlineFlags(cmd)
 	return cmd
 }

@@ -29,7 +29,7 @@ func newGeoReport() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "report SITE... | --name NAME",
-		Short: "Show which site would serve each country; write a SITE like London,GB",
+		Short: "Show which site would serve each country; a SITE is a place such as London,GB",
 		Long: `Report shows which site "policy=nearest" would choose for each country when only the
 client's country is known. It lists user counts and route lengths, and flags uncertain
 choices. All figures are estimates.

@@ -49,7 +49,7 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&w.out, "out", "", "save the results in this `FILE`; default: the configuration's geo.whois")
 	flags.StringVar(&w.queries, "queries", "",
-		"look up the clients in this query log `FILE` whose location is unknown or imprecise; - for standard input")
+		"read this query log `FILE`, and look up clients whose location is unknown or imprecise; - for standard input")
 	flags.StringSliceVar(&w.doubt, "doubt", nil,
 		"with --queries, also look up clients in these `COUNTRIES` (such as US,CA) if their state or province is unknown")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
@@ -58,7 +58,8 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	flags.DurationVar(&w.client.Timeout, "timeout", 15*time.Second, "time limit for each request")
 	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap, "base `URL` for the RDAP bootstrap files; \"\" for whois only")
 	flags.StringVar(&w.client.Server, "server", whois.DefaultServer, "whois `HOST[:PORT]` to query if RDAP fails; \"\" for none")
-	flags.StringSliceVar(&w.allow, "allow", nil, "let a registry refer geodns to whois or RDAP servers in these private `PREFIXES`")
+	flags.StringSliceVar(&w.allow, "allow", nil,
+		"allow connections to whois or RDAP servers in these private `PREFIXES`, such as 10.0.0.0/24")
 	return cmd
 }
 

@@ -51,8 +51,9 @@ With --config it starts from the current steering, and changes it only for a cle
 	flags := cmd.Flags()
 	flags.StringVar(&x.config, "config", "", "read the current steering and the geolocation data from this configuration `FILE`")
 	flags.StringVar(&x.within, "within", "",
-		"print records that extend this existing `MAP`, and that respect its only=yes limits on a client's sites")
-	flags.StringVar(&x.name, "name", "", "compare with the current steering of this `NAME`; default: a name that uses all the given sites")
+		"print records to add to your existing `MAP`; they send no client to a site that the map forbids with only=yes")
+	flags.StringVar(&x.name, "name", "",
+		"with --config, compare with the sites that clients now get for this DNS `NAME`; default: a name served from every SITE")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"the minimum `NUMBER` of measurements per site to compare two sites for a client network")
 	addNoSecretsFlag(cmd, &x.noSecrets)

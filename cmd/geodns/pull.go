@@ -48,7 +48,7 @@ never discarded. After a failure, geodns status says why. See docs/servers.md#zo
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
-		"the maximum `DURATION` of each step; if omitted, the check and the reload get 30m, and each git command gets 2m")
+		"the maximum `DURATION` of each git command; if given, it also replaces the 30m limit for checking and for reloading")
 	flags.StringVar(&user, "user", "",
 		"if run as root, check the files as this `USER`; default: geodns if the configuration is /etc/geodns/geodns.yaml, otherwise root")
 	return cmd

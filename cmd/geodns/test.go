@@ -48,7 +48,8 @@ read. See docs/review.md.`,
 		"write the current answers to the .expect files, replacing everything below the comment \"# Recorded by\"")
 	flags.StringVar(&f.server, "server", "",
 		"test the running name server at this `ADDRESS`, and skip tests that simulate an outage or a drain")
-	flags.StringVar(&f.source.Path, "config", "", "the configuration `FILE`; a DIRECTORY argument replaces its zones directory")
+	flags.StringVar(&f.source.Path, "config", "",
+		"the configuration `FILE`; if you also give a DIRECTORY, the zones are read from that directory")
 	addNoSecretsFlag(cmd, &f.source.NoSecrets)
 	return cmd
 }

@@ -35,8 +35,8 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"time limit for each of the new process's two steps: reading its files, and opening the database")
+		"time limit for the new process to read its files, and again to open the database")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks; you risk losing unsaved data, and a supervisor such as tini may stop geodns")
+		"skip the safety checks, risking data loss or an outage; a supervisor like tini may stop geodns when the old process exits")
 	return cmd
 }
