@@ -18,9 +18,9 @@ workers: 0
 # read anything that the server can read.
 zones: zones
 
-# This key selects the files that geodns loads from the zones directory. The value "suffix" selects
-# names like example.org.zone. The value "detect" also selects db.example.org, example.org.db and
-# example.org, and searches subfolders. See zones.md.
+# With suffix, geodns loads files such as example.org.zone from the zones directory. With detect,
+# geodns also loads files such as db.example.org, example.org.db and example.org, and searches
+# subfolders. See zones.md.
 zone-files: suffix
 
 # This key sets how geodns notices a changed zone file. With auto, geodns uses file system events,
@@ -31,14 +31,15 @@ watch: auto
 # This limit protects against truncated zone files. With 50%, geodns refuses an edit that removes
 # more than half of a zone's records, until you run geodns reload --force. 0% turns the limit off.
 #
-# The limit also protects whole zones. With 50%, if more than half of the zones vanish at once from
-# the zones directory or from a catalog, geodns keeps serving those zones.
+# The limit also protects against deleting many zones by mistake. Say that the limit is 50%, and 60
+# of 100 zones vanish at once from the zones directory or a catalog. geodns keeps serving those 60.
 shrink-limit: 50%
 
-# Some changes look like mistakes, such as adding an MX host without an address. With warn, geodns
-# serves such changes with a warning, but still enforces shrink-limit on zone files. With refuse,
-# geodns rejects the most harmful changes. With strict, geodns rejects nearly all risky changes. To
-# force a rejected change, see mistakes.md.
+# Some zone changes look like mistakes, such as adding an MX host without an address. With warn,
+# geodns serves such changes with a warning. With refuse, geodns rejects the most harmful changes.
+# With strict, geodns rejects nearly all risky changes. To force a rejected change, see mistakes.md.
+#
+# Even with warn, geodns rejects a zone file that has lost too many records (see shrink-limit).
 risky-changes: warn
 
 # This key holds the settings of individual zones, by zone name:
@@ -46,16 +47,16 @@ risky-changes: warn
 #   cluster.example: {serial: strict}
 #   farm.example: {zonemd: make, updates: [{key: farm., names: ["*.web"], types: [A, AAAA]}]}
 #   "*.shop.example": {updates: [{key: shops.}]}
-# "*.shop.example" covers all zones below shop.example, and "*" covers all zones. If several entries
-# have the same setting, the most specific entry wins.
+# An entry named "*.shop.example" applies to all zones below shop.example, and "*" to all zones. If
+# matching entries disagree about a setting, the most specific entry wins.
 #
 # file: geodns loads the zone from this path in the zones directory, such as reverse/db.192.0.2.
 #
-# serial: This key applies when you edit the zone's file without raising the serial. With auto,
+# serial: Choose what happens if you edit the zone's file without raising the serial. With auto,
 # geodns raises the serial itself. With strict, geodns refuses the file.
 #
-# updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry names one
-# key, and what that key may change. See update.md.
+# updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry gives one
+# TSIG key, and the names and types that it may change. See update.md.
 #
 # updates.key: The TSIG key with this name may send dynamic updates.
 #
@@ -64,15 +65,15 @@ risky-changes: warn
 #
 # updates.types: The TSIG key may update these record types, such as [A, AAAA]. Without this list,
 # the key may update most types, but not the apex's SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC
-# or ZONEMD. An NS or DNAME record at a name such as web redirects all names below web. So without
-# this list, the key may change that record only if it may also update "*.web".
+# or ZONEMD. To change NS or DNAME records at a subdomain such as web, the key needs those types in
+# this list, or the right to update "*.web".
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
-# _map and _steer). The key is still limited to its allowed names and types.
+# _map and _steer). The entry's "names" and "types" lists still apply.
 #
-# drift: This key applies when a dynamic update deletes or replaces a record that came from the zone
-# file. With warn, geodns accepts the update and reports it. With refuse, geodns rejects the update.
-# With ignore, geodns accepts the update silently.
+# drift: Choose what happens if a dynamic update deletes or replaces a record that came from the
+# zone file. With warn, geodns accepts the update and reports it. With refuse, geodns rejects the
+# update. With ignore, geodns accepts the update silently.
 #
 # transfer.allow: These secondaries may transfer this zone, in addition to the secondaries in the
 # top-level transfer.allow. Both lists have the same format.
@@ -85,9 +86,10 @@ risky-changes: warn
 #
 # zonemd: With make, geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, every _steer record in other zones may use this zone's sites, nodes, checks and
-# maps, by naming this zone in its with= tag. By default, geodns restricts with= in _steer records
-# that come from dynamic updates or transfers. See steering.md.
+# shared: A _steer record in another zone can reuse this zone's sites, nodes, checks and maps
+# through the tag with=ZONE. If true, geodns always allows this reuse. If false, geodns may deny the
+# reuse to a _steer record that came from a dynamic update or a transfer, because its answers could
+# reveal this zone's hidden steering records. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -96,22 +98,23 @@ risky-changes: warn
 # "geodns dnssec roll --algorithm".
 zone: {}
 
-# The store is the database file that keeps zones, node health, drains and failover state across
-# restarts. geodns creates the file and its directory. "" turns the store off. If geodns cannot
-# create the default file, it warns and runs without a store.
+# The store is the database file that keeps geodns's state across restarts: zones, node health,
+# failovers and "geodns drain" commands. geodns creates the file and its directory. "" turns the
+# store off. If geodns cannot create the file at the default path, it warns and runs without a
+# store.
 #
-# If you move geodns.db, move geodns.db.serials and geodns.db.answers to the same directory.
+# If you move the store, also move the two files beside it that end in .serials and .answers.
 store: /var/lib/geodns/geodns.db
 
 # These settings limit the zone history that geodns keeps for incremental transfers (IXFR) and for
 # the command "geodns zone history". geodns drops the oldest changes first. Write sizes in KiB, MiB
 # or GiB.
 journal:
-  # One zone's history may grow to this size. If the zone itself is larger, its history may grow as
-  # large as the zone.
+  # geodns keeps at most this much history for one zone. For a zone that is larger than this value,
+  # the limit is the zone's own size.
   zone: 64MiB
-  # geodns's whole database file (the store) may grow to this size. At this size, geodns drops zone
-  # history. If that frees too little space, writes to the file fail.
+  # This is the maximum size of geodns's whole database file (the store). When the file is full,
+  # geodns drops zone history. If that frees too little space, writes to the file fail.
   total: 8GiB
   # geodns keeps at most this many changes for one zone.
   changes: 200000
@@ -137,13 +140,13 @@ http-hosts: []
 page-allow: [127.0.0.0/8, "::1"]
 
 api:
-  # geodns accepts remote commands (drain, status and others) on these addresses, such as
+  # geodns accepts remote commands (for example "geodns status") on these addresses, such as
   # "192.0.2.53:8443". To use an address other than loopback, also set tls.certificate. See
   # access.md.
   listen: []
   # These tokens may send remote commands. "geodns api token NAME" prints a new token, and the entry
   # to add here. Add the token's rights to the entry (see access.md). In this example, the token
-  # deploy may drain two nodes:
+  # "deploy" may drain (take out of service) the nodes fra1 and fra2:
   #   deploy: {sha256: "9f86d0..", drain: [fra1, fra2], drain-for: 2h}
   #
   # sha256: This is the token's hash: the 64 hexadecimal digits that "geodns api token" prints.
@@ -151,20 +154,20 @@ api:
   # drain: The token may drain these sites, nodes or addresses, so that they get no new clients.
   # ["*"] allows all.
   #
-  # drain-for: A drain that the token sets may last at most this long, such as 2h. By default, there
-  # is no limit.
+  # drain-for: The token may take a site or node out of service ("geodns drain") for at most this
+  # long, such as 2h. By default, there is no limit.
   #
   # failback: If true, the token may run "geodns failback".
   #
-  # force: If true, the token may run "geodns drain" and "geodns failback" with --force. The token
-  # may also cancel drains that it did not set.
+  # force: If true, the token may run "geodns drain" and "geodns failback" with --force, which
+  # overrides their safety checks. The token may also cancel drains that others have set.
   #
   # status: If true, the token may run "geodns status" and "geodns explain".
   #
   # from: The token works only from these networks, such as [10.0.0.0/8].
   tokens: {}
 
-# These keys name the data with which geodns locates clients. See geo.md.
+# geodns looks up the location of each client in these data sources. See geo.md.
 geo:
   # The geolocation database is an .mmdb file, or a list of up to 8 files, such as
   # [city.mmdb, asn.mmdb]. The files must exist. If several files locate the same address, the
@@ -177,7 +180,8 @@ geo:
   # file.
   skip-bad: false
   # List up to 24 geofeeds, in which other operators publish the locations of their networks. Feeds
-  # override geo.database, and later feeds override earlier feeds. An entry looks like this:
+  # override geo.database. If feeds disagree, the last one in the list wins. An entry looks like
+  # this:
   #   {file: feed.csv, url: "https://example.net/geofeed.csv", within: [192.0.2.0/24]}
   #
   # file: geodns reads the feed from this file.
@@ -191,7 +195,7 @@ geo:
   whois: ""
   # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
   # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
-  # several files, write a list with one source for each file, in the same order.
+  # several files, write geo.update as a list, with one source for each file, in the same order.
   update:
     # geodns downloads this MaxMind edition, such as GeoLite2-City.
     maxmind: ""
@@ -227,8 +231,9 @@ geo:
 keys: []
 
 transfer:
-  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. A listed key also
-  # works for ordinary queries. A query signed with that key gets all records of the queried name,
+  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones.
+  #
+  # If an ordinary query is signed with a listed TSIG key, the answer has all records of the name,
   # regardless of health checks and client location. Such a query can also read the steering
   # records.
   #
@@ -244,19 +249,20 @@ transfer:
   #
   # key: geodns signs the NOTIFY with the TSIG key of this name.
   notify: []
-  # On the primary, list your secondaries' TSIG keys, such as [xfer.]. While the primary is
-  # unreachable, the secondaries may move clients from a failed site to another site. If the
-  # secondaries' key is not listed, the primary undoes this move when the primary is reachable
-  # again. See replication.md.
+  # This setting preserves failovers that happen while the primary is unreachable. During such an
+  # outage, the secondaries can move clients from a failed site to another site. To make the primary
+  # accept such moves, list the secondaries' TSIG keys here on the primary, such as [xfer.].
+  # Otherwise the primary undoes the moves when it is back. See replication.md.
   #
-  # Give these keys only to your own name servers. Anyone with such a key can trigger a failover in
-  # any zone.
+  # Give the TSIG keys in transfer.decisions only to your own name servers. Anyone with such a key
+  # can trigger a failover in any zone.
   decisions: []
-  # At most this many incoming transfers run at once. One primary may use a quarter of this number.
+  # At most this many incoming transfers run at once. With 16, at most 4 (a quarter) may come from
+  # the same primary.
   max: 16
   # geodns sends transfer requests, SOA queries and NOTIFY from these local addresses, such as
-  # [192.0.2.53, "2001:db8::53"]. If you list no address for IPv4 or for IPv6, geodns uses one of
-  # its listen addresses for that family.
+  # [192.0.2.53, "2001:db8::53"]. If you list no IPv4 address, geodns sends from one of its IPv4
+  # listen addresses. IPv6 works the same way.
   source: []
 
 # This server is a secondary for the zones that you list here:
@@ -272,11 +278,11 @@ transfer:
 #
 # primaries.key: For this primary, geodns uses this TSIG key instead of secondary[].key.
 #
-# primaries.tls: This key sets whether geodns uses TLS with this primary. It overrides
-# secondary[].tls.
+# primaries.tls: With on, geodns uses TLS with this primary. With verify, geodns also checks the
+# certificate. This setting overrides secondary[].tls.
 #
-# primaries.tls-name: This primary's certificate must be valid for this name, if geodns verifies the
-# certificate. This key overrides secondary[].tls-name.
+# primaries.tls-name: With "tls: verify", this primary's certificate must be valid for this name.
+# This setting overrides secondary[].tls-name.
 #
 # key: geodns signs its requests to the zone's primaries with the TSIG key of this name.
 #
@@ -302,13 +308,13 @@ dnssec:
   # geodns keeps the private DNSSEC keys in this directory. Back it up. "" means the directory
   # "keys" beside geodns's database file (the store).
   keys: ""
-  # geodns asks this resolver (IP:PORT) for a zone's DS records and the addresses of its name
-  # servers. These look-ups help geodns to avoid signing with a wrong key. With "", geodns uses
-  # /etc/resolv.conf. With off, geodns makes no such look-ups.
+  # geodns checks that its DNSSEC keys match a zone's DS records and the keys on the zone's name
+  # servers. It finds the DS records and the servers through this resolver (IP:PORT). With "",
+  # geodns uses /etc/resolv.conf. With off, geodns makes no such look-ups.
   resolver: ""
 
-# This key holds the commands, files and secrets for health checks. For security, you set them here
-# and not in a zone. A _check record with use=app uses the entry called app:
+# Set the commands, files and secrets for health checks here. For security, a zone only refers to
+# them by name. A _check record with use=app uses the entry called app:
 #   app:   {command: [/usr/local/bin/check-app, "-w", "5"], env: {LANG: C}}
 #   state: {file: app.state, unlisted: up}
 #   db:    {user: geodns, password-file: db.password, database: app,
@@ -337,9 +343,9 @@ dnssec:
 # password-file: This file contains only the database password. Use it instead of
 # checks.NAME.password.
 #
-# networks: geodns sends the check's password or secret headers only to nodes in these networks. A
-# check with such secrets requires this key. A check that runs a command also probes only nodes in
-# these networks.
+# networks: geodns sends the check's password or secret headers only to nodes in these networks. You
+# must list networks if the check has such secrets. If the check runs a command, geodns runs it only
+# for nodes in these networks.
 #
 # tls: With on, a database check uses TLS. With verify, geodns also checks the database's
 # certificate.
@@ -347,8 +353,8 @@ dnssec:
 # tls-name: With "tls: verify", the database's certificate must be valid for this name. The default
 # is the database's address.
 #
-# server-key: This file is a copy of MySQL's public_key.pem. geodns encrypts the password with that
-# key. A login with caching_sha2_password needs either this file or "tls: verify".
+# server-key: A MySQL login with caching_sha2_password needs either this file or "tls: verify". The
+# file is a copy of MySQL's public_key.pem, which geodns uses to encrypt the password.
 #
 # ca-file: When geodns probes nodes, it trusts the CA certificates in this file. For a database
 # check, also set "tls: verify".
@@ -360,27 +366,30 @@ dnssec:
 # line.
 checks: {}
 
-# geodns may probe these private or local addresses and prefixes, such as [10.0.0.0/8]. Also list
-# this machine's own addresses and the addresses in probe= tags, if geodns must probe them. The
+# By default, health checks do not probe private addresses, this machine's own addresses, or
+# addresses in a node's probe= tag. To allow such addresses, list them here, as in [10.0.0.0/8]. The
 # limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
-# If a tcp check with send=PING probes an address in probe-allow, list PING here. geodns refuses to
-# send unlisted text, so that zone authors cannot send commands to your internal services.
+# List the texts that tcp checks may send to the addresses in probe-allow, such as [PING] for a
+# check with send=PING. The list stops zone authors from sending other commands to your internal
+# services.
 probe-send: []
 
-# geodns sends its health probes from these local addresses. If you list no address for IPv4 or for
-# IPv6, the operating system chooses the address for that family.
+# geodns sends its health probes from these local addresses. If you list no IPv4 address, the
+# operating system chooses one. IPv6 works the same way.
 probe-source: []
 
-# geodns asks this resolver ("IP:port") for the addresses of host names. It looks up the hosts in
-# ALIAS records, the hosts after target= and cname= in steering records, and the name servers for
-# "ns" in transfer.notify. With "", geodns uses the system's resolver.
+# geodns asks this resolver ("IP:port") for the addresses of host names. The names come from ALIAS
+# records, and from the target= and cname= tags of steering records. If transfer.notify contains
+# "ns", geodns also looks up the zone's name servers. With "", geodns uses the system's resolver.
 probe-resolver: ""
 
-# Before a starting server answers queries, it waits at most this long (0s to 1m) for its first
-# probe results. If transfer.decisions is set, a primary also waits at most this long for its
-# secondaries to report the failovers that it missed.
+# At startup, geodns waits at most this long (0s to 1m) for the first health check results, and then
+# begins to answer queries.
+#
+# A primary can also ask its secondaries which failovers happened while it was down (to enable this,
+# set transfer.decisions). The same time limit applies to their replies.
 start-wait: 3s
 
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
@@ -391,13 +400,13 @@ start-wait: 3s
 # ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
 
-# This key names the data centre where this server runs. Use a name from your _site records. Omit
-# this key if you use fleet.servers.
+# This key names the data centre where this server runs. Use a name from your _site records. If you
+# use fleet.servers, set the site there instead.
 #
 # When name servers vote on a node's health, all servers at one site share one vote.
 #
-# If this server's uplink fails (see anchors), geodns ignores failed probes of remote nodes, but not
-# of nodes at this site.
+# If this server's uplink fails (see anchors), geodns still trusts its probes of the nodes at this
+# site. It ignores failed probes of the nodes at other sites.
 site: ""
 
 # A fleet is a group of name servers that share their status, and vote on the health of nodes (your
@@ -412,14 +421,14 @@ fleet:
   # To join the fleet, this server contacts these name servers (IP:PORT or HOST:PORT). List all
   # servers of the fleet. The list may include this server.
   join: []
-  # This file holds the encryption keys from "geodns fleet keygen", one on each line. geodns
-  # encrypts its messages to other name servers with the first key, and accepts messages with any of
-  # the keys.
+  # The name servers encrypt their messages to each other with the keys in this file. Create a key
+  # with "geodns fleet keygen", and put one key on each line. geodns encrypts with the first key,
+  # and decrypts with any key.
   key-file: ""
   # If your name servers share this configuration file, list them all here. An entry looks like
   # this:
   #   {name: ns1, address: 192.0.2.53, site: fra, signer: true}
-  # geodns then sets up zone transfers between these servers, and lets them vote on node health. You
+  # geodns sets up zone transfers between the listed servers, and lets them vote on node health. You
   # need not set fleet.listen or fleet.join. By default, each server answers queries at the address
   # in its entry. You choose the primary with "geodns promote". See servers.md.
   #
@@ -435,12 +444,12 @@ fleet:
   # fleet: The name server gets messages from the other servers at this IP:PORT. The default is the
   # server's address, with port 7946.
   servers: []
-  # These keys connect geodns to an etcd cluster. With etcd, another name server automatically
+  # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See servers.md.
   etcd:
     # List the client URLs of etcd, such as "https://192.0.2.53:2379".
     servers: []
-    # geodns writes its etcd keys under this prefix. Fleets that share an etcd need different
+    # geodns stores its data in etcd under this prefix. Fleets that share an etcd need different
     # prefixes.
     prefix: /geodns/
     # This file holds the certificate of the CA that signed the etcd servers' certificates.
@@ -472,11 +481,11 @@ limits:
   # geodns closes a TCP connection after this many queries. 0 means no limit.
   tcp-queries: 0
   # All incoming transfers together may use this much memory. At the limit, further transfers wait.
-  # One primary may use half of this memory.
+  # Transfers from one primary may use at most half of this memory.
   transfer-memory: 1GiB
   # geodns accepts a zone by transfer only up to this size. A record counts as about 100 octets plus
-  # its data. Keep this limit at or below half of limits.transfer-memory, so that one transfer
-  # cannot block the others.
+  # its data. Keep this limit at or below half of limits.transfer-memory, or one large transfer
+  # could block transfers from other primaries.
   transfer-zone: 512MiB
   # geodns loads a zone from a file only up to this size, including the records from $INCLUDE and
   # $GENERATE. A record counts as about 100 octets plus its data. geodns also refuses a dynamic
@@ -489,12 +498,12 @@ limits:
   # get SERVFAIL.
   updates-per-second: 20000
   # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
-  # Above three quarters of this limit, a secondary may not start a second transfer, so that a few
-  # slow secondaries cannot block the others.
+  # The last quarter of these slots is reserved for secondaries that have no transfer running, so
+  # that a few slow secondaries cannot block the others.
   transfers-out: 256
-  # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often.
-  # With 0, geodns uses the variable GOMEMLIMIT. Without that variable, the limit is 90% of the
-  # memory of the cgroup or machine.
+  # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often. The
+  # value 0 means 90% of the cgroup's or machine's memory, unless the environment variable
+  # GOMEMLIMIT sets another limit.
   memory: 0
 
 # Response rate limiting applies to UDP. geodns truncates the responses over the limit, so that real
@@ -503,12 +512,12 @@ rrl:
   # This key turns response rate limiting on or off. With log-only, geodns only logs what it would
   # limit.
   mode: on
-  # Each second, one client network (/24 or /56) gets at most this many UDP responses over 300
-  # octets for the same name and type. The limit is five times as high for a client that has proved
-  # its address, for example with a DNS cookie.
+  # This limit applies to UDP responses larger than 300 octets. One client network (/24 or /56) gets
+  # at most this many a second for the same name and type. The limit is five times as high for a
+  # client that has proved its address, for example with a DNS cookie.
   responses-per-second: 200
-  # Each second, one client network (/24 or /56) gets at most this many UDP responses of up to 300
-  # octets for the same name and type.
+  # This limit applies to UDP responses of up to 300 octets. One client network (/24 or /56) gets at
+  # most this many a second for the same name and type.
   small-responses-per-second: 2000
   # geodns never rate-limits these clients. Your list replaces the default, so include the loopback
   # addresses.
@@ -578,8 +587,8 @@ xdp:
   # kernel and its firewall. See xdp.md.
   interfaces: []
 
-# These keys set how the server identifies itself. Each value may have up to 255 octets. With "",
-# the server does not reveal that value.
+# These settings control how the server identifies itself. Each value may have up to 255 octets.
+# With "", the server does not reveal that value.
 identity:
   # geodns returns this text in the EDNS option NSID (RFC 5001).
   nsid: ""
