@@ -18,14 +18,14 @@ workers: 0
 # read anything that the server can read.
 zones: zones
 
-# With suffix, geodns loads files such as example.org.zone from the zones directory. With detect,
+# With "suffix", geodns loads files such as example.org.zone from the zones directory. With "detect",
 # geodns also loads files such as db.example.org, example.org.db and example.org, and searches
 # subfolders. See zones.md.
 zone-files: suffix
 
-# This key sets how geodns notices a changed zone file. With auto, geodns uses file system events,
-# or polls if events are not available. With poll, geodns looks at the files every few seconds. With
-# off, geodns rereads the files only when you run geodns reload.
+# This key sets how geodns notices a changed zone file. With "auto", geodns uses file system events,
+# or polls if events are not available. With "poll", geodns looks at the files every few seconds. With
+# "off", geodns rereads the files only when you run geodns reload.
 watch: auto
 
 # This limit protects against truncated zone files. With 50%, geodns refuses an edit that removes
@@ -35,11 +35,11 @@ watch: auto
 # of 100 zones vanish at once from the zones directory or a catalog. geodns keeps serving those 60.
 shrink-limit: 50%
 
-# Some zone changes look like mistakes, such as adding an MX host without an address. With warn,
-# geodns serves such changes with a warning. With refuse, geodns rejects the most harmful changes.
-# With strict, geodns rejects nearly all risky changes. To force a rejected change, see mistakes.md.
+# Some zone changes look like mistakes, such as adding an MX host without an address. With "warn",
+# geodns serves such changes with a warning. With "refuse", geodns rejects the most harmful changes.
+# With "strict", geodns rejects nearly all risky changes. To force a rejected change, see mistakes.md.
 #
-# Even with warn, geodns rejects a zone file that has lost too many records (see shrink-limit).
+# Even with "warn", geodns rejects a zone file that has lost too many records (see shrink-limit).
 risky-changes: warn
 
 # This key holds the settings of individual zones, by zone name:
@@ -52,8 +52,8 @@ risky-changes: warn
 #
 # file: geodns loads the zone from this path in the zones directory, such as reverse/db.192.0.2.
 #
-# serial: Choose what happens if you edit the zone's file without raising the serial. With auto,
-# geodns raises the serial itself. With strict, geodns refuses the file.
+# serial: Choose what happens if you edit the zone's file without raising the serial. With "auto",
+# geodns raises the serial itself. With "strict", geodns refuses the file.
 #
 # updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry gives one
 # TSIG key, and the names and types that it may change. See update.md.
@@ -72,8 +72,8 @@ risky-changes: warn
 # _map and _steer). The entry's "names" and "types" lists still apply.
 #
 # drift: Choose what happens if a dynamic update deletes or replaces a record that came from the
-# zone file. With warn, geodns accepts the update and reports it. With refuse, geodns rejects the
-# update. With ignore, geodns accepts the update silently.
+# zone file. With "warn", geodns accepts the update and reports it. With "refuse", geodns rejects the
+# update. With "ignore", geodns accepts the update silently.
 #
 # transfer.allow: These secondaries may transfer this zone, in addition to the secondaries in the
 # top-level transfer.allow. Both lists have the same format.
@@ -84,7 +84,7 @@ risky-changes: warn
 # query-allow: This list makes the zone private: only clients in these networks get answers. See
 # access.md.
 #
-# zonemd: With make, geodns adds a ZONEMD digest to the zone (RFC 8976).
+# zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
 # shared: A _steer record in another zone can reuse this zone's sites, nodes, checks and maps
 # through the tag with=ZONE. If true, geodns always allows this reuse. If false, geodns may deny the
@@ -278,7 +278,7 @@ transfer:
 #
 # primaries.key: For this primary, geodns uses this TSIG key instead of secondary[].key.
 #
-# primaries.tls: With on, geodns uses TLS with this primary. With verify, geodns also checks the
+# primaries.tls: With "on", geodns uses TLS with this primary. With "verify", geodns also checks the
 # certificate. This setting overrides secondary[].tls.
 #
 # primaries.tls-name: With "tls: verify", this primary's certificate must be valid for this name.
@@ -286,7 +286,7 @@ transfer:
 #
 # key: geodns signs its requests to the zone's primaries with the TSIG key of this name.
 #
-# tls: With on, geodns transfers the zone over TLS. With verify, geodns also checks the primary's
+# tls: With "on", geodns transfers the zone over TLS. With "verify", geodns also checks the primary's
 # certificate.
 #
 # tls-name: With "tls: verify", the primary's certificate must be valid for this name. The default
@@ -310,7 +310,7 @@ dnssec:
   keys: ""
   # geodns checks that its DNSSEC keys match a zone's DS records and the keys on the zone's name
   # servers. It finds the DS records and the servers through this resolver (IP:PORT). With "",
-  # geodns uses /etc/resolv.conf. With off, geodns makes no such look-ups.
+  # geodns uses /etc/resolv.conf. With "off", geodns makes no such look-ups.
   resolver: ""
 
 # Set the commands, files and secrets for health checks here. For security, a zone only refers to
@@ -347,7 +347,7 @@ dnssec:
 # must list networks if the check has such secrets. If the check runs a command, geodns runs it only
 # for nodes in these networks.
 #
-# tls: With on, a database check uses TLS. With verify, geodns also checks the database's
+# tls: With "on", a database check uses TLS. With "verify", geodns also checks the database's
 # certificate.
 #
 # tls-name: With "tls: verify", the database's certificate must be valid for this name. The default
@@ -462,7 +462,7 @@ fleet:
 log:
   # geodns logs the messages of this level and above: debug, info, warn or error.
   level: info
-  # geodns writes its log as text or json. With auto, geodns writes text to a terminal, and JSON
+  # geodns writes its log as text or json. With "auto", geodns writes text to a terminal, and JSON
   # elsewhere.
   format: auto
 
@@ -509,7 +509,7 @@ limits:
 # Response rate limiting applies to UDP. geodns truncates the responses over the limit, so that real
 # clients retry over TCP. See floods.md.
 rrl:
-  # This key turns response rate limiting on or off. With log-only, geodns only logs what it would
+  # This key turns response rate limiting on or off. With "log-only", geodns only logs what it would
   # limit.
   mode: on
   # This limit applies to UDP responses larger than 300 octets. One client network (/24 or /56) gets

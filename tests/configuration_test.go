@@ -27,10 +27,11 @@ A relative path starts at the directory of geodns.yaml. An unknown key is an err
 
 ## Keys that need a restart
 
-A reload applies all changes, except to these keys: %s.
+geodns reads the following keys only when it starts: %s.
 
-If you change one of these keys, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
-server to apply the change. For most keys, ["geodns upgrade"](upgrade.md) also works.
+If you change such a key, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
+server to apply the change. ["geodns upgrade"](upgrade.md) restarts the server without losing a query, but it
+cannot apply every such key.
 
 You must also restart when you start or stop using fleet.servers.
 `
