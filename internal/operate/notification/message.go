@@ -40,6 +40,9 @@ type message struct {
 	// New and Ended list the parts that have failed, and that no longer count, since the last message about the incident.
 	New   []string `json:"new,omitempty"`
 	Ended []string `json:"ended,omitempty"`
+
+	// absorbed lists the parts of an ended incident that have not recovered, because another incident has them now.
+	absorbed []string
 }
 
 // eventOf returns the event of a message about an open incident, or "" if there is no longer anything to say.
@@ -96,6 +99,8 @@ func (m *message) subject() string {
 		text += listed(" New: ", m.New, maxPartsInSubject)
 	case eventImproved:
 		text = listed("Ended for ", m.Ended, maxPartsInSubject) + " Still open: " + text
+	case eventEnded:
+		text += listed(" Another incident still affects ", m.absorbed, maxPartsInSubject)
 	}
 	return fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, text)
 }

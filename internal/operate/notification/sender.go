@@ -221,6 +221,8 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 		r.Kind = m.Incident.Kind
 		r.Level = m.Incident.Level
 		r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
+	} else {
+		m.absorbed = c.failed
 	}
 	m.Ended = c.ended
 	err := errOutdated

@@ -63,3 +63,17 @@ func TestMessagesFollowParts(t *testing.T) {
 		})
 	}
 }
+
+// Regression: the end of an incident that a larger one had absorbed read like a recovery.
+func TestEndNamesPartsThatStillFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorkplace(t)
+		w.after(0, stopNodes("10.0.1.1"))
+		time.Sleep(10 * time.Minute)
+		w.expect("after a node failed", "web1 is down.")
+
+		w.after(0, stopNodes("10.0.1."))
+		time.Sleep(10 * time.Minute)
+		w.expect("after its site failed", "Another incident still affects web1 (10.0.1.1).\n", "London is down.")
+	})
+}
