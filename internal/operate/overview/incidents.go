@@ -85,15 +85,24 @@ func healthy(s *survey) control.Incident {
 // unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
 // name's nodes.
 func unprobed(s *survey) []control.Incident {
-	nodes := where(s.nodes, func(n *node) bool { return n.refused })
-	if slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed }) {
-		nodes = where(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) })
+	anyProbed := slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed })
+	var nodes, others []*node // others belong only to names without a probed node, and make no incident by themselves
+	for _, n := range where(s.nodes, func(n *node) bool { return n.refused }) {
+		if !anyProbed || slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) {
+			nodes = append(nodes, n)
+		} else {
+			others = append(others, n)
+		}
 	}
 	if len(nodes) == 0 {
 		return nil
 	}
+	detail := ""
+	if len(others) > 0 {
+		detail = clause(others, "is", "are") + " not being probed either."
+	}
 	return []control.Incident{{
-		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.",
+		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
