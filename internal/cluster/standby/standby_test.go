@@ -260,3 +260,13 @@ func TestPrimaryNoticesAnotherCommit(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the remedy was to push a correction, even after the restart that the pull had asked for.
+func TestRemedyOfFailedPullEndsWithPull(t *testing.T) {
+	servers := []control.RoleServer{{Name: "ns1"}, {Name: "ns2", Standby: control.Standby{PullFailure: "restart required for: workers"}}}
+	got := Problems(&control.Role{Self: "ns1", Primary: "ns1", Servers: servers})
+	const want = "then run geodns pull on ns2"
+	if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, want) {
+		t.Errorf("got the warnings %+v, want one whose remedy ends with %q", got, want)
+	}
+}

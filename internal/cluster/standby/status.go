@@ -82,8 +82,9 @@ func Problems(r *control.Role) (list []plain.Problem) {
 			})
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
+			repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
 			list = append(list, plain.Problem{
-				Code: problem.MemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name, Since: s.PullSince,
+				Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
 				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
 			})
 		}
