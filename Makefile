@@ -165,9 +165,10 @@ lab: ## as root: all samples and recipes with real clients and resolvers, steere
 	scripts/deps .ci/lab-packages
 	GEODNS_TEST_LAB=1 $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
 
-bench-half: ## as root: the share of requests that succeed while nodes half fail, in five minutes
+# Each fault starts curl eight times a second, so running them all at once would overload two cores.
+bench-half: ## as root: the share of requests that succeed while nodes half fail, in 20 minutes
 	scripts/deps
-	GEODNS_TEST_LAB=1 GEODNS_TEST_HALF=4m $(GO) test -count=1 -v -parallel 4 -run TestHalfFailures ./tests/lab
+	GEODNS_TEST_LAB=1 GEODNS_TEST_HALF=4m $(GO) test -count=1 -v -parallel 1 -timeout 30m -run TestHalfFailures ./tests/lab
 
 timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints
 	scripts/deps
