@@ -12,7 +12,7 @@ import (
 const problemReferenceIntro = `# Problem codes
 
 This page lists the codes of the problems that ~geodns status~ reports. Scripts should match a problem's code, because
-its text can change in any release. This command prints the current codes:
+its text can change in any release. This command prints the codes of a server's current problems:
 
 ~~~sh
 geodns status -o json | jq -r '.problems[].code'
@@ -22,11 +22,11 @@ A problem with ~"unready": true~ makes ~/readyz~ fail. All other problems are wa
 ~geodns_role_problems~ counts the problems in the sections "The fleet's primary" and "Automatic takeover". The
 [glossary](glossary.md) explains the terms.
 
-~geodns status~ prints a remedy with each problem. Most problems disappear once you repair the cause. For a past event,
-such as ~store-rebuilt~, the remedy says how to clear the warning.
+~geodns status~ prints a remedy with each problem. Most problems disappear once you repair the cause. Some warnings, such
+as ~store-rebuilt~, report a past event. Their remedy says how to clear them.
 
-A warning about a bad message from another name server disappears after one minute. A warning about a bad PROXY header
-disappears after two minutes.
+A warning about bad messages from another name server disappears one minute after the last bad message. For bad PROXY
+headers, the delay is two minutes.
 `
 
 // TestProblemReference checks that docs/problems.md matches the table of codes.

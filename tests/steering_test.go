@@ -25,7 +25,7 @@ func TestTagTables(t *testing.T) {
 }
 
 const overridesIntro = "`check-port`, `check-host` and `check-path` change the health checks for one site or node. " +
-	"A prefix such as `web:`\nlimits the tag to the check named `web`. If both a node and its site have the tag, the node's value wins."
+	"`check-port=web:8443`\nchanges only the check named `web`. If both a node and its site have the tag, the node's value wins."
 
 // recordIntros has the text above each table.
 var recordIntros = map[string]string{

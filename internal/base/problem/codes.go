@@ -9,8 +9,8 @@ var (
 	ReloadFailed = OfServer.add("reload-failed",
 		"The last reload failed, so geodns still uses the previous configuration.")
 	Isolated = OfServer.add("isolation-started",
-		"This server seems cut off from the network. It reaches neither the test hosts in the setting `anchors`, nor any node "+
-			"at another site.")
+		"This server seems cut off from the network. It cannot reach any node at another site, or any test host listed under "+
+			"`anchors` in geodns.yaml.")
 	QueryLogFailed     = OfServer.add("dnstap-failed", "geodns cannot write the query log.")
 	XDPUnavailable     = OfServer.add("xdp-unavailable", "`xdp.interfaces` is set, but geodns cannot use AF_XDP.")
 	ProxyHeaderInvalid = OfServer.add("proxy-header-invalid", "A load balancer in `proxy-allow` sends no valid PROXY header.")
@@ -24,7 +24,8 @@ var (
 		"You ran `geodns route out`, so this server's HTTP check `/routez` fails. Routers and load balancers that use the check "+
 			"send no queries here.")
 	RouteNone = OfServer.add("route-none",
-		"You took this server out of routing (`geodns route out`), and all other name servers are out too, or unreachable.")
+		"Queries may not reach any name server. You ran `geodns route out` here, and every other name server is also out of "+
+			"routing, or unreachable.")
 )
 
 // The store.
@@ -36,7 +37,7 @@ var (
 	StoreRefusesChanges = OfStore.add("store-refuses-changes",
 		"geodns refused a dynamic update or a command, because it could not store the change.")
 	StoreLosesState = OfStore.add("store-loses-state",
-		"geodns cannot save which nodes are down or drained, or which failover site is active.")
+		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.")
 	UpdatesLost = OfStore.add("updates-lost",
 		"A zone that accepts dynamic updates is missing from the store, so its updates are lost.")
 )
@@ -51,17 +52,18 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"Loading a zone file deleted records that the file lacks. Dynamic updates or a former primary had added those records.")
+		"When geodns loaded a zone file, it deleted records that dynamic updates or a former primary had added. The file does not "+
+			"contain those records.")
 	RecordsKept = OfZones.add("records-kept",
-		"geodns still serves records that a zone's file lacks. You may have deleted them from the file, but geodns keeps them in "+
-			"case dynamic updates added them.")
+		"geodns still serves records that are not in the zone file. It cannot tell whether you deleted them from the file or "+
+			"dynamic updates added them.")
 	RecordsMissing = OfZones.add("records-missing",
 		"Dynamic updates have deleted records that are still in the zone file.")
 	AddressReplaced = OfZones.add("address-replaced",
 		"Dynamic updates have changed a name's addresses. The zone file still has the old addresses.")
 	StandInServed = OfZones.add("stand-in-served",
-		"A dynamic update replaced a name's address. Later, the zone file gave the name another address. Clients get both new "+
-			"addresses.")
+		"A dynamic update changed a name's address to X. Later, you changed the address to Y in the zone file. Clients now get "+
+			"both X and Y.")
 	RiskyChange     = OfZones.add("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).")
 	RiskyRefused    = OfZones.add("risky-update-refused", "geodns refused a dynamic update that looks like a mistake.")
 	ChildZonePublic = OfZones.add("child-zone-public",
@@ -76,8 +78,8 @@ var (
 	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
 	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
 	AliasPartial = OfAliases.add("alias-partial",
-		"An ALIAS returns only some of its target's addresses. The target has more than 64 IPv4 or 64 IPv6 addresses, or is a "+
-			"CNAME that varies by client.")
+		"An ALIAS returns only some of its target's addresses. Either the target has more than 64 IPv4 or 64 IPv6 addresses, or "+
+			"the target is a CNAME that varies by client.")
 	AliasTargetGone = OfAliases.add("alias-target-gone",
 		"An ALIAS target outside your zones no longer exists, or has no usable address.")
 	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
@@ -102,13 +104,13 @@ var (
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"geodns [refuses `with=ZONE`](steering.md#sharing) in a secondary zone. The tag could reveal ZONE's records to a primary "+
-			"that is not allowed to transfer ZONE.")
+		"A secondary zone tries to [use another zone's sites or checks](steering.md#sharing) (`with=`). geodns refuses, because "+
+			"the secondary zone's primary is not allowed to transfer the other zone.")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
-		"You edited a health check, and no node passes it. geodns [uses the old check for a "+
-			"while](health.md#an-edited-check-is-on-trial).")
+		"You edited a health check, and no node passes it. geodns [keeps the old check for up to ten "+
+			"minutes](health.md#an-edited-check-is-on-trial).")
 	CheckTrialExpired = OfSteering.add("check-trial-expired",
 		"You edited a health check, and no node passes it. geodns has stopped using the old check, so the nodes are down.")
 	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "A `type=file` health check reads a file that lists unknown nodes.")
@@ -121,15 +123,16 @@ var (
 
 // A primary and its secondaries.
 var (
-	NotNotified         = OfPrimary.add("name-servers-not-notified", "Some of a zone's name servers get no NOTIFY.")
+	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
+		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"Secondaries can move clients to another site (`lead=self`) while this primary is down, but the primary would undo the move "+
-			"when it returns. Add the secondaries' TSIG key to `transfer.decisions`.")
+		"If secondaries fail over to another site while this primary is down (`lead=self`), the primary will undo that failover. "+
+			"To let them report failovers to the primary, add their TSIG key to `transfer.decisions`.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
 		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.")
-	ZoneDiverged        = OfPrimary.add("zone-diverged", "A secondary has a version of a zone that did not come from this primary.")
+	ZoneDiverged        = OfPrimary.add("zone-diverged", "A secondary's version of a zone did not come from this primary.")
 	CatalogUpdateFailed = OfPrimary.add("catalog-update-failed", "The catalog zone that this server produces could not be updated.")
 )
 
@@ -139,14 +142,14 @@ var (
 	ZoneExpired    = OfSecondary.add("zone-expired",
 		"This secondary could not refresh a zone in time, so queries for the zone get SERVFAIL.")
 	MoreZonesUnserved = OfSecondary.add("more-zones-unserved",
-		"The status omits some expired or untransferred zones, because there are too many to list.")
+		"Further zones have expired or have not been transferred yet. `geodns zone status` lists them.")
 	RefreshFailed = OfSecondary.add("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
 	PrimaryLost   = OfSecondary.add("primary-lost",
 		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
 	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
 	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
-		"geodns refuses a zone that a catalog lists. The zone would override names in a parent zone that does not come from that "+
-			"catalog.")
+		"geodns refuses a zone from a catalog, because the zone would override names in its parent zone. The parent zone does not "+
+			"come from that catalog.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
 		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
 )
@@ -160,13 +163,15 @@ var (
 		"server cannot read.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
-		"This server ignores another name server's probe results, because it cannot fetch that server's list of nodes over TCP.")
+		"This server ignores another name server's probe results, because the TCP request for that server's list of probed nodes "+
+			"fails.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
 		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
 			"250,000.")
 	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
 	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
-		"`fleet-capacity=` counts only this server's answers, because geodns.yaml has no `fleet` section.")
+		"`fleet-capacity=` should limit the answers of all name servers together. This server counts only its own, because "+
+			"geodns.yaml has no `fleet` section.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
 		"Some name servers are unreachable, so their answers do not count towards `fleet-capacity=`.")
 )
@@ -180,19 +185,20 @@ var (
 	PrimaryWaiting = OfRole.add("primary-waiting",
 		"This primary accepts no changes until the other servers confirm that it is still the primary.")
 	PrimaryDamaged = OfRole.add("primary-damaged", "A zone is missing from the primary's database file.")
-	Exported       = OfRole.add("versions-exported", "This server had changes that the primary lacks, and saved them in a file.")
-	MemberExported = OfRole.add("member-exported", "Another server had changes that the primary lacks, and saved them in a file.")
-	DrainsEnded    = OfRole.add("drains-ended",
-		"Some sites or nodes are no longer drained, because the primary changed. If necessary, repeat `geodns drain` on the new "+
-			"primary.")
+	Exported       = OfRole.add("versions-exported", "This server had zone changes that the primary lacks. It saved them in a file.")
+	MemberExported = OfRole.add("member-exported", "Another server had zone changes that the primary lacks. That server saved them "+
+		"in a file.")
+	DrainsEnded = OfRole.add("drains-ended",
+		"A change of primary cancelled some drains, so those sites or nodes can get clients again. If necessary, repeat `geodns "+
+			"drain` on the new primary.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
-		"This new primary [has not loaded a zone file](servers.md#files-and-updates), because the file differs from the old "+
-			"primary's file. The old primary's version is still served.")
+		"This server became the primary, but its zone file differs from the old primary's. It [still serves the old primary's "+
+			"version](servers.md#files-and-updates).")
 	HeldFileShrinks = OfRole.add("held-file-shrinks",
 		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.")
 	KeysNotCopied = OfRole.add("keys-not-copied",
-		"Private DNSSEC keys are missing on the primary, or on a server that should have a copy (`signer: true`).")
+		"Private DNSSEC keys are missing on the primary, or on a server that has `signer: true` in `fleet.servers`.")
 	KeysLeft = OfRole.add("keys-left",
 		"This server has private DNSSEC keys that it should not have: its entry in `fleet.servers` lacks `signer: true`.")
 	CommitDiffers = OfRole.add("commit-differs", "Another server has checked out a different git commit than this primary.")
@@ -207,7 +213,7 @@ var (
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
 	Unprotected = OfTakeover.add("unprotected",
-		"Automatic takeover might not work now. If the primary fails, you might be unable to change zones.")
+		"If the primary failed now, another server might not take over. You could then not change zones.")
 	PrimaryAlone = OfTakeover.add("primary-alone",
 		"No second server stores this primary's new dynamic updates, so losing the primary would lose them.")
 	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")

@@ -31,7 +31,7 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "hold", Values: "yes|no", Default: "no",
-		Text: "With yes, geodns keeps the connection open between probes, and notices a disconnect at once", Example: "hold=yes",
+		Text: "With hold=yes, geodns keeps the connection open between probes, and notices a disconnect at once", Example: "hold=yes",
 	},
 	{
 		Record: check, Tag: "path", Values: "PATH and optional query string, starting with /", Default: "/",
@@ -62,12 +62,12 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "http2", Values: "yes|no", Default: "no",
-		Text: "With yes, the node must support HTTP/2", Example: "http2=yes",
+		Text: "With http2=yes, the node must support HTTP/2", Example: "http2=yes",
 	},
 	{
 		Record: check, Tag: "tls", Values: "no|yes|starttls (" + namesWhere(protocol.startsTLS) + ")", Default: "no",
-		Text: "With yes, the probe uses TLS from the start. With starttls (mail protocols only), the probe switches to TLS after " +
-			"the greeting",
+		Text: "With tls=yes, the probe uses TLS from the start. With tls=starttls (mail protocols only), the probe switches to TLS " +
+			"after the greeting",
 		Example: "tls=yes",
 	},
 	{
@@ -76,8 +76,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "verify", Values: "yes|no", Default: "no",
-		Text: "With yes, the node's certificate must match the name in sni= and come from a trusted CA. To trust a private CA, set " +
-			"[ca-file](configuration.md#checksnameca-file) in geodns.yaml",
+		Text: "With verify=yes, the node's certificate must match the name in sni= and come from a trusted CA. To trust a private " +
+			"CA, set [ca-file](configuration.md#checksnameca-file) in geodns.yaml",
 		Example: "verify=yes",
 	},
 	{
@@ -86,8 +86,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
-		Text: "The probe sends this line, followed by CR LF. To protect internal services, geodns sends only the lines listed in " +
-			"[probe-send](configuration.md#probe-send) to addresses in probe-allow (both in geodns.yaml)",
+		Text: "The probe sends this line, followed by CR LF. If the node's address is under probe-allow in geodns.yaml, you must " +
+			"also list the line under [probe-send](configuration.md#probe-send). This protects internal services from unwanted " +
+			"commands",
 		Example: "send=PING",
 	},
 	{
@@ -123,13 +124,13 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "use", Values: "NAME",
-		Text: "The check takes its command, file or secrets from this entry under [checks](configuration.md#checks) in " +
-			"geodns.yaml. The types exec, file, mysql and postgres require this tag",
+		Text: "Commands, file paths and secrets belong in geodns.yaml. use=app reads them from the entry `app` under " +
+			"[checks](configuration.md#checks). The types exec, file, mysql and postgres require this tag",
 		Example: "use=app",
 	},
 	{
 		Record: check, Tag: "role", Values: "any|writable|replica", Default: "any",
-		Text:    "With writable, a database gets clients only if it accepts writes. With replica, it must be read-only",
+		Text:    "With role=writable, a database gets clients only if it accepts writes. With role=replica, it must be read-only",
 		Example: "role=writable",
 	},
 	{
@@ -142,15 +143,15 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
-		Text: "What geodns does with a node that [fails many probes, but not in a row](health.md#nodes-that-half-fail). With " +
-			"report, geodns only warns. With out, geodns also leaves the node out of answers. To change the thresholds for out, " +
-			"write three numbers instead, as the linked section explains",
+		Text: "What geodns does with a node that [fails many probes, but not in a row](health.md#nodes-that-half-fail). " +
+			"flaky=report only warns. flaky=out also leaves the node out of answers. The link explains how to set your own " +
+			"thresholds",
 		Example: "flaky=out",
 	},
 	{
 		Record: check, Tag: "vote", Values: "yes|no", Default: "yes",
-		Text: "With yes, your name servers [vote](fleet.md#the-vote) on whether a node is up. Write no if the node has an anycast " +
-			"address, because the name servers' probes might reach different machines",
+		Text: "By default, your name servers [vote](fleet.md#the-vote) on whether a node is up. Write vote=no if the node has an " +
+			"anycast address, because the name servers' probes might reach different machines",
 		Example: "vote=no",
 	},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},

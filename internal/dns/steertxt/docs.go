@@ -45,9 +45,9 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "Each name server gives out the site's or node's addresses at most this often. Above that rate, clients get " +
-		"another site or node"
-	textFleetCap = "All name servers together give out the site's or node's addresses at most this often"
+	textCapacity = "Limits the load on the site or node. With capacity=900, each name server sends at most 900 answers per second " +
+		"that point there. Further clients get another site or node"
+	textFleetCap = "Limits the answers per second that point to the site or node, summed over all your name servers"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
 )
@@ -105,7 +105,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces host= in the health checks" + textOverride, Example: "check-host=origin",
+		Text: "Overrides the host= tag of _check records" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -126,8 +126,8 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
-		Text: "For a node that is a [load balancer](steering.md#nodes-that-are-load-balancers), geodns probes this backend server " +
-			"instead of the balancer. Every probe= address must also be listed under probe-allow in geodns.yaml",
+		Text: "If addr= is a [load balancer](steering.md#nodes-that-are-load-balancers), write one probe= for each server behind " +
+			"it. geodns probes those servers instead of the balancer. Also list them under probe-allow in geodns.yaml",
 		Example: "probe=192.0.2.201",
 	},
 	{
@@ -136,7 +136,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "probe-addr", Values: "yes|no", Default: "no",
-		Text:    "With yes, geodns probes the load balancer itself (addr=) as well as the servers behind it (probe=)",
+		Text:    "With probe-addr=yes, geodns probes the load balancer itself (addr=) as well as the servers behind it (probe=)",
 		Example: "probe-addr=yes",
 	},
 	{
@@ -159,7 +159,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces host= in the health checks" + textOverride, Example: "check-host=origin",
+		Text: "Overrides the host= tag of _check records" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -174,12 +174,12 @@ var answerDocs = []TagDoc{
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
 		Text: "In the example, clients get the site ams. If ams is down, they get both sfo and dfw. If those are down too, clients " +
-			"get the nearest unlisted site",
+			"get the nearest of the remaining sites",
 		Example: "order=ams,sfo+dfw",
 	},
 	{
 		Record: siteMap, Tag: "only", Values: "yes|no", Default: "no",
-		Text: "With yes, the matching clients never go to a site that order= does not list", Example: "only=yes",
+		Text: "With only=yes, the matching clients never go to a site that order= does not list", Example: "only=yes",
 	},
 	{
 		Record: siteMap, Tag: "net", Values: "PREFIX", Repeats: true,
@@ -216,28 +216,29 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
-		Text: "[Chooses the sites](steering.md#policies) for a client. With all, the client gets addresses of all sites. With " +
-			"nearest, the client goes to the nearest working site. With failover, the client goes to the first working site or " +
-			"node in the order= tag",
+		Text: "[Chooses the sites](steering.md#policies) for a client. policy=all returns the addresses of all sites. " +
+			"policy=nearest returns the nearest working site. policy=failover returns the first working site or node in the order= " +
+			"tag",
 		Example: "policy=nearest",
 	},
 	{
 		Record: steer, Tag: "order", Values: "SITE|NODE|ADDRESS[,...]",
-		Text: "With policy=failover, clients get the first of these sites, nodes or addresses that is up. An entry such as lon+ams " +
-			"uses both sites together",
+		Text: "With policy=failover, list sites, nodes or addresses, best first. Clients get the first entry that is up. To use " +
+			"two sites at once, write lon+ams",
 		Example: "order=lon,nyc",
 	},
 	{
 		Record: steer, Tag: "failback", Values: "auto|manual|DURATION from 1s to 30d", Default: "auto",
-		Text: "With policy=failover, decides when clients return to a preferred site that has recovered. With auto, they return at " +
-			"once. With 10m, the site must first be up for 10 minutes. With manual, you run `geodns failback`",
+		Text: "Decides when clients return to the preferred site after a failover. With failback=auto, they return as soon as the " +
+			"site is up. With failback=10m, the site must be up for 10 minutes. With failback=manual, they return when you run " +
+			"`geodns failback`",
 		Example: "failback=10m",
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With failback=manual, the primary name server decides when to fail over. While the primary is unreachable, a " +
-			"secondary [fails over by itself](fleet.md#failover-across-name-servers) only with lead=self. With lead=primary, " +
-			"clients may be stuck at a dead site. lead=self requires failback=manual",
+		Text: "With failback=manual, the primary name server [decides when to fail over](fleet.md#failover-across-name-servers). " +
+			"If the primary is down, secondaries keep sending clients even to a dead site. Add lead=self to let the secondaries " +
+			"decide in that case. lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
@@ -246,8 +247,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "map", Values: "MAP",
-		Text: "With policy=nearest, the [_map records](maps.md) with this name choose each client's site. geodns then ignores tags " +
-			"such as country= in the _site records",
+		Text: "With policy=nearest, map=world lets the [map](maps.md) at world._map choose each client's site. geodns then ignores " +
+			"tags such as country= in the _site records",
 		Example: "map=world",
 	},
 	{
@@ -262,28 +263,28 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER",
-		Text: "With 50%, geodns skips a site if fewer than half of its addresses are up and not drained. IPv4 and IPv6 are counted " +
-			"separately",
+		Text: "Protects a site's last nodes from overload. With floor=50%, clients go elsewhere if fewer than half of the site's " +
+			"addresses are up and not drained. IPv4 and IPv6 are counted separately",
 		Example: "floor=50%",
 	},
 	{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME",
 		Default: "hold for policy=failover, all for other policies",
-		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). With all, geodns answers as if " +
-			"all nodes were up. With none, it answers NODATA. With hold, it answers with the nodes that went down last. You can " +
-			"also give a fallback address or host name",
+		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). empty=all answers as if all " +
+			"nodes were up. empty=none returns NODATA. empty=hold returns the nodes that were the last to fail. You can also give " +
+			"a fallback address or host name",
 		Example: "empty=192.0.2.99",
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "[Which records](steering.md#picks) an answer gets if answers= limits their number. With rotate, the records take " +
-			"turns. With weighted, geodns follows their weights. With sticky, each client network stays on one node",
+		Text: "If answers= limits the number of records, this tag [chooses among them](steering.md#picks). pick=rotate takes the " +
+			"records in turn. pick=weighted follows their weights. pick=sticky keeps each client network on one node",
 		Example: "pick=sticky",
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
-		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. Weight 0 gets " +
-			"clients only if nothing else is left",
+		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. A site or " +
+			"node with weight 0 gets clients only if nothing else is left",
 		Example: "weight=3@lon",
 	},
 	{
@@ -293,26 +294,26 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
-		Text: "With type=MX, write forwards if your [backup mail servers](steering.md#backup-mail-servers) pass mail on to the main " +
-			"servers. geodns then keeps one main server in the answer even if all are down, because a backup bounces mail if it " +
-			"finds no main server in the MX records",
+		Text: "Write backup=forwards if your [backup mail servers](steering.md#backup-mail-servers) forward mail to your main mail " +
+			"servers. geodns then always keeps one main server in the MX answer, even a dead one. Otherwise a backup would have " +
+			"nowhere to forward to, and would bounce the mail",
 		Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
-		Text: "In the example, clients of the site lon get a CNAME to a.cdn.example. Also give the steered name an ordinary CNAME " +
-			"record. geodns falls back to that record if, for example, a client's location is unknown",
+		Text: "In the example, clients that geodns steers to the site lon get a CNAME to `a.cdn.example.` as their answer. Also " +
+			"give the name an ordinary CNAME record, as a fallback (for example, if a client's location is unknown)",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the steered " +
-			"name an ordinary CNAME record. Secondaries that do not run geodns return that record",
+		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the " +
+			"steered name an ordinary CNAME record, for secondaries that do not run geodns",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
 		Record: steer, Tag: "ttl", Values: "SECONDS-SECONDS, or SECONDS", Default: "the zone's TTLs",
-		Text: "With 30-300, answers have a TTL of 300 seconds while all nodes are healthy, and 30 seconds [during and shortly " +
+		Text: "With ttl=30-300, answers have a TTL of 300 seconds while all nodes are healthy, and 30 seconds [during and shortly " +
 			"after a failure](steering.md#ttls)",
 		Example: "ttl=30-300",
 	},
@@ -340,7 +341,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text:    "With yes, the drain starts at once, even on a secondary whose clock is slow and has not reached from=",
+		Text:    "Marks a drain that was not scheduled. Secondaries apply it at once, even if their clocks are slow",
 		Example: "immediate=yes",
 	},
 	{
@@ -357,13 +358,13 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "type", Values: "A|AAAA", Default: "all types",
-		Text:    "If a name has separate failover policies for A and AAAA, the record applies to the policy for this type",
+		Text:    "If a name fails over separately for IPv4 and IPv6, type=AAAA marks the _state record for IPv6",
 		Example: "type=AAAA",
 	},
 	{
 		Record: state, Tag: "commands", Values: "N", Default: "0",
-		Text: "Counts the `geodns failback` commands for the name. If name servers disagree on the active site, the higher count " +
-			"wins",
+		Text: "How often operators have run `geodns failback` for the name. If two name servers chose different sites, the server " +
+			"with the higher count wins",
 		Example: "commands=2",
 	},
 	{
@@ -372,8 +373,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "force", Values: "yes|no", Default: "no",
-		Text: "An operator sent the clients to a site that is down, with `geodns failback --force`. Automatic failover is suspended " +
-			"until that site has recovered",
+		Text: "An operator ran `geodns failback --force` to send clients to a site that is down. geodns does not move them away " +
+			"while that site stays down",
 		Example: "force=yes",
 	},
 	{
@@ -382,7 +383,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "since", Values: "TIME as in RFC 3339, whole seconds",
-		Text: "active= was set at this time", Example: "since=2026-11-20T02:00:00Z",
+		Text: "The time at which the site in active= was chosen", Example: "since=2026-11-20T02:00:00Z",
 	},
 	{Record: state, Tag: "reason", Values: "TEXT of at most 255 bytes", Text: "A note for operators", Example: "reason=new switch"},
 	{Record: state, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=drain"},

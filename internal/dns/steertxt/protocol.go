@@ -94,11 +94,9 @@ func (p protocol) needsPort() bool { return p.port == 0 && p.securePort == 0 && 
 // portsText lists the default ports for the documentation of port=.
 func portsText() string {
 	var list []string
-	legend := "tls=yes: " // explains the first brackets
 	for _, p := range protocols {
 		if p.port != 0 && p.securePort != 0 {
-			list = append(list, fmt.Sprintf("%s %d (%s%d)", p.name, p.port, legend, p.securePort))
-			legend = ""
+			list = append(list, fmt.Sprintf("%s %d (%d with tls=yes)", p.name, p.port, p.securePort))
 		} else if port := cmp.Or(p.port, p.securePort); port != 0 {
 			list = append(list, fmt.Sprintf("%s %d", p.name, port))
 		}
