@@ -1,6 +1,7 @@
 package aliases
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -26,6 +27,9 @@ type absence struct {
 type absences struct {
 	mu   sync.Mutex
 	read map[weak.Pointer[zone.Zone]][]absentNote
+	// all is the result for table. Each scrape of the metrics asks for it, and a server may have very many zones.
+	table weak.Pointer[world.Table]
+	all   map[steertxt.Name]absence
 }
 
 type absentNote struct {
@@ -33,12 +37,21 @@ type absentNote struct {
 	steertxt.Found
 }
 
+// in returns the absences by host. The caller may change the map, but not the lists in it.
 func (a *absences) in(w *world.World) map[steertxt.Name]absence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if table := weak.Make(w.Zones); table != a.table {
+		a.table = table
+		a.all = a.collect(w.Zones)
+	}
+	return maps.Clone(a.all)
+}
+
+func (a *absences) collect(zones *world.Table) map[steertxt.Name]absence {
 	all := map[steertxt.Name]absence{}
 	read := map[weak.Pointer[zone.Zone]][]absentNote{}
-	for s := range w.Zones.Each {
+	for s := range zones.Each {
 		if !alias.Present(s.Zone) {
 			continue
 		}
