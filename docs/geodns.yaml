@@ -58,15 +58,17 @@ risky-changes: warn
 # updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry gives one
 # TSIG key, and the names and types that it may change. See update.md.
 #
-# updates.key: The TSIG key with this name may send dynamic updates.
+# updates.key: Give the name of a TSIG key, such as "farm.". geodns accepts dynamic updates that are
+# signed with that key.
 #
 # updates.names: The TSIG key may update these names, which are relative to the zone. "@" is the
 # apex, and "*.web" is everything below web. The default is all names.
 #
-# updates.types: The TSIG key may update these record types, such as [A, AAAA]. Without this list,
-# the key may update most types, but not the apex's SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC
-# or ZONEMD. To change NS or DNAME records at a subdomain such as web, the key needs those types in
-# this list, or the right to update "*.web".
+# updates.types: The TSIG key may update these record types, such as [A, AAAA]. If you omit this
+# list, the key may update all types, with two exceptions. First, at the apex, the key may not
+# update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD records. Second, the key may
+# update NS or DNAME records at a subdomain only if it may also update all names below that
+# subdomain. For the subdomain web, allow this with names: [web, "*.web"].
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's "names" and "types" lists still apply.
@@ -86,10 +88,10 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: A _steer record in another zone can reuse this zone's sites, nodes, checks and maps
-# through the tag with=ZONE. If true, geodns always allows this reuse. If false, geodns may deny the
-# reuse to a _steer record that came from a dynamic update or a transfer, because its answers could
-# reveal this zone's hidden steering records. See steering.md.
+# shared: Other zones can reuse this zone's sites, nodes, checks and maps, with the tag with=ZONE in
+# a _steer record. The answers in those zones can then reveal this zone's hidden steering records.
+# For that reason, geodns restricts with=ZONE in records that come from a dynamic update or a zone
+# transfer. Set "shared: true" to remove the restriction for this zone. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -247,7 +249,8 @@ transfer:
   #
   # to: Give the secondary's "IP:port", as in {to: "192.0.2.9:53", key: xfer.}.
   #
-  # key: geodns signs the NOTIFY with the TSIG key of this name.
+  # key: Give the name of a TSIG key, such as "xfer.". geodns signs each NOTIFY to this secondary
+  # with that key.
   notify: []
   # This setting preserves failovers that happen while the primary is unreachable. During such an
   # outage, the secondaries can move clients from a failed site to another site. To make the primary
@@ -257,8 +260,8 @@ transfer:
   # Give the TSIG keys in transfer.decisions only to your own name servers. Anyone with such a key
   # can trigger a failover in any zone.
   decisions: []
-  # At most this many incoming transfers run at once. With 16, at most 4 (a quarter) may come from
-  # the same primary.
+  # At most this many incoming transfers run at once. One primary may use a quarter of this limit.
+  # For example, if the limit is 16, at most 4 transfers come from the same primary at once.
   max: 16
   # geodns sends transfer requests, SOA queries and NOTIFY from these local addresses, such as
   # [192.0.2.53, "2001:db8::53"]. If you list no IPv4 address, geodns sends from one of its IPv4
@@ -284,7 +287,8 @@ transfer:
 # primaries.tls-name: With "tls: verify", this primary's certificate must be valid for this name.
 # This setting overrides secondary[].tls-name.
 #
-# key: geodns signs its requests to the zone's primaries with the TSIG key of this name.
+# key: Give the name of a TSIG key, such as "xfer.". geodns uses that key to sign its requests to
+# the zone's primaries.
 #
 # tls: With "on", geodns transfers the zone over TLS. With "verify", geodns also checks the primary's
 # certificate.
@@ -295,8 +299,8 @@ secondary: []
 
 # geodns can produce and consume catalog zones (RFC 9432).
 catalog:
-  # geodns creates a catalog zone with this name, which lists the zones in the zones directory. With
-  # "", geodns creates no catalog.
+  # Give a name for the catalog zone, such as catalog.example. geodns creates the catalog, and lists
+  # in it the zones from the zones directory. With "", geodns creates no catalog.
   produce: ""
   # This server follows these catalog zones. geodns transfers and serves each zone that a catalog
   # lists. An entry looks like this:
@@ -308,9 +312,9 @@ dnssec:
   # geodns keeps the private DNSSEC keys in this directory. Back it up. "" means the directory
   # "keys" beside geodns's database file (the store).
   keys: ""
-  # geodns checks that its DNSSEC keys match a zone's DS records and the keys on the zone's name
-  # servers. It finds the DS records and the servers through this resolver (IP:PORT). With "",
-  # geodns uses /etc/resolv.conf. With "off", geodns makes no such look-ups.
+  # geodns asks this resolver (IP:PORT) for the DS records and the name servers of each zone that it
+  # signs. geodns needs them to check that it signs with the right DNSSEC keys. With "", geodns uses
+  # the resolvers in /etc/resolv.conf. With "off", geodns asks no resolver.
   resolver: ""
 
 # Set the commands, files and secrets for health checks here. For security, a zone only refers to
@@ -353,8 +357,9 @@ dnssec:
 # tls-name: With "tls: verify", the database's certificate must be valid for this name. The default
 # is the database's address.
 #
-# server-key: A MySQL login with caching_sha2_password needs either this file or "tls: verify". The
-# file is a copy of MySQL's public_key.pem, which geodns uses to encrypt the password.
+# server-key: This file is a copy of the MySQL server's public_key.pem. geodns uses it to encrypt
+# the password. If the MySQL user logs in with caching_sha2_password, you must set either server-key
+# or "tls: verify".
 #
 # ca-file: When geodns probes nodes, it trusts the CA certificates in this file. For a database
 # check, also set "tls: verify".
@@ -366,9 +371,10 @@ dnssec:
 # line.
 checks: {}
 
-# By default, health checks do not probe private addresses, this machine's own addresses, or
-# addresses in a node's probe= tag. To allow such addresses, list them here, as in [10.0.0.0/8]. The
-# limits on the probe rate (limits.md) do not apply to the listed addresses.
+# By default, health checks do not probe private addresses or this machine's own addresses. They
+# also do not probe the servers behind a load balancer (the probe= tags of a _node record). To allow
+# probes to any of these addresses, list the addresses here, as in [10.0.0.0/8]. The limits on the
+# probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
 # List the texts that tcp checks may send to the addresses in probe-allow, such as [PING] for a
@@ -388,8 +394,9 @@ probe-resolver: ""
 # At startup, geodns waits at most this long (0s to 1m) for the first health check results, and then
 # begins to answer queries.
 #
-# A primary can also ask its secondaries which failovers happened while it was down (to enable this,
-# set transfer.decisions). The same time limit applies to their replies.
+# If transfer.decisions is set, a primary also waits for its secondaries at startup. It asks them
+# which failovers happened while it was down. start-wait also limits how long the primary waits for
+# their replies.
 start-wait: 3s
 
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
@@ -498,8 +505,8 @@ limits:
   # get SERVFAIL.
   updates-per-second: 20000
   # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
-  # The last quarter of these slots is reserved for secondaries that have no transfer running, so
-  # that a few slow secondaries cannot block the others.
+  # When three quarters of the limit are in use, a secondary that already has a transfer running
+  # cannot start another. This rule stops a few slow secondaries from blocking the others.
   transfers-out: 256
   # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often. The
   # value 0 means 90% of the cgroup's or machine's memory, unless the environment variable
@@ -512,12 +519,12 @@ rrl:
   # This key turns response rate limiting on or off. With "log-only", geodns only logs what it would
   # limit.
   mode: on
-  # This limit applies to UDP responses larger than 300 octets. One client network (/24 or /56) gets
-  # at most this many a second for the same name and type. The limit is five times as high for a
-  # client that has proved its address, for example with a DNS cookie.
+  # This limit applies to UDP responses larger than 300 octets. Each second, one client network
+  # (IPv4 /24 or IPv6 /56) gets at most this many responses for the same name and type. The limit is
+  # five times as high for a client that has proved its address, for example with a DNS cookie.
   responses-per-second: 200
-  # This limit applies to UDP responses of up to 300 octets. One client network (/24 or /56) gets at
-  # most this many a second for the same name and type.
+  # This limit applies to UDP responses of up to 300 octets. Each second, one client network (IPv4
+  # /24 or IPv6 /56) gets at most this many responses for the same name and type.
   small-responses-per-second: 2000
   # geodns never rate-limits these clients. Your list replaces the default, so include the loopback
   # addresses.

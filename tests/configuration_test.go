@@ -30,8 +30,8 @@ A relative path starts at the directory of geodns.yaml. An unknown key is an err
 geodns reads the following keys only when it starts: %s.
 
 If you change such a key, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
-server to apply the change. ["geodns upgrade"](upgrade.md) restarts the server without losing a query, but it
-cannot apply every such key.
+server to apply the change. ["geodns upgrade"](upgrade.md) restarts the server without losing a query. For a few
+changes, such as a new value of workers, "geodns upgrade" is not enough, and you need a normal restart.
 
 You must also restart when you start or stop using fleet.servers.
 `
@@ -95,7 +95,7 @@ func (k *schemaKey) sections(level, name string) string {
 	text := fmt.Sprintf("\n%s `%s`\n", level, name)
 	paragraphs := []string{descriptionMarkdown(k.Description), k.facts(name)}
 	if twin := twinKeys.Replace(name); twin != name && !k.explained {
-		paragraphs = []string{fmt.Sprintf("This key works like [`%s`](#%s).", twin, slug(twin))}
+		paragraphs = []string{fmt.Sprintf("This setting works like [`%s`](#%s).", twin, slug(twin))}
 	}
 	for _, paragraph := range paragraphs {
 		if paragraph != "" {
