@@ -87,9 +87,18 @@ func says(d *steertxt.TagDoc) string {
 		}
 	}
 	if len(lacking) < len(having) {
-		return d.Text + ". Check types: all except " + strings.Join(lacking, ", ")
+		return d.Text + ". Not for " + typeList(lacking)
 	}
-	return d.Text + ". Check types: " + strings.Join(having, ", ")
+	return d.Text + ". Only for " + typeList(having)
+}
+
+// typeList returns check types as text, such as "`type=http`, `https` or `grpc`.".
+func typeList(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return "`type=" + names[0] + "`."
+	}
+	return "`type=" + strings.Join(names[:last], "`, `") + "` or `" + names[last] + "`."
 }
 
 // checkTypes returns the values of a check's type=.

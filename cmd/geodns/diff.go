@@ -34,6 +34,9 @@ that get another site, and the fallbacks that change.
 OLD and NEW are directories, configurations, or git revisions as REVISION or REVISION:PATH.
 To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
 
+Without a query log, geodns estimates the percentages of clients. With "--weight users", it
+counts Internet users. With "--weight addresses", it counts IPv4 addresses.
+
 The exit code is 0 without differences, 1 with differences, and 2 for errors. With
 --max-move, it is 1 only if more than that share of the clients move, a private zone becomes
 public, or the input was not fully read. See docs/review.md.`,
@@ -52,9 +55,10 @@ public, or the input was not fully read. See docs/review.md.`,
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
 	flags.StringVar(&f.queries, "queries", "", "analyze the real clients in this query log or dnstap `FILE`; - for standard input")
 	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
-		"without --queries, the `BASIS` of the client percentages: users (estimated Internet users) or addresses (IPv4)")
+		"how to count clients if there is no query log: `BASIS` is \"users\" or \"addresses\" (IPv4 addresses)")
 	flags.StringVar(&f.maxMove, "max-move", "",
-		"fail if more than `PERCENT` of clients get another site, or a private zone becomes public; default: fail on any difference")
+		"allow up to `PERCENT` of clients to get another site. Without this flag, any difference causes exit code 1. "+
+			"Making a private zone public always causes exit code 1")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
 		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")

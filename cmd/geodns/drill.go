@@ -41,7 +41,11 @@ configuration and zone files, assuming that all nodes are up. The exit code is 1
 name would lose its last live node or address, or if the input was not fully read.
 
 The query log has one "CLIENT NAME TYPE" entry per line, optionally preceded by a
-timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also work.`,
+timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also work.
+
+Without a query log, geodns estimates the percentages of clients. With "--weight users", it
+counts Internet users. With "--weight addresses", it counts IPv4 addresses.
+The default is "users" for text output, and "addresses" for JSON output.`,
 		RunE: x.run,
 	}
 	flags := cmd.Flags()
@@ -49,7 +53,7 @@ timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also wo
 	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
 	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"without --queries, the `BASIS` of the client percentages: users (Internet users; default) or addresses (IPv4; default for JSON)")
+		"how to count clients if there is no query log: `BASIS` is \"users\" or \"addresses\" (IPv4 addresses)")
 	x.offlineFlags(cmd)
 	return cmd
 }

@@ -51,9 +51,11 @@ With --config it starts from the current steering, and changes it only for a cle
 	flags := cmd.Flags()
 	flags.StringVar(&x.config, "config", "", "read the current steering and the geolocation data from this configuration `FILE`")
 	flags.StringVar(&x.within, "within", "",
-		"print records to add to your existing `MAP`; they send no client to a site that the map forbids with only=yes")
+		"print records that you can add to your existing `MAP`. If the map limits some clients to certain sites (only=yes), "+
+			"the new records keep that limit")
 	flags.StringVar(&x.name, "name", "",
-		"with --config, compare with the sites that clients now get for this DNS `NAME`; default: a name served from every SITE")
+		"compare the results with the current steering of this DNS `NAME` (requires --config). "+
+			"By default, geodns chooses a name that uses all the sites on the command line")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"the minimum `NUMBER` of measurements per site to compare two sites for a client network")
 	addNoSecretsFlag(cmd, &x.noSecrets)

@@ -41,7 +41,8 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.Force, "force", false,
-		"take over even if the old primary still runs, or end a restarted primary's wait for other servers; you can lose dynamic updates")
+		"take over even if the old primary is still running. After a restart, a primary waits for another name server; "+
+			"--force ends that wait. In both cases, you can lose dynamic updates")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

@@ -21,7 +21,10 @@ func newPull() *cobra.Command {
 		Short: "Fetch, check and apply the newest git commit",
 		Long: `Pull updates the git checkout that contains the zones, and reloads the server. The new
 commit must pass geodns check, and geodns test if it has expectations. Local edits are
-never discarded. After a failure, geodns status says why. See docs/servers.md#zones-from-git.`,
+never discarded. After a failure, geodns status says why. See docs/servers.md#zones-from-git.
+
+Checking the files and reloading the server may each take up to 30 minutes. If you give
+--timeout, your value replaces the 30 minutes.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if job.GitTimeout <= 0 {
@@ -48,8 +51,10 @@ never discarded. After a failure, geodns status says why. See docs/servers.md#zo
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
-		"the maximum `DURATION` of each git command; if given, it also replaces the 30m limit for checking and for reloading")
+		"the maximum `DURATION` of each git command. If you give this flag, the same limit applies to "+
+			"checking the files and to reloading the server")
 	flags.StringVar(&user, "user", "",
-		"if run as root, check the files as this `USER`; default: geodns if the configuration is /etc/geodns/geodns.yaml, otherwise root")
+		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
+			"and \"root\" for any other configuration")
 	return cmd
 }

@@ -42,7 +42,8 @@ func newServe() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "the configuration `FILE`")
 	cmd.Flags().StringVar(&o.Name, "name", "",
-		"this server's `NAME` in fleet.servers; by default, geodns finds it by identity.id-server, by host name or by local address")
+		"this server's `NAME` in fleet.servers; by default, geodns uses the entry that matches "+
+			"the setting identity.id-server, the host name or a local address")
 	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this `ADDRESS:PORT` instead of the configured addresses; may be repeated")
 	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this `ADDRESS:PORT` instead of the configured address")
 	cmd.Flags().StringVar(&fleetAddress, "fleet-address", "",

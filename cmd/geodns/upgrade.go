@@ -35,8 +35,9 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"time limit for the new process to read its files, and again to open the database")
+		"time limit for each of two steps: the new process reads its files, and then opens the database")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks, risking data loss or an outage; a supervisor like tini may stop geodns when the old process exits")
+		"skip the safety checks. You risk data loss or an outage. For example, a process supervisor such as tini "+
+			"may stop the new geodns process when the old process exits")
 	return cmd
 }

@@ -124,8 +124,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "use", Values: "NAME",
-		Text: "Commands, file paths and secrets belong in geodns.yaml. use=app reads them from the entry `app` under " +
-			"[checks](configuration.md#checks). The types exec, file, mysql and postgres require this tag",
+		Text: "If a check needs a command, a file path or a secret, put that setting in geodns.yaml, under " +
+			"[checks](configuration.md#checks). With use=app, the check uses the entry named `app` there. " +
+			"The types exec, file, mysql and postgres require this tag",
 		Example: "use=app",
 	},
 	{

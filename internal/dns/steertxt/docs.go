@@ -100,7 +100,8 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text:    "The health check web uses port 8443" + textOverride + ". With check-port=8443, all checks use that port",
+		Text: "In the example, the check named `web` uses port 8443" + textOverride +
+			". With check-port=8443, all checks use that port",
 		Example: "check-port=web:8443",
 	},
 	{
@@ -154,7 +155,8 @@ var placeDocs = []TagDoc{
 	{Record: node, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{
 		Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text:    "The health check web uses port 8443" + textOverride + ". With check-port=8443, all checks use that port",
+		Text: "In the example, the check named `web` uses port 8443" + textOverride +
+			". With check-port=8443, all checks use that port",
 		Example: "check-port=web:8443",
 	},
 	{
@@ -253,7 +255,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true,
-		Text: "Sends a country's clients to a site: here, clients in China go to a site that you named tarpit. The tag " +
+		Text: "Sends a country's clients to one site. In the example, clients in China go to the site named `tarpit`. The tag " +
 			"overrides _site records and maps",
 		Example: "country=CN:tarpit",
 	},
@@ -277,8 +279,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "If answers= limits the number of records, this tag [chooses among them](steering.md#picks). pick=rotate takes the " +
-			"records in turn. pick=weighted follows their weights. pick=sticky keeps each client network on one node",
+		Text: "If answers= limits the number of records in an answer, this tag decides [which records a client " +
+			"gets](steering.md#picks). pick=rotate takes the records in turn. pick=weighted follows their weights. " +
+			"pick=sticky keeps each client network on one node",
 		Example: "pick=sticky",
 	},
 	{
@@ -295,8 +298,8 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
 		Text: "Write backup=forwards if your [backup mail servers](steering.md#backup-mail-servers) forward mail to your main mail " +
-			"servers. geodns then always keeps one main server in the MX answer, even a dead one. Otherwise a backup would have " +
-			"nowhere to forward to, and would bounce the mail",
+			"servers. geodns then always keeps one main server in the MX answer, even if that server is down. The reason is that a " +
+			"backup looks up the MX records to forward mail. If the backup finds no main server there, it bounces the mail",
 		Example: "backup=forwards",
 	},
 	{
@@ -363,8 +366,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "commands", Values: "N", Default: "0",
-		Text: "How often operators have run `geodns failback` for the name. If two name servers chose different sites, the server " +
-			"with the higher count wins",
+		Text: "Counts how many times operators have run `geodns failback` for the name. If two name servers disagree about the " +
+			"active site, geodns uses the record with the higher count",
 		Example: "commands=2",
 	},
 	{
