@@ -24,8 +24,8 @@ var (
 		"You ran `geodns route out`, so this server's HTTP check `/routez` fails. Routers and load balancers that use the check "+
 			"send no queries here.")
 	RouteNone = OfServer.add("route-none",
-		"Queries may not reach any name server. You ran `geodns route out` here, and every other name server is also out of "+
-			"routing, or unreachable.")
+		"You ran `geodns route out` on this server, so its HTTP check `/routez` fails. Every other name server is unreachable or "+
+			"has also been taken out of routing. Your routers or load balancers may have no server left to send queries to.")
 )
 
 // The store.
@@ -104,8 +104,9 @@ var (
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A secondary zone tries to [use another zone's sites or checks](steering.md#sharing) (`with=`). geodns refuses, because "+
-			"the secondary zone's primary is not allowed to transfer the other zone.")
+		"A zone that this server gets by transfer [uses another zone's sites or checks](steering.md#sharing), for example with "+
+			"the tag `with=infra.example`. geodns refuses the tag, because the primary that sent the zone is not allowed to transfer "+
+			"`infra.example`.")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
@@ -126,8 +127,9 @@ var (
 	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
 		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"If secondaries fail over to another site while this primary is down (`lead=self`), the primary will undo that failover. "+
-			"To let them report failovers to the primary, add their TSIG key to `transfer.decisions`.")
+		"A failover policy has `lead=self`, so the secondaries can move clients to another site while this primary is down. But "+
+			"this primary will undo the move when it comes back. To keep such moves, add the secondaries' TSIG key to "+
+			"`transfer.decisions` on this primary.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
@@ -142,7 +144,8 @@ var (
 	ZoneExpired    = OfSecondary.add("zone-expired",
 		"This secondary could not refresh a zone in time, so queries for the zone get SERVFAIL.")
 	MoreZonesUnserved = OfSecondary.add("more-zones-unserved",
-		"Further zones have expired or have not been transferred yet. `geodns zone status` lists them.")
+		"Too many zones have expired or are waiting for their first transfer, so `geodns status` names only some of them. Run "+
+			"`geodns zone status` to list them all.")
 	RefreshFailed = OfSecondary.add("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
 	PrimaryLost   = OfSecondary.add("primary-lost",
 		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
@@ -163,15 +166,15 @@ var (
 		"server cannot read.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
-		"This server ignores another name server's probe results, because the TCP request for that server's list of probed nodes "+
-			"fails.")
+		"This server cannot fetch the list of nodes that another name server probes. The request for the list uses TCP. Without "+
+			"the list, this server ignores the other server's probe results.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
 		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
 			"250,000.")
 	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
 	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
-		"`fleet-capacity=` should limit the answers of all name servers together. This server counts only its own, because "+
-			"geodns.yaml has no `fleet` section.")
+		"You set `fleet-capacity=`, which limits the answers of all name servers together. But geodns.yaml has no `fleet` "+
+			"section, so this server counts only its own answers.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
 		"Some name servers are unreachable, so their answers do not count towards `fleet-capacity=`.")
 )
@@ -213,7 +216,8 @@ var (
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
 	Unprotected = OfTakeover.add("unprotected",
-		"If the primary failed now, another server might not take over. You could then not change zones.")
+		"If the primary failed now, it is possible that no other server would take over. Without a primary, you cannot change "+
+			"zones.")
 	PrimaryAlone = OfTakeover.add("primary-alone",
 		"No second server stores this primary's new dynamic updates, so losing the primary would lose them.")
 	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")
