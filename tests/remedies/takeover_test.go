@@ -83,7 +83,13 @@ var takeoverCases = []remedy{
 		l.await("the primary goes on alone", func() error { return lone.add("lost A 192.0.2.1") })
 		lone.kill()
 		lone.sh("rm -r state/*")
-		l.startAll()
+		lone.start()
+		lone.reports() // no other server is needed to find the loss
+		for _, s := range l.servers {
+			if s != lone {
+				s.start()
+			}
+		}
 		primary := l.awaitProtected()
 		r := primary.reports()
 		r.says("repeat those updates")

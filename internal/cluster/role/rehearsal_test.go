@@ -88,3 +88,16 @@ func TestLossOfALonePrimary(t *testing.T) {
 		})
 	}
 }
+
+// Regression: only the other members' versions showed the loss, so it went unnoticed if the primary returned first.
+func TestLossOfALonePrimaryThatReturnsFirst(t *testing.T) {
+	withCast(t, "wiped", 0, func(t *testing.T, f cast) {
+		f.primary.isolate(true)
+		f.play(5 * time.Second)
+		f.primary.revert(false)
+		f.play(30 * time.Second) // it waits for the lease of its former process to end
+		if got := f.primary.running().Auto.Protection().Loss; got == nil {
+			t.Error("a lone primary with an empty store reports no loss, want one")
+		}
+	})
+}

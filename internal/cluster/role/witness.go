@@ -110,7 +110,7 @@ type Loss struct {
 	At     time.Time // when this server noticed
 }
 
-// noteLoss warns if the set's only member lacks versions that it has sent to others.
+// noteLoss warns if the set's only member has an empty store, or lacks versions that it has sent to others.
 func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 	if len(set) != 1 || set[0] == a.self() {
 		return
@@ -120,6 +120,10 @@ func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 		lists[one.member] = one.versions
 	}
 	lone := set[0].Name
+	if len(lists[lone]) == 0 { // this shows the loss even while no other member is heard
+		a.warnOfLoss(lone)
+		return
+	}
 	for _, list := range lists {
 		for zone, v := range list {
 			loneVersion, has := lists[lone][zone]
