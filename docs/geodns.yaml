@@ -66,9 +66,10 @@ risky-changes: warn
 #
 # updates.types: The TSIG key may update these record types, such as [A, AAAA]. If you omit this
 # list, the key may update all types, with two exceptions. First, at the apex, the key may not
-# update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD records. Second, the key may
-# update NS or DNAME records at a subdomain only if it may also update all names below that
-# subdomain. For the subdomain web, allow this with names: [web, "*.web"].
+# update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD records. Second, an NS or DNAME
+# record at a subdomain affects all names below it, so the key needs permission for those names too.
+# For example, with names: [web], the key may not update the NS records of web.
+# With names: [web, "*.web"], the key may update those NS records.
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's "names" and "types" lists still apply.
@@ -88,10 +89,10 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: Other zones can reuse this zone's sites, nodes, checks and maps, with the tag with=ZONE in
-# a _steer record. The answers in those zones can then reveal this zone's hidden steering records.
-# For that reason, geodns restricts with=ZONE in records that come from a dynamic update or a zone
-# transfer. Set "shared: true" to remove the restriction for this zone. See steering.md.
+# shared: If true, every other zone may use this zone's sites, nodes, checks and maps. To use them,
+# the other zone names this zone in a _steer record, as in with=infra.example. By default, that
+# _steer record needs permission if it comes from a dynamic update or a zone transfer. The reason
+# is that the other zone's answers can reveal this zone's hidden steering records. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -235,9 +236,9 @@ keys: []
 transfer:
   # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones.
   #
-  # If an ordinary query is signed with a listed TSIG key, the answer has all records of the name,
-  # regardless of health checks and client location. Such a query can also read the steering
-  # records.
+  # You can also sign an ordinary query with a listed TSIG key, as in "dig -k xfer.key". geodns then
+  # answers with all records of the queried name and type, regardless of health checks and client
+  # location. geodns also answers signed queries for steering records, which are normally hidden.
   #
   # peer: This is the secondary's address, prefix or TSIG key ("key:NAME"), in an entry such as
   # {peer: 192.0.2.9, strip: true}.
@@ -371,10 +372,10 @@ dnssec:
 # line.
 checks: {}
 
-# By default, health checks do not probe private addresses or this machine's own addresses. They
-# also do not probe the servers behind a load balancer (the probe= tags of a _node record). To allow
-# probes to any of these addresses, list the addresses here, as in [10.0.0.0/8]. The limits on the
-# probe rate (limits.md) do not apply to the listed addresses.
+# Health checks may probe a private address, or an address of this machine, only if you list it
+# here. You can list whole networks, as in [10.0.0.0/8]. If a _node record has probe= tags (for the
+# servers behind a load balancer), you must list those addresses too, even if they are public. The
+# limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
 # List the texts that tcp checks may send to the addresses in probe-allow, such as [PING] for a
@@ -554,7 +555,8 @@ dnstap:
   max-size: 1GiB
   # geodns sends the query log to the dnstap collector at this IP:PORT or Unix socket path.
   socket: ""
-  # With 1, geodns logs every response. With 100, it logs a random sample of one response in 100.
+  # With "sample: 1", geodns logs every response. With "sample: 100", geodns logs one response in
+  # 100, chosen at random.
   sample: 1
   # geodns logs this many leading bits of a client's IPv4 address or subnet.
   mask-ipv4: 32

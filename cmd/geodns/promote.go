@@ -41,8 +41,9 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.Force, "force", false,
-		"take over even if the old primary is still running. After a restart, a primary waits for another name server; "+
-			"--force ends that wait. In both cases, you can lose dynamic updates")
+		"make this server the primary even if you may lose dynamic updates. "+
+			"With --force, a secondary takes over even if the old primary is still running. "+
+			"You can also use --force on a restarted primary, so that it stops waiting for another name server to respond")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

@@ -37,7 +37,8 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
 		"time limit for each of two steps: the new process reads its files, and then opens the database")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks. You risk data loss or an outage. For example, a process supervisor such as tini "+
-			"may stop the new geodns process when the old process exits")
+		"skip the safety checks. You risk data loss or an outage. "+
+			"For example, geodns normally refuses to upgrade if it runs under a process supervisor such as tini. "+
+			"The reason is that the supervisor would stop or restart the service when the old geodns process exits")
 	return cmd
 }
