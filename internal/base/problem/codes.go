@@ -105,8 +105,8 @@ var (
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
 		"A zone that this server gets by transfer [uses another zone's sites or checks](steering.md#sharing), for example with "+
-			"the tag `with=infra.example`. geodns refuses the tag, because the primary that sent the zone is not allowed to transfer "+
-			"`infra.example`.")
+			"the tag `with=infra.example`. geodns refuses the tag, because the tag could reveal the steering records of "+
+			"`infra.example` to the primary that sent it. This server does not allow that primary to transfer `infra.example`.")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
@@ -151,8 +151,8 @@ var (
 		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
 	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
 	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
-		"geodns refuses a zone from a catalog, because the zone would override names in its parent zone. The parent zone does not "+
-			"come from that catalog.")
+		"A catalog lists a zone such as `shop.example.org`, but this server already gets `example.org` from another source. "+
+			"geodns refuses `shop.example.org`, because that zone would override names in `example.org`.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
 		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
 )

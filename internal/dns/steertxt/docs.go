@@ -239,8 +239,8 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
 		Text: "With failback=manual, the primary name server [decides when to fail over](fleet.md#failover-across-name-servers). " +
-			"If the primary is down, secondaries keep sending clients even to a dead site. Add lead=self to let the secondaries " +
-			"decide in that case. lead=self requires failback=manual",
+			"If the primary is down, the secondaries do not fail over, even if the active site fails. Add lead=self to let " +
+			"the secondaries fail over while the primary is down. lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
@@ -305,7 +305,7 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
 		Text: "In the example, clients that geodns steers to the site lon get a CNAME to `a.cdn.example.` as their answer. Also " +
-			"give the name an ordinary CNAME record, as a fallback (for example, if a client's location is unknown)",
+			"give the steered name an ordinary CNAME record, as a fallback (for example, if a client's location is unknown)",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
@@ -344,7 +344,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text:    "Marks a drain that was not scheduled. Secondaries apply it at once, even if their clocks are slow",
+		Text: "The drain was requested without a start time. A secondary applies the drain at once, even if the secondary's " +
+			"clock has not yet reached the time in from=",
 		Example: "immediate=yes",
 	},
 	{
