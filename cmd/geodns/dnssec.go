@@ -39,7 +39,7 @@ or the parent. Check them with dig first. The wait for caches still applies.
 
 If the zone is blocked, or its transfers are withheld, because a name server has or may have
 other keys, confirm replaces those keys.`,
-			"sign even if the parent's DS names another key; validating resolvers will then reject the zone"),
+			"sign even if the parent's DS record is for another key; validating resolvers will then reject the zone"),
 		newKeyCommand("resign", "Resume signing, which geodns pauses when the system clock jumps",
 			`Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
 Resign confirms that the clock is right, and renews the signatures that are due.`, ""))
@@ -233,7 +233,7 @@ until it is promoted.`,
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&o.Force, "force", false, "import even if the parent's DS names another key")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "import even if the parent's DS record is for another key")
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "the `ZONE` that the keys belong to; needed for a private key without its .key file")
 	cmd.Flags().BoolVar(&o.OtherSigner, "other-signer", false,
 		"take over a signed zone whose private keys you lack; FILE must hold the zone's DNSKEY records")

@@ -70,7 +70,9 @@ before it replaces the old one.`,
 	flags.Var(sourceFlag{geobuild.Delegated, &b.sources}, "delegated", "an RIR statistics file, such as delegated-ripencc-extended-latest")
 	flags.Var(sourceFlag{geobuild.Geofeed, &b.sources}, "geofeed", "a geofeed (RFC 8805)")
 	flags.Var(sourceFlag{geobuild.Tor, &b.sources}, "tor", "a Tor geoip or geoip6 file from Debian's tor-geoipdb package")
-	flags.Var(sourceFlag{geobuild.CSV, &b.sources}, "csv", "a CSV file of prefixes, with a header line")
+	flags.Var(sourceFlag{geobuild.CSV, &b.sources}, "csv",
+		"a CSV file of networks and their locations. The first line names the columns, such as prefix,country,city. "+
+			`For all columns, see "Own networks" in docs/geo.md`)
 	flags.BoolVar(&b.skipBad, "skip-bad", false, "report and skip invalid lines")
 	return cmd
 }

@@ -15,7 +15,7 @@ func newRoute() *cobra.Command {
 other name servers. This server keeps answering. It stays out until geodns route in,
 also after a restart.`
 	out.Flags().BoolVar(&o.Force, "force", false, "proceed even if no other name server is ready for clients")
-	in := routeCommand("in", "Cancel geodns route out", &control.RouteRequest{})
+	in := routeCommand("in", `Undo the command "geodns route out", so that this server can get clients again`, &control.RouteRequest{})
 	return newGroup("route", "Take this name server out of anycast or a load balancer", out, in)
 }
 
