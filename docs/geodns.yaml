@@ -421,7 +421,7 @@ site: ""
 # service's machines). See fleet.md.
 fleet:
   # This server talks to the other name servers over UDP and TCP on this IP:PORT, such as
-  # "192.0.2.53:7946". "" means no fleet.
+  # "192.0.2.53:7946". Leave it empty to run without a fleet.
   listen: ""
   # The other name servers reach this server at this IP:PORT. Set it if this server is behind NAT,
   # or if fleet.listen is a wildcard address.

@@ -52,8 +52,8 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"When geodns loaded a zone file, it deleted records that dynamic updates or a former primary had added. The file does not "+
-			"contain those records.")
+		"geodns no longer serves some records, because a zone file that it loaded does not contain them. Dynamic updates or a "+
+			"former primary had added those records.")
 	RecordsKept = OfZones.add("records-kept",
 		"geodns still serves records that are not in the zone file. It cannot tell whether you deleted them from the file or "+
 			"dynamic updates added them.")

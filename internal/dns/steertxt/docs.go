@@ -238,9 +238,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With failback=manual, the primary name server [decides when to fail over](fleet.md#failover-across-name-servers). " +
-			"If the primary is down, the secondaries do not fail over, even if the active site fails. Add lead=self to let " +
-			"the secondaries fail over while the primary is down. lead=self requires failback=manual",
+		Text: "With lead=self, the secondaries may fail over while the primary name server is down. By default they do not, " +
+			"because [only the primary decides](fleet.md#failover-across-name-servers) when to fail over. " +
+			"lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
