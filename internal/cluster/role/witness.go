@@ -120,7 +120,9 @@ func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 		lists[one.member] = one.versions
 	}
 	lone := set[0].Name
-	if len(lists[lone]) == 0 { // this shows the loss even while no other member is heard
+	// A primary always stores its role. So this server can see its own loss even while no other member is heard.
+	startedEmpty := a.k.o.Role.Term == 0 && len(own) == 0
+	if lone == a.k.o.Name && startedEmpty {
 		a.warnOfLoss(lone)
 		return
 	}
