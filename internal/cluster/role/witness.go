@@ -110,7 +110,7 @@ type Loss struct {
 	At     time.Time // when this server noticed
 }
 
-// noteLoss warns if the set's only member has an empty store, or lacks versions that it has sent to others.
+// noteLoss warns if the set's only member started with an empty store, or lacks versions that it has sent to others.
 func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 	if len(set) != 1 || set[0] == a.self() {
 		return
@@ -121,7 +121,7 @@ func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 	}
 	lone := set[0].Name
 	// A primary always stores its role. So this server can see its own loss even while no other member is heard.
-	startedEmpty := a.k.o.Role.Term == 0 && len(own) == 0
+	startedEmpty := a.k.o.Role.Term == 0
 	if lone == a.k.o.Name && startedEmpty {
 		a.warnOfLoss(lone)
 		return
