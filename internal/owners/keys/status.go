@@ -122,7 +122,7 @@ func (s *state) problems(o *observation, faults []string, on bool, algorithm uin
 	}
 	if !on && s.Phase != control.KeysLeaving && s.Exposed {
 		list = append(list, `the zone is still signed, because the parent may have a DS; to turn DNSSEC off safely, run `+
-			s.command("off")+`; to keep it, set "dnssec: on"; to move the zone to another signer, follow docs/moving-away.md instead`)
+			s.command("off")+`, and otherwise set "dnssec: on"; to move the zone to another signer, follow docs/moving-away.md instead`)
 	}
 	if algorithm != 0 && !slices.ContainsFunc(s.with(key.signs), func(k key) bool { return k.Algorithm == algorithm }) {
 		list = append(list, fmt.Sprintf("algorithm %s is ignored, because the zone is signed with %s; remove the setting, or run %s",
