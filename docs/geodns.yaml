@@ -65,11 +65,11 @@ risky-changes: warn
 # apex, and "*.web" is everything below web. The default is all names.
 #
 # updates.types: The TSIG key may update these record types, such as [A, AAAA]. If you omit this
-# list, the key may update all types, with two exceptions. First, at the apex, the key may not
-# update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD records. Second, an NS or DNAME
-# record at a subdomain affects all names below it, so the key needs permission for those names too.
-# For example, with names: [web], the key may not update the NS records of web.
-# With names: [web, "*.web"], the key may update those NS records.
+# list, the key may update all types, with these exceptions:
+# - At the apex, the key may not update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD.
+# - An NS or DNAME record of a subdomain affects all names below that subdomain. To update such a
+# record, the key needs permission for all those names too. For example, to let the key update the
+# NS records of web, write names: [web, "*.web"].
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's "names" and "types" lists still apply.
@@ -89,10 +89,11 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, every other zone may use this zone's sites, nodes, checks and maps. To use them,
-# the other zone names this zone in a _steer record, as in with=infra.example. By default, that
-# _steer record needs permission if it comes from a dynamic update or a zone transfer. The reason
-# is that the other zone's answers can reveal this zone's hidden steering records. See steering.md.
+# shared: If true, any other zone may use this zone's sites, nodes, checks and maps. For example, if
+# this zone is infra.example, the other zone writes with=infra.example in a _steer record. The other
+# zone's answers can then reveal the hidden steering records of infra.example. That is why, by
+# default, geodns restricts with= in records that arrive by dynamic update or zone transfer. For the
+# rules, see steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -135,8 +136,8 @@ http: 127.0.0.1:8053
 # localhost always work. Metrics work under any name.
 http-hosts: []
 
-# These addresses and prefixes may read the status page and its API. Both reveal your nodes and
-# steering rules. [] turns the page and its API off.
+# These addresses and prefixes may read the status page and its API. The page and the API reveal
+# your nodes and steering rules. An empty list, [], turns the page and the API off.
 #
 # Any client may read /metrics, /healthz, /routez and /readyz. Only the listed clients see why
 # /readyz fails.
@@ -194,7 +195,8 @@ geo:
   # within: geodns accepts locations from this feed only for addresses within these prefixes.
   feeds: []
   # "geodns geo whois" looks up the locations of client addresses at the Internet registries, and
-  # saves them in this file. The server loads the file, which need not exist yet.
+  # saves them in this file. The server uses the saved locations. You may set the path before the
+  # file exists.
   whois: ""
   # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
   # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
@@ -236,9 +238,10 @@ keys: []
 transfer:
   # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones.
   #
-  # You can also sign an ordinary query with a listed TSIG key, as in "dig -k xfer.key". geodns then
-  # answers with all records of the queried name and type, regardless of health checks and client
-  # location. geodns also answers signed queries for steering records, which are normally hidden.
+  # A TSIG key in this list also lets you see the records that ordinary queries do not show. Sign
+  # your query with the key, as in "dig -k xfer.key". geodns then returns all records of the queried
+  # name and type, regardless of health checks and client location. With the key, you can query
+  # the hidden steering records too.
   #
   # peer: This is the secondary's address, prefix or TSIG key ("key:NAME"), in an entry such as
   # {peer: 192.0.2.9, strip: true}.
@@ -314,12 +317,13 @@ dnssec:
   # "keys" beside geodns's database file (the store).
   keys: ""
   # geodns asks this resolver (IP:PORT) for the DS records and the name servers of each zone that it
-  # signs. geodns needs them to check that it signs with the right DNSSEC keys. With "", geodns uses
-  # the resolvers in /etc/resolv.conf. With "off", geodns asks no resolver.
+  # signs. geodns uses the answers to verify that it signs with the right DNSSEC keys. With "",
+  # geodns uses the resolvers in /etc/resolv.conf. With "off", geodns asks no resolver.
   resolver: ""
 
-# Set the commands, files and secrets for health checks here. For security, a zone only refers to
-# them by name. A _check record with use=app uses the entry called app:
+# Set the commands, files and secrets for health checks here. For security, you cannot write them in
+# a zone. Instead, a _check record in the zone refers to an entry here by name. For example, a
+# record with use=app refers to the first of these entries:
 #   app:   {command: [/usr/local/bin/check-app, "-w", "5"], env: {LANG: C}}
 #   state: {file: app.state, unlisted: up}
 #   db:    {user: geodns, password-file: db.password, database: app,
@@ -373,23 +377,28 @@ dnssec:
 checks: {}
 
 # Health checks may probe a private address, or an address of this machine, only if you list it
-# here. You can list whole networks, as in [10.0.0.0/8]. If a _node record has probe= tags (for the
-# servers behind a load balancer), you must list those addresses too, even if they are public. The
-# limits on the probe rate (limits.md) do not apply to the listed addresses.
+# here. You can list whole networks, as in [10.0.0.0/8]. The limits on the probe rate (limits.md) do
+# not apply to the listed addresses.
+#
+# A _node record can name the servers behind a load balancer, in probe= tags. You must list those
+# servers here too, even if their addresses are public.
 probe-allow: []
 
-# List the texts that tcp checks may send to the addresses in probe-allow, such as [PING] for a
-# check with send=PING. The list stops zone authors from sending other commands to your internal
-# services.
+# A tcp check can send a text to a node, as in send=PING. If the node's address is in probe-allow,
+# you must list that text here, as in [PING]. This rule stops zone authors from sending other
+# commands to your internal services.
 probe-send: []
 
 # geodns sends its health probes from these local addresses. If you list no IPv4 address, the
 # operating system chooses one. IPv6 works the same way.
 probe-source: []
 
-# geodns asks this resolver ("IP:port") for the addresses of host names. The names come from ALIAS
-# records, and from the target= and cname= tags of steering records. If transfer.notify contains
-# "ns", geodns also looks up the zone's name servers. With "", geodns uses the system's resolver.
+# geodns asks this resolver ("IP:port") for the addresses of host names. With "", geodns uses the
+# system's resolver.
+#
+# geodns looks up the host names in ALIAS records, and in the target= and cname= tags of steering
+# records. If transfer.notify has the entry "ns", geodns also looks up the hosts in a zone's NS
+# records, to send them a NOTIFY.
 probe-resolver: ""
 
 # At startup, geodns waits at most this long (0s to 1m) for the first health check results, and then

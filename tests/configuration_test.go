@@ -33,7 +33,7 @@ If you change such a key, "geodns reload" exits with 1, and "geodns status" show
 server to apply the change. ["geodns upgrade"](upgrade.md) restarts the server without losing a query. For a few
 changes, such as a new value of workers, "geodns upgrade" is not enough, and you need a normal restart.
 
-You must also restart when you start or stop using fleet.servers.
+You must also restart the server if you add or remove the whole fleet.servers setting.
 `
 
 // TestKeyReference checks that docs/configuration.md matches the schema.
