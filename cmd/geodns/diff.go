@@ -53,12 +53,13 @@ public, or the input was not fully read. See docs/review.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
-	flags.StringVar(&f.queries, "queries", "", "analyze the real clients in this query log or dnstap `FILE`; - for standard input")
+	flags.StringVar(&f.queries, "queries", "",
+		"analyze the real clients in this query log or dnstap `FILE`; use - for standard input")
 	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
-		"how to count clients if there is no query log: `BASIS` is \"users\" or \"addresses\" (IPv4 addresses)")
+		"without --queries, count clients on this `BASIS`: \"users\" counts Internet users, and \"addresses\" counts IPv4 addresses")
 	flags.StringVar(&f.maxMove, "max-move", "",
-		"allow up to `PERCENT` of clients to get another site. Without this flag, any difference causes exit code 1. "+
-			"Making a private zone public always causes exit code 1")
+		"exit with 1 if more than this `PERCENT` of clients get another site, or if a private zone becomes public. "+
+			"Without this flag, the command exits with 1 on any difference")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
 		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")

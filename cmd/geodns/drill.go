@@ -51,9 +51,9 @@ The default is "users" for text output, and "addresses" for JSON output.`,
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
 	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
-	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; - for standard input")
+	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; use - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"how to count clients if there is no query log: `BASIS` is \"users\" or \"addresses\" (IPv4 addresses)")
+		"without --queries, count clients on this `BASIS`: \"users\" counts Internet users, and \"addresses\" counts IPv4 addresses")
 	x.offlineFlags(cmd)
 	return cmd
 }

@@ -49,15 +49,17 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&w.out, "out", "", "save the results in this `FILE`; default: the configuration's geo.whois")
 	flags.StringVar(&w.queries, "queries", "",
-		"read this query log `FILE`, and look up clients whose location is unknown or imprecise; - for standard input")
+		"read this query log `FILE`, and look up clients whose location is unknown or imprecise; use - for standard input")
 	flags.StringSliceVar(&w.doubt, "doubt", nil,
 		"with --queries, also look up clients in these `COUNTRIES` (such as US,CA) if their state or province is unknown")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
 	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this duration")
 	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "delay between requests")
 	flags.DurationVar(&w.client.Timeout, "timeout", 15*time.Second, "time limit for each request")
-	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap, "base `URL` for the RDAP bootstrap files; \"\" for whois only")
-	flags.StringVar(&w.client.Server, "server", whois.DefaultServer, "whois `HOST[:PORT]` to query if RDAP fails; \"\" for none")
+	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap,
+		"base `URL` of the files that list the RDAP servers; give an empty URL to use whois instead of RDAP")
+	flags.StringVar(&w.client.Server, "server", whois.DefaultServer,
+		"query the whois server at this `HOST[:PORT]` if RDAP fails; give an empty value to turn whois off")
 	flags.StringSliceVar(&w.allow, "allow", nil,
 		"allow connections to whois or RDAP servers in these private `PREFIXES`, such as 10.0.0.0/24")
 	return cmd

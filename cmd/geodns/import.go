@@ -62,7 +62,7 @@ source cannot be read.`,
 			return failedIf(len(im.Findings(true)) > 0, w.err)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "the `DIR` to write to; it must be missing or empty")
+	cmd.Flags().StringVar(&out, "out", "", "the `DIR` to write to; it must be empty, or not exist yet")
 	return cmd
 }
 

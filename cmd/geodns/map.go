@@ -57,7 +57,7 @@ With --config it starts from the current steering, and changes it only for a cle
 		"compare the results with the current steering of this DNS `NAME` (requires --config). "+
 			"By default, geodns chooses a name that uses all the sites on the command line")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
-		"the minimum `NUMBER` of measurements per site to compare two sites for a client network")
+		"compare two sites for a client network only if each site has at least this `NUMBER` of measurements from that network")
 	addNoSecretsFlag(cmd, &x.noSecrets)
 	return newGroup("map", "Generate map records", cmd)
 }

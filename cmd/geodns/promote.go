@@ -43,7 +43,7 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	cmd.Flags().BoolVar(&o.Force, "force", false,
 		"make this server the primary even if you may lose dynamic updates. "+
 			"With --force, a secondary takes over even if the old primary is still running. "+
-			"You can also use --force on a restarted primary, so that it stops waiting for another name server to respond")
+			"A restarted primary accepts no changes until it hears from another name server; use --force on that primary to end the wait")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

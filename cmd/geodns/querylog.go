@@ -46,7 +46,8 @@ A TIME is an age such as 90m or 3d, a local time such as 14:30, 14:30:05, 2026-1
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.config, "config", defaultConfig, "the server's configuration `FILE`, used to find the log and the geolocation data")
-	flags.StringVar(&x.client, "client", "", "only queries whose source or client subnet overlaps this `ADDRESS` or prefix")
+	flags.StringVar(&x.client, "client", "",
+		"only queries from this `ADDRESS` or prefix; geodns checks both the query's source address and its client subnet (ECS)")
 	flags.StringVar(&x.name, "name", "", "only queries for this `NAME`; *.example.org selects all names below it")
 	flags.StringVar(&x.since, "since", "", "only queries from this `TIME` on, such as 14:30, or 90m for 90 minutes ago")
 	flags.StringVar(&x.until, "until", "", "only queries before this `TIME`")

@@ -35,7 +35,7 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"time limit for each of two steps: the new process reads its files, and then opens the database")
+		"how long the new process may take to read its files. The process then gets the same time again to open the database")
 	cmd.Flags().BoolVar(&force, "force", false,
 		"skip the safety checks. You risk data loss or an outage. "+
 			"For example, geodns normally refuses to upgrade if it runs under a process supervisor such as tini. "+

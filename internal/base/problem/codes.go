@@ -30,16 +30,17 @@ var (
 
 // The store.
 var (
-	StoreOpenFailed     = OfStore.add("store-open-failed", "geodns cannot open the store, its database file.")
-	StoreReadOnly       = OfStore.add("store-read-only", "geodns can read the store, but cannot write to it.")
-	StoreRebuilt        = OfStore.add("store-rebuilt", "The store was corrupt at startup, so geodns rebuilt it from the readable data.")
-	StoreFailed         = OfStore.add("store-failed", "A zone's current version could not be written to the store.")
+	StoreOpenFailed = OfStore.add("store-open-failed", "geodns cannot open the store, its database file.")
+	StoreReadOnly   = OfStore.add("store-read-only", "geodns can read its database file, but cannot write to it.")
+	StoreRebuilt    = OfStore.add("store-rebuilt",
+		"geodns found its database file corrupt at startup, and rebuilt the file from the readable data.")
+	StoreFailed         = OfStore.add("store-failed", "geodns could not write a zone's current version to its database file.")
 	StoreRefusesChanges = OfStore.add("store-refuses-changes",
 		"geodns refused a dynamic update or a command, because it could not store the change.")
 	StoreLosesState = OfStore.add("store-loses-state",
 		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.")
 	UpdatesLost = OfStore.add("updates-lost",
-		"A zone that accepts dynamic updates is missing from the store, so its updates are lost.")
+		"A zone that accepts dynamic updates is missing from geodns's database file, so the zone's updates are lost.")
 )
 
 // Zone files, and changes to zones.
@@ -52,11 +53,11 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"geodns no longer serves some records, because a zone file that it loaded does not contain them. Dynamic updates or a "+
-			"former primary had added those records.")
+		"Dynamic updates or a former primary added records to a zone. geodns then loaded a zone file that lacks those records, "+
+			"so it no longer serves them.")
 	RecordsKept = OfZones.add("records-kept",
-		"geodns still serves records that are not in the zone file. It cannot tell whether you deleted them from the file or "+
-			"dynamic updates added them.")
+		"Some of a zone's records are not in the zone file. Either you deleted them from the file, or dynamic updates added "+
+			"them. geodns cannot tell which happened, so it keeps serving the records.")
 	RecordsMissing = OfZones.add("records-missing",
 		"Dynamic updates have deleted records that are still in the zone file.")
 	AddressReplaced = OfZones.add("address-replaced",
@@ -100,13 +101,13 @@ var (
 	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
 	MXBackupUnknown = OfSteering.add("mx-backup-unknown",
 		"A name's MX records have several priorities, but its `_steer` record lacks "+
-			"[`backup=`](steering.md#backup-mail-servers). Backup mail servers may bounce mail in an outage.")
+			"[`backup=`](steering.md#backup-mail-servers). If your main mail servers are down, geodns omits their MX records. "+
+			"A backup mail server may then bounce mail, because it finds no server to forward the mail to.")
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A zone that this server gets by transfer [uses another zone's sites or checks](steering.md#sharing), for example with "+
-			"the tag `with=infra.example`. geodns refuses the tag, because the tag could reveal the steering records of "+
-			"`infra.example` to the primary that sent it. This server does not allow that primary to transfer `infra.example`.")
+		"A transferred zone tries to use another zone's sites or checks (`with=`). geodns refuses this, because the DNS answers "+
+			"could reveal the other zone's hidden steering records. You can [allow the sharing](steering.md#sharing).")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
@@ -166,8 +167,8 @@ var (
 		"server cannot read.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
-		"This server cannot fetch the list of nodes that another name server probes. The request for the list uses TCP. Without "+
-			"the list, this server ignores the other server's probe results.")
+		"This server cannot fetch the list of nodes that another name server probes, so it ignores that server's probe results. "+
+			"Check that your firewall allows TCP as well as UDP to the port in `fleet.listen`.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
 		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
 			"250,000.")
@@ -188,7 +189,8 @@ var (
 	PrimaryWaiting = OfRole.add("primary-waiting",
 		"This primary accepts no changes until the other servers confirm that it is still the primary.")
 	PrimaryDamaged = OfRole.add("primary-damaged", "A zone is missing from the primary's database file.")
-	Exported       = OfRole.add("versions-exported", "This server had zone changes that the primary lacks. It saved them in a file.")
+	Exported       = OfRole.add("versions-exported", "This server had zone changes that the primary lacks. This server saved them "+
+		"in a file.")
 	MemberExported = OfRole.add("member-exported", "Another server had zone changes that the primary lacks. That server saved them "+
 		"in a file.")
 	DrainsEnded = OfRole.add("drains-ended",
