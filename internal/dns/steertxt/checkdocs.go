@@ -145,8 +145,8 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
 		Text: "What geodns does with a node that [fails many probes, but not in a row](health.md#nodes-that-half-fail). " +
-			"flaky=report only warns. flaky=out also leaves the node out of answers. The link explains how to set your own " +
-			"thresholds",
+			"flaky=report only warns. flaky=out also leaves the node out of answers. To set your own thresholds, write " +
+			"three numbers, as in flaky=8/9/30. The linked section explains the numbers",
 		Example: "flaky=out",
 	},
 	{

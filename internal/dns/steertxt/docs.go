@@ -45,8 +45,8 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "Limits the load on the site or node. With capacity=900, each name server sends at most 900 answers per second " +
-		"that point there. Further clients get another site or node"
+	textCapacity = "Limits the load on the site or node. With capacity=900, each name server answers with that site or node " +
+		"at most 900 times a second. The remaining clients get another site or node"
 	textFleetCap = "Limits the answers per second that point to the site or node, summed over all your name servers"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
@@ -238,9 +238,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With lead=self, the secondaries may fail over while the primary name server is down. By default they do not, " +
-			"because [only the primary decides](fleet.md#failover-across-name-servers) when to fail over. " +
-			"lead=self requires failback=manual",
+		Text: "Only for a failover policy with failback=manual. By default, [only the primary name " +
+			"server](fleet.md#failover-across-name-servers) can move clients to the standby site. With lead=self, the " +
+			"secondaries can also move clients while the primary is down",
 		Example: "lead=self",
 	},
 	{
@@ -286,8 +286,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
-		Text: "With pick=weighted, 3@lon gives the site lon the weight 3. The tag overrides weight= in _node records. A site or " +
-			"node with weight 0 gets clients only if nothing else is left",
+		Text: "Sets a weight for pick=weighted. In the example, the site `lon` has weight 3. After the @, you can also name a " +
+			"node or an address. The tag overrides weight= in _node records. A site or node with weight 0 gets clients only if " +
+			"nothing else is left",
 		Example: "weight=3@lon",
 	},
 	{
@@ -344,8 +345,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text: "The drain was requested without a start time. A secondary applies the drain at once, even if the secondary's " +
-			"clock has not yet reached the time in from=",
+		Text: "Marks a drain that was requested to start at once. A secondary applies the drain without waiting for the time " +
+			"in from=, because the secondary's clock may be slow",
 		Example: "immediate=yes",
 	},
 	{
