@@ -66,8 +66,9 @@ type Auto struct {
 	loss      atomic.Pointer[Loss]      // the last one
 
 	// Keeper.acting guards these.
-	vacantSince time.Time
-	retryAt     time.Time
+	vacantSince  time.Time
+	retryAt      time.Time
+	startedEmpty bool // until noteOwnLoss has read etcd
 }
 
 // Carried is what an upgrade passes on. Different releases exchange it as JSON.
@@ -85,6 +86,7 @@ func newAuto(k *Keeper) *Auto {
 	a := &Auto{k: k, id: NewID(), replica: o.Replica, register: newRegister(o.Etcd), reread: due.NewSignal()}
 	a.ctx, a.stop = context.WithCancel(context.Background())
 	a.saved.Store(&o.Role)
+	a.startedEmpty = o.Role.Term == 0 // a primary always stores its role
 	if c := o.Carried; c != nil && c.Role == o.Role {
 		a.id = c.ID
 		if o.Writing {

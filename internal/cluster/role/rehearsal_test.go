@@ -101,3 +101,31 @@ func TestLossOfALonePrimaryThatReturnsFirst(t *testing.T) {
 		}
 	})
 }
+
+// Regression: a primary saw its own empty store only if it led the next term. Its successor cannot see the loss, because
+// the lost updates never left the primary.
+func TestLossOfALonePrimaryThatAnotherSucceeds(t *testing.T) {
+	withCast(t, "wiped", 0, func(t *testing.T, f cast) {
+		f.primary.isolate(true)
+		f.play(5 * time.Second)
+		f.primary.replaceDisk(false, map[string]bool{})
+		f.locked(func() {
+			f.primary.readOnly = true     // so it cannot begin the term
+			f.primary.zone = f.third.zone // it has fetched a copy before the successor asks
+		})
+		f.primary.start()
+		f.primary.isolate(false)
+		f.play(60 * time.Second)
+		if leader := f.reading().Primary; leader == f.primary.name {
+			t.Fatalf("%s leads, want another server", leader)
+		}
+		if got := f.primary.running().Auto.Protection().Loss; got == nil {
+			t.Error("a former lone primary with an empty store reports no loss, want one")
+		}
+		f.primary.running().Auto.ForgetLoss()
+		f.play(10 * time.Second)
+		if got := f.primary.running().Auto.Protection().Loss; got != nil {
+			t.Errorf("after ForgetLoss, the loss is %+v, want none", got)
+		}
+	})
+}

@@ -26,6 +26,7 @@ const (
 func (a *Auto) step(ctx context.Context) {
 	s := a.k.State()
 	heard := a.k.heard()
+	a.noteOwnLoss() // before this server reports itself as a witness, which lets a new term replace the set
 	mayRetry := !time.Now().Before(a.retryAt)
 	if mayRetry {
 		a.noteSaved(s.Role)

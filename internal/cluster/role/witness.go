@@ -110,7 +110,21 @@ type Loss struct {
 	At     time.Time // when this server noticed
 }
 
-// noteLoss warns if the set's only member started with an empty store, or lacks versions that it has sent to others.
+// noteOwnLoss warns if this server started with an empty store, although the set has only its former process. No other
+// member can see that loss, because the lost updates never left this server.
+func (a *Auto) noteOwnLoss() {
+	r, err := a.register.last()
+	if !a.startedEmpty || err != nil {
+		return
+	}
+	a.startedEmpty = false // only the first record that is read describes the time before the start
+	wasAlone := len(r.Set) == 1 && r.Set[0].Name == a.k.o.Name
+	if wasAlone && r.Set[0] != a.self() {
+		a.warnOfLoss(a.k.o.Name)
+	}
+}
+
+// noteLoss warns if the set's only member lacks versions that it has sent to others.
 func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 	if len(set) != 1 || set[0] == a.self() {
 		return
@@ -120,12 +134,6 @@ func (a *Auto) noteLoss(set []Process, own Versions, answers []answer) {
 		lists[one.member] = one.versions
 	}
 	lone := set[0].Name
-	// A primary always stores its role. So this server can see its own loss even while no other member is heard.
-	startedEmpty := a.k.o.Role.Term == 0
-	if lone == a.k.o.Name && startedEmpty {
-		a.warnOfLoss(lone)
-		return
-	}
 	for _, list := range lists {
 		for zone, v := range list {
 			loneVersion, has := lists[lone][zone]
