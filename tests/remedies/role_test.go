@@ -1,6 +1,7 @@
 package remedies
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -108,7 +109,14 @@ var roleCases = []remedy{
 		ns2.reportsOther(problem.CheckoutDiffers)
 		ns1.sh("rm zones/*; geodns reload --force")
 		r := ns2.reports()
-		ns2.reportsOther(problem.RefreshFailed)
+		r.says("still served here: shop.example.")
+		l.awaitFor(patience, "the primary no longer sees a difference in ns2's files", func() error {
+			status, err := ns1.status()
+			if err == nil && status.Role.Servers[1].Checkout == control.MatchDiffers {
+				err = errors.New("the checkout differs")
+			}
+			return err
+		})
 		status, err := ns2.status()
 		l.must(err)
 		if got := describe(status.Problems); strings.Contains(got, "geodns pull") || strings.Contains(got, "retransfer") {

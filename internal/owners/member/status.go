@@ -158,11 +158,16 @@ func (m *Member) checkoutMatch() control.Match {
 	switch d := m.checkout.result.Load(); {
 	case d == nil || unsure:
 		return control.MatchUnknown
-	case d.err != nil || len(d.files)+len(d.fileless) > 0:
+	case d.err != nil || len(d.files) > 0 || slices.ContainsFunc(d.fileless, m.primaryServes):
 		return control.MatchDiffers
+	case len(d.fileless) > 0: // the catalog that removes these zones has not been accepted
+		return control.MatchUnknown
 	}
 	return control.MatchSame
 }
+
+// primaryServes is false for a zone that is only still here because this server has refused its removal.
+func (m *Member) primaryServes(zone string) bool { return !m.Secondary.Dropped(string(apexOf(zone))) }
 
 // checkoutProblems lists the zone files that differ from the primary's.
 func (m *Member) checkoutProblems() (list []plain.Problem) {
@@ -191,7 +196,7 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 		}
 	}
 	for _, name := range d.fileless {
-		if !m.Secondary.Dropped(string(apexOf(name))) { // the primary has no file for a dropped zone either
+		if m.primaryServes(name) {
 			add(name, name+" has no file here")
 		}
 	}

@@ -209,6 +209,18 @@ func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
 	})
 }
 
+// Regression: the status did not name the zones, and also advised a transfer that would be refused again.
+func TestRefusedCatalogIsOneProblem(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		relist("x", "a.", "b.", "c.")
+		relist("x", "b.")
+		got := f.Problems(time.Now())
+		if want := "still served here: a., c."; len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			f.t.Errorf("the problems are %v, want one that says %q", got, want)
+		}
+	})
+}
+
 // Regression: changing the member labels reset all zones in a catalog, bypassing shrink-limit.
 func TestCatalogResetsAll(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {

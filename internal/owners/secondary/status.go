@@ -89,7 +89,7 @@ func (sec *Secondary) catalogProblems() (list []plain.Problem) {
 	for apex, c := range sec.catalogs {
 		name := wire.NameString([]byte(apex))
 		if c.held != nil {
-			text := "catalog " + name + " was not updated: " + c.held.Error()
+			text := "catalog " + name + " was not updated: " + c.held.Error() + c.describeDropped()
 			list = append(list, plain.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text, Unready: true})
 		}
 		list = append(list, c.skipped[:]...)
@@ -97,6 +97,19 @@ func (sec *Secondary) catalogProblems() (list []plain.Problem) {
 	list = slices.DeleteFunc(list, func(p plain.Problem) bool { return p.Code == "" })
 	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
+}
+
+// describeDropped returns the end of a message, which names the zones that the refused version no longer lists.
+func (c *consumed) describeDropped() string {
+	if len(c.dropped) == 0 {
+		return ""
+	}
+	var names []string
+	for apex := range c.dropped {
+		names = append(names, wire.NameString([]byte(apex)))
+	}
+	slices.Sort(names)
+	return " (no longer in the catalog, but still served here: " + plain.List(names, plain.MaxListed) + ")"
 }
 
 // unrefreshed returns one warning about the served zones that are failing to refresh, if any. If lost is
@@ -119,7 +132,9 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 			first = s
 		}
 	}
-	if n == 0 {
+	// A refused catalog is a problem of its own, and another transfer would be refused again.
+	onlyRefusedCatalog := n == 1 && !lost && sec.isHeld(first.Apex)
+	if n == 0 || onlyRefusedCatalog {
 		return nil
 	}
 	code, means := problem.RefreshFailed, ""
@@ -129,11 +144,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
-	remedy := refreshRemedy(wire.NameString(first.Apex))
-	if !lost && sec.isHeld(first.Apex) { // the same version would be refused again
-		remedy = "first resolve the problem with catalog " + wire.NameString(first.Apex)
-	}
-	return []plain.Problem{{Code: code, Text: text, Remedy: remedy}}
+	return []plain.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
 }
 
 // refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.
