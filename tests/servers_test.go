@@ -21,16 +21,16 @@ func TestInitServers(t *testing.T) {
 		"test $(wc -l < a/geodns.yaml) -le 15 && stat -c %a a/fleet.key && grep ' NS \\|^ns' a/zones/* && rm -r a",
 		"600\n@ NS ns1\n@ NS ns2\n@ NS ns.example.net.\nns1 A 192.0.2.53\nns2 A 198.51.100.53")
 	term.expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
-	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem cert.pem && rm -rf a",
-		"fleet.key\nxfer.key\nxfer.secret\nkey.pem")
+	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem etcd.pem cert.pem && rm -rf a",
+		"fleet.key\nxfer.key\nxfer.secret\nkey.pem\netcd.pem")
 	term.expect(initA+"> /dev/null && ls -A a/zones | LC_ALL=C sort && rm -r a", ".gitkeep\nexample.org.zone")
 	for _, command := range []string{initA, "bin/geodns init --dir a "} {
 		term.expect(`mkdir a; printf '*.secret\n!public.key' > a/.gitignore; `+command+"> /dev/null && xargs < a/.gitignore && rm -r a",
-			"*.key *.private key.pem /state/ /control.sock *.secret !public.key")
+			"*.key *.private key.pem etcd.pem /state/ /control.sock *.secret !public.key")
 	}
 	term.expect("mkdir a; echo mine > a/list; ln -s list a/.gitignore; "+initA+"> /dev/null && cat a/list && rm -r a",
 		"warning: cannot update a/.gitignore: not a regular file; keep these out of git yourself: "+
-			"*.key *.private *.secret key.pem /state/ /control.sock\nmine")
+			"*.key *.private *.secret key.pem etcd.pem /state/ /control.sock\nmine")
 	term.expect("bin/geodns init --dir a --dnssec > /dev/null && bin/geodns check --config a/geodns.yaml | grep -o ', signed,'", ", signed,")
 }
 

@@ -16,7 +16,7 @@ import (
 // Ignore adds the patterns of keys and state that .gitignore lacks. Only a fleet gets a new file.
 func (s *Setup) Ignore() error {
 	path := filepath.Join(s.Dir, ".gitignore")
-	patterns := []string{"*.key", "*.private", "*.secret", "key.pem"}
+	patterns := []string{"*.key", "*.private", "*.secret", "key.pem", "etcd.pem"} // each server has its own etcd.pem
 	if !s.System {
 		patterns = append(patterns, "/state/", "/control.sock")
 	}
