@@ -74,7 +74,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	case len(res.Restart) > 0:
 		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
 	case res.BrokenAll > 0:
-		j.Note("the server refused " + plain.Count(res.BrokenAll, "zone file") + "; see geodns status")
+		j.Note("the server refused the change or removal of " + plain.Count(res.BrokenAll, "zone file") + "; see geodns status")
 	}
 	if len(res.Keys) > 0 {
 		j.Note("configuration changed: " + strings.Join(res.Keys, ", "))
