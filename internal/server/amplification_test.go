@@ -26,7 +26,7 @@ func TestAmplification(t *testing.T) {
 			worstLimited = max(worstLimited, float64(len(limited.respond(req, from, true, now)[0]))/float64(len(req)))
 		}
 	}
-	want := fmt.Sprintf("at most %.1f times the size of its query, and %.1f times over the limit", worst, worstLimited)
+	want := fmt.Sprintf("at most %.1f times the size of its query. If the client has exceeded the rate limit, the factor is %.1f.", worst, worstLimited)
 	if !strings.Contains(string(must(os.ReadFile("../../docs/performance.md"))), want) {
 		t.Errorf("docs/performance.md should say %q", want)
 	}
