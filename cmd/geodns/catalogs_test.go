@@ -115,6 +115,9 @@ func TestCatalogShrinks(t *testing.T) {
 		t.Errorf("reload --force: exit code %d, stderr %q; want success, and a warning that zones will be removed", code, errs)
 	}
 	await(t, "the zones are removed", func() bool { return secondary.copied() == "c cat" && !held() })
+	if _, out, _ := secondary.geodns("status"); strings.Contains(out, "nothing changed") {
+		t.Errorf("the status is:\n%swant no claim that the forced reload changed nothing", out)
+	}
 }
 
 // Regression: a broken catalog replaced the last good one in the store, so all members disappeared

@@ -28,7 +28,7 @@ configuration key needs a restart.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := r.server.Reload(cmd.Context(), force)
-			return r.showReload(cmd, &res, force, err)
+			return r.showReload(cmd, &res, err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -38,12 +38,12 @@ configuration key needs a restart.`,
 }
 
 // showReload prints the result and fails if anything is broken or needs a restart.
-func (r *remote) showReload(cmd *cobra.Command, res *control.Reload, forced bool, err error) error {
-	err = r.show(cmd, res, err, func(w *printer) { reloadText(w, cmd.ErrOrStderr(), res, forced) })
+func (r *remote) showReload(cmd *cobra.Command, res *control.Reload, err error) error {
+	err = r.show(cmd, res, err, func(w *printer) { reloadText(w, cmd.ErrOrStderr(), res) })
 	return failedIf(!res.OK() || len(res.Restart) > 0, err)
 }
 
-func reloadText(w *printer, stderr io.Writer, res *control.Reload, forced bool) {
+func reloadText(w *printer, stderr io.Writer, res *control.Reload) {
 	for _, text := range res.Warnings {
 		notef(stderr, "%s\n", text)
 	}
@@ -73,7 +73,7 @@ func reloadText(w *printer, stderr io.Writer, res *control.Reload, forced bool) 
 		brokenText(w, &res.Broken[i])
 	}
 	w.more(res.BrokenAll-len(res.Broken), "broken zone files")
-	w.printf("%s\n", reloadSummary(res, forced))
+	w.printf("%s\n", reloadSummary(res))
 }
 
 // brokenText prints what is wrong with a zone file and what is served instead.
@@ -100,14 +100,13 @@ func fallbackText(z *control.Zone) string {
 	return "queries get SERVFAIL"
 }
 
-// reloadSummary never says that a forced reload changed nothing, because res does not count all that --force
-// accepts, such as a refused catalog.
-func reloadSummary(res *control.Reload, forced bool) string {
+// reloadSummary describes a reload in one line.
+func reloadSummary(res *control.Reload) string {
 	if res.Error != "" {
 		return "failed"
 	}
 	text := "nothing changed"
-	if forced || len(res.Keys)+res.GoneAll > 0 {
+	if res.Forced || len(res.Keys)+res.GoneAll > 0 {
 		text = "no zones read"
 	}
 	if res.ChangedAll > 0 {

@@ -127,7 +127,7 @@ func TestReloadText(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var out, stderr bytes.Buffer
-		reloadText(newPrinter(&out), &stderr, &tt.res, false)
+		reloadText(newPrinter(&out), &stderr, &tt.res)
 		if out.String() != tt.out || stderr.String() != tt.stderr {
 			t.Errorf("got\n%s%swant\n%s%s", &out, &stderr, tt.out, tt.stderr)
 		}

@@ -256,7 +256,7 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 	if l := s.LastReload; l == nil {
 		w.printf("last reload\tnone\n")
 	} else {
-		w.printf("last reload\t%s ago: %s\n", plain.Age(now.Sub(l.At)), reloadSummary(l, false))
+		w.printf("last reload\t%s ago: %s\n", plain.Age(now.Sub(l.At)), reloadSummary(l))
 	}
 }
 

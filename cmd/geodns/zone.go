@@ -94,7 +94,7 @@ func newZoneReload() *cobra.Command {
 		Args:  exactly(1, "specify one zone, or run geodns reload to reload all changed zones"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			res, err := r.server.ReloadZone(cmd.Context(), names[0], force)
-			return r.showReload(cmd, &res, false, err) // res counts the one zone that --force can change
+			return r.showReload(cmd, &res, err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)

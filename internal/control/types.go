@@ -183,6 +183,8 @@ type Reload struct {
 	// restart.
 	Keys    []string `json:"keys"`
 	Restart []string `json:"restart"`
+	// Forced is set by --force, which also accepts changes that are not counted here, such as a refused catalog.
+	Forced bool `json:"forced,omitempty"`
 }
 
 // OK reports whether the reload succeeded and all zone files are valid.

@@ -199,6 +199,7 @@ func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, er
 	if ld.Paused.Load() {
 		return nil, errors.New("the server is being upgraded; try again")
 	}
+	r.Forced = force
 	before := ld.Settings.Zones()
 	followed, err := ld.config.apply(r, force)
 	if followed != nil {
