@@ -10,15 +10,15 @@ import (
 // notWeb matches the samples and recipes that other scenarios than TestWebFaults use.
 var notWeb = regexp.MustCompile(`(?i)mail|\bMX\b|in-addr\.arpa|database|vip|balancer`)
 
-// A new sample or recipe needs a scenario.
+// A new sample or recipe needs a scenario, and an edit of the manual must leave each scenario its recipe.
 func TestEveryRecipeHasAScenario(t *testing.T) {
-	if !fullLab() {
-		t.Skipf("set %s=1, as make lab does", envFull)
-	}
 	t.Parallel()
 	used := map[string]bool{}
 	for _, w := range append(webSamples(), webRecipes()...) {
 		used[w.zones[0].from] = true
+		for _, z := range w.zones {
+			z.text(t) // fails if the recipe has moved
+		}
 	}
 	var published []string
 	samples, _ := filepath.Glob(inTree("zones/*.zone"))

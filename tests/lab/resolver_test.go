@@ -37,6 +37,8 @@ var (
 
 	fourResolvers = []*resolverKind{unbound, bind, powerDNS, knot}
 	allResolvers  = []*resolverKind{unbound, bind, powerDNS, knot, unboundECS, powerDNSECS}
+	// unbound's cache for subnets repeats an answer with a TTL of 0 until the second ends, and no setting turns it off.
+	uncachingResolvers = []*resolverKind{unbound, bind, powerDNS, knot, powerDNSECS}
 )
 
 // with returns the same resolver with further settings.
@@ -126,8 +128,8 @@ local-zone: 127.in-addr.arpa. nodefault
 module-config: "validator iterator"
 %s`, each("interface: %s", i.listen, "\n"), i.source, i.dir, i.kind.settings)
 	if r.scenario.uncached {
-		// The caches for subnets and for CNAMEs keep a TTL of 0 until the second ends.
-		config += "max-ecs-tree-size-ipv4: 0\nrrset-cache-size: 0\nrrset-cache-slabs: 1\n"
+		// The cache keeps a CNAME with a TTL of 0 until the second ends.
+		config += "rrset-cache-size: 0\nrrset-cache-slabs: 1\n"
 	}
 	if r.scenario.quick {
 		config += fmt.Sprintf("infra-cache-min-rtt: %d\n", quickTimeout.Milliseconds())

@@ -66,7 +66,7 @@ func webSamples() []website {
 		{title: "files", zones: of("files", "world"), name: "get", better: slowPhases, exceptions: []exception{oneAddress}},
 		{title: "offices", zones: of("offices"), name: "wiki", places: []place{office, newYork}, better: slowPhases, exceptions: []exception{oneSite}},
 		{title: "proxy", zones: of("proxy"), name: "proxy", places: []place{london, beijing}, exceptions: []exception{oneSite, tcpCheck}},
-		{title: "twocdns shop", zones: of("twocdns"), name: "shop", hosts: edges, drawsCNAME: true, better: cdnPhases},
+		{title: "twocdns shop", zones: of("twocdns"), name: "shop", hosts: edges, better: cdnPhases},
 		{title: "twocdns video", zones: of("twocdns"), name: "video", hosts: edges, better: cdnPhases},
 		{title: "world www", zones: of("world"), name: "www", places: []place{london, tokyo}, better: slowPhases, exceptions: []exception{oneSite}},
 		cdnForEachSite("world static", sample("world.example")),
@@ -92,11 +92,11 @@ func webRecipes() []website {
 			places: []place{office, london},
 			better: slowPhases, exceptions: []exception{oneSite},
 		},
-		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, drawsCNAME: true, better: cdnPhases},
+		{title: "two CDNs", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: cdns, better: cdnPhases},
 		{
 			// The first host fails, and here that is not the host of the plain CNAME.
 			title: "second CDN", zones: one(twoCDNs), outside: cdnRecords, name: "shop", hosts: []string{cdns[1], cdns[0]},
-			drawsCNAME: true, exceptions: []exception{oneAddress},
+			exceptions: []exception{oneAddress},
 		},
 		{
 			title: "standby CDN", zones: one(twoCDNs.amended(mapsPage, "Use two CDNs", 1)), outside: cdnRecords, name: "shop", hosts: cdns,
@@ -121,10 +121,7 @@ func webRecipes() []website {
 			outside: []string{"api.service.consul. A 192.0.2.10"}, hosts: []string{"api.service.consul."},
 		},
 		{
-			title: "README", name: "www", places: []place{tokyo},
-			zones: one(recipe("README.md", "A first session").with(
-				"www A 127.0.201.1",
-				`lon._site TXT "v=site1; net=127.0.201.0/24; at=51.51,-0.13"`)),
+			title: "README", zones: one(readmeZone()), name: "www", places: []place{london, newYork},
 			better: slowPhases, exceptions: []exception{oneSite},
 		},
 	}

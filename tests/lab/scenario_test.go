@@ -28,7 +28,7 @@ type scenario struct {
 	zoneConfig string
 
 	places    []place         // default: london
-	resolvers []*resolverKind // default: allResolvers
+	resolvers []*resolverKind // default: allResolvers, or uncachingResolvers if uncached is set
 	variants  []variant       // default: allVariants
 	// uncached sets the TTLs to 0, so that each request is an independent draw.
 	uncached bool
@@ -115,6 +115,9 @@ func compare(t *testing.T, scenarios ...scenario) {
 func (s *scenario) setDefaults() {
 	if s.places == nil {
 		s.places = []place{london}
+	}
+	if s.resolvers == nil && s.uncached {
+		s.resolvers = uncachingResolvers
 	}
 	if s.resolvers == nil {
 		s.resolvers = allResolvers

@@ -24,8 +24,6 @@ type website struct {
 	unsteered bool
 	// unexplained is set if geodns explain does not show which hosts get the requests.
 	unexplained bool
-	// drawsCNAME is set if each answer is a CNAME that is drawn at random.
-	drawsCNAME bool
 
 	better     []string
 	exceptions []exception
@@ -176,10 +174,6 @@ func (w website) shares() scenario {
 	})
 	s.variants = shareVariants
 	s.uncached = true
-	if w.drawsCNAME {
-		// With client subnets, unbound repeats a CNAME although its TTL is 0, so the draws are not independent.
-		s.resolvers = append(slices.Clone(fourResolvers), powerDNSECS)
-	}
 	s.places = w.places[:min(1, len(w.places))]
 	return s
 }
