@@ -47,10 +47,10 @@ type network struct {
 func (r *remote) networkFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&r.servers, "server", nil,
-		"`URL` of a server's remote API; you may list several URLs with commas, and geodns then finds the primary among them "+
-			"(default: $GEODNS_SERVER)")
+		"send the command to the remote API at this `URL`. If you list several URLs with commas, geodns finds the primary server "+
+			"among them (default: $GEODNS_SERVER)")
 	flags.StringVar(&r.tokenFile, "token-file", "",
-		"`FILE` with the token for --server (default: $GEODNS_TOKEN_FILE, or the text of $GEODNS_TOKEN)")
+		"with --server, read the API token from this `FILE` (default: $GEODNS_TOKEN_FILE, or the text of $GEODNS_TOKEN)")
 	flags.StringVar(&r.caFile, "ca-file", "", "with --server, trust only the certificates in this PEM `FILE` (default: $GEODNS_CA_FILE)")
 }
 

@@ -56,7 +56,7 @@ public, or the input was not fully read. See docs/review.md.`,
 	flags.StringVar(&f.queries, "queries", "",
 		"analyze the real clients in this query log or dnstap `FILE`; use - for standard input")
 	flags.StringVar(&f.weight, "weight", string(forecast.ByUsers),
-		"without --queries, count clients on this `BASIS`: \"users\" counts Internet users, and \"addresses\" counts IPv4 addresses")
+		"the `UNIT` in which clients are counted: \"users\" (Internet users) or \"addresses\" (IPv4 addresses); not used with --queries")
 	flags.StringVar(&f.maxMove, "max-move", "",
 		"exit with 1 if more than this `PERCENT` of clients get another site, or if a private zone becomes public. "+
 			"Without this flag, the command exits with 1 on any difference")

@@ -66,10 +66,10 @@ older release ignore such a drain.`,
 	flags.StringVar(&x.order.Zone, "zone", "", "drain only the site or node declared in this `ZONE`; default: all zones")
 	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain only in the answers for this `NAME` (repeatable); default: all names")
 	flags.StringVar(&x.length, "for", "1h",
-		"`DURATION` of the drain, such as 90s, 30m, 2h or 3d; use 'forever' for no time limit")
+		"end the drain after this `DURATION`, such as 90s, 30m, 2h or 3d; use 'forever' for no time limit")
 	flags.StringVar(&x.at, "at", "",
 		"start at this `TIME`, such as 02:00, \"2026-11-20 02:00\" or 2026-11-20T02:00:00Z. "+
-			"A time without a time zone is local time. Without a date, 02:00 means the next time that it is 02:00")
+			"The default time zone is the local one. The default date is today, or tomorrow if the time has passed")
 	flags.StringVar(&x.wait, "wait", "",
 		"wait up to this `DURATION` until the site or node is safe to switch off; exit with 1 on timeout")
 	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false,

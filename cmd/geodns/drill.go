@@ -53,7 +53,7 @@ The default is "users" for text output, and "addresses" for JSON output.`,
 	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
 	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; use - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
-		"without --queries, count clients on this `BASIS`: \"users\" counts Internet users, and \"addresses\" counts IPv4 addresses")
+		"the `UNIT` in which clients are counted: \"users\" (Internet users) or \"addresses\" (IPv4 addresses); not used with --queries")
 	x.offlineFlags(cmd)
 	return cmd
 }

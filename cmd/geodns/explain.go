@@ -35,7 +35,8 @@ configuration and zone files, assuming that all nodes are up.`,
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Client, "client", "", "the `ADDRESS` of the querying resolver")
 	flags.StringVar(&x.question.ECS, "ecs", "", "the client subnet (ECS) `PREFIX` to send in the query; default: none")
-	flags.StringVar(&x.question.Draw, "draw", "", "repeat an earlier run's random choices; `NUMBER` is the random seed that it printed")
+	flags.StringVar(&x.question.Draw, "draw", "",
+		"get the same random choices as an earlier geodns explain; copy the `NUMBER` after \"random seed\" in its output")
 	x.offlineFlags(cmd)
 	x.networkFlags(cmd)
 	return cmd

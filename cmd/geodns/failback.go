@@ -41,7 +41,8 @@ as writable.`,
 	flags := cmd.Flags()
 	flags.StringVar(&o.Zone, "zone", "", "look for NAME only in this `ZONE`; NAME may then be relative, such as www")
 	flags.StringVar(&o.To, "to", "",
-		"move the clients to this `STEP` (one entry of the failover policy's \"order=\" list); default: the first healthy entry")
+		"move the clients to this `STEP`, which is an entry in the \"order=\" list of the name's failover policy. "+
+			"For example, with order=lon,nyc you can give --to nyc. The default is the first healthy entry")
 	flags.StringVar(&o.Reason, "reason", "", "the reason to show in geodns status")
 	flags.BoolVar(&o.Force, "force", false, "move the clients even to a site that is down or drained")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")

@@ -57,7 +57,7 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "delay between requests")
 	flags.DurationVar(&w.client.Timeout, "timeout", 15*time.Second, "time limit for each request")
 	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap,
-		"base `URL` of the files that list the RDAP servers; give an empty URL to use whois instead of RDAP")
+		"download the lists of RDAP servers from this base `URL`; give an empty URL to use whois instead of RDAP")
 	flags.StringVar(&w.client.Server, "server", whois.DefaultServer,
 		"query the whois server at this `HOST[:PORT]` if RDAP fails; give an empty value to turn whois off")
 	flags.StringSliceVar(&w.allow, "allow", nil,

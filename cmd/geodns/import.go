@@ -62,7 +62,8 @@ source cannot be read.`,
 			return failedIf(len(im.Findings(true)) > 0, w.err)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "the `DIR` to write to; it must be empty, or not exist yet")
+	cmd.Flags().StringVar(&out, "out", "",
+		"write the converted files to this `DIR`, which must be new or empty")
 	return cmd
 }
 

@@ -59,9 +59,11 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or /etc/geodns if run as root")
-	flags.StringVar(&listen, "listen", "", "the name server's `ADDRESS:PORT`")
+	flags.StringVar(&listen, "listen", "",
+		"make the name server listen on this `ADDRESS:PORT`")
 	flags.StringArrayVar(&servers, "server", nil,
-		"`NAME=ADDRESS@SITE` of a name server, such as ns1=192.0.2.53@fra; repeat it for each server")
+		"add this name `SERVER`, written as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
+			"in a location that you call fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")
 	return cmd

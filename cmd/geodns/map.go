@@ -49,12 +49,13 @@ With --config it starts from the current steering, and changes it only for a cle
 		RunE:    x.run,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&x.config, "config", "", "read the current steering and the geolocation data from this configuration `FILE`")
+	flags.StringVar(&x.config, "config", "",
+		"read your zones and the geolocation data from this configuration `FILE`")
 	flags.StringVar(&x.within, "within", "",
-		"print records that you can add to your existing `MAP`. If the map limits some clients to certain sites (only=yes), "+
-			"the new records keep that limit")
+		"if your policies already use a `MAP` (such as map=world), give its name (world) to get records for that map. "+
+			"The new records do not use sites that the map forbids with only=yes")
 	flags.StringVar(&x.name, "name", "",
-		"compare the results with the current steering of this DNS `NAME` (requires --config). "+
+		"compare the fastest sites with the sites that clients of this DNS `NAME` get now (requires --config). "+
 			"By default, geodns chooses a name that uses all the sites on the command line")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"compare two sites for a client network only if each site has at least this `NUMBER` of measurements from that network")

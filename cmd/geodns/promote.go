@@ -41,9 +41,8 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.Force, "force", false,
-		"make this server the primary even if you may lose dynamic updates. "+
-			"With --force, a secondary takes over even if the old primary is still running. "+
-			"A restarted primary accepts no changes until it hears from another name server; use --force on that primary to end the wait")
+		"promote even if you may lose dynamic updates. On a secondary, --force takes over even if the old primary is still running. "+
+			"On a restarted primary that is waiting for another name server to respond, --force ends the wait")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

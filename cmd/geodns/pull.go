@@ -51,8 +51,8 @@ Checking the files and reloading the server may each take up to 30 minutes. If y
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
-		"the maximum `DURATION` of each git command. If you give this flag, the same limit applies to "+
-			"checking the files and to reloading the server")
+		"stop a git command that takes longer than this `DURATION`. "+
+			"A value that you give also limits the file check and the server reload")
 	flags.StringVar(&user, "user", "",
 		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
 			"and \"root\" for any other configuration")

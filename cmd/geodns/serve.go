@@ -42,8 +42,8 @@ func newServe() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "the configuration `FILE`")
 	cmd.Flags().StringVar(&o.Name, "name", "",
-		"this server's `NAME` in fleet.servers. Without this flag, geodns tries the setting identity.id-server as the name, "+
-			"and then the host name. If neither is listed, geodns uses the entry that has one of this machine's addresses")
+		"run as the server with this `NAME` in the configuration's fleet.servers list. By default, geodns searches the list "+
+			"for the value of identity.id-server, then for the host name, and then for an address of this machine")
 	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this `ADDRESS:PORT` instead of the configured addresses; may be repeated")
 	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this `ADDRESS:PORT` instead of the configured address")
 	cmd.Flags().StringVar(&fleetAddress, "fleet-address", "",

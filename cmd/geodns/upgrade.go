@@ -35,10 +35,9 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"how long the new process may take to read its files. The process then gets the same time again to open the database")
+		"time limit for the new process to read its files; opening the database has a separate limit of the same length")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks. You risk data loss or an outage. "+
-			"For example, geodns normally refuses to upgrade if it runs under a process supervisor such as tini. "+
-			"The reason is that the supervisor would stop or restart the service when the old geodns process exits")
+		"skip the safety checks, at the risk of data loss or an outage. "+
+			"For example, a process supervisor such as tini stops or restarts the service after a forced upgrade")
 	return cmd
 }
