@@ -31,8 +31,9 @@ watch: auto
 # This limit protects against truncated zone files. With 50%, geodns refuses an edit that removes
 # more than half of a zone's records, until you run geodns reload --force. 0% turns the limit off.
 #
-# The limit also protects against deleting many zones by mistake. Say that the limit is 50%, and 60
-# of 100 zones vanish at once from the zones directory or a catalog. geodns keeps serving those 60.
+# The limit also protects against deleting many zones by mistake. With 50%, geodns refuses to remove
+# more than half of the zones in the zones directory or in a catalog at once. geodns keeps serving
+# the zones until you run geodns reload --force.
 shrink-limit: 50%
 
 # Some zone changes look like mistakes, such as adding an MX host without an address. With "warn",
@@ -65,11 +66,10 @@ risky-changes: warn
 # apex, and "*.web" is everything below web. The default is all names.
 #
 # updates.types: The TSIG key may update these record types, such as [A, AAAA]. If you omit this
-# list, the key may update all types, with these exceptions:
+# list, the key may update all types, with these restrictions:
 # - At the apex, the key may not update SOA, NS, DNAME, DNSKEY, DS, CDS, CDNSKEY, CSYNC or ZONEMD.
-# - An NS or DNAME record of a subdomain affects all names below that subdomain. To update such a
-# record, the key needs permission for all those names too. For example, to let the key update the
-# NS records of web, write names: [web, "*.web"].
+# - To update the NS or DNAME records of a subdomain such as web, the key must also be allowed to
+# update all names below web. For example, write names: [web, "*.web"].
 #
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's "names" and "types" lists still apply.
@@ -89,11 +89,11 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, any other zone may use this zone's sites, nodes, checks and maps. For example, if
-# this zone is infra.example, the other zone writes with=infra.example in a _steer record. The other
-# zone's answers can then reveal the hidden steering records of infra.example. That is why, by
-# default, geodns restricts with= in records that arrive by dynamic update or zone transfer. For the
-# rules, see steering.md.
+# shared: If true, every other zone on this server may use this zone's steering definitions (sites,
+# nodes, checks and maps). The other zone names this zone in a _steer record, as in
+# with=infra.example. Share a zone only if its definitions are not secret, because the other zone's
+# answers can reveal them. Zones from your own zone files may use the definitions even without this
+# setting. See steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -114,8 +114,8 @@ store: /var/lib/geodns/geodns.db
 # the command "geodns zone history". geodns drops the oldest changes first. Write sizes in KiB, MiB
 # or GiB.
 journal:
-  # geodns keeps at most this much history for one zone. For a zone that is larger than this value,
-  # the limit is the zone's own size.
+  # geodns keeps at most this much history for one zone. A large zone may keep as much history as
+  # its own size. For example, with a limit of 64MiB, a zone of 100MiB may keep 100MiB of history.
   zone: 64MiB
   # This is the maximum size of geodns's whole database file (the store). When the file is full,
   # geodns drops zone history. If that frees too little space, writes to the file fail.
@@ -238,13 +238,14 @@ keys: []
 transfer:
   # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones.
   #
-  # A TSIG key in this list also lets you see the records that ordinary queries do not show. Sign
-  # your query with the key, as in "dig -k xfer.key". geodns then returns all records of the queried
-  # name and type, regardless of health checks and client location. With the key, you can query
-  # the hidden steering records too.
+  # A TSIG key in this list can also sign ordinary queries, as in "dig -k xfer.key". geodns answers
+  # a signed query with all records of the name and type, regardless of health checks and client
+  # location. A signed query can read the steering records (such as _node and _steer), which are
+  # hidden from other clients.
   #
-  # peer: This is the secondary's address, prefix or TSIG key ("key:NAME"), in an entry such as
-  # {peer: 192.0.2.9, strip: true}.
+  # peer: To set an option for one secondary, write its entry as a mapping, such as
+  # {peer: 192.0.2.9, strip: true}. In peer, give the secondary's address, prefix or TSIG key
+  # ("key:NAME").
   #
   # strip: If true, this secondary gets the zones without their steering records.
   allow: []
@@ -256,10 +257,10 @@ transfer:
   # key: Give the name of a TSIG key, such as "xfer.". geodns signs each NOTIFY to this secondary
   # with that key.
   notify: []
-  # This setting preserves failovers that happen while the primary is unreachable. During such an
-  # outage, the secondaries can move clients from a failed site to another site. To make the primary
-  # accept such moves, list the secondaries' TSIG keys here on the primary, such as [xfer.].
-  # Otherwise the primary undoes the moves when it is back. See replication.md.
+  # While the primary is unreachable, the secondaries can fail over: they move clients from a failed
+  # site to another site. By default, the primary undoes their failovers when it is back. To keep
+  # the failovers, list the secondaries' TSIG keys in this setting on the primary, as in [xfer.].
+  # See replication.md.
   #
   # Give the TSIG keys in transfer.decisions only to your own name servers. Anyone with such a key
   # can trigger a failover in any zone.
@@ -337,7 +338,8 @@ dnssec:
 # env: The check's command gets these environment variables. geodns also sets PATH, LANG and
 # variables that identify the node, such as GEODNS_ADDR.
 #
-# file: A check with type=file reads this file. It need not exist yet.
+# file: A check with type=file reads each node's state, such as up or down, from this file. You may
+# create the file later.
 #
 # unlisted: A check with type=file reads each node's state from a file. A node that is missing from
 # the file gets this state: up or down.
@@ -362,9 +364,9 @@ dnssec:
 # tls-name: With "tls: verify", the database's certificate must be valid for this name. The default
 # is the database's address.
 #
-# server-key: This file is a copy of the MySQL server's public_key.pem. geodns uses it to encrypt
-# the password. If the MySQL user logs in with caching_sha2_password, you must set either server-key
-# or "tls: verify".
+# server-key: If the MySQL user logs in with caching_sha2_password, set either server-key or
+# "tls: verify". For server-key, give the path to a copy of the MySQL server's public_key.pem.
+# geodns encrypts the password with that public key.
 #
 # ca-file: When geodns probes nodes, it trusts the CA certificates in this file. For a database
 # check, also set "tls: verify".
@@ -380,8 +382,8 @@ checks: {}
 # here. You can list whole networks, as in [10.0.0.0/8]. The limits on the probe rate (limits.md) do
 # not apply to the listed addresses.
 #
-# A _node record can name the servers behind a load balancer, in probe= tags. You must list those
-# servers here too, even if their addresses are public.
+# If health checks probe the servers behind a load balancer (probe=ADDRESS in a _node record), list
+# those servers here too, even if their addresses are public.
 probe-allow: []
 
 # A tcp check can send a text to a node, as in send=PING. If the node's address is in probe-allow,
@@ -393,27 +395,26 @@ probe-send: []
 # operating system chooses one. IPv6 works the same way.
 probe-source: []
 
-# geodns asks this resolver ("IP:port") for the addresses of host names. With "", geodns uses the
-# system's resolver.
+# geodns uses this resolver ("IP:port") to look up host names, such as the target of an ALIAS
+# record. With "", geodns uses the system's resolver.
 #
-# geodns looks up the host names in ALIAS records, and in the target= and cname= tags of steering
-# records. If transfer.notify has the entry "ns", geodns also looks up the hosts in a zone's NS
-# records, to send them a NOTIFY.
+# The same resolver looks up the hosts that you steer clients to, such as a CDN (target= in a _node
+# record, or cname= in a _steer record). It also looks up the name servers that get a NOTIFY because
+# transfer.notify contains "ns".
 probe-resolver: ""
 
 # At startup, geodns waits at most this long (0s to 1m) for the first health check results, and then
 # begins to answer queries.
 #
-# If transfer.decisions is set, a primary also waits for its secondaries at startup. It asks them
-# which failovers happened while it was down. start-wait also limits how long the primary waits for
-# their replies.
+# If you have set transfer.decisions, a starting primary asks its secondaries which failovers
+# happened while it was down. The primary waits at most start-wait for their replies.
 start-wait: 3s
 
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# If none of these hosts responds, and no node (a machine of your service) at another site responds,
-# geodns assumes that its own uplink has failed. The remote nodes may still be healthy, so geodns
+# geodns assumes that its own uplink has failed if all these hosts stop responding, together with
+# all nodes (your service's machines) at other sites. Those nodes may still be healthy, so geodns
 # ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
 
@@ -422,8 +423,9 @@ anchors: []
 #
 # When name servers vote on a node's health, all servers at one site share one vote.
 #
-# If this server's uplink fails (see anchors), geodns still trusts its probes of the nodes at this
-# site. It ignores failed probes of the nodes at other sites.
+# The site also matters if this server loses its uplink (see the anchors setting). geodns then
+# ignores failed health checks of the nodes at other sites. A node at this server's own site can
+# still be marked down.
 site: ""
 
 # A fleet is a group of name servers that share their status, and vote on the health of nodes (your
@@ -438,9 +440,11 @@ fleet:
   # To join the fleet, this server contacts these name servers (IP:PORT or HOST:PORT). List all
   # servers of the fleet. The list may include this server.
   join: []
-  # The name servers encrypt their messages to each other with the keys in this file. Create a key
-  # with "geodns fleet keygen", and put one key on each line. geodns encrypts with the first key,
-  # and decrypts with any key.
+  # This file holds the secret key that encrypts the messages between the name servers. Save the
+  # output of "geodns fleet keygen" in the file, and copy the file to every name server.
+  #
+  # While you replace the key, the file can hold several keys, one on each line. geodns encrypts
+  # with the first key, and decrypts with any key.
   key-file: ""
   # If your name servers share this configuration file, list them all here. An entry looks like
   # this:
@@ -487,9 +491,9 @@ limits:
   # Largest UDP answer that geodns sends, in octets. A value above 1232 turns the Don't Fragment
   # flag off, so large answers may be fragmented and lost. See limits.md.
   udp-payload: 1232
-  # At most this many TCP connections may be open. At the limit, geodns closes the connection that
-  # has been idle longest. If all are busy, geodns closes a connection of the client with the most
-  # connections. Running zone transfers are never closed to make room.
+  # At most this many TCP connections may be open. To make room for a new connection, geodns closes
+  # the connection that has been idle longest. If all connections are busy, the client that has the
+  # most connections loses one. geodns never interrupts a zone transfer to make room.
   tcp-clients: 1024
   # One IPv4 address or IPv6 /64 may have this many TCP connections open.
   tcp-per-client: 64
@@ -500,13 +504,15 @@ limits:
   # All incoming transfers together may use this much memory. At the limit, further transfers wait.
   # Transfers from one primary may use at most half of this memory.
   transfer-memory: 1GiB
-  # geodns accepts a zone by transfer only up to this size. A record counts as about 100 octets plus
-  # its data. Keep this limit at or below half of limits.transfer-memory, or one large transfer
-  # could block transfers from other primaries.
+  # An incoming zone transfer fails if the zone is larger than this size. To estimate a zone's size,
+  # count about 100 octets for each record, plus the record's data.
+  #
+  # Set limits.transfer-memory to at least twice this size. Otherwise one large transfer could block
+  # the transfers from other primaries.
   transfer-zone: 512MiB
-  # geodns loads a zone from a file only up to this size, including the records from $INCLUDE and
-  # $GENERATE. A record counts as about 100 octets plus its data. geodns also refuses a dynamic
-  # update that would make the zone larger than this.
+  # geodns refuses a zone file or a dynamic update that would make a zone larger than this size. To
+  # estimate a zone's size, count about 100 octets for each record, plus the record's data. Count
+  # the records from $INCLUDE and $GENERATE too.
   zone-file: 1GiB
   # A catalog in catalog.consume may list this many zones. If a catalog lists more, geodns keeps
   # using the catalog's previous version.
@@ -515,12 +521,12 @@ limits:
   # get SERVFAIL.
   updates-per-second: 20000
   # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
-  # When three quarters of the limit are in use, a secondary that already has a transfer running
-  # cannot start another. This rule stops a few slow secondaries from blocking the others.
+  # geodns reserves the last quarter of this limit for secondaries that have no transfer running
+  # yet.
   transfers-out: 256
-  # This is a soft limit on geodns's memory. Near the limit, geodns collects garbage more often. The
-  # value 0 means 90% of the cgroup's or machine's memory, unless the environment variable
-  # GOMEMLIMIT sets another limit.
+  # geodns tries to keep its memory use below this size, but may exceed it. With 0, the limit comes
+  # from the environment variable GOMEMLIMIT. If that variable is not set, the limit is 90% of the
+  # cgroup's or machine's memory.
   memory: 0
 
 # Response rate limiting applies to UDP. geodns truncates the responses over the limit, so that real

@@ -30,8 +30,8 @@ A relative path starts at the directory of geodns.yaml. An unknown key is an err
 geodns reads the following keys only when it starts: %s.
 
 If you change such a key, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
-server to apply the change. ["geodns upgrade"](upgrade.md) restarts the server without losing a query. For a few
-changes, such as a new value of workers, "geodns upgrade" is not enough, and you need a normal restart.
+server to apply the change. For most keys, you can restart with ["geodns upgrade"](upgrade.md), which loses no queries.
+A few changes, such as a new value of "workers", need "systemctl restart geodns" instead.
 
 You must also restart the server if you add or remove the whole fleet.servers setting.
 `
