@@ -32,10 +32,11 @@ var recordIntros = map[string]string{
 	"site":  "A `_site` record declares a data centre. Its machines are called nodes.\n\n" + overridesIntro,
 	"node":  "A `_node` record names a machine and lists its addresses, so that geodns treats them as one node.",
 	"check": "A `_check` record defines a [health check](health.md). Some tags apply only to certain types of check.",
-	"map": "A `_map` record sets the [order of sites](maps.md) for the clients that it matches. If several records match, geodns\n" +
-		"prefers a match by `net`, then by `asn`, `subdivision`, `country`, `group` and `continent`. A record with none of these\n" +
-		"six tags matches all other clients.",
-	"steer": "A `_steer` record decides which of a name's records each client gets. A *drained* node is out for maintenance.",
+	"map": "A `_map` record [lists the preferred sites](maps.md) for some clients, such as the clients in one country. Six tags\n" +
+		"select the clients: `net`, `asn`, `subdivision`, `country`, `group` and `continent`. If several records match a client,\n" +
+		"the tag that comes first in this list wins. A record without any of the six tags is the default for all other clients.",
+	"steer": "A `_steer` record decides which of a name's records each client gets. The answers normally leave out nodes that are\n" +
+		"down or *drained* (taken out of service for maintenance).",
 	"state": "geodns writes `_state` records itself, for its secondaries. A record either names the site that a failover policy\n" +
 		"currently uses, or describes a drain. A *drain* takes a site or node out of the answers for maintenance.",
 }

@@ -86,9 +86,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
-		Text: "The probe sends this line, followed by CR LF. If the node's address is under probe-allow in geodns.yaml, you must " +
-			"also list the line under [probe-send](configuration.md#probe-send). This protects internal services from unwanted " +
-			"commands",
+		Text: "The probe sends this line, followed by CR LF. To send the line to an internal address (one that is in " +
+			"[probe-allow](configuration.md#probe-allow)), also list the line under [probe-send](configuration.md#probe-send) in " +
+			"geodns.yaml",
 		Example: "send=PING",
 	},
 	{
@@ -144,9 +144,10 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
-		Text: "What geodns does with a node that [fails many probes, but not in a row](health.md#nodes-that-half-fail). " +
-			"flaky=report only warns. flaky=out also leaves the node out of answers. To set your own thresholds, write " +
-			"three numbers, as in flaky=8/9/30. The linked section explains the numbers",
+		Text: "A node is [flaky](health.md#nodes-that-half-fail) if it fails many probes, but not in a row. flaky=report only warns " +
+			"about the node. flaky=out also leaves the node out of answers. flaky=out is short for flaky=8/9/30: a node becomes " +
+			"flaky after 8 failed probes, unless 9 good probes in a row reset the count. The node recovers after 30 good probes in " +
+			"a row",
 		Example: "flaky=out",
 	},
 	{

@@ -45,9 +45,10 @@ func Tags() []TagDoc {
 
 const (
 	textMust     = "A server that does not know one of these tags rejects the record, instead of ignoring the tag"
-	textCapacity = "Limits the load on the site or node. With capacity=900, each name server answers with that site or node " +
-		"at most 900 times a second. The remaining clients get another site or node"
-	textFleetCap = "Limits the answers per second that point to the site or node, summed over all your name servers"
+	textCapacity = "Limits the load on the site or node. With capacity=900, each name server returns the addresses " +
+		"of this site or node at most 900 times a second. The remaining clients get another site or node"
+	textFleetCap = "Limits the load on the site or node. With fleet-capacity=2700, all your name servers together return " +
+		"the addresses of this site or node at most 2,700 times a second"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
 )
@@ -100,13 +101,13 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "In the example, the check named `web` uses port 8443" + textOverride +
-			". With check-port=8443, all checks use that port",
+		Text: "Replaces the port in the health checks" + textOverride +
+			". check-port=8443 changes all checks. check-port=web:8443 changes only the check named `web`",
 		Example: "check-port=web:8443",
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Overrides the host= tag of _check records" + textOverride, Example: "check-host=origin",
+		Text: "Replaces host= (usually the HTTP Host header) in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -155,13 +156,13 @@ var placeDocs = []TagDoc{
 	{Record: node, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{
 		Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true,
-		Text: "In the example, the check named `web` uses port 8443" + textOverride +
-			". With check-port=8443, all checks use that port",
+		Text: "Replaces the port in the health checks" + textOverride +
+			". check-port=8443 changes all checks. check-port=web:8443 changes only the check named `web`",
 		Example: "check-port=web:8443",
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Overrides the host= tag of _check records" + textOverride, Example: "check-host=origin",
+		Text: "Replaces host= (usually the HTTP Host header) in the health checks" + textOverride, Example: "check-host=origin",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -175,13 +176,14 @@ var answerDocs = []TagDoc{
 	versionDoc(siteMap),
 	{
 		Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true,
-		Text: "In the example, clients get the site ams. If ams is down, they get both sfo and dfw. If those are down too, clients " +
-			"get the nearest of the remaining sites",
+		Text: "Lists the sites, best first. With order=ams,sfo+dfw, clients get the site `ams`. If `ams` is down, they get both `sfo` " +
+			"and `dfw`. If all three are down, clients get the nearest remaining site",
 		Example: "order=ams,sfo+dfw",
 	},
 	{
 		Record: siteMap, Tag: "only", Values: "yes|no", Default: "no",
-		Text: "With only=yes, the matching clients never go to a site that order= does not list", Example: "only=yes",
+		Text:    "With only=yes, clients get only the sites in order=, even if all of these sites are down",
+		Example: "only=yes",
 	},
 	{
 		Record: siteMap, Tag: "net", Values: "PREFIX", Repeats: true,
@@ -238,9 +240,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "Only for a failover policy with failback=manual. By default, [only the primary name " +
-			"server](fleet.md#failover-across-name-servers) can move clients to the standby site. With lead=self, the " +
-			"secondaries can also move clients while the primary is down",
+		Text: "With policy=failover and failback=manual, the [primary name server](fleet.md#failover-across-name-servers) decides " +
+			"when to fail over. If the primary is down, no failover happens by default. Write lead=self to let the secondaries " +
+			"decide while the primary is down",
 		Example: "lead=self",
 	},
 	{
@@ -249,8 +251,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "map", Values: "MAP",
-		Text: "With policy=nearest, map=world lets the [map](maps.md) at world._map choose each client's site. geodns then ignores " +
-			"tags such as country= in the _site records",
+		Text: "With policy=nearest, this [map](maps.md) chooses each client's site. map=world refers to the _map records at and below " +
+			"the name `world._map`. geodns then ignores tags such as country= in the _site records",
 		Example: "map=world",
 	},
 	{
@@ -265,8 +267,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER",
-		Text: "Protects a site's last nodes from overload. With floor=50%, clients go elsewhere if fewer than half of the site's " +
-			"addresses are up and not drained. IPv4 and IPv6 are counted separately",
+		Text: "Prevents overload when many nodes of a site fail. With floor=50%, clients go to another site if fewer than half of the " +
+			"site's addresses are in service (up and not drained). With floor=2, the site needs two addresses in service. IPv4 and " +
+			"IPv6 are counted separately",
 		Example: "floor=50%",
 	},
 	{
@@ -286,9 +289,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
-		Text: "Sets a weight for pick=weighted. In the example, the site `lon` has weight 3. After the @, you can also name a " +
-			"node or an address. The tag overrides weight= in _node records. A site or node with weight 0 gets clients only if " +
-			"nothing else is left",
+		Text: "Sets a relative weight for pick=weighted. With `weight=3@lon; weight=1@nyc` and policy=all, the site `lon` gets three " +
+			"times as many clients as `nyc`. After the @, you can also name a node or an address. The tag overrides weight= in " +
+			"_node records. Weight 0 makes the site or node a last resort",
 		Example: "weight=3@lon",
 	},
 	{
@@ -298,21 +301,23 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
-		Text: "Write backup=forwards if your [backup mail servers](steering.md#backup-mail-servers) forward mail to your main mail " +
-			"servers. geodns then always keeps one main server in the MX answer, even if that server is down. The reason is that a " +
-			"backup looks up the MX records to forward mail. If the backup finds no main server there, it bounces the mail",
+		Text: "Write backup=forwards if your [backup mail servers](steering.md#backup-mail-servers) look up the MX records to forward " +
+			"mail to your main mail servers. geodns then keeps one main server in the MX answer, even if all main servers are down. " +
+			"Without the tag, the backups would find no main server and bounce the mail",
 		Example: "backup=forwards",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
-		Text: "In the example, clients that geodns steers to the site lon get a CNAME to `a.cdn.example.` as their answer. Also " +
-			"give the steered name an ordinary CNAME record, as a fallback (for example, if a client's location is unknown)",
+		Text: "Gives each site its own CNAME target. In the example, geodns answers the clients of the site `lon` with a CNAME to " +
+			"`a.cdn.example`. Also add an ordinary CNAME record for the name that you steer. geodns uses that record as a " +
+			"fallback, for example if a client's location is unknown",
 		Example: "cname=lon:a.cdn.example.",
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "geodns answers with a CNAME to one of these nodes. Each node needs a _node record with target=. Also give the " +
-			"steered name an ordinary CNAME record, for secondaries that do not run geodns",
+		Text: "Lists nodes, such as CDNs, whose _node records have a host name in target=. geodns chooses one node and answers with a " +
+			"CNAME to its host name. Also add an ordinary CNAME record for the name that you steer. Secondaries that do not run " +
+			"geodns serve that record",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
@@ -345,8 +350,7 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text: "Marks a drain that was requested to start at once. A secondary applies the drain without waiting for the time " +
-			"in from=, because the secondary's clock may be slow",
+		Text:    "With immediate=yes, a secondary starts the drain at once, even if its clock has not yet reached the time in from=",
 		Example: "immediate=yes",
 	},
 	{
