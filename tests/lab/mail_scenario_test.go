@@ -76,6 +76,7 @@ func (s mailScenario) complete() scenario {
 	if s.warnedBy != "" {
 		s.exceptions = []exception{{why: "geodns check warns"}}
 	}
+	s.busy = true
 	var m *mailSystem
 	var hosts []*host
 	s.setUp = func(r *run) {

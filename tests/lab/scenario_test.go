@@ -32,6 +32,8 @@ type scenario struct {
 	variants  []variant       // default: allVariants
 	// uncached sets the TTLs to 0, so that each request is an independent draw.
 	uncached bool
+	// busy marks runs that keep a CPU busy, instead of mostly waiting.
+	busy bool
 	// realTimes keeps the zones' own TTLs and probe intervals.
 	realTimes bool
 	// quick scenarios run in make test.
@@ -90,6 +92,9 @@ const countsFile = "counts.json"
 
 func insideRun() bool { return os.Getenv(envRunDir) != "" }
 
+// busyRuns allows one busy comparison for each CPU. More would starve the resolvers, and even plain DNS would lose mail.
+var busyRuns = make(chan struct{}, runtime.NumCPU())
+
 // compare runs each variant of the scenarios with and without steering, and judges the counts.
 // Each run executes the calling test again, in a process with its own namespaces.
 func compare(t *testing.T, scenarios ...scenario) {
@@ -106,6 +111,10 @@ func compare(t *testing.T, scenarios ...scenario) {
 					return
 				}
 				t.Parallel()
+				if s.busy {
+					busyRuns <- struct{}{}
+					defer func() { <-busyRuns }()
+				}
 				compareVariant(t, &s)
 			})
 		}
