@@ -12,21 +12,22 @@ import (
 const problemReferenceIntro = `# Problem codes
 
 This page lists the codes of the problems that ~geodns status~ reports. Scripts should match a problem's code, because
-its text can change in any release. This command prints the codes of a server's current problems:
+its text can change in any release. The [glossary](glossary.md) explains the terms on this page.
+
+This command prints the codes of a server's current problems:
 
 ~~~sh
 geodns status -o json | jq -r '.problems[].code'
 ~~~
 
-A problem with ~"unready": true~ makes ~/readyz~ fail. All other problems are warnings. The [metric](metrics.md)
-~geodns_role_problems~ counts the problems in the sections "The fleet's primary" and "Automatic takeover". The
-[glossary](glossary.md) explains the terms.
+If a problem has ~"unready": true~ in the JSON output, the server's HTTP check ~/readyz~ fails. All other problems are
+warnings.
 
 ~geodns status~ prints a remedy with each problem. Most problems disappear once you repair the cause. Some warnings, such
 as ~store-rebuilt~, report a past event. Their remedy says how to clear them.
 
-A warning about bad messages from another name server disappears one minute after the last bad message. For bad PROXY
-headers, the delay is two minutes.
+Some warnings stay for a short time after the repair. Warnings about another name server's messages, such as
+~fleet-wrong-key~, stay for one minute. ~proxy-header-invalid~ and ~proxy-unlisted~ stay for two minutes.
 `
 
 // TestProblemReference checks that docs/problems.md matches the table of codes.

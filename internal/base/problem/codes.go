@@ -53,8 +53,8 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"Dynamic updates or a former primary added records to a zone. geodns then loaded a zone file that lacks those records, "+
-			"so it no longer serves them.")
+		"geodns no longer serves some records, because it loaded a zone file that lacks them. The records had come from "+
+			"dynamic updates, or from the server that was the primary before.")
 	RecordsKept = OfZones.add("records-kept",
 		"Some of a zone's records are not in the zone file. Either you deleted them from the file, or dynamic updates added "+
 			"them. geodns cannot tell which happened, so it keeps serving the records.")
@@ -95,7 +95,8 @@ var (
 	Unsteered      = OfSteering.add("steering-problems-found", "A served zone has a steering error.")
 	PolicyOutdated = OfSteering.add("policy-outdated",
 		"A `_steer` record is invalid, so geodns uses the record's last valid version.")
-	PolicyIdle   = OfSteering.add("policy-idle", "A name has a `_steer` record, but no records to steer.")
+	PolicyIdle = OfSteering.add("policy-idle",
+		"A `_steer` record has nothing to choose from. For example, `www._steer` exists, but `www` has no addresses.")
 	TagUnmatched = OfSteering.add("tag-unmatched",
 		"A tag such as `country=` names a place or network that the geolocation data lacks.")
 	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
@@ -106,15 +107,16 @@ var (
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A transferred zone tries to use another zone's sites or checks (`with=`). geodns refuses this, because the DNS answers "+
-			"could reveal the other zone's hidden steering records. You can [allow the sharing](steering.md#sharing).")
+		"A zone that this server gets by transfer is not allowed to use another zone's sites or checks (`with=`). See [how "+
+			"to allow sharing](steering.md#sharing).")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
 		"You edited a health check, and no node passes it. geodns [keeps the old check for up to ten "+
 			"minutes](health.md#an-edited-check-is-on-trial).")
 	CheckTrialExpired = OfSteering.add("check-trial-expired",
-		"You edited a health check, and no node passes it. geodns has stopped using the old check, so the nodes are down.")
+		"You edited a health check at least ten minutes ago, and no node passes it. The edit is now in effect, so geodns "+
+			"treats the nodes as down.")
 	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "A `type=file` health check reads a file that lists unknown nodes.")
 	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
@@ -128,8 +130,8 @@ var (
 	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
 		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"A failover policy has `lead=self`, so the secondaries can move clients to another site while this primary is down. But "+
-			"this primary will undo the move when it comes back. To keep such moves, add the secondaries' TSIG key to "+
+		"While this primary is down, the secondaries can fail over to another site, because a policy has `lead=self`. When "+
+			"the primary returns, it will undo their failover. To prevent that, add the secondaries' TSIG key to "+
 			"`transfer.decisions` on this primary.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
@@ -155,29 +157,31 @@ var (
 		"A catalog lists a zone such as `shop.example.org`, but this server already gets `example.org` from another source. "+
 			"geodns refuses `shop.example.org`, because that zone would override names in `example.org`.")
 	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
-		"A zone that a catalog lists also has a local zone file. geodns serves the file.")
+		"A zone is listed in a catalog, but this server also has a zone file for it. geodns serves the zone from the file.")
 )
 
 // The messages between the name servers of a fleet.
 var (
 	FleetCannotListen = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
 	FleetWrongKey     = OfFleet.add("fleet-wrong-key",
-		"A message from another name server cannot be decrypted with the keys in `fleet.key`.")
+		"This server cannot decrypt a message from another name server. Give both servers the same key file, usually "+
+			"`/etc/geodns/fleet.key`, and reload them.")
 	FleetFormatUnknown = OfFleet.add("fleet-format-unknown", "Another name server runs a geodns release whose messages this "+
 		"server cannot read.")
 	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
 	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
-		"This server cannot fetch the list of nodes that another name server probes, so it ignores that server's probe results. "+
-			"Check that your firewall allows TCP as well as UDP to the port in `fleet.listen`.")
+		"This server ignores another name server's health check results, because a TCP request to that server failed. Make "+
+			"sure that your firewall allows both TCP and UDP to the port in `fleet.listen`.")
 	FleetRosterFull = OfFleet.add("fleet-roster-full",
 		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
 			"250,000.")
 	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
 	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
-		"You set `fleet-capacity=`, which limits the answers of all name servers together. But geodns.yaml has no `fleet` "+
-			"section, so this server counts only its own answers.")
+		"A site or node has `fleet-capacity=`, a limit on answers per second from all name servers together. This server "+
+			"counts only its own answers, because its geodns.yaml has no `fleet` section.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
-		"Some name servers are unreachable, so their answers do not count towards `fleet-capacity=`.")
+		"A site or node may get more clients than its `fleet-capacity=` allows. This server cannot reach some name servers, "+
+			"so it cannot count their answers.")
 )
 
 // The servers in fleet.servers. Metrics export each of these codes.
@@ -194,8 +198,8 @@ var (
 	MemberExported = OfRole.add("member-exported", "Another server had zone changes that the primary lacks. That server saved them "+
 		"in a file.")
 	DrainsEnded = OfRole.add("drains-ended",
-		"A change of primary cancelled some drains, so those sites or nodes can get clients again. If necessary, repeat `geodns "+
-			"drain` on the new primary.")
+		"You took sites or nodes out of service with `geodns drain`, but a change of primary cancelled the drains. To take "+
+			"the sites or nodes out of service again, repeat the command on the new primary.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
 		"This server became the primary, but its zone file differs from the old primary's. It [still serves the old primary's "+
@@ -218,7 +222,7 @@ var (
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
 	Unprotected = OfTakeover.add("unprotected",
-		"If the primary failed now, it is possible that no other server would take over. Without a primary, you cannot change "+
+		"Automatic takeover is not ready. If the primary fails now, you may be left without a primary, and unable to change "+
 			"zones.")
 	PrimaryAlone = OfTakeover.add("primary-alone",
 		"No second server stores this primary's new dynamic updates, so losing the primary would lose them.")
