@@ -182,7 +182,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: siteMap, Tag: "only", Values: "yes|no", Default: "no",
-		Text:    "With only=yes, clients get only the sites in order=, even if all of these sites are down",
+		Text: "With only=yes, the matching clients never get a site that order= does not list. If all listed sites are down, " +
+			"the policy's empty= tag decides the answer",
 		Example: "only=yes",
 	},
 	{
@@ -242,7 +243,7 @@ var answerDocs = []TagDoc{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
 		Text: "With policy=failover and failback=manual, the [primary name server](fleet.md#failover-across-name-servers) decides " +
 			"when to fail over. If the primary is down, no failover happens by default. Write lead=self to let the secondaries " +
-			"decide while the primary is down",
+			"decide while the primary is down. lead=self requires failback=manual",
 		Example: "lead=self",
 	},
 	{
