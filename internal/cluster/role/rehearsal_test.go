@@ -129,3 +129,18 @@ func TestLossOfALonePrimaryThatAnotherSucceeds(t *testing.T) {
 		}
 	})
 }
+
+// A store that cannot be opened has no role either, but it may still have all updates.
+func TestNoLossWhileTheStoreFails(t *testing.T) {
+	withCast(t, "unopened", 0, func(t *testing.T, f cast) {
+		f.primary.isolate(true)
+		f.play(5 * time.Second)
+		f.primary.replaceDisk(false, map[string]bool{})
+		f.primary.fullDisk.Store(true)
+		f.primary.start()
+		f.play(30 * time.Second)
+		if got := f.primary.running().Auto.Protection().Loss; got != nil {
+			t.Errorf("the loss is %+v, want none", got)
+		}
+	})
+}

@@ -113,8 +113,11 @@ type Loss struct {
 // noteOwnLoss warns if this server started with an empty store, although the set has only its former process. No other
 // member can see that loss, because the lost updates never left this server.
 func (a *Auto) noteOwnLoss() {
+	if !a.startedEmpty || a.fitness() < Stores { // a store that cannot be opened only seems empty
+		return
+	}
 	r, err := a.register.last()
-	if !a.startedEmpty || err != nil {
+	if err != nil {
 		return
 	}
 	a.startedEmpty = false // only the first record that is read describes the time before the start
