@@ -28,6 +28,7 @@ configuration key needs a restart.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := r.server.Reload(cmd.Context(), force)
+			res.Forced = force // an older server omits it
 			return r.showReload(cmd, &res, err)
 		},
 	}
