@@ -52,7 +52,7 @@ func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why 
 	case s.Config != control.MatchSame:
 		return control.ReadyUnknown, "it has no report of the primary's configuration"
 	case s.Checkout != control.MatchSame || s.Keys == control.KeysUnknown:
-		return control.ReadyUnknown, "it is still waiting for zones"
+		return control.ReadyUnknown, "it has not caught up with the primary's zones"
 	}
 	return control.ReadyYes, ""
 }

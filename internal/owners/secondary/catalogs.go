@@ -2,6 +2,7 @@ package secondary
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -87,11 +88,12 @@ func (sec *Secondary) hold(refused *catalog.Catalog, why error) {
 	})
 }
 
-// isHeld reports whether apex is a catalog whose newest version was refused.
-func (sec *Secondary) isHeld(apex []byte) bool {
+// isRefusal reports whether apex is a catalog whose newest version was refused, and err is that refusal.
+func (sec *Secondary) isRefusal(apex []byte, err error) bool {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	return sec.catalogs[string(apex)].held != nil
+	held := sec.catalogs[string(apex)].held
+	return held != nil && errors.Is(err, held)
 }
 
 // Dropped reports whether a zone is only still here because the version of its catalog that removes it was refused.

@@ -221,6 +221,18 @@ func TestRefusedCatalogIsOneProblem(t *testing.T) {
 	})
 }
 
+func TestRefusedCatalogHidesNoLaterError(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		relist("x")
+		f.suppliers[0].dead = true
+		f.pass(3 * time.Hour)
+		_, warnings := plain.Lines(f.Problems(time.Now()))
+		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "1 zone not refreshed") {
+			f.t.Errorf("the warnings are:\n%s\nwant 1 zone not refreshed", got)
+		}
+	})
+}
+
 // Regression: changing the member labels reset all zones in a catalog, bypassing shrink-limit.
 func TestCatalogResetsAll(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {

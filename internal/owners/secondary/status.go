@@ -124,6 +124,9 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 		if sec.Dropped(string(s.Apex)) {
 			continue // the primary has removed the zone, so no transfer helps
 		}
+		if sec.isRefusal(s.Apex, s.Cause) {
+			continue // catalogProblems reports it, and another transfer would be refused again
+		}
 		at := cmp.Or(s.LastOK, sec.Started)
 		if n++; n == 1 || at.Before(since) {
 			since = at
@@ -132,9 +135,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 			first = s
 		}
 	}
-	// A refused catalog is a problem of its own, and another transfer would be refused again.
-	onlyRefusedCatalog := n == 1 && !lost && sec.isHeld(first.Apex)
-	if n == 0 || onlyRefusedCatalog {
+	if n == 0 {
 		return nil
 	}
 	code, means := problem.RefreshFailed, ""

@@ -104,6 +104,8 @@ type State struct {
 	LastOK, LastTry time.Time
 	// LastError is the reason the last round failed, or empty if it succeeded.
 	LastError string
+	// Cause holds the errors of that round, for errors.Is.
+	Cause error
 	// FailingSince is when the first of the consecutive rounds failed, if LastError is set.
 	FailingSince time.Time
 	// Warning holds any errors from individual primaries if the last round succeeded.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 )
 
@@ -117,6 +118,7 @@ func (r *Refresher) report(e *entry, tried bool) {
 				"zone", wire.NameString(e.apex), "error", text)
 		}
 		s.LastError, s.Warning = "", text
+		s.Cause = nil
 		return
 	}
 	text = cmp.Or(text, `the zone has no primaries; add them in the "secondary" section of geodns.yaml`)
@@ -130,6 +132,7 @@ func (r *Refresher) report(e *entry, tried bool) {
 		s.FailingSince = time.Now()
 	}
 	s.LastError, s.Warning = text, ""
+	s.Cause = errors.Join(lists.Map(e.round.errs, func(f failure) error { return f.err })...)
 	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex),
 		"error", text, "next", e.due, "expires", e.expires)
 }
