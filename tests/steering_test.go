@@ -24,17 +24,19 @@ func TestTagTables(t *testing.T) {
 	}
 }
 
-const overridesIntro = "`check-port`, `check-host` and `check-path` change the health checks for one site or node. " +
-	"`check-port=web:8443`\nchanges only the check named `web`. If both a node and its site have the tag, the node's value wins."
+const overridesIntro = "A site or node may need a different port, host name or URL path in its health checks. " +
+	"Set these with the tags\n`check-port=`, `check-host=` and `check-path=`. " +
+	"If both a node and its site have the same tag, the node's value wins."
 
 // recordIntros has the text above each table.
 var recordIntros = map[string]string{
 	"site":  "A `_site` record declares a data centre. Its machines are called nodes.\n\n" + overridesIntro,
 	"node":  "A `_node` record names a machine and lists its addresses, so that geodns treats them as one node.",
 	"check": "A `_check` record defines a [health check](health.md). Some tags apply only to certain types of check.",
-	"map": "A `_map` record [lists the preferred sites](maps.md) for some clients, such as the clients in one country. Six tags\n" +
-		"select the clients: `net`, `asn`, `subdivision`, `country`, `group` and `continent`. If several records match a client,\n" +
-		"the tag that comes first in this list wins. A record without any of the six tags is the default for all other clients.",
+	"map": "A `_map` record [lists the preferred sites](maps.md) for some clients, such as the clients in one country.\n\n" +
+		"Six tags select the clients. From highest to lowest priority, they are `net`, `asn`, `subdivision`, `country`, `group`\n" +
+		"and `continent`. For example, if one record matches a client by `net` and another by `country`, geodns uses the record\n" +
+		"with `net`. A record without any of the six tags is the default for all other clients.",
 	"steer": "A `_steer` record decides which of a name's records each client gets. The answers normally leave out nodes that are\n" +
 		"down or *drained* (taken out of service for maintenance).",
 	"state": "geodns writes `_state` records itself, for its secondaries. A record either names the site that a failover policy\n" +

@@ -18,8 +18,9 @@ var checkDocs = []TagDoc{
 		Text: "geodns probes each node at this interval", Example: "every=5s",
 	},
 	{
-		Record: check, Tag: "timeout", Values: "DURATION from 10ms to every=", Default: "2s, or every= if that is less",
-		Text: "A probe fails if it takes longer than this", Example: "timeout=2s",
+		Record: check, Tag: "timeout", Values: "DURATION from 10ms up to the probe interval (the every= tag)",
+		Default: "2s, or the probe interval if that is shorter",
+		Text:    "A probe fails if it takes longer than this", Example: "timeout=2s",
 	},
 	{
 		Record: check, Tag: "fall", Values: "NUMBER from 1 to 100", Default: "3",
@@ -66,8 +67,8 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "tls", Values: "no|yes|starttls (" + namesWhere(protocol.startsTLS) + ")", Default: "no",
-		Text: "With tls=yes, the probe uses TLS from the start. With tls=starttls (mail protocols only), the probe switches to TLS " +
-			"after the greeting",
+		Text: "With tls=starttls, an SMTP, IMAP or POP3 probe switches to TLS after the greeting. With tls=yes, the probe uses TLS " +
+			"from the start",
 		Example: "tls=yes",
 	},
 	{
@@ -145,9 +146,8 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
 		Text: "A node is [flaky](health.md#nodes-that-half-fail) if it fails many probes, but not in a row. flaky=report only warns " +
-			"about the node. flaky=out also leaves the node out of answers. flaky=out is short for flaky=8/9/30: a node becomes " +
-			"flaky after 8 failed probes, unless 9 good probes in a row reset the count. The node recovers after 30 good probes in " +
-			"a row",
+			"about the node. flaky=out also leaves the node out of answers. Both use the [thresholds](health.md#nodes-that-half-fail) " +
+			"8/9/30. To leave flaky nodes out with other thresholds, write your own numbers, as in flaky=6/9/60",
 		Example: "flaky=out",
 	},
 	{

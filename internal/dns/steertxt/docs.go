@@ -49,6 +49,8 @@ const (
 		"of this site or node at most 900 times a second. The remaining clients get another site or node"
 	textFleetCap = "Limits the load on the site or node. With fleet-capacity=2700, all your name servers together return " +
 		"the addresses of this site or node at most 2,700 times a second"
+	textCheckHost = "The health checks for this site or node use this host name, usually as the HTTP Host header. " +
+		"The name replaces the host= tag of the _check record"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
 )
@@ -107,7 +109,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces host= (usually the HTTP Host header) in the health checks" + textOverride, Example: "check-host=origin",
+		Text: textCheckHost, Example: "check-host=lon.example.org.",
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -122,8 +124,8 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "target", Values: "NAME",
-		Text: "Declares a node, such as a CDN, by host name instead of by address. Use the node in an [ALIAS](alias.md), or in " +
-			"pool= of a _steer record",
+		Text: "Declares a node, such as a CDN, by host name instead of by address. An [ALIAS](alias.md) record that points to " +
+			"the same host name belongs to this node. You can also list the node in the pool= tag of a _steer record",
 		Example: "target=shop.cdn-a.example.",
 	},
 	{
@@ -162,7 +164,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true,
-		Text: "Replaces host= (usually the HTTP Host header) in the health checks" + textOverride, Example: "check-host=origin",
+		Text: textCheckHost, Example: "check-host=lon.example.org.",
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
@@ -257,7 +259,7 @@ var answerDocs = []TagDoc{
 		Example: "map=world",
 	},
 	{
-		Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true,
+		Record: steer, Tag: "country", Values: "COUNTRY:SITE, where COUNTRY is a two-letter ISO 3166-1 code", Repeats: true,
 		Text: "Sends a country's clients to one site. In the example, clients in China go to the site named `tarpit`. The tag " +
 			"overrides _site records and maps",
 		Example: "country=CN:tarpit",
@@ -289,7 +291,8 @@ var answerDocs = []TagDoc{
 		Example: "pick=sticky",
 	},
 	{
-		Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights",
+		Record: steer, Tag: "weight", Values: "NUMBER@SITE, NUMBER@NODE or NUMBER@ADDRESS, where NUMBER is from 0 to 65535",
+		Repeats: true, Default: "the nodes' own weights",
 		Text: "Sets a relative weight for pick=weighted. With `weight=3@lon; weight=1@nyc` and policy=all, the site `lon` gets three " +
 			"times as many clients as `nyc`. After the @, you can also name a node or an address. The tag overrides weight= in " +
 			"_node records. Weight 0 makes the site or node a last resort",
@@ -332,7 +335,7 @@ var answerDocs = []TagDoc{
 		Text: "After a site recovers, its share of clients grows back gradually over this time", Example: "ramp=5m",
 	},
 	{
-		Record: steer, Tag: "with", Values: "ZONE, always absolute",
+		Record: steer, Tag: "with", Values: "the full name of a ZONE; the final dot is optional",
 		Text: "The policy may also [use the sites, nodes, checks and maps](steering.md#sharing) of this other zone. The name server " +
 			"must serve both zones",
 		Example: "with=infra.example",
