@@ -44,10 +44,15 @@ shrink-limit: 50%
 risky-changes: warn
 
 # This key holds the settings of individual zones, by zone name:
-#   example.org: {file: db.example.org}
-#   cluster.example: {serial: strict}
-#   farm.example: {zonemd: make, updates: [{key: farm., names: ["*.web"], types: [A, AAAA]}]}
-#   "*.shop.example": {updates: [{key: shops.}]}
+#   zone:
+#     # Load this zone from the file db.example.org.
+#     example.org: {file: db.example.org}
+#     # Refuse an edited zone file unless its serial was raised.
+#     cluster.example: {serial: strict}
+#     # Let the TSIG key "farm." send dynamic updates for addresses below web.farm.example.
+#     farm.example: {updates: [{key: farm., names: ["*.web"], types: [A, AAAA]}]}
+#     # Let the TSIG key "shops." send dynamic updates to all zones below shop.example.
+#     "*.shop.example": {updates: [{key: shops.}]}
 # An entry named "*.shop.example" applies to all zones below shop.example, and "*" to all zones. If
 # matching entries disagree about a setting, the most specific entry wins.
 #
@@ -89,11 +94,11 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, every other zone on this server may use this zone's steering definitions (sites,
-# nodes, checks and maps). The other zone names this zone in a _steer record, as in
-# with=infra.example. Share a zone only if its definitions are not secret, because the other zone's
-# answers can reveal them. Zones from your own zone files may use the definitions even without this
-# setting. See steering.md.
+# shared: This setting is for steering policies that arrive by zone transfer or dynamic update.
+# Policies in your own zone files never need it. A policy with the tag with=infra.example uses the
+# sites, nodes, checks and maps of the zone infra.example. To allow that in every policy, set
+# "shared: true" for infra.example. Share a zone only if these definitions are not secret, because
+# answers can reveal them. For narrower permissions, see steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -114,8 +119,8 @@ store: /var/lib/geodns/geodns.db
 # the command "geodns zone history". geodns drops the oldest changes first. Write sizes in KiB, MiB
 # or GiB.
 journal:
-  # geodns keeps at most this much history for one zone. A large zone may keep as much history as
-  # its own size. For example, with a limit of 64MiB, a zone of 100MiB may keep 100MiB of history.
+  # The history of one zone is limited to this size or to the zone's own size, whichever is larger.
+  # For example, with 64MiB, a small zone may keep 64MiB of history, and a 100MiB zone may keep 100MiB.
   zone: 64MiB
   # This is the maximum size of geodns's whole database file (the store). When the file is full,
   # geodns drops zone history. If that frees too little space, writes to the file fail.
@@ -228,7 +233,7 @@ geo:
 #
 # algorithm: The TSIG key uses this algorithm, such as hmac-sha256.
 #
-# allow-md5: Set this to true if the key's algorithm is hmac-md5. Otherwise geodns refuses the key.
+# allow-md5: geodns accepts a key with the weak algorithm hmac-md5 only if you set this to true.
 #
 # secret: This is the TSIG key's secret, in base64. Use 32 random octets; the minimum is 8.
 #
@@ -258,9 +263,11 @@ transfer:
   # with that key.
   notify: []
   # While the primary is unreachable, the secondaries can fail over: they move clients from a failed
-  # site to another site. By default, the primary undoes their failovers when it is back. To keep
-  # the failovers, list the secondaries' TSIG keys in this setting on the primary, as in [xfer.].
-  # See replication.md.
+  # site to another site. When the primary is back, the secondaries report their failovers to it. The
+  # primary keeps a failover only if the report is signed with a TSIG key in this list.
+  #
+  # On the primary, list the names of the secondaries' TSIG keys, as in "decisions: [xfer.example.]".
+  # Servers in fleet.servers need no entry. For the other settings that you need, see replication.md.
   #
   # Give the TSIG keys in transfer.decisions only to your own name servers. Anyone with such a key
   # can trigger a failover in any zone.
@@ -314,8 +321,8 @@ catalog:
 
 # These settings apply to the zones that geodns signs ("dnssec: on").
 dnssec:
-  # geodns keeps the private DNSSEC keys in this directory. Back it up. "" means the directory
-  # "keys" beside geodns's database file (the store).
+  # geodns keeps the private DNSSEC keys in this directory. By default, geodns uses the directory
+  # "keys" beside its database file (the store). Include the directory in your backups.
   keys: ""
   # geodns asks this resolver (IP:PORT) for the DS records and the name servers of each zone that it
   # signs. geodns uses the answers to verify that it signs with the right DNSSEC keys. With "",
@@ -323,13 +330,18 @@ dnssec:
   resolver: ""
 
 # Set the commands, files and secrets for health checks here. For security, you cannot write them in
-# a zone. Instead, a _check record in the zone refers to an entry here by name. For example, a
-# record with use=app refers to the first of these entries:
-#   app:   {command: [/usr/local/bin/check-app, "-w", "5"], env: {LANG: C}}
-#   state: {file: app.state, unlisted: up}
-#   db:    {user: geodns, password-file: db.password, database: app,
-#           tls: verify, tls-name: db.example, networks: [10.0.0.0/8]}
-#   web:   {ca-file: ca.pem, headers-file: web.headers, networks: [192.0.2.0/24]}
+# a zone. Give each entry a name of your choice. A _check record in the zone refers to the entry by
+# that name, as in use=app. This example has four entries:
+#   checks:
+#     # Run a program.
+#     app: {command: [/usr/local/bin/check-app, "-w", "5"], env: {LANG: C}}
+#     # Read the nodes' health from a file. A node that is not in the file counts as up.
+#     maintenance: {file: app.state, unlisted: up}
+#     # Log in to a database.
+#     db: {user: geodns, password-file: db.password, database: app,
+#          tls: verify, tls-name: db.example, networks: [10.0.0.0/8]}
+#     # Trust your own CA, and send secret HTTP headers.
+#     web: {ca-file: ca.pem, headers-file: web.headers, networks: [192.0.2.0/24]}
 # geodns never logs passwords, headers or environment variables. See health.md.
 #
 # command: A check with type=exec runs this program. Give an absolute path, followed by the
@@ -378,12 +390,13 @@ dnssec:
 # line.
 checks: {}
 
-# Health checks may probe a private address, or an address of this machine, only if you list it
-# here. You can list whole networks, as in [10.0.0.0/8]. The limits on the probe rate (limits.md) do
-# not apply to the listed addresses.
+# This list permits health checks to probe addresses that are forbidden by default. You can list
+# whole networks, as in "probe-allow: [10.0.0.0/8]".
 #
-# If health checks probe the servers behind a load balancer (probe=ADDRESS in a _node record), list
-# those servers here too, even if their addresses are public.
+# Private addresses and this machine's own addresses need this permission. So does every address in
+# a probe= tag of a _node record (a server behind a load balancer), even a public address.
+#
+# The limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
 # A tcp check can send a text to a node, as in send=PING. If the node's address is in probe-allow,
@@ -413,9 +426,9 @@ start-wait: 3s
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# geodns assumes that its own uplink has failed if all these hosts stop responding, together with
-# all nodes (your service's machines) at other sites. Those nodes may still be healthy, so geodns
-# ignores their failed probes for up to ten minutes. See health.md.
+# If no anchor and no node (a machine of your service) at another site responds, geodns assumes that
+# its own uplink has failed. The nodes at other sites may still be healthy, so geodns ignores their
+# failed probes for up to ten minutes. See health.md.
 anchors: []
 
 # This key names the data centre where this server runs. Use a name from your _site records. If you
@@ -462,8 +475,8 @@ fleet:
   #
   # signer: If true, the name server gets the private DNSSEC keys.
   #
-  # fleet: The name server gets messages from the other servers at this IP:PORT. The default is the
-  # server's address, with port 7946.
+  # fleet: The name server listens on this IP:PORT. The other name servers send their probe results
+  # and other fleet messages there. The default is the server's own address, with port 7946.
   servers: []
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See servers.md.

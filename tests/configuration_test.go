@@ -29,9 +29,15 @@ A relative path starts at the directory of geodns.yaml. An unknown key is an err
 
 geodns reads the following keys only when it starts: %s.
 
-If you change such a key, "geodns reload" exits with 1, and "geodns status" shows "restart required". Restart the
-server to apply the change. For most keys, you can restart with ["geodns upgrade"](upgrade.md), which loses no queries.
-A few changes, such as a new value of "workers", need "systemctl restart geodns" instead.
+If you change such a key, "geodns reload" exits with 1, and "geodns status" shows "restart required". To apply the
+change, run ["geodns upgrade"](upgrade.md). That command restarts the server while it keeps answering queries. You need
+no new release. In a container, restart the container instead.
+
+After these changes, run "systemctl restart geodns" instead of "geodns upgrade":
+
+- You have changed "workers".
+- You have added an interface to "xdp.interfaces".
+- A new "listen" address overlaps an old address, such as 192.0.2.1:53 in place of 0.0.0.0:53.
 
 You must also restart the server if you add or remove the whole fleet.servers setting.
 `

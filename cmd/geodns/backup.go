@@ -28,7 +28,8 @@ To restore it, stop the server, set its directories aside, and run tar -C / -xf 
 		RunE: func(cmd *cobra.Command, args []string) error { return runBackup(cmd, &r, args[0]) },
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flag("config").Usage = "the server's configuration `FILE`, which lists the files to save; needed even with --socket"
+	cmd.Flag("config").Usage = "the server's configuration `FILE`, if you do not use the default path. " +
+		"Even with --socket, geodns reads this file to find your keys and zone files"
 	return cmd
 }
 

@@ -48,7 +48,7 @@ invalid.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.config, "config", defaultConfig, "the configuration `FILE`")
 	addOutputFlag(cmd, &f.output)
-	flags.StringVar(&f.origin, "origin", "", "zone `NAME`; default: derived from the file name")
+	flags.StringVar(&f.origin, "origin", "", "the `NAME` of the zone in ZONEFILE. By default, geodns derives it from the file name")
 	flags.StringSliceVar(&f.ignore, "ignore", nil, "ignore warnings from these comma-separated `RULES`; see --rules")
 	flags.BoolVar(&f.warnings, "warnings", true, "show warnings as well as errors")
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
@@ -57,7 +57,8 @@ invalid.`,
 	flags.StringVar(&f.zoneFiles, "zone-files", "suffix",
 		"files to check in a DIRECTORY: 'suffix' selects *.zone; 'detect' also selects names like db.example.org")
 	flags.StringVar(&f.revision, "revision", "",
-		"check the files in this git `REVISION`, such as HEAD or HEAD:zones, without reading secret files")
+		"check the files in this git `REVISION`, such as HEAD. To check one directory of the revision, "+
+			"add a colon and the directory, as in HEAD:zones. geodns reads no secret files")
 	flags.BoolVar(&f.etcd, "etcd", false, "also test the settings under fleet.etcd by contacting each etcd server")
 	addNoSecretsFlag(cmd, &f.noSecrets)
 	addUserFlag(cmd)

@@ -39,7 +39,8 @@ shows the path in use.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.Uint16Var(&o.Port, "port", 5353, "the DNS `PORT`; the status page uses PORT+2700, and the web nodes PORT+2701")
+	flags.Uint16Var(&o.Port, "port", 5353,
+		"the demo's base `PORT`. The status page listens on PORT+2700, the web nodes listen on PORT+2701, and DNS uses PORT itself")
 	flags.BoolVar(&o.Here, "here", false, "keep the demo's files in ./run (used by make run)")
 	flags.BoolVar(&o.Samples, "samples", false, "also serve the sample zones in ./zones, and keep files in ./run (used by make samples)")
 	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback to populate the status page")

@@ -62,7 +62,8 @@ public, or the input was not fully read. See docs/review.md.`,
 			"Without this flag, the command exits with 1 on any difference")
 	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
 	flags.StringVar(&f.source.Path, "config", "",
-		"the configuration `FILE` to use if OLD and NEW are .mmdb files, or directories without geodns.yaml")
+		"the configuration `FILE` to use if OLD and NEW are directories without geodns.yaml. "+
+			"Also use this flag to compare two geolocation databases: OLD and NEW are then .mmdb files")
 	addNoSecretsFlag(cmd, &f.source.NoSecrets)
 	return cmd
 }

@@ -32,7 +32,7 @@ resolvers reject the zone. With -o json it also prints the DNSKEY, which some re
 expired from caches.
 
 Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
-			"stop signing at once; validating resolvers reject the zone while they see a DS"),
+			"stop signing at once; validating resolvers reject the zone until its DS is gone from the parent and their caches"),
 		newKeyCommand("confirm", "Continue a DNSSEC change that is stuck because geodns cannot query the parent or a name server",
 			`Confirm lets a zone move to its next DNSSEC state although the server cannot query a name server
 or the parent. Check them with dig first. The wait for caches still applies.

@@ -62,7 +62,7 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 	flags.StringVar(&listen, "listen", "",
 		"make the name server listen on this `ADDRESS:PORT`")
 	flags.StringArrayVar(&servers, "server", nil,
-		"add this name `SERVER`, written as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
+		"add a name server. Write `SERVER` as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
 			"in a location that you call fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")

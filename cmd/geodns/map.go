@@ -52,11 +52,11 @@ With --config it starts from the current steering, and changes it only for a cle
 	flags.StringVar(&x.config, "config", "",
 		"read your zones and the geolocation data from this configuration `FILE`")
 	flags.StringVar(&x.within, "within", "",
-		"if your policies already use a `MAP` (such as map=world), give its name (world) to get records for that map. "+
+		"print new records to add to your existing `MAP`. For example, if your policy has map=world, use --within world. "+
 			"The new records do not use sites that the map forbids with only=yes")
 	flags.StringVar(&x.name, "name", "",
-		"compare the fastest sites with the sites that clients of this DNS `NAME` get now (requires --config). "+
-			"By default, geodns chooses a name that uses all the sites on the command line")
+		"estimate how much latency the new records would save for the clients of this DNS `NAME` (requires --config). "+
+			"The new records start from this name's current steering. By default, geodns chooses a name that uses every SITE you list")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"compare two sites for a client network only if each site has at least this `NUMBER` of measurements from that network")
 	addNoSecretsFlag(cmd, &x.noSecrets)

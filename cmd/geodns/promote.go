@@ -41,8 +41,8 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.Force, "force", false,
-		"promote even if you may lose dynamic updates. On a secondary, --force takes over even if the old primary is still running. "+
-			"On a restarted primary that is waiting for another name server to respond, --force ends the wait")
+		"skip the safety checks, at the risk of losing dynamic updates. "+
+			"For example, --force promotes this server even if the old primary is still running but unreachable from here")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd
 }

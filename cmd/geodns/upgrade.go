@@ -37,7 +37,7 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
 		"time limit for the new process to read its files; opening the database has a separate limit of the same length")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"skip the safety checks, at the risk of data loss or an outage. "+
-			"For example, a process supervisor such as tini stops or restarts the service after a forced upgrade")
+		"skip the safety checks, at the risk of data loss or an outage. Without --force, geodns refuses to upgrade if, for example, "+
+			"it cannot save its data, or it runs under a supervisor (such as tini) that would stop the service")
 	return cmd
 }

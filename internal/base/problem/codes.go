@@ -53,8 +53,8 @@ var (
 	UpdatesConflict = OfZones.add("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
 	UpdatesDropped = OfZones.add("updates-dropped",
-		"geodns no longer serves some records, because it loaded a zone file that lacks them. The records had come from "+
-			"dynamic updates, or from the server that was the primary before.")
+		"A zone has lost records that came from dynamic updates or from a former primary. The records were not in the zone "+
+			"file, so geodns deleted them when it loaded the file.")
 	RecordsKept = OfZones.add("records-kept",
 		"Some of a zone's records are not in the zone file. Either you deleted them from the file, or dynamic updates added "+
 			"them. geodns cannot tell which happened, so it keeps serving the records.")
@@ -117,7 +117,8 @@ var (
 	CheckTrialExpired = OfSteering.add("check-trial-expired",
 		"You edited a health check at least ten minutes ago, and no node passes it. The edit is now in effect, so geodns "+
 			"treats the nodes as down.")
-	StatusFileUnmatched = OfSteering.add("status-file-unmatched", "A `type=file` health check reads a file that lists unknown nodes.")
+	StatusFileUnmatched = OfSteering.add("status-file-unmatched",
+		"A `type=file` health check reads a file in which a name matches none of the check's nodes. The name may be misspelled.")
 	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
 	TLSAMismatch        = OfSteering.add("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
@@ -130,9 +131,9 @@ var (
 	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
 		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"While this primary is down, the secondaries can fail over to another site, because a policy has `lead=self`. When "+
-			"the primary returns, it will undo their failover. To prevent that, add the secondaries' TSIG key to "+
-			"`transfer.decisions` on this primary.")
+		"This is a warning about a future outage of this primary. During the outage, the secondaries may move clients to "+
+			"another site, because a policy has `lead=self`. The primary would undo that move when it returns. To keep such "+
+			"moves, add the secondaries' TSIG key to `transfer.decisions` on this primary.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
