@@ -66,9 +66,9 @@ var checkDocs = []TagDoc{
 		Text: "With http2=yes, the node must support HTTP/2", Example: "http2=yes",
 	},
 	{
-		Record: check, Tag: "tls", Values: "no|yes|starttls (" + namesWhere(protocol.startsTLS) + ")", Default: "no",
-		Text: "With tls=starttls, an SMTP, IMAP or POP3 probe switches to TLS after the greeting. With tls=yes, the probe uses TLS " +
-			"from the start",
+		Record: check, Tag: "tls", Values: "no|yes|starttls", Default: "no",
+		Text: "With tls=starttls, the probe switches to TLS after the greeting (" + namesWhere(protocol.startsTLS) +
+			" support this). With tls=yes, the probe uses TLS from the start",
 		Example: "tls=yes",
 	},
 	{
@@ -146,8 +146,9 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
 		Text: "A node is [flaky](health.md#nodes-that-half-fail) if it fails many probes, but not in a row. flaky=report only warns " +
-			"about the node. flaky=out also leaves the node out of answers. Both use the [thresholds](health.md#nodes-that-half-fail) " +
-			"8/9/30. To leave flaky nodes out with other thresholds, write your own numbers, as in flaky=6/9/60",
+			"about the node. flaky=out also leaves the node out of answers. Three numbers work like flaky=out, but replace the " +
+			"default thresholds, 8/9/30. With flaky=6/9/60, a node becomes flaky after 6 failed probes. Until then, 9 good probes " +
+			"in a row reset the count of failures. A flaky node recovers after 60 good probes in a row",
 		Example: "flaky=out",
 	},
 	{

@@ -51,6 +51,8 @@ const (
 		"the addresses of this site or node at most 2,700 times a second"
 	textCheckHost = "The health checks for this site or node use this host name, usually as the HTTP Host header. " +
 		"The name replaces the host= tag of the _check record"
+	textCheckPath = "Replaces the URL path in the health checks" + textOverride +
+		". check-path=/ready changes all HTTP and HTTPS checks. check-path=web:/ready changes only the check named `web`"
 	textOverride = " for this site or node"
 	textDrain    = "geodns leaves the site or node out of answers, even if it is healthy"
 )
@@ -113,7 +115,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Replaces the URL path in the health checks" + textOverride, Example: "check-path=/ready",
+		Text: textCheckPath, Example: "check-path=/ready",
 	},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
@@ -124,8 +126,9 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "target", Values: "NAME",
-		Text: "Declares a node, such as a CDN, by host name instead of by address. An [ALIAS](alias.md) record that points to " +
-			"the same host name belongs to this node. You can also list the node in the pool= tag of a _steer record",
+		Text: "Gives a node name to a host, such as a CDN, that you know by host name instead of by address. If an " +
+			"[ALIAS](alias.md) points to the host, you can use the node name in order= and in `geodns drain`. To steer a CNAME to " +
+			"the host, list the node in a [pool](maps.md#pools)",
 		Example: "target=shop.cdn-a.example.",
 	},
 	{
@@ -168,7 +171,7 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true,
-		Text: "Replaces the URL path in the health checks" + textOverride, Example: "check-path=/ready",
+		Text: textCheckPath, Example: "check-path=/ready",
 	},
 	{Record: node, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=addr"},
 }
@@ -243,9 +246,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With policy=failover and failback=manual, the [primary name server](fleet.md#failover-across-name-servers) decides " +
-			"when to fail over. If the primary is down, no failover happens by default. Write lead=self to let the secondaries " +
-			"decide while the primary is down. lead=self requires failback=manual",
+		Text: "With lead=self, the secondaries can fail over by themselves while the [primary name " +
+			"server](fleet.md#failover-across-name-servers) is down. The tag is for policy=failover with failback=manual. " +
+			"By default, only the primary can start such a failover, unless the check has role=writable",
 		Example: "lead=self",
 	},
 	{
@@ -293,9 +296,9 @@ var answerDocs = []TagDoc{
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER@SITE, NUMBER@NODE or NUMBER@ADDRESS, where NUMBER is from 0 to 65535",
 		Repeats: true, Default: "the nodes' own weights",
-		Text: "Sets a relative weight for pick=weighted. With `weight=3@lon; weight=1@nyc` and policy=all, the site `lon` gets three " +
-			"times as many clients as `nyc`. After the @, you can also name a node or an address. The tag overrides weight= in " +
-			"_node records. Weight 0 makes the site or node a last resort",
+		Text: "Sets the share of a site, node or address when the policy has pick=weighted. For example, `policy=all; " +
+			"pick=weighted; answers=1; weight=3@lon; weight=1@nyc` gives the site `lon` three times as many clients as `nyc`. The " +
+			"tag overrides weight= in _node records. Weight 0 makes the site or node a last resort",
 		Example: "weight=3@lon",
 	},
 	{
@@ -319,9 +322,9 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "pool", Values: "NODE[,NODE...]",
-		Text: "Lists nodes, such as CDNs, whose _node records have a host name in target=. geodns chooses one node and answers with a " +
-			"CNAME to its host name. Also add an ordinary CNAME record for the name that you steer. Secondaries that do not run " +
-			"geodns serve that record",
+		Text: "geodns answers with a CNAME to [one of several hosts](maps.md#pools), such as two CDNs. Write a _node record with " +
+			"target=HOST for each host, and list the node names here. The steered name also needs an ordinary CNAME record, for " +
+			"secondaries that do not run geodns",
 		Example: "pool=cdn1,cdn2",
 	},
 	{
@@ -371,7 +374,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "type", Values: "A|AAAA", Default: "all types",
-		Text:    "If a name fails over separately for IPv4 and IPv6, type=AAAA marks the _state record for IPv6",
+		Text: "A name can have [separate failover policies](steering.md#ipv6-and-https) for A and AAAA records. Each policy then " +
+			"has its own _state record, and this tag shows which policy the record belongs to",
 		Example: "type=AAAA",
 	},
 	{
