@@ -94,11 +94,11 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: This setting is for steering policies that arrive by zone transfer or dynamic update.
-# Policies in your own zone files never need it. A policy with the tag with=infra.example uses the
-# sites, nodes, checks and maps of the zone infra.example. To allow that in every policy, set
-# "shared: true" for infra.example. Share a zone only if these definitions are not secret, because
-# answers can reveal them. For narrower permissions, see steering.md.
+# shared: If true, steering policies from any source may use this zone's sites, nodes, checks and
+# maps. A policy refers to the zone with a tag, such as with=infra.example. Only policies that arrive
+# by zone transfer or dynamic update need permission. Policies in your own zone files always have
+# permission. Share a zone only if its definitions are not secret, because answers can reveal them.
+# For narrower permissions, see steering.md.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -263,8 +263,9 @@ transfer:
   # with that key.
   notify: []
   # While the primary is unreachable, the secondaries can fail over: they move clients from a failed
-  # site to another site. When the primary is back, the secondaries report their failovers to it. The
-  # primary keeps a failover only if the report is signed with a TSIG key in this list.
+  # site to another site. When the primary is back, the secondaries report their failovers to it. If
+  # a report is signed with a TSIG key in this list, the primary also sends clients to the new site.
+  # Otherwise the primary rejects the report, and may send the clients back to the old site.
   #
   # On the primary, list the names of the secondaries' TSIG keys, as in "decisions: [xfer.example.]".
   # Servers in fleet.servers need no entry. For the other settings that you need, see replication.md.
@@ -426,9 +427,9 @@ start-wait: 3s
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# If no anchor and no node (a machine of your service) at another site responds, geodns assumes that
-# its own uplink has failed. The nodes at other sites may still be healthy, so geodns ignores their
-# failed probes for up to ten minutes. See health.md.
+# geodns assumes that its own uplink has failed if all anchors and all remote nodes stop responding.
+# Remote nodes are your service's machines at other sites. These machines may still be healthy, so
+# geodns then ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
 
 # This key names the data centre where this server runs. Use a name from your _site records. If you
@@ -475,8 +476,8 @@ fleet:
   #
   # signer: If true, the name server gets the private DNSSEC keys.
   #
-  # fleet: The name server listens on this IP:PORT. The other name servers send their probe results
-  # and other fleet messages there. The default is the server's own address, with port 7946.
+  # fleet: Your name servers send each other messages, such as probe results. This name server
+  # receives those messages on this IP:PORT. The default is the server's own address, with port 7946.
   servers: []
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See servers.md.
@@ -563,9 +564,12 @@ rrl:
 cookies:
   # If true, geodns sends DNS cookies to the clients that support them.
   enabled: true
-  # This file holds one or two cookie secrets, each a line of 32 hexadecimal digits. Servers that
-  # share an anycast address need the same secret. With "", geodns picks a random secret at each
+  # This file holds the secret that signs DNS cookies, as a line of 32 hexadecimal digits. Servers
+  # that share an anycast address need the same secret. With "", geodns picks a random secret at each
   # start.
+  #
+  # While you replace the secret, the file can hold two secrets, one on each line. geodns signs new
+  # cookies with the first secret, and accepts cookies signed with either secret. See floods.md.
   secret-file: ""
 
 # List the addresses of your load balancers that send the PROXY protocol, version 1 or 2. geodns

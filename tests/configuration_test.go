@@ -38,8 +38,7 @@ After these changes, run "systemctl restart geodns" instead of "geodns upgrade":
 - You have changed "workers".
 - You have added an interface to "xdp.interfaces".
 - A new "listen" address overlaps an old address, such as 192.0.2.1:53 in place of 0.0.0.0:53.
-
-You must also restart the server if you add or remove the whole fleet.servers setting.
+- You have added or removed the whole "fleet.servers" setting.
 `
 
 // TestKeyReference checks that docs/configuration.md matches the schema.

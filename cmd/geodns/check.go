@@ -58,7 +58,8 @@ invalid.`,
 		"files to check in a DIRECTORY: 'suffix' selects *.zone; 'detect' also selects names like db.example.org")
 	flags.StringVar(&f.revision, "revision", "",
 		"check the files in this git `REVISION`, such as HEAD. To check one directory of the revision, "+
-			"add a colon and the directory, as in HEAD:zones. geodns reads no secret files")
+			"add a colon and the directory, as in HEAD:zones. With this flag, geodns does not read the "+
+			"key files and certificates that the configuration names")
 	flags.BoolVar(&f.etcd, "etcd", false, "also test the settings under fleet.etcd by contacting each etcd server")
 	addNoSecretsFlag(cmd, &f.noSecrets)
 	addUserFlag(cmd)

@@ -60,10 +60,11 @@ public, or the input was not fully read. See docs/review.md.`,
 	flags.StringVar(&f.maxMove, "max-move", "",
 		"exit with 1 if more than this `PERCENT` of clients get another site, or if a private zone becomes public. "+
 			"Without this flag, the command exits with 1 on any difference")
-	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
+	flags.BoolVar(&f.all, "all", false, "do not truncate long lists of changes")
 	flags.StringVar(&f.source.Path, "config", "",
-		"the configuration `FILE` to use if OLD and NEW are directories without geodns.yaml. "+
-			"Also use this flag to compare two geolocation databases: OLD and NEW are then .mmdb files")
+		"read the settings from this configuration `FILE` if OLD and NEW are directories without geodns.yaml. "+
+			"If OLD and NEW are geolocation databases (.mmdb files), this flag is required: geodns tests both databases "+
+			"with the zones of this configuration")
 	addNoSecretsFlag(cmd, &f.source.NoSecrets)
 	return cmd
 }

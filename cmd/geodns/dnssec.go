@@ -39,7 +39,9 @@ or the parent. Check them with dig first. The wait for caches still applies.
 
 If the zone is blocked, or its transfers are withheld, because a name server has or may have
 other keys, confirm replaces those keys.`,
-			"sign even if the parent's DS record is for another key; validating resolvers will then reject the zone"),
+			"use this flag if geodns refuses to sign an internal zone because a signed public zone has the same name. "+
+				"geodns then signs the zone although the parent's DS record is for another key. "+
+				"Resolvers that validate with that DS record will reject the zone"),
 		newKeyCommand("resign", "Resume signing, which geodns pauses when the system clock jumps",
 			`Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
 Resign confirms that the clock is right, and renews the signatures that are due.`, ""))

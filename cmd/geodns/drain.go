@@ -162,7 +162,8 @@ cancels its active drains for single names (--name), or else any scheduled drain
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel the drain only in this `ZONE`; default: all zones")
-	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain that you started with --name `NAME` (repeatable)")
+	cmd.Flags().StringArrayVar(&o.Owners, "name", nil,
+		"cancel only the drain for this DNS `NAME`, such as a drain started with \"geodns drain fra --name www.example.org\" (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }

@@ -28,8 +28,8 @@ func newGeoReport() *cobra.Command {
 	var output, name, config string
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "report SITE... | --name NAME",
-		Short: "Show which site would serve each country; a SITE is a place such as London,GB",
+		Use:   "report [SITE...]",
+		Short: `Show which site would serve each country; for two sites, run "geodns geo report London,GB Tokyo,JP"`,
 		Long: `Report shows which site "policy=nearest" would choose for each country when only the
 client's country is known. It lists user counts and route lengths, and flags uncertain
 choices. All figures are estimates.

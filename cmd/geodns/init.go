@@ -65,7 +65,8 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 		"add a name server. Write `SERVER` as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
 			"in a location that you call fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
-	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")
+	flags.Uint16Var(&s.WebPort, "web-port", 80,
+		"the `PORT` for the health check of your web servers. Each ADDRESS argument is the address of a web server")
 	return cmd
 }
 

@@ -51,8 +51,8 @@ Checking the files and reloading the server may each take up to 30 minutes. If y
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
-		"allow this `DURATION` for each git command, for the file check and for the server reload. "+
-			"Without this flag, the check and the reload get 30 minutes each, and each git command gets 2 minutes")
+		"set three time limits to this `DURATION`: the limit for the file check (default: 30m), "+
+			"for the server reload (default: 30m), and for each git command")
 	flags.StringVar(&user, "user", "",
 		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
 			"and \"root\" for any other configuration")

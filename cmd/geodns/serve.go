@@ -45,7 +45,8 @@ func newServe() *cobra.Command {
 		"run as the server with this `NAME` in the configuration's fleet.servers list. By default, geodns searches the list "+
 			"for the value of identity.id-server, then for the host name, and then for an address of this machine")
 	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this `ADDRESS:PORT` instead of the configured addresses; may be repeated")
-	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this `ADDRESS:PORT` instead of the configured address")
+	cmd.Flags().StringVar(&http, "http", "",
+		"serve the HTTP endpoints, such as /metrics and /readyz, on this `ADDRESS:PORT` instead of the configured address")
 	cmd.Flags().StringVar(&fleetAddress, "fleet-address", "",
 		"replace the address in fleet.listen with this `ADDRESS`, for example in a pod whose address changes")
 	return cmd

@@ -45,11 +45,13 @@ read. See docs/review.md.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json or junit")
 	flags.BoolVar(&f.record, "record", false,
-		"write the current answers to the .expect files, replacing everything below the comment \"# Recorded by\"")
+		"save the current answers as tests in the .expect files. geodns adds a comment line, \"# Recorded by geodns\", and writes "+
+			"the tests below it. Keep your own tests above that line, because each --record replaces everything below it")
 	flags.StringVar(&f.server, "server", "",
 		"test the running name server at this `ADDRESS`, and skip tests that simulate an outage or a drain")
 	flags.StringVar(&f.source.Path, "config", "",
-		"the configuration `FILE`; if you also give a DIRECTORY, the zones are read from that directory")
+		"read the settings from this configuration `FILE`. For example, \"geodns test new-zones --config geodns.yaml\" "+
+			"tests the zones in the directory new-zones with the settings in geodns.yaml")
 	addNoSecretsFlag(cmd, &f.source.NoSecrets)
 	return cmd
 }

@@ -79,8 +79,9 @@ var (
 	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
 	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
 	AliasPartial = OfAliases.add("alias-partial",
-		"An ALIAS returns only some of its target's addresses. Either the target has more than 64 IPv4 or 64 IPv6 addresses, or "+
-			"the target is a CNAME that varies by client.")
+		"An ALIAS returns only some of its target's addresses. One cause is a target with more than 64 IPv4 or 64 IPv6 "+
+			"addresses. The other cause is a target that is a [steered CNAME](maps.md#pools) on this server. The ALIAS then "+
+			"follows only the host in the CNAME record, and omits the other hosts that the steering policy can choose.")
 	AliasTargetGone = OfAliases.add("alias-target-gone",
 		"An ALIAS target outside your zones no longer exists, or has no usable address.")
 	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
@@ -107,8 +108,8 @@ var (
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
-		"A zone that this server gets by transfer is not allowed to use another zone's sites or checks (`with=`). See [how "+
-			"to allow sharing](steering.md#sharing).")
+		"A `_steer` record in a transferred zone tries to use another zone's sites or checks (`with=`), but lacks "+
+			"permission. See [how to give permission](steering.md#sharing).")
 	WithZoneRemoved = OfSteering.add("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
 	CheckOnTrial = OfSteering.add("check-on-trial",
@@ -118,7 +119,8 @@ var (
 		"You edited a health check at least ten minutes ago, and no node passes it. The edit is now in effect, so geodns "+
 			"treats the nodes as down.")
 	StatusFileUnmatched = OfSteering.add("status-file-unmatched",
-		"A `type=file` health check reads a file in which a name matches none of the check's nodes. The name may be misspelled.")
+		"A `type=file` health check reads node states from a file, with lines such as `web1 => down`. A node name or "+
+			"address in that file matches none of the check's nodes. Look for a typo in the file.")
 	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
 	TLSAMismatch        = OfSteering.add("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
@@ -131,14 +133,17 @@ var (
 	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
 		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
-		"This is a warning about a future outage of this primary. During the outage, the secondaries may move clients to "+
-			"another site, because a policy has `lead=self`. The primary would undo that move when it returns. To keep such "+
-			"moves, add the secondaries' TSIG key to `transfer.decisions` on this primary.")
+		"The secondaries' TSIG key is missing from `transfer.decisions` on this primary. You need the key there because a "+
+			"policy has [`lead=self`](fleet.md#failover-across-name-servers). That tag lets the secondaries move clients to "+
+			"another site while the primary is down. Without the key, the primary undoes the move when it returns.")
 	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
 		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.")
-	ZoneDiverged        = OfPrimary.add("zone-diverged", "A secondary's version of a zone did not come from this primary.")
+	ZoneDiverged = OfPrimary.add("zone-diverged",
+		"A secondary has a version of a zone that this primary does not know. For example, the primary's database file was "+
+			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
+			"zone](replication.md#when-the-primary-returns-without-its-store).")
 	CatalogUpdateFailed = OfPrimary.add("catalog-update-failed", "The catalog zone that this server produces could not be updated.")
 )
 
