@@ -145,10 +145,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
-		Text: "A node is [flaky](health.md#nodes-that-half-fail) if it fails many probes, but not in a row. flaky=report only warns " +
-			"about the node. flaky=out also leaves the node out of answers. Three numbers work like flaky=out, but replace the " +
-			"default thresholds, 8/9/30. With flaky=6/9/60, a node becomes flaky after 6 failed probes. Until then, 9 good probes " +
-			"in a row reset the count of failures. A flaky node recovers after 60 good probes in a row",
+		Text: "A node is flaky if it fails many probes, but not in a row. flaky=report only warns about the node. flaky=out also " +
+			"leaves the node out of answers. Three numbers, as in flaky=6/9/60, work like flaky=out with [your own " +
+			"thresholds](health.md#nodes-that-half-fail) instead of the default 8/9/30",
 		Example: "flaky=out",
 	},
 	{

@@ -126,9 +126,9 @@ var placeDocs = []TagDoc{
 	},
 	{
 		Record: node, Tag: "target", Values: "NAME",
-		Text: "Gives a node name to a host, such as a CDN, that you know by host name instead of by address. If an " +
-			"[ALIAS](alias.md) points to the host, you can use the node name in order= and in `geodns drain`. To steer a CNAME to " +
-			"the host, list the node in a [pool](maps.md#pools)",
+		Text: "Identifies the node by a host name instead of by addresses. For example, the record `cdn1._node` can have a CDN's " +
+			"host name as its target. If an [ALIAS](alias.md) points to that host, you can write `cdn1` in order= and in `geodns " +
+			"drain`. To steer a CNAME to the host, list `cdn1` in a [pool](maps.md#pools)",
 		Example: "target=shop.cdn-a.example.",
 	},
 	{
@@ -246,9 +246,10 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "With lead=self, the secondaries can fail over by themselves while the [primary name " +
-			"server](fleet.md#failover-across-name-servers) is down. The tag is for policy=failover with failback=manual. " +
-			"By default, only the primary can start such a failover, unless the check has role=writable",
+		Text: "For policy=failover with failback=manual. By default, only the [primary name " +
+			"server](fleet.md#failover-across-name-servers) starts an automatic failover. With lead=self, a secondary that " +
+			"cannot reach the primary fails over by itself. If the check has role=writable, secondaries do this even without " +
+			"lead=self",
 		Example: "lead=self",
 	},
 	{
@@ -348,7 +349,7 @@ var answerDocs = []TagDoc{
 	versionDoc(state),
 	{Record: state, Tag: "drain", Values: "yes (the value may be omitted)", Bare: true, Text: textDrain, Example: "drain"},
 	{
-		Record: state, Tag: "from", Values: "TIME as in RFC 3339, whole seconds", Default: "now",
+		Record: state, Tag: "from", Values: "TIME as in RFC 3339, whole seconds", Default: "the drain has already begun",
 		Text: "The drain begins at this time", Example: "from=2026-11-20T02:00:00Z",
 	},
 	{
@@ -357,7 +358,8 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "immediate", Values: "yes|no", Default: "no",
-		Text:    "With immediate=yes, a secondary starts the drain at once, even if its clock has not yet reached the time in from=",
+		Text: "geodns writes immediate=yes if you ran `geodns drain` without `--at`. A secondary then starts the drain at once, " +
+			"even if the secondary's clock is slow",
 		Example: "immediate=yes",
 	},
 	{
