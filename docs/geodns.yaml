@@ -94,11 +94,11 @@ risky-changes: warn
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
-# shared: If true, steering policies from any source may use this zone's sites, nodes, checks and
-# maps. A policy refers to the zone with a tag, such as with=infra.example. Only policies that arrive
-# by zone transfer or dynamic update need permission. Policies in your own zone files always have
-# permission. Share a zone only if its definitions are not secret, because answers can reveal them.
-# For narrower permissions, see steering.md.
+# shared: A steering policy in another zone can use this zone's sites, nodes, checks and maps, with
+# a tag such as with=infra.example. Policies in your own zone files may always do so. For policies
+# that arrive by zone transfer or dynamic update, geodns restricts with= (see steering.md). To let
+# every policy use this zone, write "shared: true". Share a zone only if its definitions are not
+# secret, because answers can reveal them.
 #
 # dnssec: With "dnssec: on", geodns signs the zone. See dnssec.md.
 #
@@ -144,8 +144,8 @@ http-hosts: []
 # These addresses and prefixes may read the status page and its API. The page and the API reveal
 # your nodes and steering rules. An empty list, [], turns the page and the API off.
 #
-# Any client may read /metrics, /healthz, /routez and /readyz. Only the listed clients see why
-# /readyz fails.
+# Any client may read /metrics, /healthz, /routez and /readyz. If /readyz fails, geodns shows the
+# reason only to the addresses in page-allow.
 page-allow: [127.0.0.0/8, "::1"]
 
 api:
@@ -199,9 +199,9 @@ geo:
   #
   # within: geodns accepts locations from this feed only for addresses within these prefixes.
   feeds: []
-  # "geodns geo whois" looks up the locations of client addresses at the Internet registries, and
-  # saves them in this file. The server uses the saved locations. You may set the path before the
-  # file exists.
+  # Give the path of a file for the command "geodns geo whois". The command looks up the locations
+  # of client addresses at the Internet registries, and saves the locations in that file. The server
+  # uses the saved locations. The file need not exist yet.
   whois: ""
   # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
   # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
@@ -254,8 +254,9 @@ transfer:
   #
   # strip: If true, this secondary gets the zones without their steering records.
   allow: []
-  # These secondaries, each written as "IP:port", get a NOTIFY when a zone changes. The entry "ns"
-  # stands for all servers in the zone's NS records, except the primary in its SOA.
+  # These secondaries get a NOTIFY when a zone changes. Write each secondary as "IP:port". To sign
+  # the NOTIFY with a TSIG key, write a mapping instead, such as {to: "192.0.2.9:53", key: xfer.}.
+  # The entry "ns" stands for all servers in the zone's NS records, except the primary in its SOA.
   #
   # to: Give the secondary's "IP:port", as in {to: "192.0.2.9:53", key: xfer.}.
   #
@@ -354,15 +355,15 @@ dnssec:
 # file: A check with type=file reads each node's state, such as up or down, from this file. You may
 # create the file later.
 #
-# unlisted: A check with type=file reads each node's state from a file. A node that is missing from
-# the file gets this state: up or down.
+# unlisted: A check with type=file reads each node's state from a file. By default, a node that the
+# file does not list is up. To make such a node down, write "unlisted: down".
 #
 # user: A MySQL or PostgreSQL check logs in as this user.
 #
 # database: A MySQL or PostgreSQL check connects to this database.
 #
-# password: A MySQL or PostgreSQL check logs in with this password. Omit it if the user has no
-# password.
+# password: A MySQL or PostgreSQL check logs in to the database account in checks.NAME.user with
+# this password. Omit this key if that account has no password.
 #
 # password-file: This file contains only the database password. Use it instead of
 # checks.NAME.password.
@@ -394,8 +395,10 @@ checks: {}
 # This list permits health checks to probe addresses that are forbidden by default. You can list
 # whole networks, as in "probe-allow: [10.0.0.0/8]".
 #
-# Private addresses and this machine's own addresses need this permission. So does every address in
-# a probe= tag of a _node record (a server behind a load balancer), even a public address.
+# Private addresses and this machine's own addresses need this permission.
+#
+# A probe= tag in a _node record gives the address of a server behind a load balancer. That address
+# also needs this permission, even if it is public.
 #
 # The limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
@@ -427,9 +430,9 @@ start-wait: 3s
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# geodns assumes that its own uplink has failed if all anchors and all remote nodes stop responding.
-# Remote nodes are your service's machines at other sites. These machines may still be healthy, so
-# geodns then ignores their failed probes for up to ten minutes. See health.md.
+# Suppose that all anchors stop responding, and so do all your nodes (your service's machines) at
+# other sites. geodns then assumes that its own uplink has failed. The nodes may still be healthy,
+# so geodns ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
 
 # This key names the data centre where this server runs. Use a name from your _site records. If you
@@ -446,7 +449,8 @@ site: ""
 # service's machines). See fleet.md.
 fleet:
   # This server talks to the other name servers over UDP and TCP on this IP:PORT, such as
-  # "192.0.2.53:7946". Leave it empty to run without a fleet.
+  # "192.0.2.53:7946". If you set fleet.servers, you can omit fleet.listen. If both keys are empty,
+  # this server runs without a fleet.
   listen: ""
   # The other name servers reach this server at this IP:PORT. Set it if this server is behind NAT,
   # or if fleet.listen is a wildcard address.
@@ -535,8 +539,9 @@ limits:
   # get SERVFAIL.
   updates-per-second: 20000
   # At most this many outgoing transfers run at once. Further transfers wait for up to 5 seconds.
-  # geodns reserves the last quarter of this limit for secondaries that have no transfer running
-  # yet.
+  #
+  # When 75% of the allowed transfers are running (192 of 256), a secondary can start a transfer
+  # only if it has no other transfer running.
   transfers-out: 256
   # geodns tries to keep its memory use below this size, but may exceed it. With 0, the limit comes
   # from the environment variable GOMEMLIMIT. If that variable is not set, the limit is 90% of the

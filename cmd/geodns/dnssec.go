@@ -39,9 +39,9 @@ or the parent. Check them with dig first. The wait for caches still applies.
 
 If the zone is blocked, or its transfers are withheld, because a name server has or may have
 other keys, confirm replaces those keys.`,
-			"use this flag if geodns refuses to sign an internal zone because a signed public zone has the same name. "+
-				"geodns then signs the zone although the parent's DS record is for another key. "+
-				"Resolvers that validate with that DS record will reject the zone"),
+			"solve a different problem: geodns refuses to sign your internal zone, because a signed public zone has the same "+
+				"name. The parent's DS record is for the public zone's key. With this flag, geodns ignores that DS record and signs "+
+				"the internal zone. Resolvers that validate with that DS record will reject the internal zone"),
 		newKeyCommand("resign", "Resume signing, which geodns pauses when the system clock jumps",
 			`Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
 Resign confirms that the clock is right, and renews the signatures that are due.`, ""))
@@ -197,7 +197,7 @@ func newDNSSECImport() *cobra.Command {
 	var o control.ImportRequest
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
-		Short: "Install keys from BIND, Knot, PowerDNS or geodns dnssec export",
+		Short: `Install keys from BIND, Knot or PowerDNS, or keys saved by "geodns dnssec export"`,
 		Long: `Import copies keys to the server's key directory. Name the .key and .private files, or a
 directory that holds them. Keys that BIND has marked inactive or deleted are left out. Knot's
 PEM files and the output of pdnsutil export-zone-key do not name their zone, so add --zone.

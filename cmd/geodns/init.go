@@ -66,7 +66,8 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 			"in a location that you call fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80,
-		"the `PORT` for the health check of your web servers. Each ADDRESS argument is the address of a web server")
+		"the `PORT` for the health check of your web servers. List the web servers after the zone, as in: geodns init "+
+			"example.org 192.0.2.10 --web-port 8080")
 	return cmd
 }
 

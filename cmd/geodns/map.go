@@ -55,8 +55,9 @@ With --config it starts from the current steering, and changes it only for a cle
 		"print new records to add to your existing `MAP`. For example, if your policy has map=world, use --within world. "+
 			"The new records do not use sites that the map forbids with only=yes")
 	flags.StringVar(&x.name, "name", "",
-		"improve the current steering of this DNS `NAME` (requires --config). In the new records, the name's clients keep "+
-			"their current site unless another site is clearly faster. By default, geodns chooses a name that uses every SITE you list")
+		"base the printed records on the current steering of this DNS `NAME` (requires --config). In the printed records, "+
+			"clients keep the site that NAME gives them now, unless another site is clearly faster. By default, geodns chooses a "+
+			"name that uses every SITE you list")
 	flags.IntVar(&x.minSamples, "min-samples", 10,
 		"compare two sites for a client network only if each site has at least this `NUMBER` of measurements from that network")
 	addNoSecretsFlag(cmd, &x.noSecrets)

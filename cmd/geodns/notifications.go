@@ -14,7 +14,7 @@ func newNotifications() *cobra.Command {
 	var r remote
 	test := &cobra.Command{
 		Use:   "test",
-		Short: "Send a test message to each receiver",
+		Short: "Send a test message to each webhook or command in the setting notifications.receivers",
 		Long: `Test makes the running server send a message to each entry of notifications.receivers, and exits
 with 1 if any fails. Run it on every server, since any of them may have to report an incident.`,
 		Args: noArgs,

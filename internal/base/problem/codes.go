@@ -79,9 +79,10 @@ var (
 	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
 	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
 	AliasPartial = OfAliases.add("alias-partial",
-		"An ALIAS returns only some of its target's addresses. One cause is a target with more than 64 IPv4 or 64 IPv6 "+
-			"addresses. The other cause is a target that is a [steered CNAME](maps.md#pools) on this server. The ALIAS then "+
-			"follows only the host in the CNAME record, and omits the other hosts that the steering policy can choose.")
+		"An ALIAS returns only some of its target's addresses. Either the target has more than 64 IPv4 or 64 IPv6 addresses, "+
+			"or the target is a [steered CNAME](maps.md#pools) on this server. An ALIAS ignores the steering of a CNAME. For "+
+			"example, a policy chooses between two CDNs, but the ordinary CNAME record points to the first CDN. The ALIAS then "+
+			"returns only the first CDN's addresses.")
 	AliasTargetGone = OfAliases.add("alias-target-gone",
 		"An ALIAS target outside your zones no longer exists, or has no usable address.")
 	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
@@ -103,8 +104,9 @@ var (
 	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
 	MXBackupUnknown = OfSteering.add("mx-backup-unknown",
 		"A name's MX records have several priorities, but its `_steer` record lacks "+
-			"[`backup=`](steering.md#backup-mail-servers). If your main mail servers are down, geodns omits their MX records. "+
-			"A backup mail server may then bounce mail, because it finds no server to forward the mail to.")
+			"[`backup=`](steering.md#backup-mail-servers). Without that tag, mail can bounce while all your main mail servers are "+
+			"down. geodns then omits their MX records, so a backup mail server may find no server to forward to. If you are not "+
+			"sure which value you need, add `backup=forwards`.")
 	WithZoneMissing = OfSteering.add("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
 	WithZoneRefused = OfSteering.add("with-zone-refused",
@@ -183,8 +185,9 @@ var (
 			"250,000.")
 	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
 	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
-		"A site or node has `fleet-capacity=`, a limit on answers per second from all name servers together. This server "+
-			"counts only its own answers, because its geodns.yaml has no `fleet` section.")
+		"A site or node may get more clients than its `fleet-capacity=` allows. That tag limits the answers per second from "+
+			"all name servers together. This server cannot count the other servers' answers, because its geodns.yaml has no "+
+			"`fleet` section.")
 	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
 		"A site or node may get more clients than its `fleet-capacity=` allows. This server cannot reach some name servers, "+
 			"so it cannot count their answers.")
@@ -208,8 +211,8 @@ var (
 			"the sites or nodes out of service again, repeat the command on the new primary.")
 	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
 	FileHeld        = OfRole.add("zone-file-held",
-		"This server became the primary, but its zone file differs from the old primary's. It [still serves the old primary's "+
-			"version](servers.md#files-and-updates).")
+		"This server became the primary, but its zone file differs from the old primary's file. This server [keeps serving "+
+			"the old primary's version](servers.md#files-and-updates) of the zone.")
 	HeldFileShrinks = OfRole.add("held-file-shrinks",
 		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.")
 	KeysNotCopied = OfRole.add("keys-not-copied",
