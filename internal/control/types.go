@@ -129,6 +129,8 @@ type Zone struct {
 	Findings []Finding `json:"findings"` // truncated to 20 entries
 	// FindingsAll is the total number of findings.
 	FindingsAll int `json:"findings-all"`
+	// Missing is set if the file is gone, and the zone's removal was refused.
+	Missing bool `json:"-"`
 	// Differs is a notice that a rolled-back zone no longer matches its file.
 	Differs string `json:"differs,omitempty"`
 	// Held is set while the file waits for the operator after a promotion.

@@ -84,6 +84,30 @@ func unavailableZones(s *survey) []control.Incident {
 // maxFileIncidents is how many broken files get an incident each. More usually have a common cause.
 const maxFileIncidents = 3
 
+// keptZone reports a zone that is still served although its file was refused.
+func keptZone(z *control.Zone) control.Incident {
+	effect, remedy := "But the latest edit is not being served.", "Correct the file."
+	if z.Missing {
+		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
+	}
+	return control.Incident{
+		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
+		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".",
+		Advice: []control.Advice{
+			users("No.", effect),
+			done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
+			todo(remedy, z.Findings[0].String()),
+		},
+	}
+}
+
+func fileFault(z *control.Zone) string {
+	if z.Missing {
+		return "is missing"
+	}
+	return "has errors"
+}
+
 // degraded reports the reasons for which /readyz fails.
 func degraded(s *survey) (list []control.Incident) {
 	reasons := where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready && p.Code != problem.Isolated })
@@ -92,15 +116,7 @@ func degraded(s *survey) (list []control.Incident) {
 	}
 	for _, z := range where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 }) {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
-		list = append(list, control.Incident{
-			Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
-			Headline: "The file of " + short(z.Name) + " has errors.",
-			Advice: []control.Advice{
-				users("No.", "But the latest edit is not being served."),
-				done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
-				todo("Correct the file.", z.Findings[0].String()),
-			},
-		})
+		list = append(list, keptZone(&z))
 	}
 	if len(list) > maxFileIncidents {
 		count := plain.Count(len(list), "zone file")
@@ -350,7 +366,7 @@ func addZones(s *survey, o *control.Overview) {
 func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 	switch {
 	case z.State == control.StateKept:
-		return control.LevelWarning, "file has errors"
+		return control.LevelWarning, "file " + fileFault(z)
 	case z.State != control.StateServing:
 		return control.LevelCritical, "not served: " + z.State
 	case z.Copy != nil && z.Copy.Error != "":

@@ -172,6 +172,8 @@ func (ld *Loader) report(r *zonedir.Result) {
 	name := wire.NameString(r.Apex)
 	switch {
 	case r.Gone: // logged by persist.Store.ZonesRemoved
+	case r.Missing:
+		ld.Log.Error("zone file is missing: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Kept:
 		ld.Log.Error("zone file has errors: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Apex == nil: // the findings were logged above

@@ -19,7 +19,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	z := control.Zone{
 		Name: s.Zone, File: s.File, State: control.StateServing,
 		Serial: s.Serial, Records: s.Records, Loaded: s.Loaded, Since: s.Broken,
-		Findings: []control.Finding{}, FindingsAll: s.Findings, Notified: []control.NotifyStatus{},
+		Findings: []control.Finding{}, FindingsAll: s.Findings, Missing: s.Missing, Notified: []control.NotifyStatus{},
 	}
 	if ld.Settings.Zones().Lists(zonefile.Apex(z.Name)) {
 		// The configuration overrides this file.
