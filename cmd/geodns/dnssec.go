@@ -39,9 +39,8 @@ or the parent. Check them with dig first. The wait for caches still applies.
 
 If the zone is blocked, or its transfers are withheld, because a name server has or may have
 other keys, confirm replaces those keys.`,
-			"solve a different problem: geodns refuses to sign your internal zone, because a signed public zone has the same "+
-				"name. The parent's DS record is for the public zone's key. With this flag, geodns ignores that DS record and signs "+
-				"the internal zone. Resolvers that validate with that DS record will reject the internal zone"),
+			"ignore the parent's DS record, and sign the zone anyway. Use this flag for an internal zone that has the same "+
+				"name as a signed public zone. Resolvers that validate with the public DS record will reject the internal zone"),
 		newKeyCommand("resign", "Resume signing, which geodns pauses when the system clock jumps",
 			`Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
 Resign confirms that the clock is right, and renews the signatures that are due.`, ""))
