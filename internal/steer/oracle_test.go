@@ -637,13 +637,14 @@ func (m *model) order(a netip.Addr) (order []string, only bool) {
 // nearKey is equal for clients that can share a scope while one of their first steps serves them.
 func (m *model) nearKey(a netip.Addr) string {
 	order, only := m.order(a)
-	unplaced := order != nil && m.plain(m.placeOf(a)) == region{} && m.netRecord(a) == nil
+	// A network that is listed without a location still counts as known, so it never follows the resolver.
+	unplaced := order != nil && m.placeOf(a) == nil && m.netRecord(a) == nil
 	return fmt.Sprint(order == nil, order[:min(nearSteps, len(order))], len(order) > nearSteps, only, unplaced)
 }
 
 // placeKey is equal for clients that can share a scope in any case.
 func (m *model) placeKey(a netip.Addr) string {
-	return fmt.Sprintf("%+v %p", m.plain(m.placeOf(a)), m.netRecord(a))
+	return fmt.Sprintf("%t %+v %p", m.placeOf(a) == nil, m.plain(m.placeOf(a)), m.netRecord(a))
 }
 
 // haversine returns the great-circle distance in km.
