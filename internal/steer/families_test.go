@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
@@ -109,6 +110,28 @@ www._steer TXT "v=steer1; type=MX; answers=1"
 		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
 		if got := c.chooser.FilterHosts(&c.moment, c.rule(t, "www", wire.TypeMX), nil).Pick; len(got) > 2 {
 			t.Fatalf("query %d got the records %v, want at most two", n, got)
+		}
+	}
+}
+
+// Regression: the extra host could be a dead one, although an IPv4 host that still works in part was available.
+func TestShortMXAnswerAddsBestIPv4Host(t *testing.T) {
+	c := serve(t, top+`www MX 10 dead
+www MX 10 half
+www MX 10 six
+dead A 192.0.2.1
+half A 192.0.2.2
+six AAAA 2001:db8::1
+smtp._check TXT "v=check1; type=smtp"
+www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
+`, noWorld(t))
+	const dead = 0
+	c.judge(func(netip.Addr, string) health.State { return health.Down })
+	c.reach(func(a netip.Addr, _ string) bool { return a.String() != "192.0.2.1" })
+	for n := range 40 {
+		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
+		if got := c.chooser.FilterHosts(&c.moment, c.rule(t, "www", wire.TypeMX), nil).Pick; slices.Contains(got, dead) {
+			t.Fatalf("query %d got the records %v, want them without the dead host, record %d", n, got, dead)
 		}
 	}
 }

@@ -52,8 +52,9 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 	}
 	t.candidates(c.candidates)
 	if r.answers > 0 {
+		fit := hostSetOf(c.candidates)
 		c.byPriority(in, r)
-		c.keepOneNeeded(in, r)
+		c.keepOneNeeded(in, r, &fit)
 	}
 	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
 		copy(res.Pick, c.candidates)
@@ -86,29 +87,37 @@ func (r *Rule) keepsNextHops() bool {
 	return r.filteredType == wire.TypeMX && r.Spec.Backup == steertxt.BackupForwards
 }
 
+// hostSet is a set of indexes into Rule.hosts.
+type hostSet [MaxMembers / 64]uint64
+
+func hostSetOf(list []uint16) (s hostSet) {
+	for _, i := range list {
+		s.add(i)
+	}
+	return s
+}
+
+func (s *hostSet) add(i uint16)      { s[i/64] |= 1 << (i % 64) }
+func (s *hostSet) has(i uint16) bool { return bit(s[:], uint32(i)) }
+
 // keepNeeded gives each set in r.needed its best records back, if the candidates have none of them. It
 // reports whether it added any.
 func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
 	if r.needed == nil {
 		return false
 	}
-	var chosen [MaxMembers / 64]uint64
-	isChosen := func(i uint16) bool { return bit(chosen[:], uint32(i)) }
-	choose := func(i uint16) { chosen[i/64] |= 1 << (i % 64) }
-	for _, i := range c.candidates {
-		choose(i)
-	}
+	chosen := hostSetOf(c.candidates)
 	had := len(c.candidates)
 	for _, set := range r.needed {
 		// Prefer live hosts, then undrained ones, then any.
 		for _, stage := range [...]Stage{Normal, AsIfLive, AsIfUndrained} {
-			if slices.ContainsFunc(set, isChosen) {
+			if slices.ContainsFunc(set, chosen.has) {
 				break
 			}
 			for _, i := range set {
 				if r.reachable(in, &r.hosts[i], stage) == Eligible {
 					c.candidates = append(c.candidates, i)
-					choose(i)
+					chosen.add(i)
 				}
 			}
 		}
@@ -116,15 +125,24 @@ func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
 	return len(c.candidates) > had
 }
 
-// keepOneNeeded is keepNeeded for a short answer. That has every priority, so only an IPv4 host can be missing.
-func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule) {
-	had := len(c.candidates)
-	if !c.keepNeeded(in, r) {
-		return
+// keepOneNeeded gives a short answer one record of each set in r.needed that it lacks. fit holds the candidates before
+// the answer was shortened. The extra host comes from those, so it is no dead one while a better one exists.
+func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule, fit *hostSet) {
+	chosen := hostSetOf(c.candidates)
+	for _, set := range r.needed {
+		if slices.ContainsFunc(set, chosen.has) {
+			continue
+		}
+		had := len(c.candidates)
+		for _, i := range set {
+			if fit.has(i) {
+				c.candidates = append(c.candidates, i)
+			}
+		}
+		if added := c.candidates[had:]; len(added) > 0 {
+			c.candidates = append(c.candidates[:had], added[below(mix(in.Draw), uint64(len(added)))])
+		}
 	}
-	added := c.candidates[had:]
-	added[0] = added[below(mix(in.Draw), uint64(len(added)))]
-	c.candidates = c.candidates[:had+1]
 }
 
 // byPriority limits each priority to the number of records in answers=.
