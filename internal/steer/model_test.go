@@ -430,6 +430,9 @@ func drawModel(t *rapid.T) *model {
 	m.drawNodes(t, append(append([]netip.Addr(nil), m.addrs[0]...), m.addrs[1]...))
 	m.drawChecks(t)
 	m.drawSteer(t)
+	if m.steer.Policy == steertxt.PolicyNearest && len(m.used()) == 0 {
+		t.Skip("policy=nearest needs a site") // rapid draws another case instead
+	}
 	m.drawWorld(t)
 	m.drawMoment(t)
 	m.drawPressure(t)
