@@ -68,7 +68,7 @@ func (r *Rule) live(in *Inputs, x *member) Eligibility {
 // liveAt is like live for a stage up to Reached, and a member without addresses. Each of its quorums
 // needs enough live targets.
 func (r *Rule) liveAt(in *Inputs, x *member, stage Stage) Eligibility {
-	awaited := false
+	var uncertain, awaited bool
 	for q := range x.quorums() {
 		targets, need := x.quorum(q, stage)
 		var sure, maybe, joining int // targets that are up, without a verdict, and new
@@ -91,12 +91,15 @@ func (r *Rule) liveAt(in *Inputs, x *member, stage Stage) Eligibility {
 		case sure+maybe+joining < need:
 			return Down
 		case mustBeSure:
-			return Uncertain
+			uncertain = true // a later quorum may still show that the member is down
 		case sure+maybe < need:
 			awaited = true // the quorum depends on new targets
 		}
 	}
-	if awaited {
+	switch {
+	case uncertain:
+		return Uncertain
+	case awaited:
 		return Awaited
 	}
 	return Eligible

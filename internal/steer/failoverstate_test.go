@@ -3,6 +3,7 @@ package steer_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,8 @@ import (
 
 	"geodns/internal/base/paged"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
 )
@@ -377,6 +380,26 @@ func TestLeadPerFamily(t *testing.T) {
 	for i, down := range [][]string{nil, {"192.0.2.2"}} {
 		if got, _ := x.at(t, i, down...); got != "2" {
 			t.Errorf("with %v down, %s is answered, want 2", down, got)
+		}
+	}
+}
+
+// Regression: an unknown writer's verdict hid a later check that had failed, so the order of the checks changed the answer.
+func TestFailedCheckOutweighsUnknownWriter(t *testing.T) {
+	for _, checks := range []string{"db,web", "web,db"} {
+		c := serve(t, top+`www A 192.0.2.1
+db._check TXT "v=check1; type=mysql; use=db; role=writable"
+web._check TXT "v=check1; type=tcp; port=80"
+www._steer TXT "v=steer1; policy=failover; order=192.0.2.1; check=`+checks+`"
+`, noWorld(t))
+		c.judge(func(_ netip.Addr, check string) health.State {
+			if check == "web" {
+				return health.Down
+			}
+			return health.Unknown
+		})
+		if got := c.with(c.rule(t, "www", wire.TypeA), steer.V4, []*steer.QueryState{{}}).Stage; got != steer.NoWriter {
+			t.Errorf("with check=%s, the stage is %v, want %v", checks, got, steer.NoWriter)
 		}
 	}
 }
