@@ -102,11 +102,14 @@ func (m *model) restarted() {
 }
 
 func (z *simZone) configure(primaries []*simPrimary) {
+	if !slices.Equal(z.primaries, primaries) { // the same list starts no refresh, so the earlier failure stands
+		z.failing = time.Time{}
+	}
 	if z.primaries = primaries; primaries == nil {
 		z.copy, z.timers, z.full = nil, nil, false
 	}
 	z.repointed = time.Now()
-	z.steady, z.failing, z.notices, z.returned, z.confirmedBy = time.Now(), time.Time{}, nil, nil, nil
+	z.steady, z.notices, z.returned, z.confirmedBy = time.Now(), nil, nil, nil
 }
 
 // changed notes that a primary's condition has changed.
