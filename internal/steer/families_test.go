@@ -135,3 +135,22 @@ www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
 		}
 	}
 }
+
+// Regression: a dead host that was kept for senders without IPv6 could take the only place in a short answer.
+func TestShortMXAnswerKeepsLiveHost(t *testing.T) {
+	c := serve(t, top+`www MX 10 dead
+www MX 10 six
+dead A 192.0.2.1
+six AAAA 2001:db8::1
+smtp._check TXT "v=check1; type=smtp"
+www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
+`, noWorld(t))
+	const six = 1
+	c.down("192.0.2.1")
+	for n := range 40 {
+		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
+		if got := c.chooser.FilterHosts(&c.moment, c.rule(t, "www", wire.TypeMX), nil).Pick; !slices.Contains(got, six) {
+			t.Fatalf("query %d got the records %v, want them to include the live host, record %d", n, got, six)
+		}
+	}
+}

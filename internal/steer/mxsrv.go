@@ -47,13 +47,14 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 			break
 		}
 	}
+	eligible := hostSetOf(c.candidates)
 	if c.keepNeeded(in, r) {
 		slices.Sort(c.candidates) // restore zone order
 	}
 	t.candidates(c.candidates)
 	if r.answers > 0 {
 		fit := hostSetOf(c.candidates)
-		c.byPriority(in, r)
+		c.byPriority(in, r, &eligible)
 		c.keepOneNeeded(in, r, &fit)
 	}
 	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
@@ -126,7 +127,7 @@ func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
 }
 
 // keepOneNeeded gives a short answer one record of each set in r.needed that it lacks. fit holds the candidates before
-// the answer was shortened. The extra host comes from those, so it is no dead one while a better one exists.
+// the answer was shortened, and the extra record comes from those.
 func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule, fit *hostSet) {
 	chosen := hostSetOf(c.candidates)
 	for _, set := range r.needed {
@@ -145,8 +146,9 @@ func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule, fit *hostSet) {
 	}
 }
 
-// byPriority limits each priority to the number of records in answers=.
-func (c *Chooser) byPriority(in *Inputs, r *Rule) {
+// byPriority limits each priority to the number of records in answers=. eligible holds the candidates without those that
+// keepNeeded has added.
+func (c *Chooser) byPriority(in *Inputs, r *Rule, eligible *hostSet) {
 	all := c.candidates
 	scores := c.scores[:len(all)]
 	// Sort the candidates by priority, and then by index.
@@ -165,6 +167,9 @@ func (c *Chooser) byPriority(in *Inputs, r *Rule) {
 			end++
 		}
 		same := all[at:end]
+		if slices.ContainsFunc(same, eligible.has) { // a failed host must not take the place of a working one
+			same = slices.DeleteFunc(same, func(i uint16) bool { return !eligible.has(i) })
+		}
 		// Two backups that each find only the other at their priority would pass a message to and fro.
 		backups := at > 0 && r.keepsNextHops()
 		if len(same) > r.answers && !backups {
