@@ -158,17 +158,17 @@ conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,00
 
 remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
 	scripts/deps
-	GEODNS_TEST_REMEDIES=1 $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
+	GEODNS_TEST_LONG=remedies $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
 
 lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
 	scripts/deps
 	scripts/deps .ci/lab-packages
-	GEODNS_TEST_LAB=1 $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
+	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
 
 # Each fault starts curl eight times a second, so running them all at once would overload two cores.
 bench-half: ## as root: the share of requests that succeed while nodes half fail, in 20 minutes
 	scripts/deps
-	GEODNS_TEST_LAB=1 GEODNS_TEST_HALF=4m $(GO) test -count=1 -v -parallel 1 -timeout 30m -run TestHalfFailures ./tests/lab
+	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 1 -timeout 30m -run TestHalfFailures ./tests/lab
 
 timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints
 	scripts/deps
@@ -180,7 +180,7 @@ timings: ## on an idle machine: enforce the time limits of failovers, the fleet 
 
 # Every wait in the test has its own deadline.
 chaos: ## random faults on three name servers, for DURATION=1h
-	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_CHAOS=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
+	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
 
 # The compiler inlines what the profile shows to be hot: 6 % less CPU per response.
 pgo: ## regenerate the profile for profile-guided optimisation
@@ -203,7 +203,7 @@ land: ## regenerate the status page's map from npm's world-atlas (ATLAS=DIR)
 
 pictures: ## regenerate docs/pictures from a running server
 	scripts/deps
-	GEODNS_TEST_PICTURES='$(CURDIR)/docs/pictures' $(GO) test -count=1 -run 'TestStates' ./tests/page
+	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -run 'TestStates' ./tests/page
 
 clean: ## remove build output
 	rm -rf bin dist run

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"geodns/internal/config"
+	"geodns/tests/suite"
 )
 
 const keyReferenceIntro = `# Configuration keys
@@ -61,7 +62,7 @@ func TestKeyReference(t *testing.T) {
 		headings[slug(m[1])] = m[1]
 	}
 	const page = "docs/configuration.md"
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		must(t, os.WriteFile("../"+page, []byte(want), 0o644))
 	}
 	if document(t, page, strings.NewReplacer()) != want {

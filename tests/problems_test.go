@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/suite"
 )
 
 const problemReferenceIntro = `# Problem codes
@@ -43,7 +44,7 @@ func TestProblemReference(t *testing.T) {
 		fmt.Fprintf(&want, "| `%s` | %s |\n", row.Code, row.Meaning)
 	}
 	const page = "docs/problems.md"
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		must(t, os.WriteFile("../"+page, []byte(want.String()), 0o644))
 	}
 	if document(t, page, strings.NewReplacer()) != want.String() {

@@ -1,12 +1,12 @@
 package tests
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 // These tests bring a checkout into a state in which a pull fails, do what its message says, and require that
@@ -14,9 +14,6 @@ import (
 
 // nextCommit changes the zone.
 const nextCommit = `push 'echo "h$(wc -l < $zone) A 192.0.2.9" >> $zone'`
-
-// allSlips reports whether to try the rarer states too, as make conformance does.
-func allSlips() bool { return os.Getenv("GEODNS_TEST_SLIPS") != "" }
 
 // obeys runs a command, after which a pull must fail. It then runs the remedy, in which $1 stands for what
 // the pattern has found in the message.
@@ -34,9 +31,12 @@ func (term pullTerminal) obeys(command, pattern, remedy string) {
 func TestPullAfterAPowerCut(t *testing.T) {
 	term := newPullTerminal(t)
 	term.accepts("mkdir -p .git/refs/worktree; touch .git/refs/worktree/geodns-reloaded; " + nextCommit)
-	if !allSlips() {
-		return
-	}
+}
+
+func TestPullAfterAPowerCutDamagesGit(t *testing.T) {
+	suite.Slips.Only(t)
+	term := newPullTerminal(t)
+	term.accepts(nextCommit)
 	term.obeys(nextCommit+"; : > .git/refs/remotes/origin/main", `cannot fetch.*delete (\S+)\n`, "rm $1")
 	term.obeys("touch .git/index.lock", `cannot check out.*delete (\S+)\n`, "rm $1")
 
@@ -47,9 +47,7 @@ func TestPullAfterAPowerCut(t *testing.T) {
 }
 
 func TestPullAfterWorkByHand(t *testing.T) {
-	if !allSlips() {
-		t.Skip("set GEODNS_TEST_SLIPS=1")
-	}
+	suite.Slips.Only(t)
 	term := newPullTerminal(t)
 	const command = `(git (?:reset|rebase) --[a-z]+)`
 	term.obeys("echo '; mine' >> $zone; git commit -qam mine; "+nextCommit+"; ! git pull -q --rebase", command, "$1")
@@ -67,15 +65,20 @@ func TestPullAfterWorkByHand(t *testing.T) {
 }
 
 // A forge commits an uploaded file as it is, whatever .gitattributes says. git then reports it as edited for ever.
-func TestPullPastLineEndings(t *testing.T) {
+func pullPastLineEndings(t *testing.T) pullTerminal {
 	term := newPullTerminal(t)
 	term.accepts(`upload() { (cd ~/author; blob=$( (git show HEAD:$zone; printf "$1") | git hash-object -w --no-filters --stdin)
 		git update-index --cacheinfo 100644,$blob,$zone; git commit -qm upload $2; git push -qf); touch $zone; }
 		push 'echo "*.zone text eol=lf" > .gitattributes'; upload '; one\r\n'`)
 	term.accepts(`upload '; two\r\n'`)
-	if !allSlips() {
-		return
-	}
+	return term
+}
+
+func TestPullPastLineEndings(t *testing.T) { pullPastLineEndings(t) }
+
+func TestPullPastRarerLineEndings(t *testing.T) {
+	suite.Slips.Only(t)
+	term := pullPastLineEndings(t)
 	term.obeys(`upload '; three\r\n' --amend`, "git reset --hard [0-9a-f]+", "$1")
 	// With eol=crlf, a checkout also differs from the blob.
 	term.accepts(`echo '*.zone text eol=crlf' > .git/info/attributes; upload '; four\n'`)
@@ -92,19 +95,25 @@ func TestPullHidesCredentialsOfEveryCommand(t *testing.T) {
 	term.expect("! grep TOKEN123 .git/geodns-pull.json", "")
 }
 
+const (
+	hastyPull = "pull --timeout 1s"
+	// On a stalled machine, an earlier step than the intended one may time out.
+	pullTimedOut = "timed out after 1s"
+)
+
 func TestPullTimesOutInEveryStep(t *testing.T) {
 	needs.Programs(t, "flock")
 	term := newPullTerminal(t)
-	const pull = "pull --timeout 1s"
 	term.refuses("flock -o .git/geodns-pull.lock geodns pull --config $config --timeout 100ms", "another geodns pull timed out after 100ms")
-	// On a stalled machine, an earlier step may be the one that times out.
-	const timedOut = "timed out after 1s"
-	term.refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+pull, timedOut)
-	if !allSlips() {
-		return
-	}
+	term.refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
+}
+
+func TestPullTimesOutOnAFrozenServer(t *testing.T) {
+	suite.Slips.Only(t)
+	term := newPullTerminal(t)
+	term.refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
 	term.accepts("git config --unset filter.slow.smudge")
 	term.serve()
-	term.refuses("kill -STOP $!; "+pull, timedOut)
+	term.refuses("kill -STOP $!; "+hastyPull, pullTimedOut)
 	term.accepts("kill -CONT $!")
 }

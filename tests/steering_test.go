@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/tests/suite"
 )
 
 // TestTagTables checks that the tables in docs/tags.md match the tag definitions in the code.
@@ -17,7 +18,7 @@ func TestTagTables(t *testing.T) {
 	must(t, err)
 	intro, _, _ := strings.Cut(string(text), "## ")
 	switch want := intro + tagTables(); {
-	case os.Getenv("GEODNS_TEST_WRITE") != "":
+	case suite.Writes():
 		must(t, os.WriteFile(page, []byte(want), 0o644))
 	case string(text) != want:
 		t.Error("docs/tags.md differs from the program's tags; run make generate")

@@ -28,6 +28,7 @@ import (
 	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/review"
 	"geodns/internal/resolver/explain"
+	"geodns/tests/suite"
 )
 
 const inventoryFile = "testdata/inventory.txt"
@@ -50,7 +51,7 @@ func TestInventory(t *testing.T) {
 	}
 	slices.Sort(lines)
 	got := strings.Join(lines, "\n") + "\n"
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		if err := os.WriteFile(inventoryFile, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}

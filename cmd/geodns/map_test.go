@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,6 +29,7 @@ import (
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 var learnSites = []struct {
@@ -187,8 +187,8 @@ func (d learnDir) near(networks []simulated) (ofVisits, ofNetworks float64) {
 const nearestPolicy = "www._steer TXT \"v=steer1; policy=nearest%s\"\n"
 
 func TestLearnFromKnownLatencies(t *testing.T) {
-	seeds, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 32)
-	for seed := range max(seeds, 1) {
+	for n := range suite.Seeds(t, suite.Size(t, 1)) {
+		seed := n - 1 // make test has seed 0, with which no record at all changes
 		r := rand.New(rand.NewPCG(seed, 1))
 		d, networks := newLearnDir(t, fmt.Sprintf(nearestPolicy, "")), simulate(t, r, 1000)
 		before, _ := d.near(networks)

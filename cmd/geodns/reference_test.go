@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/suite"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -29,7 +31,7 @@ Several commands have these flags. Each command's section names the shared flags
 func TestReference(t *testing.T) {
 	const page = "../../docs/reference.md"
 	want := reference(newRoot())
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

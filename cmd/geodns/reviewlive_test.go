@@ -1,16 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +16,7 @@ import (
 
 	"geodns/internal/operate/review"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // liveSites are the sites of the random zones. The i-th has the network 127.0.(171+i).0/24.
@@ -119,10 +117,8 @@ func movedShare(from, to []string) (sum float64) {
 // For random changes, diff and test agree with what a server answers: with everything up, with a
 // site that really fails its checks, and with a drained one.
 func TestReviewAgreesWithServer(t *testing.T) {
-	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), "3"), 10, 64)
-	changes, _ := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_CHANGES"), "12"))
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	changes := suite.Count(t, 12, 24)
+	rng := suite.Rand(t, 0)
 	up, down, parts, at := listenAt(t, 0, 1, 2, 3), listenAt(t, 0, 1, 3), randomParts(rng), harness.FreePort(t).String()
 
 	// The server has three copies of the zone, of which the commands read one.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/suite"
+
 	"github.com/goccy/go-yaml"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
@@ -41,7 +43,7 @@ func TestJSONSchema(t *testing.T) {
 	}{"http://json-schema.org/draft-07/schema#", "geodns.yaml", root}); err != nil {
 		t.Fatal(err)
 	}
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		if err := os.WriteFile(schemaFile, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}

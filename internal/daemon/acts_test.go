@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // TestActs applies random actions (acts_table_test.go) to a server. After any sequence, it must
@@ -27,7 +29,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("the sequence %q fails again:\n%s", text, problem)
 		}
 	}
-	sequences(t, 150, startInProcess)
+	sequences(t, suite.Count(t, 150, 150), startInProcess)
 }
 
 // TestActsBuilt is like TestActs, but runs the server as a separate process that can really be
@@ -40,7 +42,7 @@ func TestActsBuilt(t *testing.T) {
 			t.Fatalf("cannot build geodns: %v\n%s", err, out)
 		}
 	}
-	sequences(t, 10, func(dir string) actor { return &built{binary: binary, dir: dir} })
+	sequences(t, suite.Count(t, 10, 20), func(dir string) actor { return &built{binary: binary, dir: dir} })
 }
 
 // failedOnce returns the minimised sequences from past failures.
@@ -132,15 +134,7 @@ func randomSequence(r *rand.Rand) []step {
 	return list
 }
 
-// testSeed returns GEODNS_TEST_SEED, or a random seed if that is not set.
-func testSeed() uint64 {
-	if seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64); err == nil {
-		return seed
-	}
-	return rand.Uint64()
-}
-
-// sequences runs n random sequences, or those specified in the environment.
+// sequences runs n random sequences, or the one in GEODNS_TEST_ACTS.
 func sequences(t *testing.T, n int, start func(dir string) actor) {
 	if text := os.Getenv("GEODNS_TEST_ACTS"); text != "" {
 		if problem, log := play(t, start, parseSequence(t, text)); problem != "" {
@@ -148,15 +142,8 @@ func sequences(t *testing.T, n int, start func(dir string) actor) {
 		}
 		return
 	}
-	if text := os.Getenv("GEODNS_TEST_SEQUENCES"); text != "" {
-		times, _ := strconv.Atoi(text)
-		n *= times
-	}
-	seed := testSeed()
+	seed := suite.Seed(t)
 	found := &findings{most: 3, seen: map[string]bool{}}
-	if text := os.Getenv("GEODNS_TEST_FAILURES"); text != "" {
-		found.most, _ = strconv.Atoi(text)
-	}
 	var next atomic.Int64
 	var all sync.WaitGroup
 	for range 2 {

@@ -2,12 +2,12 @@ package health_test
 
 import (
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
+	"geodns/tests/suite"
 )
 
 // starter is the check that geodns init writes.
@@ -67,15 +67,12 @@ func TestFlakyNodeIsOutSoonAndStaysOut(t *testing.T) {
 
 func TestRareFailuresAreNotFlaky(t *testing.T) {
 	const day = 24 * 60 * 60
-	weeks := 50
-	if os.Getenv("GEODNS_TEST_SEQUENCES") != "" {
-		weeks = 2000
-	}
+	weeks := suite.Count(t, 50, 2000)
 	for _, c := range []struct {
 		loss       float64
 		days, most int
 	}{{loss: 0.01, days: 100, most: 0}, {loss: 0.03, days: 7 * weeks, most: weeks - 1}} {
-		random := rand.New(rand.NewPCG(1, 2))
+		random := suite.Rand(t, 2)
 		var f health.Flakiness
 		ejected := 0
 		for range c.days * day {

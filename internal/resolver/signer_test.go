@@ -8,9 +8,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +24,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/tables"
 	"geodns/internal/steer/world"
+	"geodns/tests/suite"
 	"geodns/tests/zonegen"
 )
 
@@ -218,8 +217,7 @@ func sketchQuestion(do bool, draw *rand.Rand) *dns.Msg {
 // on the primary, on a secondary that follows its changes, and after a restart.
 func TestSteeredAnswersValidate(t *testing.T) {
 	k, proofs := steeredWorld(t, 10), map[string]int{}
-	rounds, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
-	for seed := range uint64(6 * max(1, rounds)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 6, 30)) {
 		x := &steeredSketch{Rand: rand.New(rand.NewPCG(seed, 33))}
 		for i, owner := range sketchOwners {
 			x.sections[i] = x.section(owner)

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,20 +22,19 @@ import (
 	"geodns/internal/operate/querylog"
 	"geodns/internal/server"
 	"geodns/internal/transfer"
+	"geodns/tests/suite"
 )
 
-// TestMutatedPackets sends GEODNS_TEST_PACKETS packets to the sample zones and a signed zone.
+// TestMutatedPackets sends damaged packets to the sample zones and a signed zone.
 // Nothing on their path recovers from a panic.
 func TestMutatedPackets(t *testing.T) {
-	packets := must(strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_PACKETS"), "40000")))
-	seed := must(strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), fmt.Sprint(rand.Uint32())), 10, 64))
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	packets := suite.Count(t, 40_000, 400_000)
 	for i, scenario := range []string{"rfc4035-signed-nsec", "rfc5155-signed-nsec3"} {
 		file := filepath.Join(t.TempDir(), "example.zone")
 		if err := os.WriteFile(file, must(txtar.ParseFile("../../tests/scenarios/" + scenario + ".txtar")).Files[0].Data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m := mutator{Rand: rand.New(rand.NewPCG(seed, uint64(i))), samples: serveSamples(t, config.RRL{Mode: config.RRLOn, Rate: 5, SmallRate: 20}, file)}
+		m := mutator{Rand: suite.Rand(t, uint64(i)), samples: serveSamples(t, config.RRL{Mode: config.RRLOn, Rate: 5, SmallRate: 20}, file)}
 		log := config.Dnstap{File: filepath.Join(t.TempDir(), "dnstap"), MaxSize: 1 << 40, Sample: 1, MaskIPv4: 20, MaskIPv6: 44}
 		if i > 0 {
 			m.SetDnstap(log)

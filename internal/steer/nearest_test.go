@@ -2,6 +2,7 @@ package steer_test
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -23,8 +24,7 @@ import (
 // point is a position in degrees.
 type point struct{ lat, lon float64 }
 
-// envCity is the environment variable that names an optional MaxMind City database to test with.
-const envCity = "GEODNS_TEST_CITY"
+var cityFile = flag.String("city", "", "a MaxMind City database that TestNearestWorld tries too")
 
 // near is a zone whose www has an address of each family at each site.
 type near struct {
@@ -105,8 +105,8 @@ func TestNearest(t *testing.T) {
 // one is available.
 func TestNearestWorld(t *testing.T) {
 	worlds := []geo.Options{{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent}}
-	if name := os.Getenv(envCity); name != "" {
-		worlds = append(worlds, geo.Options{Databases: []string{name}})
+	if *cityFile != "" {
+		worlds = append(worlds, geo.Options{Databases: []string{*cityFile}})
 	}
 	for _, o := range worlds {
 		table, err := geo.Load(o)

@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 const (
@@ -149,19 +149,6 @@ func killAtRandom(t *testing.T, path string, working bool) map[int]uint32 {
 	return done
 }
 
-// crashesVariable is the environment variable that sets how many times a child is killed.
-const crashesVariable = "GEODNS_TEST_CRASHES"
-
-func crashes(t *testing.T) int {
-	text := os.Getenv(crashesVariable)
-	if text == "" {
-		return 20
-	}
-	n, err := strconv.Atoi(text)
-	must(t, err)
-	return n
-}
-
 // A crash never loses an acknowledged change or leaves a partial one. Each zone loads at its last
 // acknowledged serial or the next one, with a consistent journal.
 func TestKilledWhileChangingZones(t *testing.T) {
@@ -169,7 +156,7 @@ func TestKilledWhileChangingZones(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	kept := map[int]uint32{}
 	staged, seen := 0, 0
-	for n := range crashes(t) {
+	for n := range suite.Count(t, 20, 40) {
 		// On a slow disk, a child may need longer than the random wait for its first change.
 		maps.Copy(kept, killAtRandom(t, path, n%4 == 3))
 		if n := strandedIn(t, path); n > 0 {

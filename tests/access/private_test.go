@@ -6,15 +6,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 	"geodns/tests/zonegen"
 )
 
@@ -87,7 +86,7 @@ func randomRequest(src zonegen.Source, names, apexes []string) *dns.Msg {
 // a server on which they are public.
 func TestOutsiderSeesNoPrivateZone(t *testing.T) {
 	t.Parallel()
-	seed, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	seed := suite.Seed(t)
 	src := zonegen.Source(rand.New(rand.NewPCG(seed, 48)).IntN)
 	all, names := randomZones(src)
 	compareClients(t, seed, src, all, names, nil)

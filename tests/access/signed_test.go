@@ -3,12 +3,11 @@ package access
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 
 	"github.com/miekg/dns"
 
+	"geodns/tests/suite"
 	"geodns/tests/zonegen"
 )
 
@@ -44,7 +43,7 @@ pool._steer TXT "v=steer1; policy=failover; pool=there,here; order=there,here"
 // TestOutsiderSeesNoPrivateZone holds for steered zones too, whether they are signed or not.
 func TestOutsiderSeesNoSignedOrSteeredZone(t *testing.T) {
 	t.Parallel()
-	seed, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	seed := suite.Seed(t)
 	src := zonegen.Source(rand.New(rand.NewPCG(seed, 49)).IntN)
 	var apexes, names, signed []string
 	for i := range 6 {

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"encoding/base64"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -22,14 +24,18 @@ const (
 	idleLimit = 20 * time.Minute
 )
 
-// BenchmarkIdleFleet signs GEODNS_TEST_ZONES new zones on a lone server, and then on the primary of three signers.
+// Release 1.0.0 has neither of these features.
+var (
+	withEtcd     = flag.Bool("etcd", false, "add fleet.etcd to BenchmarkIdleFleet")
+	withReceiver = flag.Bool("receiver", false, "add a notification receiver to BenchmarkIdleFleet")
+)
+
+// BenchmarkIdleFleet signs GEODNS_TEST_SIZE new zones on a lone server, and then on the primary of three signers.
 // It reports the CPU time of both starts, and that of the fleet in a minute without queries or changes.
-// That minute begins after GEODNS_TEST_SETTLE seconds, because new keys are checked more often at first.
-//
-// GEODNS_TEST_WITH=etcd,receiver adds fleet.etcd and a notification receiver. Release 1.0.0 has neither.
+// That minute begins after GEODNS_TEST_FOR, because new keys are checked more often at first.
 func BenchmarkIdleFleet(b *testing.B) {
 	text := strings.NewReplacer("192.0.2.53", "127.0.0.1", "198.51.100.53", "127.0.0.1").Replace(smallZone) // name servers are queried
-	replicaSizes(b, text, []int{sizeFrom(b, "GEODNS_TEST_ZONES", 2000)}, func(b *testing.B, zones string, n int) {
+	replicaSizes(b, text, []int{suite.Size(b, 2000)}, func(b *testing.B, zones string, n int) {
 		replicaEach(b, withBaseline(""), func(b *testing.B, s server) {
 			binary, config := s.start(b, b.TempDir(), zones, 0).Path, idleConfig+"zones: "+zones+"\n"
 			b.ReportMetric(startLone(b, binary, config, n), "lone-start-cpu-s")
@@ -49,8 +55,7 @@ func startLone(b *testing.B, binary, config string, n int) (cpu float64) {
 }
 
 func measureFleet(b *testing.B, binary, config string, n int) {
-	with := os.Getenv("GEODNS_TEST_WITH")
-	if strings.Contains(with, "receiver") {
+	if *withReceiver {
 		config += "notifications: {receivers: [{name: none, command: [/bin/true]}]}\n"
 	}
 	config += "fleet:\n  key-file: fleet.key\n  servers:\n"
@@ -59,7 +64,7 @@ func measureFleet(b *testing.B, binary, config string, n int) {
 		addresses[i] = fmt.Sprintf("127.0.0.%d:%d", i+1, freePort(b))
 		config += fmt.Sprintf("    - {name: ns%d, site: s%[1]d, fleet: \"127.0.0.%[1]d:%d\", address: %q, signer: true}\n", i+1, freePort(b), addresses[i])
 	}
-	if strings.Contains(with, "etcd") {
+	if *withEtcd {
 		config += fmt.Sprintf("  etcd: {servers: [%q]}\n", startLoneEtcd(b))
 	}
 	var members [3]*signer
@@ -82,7 +87,7 @@ func measureFleet(b *testing.B, binary, config string, n int) {
 	primary, member := used()
 	b.ReportMetric(primary, "primary-start-cpu-s")
 	b.ReportMetric(member, "member-start-cpu-s")
-	time.Sleep(time.Duration(sizeFrom(b, "GEODNS_TEST_SETTLE", 120)) * time.Second) // see BenchmarkIdleFleet
+	time.Sleep(suite.Duration(b, 2*time.Minute)) // see BenchmarkIdleFleet
 	primary, member = used()
 	time.Sleep(time.Minute) // the measurement
 	primaryAfter, memberAfter := used()

@@ -1,11 +1,11 @@
 package bench
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -70,13 +70,15 @@ func (s server) scrapeHosted(b *testing.B, n int) {
 	b.ReportMetric(first, "first-cpu-s")
 }
 
+var cityFile = flag.String("city", "", "a database that BenchmarkScaleGeography uses instead of the built-in data")
+
 // BenchmarkScaleGeography replaces the networks file every second at 20,000 queries per second. It
 // reports the medians of five runs with reloads and five without, in turn, and the cost of one
-// reload. GEODNS_TEST_CITY may name a database to use instead of the built-in data.
+// reload.
 func BenchmarkScaleGeography(b *testing.B) {
 	networks := filepath.Join(b.TempDir(), "own.csv")
 	for _, n := range []int{10, 50_000} {
-		for _, s := range withBaseline(fmt.Sprintf("geo: {networks: %q, database: %q}\n", networks, os.Getenv("GEODNS_TEST_CITY"))) {
+		for _, s := range withBaseline(fmt.Sprintf("geo: {networks: %q, database: %q}\n", networks, *cityFile)) {
 			b.Run(fmt.Sprintf("%d/%s", n, s.name), func(b *testing.B) { s.reloadGeography(b, n, networks) })
 		}
 	}

@@ -2,11 +2,11 @@ package bench
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
+
+	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
 )
@@ -18,19 +18,19 @@ const (
 		"template:\n - id: default\n   storage: ZONES\n   zonefile-sync: -1\n   dnssec-signing: on\n   dnssec-policy: one\nzone:\n"
 )
 
-// BenchmarkKnotSignLarge signs a new zone of GEODNS_TEST_NAMES names.
+// BenchmarkKnotSignLarge signs a new zone of GEODNS_TEST_SIZE names.
 func BenchmarkKnotSignLarge(b *testing.B) {
 	zones, text := b.TempDir(), []byte(changeHead)
-	for i := range sizeFrom(b, "GEODNS_TEST_NAMES", 200_000) {
+	for i := range suite.Size(b, 200_000) {
 		text = fmt.Appendf(text, "h%d A 10.%d.%d.%d\n", i, i>>16&255, i>>8&255, i&255)
 	}
 	write(b, filepath.Join(zones, replicaZone(0)+"zone"), string(text))
 	signBesideKnot(b, zones, 1)
 }
 
-// BenchmarkKnotSignMany creates keys for GEODNS_TEST_ZONES new zones, and signs them.
+// BenchmarkKnotSignMany creates keys for GEODNS_TEST_SIZE new zones, and signs them.
 func BenchmarkKnotSignMany(b *testing.B) {
-	replicaSizes(b, smallZone, []int{sizeFrom(b, "GEODNS_TEST_ZONES", 3000)}, signBesideKnot)
+	replicaSizes(b, smallZone, []int{suite.Size(b, 3000)}, signBesideKnot)
 }
 
 func signBesideKnot(b *testing.B, zones string, n int) {
@@ -47,10 +47,10 @@ func signBesideKnot(b *testing.B, zones string, n int) {
 	})
 }
 
-// BenchmarkKnotSecondary starts a new secondary for a catalog of GEODNS_TEST_ZONES members. Both
+// BenchmarkKnotSecondary starts a new secondary for a catalog of GEODNS_TEST_SIZE members. Both
 // servers store their copies, and transfer them from the same geodns.
 func BenchmarkKnotSecondary(b *testing.B) {
-	replicaSizes(b, smallZone, []int{sizeFrom(b, "GEODNS_TEST_ZONES", 10_000)}, func(b *testing.B, zones string, n int) {
+	replicaSizes(b, smallZone, []int{suite.Size(b, 10_000)}, func(b *testing.B, zones string, n int) {
 		primary := startReplica(b, allowing(replicaProducer), zones, freePort(b))
 		primary.await(n)
 		conf := replicaKnotKey + fmt.Sprintf("remote:\n - id: p\n   address: 127.0.0.1@%d\n   key: k\n", primary.port) +
@@ -64,19 +64,6 @@ func BenchmarkKnotSecondary(b *testing.B) {
 			return r.finish()
 		})
 	})
-}
-
-// sizeFrom returns the number in an environment variable, or else the default.
-func sizeFrom(b *testing.B, variable string, otherwise int) int {
-	text := os.Getenv(variable)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		b.Fatalf("%s=%s is not a positive number", variable, text)
-	}
-	return n
 }
 
 // usage is what a job cost a server, by unit.

@@ -13,7 +13,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // patience is long enough for a busy machine, and much shorter than the zones' retry timer.
@@ -115,16 +115,10 @@ func newRun(t *testing.T, listed bool) *run {
 	}
 	harness.NeedsNamespaces(t)
 	must(t, harness.NoteSources("../.."))
-	seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	if err != nil {
-		seed = uint64(rand.Uint32())
-	}
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
-	r := &run{checker: newChecker(), t: t, listed: listed, random: rand.New(rand.NewPCG(seed, 0))}
+	r := &run{checker: newChecker(), t: t, listed: listed, random: suite.Rand(t, 0)}
 	r.clock = sync.OnceValues(func() (int64, error) { return findClock(target.Binary) })
-	if text := os.Getenv("GEODNS_TEST_CHAOS"); text != "" {
-		r.duration, err = time.ParseDuration(text)
-		must(t, err)
+	if suite.Random.Chosen() {
+		r.duration = suite.Duration(t, time.Minute)
 	}
 	t.Cleanup(r.background.Wait)
 	must(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))

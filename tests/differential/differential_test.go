@@ -7,16 +7,15 @@ package differential
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -48,17 +47,6 @@ func needGeodns(t *testing.T) {
 	if target.Kind != harness.Geodns {
 		t.Skip("the rules describe differences from geodns")
 	}
-}
-
-func setting(t *testing.T, name string, fallback int) int {
-	if os.Getenv(name) == "" {
-		return fallback
-	}
-	n, err := strconv.Atoi(os.Getenv(name))
-	if err != nil {
-		t.Fatalf("%s must be a number: %v", name, err)
-	}
-	return n
 }
 
 // survey serves the zones first to end-1 of a seed on all servers, and visits one exchange at a time.
@@ -96,9 +84,8 @@ func survey(t *testing.T, seed, first, end int, visit func(*exchange)) {
 
 func TestDifferential(t *testing.T) {
 	needGeodns(t)
-	seed := setting(t, "GEODNS_TEST_SEED", rand.IntN(1e9))
-	zones := (setting(t, "GEODNS_TEST_QUERIES", 16000) + queriesPerZone - 1) / queriesPerZone
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	seed := int(suite.Seed(t))
+	zones := (suite.Count(t, 16_000, 50_000) + queriesPerZone - 1) / queriesPerZone
 	counts, examples := map[string]int{}, map[finding]exchange{}
 	for first := 0; first < zones; first += zonesPerStart {
 		t.Run(fmt.Sprint("from-z", first), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 	"geodns/tests/zonegen"
 )
 
@@ -135,7 +136,7 @@ func report(t *testing.T, f finding, x exchange) {
 	s.shrink()
 	name := fmt.Sprintf("%s-differs-from-%s.txtar", f.what, f.peer)
 	t.Errorf("GEODNS_TEST_WRITE=1 saves this as tests/bugs/%s:\n%s", name, s.scenario())
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+	if suite.Writes() {
 		if err := os.WriteFile(filepath.Join("..", "bugs", name), []byte(s.scenario()), 0o644); err != nil {
 			t.Error(err)
 		}

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // target is the server under test: TestMain builds it once.
@@ -45,12 +46,9 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m, &target))
 }
 
-// envKills is the environment variable that sets the number of nodes to kill.
-const envKills = "GEODNS_TEST_KILLS"
-
 // measuring is true in the run that enforces time limits, which needs an idle machine. Any other run
 // must pass even if a process stalls for two seconds.
-var measuring = os.Getenv(envKills) != ""
+var measuring = suite.Timings.Chosen()
 
 // either returns the first value in the measuring run, and the second otherwise.
 func either[T any](measured, usual T) T {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/suite"
+
 	"github.com/miekg/dns"
 )
 
@@ -31,7 +33,7 @@ func addrs(nodes []*node) (list []netip.Addr) {
 func TestKills(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := number(t, envKills, 2)
+	n := suite.Size(t, either(5, 2))
 	var lasts []int
 	for i := range n + 1 {
 		lasts = append(lasts, 10+i)
@@ -70,7 +72,7 @@ www._steer TXT "v=steer1; check=web"
 func TestHeld(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := number(t, envKills, 2)
+	n := suite.Size(t, either(5, 2))
 	var lasts []int
 	for i := range n + 1 {
 		lasts = append(lasts, 10+i)

@@ -9,11 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/suite"
+
 	"github.com/miekg/dns"
 )
-
-// envRate is the environment variable that sets the queries per second for load tests.
-const envRate = "GEODNS_TEST_RATE"
 
 // flooder repeats a query at a fixed rate and records every answer. It matches responses by message
 // ID.
@@ -114,7 +113,7 @@ web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
 www._steer TXT "v=steer1; check=web; answers=3"
 `)
 	c.serve()
-	rate := number(t, envRate, 20_000)
+	rate := suite.Size(t, 20_000) // queries a second
 	f := c.flood("www", rate)
 	begin := time.Now()
 	w := c.watch("www", dns.TypeA, "")

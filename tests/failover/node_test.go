@@ -246,17 +246,3 @@ func write(t *testing.T, dir, name, text string) string {
 	}
 	return file
 }
-
-// number reads an integer from an environment variable.
-func number(t *testing.T, name string, standard int) int {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return standard
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is not a valid number", name, text)
-	}
-	return n
-}

@@ -15,11 +15,8 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
-
-// envUpdate is the environment variable that regenerates the outputs in the runbooks instead of
-// comparing them.
-const envUpdate = "GEODNS_TEST_UPDATE"
 
 // runbooks is the directory of troubleshooting guides. The test runs the commands in their console
 // blocks against the sample zone cluster.example, with nodes at the sample's addresses, and
@@ -36,7 +33,7 @@ func TestRunbooks(t *testing.T) {
 		}
 	}
 	pages, err := filepath.Glob(filepath.Join(runbooks, "*.md"))
-	updating := os.Getenv(envUpdate) != ""
+	updating := suite.Writes()
 	if err != nil || len(pages) < 6 && !updating {
 		t.Fatalf("%d pages in %s: %v", len(pages), runbooks, err)
 	}
@@ -251,7 +248,7 @@ func (d *desk) follow(p *part) int {
 		return 0
 	case p.command == "":
 		return 0
-	case os.Getenv(envUpdate) != "":
+	case suite.Writes():
 		if d.fresh {
 			time.Sleep(8 * time.Second) // let all checks detect the event
 		}
@@ -273,7 +270,7 @@ func (d *desk) follow(p *part) int {
 		return slices.Equal(blurred(varies.ReplaceAllString(got, "")), blurred(varies.ReplaceAllString(p.output, "")))
 	}) {
 		d.t.Errorf("$ %s\nprints\n%s\nbut the page shows\n%s\n(%s=1 go test ./tests/failover -run Runbooks writes the pages' outputs anew)",
-			p.command, got, p.output, envUpdate)
+			p.command, got, p.output, suite.EnvWrite)
 	}
 	return 1
 }

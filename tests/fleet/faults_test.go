@@ -3,12 +3,12 @@ package fleet
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 // A firewall blinds one server. The node stays in every answer.
@@ -93,11 +93,8 @@ func TestLostMajority(t *testing.T) {
 // In a partition each side judges alone. Afterwards the vote returns by itself.
 func TestPartition(t *testing.T) {
 	length := time.Duration(0)
-	if text := os.Getenv("GEODNS_TEST_PARTITION"); text != "" || measuring {
-		var err error
-		if length, err = time.ParseDuration(cmp.Or(text, "60s")); err != nil {
-			t.Fatal(err)
-		}
+	if measuring {
+		length = suite.Duration(t, time.Minute)
 	}
 	w := newTrio(t)
 	apart := w.servers[2]

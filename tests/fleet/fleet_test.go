@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 
 var (
 	target    harness.Target
-	measuring = os.Getenv("GEODNS_TEST_DRILLS") != ""
+	measuring = suite.Timings.Chosen()
 	networks  atomic.Int32
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 // crashWithSockets acts as a release that crashes after the old process has paused for it.
@@ -95,7 +96,7 @@ func TestMixedReleases(t *testing.T) {
 	w.add(1)
 	late := w.add(2)
 	late.alone = true
-	late.install(cmp.Or(os.Getenv("GEODNS_TEST_PREVIOUS"), target.Binary))
+	late.install(cmp.Or(suite.Previous(t), target.Binary))
 	w.start()
 	w.steady("joining by an upgrade", "www", w.nodesAt(0, 1, 2), func() {}, func() {
 		late.alone = false

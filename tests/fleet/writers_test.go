@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 // database is a real database server at a site without a name server.
@@ -48,7 +49,7 @@ func followWriter(t *testing.T, checkType string, open func(w *world, site int) 
 	}
 	primary := w.servers[0]
 	primary.serve(w.writerZone(checkType))
-	w.servers[2].install(cmp.Or(os.Getenv("GEODNS_TEST_PREVIOUS"), target.Binary))
+	w.servers[2].install(cmp.Or(suite.Previous(t), target.Binary))
 	w.start()
 	w.awaitAnswer("db", w.node(writer))
 

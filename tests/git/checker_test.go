@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
 )
@@ -142,7 +143,7 @@ func TestVerify(t *testing.T) {
 	needs.Programs(t, "git")
 	const env = "GEODNS_TEST_VERIFY"
 	if os.Getenv(env) != "" {
-		r := newRepository(t, random(t), 3, 1)
+		r := newRepository(t, suite.Rand(t, 0), 3, 1)
 		r.now[3]++
 		r.verify()
 		return

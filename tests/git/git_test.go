@@ -8,10 +8,8 @@ package git
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -22,32 +20,18 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
-
-// envEdits is the environment variable that sets the number of work tree changes. A value of
-// longEdits or more also enables the full query load.
-const envEdits = "GEODNS_TEST_EDITS"
 
 const (
 	shortEdits = 100
-	longEdits  = 2000
+	// With longEdits or more, the query load is the full one.
+	longEdits = 2000
 )
 
 // bound is the timeout for a commit to be served. The actual delay is only printed, since it
 // depends on machine load.
 const bound = time.Minute
-
-func edits(t *testing.T) int {
-	text := os.Getenv(envEdits)
-	if text == "" {
-		return shortEdits
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is not a valid number of edits", envEdits, text)
-	}
-	return n
-}
 
 // TestServe edits the zones of a server process.
 func TestServe(t *testing.T) {
@@ -61,11 +45,11 @@ func TestServe(t *testing.T) {
 	if target.Kind != harness.Geodns {
 		return // Other servers need an explicit reload after each change.
 	}
-	n, rate := edits(t), 5_000
+	n, rate := suite.Count(t, shortEdits, longEdits), 5_000
 	if n >= longEdits {
 		rate = 20_000
 	}
-	r := newRepository(t, random(t), 100+n/4, 1+n/20)
+	r := newRepository(t, suite.Rand(t, 0), 100+n/4, 1+n/20)
 	s, err := target.Start(harness.Spec{Dir: r.tree})
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +80,7 @@ func TestServe(t *testing.T) {
 // watching, loading, publishing and answering. It reloads immediately, because consistency must not
 // depend on waiting for changes to settle.
 func TestWatch(t *testing.T) {
-	r := newRepository(t, random(t), 40, 4)
+	r := newRepository(t, suite.Rand(t, 0), 40, 4)
 	dir := zonedir.New(filepath.Join(r.tree, "zones"))
 	dir.Quiet = time.Millisecond
 	w := dir.Watch(zonedir.WatchOptions{Settle: time.Millisecond, Most: 2 * time.Millisecond})
@@ -141,16 +125,6 @@ func TestWatch(t *testing.T) {
 	a.end()
 	w.Close()
 	report(t, r, a, time.Since(start))
-}
-
-// random returns a generator and logs its seed, so that failures can be reproduced.
-func random(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	if given, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64); err == nil {
-		seed = given
-	}
-	t.Logf("GEODNS_TEST_SEED=%d makes the same edits", seed)
-	return rand.New(rand.NewPCG(seed, 0))
 }
 
 // maxRow is the maximum number of consecutive edits before waiting for the server.

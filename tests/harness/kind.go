@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 // EnvServer names the environment variable that chooses the server under test.
@@ -39,7 +40,7 @@ type Target struct {
 	Kind Kind
 	// Binary is the program to start.
 	Binary string
-	// XDP makes UDP queries reach geodns over AF_XDP; see EnvXDP.
+	// XDP makes UDP queries reach geodns over AF_XDP, in a network namespace. It needs root, and suite.XDP chooses it.
 	XDP bool
 	// urgent gives servers the priority of those in other packages that call Isolate and run at the same time. Below
 	// that, a server gets so little CPU that loading the built-in geography can take longer than Patience.
@@ -117,7 +118,7 @@ func Main(m interface{ Run() int }, target *Target) int {
 	if needs.SkipsPackage() {
 		return 0
 	}
-	overXDP := os.Getenv(EnvXDP) != ""
+	overXDP := suite.XDP.Chosen()
 	if overXDP {
 		if code, done := Isolate(0); done {
 			return code

@@ -13,10 +13,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// EnvXDP is the environment variable that runs the tests in a network namespace, where UDP queries
-// reach each server over AF_XDP. It needs root.
-const EnvXDP = "GEODNS_TEST_XDP"
-
 // lowerLocalRule lets other routing rules take precedence over delivery on the loopback interface.
 var lowerLocalRule = sync.OnceValue(func() error { return batch("rule add pref 100 lookup local", "rule del pref 0") })
 

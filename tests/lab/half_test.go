@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"cmp"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -21,6 +20,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
 )
@@ -29,8 +29,6 @@ import (
 
 const (
 	healthPage = "docs/health.md"
-	// envHalf turns the measurement on, and is its duration, such as 4m.
-	envHalf = "GEODNS_TEST_HALF"
 	// envWithout lists tags to leave out of the settings, for a release that lacks them.
 	envWithout = "GEODNS_TEST_WITHOUT"
 )
@@ -176,11 +174,9 @@ func halfScenario(name string, play func(r *run, h *halfCluster)) scenario {
 
 // TestHalfFailures prints the share of requests that succeed while nodes half fail. It enforces no figure.
 func TestHalfFailures(t *testing.T) {
-	length, err := time.ParseDuration(cmp.Or(os.Getenv(envHalf), "0s"))
-	if err != nil {
-		t.Fatal(err)
-	} else if length == 0 {
-		t.Skipf("set %s=4m and %s=1, as make bench-half does", envHalf, envFull)
+	length := suite.Duration(t, 0)
+	if length == 0 {
+		t.Skip("only a measurement; make bench-half runs it")
 	}
 	t.Parallel()
 	flap := func(h *halfCluster) {

@@ -9,6 +9,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 const (
@@ -80,7 +81,7 @@ func (s mailScenario) complete() scenario {
 	var m *mailSystem
 	var hosts []*host
 	s.setUp = func(r *run) {
-		if fullLab() {
+		if suite.Lab.Chosen() {
 			outlastMailBursts(r)
 		}
 		m = newMailSystem(r, s.domain, s.batchSize)

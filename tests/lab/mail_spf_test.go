@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 const mailSPFProgram = "/usr/bin/policyd-spf"
@@ -35,7 +36,7 @@ func mailSPFServers(m *mailSystem) []*host {
 
 func TestMailSPF(t *testing.T) {
 	t.Parallel()
-	if fullLab() {
+	if suite.Lab.Chosen() {
 		needs.Programs(t, mailSPFProgram)
 	}
 	spf := func(name string, zone source, warning string, faults ...string) mailScenario {

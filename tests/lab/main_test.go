@@ -13,12 +13,8 @@ import (
 	"geodns/tests/needs"
 )
 
-const (
-	// envFull selects all scenarios instead of the quick ones.
-	envFull = "GEODNS_TEST_LAB"
-	// envTree names the source tree whose samples and manual are used.
-	envTree = "GEODNS_TEST_TREE"
-)
+// envTree names the source tree whose samples and manual are used.
+const envTree = "GEODNS_TEST_TREE"
 
 // comparisonsPerCPU is high because a run mostly waits.
 const comparisonsPerCPU = 4
@@ -56,8 +52,6 @@ func raiseParallelism() {
 		_ = flag.Set("test.parallel", strconv.Itoa(comparisonsPerCPU*min(runtime.NumCPU(), 4)))
 	}
 }
-
-func fullLab() bool { return os.Getenv(envFull) != "" }
 
 // readTree returns a file of the source tree under test.
 func readTree(t testing.TB, path string) string {

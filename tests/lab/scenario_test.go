@@ -15,6 +15,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 // scenario is a set of zones, the faults that they go through, and what steering must achieve.
@@ -99,13 +100,10 @@ var busyRuns = make(chan struct{}, runtime.NumCPU())
 // Each run executes the calling test again, in a process with its own namespaces.
 func compare(t *testing.T, scenarios ...scenario) {
 	for _, s := range scenarios {
-		if !s.quick && !fullLab() {
-			t.Run(s.name, func(t *testing.T) { t.Skipf("set %s=1, as make lab does", envFull) })
-			continue
-		}
 		s.setDefaults()
 		for _, v := range s.variants {
 			t.Run(s.name+"/"+v.String(), func(t *testing.T) {
+				suite.Lab.Case(t, s.quick)
 				if insideRun() {
 					perform(t, &s, v)
 					return
@@ -189,7 +187,7 @@ func launch(t *testing.T, steered bool) (result counts) {
 		Unshareflags: syscall.CLONE_NEWNS,
 		Pdeathsig:    syscall.SIGKILL,
 	}
-	if fullLab() {
+	if suite.Lab.Chosen() {
 		// A long run must not take the machine over. The child inherits this thread's priority.
 		runtime.LockOSThread()
 		_ = syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), 0)

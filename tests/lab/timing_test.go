@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"geodns/tests/suite"
 	"strconv"
 	"time"
 
@@ -30,7 +31,7 @@ const (
 
 // probeFall lets the quick scenarios survive a stall of two seconds.
 func probeFall() int {
-	if fullLab() {
+	if suite.Lab.Chosen() {
 		return 3
 	}
 	return 6

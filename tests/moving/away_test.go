@@ -3,7 +3,6 @@ package moving
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 const (
@@ -49,9 +49,7 @@ func TestMoveAway(t *testing.T) {
 		{"knot", []string{"-a 13 -f KSK", "-a 13"}},
 	} {
 		t.Run(fmt.Sprint(c.server, c.keys), func(t *testing.T) {
-			if c.keys != nil && os.Getenv("GEODNS_TEST_MOVES") == "" {
-				t.Skip("make conformance also tries imported keys")
-			}
+			suite.Extra.Case(t, c.keys == nil)
 			t.Parallel()
 			m := &move{T: t, dir: t.TempDir(), next: harness.FreePort(t), page: read(t, "../../docs/moving-away.md")}
 			old := m.startGeodns(c.keys)

@@ -12,17 +12,17 @@ import (
 	"slices"
 	"time"
 
+	"geodns/tests/suite"
+
 	"github.com/chromedp/chromedp"
 )
 
-const (
-	envPictures = "GEODNS_TEST_PICTURES" // a directory for the documentation's pictures
-	envShots    = "GEODNS_TEST_SHOTS"    // a directory for screenshots of all states
-)
+// picturesDir gets the documentation's pictures, if suite.Writes.
+const picturesDir = "../../docs/pictures"
 
 // pose lets rates settle and graphs fill, but only if pictures are taken.
 func pose() {
-	if os.Getenv(envPictures)+os.Getenv(envShots) != "" {
+	if suite.Writes() || suite.KeepsArtifacts() {
 		time.Sleep(14 * time.Second) // the graphs show the last seconds
 	}
 }
@@ -37,16 +37,16 @@ func (b *browser) photograph(name string) {
 		check(b.t, os.MkdirAll(dir, 0o755))
 		check(b.t, os.WriteFile(filepath.Join(dir, name+".png"), data, 0o644))
 	}
-	if dir := os.Getenv(envShots); dir != "" {
-		save(dir, shoot())
+	if suite.KeepsArtifacts() {
+		save(b.t.ArtifactDir(), shoot())
 	}
-	if dir := os.Getenv(envPictures); dir != "" && slices.Contains([]string{"healthy", "site-down", "drain", "explain"}, name) {
+	if suite.Writes() && slices.Contains([]string{"healthy", "site-down", "drain", "explain"}, name) {
 		full, err := png.Decode(bytes.NewReader(shoot()))
 		check(b.t, err)
 		height := eval[int](b, `document.querySelector("#fleet:not([hidden]), #names, .explain .more").offsetTop - 8`)
 		var small bytes.Buffer
 		check(b.t, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&small, reduce(full, height)))
-		save(dir, small.Bytes())
+		save(picturesDir, small.Bytes())
 	}
 }
 

@@ -174,7 +174,9 @@ var mayImport = map[string][]string{
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.
 	"tests":             {"tests/harness"},
-	"tests/harness":     {"tests/needs"},
+	"tests/harness":     {"tests/needs", "tests/suite"},
+	"tests/suite":       nil,
+	"tests/conformance": {"tests/suite"},
 	"tests/needs":       nil,
 	"tests/edgeprobe":   {"tests/harness"},
 	"tests/bench":       nil,

@@ -25,6 +25,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -36,7 +37,7 @@ const (
 
 var (
 	target    harness.Target
-	measuring = os.Getenv("GEODNS_TEST_DRILLS") != ""
+	measuring = suite.Timings.Chosen()
 	networks  atomic.Int32
 )
 

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,11 +17,12 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 // TestOneHistory plays random commits, updates and faults. The zone files and geodns.yaml are in git. After each act, every
 // member must serve the same records as a lone server that saw the same commits and updates, and no fault. A commit counts
-// from when the primary loads it. GEODNS_TEST_SEQUENCES sets the number of sequences, and GEODNS_TEST_ACTS replays one.
+// from when the primary loads it. GEODNS_TEST_ACTS replays one sequence.
 func TestOneHistory(t *testing.T) {
 	if sequence := os.Getenv("GEODNS_TEST_ACTS"); sequence != "" {
 		newHistory(t).play(sequence)
@@ -31,13 +31,11 @@ func TestOneHistory(t *testing.T) {
 	if !measuring {
 		t.Parallel()
 	}
-	seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := suite.Rand(t, 0)
 	list := append(deal(r, mainFaults, 3), lateChanges)
-	if n, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES")); n > 0 {
+	if suite.Random.Chosen() {
+		n := suite.Size(t, 1)
+		list = nil
 		for len(list) < n {
 			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults, lateFaults, lateFaults), 3)...)
 		}
@@ -45,7 +43,7 @@ func TestOneHistory(t *testing.T) {
 	}
 	for i, sequence := range list {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
-			t.Logf("GEODNS_TEST_SEED=%d; to replay: GEODNS_TEST_ACTS='%s' go test ./tests/promotion -run OneHistory", seed, sequence)
+			t.Logf("to replay: GEODNS_TEST_ACTS='%s' go test ./tests/promotion -run OneHistory", sequence)
 			newHistory(t).play(sequence)
 		})
 	}
@@ -74,11 +72,7 @@ func TestMixedMembers(t *testing.T) {
 		t.Parallel()
 	}
 	fleets, steps := map[string][]string{"one release": nil}, "switchover@1"
-	if path := os.Getenv("GEODNS_TEST_PREVIOUS"); path != "" {
-		previous, err := filepath.Abs(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+	if previous := suite.Previous(t); previous != "" {
 		fleets = map[string][]string{"previous first": {previous, target.Binary, previous}, "current first": {target.Binary, previous, target.Binary}}
 		// The role goes from ns1 to ns2 and back, twice. A wiped member gets the zones and keys from the other release.
 		steps = "wipe@1 switchover@1 wipe@2 switchover@2 takeover@1 takeover@2 upgrade@0"

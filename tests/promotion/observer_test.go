@@ -6,15 +6,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -32,17 +31,17 @@ func observedNames() map[string][]int {
 }
 
 // Among overlapping faults, each name that loses its last live node is named in a message, and each message gets its end.
-// The observer knows only the answers and the messages. GEODNS_TEST_SEQUENCES adds runs of three servers, which also restart.
+// The observer knows only the answers and the messages.
 func TestEveryOutageIsNotified(t *testing.T) {
 	if !measuring {
 		t.Parallel()
 	}
-	seed, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	seed := suite.Seed(t)
 	t.Run("lone server", func(t *testing.T) { newObserver(t, 1, seed).play(3) })
-	sequences, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
-	for i := range uint64(sequences / 4) {
-		t.Run(fmt.Sprint("fleet ", i), func(t *testing.T) { newObserver(t, 3, seed+i).play(10) })
-	}
+	t.Run("fleet with restarts", func(t *testing.T) {
+		suite.Random.Only(t)
+		newObserver(t, 3, seed).play(10)
+	})
 }
 
 // notice is what a receiver reads of a notification.

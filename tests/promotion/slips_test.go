@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/suite"
+
 	"github.com/miekg/dns"
 )
 
@@ -29,7 +31,7 @@ type slip struct {
 	do   func(c *cluster)
 	// says is part of what the status reports, or "" if no rule can see the slip.
 	says string
-	// partial is true if the slip's first steps are accepted, and always if it runs without GEODNS_TEST_SLIPS.
+	// partial is true if the slip's first steps are accepted, and always if it runs in make test.
 	partial, always bool
 }
 
@@ -118,14 +120,15 @@ func (s *server) authored() string {
 	return fmt.Sprint(strings.Join(lines, "\n"), s.expect("db", "192.0.2.2"), s.expect("h1.other.example.", "192.0.2.100"))
 }
 
-// TestSlips makes mistakes on a fleet of three with a signed zone. GEODNS_TEST_SLIPS=1 runs them all.
+// TestSlips makes mistakes on a fleet of three with a signed zone.
 func TestSlips(t *testing.T) {
 	t.Parallel()
 	for _, x := range slips() {
 		for _, mode := range []string{"warn", "refuse"} {
-			if x.always && mode == "warn" || os.Getenv("GEODNS_TEST_SLIPS") != "" {
-				t.Run(x.name+"/"+mode, func(t *testing.T) { x.try(newSlipCluster(t, mode), mode == "refuse") })
-			}
+			t.Run(x.name+"/"+mode, func(t *testing.T) {
+				suite.Slips.Case(t, x.always && mode == "warn")
+				x.try(newSlipCluster(t, mode), mode == "refuse")
+			})
 		}
 	}
 }

@@ -19,10 +19,8 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
-
-// envAll selects all cases. Without it, only the quick ones run.
-const envAll = "GEODNS_TEST_REMEDIES"
 
 var target harness.Target
 
@@ -30,7 +28,7 @@ func TestMain(m *testing.M) {
 	if code, done := harness.Isolate(0); done {
 		os.Exit(code)
 	}
-	if os.Getenv(envAll) != "" {
+	if suite.Remedies.Chosen() {
 		_ = flag.Set("test.parallel", "10") // most cases wait for the server's timers
 	}
 	os.Exit(harness.Main(m, &target))
@@ -53,10 +51,9 @@ func TestRemedies(t *testing.T) {
 	all := slices.Concat(serverCases, storeCases, zoneCases, aliasCases, steeringCases,
 		primaryCases, secondaryCases, fleetCases, roleCases, takeoverCases)
 	for _, c := range all {
-		if !c.quick && os.Getenv(envAll) == "" {
-			continue
-		}
 		t.Run(strings.TrimSpace(string(c.code)+" "+c.variant), func(t *testing.T) {
+			suite.Waits(t, c.delay)
+			suite.Remedies.Case(t, c.quick)
 			t.Parallel()
 			l := newLab(t, c)
 			c.play(l)

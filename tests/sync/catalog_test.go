@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const catalogZone = "catalog.example"
@@ -56,7 +57,7 @@ func (n *network) knotFollows(host, primary int) *server {
 // geodns without further configuration.
 func TestCatalogProduced(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	first := newModel(r, "first.example.")
 	main := n.geodns(1, setup{zones: map[string]string{"first.example": first.text(1)}, notify: []int{bindHost, 4, 5}, more: producing})
 	followers := []*server{n.bindFollows(bindHost, 1), n.knotFollows(4, 1), n.geodns(5, setup{more: n.following(1)})}
@@ -98,7 +99,7 @@ func TestCatalogProduced(t *testing.T) {
 // geodns consumes a catalog produced by Knot.
 func TestCatalogConsumed(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	first, second := newModel(r, "first.example."), newModel(r, "second.example.")
 	head := n.knot(4, &role{zones: map[string]string{catalogZone: "; made by Knot\n"}, tell: []int{5}})
 	head += "    catalog-role: generate\n    zonefile-load: none\n"

@@ -9,13 +9,14 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // BIND's and Knot's nsupdate send additions, prerequisites and deletions over UDP and TCP. The test
 // checks their output and the resulting zone.
 func TestNsupdate(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	s := n.geodns(1, setup{zones: map[string]string{"farm.example": m.text(1)}, notify: []int{bindHost}, more: takesUpdates})
 	second := n.peer(harness.BIND, bindHost, role{zones: map[string]string{"farm.example": ""}, primary: 1})
@@ -74,7 +75,7 @@ func TestNsupdate(t *testing.T) {
 // changes.
 func TestClientsHabits(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	s := n.geodns(1, setup{zones: map[string]string{"farm.example": m.text(1)}, more: takesUpdates})
 

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/suite"
+
 	"github.com/miekg/dns"
 )
 
@@ -131,7 +133,7 @@ func (e *editor) edit(t *testing.T) {
 // The primary or secondary gets SIGKILL at random times during updates, transfers and reloads.
 func TestCrashes(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	dir := n.home(1)
 	e := &editor{zone: "file.example.", dir: dir}
 	e.edit(t)
@@ -149,7 +151,7 @@ func TestCrashes(t *testing.T) {
 		follow[zone] = c
 	}
 	changes := 0 // incremental transfers received by the follower
-	for round := range number(t, "GEODNS_TEST_CRASHES", 10) {
+	for round := range suite.Count(t, 10, 30) {
 		victim, timeout := main, time.Second
 		if r.IntN(4) == 0 {
 			// The primary survives, and would apply an abandoned update while its zone is compared.

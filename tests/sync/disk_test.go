@@ -12,13 +12,14 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // When the disk is full, updates are refused with a logged reason and zones are still served.
 // Updates resume once space is freed.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	dir := n.home(1)
 	store := filepath.Join(dir, "store")
@@ -111,7 +112,7 @@ func mounted(t *testing.T, mount string) []string {
 // reason. An acknowledged update would be lost on restart.
 func TestReadOnlyStore(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	store := filepath.Join(n.home(1), "store")
 	if err := os.Mkdir(store, 0o755); err != nil {
@@ -170,7 +171,7 @@ func TestDamagedCopy(t *testing.T) {
 // Regression: a damaged store that could not be rebuilt on a full disk stayed closed until a restart.
 func TestDamagedStoreOnFullDisk(t *testing.T) {
 	t.Parallel()
-	n, m := newNetwork(t), newModel(random(t), "farm.example.")
+	n, m := newNetwork(t), newModel(suite.Rand(t, 0), "farm.example.")
 	store := filepath.Join(n.home(1), "store")
 	config := setup{zones: map[string]string{"farm.example": m.text(1)}, more: takesUpdates}
 	s := n.geodns(1, config)

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // chain is a signed parent, and unbound in front of it and of signed.example. unbound keeps DS and DNSKEY
@@ -240,11 +240,10 @@ func TestMoveFromKnotWithItsKeys(t *testing.T) {
 }
 
 // A server that has lost its disk makes no key for a zone with a DS, however many there are.
-// GEODNS_TEST_ZONES sets the number.
 func TestLostDiskWithManyZones(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
-	zones, _ := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_ZONES"), "100"))
+	zones := suite.Size(t, 100)
 	socket := listenUDP(t, n.at(parentHost))
 	go dns.ActivateAndServe(nil, socket, dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { //nolint:errcheck // It ends with the socket.
 		time.Sleep(80 * time.Millisecond) // the resolver's latency

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // pace is the number of changes between waits for the secondary. Knot sends NOTIFY only once per
@@ -20,7 +21,7 @@ func TestPrimaries(t *testing.T) {
 	for host, kind := range []harness.Kind{bindHost: harness.BIND, 1: harness.NSD, 2: harness.Knot} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			n, r := newNetwork(t), random(t)
+			n, r := newNetwork(t), suite.Rand(t, 0)
 			m := newModel(r, "example.org.")
 			main := n.peer(kind, host, role{zones: map[string]string{"example.org": m.text(1)}, tell: []int{5}})
 			first := n.geodns(5, setup{secondary: map[string][]int{"example.org": {host}}, notify: []int{6}})

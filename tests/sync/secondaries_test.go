@@ -3,10 +3,7 @@ package syncing
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,31 +11,11 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // changes returns the number of random changes to make.
-func changes(t *testing.T) int { return number(t, "GEODNS_TEST_CHANGES", 200) }
-
-func number(t *testing.T, variable string, otherwise int) int {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is not a positive number", variable, text)
-	}
-	return n
-}
-
-// random returns a generator and logs its seed.
-func random(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed := uint64(number(t, "GEODNS_TEST_SEED", 1+rand.IntN(1<<30)))
-	t.Logf("GEODNS_TEST_SEED=%d makes the same changes", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
+func changes(t *testing.T) int { return suite.Count(t, 200, 200) }
 
 // sent sends an update, which must succeed.
 func sent(t *testing.T, s *server, m *dns.Msg) {
@@ -69,7 +46,7 @@ const takesUpdates = "zone: {farm.example: {updates: [{key: " + updName + ", ste
 // initial transfer.
 func TestSecondaries(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	file, farm := newModel(r, "file.example."), newModel(r, "farm.example.")
 	zones := map[string]string{"file.example": file.text(1), "farm.example": farm.text(1)}
 	copies := map[string]string{"file.example": "", "farm.example": ""}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const tlsName = "ns1.example.test"
@@ -50,7 +51,7 @@ func (n *network) certificate(dir string, host int) (cert, key string) {
 // (RFC 9103). They are configured with no other transport for transfers.
 func TestTLSSecondaries(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	cert, key := n.certificate(n.home(1), 1)
 	main := n.geodns(1, setup{
@@ -90,7 +91,7 @@ func TestTLSSecondaries(t *testing.T) {
 // geodns transfers a zone from BIND over TLS only if the certificate matches the configured name.
 func TestTLSPrimary(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "example.org.")
 	cert, key := n.certificate(n.home(bindHost), bindHost)
 	bind := n.bind(bindHost, &role{zones: map[string]string{"example.org": ""}})

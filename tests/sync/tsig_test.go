@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const other = "YWJjZGVmZ2hpamtsbW5vcHFyc3R1dnd4eXphYmNkZWY=" // a secret that matches no valid key
@@ -75,7 +76,7 @@ func exchange(t *testing.T, at string, m *dns.Msg, by signed) (rcode, tsig int) 
 // AXFR, IXFR, UPDATE and NOTIFY are tested with valid, invalid and missing signatures.
 func TestSignatures(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	m := newModel(r, "farm.example.")
 	main := n.geodns(1, setup{zones: map[string]string{"farm.example": m.text(1)}, more: takesUpdates})
 	second := n.geodns(2, setup{secondary: map[string][]int{m.zone: {1}}})
@@ -143,7 +144,7 @@ func TestWrongSecretBetweenServers(t *testing.T) {
 	for host, kind := range []harness.Kind{bindHost: harness.BIND, 1: harness.NSD, 2: harness.Knot} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			n, r := newNetwork(t), random(t)
+			n, r := newNetwork(t), suite.Rand(t, 0)
 			m := newModel(r, "example.org.")
 			own := newModel(r, "own.example.")
 			n.peer(kind, host, role{zones: map[string]string{"example.org": m.text(7), "own.example": ""}, tell: []int{5}, primary: 5})

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // validatedText steers in every way. Nodes are NET.1N in lon, NET.2N in nyc and NET.3N in tyo. Their TTL is
@@ -118,7 +119,7 @@ trust-anchors { %s static-key %d 3 %d %q; };
 // states.
 func TestValidatingResolvers(t *testing.T) {
 	t.Parallel()
-	n, r := newNetwork(t), random(t)
+	n, r := newNetwork(t), suite.Rand(t, 0)
 	text := strings.NewReplacer("NET", n.prefix, "PORT", fmt.Sprint(n.tlsPort)).Replace(validatedText)
 	n.geodns(1, setup{zones: map[string]string{"signed.example": text}, notify: []int{2}, more: signedSetting(true)})
 	write(t, "prefix,country,lat,lon\n127.200.0.0/24,GB,51,0\n127.200.1.0/24,US,41,-74\n127.200.2.0/24,JP,36,140\n", n.home(2), "networks.csv")

@@ -20,6 +20,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -40,19 +41,16 @@ const (
 	withWitness = 2
 )
 
-// envFaults selects the measuring run, and is its number of faults for each layout.
-const envFaults = "GEODNS_TEST_FAULTS"
-
 var (
 	target    harness.Target
-	measuring = os.Getenv(envFaults) != "" || os.Getenv(envRounds) != ""
+	measuring = suite.Timings.Chosen()
 	networks  atomic.Int32
 	secret    = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 1))
 )
 
 func TestMain(m *testing.M) {
 	var mounts uintptr
-	if os.Getenv(envRounds) != "" {
+	if measuring {
 		mounts = unix.CLONE_NEWNS // for the disks that fill up
 	}
 	if code, done := harness.Isolate(mounts); done {

@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
@@ -54,7 +54,8 @@ type fault struct {
 // randomFaults returns n faults in random order. The kinds are equally frequent, and half hit the primary.
 func randomFaults(r *rand.Rand, n int) (list []fault) {
 	victims := []int{0, 1, 0, 2, 0, 1}
-	for _, i := range r.Perm(n) {
+	deck := max(n, len(kinds)*len(victims)) // so that a short plan can have any victim
+	for _, i := range r.Perm(deck)[:n] {
 		victim := victims[i/len(kinds)%len(victims)]
 		list = append(list, fault{
 			kind: kinds[i%len(kinds)], victim: victim, peer: (victim + 1 + r.IntN(2)) % len(ranks),
@@ -78,7 +79,7 @@ func TestFaults(t *testing.T) {
 		t.Run(layout.name, func(t *testing.T) {
 			t.Parallel()
 			plans, all := [][]fault{layout.short}, &pauses{}
-			if os.Getenv(envFaults) != "" {
+			if measuring || suite.Random.Chosen() {
 				plans = randomPlans(t, layout.servers)
 			}
 			t.Cleanup(func() { all.print(t) })
@@ -92,15 +93,15 @@ func TestFaults(t *testing.T) {
 	}
 }
 
+// randomPlans divides a layout's faults among its clusters.
 func randomPlans(t *testing.T, layout int) [][]fault {
-	count, err := strconv.Atoi(os.Getenv(envFaults))
-	seed, seedErr := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
-	if err != nil || seedErr != nil || count < 1 {
-		t.Fatalf("%s and GEODNS_TEST_SEED must be positive numbers", envFaults)
-	}
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
-	faults := randomFaults(rand.New(rand.NewPCG(seed, uint64(layout))), count)
-	return slices.Collect(slices.Chunk(faults, (count+clustersAtOnce-1)/clustersAtOnce))
+	return divide(randomFaults(suite.Rand(t, uint64(layout)), suite.Size(t, len(kinds))))
+}
+
+// divide shares steps among at most clustersAtOnce clusters. A few steps are not worth a cluster of their own.
+func divide[T fault | round](steps []T) [][]T {
+	each := max(len(kinds), (len(steps)+clustersAtOnce-1)/clustersAtOnce)
+	return slices.Collect(slices.Chunk(steps, each))
 }
 
 func (c *cluster) play(plan []fault, all *pauses) {

@@ -2,19 +2,18 @@ package takeover
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
+
+	"geodns/tests/suite"
 )
 
 // A drained site is switched off and on again. Its name server and its member of etcd go first, and return last.
 // No message is sent.
 func TestMaintenanceIsQuiet(t *testing.T) {
-	if os.Getenv(envOutages) == "" {
-		t.Skip("needs an idle machine and several minutes; make timings sets " + envOutages)
-	}
 	for _, withEtcd := range []bool{false, true} {
 		t.Run(fmt.Sprint("etcd ", withEtcd), func(t *testing.T) {
+			suite.Outages.Only(t)
 			t.Parallel()
 			e := newEstate(t, withEtcd)
 			primary := e.servers[0]

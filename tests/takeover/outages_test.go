@@ -17,12 +17,10 @@ import (
 
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 const (
-	envOutages  = "GEODNS_TEST_OUTAGES"
-	envStatuses = "GEODNS_TEST_STATUSES" // a directory for the status of each outage
-
 	// noticeWait is notifications.wait. An outage and the calm after it are each watched for longer, so that late
 	// consequences and further messages can show.
 	noticeWait  = 15 * time.Second
@@ -73,18 +71,16 @@ func outages() []outage {
 
 // Each outage is one incident, fits a screen, and sends one message when it starts and one when it ends.
 func TestOutages(t *testing.T) {
-	if os.Getenv(envOutages) == "" {
-		t.Skip("needs an idle machine and several minutes; make timings sets " + envOutages)
-	}
-	for i, o := range outages() {
+	for _, o := range outages() {
 		t.Run(o.name, func(t *testing.T) {
+			suite.Outages.Only(t)
 			t.Parallel()
-			newEstate(t, o.etcd).suffer(o, i+1)
+			newEstate(t, o.etcd).suffer(o)
 		})
 	}
 }
 
-func (e *estate) suffer(o outage, number int) {
+func (e *estate) suffer(o outage) {
 	heal := o.inject(e)
 	time.Sleep(outageLasts) // consequences have their own delays, of up to a minute
 	for _, n := range o.seenBy {
@@ -98,9 +94,7 @@ func (e *estate) suffer(o outage, number int) {
 		!strings.Contains(text, o.advice) || strings.Count(text, "\n      geodns ") > 1 {
 		e.Errorf("want %q and at most one command in 24 lines of 100 columns, got:\n%s", o.advice, text)
 	}
-	if dir := os.Getenv(envStatuses); dir != "" {
-		e.must(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%02d.txt", number)), []byte(text), 0o644))
-	}
+	e.must(os.WriteFile(filepath.Join(e.ArtifactDir(), "status.txt"), []byte(text), 0o644))
 	if site, ok := strings.CutPrefix(o.advice, "drain "); ok && !o.etcd {
 		e.drainAwhile(site)
 	}

@@ -1,10 +1,8 @@
 package takeover
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -15,10 +13,8 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
-
-// envRounds selects the long run of TestProtection, and is its number of rounds.
-const envRounds = "GEODNS_TEST_ROUNDS"
 
 // noticedWithin is how long the status may take to follow a fault, according to docs/servers.md.
 const noticedWithin = 10 * time.Second
@@ -46,23 +42,20 @@ type tally struct {
 // While the status says "protected", any one server can be lost. After each repair, it says so again.
 func TestProtection(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(envRounds) == "" {
-		newCluster(t, threeSites).rehearseBriefly()
-		return
-	}
-	count, err := strconv.Atoi(os.Getenv(envRounds))
-	seed, seedErr := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
-	if err != nil || seedErr != nil || count < 1 {
-		t.Fatalf("%s and GEODNS_TEST_SEED must be positive numbers", envRounds)
-	}
-	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	newCluster(t, threeSites).rehearseBriefly()
+}
+
+// TestRandomProtection is like TestProtection, with random troubles. It relies on noticedWithin, which is a time limit.
+func TestRandomProtection(t *testing.T) {
+	suite.Timings.Only(t)
+	t.Parallel()
 	all := &tally{}
 	t.Cleanup(func() {
 		t.Logf("%d rounds were protected and lost a server, and %d were not protected", all.claimed.Load(), all.denied.Load())
 		all.pauses.print(t)
 	})
-	rounds := randomRounds(rand.New(rand.NewPCG(seed, 0)), count)
-	for i, plan := range slices.Collect(slices.Chunk(rounds, (count+clustersAtOnce-1)/clustersAtOnce)) {
+	rounds := randomRounds(suite.Rand(t, 0), suite.Size(t, 3))
+	for i, plan := range divide(rounds) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, threeSites)

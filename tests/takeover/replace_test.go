@@ -3,23 +3,22 @@ package takeover
 import (
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
 )
 
-const envMoves = "GEODNS_TEST_MOVES"
-
 // ns1 is replaced twice by the steps of docs/servers.md: after it has lost its disk, and then by a machine at a new address.
 // Every acknowledged update survives, and the last machine signs with the first one's key.
 func TestReplaceANameServer(t *testing.T) {
-	if os.Getenv(envMoves) == "" {
-		t.Skip("takes a minute or two; make conformance sets " + envMoves)
-	}
+	suite.Waits(t, time.Minute)
+	suite.Extra.Only(t)
 	t.Parallel()
 	c := newCluster(t, threeSites)
 	ns1, ns2 := c.servers[0], c.servers[1]

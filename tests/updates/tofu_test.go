@@ -9,14 +9,18 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // TestOpenTofu changes the TTL of a steered name, which the dns provider does by replacing the RRset.
-// GEODNS_TEST_TOFU is a conda environment with opentofu and terraform-provider-dns.
 func TestOpenTofu(t *testing.T) {
-	prefix := os.Getenv("GEODNS_TEST_TOFU")
-	if prefix == "" {
-		t.Skip("GEODNS_TEST_TOFU is not set; see tests/README.md")
+	suite.Extra.Only(t)
+	prefix, err := filepath.Abs("../../bin/tofu")
+	if err == nil {
+		_, err = os.Stat(filepath.Join(prefix, "bin", "tofu"))
+	}
+	if err != nil {
+		t.Skipf("needs OpenTofu, which Debian lacks; scripts/tofu installs it with micromamba: %v", err)
 	}
 	s, dir := startOwned(t, "", ""), t.TempDir()
 	tofu := func(args ...string) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 const lon, nyc = "127.1.0.1", "127.2.0.1"
@@ -136,16 +137,13 @@ func (s *server) child() int {
 	return 0
 }
 
-// BenchmarkFailoverGap upgrades a server with GEODNS_TEST_ZONES zones that each have a failover, while an agent
+// BenchmarkFailoverGap upgrades a server with GEODNS_TEST_SIZE zones that each have a failover, while an agent
 // drains and restores a node without a pause. It reports the longest wait for the answer to follow, which
 // includes up to 0.2 s for the next probe. GEODNS_TEST_PREVIOUS may name the binary to upgrade from.
 func BenchmarkFailoverGap(b *testing.B) {
-	zones, err := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_ZONES"), "10000"))
-	if err != nil {
-		b.Fatal(err)
-	}
+	zones := suite.Size(b, 10_000)
 	s, set := startFailovers(b, func(s *server) {
-		s.install(cmp.Or(os.Getenv("GEODNS_TEST_PREVIOUS"), target.Binary))
+		s.install(cmp.Or(suite.Previous(b), target.Binary))
 		for i := range zones {
 			s.write(fmt.Sprintf("zones/z%d.example.zone", i), zoneText)
 		}

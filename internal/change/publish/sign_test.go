@@ -9,9 +9,7 @@ import (
 	"hash/fnv"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +28,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
+	"geodns/tests/suite"
 )
 
 const day = 24 * time.Hour
@@ -444,9 +443,9 @@ func TestTablesFollowAnotherZone(t *testing.T) {
 }
 
 // BenchmarkSign reports the CPU time of a first signing, and measures one-record updates afterwards.
-// GEODNS_TEST_NAMES sets the size of the zone.
+// GEODNS_TEST_SIZE sets the size of the zone.
 func BenchmarkSign(b *testing.B) {
-	names, _ := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_NAMES"), "20000"))
+	names := suite.Size(b, 20_000)
 	s := newSigningServer(b, ZoneSettings{Updates: true}, nil, manyHosts(names)+twoSites)
 	if err := s.update("first"); err != nil {
 		b.Fatal(err)

@@ -1,9 +1,10 @@
 package fleet
 
 import (
-	"os"
 	"testing"
 	"time"
+
+	"geodns/tests/suite"
 )
 
 // After a day, servers forget the peers that they do not list in join. They must still find each other.
@@ -13,7 +14,7 @@ func TestPartitionOfADayHeals(t *testing.T) {
 		ns := n.fleet("abc")
 		n.drop(func(from, to int) bool { return from == 3 || to == 3 })
 		time.Sleep(2 * time.Minute)
-		if os.Getenv("GEODNS_TEST_DRILLS") != "" {
+		if suite.Timings.Chosen() {
 			time.Sleep(forgetAfter)
 		} else {
 			for _, h := range ns[1:] {

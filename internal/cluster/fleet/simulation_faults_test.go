@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/tests/suite"
 )
 
 // simulation plays one seed's faults against a cluster, while the oracle judges every answer.
@@ -31,15 +31,12 @@ const (
 	lookEvery   = 200 * time.Millisecond
 )
 
-// TestSimulation checks the promises in docs/fleet.md. GEODNS_TEST_SEED is the first seed, and
-// GEODNS_TEST_SEQUENCES multiplies their number. A seed repeats the faults, but not the jitter of probes.
+// TestSimulation checks the promises in docs/fleet.md. A seed repeats the faults, but not the jitter of probes.
 func TestSimulation(t *testing.T) {
-	first, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	times, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 64)
 	judged := map[promise]int{}
-	for n := range 12 * max(1, times) {
-		t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { play(t, first+n, judged) })
+	for seed := range suite.Seeds(t, suite.Count(t, 12, 24)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { play(t, seed, judged) })
 		})
 	}
 	for _, p := range []promise{avoidsDeadNodes, keepsWriter, followsWriter, ignoresCommonFault} {

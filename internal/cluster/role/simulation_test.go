@@ -3,29 +3,21 @@ package role
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"geodns/internal/dns/zone"
+	"geodns/tests/suite"
 )
-
-func number(name string, otherwise int) int {
-	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-		return n
-	}
-	return otherwise
-}
 
 // TestSimulation plays random faults and promotions. Once they are healed, there is one primary and one set
 // of records, and each acknowledged update is served or exported.
 func TestSimulation(t *testing.T) {
-	seed := uint64(number("GEODNS_TEST_SEED", 1))
-	for i := range 60 * number("GEODNS_TEST_SEQUENCES", 1) {
+	seed := suite.Seed(t)
+	for i := range suite.Count(t, 60, 60) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulate(t, rand.New(rand.NewPCG(seed, uint64(i)))) })

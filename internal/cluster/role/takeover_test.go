@@ -1,6 +1,7 @@
 package role
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/lineage"
+	"geodns/tests/suite"
 )
 
 // cast is a protected fleet, with its servers in their first roles.
@@ -43,16 +45,18 @@ func (s *server) revert(fromBackup bool) {
 	s.start()
 }
 
+var withoutRule = flag.Int("without-rule", 0, "show what TestTakeoverSimulation finds without the rule with this number")
+
 // TestTakeoverSimulation plays overlapping faults, while etcd loses and delays requests. Stores are lost only while
-// the fleet is protected. GEODNS_TEST_WITHOUT_RULE shows what it finds without one of the rules.
+// the fleet is protected.
 func TestTakeoverSimulation(t *testing.T) {
-	seed := uint64(number("GEODNS_TEST_SEED", 1))
-	for i := range 20 * number("GEODNS_TEST_SEQUENCES", 1) {
+	seed := suite.Seed(t)
+	for i := range suite.Count(t, 20, 20) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, uint64(i)))
-				f := newProtectedFleet(t, 2+random.IntN(3), number("GEODNS_TEST_WITHOUT_RULE", 0), random.Uint64())
+				f := newProtectedFleet(t, 2+random.IntN(3), *withoutRule, random.Uint64())
 				first := f.reading()
 				for range 3 {
 					f.playFaults(random, first)

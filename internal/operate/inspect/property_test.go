@@ -3,12 +3,11 @@ package inspect
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 
 	"geodns/internal/operate/review"
+	"geodns/tests/suite"
 )
 
 // A part of a zone has one of several forms, of which "" leaves it out. All combinations parse.
@@ -111,16 +110,13 @@ func randomEdit(t *testing.T, random *rand.Rand, database string) *edit {
 	return e
 }
 
-// TestOneVerdict submits random changes in every way. GEODNS_TEST_SEED is the first seed, and GEODNS_TEST_SEQUENCES
-// multiplies their number.
+// TestOneVerdict submits random changes in every way.
 func TestOneVerdict(t *testing.T) {
-	first, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	times, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 64)
 	database := smallDatabase(t)
 	seen := map[outcome]int{}
-	for n := range 40 * max(1, times) {
-		t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(first+n, 0))
+	for seed := range suite.Seeds(t, suite.Count(t, 40, 40)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
 			var e *edit
 			for e == nil {
 				e = randomEdit(t, random, database)

@@ -3,14 +3,13 @@ package notification
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 const wait = 30 * time.Second
@@ -122,8 +121,7 @@ func (w *simulation) step(s *simulated) {
 // Each story ends with a dot at the receiver, after which all is repaired.
 func TestWhoSendsWhat(t *testing.T) {
 	type server = *simulated
-	sequences, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
-	seeds := 15 * max(1, sequences)
+	seeds := suite.Seeds(t, suite.Count(t, 15, 15))
 	for name, tt := range map[string]struct {
 		want string
 		play func(w *simulation, a, b, c server)
@@ -284,7 +282,7 @@ func TestWhoSendsWhat(t *testing.T) {
 			}
 		}},
 	} {
-		for seed := range uint64(seeds) {
+		for seed := range seeds {
 			w := newSimulation(seed)
 			tt.play(w, w.servers[0], w.servers[1], w.servers[2])
 			w.got = append(w.got, ".")

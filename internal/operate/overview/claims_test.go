@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,6 +28,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/converge"
 	"geodns/internal/transfer/fetch"
+	"geodns/tests/suite"
 )
 
 // The claims are tested against a primary and a secondary that answer with the real resolver, and
@@ -427,13 +426,10 @@ func simulate(t *testing.T, seed uint64, forgetful bool, seen map[string]int) (f
 	return failure
 }
 
-// GEODNS_TEST_SEED is the first seed, and GEODNS_TEST_SEQUENCES multiplies their number.
 func TestClaims(t *testing.T) {
-	first, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	times, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 64)
 	seen := map[string]int{}
-	for seed := range 24 * max(1, times) {
-		if failure := simulate(t, first+seed, false, seen); failure != "" {
+	for seed := range suite.Seeds(t, suite.Count(t, 24, 72)) {
+		if failure := simulate(t, seed, false, seen); failure != "" {
 			t.Fatalf("the simulation contradicts the status: %s", failure)
 		}
 	}

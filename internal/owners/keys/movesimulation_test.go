@@ -3,7 +3,6 @@ package keys
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // move is a zone on its way here from a signer that keeps its key. The model's secondary stands for that
@@ -63,15 +63,12 @@ func (v move) keepOurDS() {
 }
 
 // TestDisastersDuringAMove plays disasters in move-ds, and in move-ns before and after the NS records change.
-// GEODNS_TEST_SEQUENCES plays all kinds.
 func TestDisastersDuringAMove(t *testing.T) {
 	t.Parallel()
 	for stage, name := range []string{"move-ds", "move-ns", "move-ns, delegated"} {
 		for i, d := range disasters {
-			if os.Getenv("GEODNS_TEST_SEQUENCES") == "" && !slices.Contains([]string{"lost disk", "restored disk", "promotion"}, d.name) {
-				continue
-			}
 			t.Run(name+"/"+d.name, func(t *testing.T) {
+				suite.Extra.Case(t, slices.Contains([]string{"lost disk", "restored disk", "promotion"}, d.name))
 				simulate(t, func(t *testing.T, n *internet) { playMove(t, n, stage, i) })
 			})
 		}

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/suite"
 )
 
 const resolverAddr, secondaryAddr = "192.0.2.53", "192.0.2.2"
@@ -82,11 +82,10 @@ var disasters = []struct {
 
 // TestDisasters plays losses, restores, restarts and promotions in random key states, with and without
 // answers from the resolver and the secondary. No validator may reject the zone, and the commands that
-// the status names must repair it. GEODNS_TEST_SEQUENCES lengthens it.
+// the status names must repair it.
 func TestDisasters(t *testing.T) {
 	t.Parallel()
-	rounds, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
-	for seed := range uint64(4 * max(1, rounds)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 4, 4)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T, n *internet) { playDisasters(t, n, seed) })
 		})

@@ -5,11 +5,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,6 +31,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/refresh"
+	"geodns/tests/suite"
 )
 
 // supplier is a fake primary with a catalog. It needs no lock, because no requests arrive while the
@@ -199,11 +197,7 @@ func TestFollowingInAnyOrder(t *testing.T) {
 			"follow one", "follow both", "by hand", "a second", "an hour", "ten days", "restart",
 		}).Draw(t, "what"), rapid.IntRange(0, 3).Draw(t, "which")}
 	}), 5, 25)
-	seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := suite.Rand(t, 0)
 	for range runs {
 		list := all.Example(r.Int())
 		var acts []string

@@ -3,10 +3,9 @@ package decision
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // The model runs the functions of this package on a primary and its secondaries, through every
@@ -63,9 +62,6 @@ func (m *model) String() string {
 	return fmt.Sprintf("%dx%d %s", m.servers, m.steps, [...]string{"manual", "lead=self", "role=writable"}[m.policy])
 }
 
-// full reports whether the slow parts run, as in make conformance.
-func full() bool { return os.Getenv("GEODNS_TEST_FULL_MODEL") != "" }
-
 func eachPolicy(t *testing.T, servers, steps uint8, test func(*testing.T, *model)) {
 	for p := range policies {
 		m := &model{servers: servers, steps: steps, faults: 8, policy: p, rules: currentRules()}
@@ -77,21 +73,20 @@ func TestModel(t *testing.T) {
 	for _, size := range [][2]uint8{{2, 2}, {2, 3}, {3, 2}} {
 		eachPolicy(t, size[0], size[1], func(t *testing.T, m *model) { walks(t, m, exhaust(t, m), 1000) })
 	}
+	eachPolicy(t, 3, 3, func(t *testing.T, m *model) { walks(t, m, nil, 5000) })
+}
+
+func TestLargestModel(t *testing.T) {
 	eachPolicy(t, 3, 3, func(t *testing.T, m *model) {
-		if full() {
-			walks(t, m, exhaust(t, m), 30_000)
-		} else {
-			walks(t, m, nil, 5000)
-		}
+		suite.Extra.Only(t)
+		walks(t, m, exhaust(t, m), 30_000)
 	})
 }
 
 // The two halves cover every state of a model that is small enough to list.
 func TestUnreduced(t *testing.T) {
-	if !full() {
-		t.Skip("set GEODNS_TEST_FULL_MODEL=1, or run make conformance")
-	}
 	eachPolicy(t, 2, 2, func(t *testing.T, m *model) {
+		suite.Extra.Only(t)
 		m.faults = 1
 		states, trace := m.search(exhaust(t, m))
 		if t.Logf("unreduced, 1 fault, 1 command: %d states", states); trace != "" || states >= maxStates {
@@ -122,15 +117,12 @@ func exhaust(t *testing.T, m *model) *explorer {
 
 // walks runs seeded random walks. Unless x is nil, it must cover every state on the way.
 func walks(t *testing.T, m *model, x *explorer, n int) {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), "1"), 10, 64)
-	if err != nil {
-		t.Fatal("GEODNS_TEST_SEED:", err)
-	}
-	r, total := rand.New(rand.NewPCG(seed, 0)), 0
+	r := suite.Rand(t, 0)
+	total := 0
 	for range n {
 		states, trace := m.walk(r, x)
 		if total += states; trace != "" {
-			t.Fatalf("GEODNS_TEST_SEED=%d: %s", seed, trace)
+			t.Fatalf("a random walk breaks an invariant:\n%s", trace)
 		}
 	}
 	t.Logf("%d faults, 1 command: %d random walks with %d events", m.faults, n, total)

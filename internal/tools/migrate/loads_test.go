@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"geodns/internal/operate/check"
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/route53"
+	"geodns/tests/suite"
 )
 
 // sources makes random configurations that the other servers accept.
@@ -129,12 +129,10 @@ func (s sources) bind() map[string]string {
 }
 
 // No record costs the whole zone: an import leaves out and reports what geodns would refuse.
-// GEODNS_TEST_SEQUENCES multiplies the number of sources.
 func TestWhatIsWrittenLoads(t *testing.T) {
-	factor, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES"))
 	path := filepath.Join(t.TempDir(), "example.org.zone")
-	for seed := range 60 * max(factor, 1) {
-		s := sources{rand.New(rand.NewPCG(uint64(seed), 0))}
+	for seed := range suite.Seeds(t, suite.Count(t, 60, 60)) {
+		s := sources{rand.New(rand.NewPCG(seed, 0))}
 		for _, files := range []map[string]string{s.route53(), s.gdnsd(), s.bind()} {
 			im, err := read(t, files)
 			if files["zone.json"] != "" {

@@ -6,9 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,15 +16,15 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
+	"geodns/tests/suite"
 )
 
 // TestOutages plays random outages against a Refresher on a simulated clock, and checks the rules
 // in rules_test.go. The seed fixes the acts and the jitter. The rules hold for any
 // order of goroutines.
 func TestOutages(t *testing.T) {
-	seed, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
-	times, _ := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEQUENCES"), 10, 64)
-	for i := range 120 * max(1, times) {
+	seed := suite.Seed(t)
+	for i := range uint64(suite.Count(t, 120, 120)) {
 		synctest.Test(t, func(t *testing.T) {
 			if m := play(rand.New(rand.NewPCG(seed, i))); m.broken != "" {
 				t.Errorf("GEODNS_TEST_SEED=%d, sequence %d: %s\n%s", seed, i, m.broken, strings.Join(m.history, "\n"))
