@@ -3,7 +3,7 @@
 PORT     ?= 5353
 TRAFFIC  ?= true
 FUZZTIME ?= 30s
-CHECKS   ?= 5000
+BUDGET   ?= 50m
 SEED     ?= 1
 BENCH    ?= .
 LAB      ?= .
@@ -11,6 +11,8 @@ REMEDY   ?= .
 DURATION ?= 1h
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
+# The commit or tag of the last release, which make conformance mixes with this build.
+PREVIOUS ?= c54b35f5
 
 COMMIT  := $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 BIN     := bin/geodns
@@ -20,6 +22,19 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
 .PHONY: build go-version install laptops run samples package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
+
+# Tests, linters and the servers that tests build share one set of compiled packages. Each other
+# combination of flags compiles all dependencies again.
+SHARED := test test-quick cover-quick test-packages lint conformance remedies lab timings chaos freeze generate
+$(SHARED): export CGO_ENABLED = 0
+$(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
+
+# A test that lacks root or a program fails in these targets. A plain go test skips it.
+STRICT := test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
+$(STRICT): export GEODNS_TEST_STRICT = 1
+$(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
+
+##@ Every day
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -37,56 +52,8 @@ go-version:
 	echo 'Install Go as https://go.dev/doc/install describes, and put it first in PATH, or run make GO=/usr/local/go/bin/go.' >&2; \
 	exit 1
 
-# install replaces the file, so a running server is not disturbed.
-install: build ## install geodns in PREFIX=/usr/local, below DESTDIR if it is set
-	install -d '$(DESTDIR)$(PREFIX)/bin'
-	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
-
-laptops: ## build check, explain, drill plan and import for macOS and Windows, in dist/
-	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns-darwin-arm64' ./cmd/geodns
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
-
 run: build ## run the demo cluster on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --here --port $(PORT) --traffic=$(TRAFFIC)
-
-samples: build ## like run, and also serve the sample zones in zones/
-	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
-
-package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
-	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
-
-release: laptops ## build all files of a release, and their checksums, in dist/
-	GOARCH=amd64 $(MAKE) package
-	GOARCH=arm64 $(MAKE) package
-	cd '$(DIST)' && sha256sum geodns* > SHA256SUMS
-
-STORE_FORMAT = 1.$(shell sed -n 's/.*layoutMinor = \([0-9]*\).*/\1/p' internal/zonestore/store.go)
-freeze: build ## record the interface and stores of this commit as a release, in tests/releases
-	GEODNS_TEST_FREEZE='$(VERSION)=HEAD=$(abspath $(BIN))' GEODNS_TEST_RECORD='$(STORE_FORMAT)-$(VERSION)=$(abspath $(BIN))' \
-	GEODNS_TEST_BINARY='$(abspath $(BIN))' $(GO) test -count=1 -run 'TestFrozen|TestStore' ./tests/releases
-
-generate: ## rewrite the references, the schema and the inventory from the code
-	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests
-
-# Tests, linters and the servers that tests build share one set of compiled packages. Each other
-# combination of flags compiles all dependencies again. make conformance tests with the profile.
-SHARED := test test-quick cover-quick test-packages lint remedies lab chaos freeze generate
-$(SHARED): export CGO_ENABLED = 0
-$(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
-
-# A test that lacks root or a program fails in these targets. A plain go test skips it.
-STRICT := test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
-$(STRICT): export GEODNS_TEST_STRICT = 1
-$(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
-
-# Random tests use a fixed seed, so that a failure points to the change under test.
-# make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
-# are CPUs. make lint runs vet. The server is linked once, instead of by each package.
-test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
-test: ## as root: install what the tests need (scripts/deps), and run them
-	scripts/deps
-	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
-	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
 
 # -short omits the tests that run other programs, and shortens the random ones. Each test of daemon
 # starts a whole server, which takes too long.
@@ -97,11 +64,62 @@ test-quick: ## the fast tests, which need only Go: no root, no network
 	@$(QUICK_TEST) $(QUICK)
 	@echo 'Skipped: cmd, internal/daemon, tests, the list in tests/slow.txt, and tests that need other programs. make test runs them.'
 
-# The second command adds the statements of daemon to the total.
-cover-quick: ## test-quick, and the share of the statements in internal that it covers
-	@$(QUICK_TEST) -coverpkg=./internal/... -coverprofile=cover.out $(QUICK)
-	@$(GO) test -vet=off -run '^$$' -coverprofile=cover.daemon ./internal/daemon && sed 1d cover.daemon >> cover.out && rm cover.daemon
-	@$(GO) tool cover -func=cover.out | tail -n 1
+# Random tests use a fixed seed, so that a failure points to the change under test.
+# make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
+# are CPUs. make lint runs vet. The server is linked once, instead of by each package.
+test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
+test: ## as root: install what the tests need (scripts/deps), and run them
+	scripts/deps
+	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
+	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
+
+lint: ## check formatting, and run vet, staticcheck and the project's own checks
+	scripts/lint
+
+generate: ## rewrite the references, the schema and the inventory from the code
+	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests
+
+# install replaces the file, so a running server is not disturbed.
+install: build ## install geodns in PREFIX=/usr/local, below DESTDIR if it is set
+	install -d '$(DESTDIR)$(PREFIX)/bin'
+	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
+
+samples: build ## like run, and also serve the sample zones in zones/
+	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
+
+clean: ## remove build output
+	rm -rf bin dist run
+
+help: ## show this list
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Long tests
+
+# SEED is new unless it is given. PART and CASE reach the shell as variables, so that any name of a test is safe.
+conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts
+	@$(GO) run ./tests/conformance -budget '$(BUDGET)' -previous '$(PREVIOUS)' -part "$$PART" -case "$$CASE" \
+		$(if $(filter-out file,$(origin SEED)),-seed '$(SEED)')
+
+remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
+	scripts/deps
+	GEODNS_TEST_LONG=remedies $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
+
+lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
+	scripts/deps
+	scripts/deps .ci/lab-packages
+	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
+
+timings: export GEODNS_TEST_LONG = timings
+timings: ## as root, on an idle machine: enforce all time limits, which make test only prints
+	scripts/deps
+	$(GO) test -count=1 -p 1 -timeout 30m ./tests/failover ./tests/fleet ./tests/promotion ./internal/cluster/fleet
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestFaults ./tests/takeover
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/takeover
+	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
+
+# Every wait in the test has its own deadline.
+chaos: ## random faults on three name servers, for DURATION=1h
+	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
 
 # The packages that start goroutines. The race detector needs cgo, and so a C compiler.
 RACE ?= $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./cmd ./internal)))
@@ -127,6 +145,20 @@ test-packages: ## as root: test the packages and the container under a booted sy
 	scripts/deps tests/packages/needs
 	$(GO) test -tags packages -count=1 -timeout 30m ./tests/packages
 
+fuzz: ## every fuzz target, FUZZTIME=30s each
+	GO='$(GO)' scripts/fuzz $(FUZZTIME)
+
+# The second command adds the statements of daemon to the total.
+cover-quick: ## test-quick, and the share of the statements in internal that it covers
+	@$(QUICK_TEST) -coverpkg=./internal/... -coverprofile=cover.out $(QUICK)
+	@$(GO) test -vet=off -run '^$$' -coverprofile=cover.daemon ./internal/daemon && sed 1d cover.daemon >> cover.out && rm cover.daemon
+	@$(GO) tool cover -func=cover.out | tail -n 1
+
+##@ Benchmarks
+
+bench: ## benchmarks, BENCH=pattern
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
+
 bench-restart: ## as root: count the queries that systemctl restart loses under load
 	scripts/deps tests/packages/needs
 	$(GO) test -tags packages -run '^$$' -bench Restart -benchtime 20x ./tests/packages
@@ -136,51 +168,34 @@ bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and K
 	scripts/deps .ci/bench-packages
 	PATH=$$PATH:/usr/sbin $(GO) run ./tests/bench/peers -geodns '$(BIN)' $(PEERS)
 
-lint: ## check formatting, and run vet, staticcheck and the project's own checks
-	scripts/lint
-
-vuln: ## look for known vulnerabilities; needs vuln.go.dev, or VULNDB=file:///DIR
-	CGO_ENABLED=0 $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/geodns
-
-bench: ## benchmarks, BENCH=pattern
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
-
-fuzz: ## every fuzz target, FUZZTIME=30s each
-	GO='$(GO)' scripts/fuzz $(FUZZTIME)
-
-conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make remedies, make lab and make timings
-	scripts/deps
-	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_SLIPS=1 GEODNS_TEST_MOVES=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
-	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
-	$(MAKE) remedies
-	$(MAKE) lab
-	$(MAKE) timings
-
-remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
-	scripts/deps
-	GEODNS_TEST_LONG=remedies $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
-
-lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
-	scripts/deps
-	scripts/deps .ci/lab-packages
-	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
-
 # Each fault starts curl eight times a second, so running them all at once would overload two cores.
 bench-half: ## as root: the share of requests that succeed while nodes half fail, in 20 minutes
 	scripts/deps
 	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 1 -timeout 30m -run TestHalfFailures ./tests/lab
 
-timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints
-	scripts/deps
-	GEODNS_TEST_KILLS=5 $(GO) test -count=1 -timeout 30m ./tests/failover
-	GEODNS_TEST_DRILLS=1 $(GO) test -count=1 -p 1 -timeout 30m ./tests/fleet ./tests/promotion ./internal/cluster/fleet
-	GEODNS_TEST_OUTAGES=1 $(GO) test -count=1 -timeout 30m -run 'TestOutages|TestMaintenanceIsQuiet' ./tests/takeover
-	GEODNS_TEST_ROUNDS=100 $(GO) test -count=1 -timeout 40m -run TestProtection ./tests/takeover
-	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
+##@ Release
 
-# Every wait in the test has its own deadline.
-chaos: ## random faults on three name servers, for DURATION=1h
-	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
+laptops: ## build check, explain, drill plan and import for macOS and Windows, in dist/
+	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns-darwin-arm64' ./cmd/geodns
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
+
+package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
+	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
+
+release: laptops ## build all files of a release, and their checksums, in dist/
+	GOARCH=amd64 $(MAKE) package
+	GOARCH=arm64 $(MAKE) package
+	cd '$(DIST)' && sha256sum geodns* > SHA256SUMS
+
+STORE_FORMAT = 1.$(shell sed -n 's/.*layoutMinor = \([0-9]*\).*/\1/p' internal/zonestore/store.go)
+freeze: build ## record the interface and stores of this commit as a release, in tests/releases
+	GEODNS_TEST_FREEZE='$(VERSION)=HEAD=$(abspath $(BIN))' GEODNS_TEST_RECORD='$(STORE_FORMAT)-$(VERSION)=$(abspath $(BIN))' \
+	GEODNS_TEST_BINARY='$(abspath $(BIN))' $(GO) test -count=1 -run 'TestFrozen|TestStore' ./tests/releases
+
+vuln: ## look for known vulnerabilities; needs vuln.go.dev, or VULNDB=file:///DIR
+	CGO_ENABLED=0 $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/geodns
+
+##@ Data
 
 # The compiler inlines what the profile shows to be hot: 6 % less CPU per response.
 pgo: ## regenerate the profile for profile-guided optimisation
@@ -204,9 +219,3 @@ land: ## regenerate the status page's map from npm's world-atlas (ATLAS=DIR)
 pictures: ## regenerate docs/pictures from a running server
 	scripts/deps
 	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -run 'TestStates' ./tests/page
-
-clean: ## remove build output
-	rm -rf bin dist run
-
-help: ## show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

@@ -103,6 +103,9 @@ func compare(t *testing.T, scenarios ...scenario) {
 		s.setDefaults()
 		for _, v := range s.variants {
 			t.Run(s.name+"/"+v.String(), func(t *testing.T) {
+				if s.busy {
+					suite.Busy(t)
+				}
 				suite.Lab.Case(t, s.quick)
 				if insideRun() {
 					perform(t, &s, v)

@@ -176,7 +176,7 @@ var mayImport = map[string][]string{
 	"tests":             {"tests/harness"},
 	"tests/harness":     {"tests/needs", "tests/suite"},
 	"tests/suite":       nil,
-	"tests/conformance": {"tests/suite"},
+	"tests/conformance": {"tests/harness", "tests/needs", "tests/suite"},
 	"tests/needs":       nil,
 	"tests/edgeprobe":   {"tests/harness"},
 	"tests/bench":       nil,

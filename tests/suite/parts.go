@@ -25,6 +25,7 @@ const (
 const (
 	AttrPart  = "part"
 	AttrWaits = "waits"
+	AttrBusy  = "busy"
 )
 
 // Part is a group of long tests.
@@ -86,5 +87,12 @@ func (p Part) Case(t testing.TB, quick bool) {
 func Waits(t testing.TB, d time.Duration) {
 	if d > 0 && os.Getenv(EnvList) != "" {
 		t.Attr(AttrWaits, d.String())
+	}
+}
+
+// Busy declares that a case keeps a CPU busy, unlike the others of its part. Call it before Only or Case.
+func Busy(t testing.TB) {
+	if os.Getenv(EnvList) != "" {
+		t.Attr(AttrBusy, "true")
 	}
 }

@@ -1,0 +1,125 @@
+//go:build linux
+
+// Conformance runs the long tests within a budget of time. make conformance starts it at the top of the tree.
+//
+// It finds the tests in the source (find.go), builds them (build.go), and divides the time among the parts
+// (parts.go, schedule.go). Each case, and each round of a random test, is a process of its own (run.go).
+//
+// Invariant: a failure stops nothing else, and prints a command that repeats it.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// margin is the end of the budget, which is kept for cleaning up and for compiling this program.
+	margin = 30 * time.Second
+	// leastBudget leaves some time beyond the margin.
+	leastBudget = 2 * time.Minute
+)
+
+type options struct {
+	budget   time.Duration
+	seed     uint64
+	parts    string
+	one      string
+	previous string
+}
+
+func main() {
+	var o options
+	flag.DurationVar(&o.budget, "budget", 50*time.Minute, "the most time to take, including installs and builds")
+	flag.Uint64Var(&o.seed, "seed", 0, "the seed (default: a new one)")
+	flag.StringVar(&o.parts, "part", "", "the parts to run, such as lab,slips (default: all)")
+	flag.StringVar(&o.one, "case", "", "run only this PACKAGE:TEST of one part, once, with exactly that seed")
+	flag.StringVar(&o.previous, "previous", "", "the commit or tag of the previous release")
+	flag.Parse()
+	if err := conform(o); err != nil {
+		fmt.Fprintln(os.Stderr, "conformance:", err)
+		os.Exit(1)
+	}
+}
+
+func conform(o options) error {
+	began := time.Now()
+	parts, err := choose(o.parts)
+	switch {
+	case err != nil:
+		return err
+	case o.budget < leastBudget:
+		return fmt.Errorf("BUDGET=%v is too short; give at least %v", o.budget, leastBudget)
+	case o.one != "" && len(parts) != 1:
+		return errors.New("CASE needs exactly one PART, as in the command that a failure prints")
+	case os.Geteuid() != 0:
+		return errors.New("the tests create namespaces; run this as root")
+	}
+	if o.seed == 0 {
+		o.seed = newSeed(rand.New(rand.NewPCG(rand.Uint64(), 0)))
+	}
+	fmt.Printf("SEED=%d BUDGET=%v\n", o.seed, o.budget)
+
+	interruptible, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithDeadline(interruptible, began.Add(o.budget-margin))
+	defer cancel()
+
+	b, err := newBuilds(ctx)
+	if err != nil {
+		return err
+	}
+	defer b.remove()
+	r := &runner{builds: b, previous: o.previous, logs: filepath.Join("bin", "conformance", fmt.Sprint(o.seed))}
+	if o.one != "" {
+		return r.repeat(ctx, parts[0], o.one, o.seed)
+	}
+
+	queues, err := r.plan(ctx, parts, o.seed)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("ready after %v; the logs of failures go to %s\n", time.Since(began).Round(time.Second), r.logs)
+	schedule(ctx, queues, float64(runtime.NumCPU()), r.runAndReport)
+
+	text, passed := summarise(queues)
+	fmt.Printf("\n%s\nSEED=%d took %v of %v\n", text, o.seed, time.Since(began).Round(time.Second), o.budget)
+	switch {
+	case interruptible.Err() != nil:
+		return errors.New("interrupted")
+	case !passed:
+		return errors.New("failed")
+	}
+	return nil
+}
+
+// repeat runs one case, and prints all its output.
+func (r *runner) repeat(ctx context.Context, p *part, id string, seed uint64) error {
+	pkg, name, ok := strings.Cut(id, ":")
+	if !ok {
+		return fmt.Errorf("CASE=%s is not PACKAGE:TEST, such as internal/daemon:TestActs", id)
+	}
+	env, err := r.prepare(ctx, p)
+	if err != nil {
+		return err
+	}
+	got := r.run(ctx, round{test: &test{pkg: pkg, name: name}, part: p, env: env, seed: seed})
+	fmt.Print(got.output)
+	if got.outcome != passed {
+		return fmt.Errorf("%s: %s", id, got.outcome)
+	}
+	return nil
+}
+
+// newSeed returns a seed that fits every test's integers, and is neither 0 (unset) nor that of make test.
+func newSeed(r *rand.Rand) uint64 { return 2 + r.Uint64N(1<<30) }

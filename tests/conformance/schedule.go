@@ -1,0 +1,175 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"hash/fnv"
+	"math/rand/v2"
+	"time"
+)
+
+// test is a fixed case or a random test, and how it has fared.
+type test struct {
+	pkg, name string
+	// waits is the time for timers, beyond what the part's tests usually take. busy means that it needs a whole CPU.
+	waits time.Duration
+	busy  bool
+
+	running bool
+	rounds  int // that have passed
+	// spent is the time of all rounds, and longest that of one.
+	spent, longest time.Duration
+	// last is the latest round with its result, or nil.
+	last *finished
+}
+
+// round is one run of a test.
+type round struct {
+	test *test
+	part *part
+	env  []string
+	seed uint64
+}
+
+type finished struct {
+	round
+	result
+	took time.Duration
+}
+
+// queue is a part with its tests.
+type queue struct {
+	part  *part
+	seed  uint64
+	env   []string
+	tests []*test
+	// broken says why the part has no tests.
+	broken error
+	// used is the CPU time in seconds that the part was given. A running test counts with its expected time.
+	used float64
+}
+
+// schedule runs tests until all are done, or none fits before the deadline of ctx.
+func schedule(ctx context.Context, queues []*queue, cpus float64, run func(context.Context, round) result) {
+	end, _ := ctx.Deadline()
+	var together []*queue
+	for _, q := range queues {
+		if !q.part.alone {
+			together = append(together, q)
+		}
+	}
+	for _, q := range queues {
+		if !q.part.alone {
+			continue
+		}
+		until := end
+		if len(together) > 0 {
+			until = time.Now().Add(time.Duration(float64(time.Until(end)) * q.part.share / 100))
+		}
+		share(ctx, []*queue{q}, cpus, until, run)
+	}
+	share(ctx, together, cpus, end, run)
+}
+
+// share keeps the CPUs busy with the parts that are furthest behind their shares. It starts the tests
+// that are expected to finish by a certain time, and waits for them.
+func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, run func(context.Context, round) result) {
+	type booking struct {
+		queue    *queue
+		expected time.Duration
+		finished
+	}
+	done := make(chan booking)
+	load, running := 0.0, 0
+	for {
+		q, t := neediest(queues, time.Until(until))
+		if t != nil && load < cpus && ctx.Err() == nil {
+			b := booking{queue: q, expected: q.expected(t)}
+			b.round = round{test: t, part: q.part, env: q.env, seed: q.seedFor(t)}
+			t.running = true
+			running++
+			load += q.loadOf(t)
+			q.used += q.loadOf(t) * b.expected.Seconds()
+			go func() {
+				began := time.Now()
+				b.result = run(ctx, b.round)
+				b.took = time.Since(began)
+				done <- b
+			}()
+			continue
+		}
+		if running == 0 {
+			return
+		}
+		b := <-done
+		running--
+		load -= b.queue.loadOf(b.test)
+		b.queue.used += b.queue.loadOf(b.test) * (b.took - b.expected).Seconds()
+		b.test.record(b.finished)
+	}
+}
+
+// neediest returns the next test of the part that has had least of its share, or nil if no part has one that fits.
+func neediest(queues []*queue, left time.Duration) (best *queue, next *test) {
+	for _, q := range queues {
+		if best != nil && q.used/q.part.share >= best.used/best.part.share {
+			continue
+		}
+		if t := q.next(left); t != nil {
+			best, next = q, t
+		}
+	}
+	return best, next
+}
+
+// next returns the test that has had least time, among those that can still finish.
+func (q *queue) next(left time.Duration) (best *test) {
+	for _, t := range q.tests {
+		again := q.part.kind == rounds && t.last != nil && t.last.outcome == passed
+		due := !t.running && (t.last == nil || again)
+		if due && q.expected(t) <= left && (best == nil || t.spent < best.spent) {
+			best = t
+		}
+	}
+	return best
+}
+
+func (q *queue) expected(t *test) time.Duration {
+	if t.last != nil {
+		return t.longest * 3 / 2 // another seed may take longer
+	}
+	return q.part.takes + t.waits
+}
+
+func (q *queue) loadOf(t *test) float64 {
+	if t.busy {
+		return 1
+	}
+	return q.part.load
+}
+
+// seedFor returns the seed of a test's next round. It does not depend on how many rounds other tests have had.
+func (q *queue) seedFor(t *test) uint64 {
+	if q.part.kind != rounds {
+		return q.seed
+	}
+	return newSeed(rand.New(rand.NewPCG(q.seed, hash(t.String())+uint64(t.rounds))))
+}
+
+func (t *test) record(f finished) {
+	t.running = false
+	t.spent += f.took
+	t.longest = max(t.longest, f.took)
+	if f.outcome == passed {
+		t.rounds++
+	}
+	f.events = nil // the summary does not need them
+	t.last = &f
+}
+
+func hash(text string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(text))
+	return h.Sum64()
+}
