@@ -49,12 +49,17 @@ func needGeodns(t *testing.T) {
 	}
 }
 
-// survey serves the zones first to end-1 of a seed on all servers, and visits one exchange at a time.
+// survey visits the exchanges for the zones first to end-1 of a seed.
 func survey(t *testing.T, seed, first, end int, visit func(*exchange)) {
 	var samples []*sample
 	for n := first; n < end; n++ {
 		samples = append(samples, drawSample(t, seed, n))
 	}
+	visitAll(t, samples, visit)
+}
+
+// visitAll serves the samples on all servers, and visits one exchange at a time.
+func visitAll(t *testing.T, samples []*sample, visit func(*exchange)) {
 	var servers []*harness.Server
 	for _, kind := range []harness.Kind{harness.Geodns, harness.Knot, harness.NSD, harness.BIND} {
 		server, stop := start(t, kind, samples...)

@@ -124,11 +124,7 @@ func TestPlantedFaults(t *testing.T) {
 // A fault shrinks to a scenario that geodns passes without the fault.
 func TestShrink(t *testing.T) {
 	needGeodns(t)
-	z := &zonegen.Zone{Apex: "example."}
-	p := dns.NewZoneParser(strings.NewReader("@ 60 SOA ns.test. h.test. 1 2 3 4 5\n@ NS ns.test.\na TXT a\nd DNAME test.\nm MX 1 a\n"), z.Apex, "")
-	for rr, ok := p.Next(); ok; rr, ok = p.Next() {
-		z.RRs = append(z.RRs, rr)
-	}
+	z := parseZone(t, "example.", "@ 60 SOA ns.test. h.test. 1 2 3 4 5\n@ NS ns.test.\na TXT a\nd DNAME test.\nm MX 1 a\n")
 	s := &shrinker{t: t, finding: finding{peer: harness.Knot, what: "answer"}, fault: &lostDNAME, best: exchange{
 		zone: newSample(t, z, &zonegen.Signings()[0]), q: query{`A.B.\ Z.D.example.`, dns.TypeMX, 1232, true, true},
 	}}

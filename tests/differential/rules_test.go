@@ -20,6 +20,7 @@ type rule struct {
 // rules are applied in this order.
 var rules = []rule{
 	{"signature-ttl", "nsd bind", "RFC 4034 3", signatureTTL},
+	{"shortened-owner", "nsd", "RFC 4592 3.3.1", shortenedOwner}, // later rules would judge a record by its wrong owner
 	{"apex-ns", "nsd", "RFC 1034 4.3.2", apexNS},
 	{"hashed-owner", "nsd", "RFC 5155 7.2.8", hashedOwner},
 	{"wildcard-dname", "knot", "RFC 4592 4.4", wildcardDNAME},
@@ -35,7 +36,6 @@ var rules = []rule{
 	{"nsec-at-cut", "bind", "RFC 1034 4.3.2", nsecAtCut},
 	{"any-without-ds", "bind", "RFC 8482 4.1", anyWithoutDS},
 	{"one-signature", "knot", "RFC 8482 7", oneSignature},
-	{"shortened-owner", "nsd", "RFC 4592 3.3.1", shortenedOwner},
 	{"any-one-rrset", "nsd knot", "RFC 8482 4.1", anyOneRRset},
 	{"opt-out-encloser", "knot", "RFC 5155 7.2.1", optOutEncloser},
 	{"soa-ttl-zero", "bind", "RFC 2308 3", soaTTLZero},
@@ -55,6 +55,30 @@ var rules = []rule{
 func signatureTTL(d *difference) (found bool) {
 	for _, s := range d.theirs.sections() {
 		found = d.zone.Signed && s.edit(func(r *record) { *r = uncapped(*r) }) || found
+	}
+	return found
+}
+
+// shortenedOwner restores the owner of an additional record that NSD expands from a wildcard.
+// For the target a.b.w and the wildcard *.w, NSD writes a.w: the first label and the closest encloser.
+// Only SRV targets are affected, because NSD can point to an NS or MX target instead.
+func shortenedOwner(d *difference) (found bool) {
+	for _, srv := range d.theirs.answer.of(dns.TypeSRV) {
+		where, encloser := d.zone.source.Walk(srv.target)
+		if where != zonegen.Missing || !dns.IsSubDomain(encloser, srv.target) {
+			continue
+		}
+		short := dns.SplitDomainName(srv.target)[0] + "." + encloser
+		restored := slices.Clone(d.theirs.additional)
+		for i, r := range restored {
+			whole := r
+			whole.name = srv.target
+			// A second copy belongs to the short name itself, or to another target.
+			if r.name == short && r.is(dns.TypeA, dns.TypeAAAA) && restored.lacks(whole) && d.inZone(whole) {
+				restored[i], found = whole, true
+			}
+		}
+		d.theirs.additional = restored
 	}
 	return found
 }
@@ -279,20 +303,6 @@ func invalidProof(d *difference) bool {
 	}
 	d.theirs.authority.drop(isProof)
 	return d.ours.authority.drop(isProof)
-}
-
-// shortenedOwner restores the labels that NSD drops from an additional name matched by a wildcard.
-func shortenedOwner(d *difference) (found bool) {
-	for _, r := range d.ours.additional.where(d.theirs.additional.lacks) {
-		where, encloser := d.zone.source.Walk(r.name)
-		short := r
-		short.name = dns.SplitDomainName(r.name)[0] + "." + encloser
-		if where == zonegen.Missing && d.theirs.additional.contains(short) {
-			d.theirs.additional.drop(func(o record) bool { return o == short && d.ours.additional.lacks(o) })
-			d.theirs.additional, found = slices.Concat(d.theirs.additional, section{r}), true
-		}
-	}
-	return found
 }
 
 func glueOnly(d *difference) bool {
