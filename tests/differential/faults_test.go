@@ -139,3 +139,22 @@ func TestShrink(t *testing.T) {
 	}
 	testscript.Run(t, params)
 }
+
+// Knot 3.2 never answers this query over UDP, nor any later one.
+func TestKnotLoopIsAvoided(t *testing.T) {
+	needGeodns(t)
+	long := strings.Repeat("l", 51) + strings.Repeat("."+strings.Repeat("l", 63), 3)
+	text := "@ 60 SOA ns.test. h.test. 1 2 3 4 5\n@ NS ns.test.\n* A 192.0.2.1\n"
+	for _, data := range []string{"0 .", "0 *", "1 *", "1 _x", "1 KNOT.TEST.", "1 " + long, "2 a", "2 d", "2 @"} {
+		text += "@ HTTPS " + data + "\n"
+	}
+	z := parseZone(t, "knot.test.", text)
+	visitAll(t, []*sample{newSample(t, z, nil, query{z.Apex, dns.TypeHTTPS, 512, true, true})}, func(x *exchange) {
+		if x.udp.flags&flagTC == 0 {
+			t.Errorf("got the flags %#x from geodns, want TC: without it, no peer is queried over UDP", x.udp.flags)
+		}
+		if found := x.findings(map[string]int{}); len(found) > 0 {
+			t.Errorf("got the differences %+v, want none", found)
+		}
+	})
+}

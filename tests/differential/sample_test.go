@@ -153,10 +153,20 @@ type exchange struct {
 	peers []answers
 }
 
-// answers holds one server's responses. A peer is queried over UDP only if geodns truncates.
+// answers holds one server's responses. A peer's udp is set only if geodns truncates; see sizeNetwork.
 type answers struct {
 	kind     harness.Kind
 	tcp, udp response
+}
+
+// sizeNetwork returns the network over which a peer shows whether it fits what geodns truncates.
+// Over UDP, Knot 3.2 can loop forever in name compression when an optional record does not fit.
+// It puts required records first, so its response over TCP shows the same length for them.
+func sizeNetwork(kind harness.Kind) string {
+	if kind == harness.Knot {
+		return "tcp"
+	}
+	return "udp"
 }
 
 // exchanges sends the sample's queries to geodns and to the peers that serve the zone.
@@ -179,7 +189,7 @@ func (s *sample) exchanges(geodns *harness.Server, peers ...*harness.Server) ([]
 			continue
 		}
 		tcp, errTCP := ask(p, "tcp", s.queries, tcp...)
-		udp, errUDP := ask(p, "udp", truncated)
+		udp, errUDP := ask(p, sizeNetwork(p.Target.Kind), truncated)
 		if err := errors.Join(errTCP, errUDP); err != nil {
 			return nil, err
 		}
