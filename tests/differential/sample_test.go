@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -202,4 +203,25 @@ func (s *sample) exchanges(geodns *harness.Server, peers ...*harness.Server) ([]
 		}
 	}
 	return all, nil
+}
+
+// Beside the servers of other packages, a peer with a lower priority can take longer than Patience to start.
+func TestPeersHaveThePriorityOfGeodns(t *testing.T) {
+	needGeodns(t)
+	s := newSample(t, parseZone(t, "example.", "@ 60 SOA ns.test. h.test. 1 2 3 4 5\n@ NS ns.test.\n"), nil)
+	priority := func(kind harness.Kind) int {
+		server, stop := start(t, kind, s)
+		defer stop()
+		n, err := syscall.Getpriority(syscall.PRIO_PROCESS, server.Pid())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return 20 - n // Linux returns 20 minus the nice value
+	}
+	want := priority(harness.Geodns)
+	for _, kind := range []harness.Kind{harness.Knot, harness.NSD, harness.BIND} {
+		if got := priority(kind); got != want {
+			t.Errorf("%s has the nice value %d, want %d like geodns", kind, got, want)
+		}
+	}
 }

@@ -78,7 +78,7 @@ func Peer(kind Kind) (Target, error) {
 func find(kind Kind, program string) (Target, error) {
 	for _, p := range []string{program, "/usr/sbin/" + program} {
 		if path, err := exec.LookPath(p); err == nil {
-			return Target{Kind: kind, Binary: path, ports: new(sync.Map)}, nil
+			return Target{Kind: kind, Binary: path, urgent: !benchmarking(), ports: new(sync.Map)}, nil
 		}
 	}
 	return Target{}, fmt.Errorf("%s is not installed: run scripts/deps", program)
@@ -135,6 +135,9 @@ func Main(m interface{ Run() int }, target *Target) int {
 		return 1
 	}
 	target.XDP = overXDP
-	target.urgent = flag.Lookup("test.bench").Value.String() == "" // a server must not starve a benchmark's load
+	target.urgent = !benchmarking()
 	return m.Run()
 }
+
+// benchmarking reports whether benchmarks run. An urgent server would starve their load.
+func benchmarking() bool { return flag.Lookup("test.bench").Value.String() != "" }
