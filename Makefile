@@ -68,7 +68,7 @@ test-quick: ## the fast tests, which need only Go: no root, no network
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
 # are CPUs. make lint runs vet. The server is linked once, instead of by each package.
 test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
-test: ## as root: install what the tests need (scripts/deps), and run them
+test: ## as root: install what the tests need (scripts/deps), and run each briefly
 	scripts/deps
 	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
