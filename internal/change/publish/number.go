@@ -178,7 +178,10 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 		sameSignedVersion := signed && d.zone.Serial() == cur.Serial()
 		lacksDigest := d.seals(cur) && before == cur // withoutDigests found none to remove
 		needsNewVersion := readded || lacksDigest
-		if sameSignedVersion || !needsNewVersion {
+		switch {
+		case !needsNewVersion && d.needsFirstStamp():
+			next = cur.Serial() + 1 // as in Claim: the same records must not overtake a secondary's newer version
+		case sameSignedVersion || !needsNewVersion:
 			d.zone = cur
 			d.fresh = false
 			return nil

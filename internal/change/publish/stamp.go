@@ -28,6 +28,17 @@ func (d *draft) carryStamp() (err error) {
 	return err
 }
 
+// needsFirstStamp reports whether a file must make a version although it has the records of d.cur.
+// Claim would stamp the zone without the file's digest, so the next load of that file would make another version.
+// A zone that cannot be signed now is left to Claim, because its file is read again once it can.
+func (d *draft) needsFirstStamp() bool {
+	return d.rules.Term != 0 && lineage.Of(d.cur).Term == 0 && canCarryStamp(d.cur) && d.sign.err == nil
+}
+
+func canCarryStamp(z *zone.Zone) bool {
+	return !dnssec.Presigned(z) && len(lineage.Owner(z.Apex())) <= wire.MaxName
+}
+
 // withInputs returns s with what the draft knows of its file, its baseline and its updates.
 func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 	fromFile := d.Zone != nil
@@ -107,7 +118,7 @@ func (d *draft) stamp() error {
 // Unclaimed reports whether z, which may be nil, needs a version in the current term and can have one. A
 // zone whose serials come from its file waits for the next change, because that will need the next serial.
 func (p *Publisher) Unclaimed(z *zone.Zone) bool {
-	if z == nil || dnssec.Presigned(z) || len(lineage.Owner(z.Apex())) > wire.MaxName {
+	if z == nil || !canCarryStamp(z) {
 		return false
 	}
 	t, was := p.o.Rules.ZoneSettings(z.Apex()), lineage.Of(z)
