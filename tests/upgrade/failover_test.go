@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"geodns/internal/control"
 	"geodns/tests/suite"
 )
@@ -81,34 +83,16 @@ func TestFailoverDuringUpgrade(t *testing.T) {
 	t.Run("succeeds", func(t *testing.T) {
 		t.Parallel()
 		s, set := startFailovers(t, func(*server) {})
-		// The new process waits for the first result of a check that the old one does not have.
-		gate, err := net.Listen("tcp4", lon+":0")
-		s.must(err)
-		defer gate.Close()
-		s.write("next.zone", strings.NewReplacer("order=", "check=gate; order=").Replace(zoneText)+
-			fmt.Sprintf("gate._check 60 TXT \"v=check1; type=agent; port=%d; every=1m; timeout=1m\"\n", gate.Addr().(*net.TCPAddr).Port))
-		s.must(os.Mkdir(s.path("next"), 0o755))
-		s.must(os.Rename(s.path("next.zone"), s.path("next/b.example.zone")))
-		s.must(os.Link(s.path("zones/a.example.zone"), s.path("next/a.example.zone")))
-		s.configure("zones: zones", "zones: next\nstart-wait: 1m")
-		var upgrade sync.WaitGroup
-		var result control.UpgradeResult
-		var failure error
-		upgrade.Go(func() { result, failure = s.client().Upgrade(t.Context(), control.UpgradeRequest{Timeout: 300}) })
-		probe, err := gate.Accept()
-		s.must(err)
-		next := s.child()
-		s.must(syscall.Kill(next, syscall.SIGSTOP))
-		outage(s, set)
-		s.must(syscall.Kill(next, syscall.SIGCONT))
-		fmt.Fprintln(probe, "up")
-		_ = probe.Close()
-		upgrade.Wait()
-		s.must(failure)
-		s.awaitExit(s.pid)
-		s.pid = result.PID
-		s.must(gate.Close())
+		s.upgradeAround(func() {}, func() { outage(s, set) })
 		remembered(s)
+	})
+	// Only the new process asks the secondary, and a command outranks the old process's automatic switch.
+	t.Run("keeps a secondary's command", func(t *testing.T) {
+		t.Parallel()
+		s, set := startFailovers(t, func(*server) {})
+		awaitFetch := s.addSecondary("active=lon; commands=1")
+		s.upgradeAround(awaitFetch, func() { outage(s, set) })
+		s.must(s.expect("udp", "db", lon))
 	})
 	t.Run("fails", func(t *testing.T) {
 		t.Parallel()
@@ -120,6 +104,66 @@ func TestFailoverDuringUpgrade(t *testing.T) {
 		s.install(target.Binary)
 		remembered(s)
 	})
+}
+
+// upgradeAround upgrades the server, and calls during while the new process is stopped with the store open.
+// The new process is stopped once ready has returned.
+func (s *server) upgradeAround(ready, during func()) {
+	s.Helper()
+	// The new process waits for the first result of a check that the old one does not have.
+	gate, err := net.Listen("tcp4", lon+":0")
+	s.must(err)
+	defer gate.Close()
+	s.write("next.zone", strings.NewReplacer("order=", "check=gate; order=").Replace(zoneText)+
+		fmt.Sprintf("gate._check 60 TXT \"v=check1; type=agent; port=%d; every=1m; timeout=1m\"\n", gate.Addr().(*net.TCPAddr).Port))
+	s.must(os.Mkdir(s.path("next"), 0o755))
+	s.must(os.Rename(s.path("next.zone"), s.path("next/b.example.zone")))
+	s.must(os.Link(s.path("zones/a.example.zone"), s.path("next/a.example.zone")))
+	s.configure("zones: zones", "zones: next\nstart-wait: 1m")
+	var upgrade sync.WaitGroup
+	var result control.UpgradeResult
+	var failure error
+	upgrade.Go(func() { result, failure = s.client().Upgrade(s.Context(), control.UpgradeRequest{Timeout: 300}) })
+	probe, err := gate.Accept()
+	s.must(err)
+	ready()
+	next := s.child()
+	s.must(syscall.Kill(next, syscall.SIGSTOP))
+	during()
+	s.must(syscall.Kill(next, syscall.SIGCONT))
+	fmt.Fprintln(probe, "up")
+	_ = probe.Close()
+	upgrade.Wait()
+	s.must(failure)
+	s.awaitExit(s.pid)
+	s.pid = result.PID
+}
+
+// addSecondary starts a mock secondary that offers a decision for db, and adds it to the next configuration.
+// awaitFetch waits until a server has been sent the decision.
+func (s *server) addSecondary(decision string) (awaitFetch func()) {
+	s.Helper()
+	soa, err := dns.NewRR("_state.a.example. 0 SOA . . 0 0 0 0 0")
+	s.must(err)
+	ns, err := dns.NewRR("_state.a.example. 0 NS .")
+	s.must(err)
+	state, err := dns.NewRR(`db._state.a.example. 0 TXT "v=state1; ` + decision + `"`)
+	s.must(err)
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	s.must(err)
+	s.Cleanup(func() { _ = l.Close() })
+	var fetched atomic.Bool
+	offer := func(w dns.ResponseWriter, q *dns.Msg) {
+		r := new(dns.Msg).SetReply(q)
+		r.Authoritative = true
+		r.Answer = []dns.RR{soa, ns, state, soa}
+		_ = w.WriteMsg(signed(r))
+		fetched.Store(true)
+	}
+	mock := dns.Server{Listener: l, Handler: dns.HandlerFunc(offer), TsigSecret: map[string]string{"key.": secret}}
+	go func() { _ = mock.ActivateAndServe() }()
+	s.config = strings.Replace(s.config, "transfer: {", fmt.Sprintf("transfer: {decisions: [key.], notify: [{to: %q, key: key.}], ", l.Addr()), 1)
+	return func() { s.await("the decision to be fetched", fetched.Load) }
 }
 
 // child returns the process that the server has started.
