@@ -35,3 +35,28 @@ func TestAskDuringProbe(t *testing.T) {
 		}
 	})
 }
+
+// A request that stayed open would make a new World after every probe of its target.
+func TestAskEnds(t *testing.T) {
+	node := addr(1)
+	for name, prepare := range map[string]func(*bench){
+		"the target responds":         func(*bench) {},
+		"the target is down":          func(b *bench) { b.dead[node] = true },
+		"the target cannot be probed": func(b *bench) { b.local[node] = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := run(t, nil, func(b *bench, _ *options) { prepare(b) })
+				slots := b.m.Bind(program(t, webCheck, node), nil)
+				b.serve()
+				sleep(time.Minute)
+				before := len(b.publications())
+				b.m.Ask(slots)
+				sleep(time.Minute)
+				if got := len(b.publications()) - before; got != 1 {
+					t.Errorf("Ask caused %d publications, want 1", got)
+				}
+			})
+		})
+	}
+}
