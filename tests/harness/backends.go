@@ -27,6 +27,8 @@ type Spec struct {
 	Relative bool
 	// Additional makes NSD send additional data other than glue, and with it the NS records of the apex.
 	Additional bool
+	// database replaces the built-in geography beside networks.csv, in the generated configuration.
+	database string
 }
 
 // has reports whether a scenario has a file.
@@ -95,7 +97,9 @@ func geodnsConfig(s Spec, port int, state string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "listen: [\"127.0.0.1:%d\"]\nzones: zones\n", port)
 	fmt.Fprintf(&b, "store: %s/geodns.db\ncontrol: %s/control.sock\n", state, state)
-	if s.has("networks.csv") {
+	if s.database != "" {
+		fmt.Fprintf(&b, "geo: {networks: networks.csv, database: %s}\n", s.database)
+	} else if s.has("networks.csv") {
 		b.WriteString("geo: {networks: networks.csv}\n")
 	}
 	fmt.Fprintf(&b, "http: \"\"\nidentity: {nsid: %q, version: %q, id-server: %q}\n", s.NSID, s.Version, s.ID)

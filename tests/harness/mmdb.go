@@ -2,18 +2,34 @@ package harness
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
+// TinyGeography returns a line of geodns.yaml that replaces the built-in data with that of WriteTinyDatabase.
+func TinyGeography(t testing.TB) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "tiny.mmdb")
+	WriteTinyDatabase(t, name)
+	return fmt.Sprintf("geo: {database: %q}\n", name)
+}
+
 // WriteTinyDatabase writes a geolocation database with one network, which loads much faster than
 // the built-in data.
 func WriteTinyDatabase(t testing.TB, name string) {
 	t.Helper()
+	if err := writeTinyDatabase(name); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writeTinyDatabase(name string) error {
 	var file bytes.Buffer
 	w, err := mmdbwriter.New(mmdbwriter.Options{})
 	if err == nil {
@@ -25,7 +41,5 @@ func WriteTinyDatabase(t testing.TB, name string) {
 	if err == nil {
 		err = os.WriteFile(name, file.Bytes(), 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	return err
 }

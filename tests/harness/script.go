@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -135,6 +136,11 @@ func cmdServe(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("serve has no %q: use config=, unloaded=, nsid=, version=, id=, idle=, asks=", key)
 		}
 	}
+	if spec.Config == "" && spec.has("networks.csv") {
+		// The scenario locates its clients itself, and the built-in data would take most of its time.
+		spec.database = "tiny.mmdb"
+		ts.Check(writeTinyDatabase(ts.MkAbs(spec.database)))
+	}
 	server, err := s.target.Start(spec)
 	if neg {
 		if err == nil {
@@ -194,12 +200,15 @@ func cmdAsk(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
+// digEvery is the pause between attempts that each start dig.
+const digEvery = 100 * time.Millisecond
+
 // cmdAwait repeats the queries until all replies match, for changes that are not immediate.
 func cmdAwait(ts *testscript.TestScript, neg bool, args []string) {
 	server := running(ts, neg)
 	for _, f := range args {
 		var wrong []string
-		if !Within(Patience, pollEvery, func() bool {
+		if !Within(Patience, digEvery, func() bool {
 			var err error
 			wrong, err = Ask(server, ts.MkAbs(f), f)
 			ts.Check(err)
