@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // currentInventory is kept up to date by TestInventory in cmd/geodns.
@@ -35,7 +36,8 @@ func TestFrozenInventories(t *testing.T) {
 		t.Fatal("no frozen inventories", err)
 	}
 	current, excused := append(readLines(t, "../../"+currentInventory), tour(t, target.Binary)...), exceptions(t)
-	passes := remembered(t, loads(t))
+	load := loads(t)
+	passes := remembered(t, func(path string) bool { return strings.HasSuffix(path, largeInput) || load(path) })
 	for _, file := range frozen {
 		release := strings.TrimSuffix(strings.TrimPrefix(file, "testdata/inventory-"), ".txt")
 		has := facts(slices.Concat(current, accepted(t, "testdata/inputs-"+release+".tar.gz", passes)))
@@ -52,6 +54,30 @@ func TestFrozenInventories(t *testing.T) {
 	}
 	for key := range excused {
 		t.Errorf("testdata/changed.txt lists what has not changed: %s", key)
+	}
+}
+
+// largeInput generates two million records, so it has a test of its own.
+const largeInput = "/one-zone-file-stops-all/zones"
+
+func TestLargeInputIsStillAccepted(t *testing.T) {
+	suite.Extra.Only(t)
+	archives, err := filepath.Glob("testdata/inputs-*.tar.gz")
+	must(t, err)
+	passes, found := remembered(t, loads(t)), false
+	for _, archive := range archives {
+		accepted(t, archive, func(path string) bool {
+			if !strings.HasSuffix(path, largeInput) {
+				return false
+			}
+			if found = true; !passes(path) {
+				t.Errorf("%s: this build refuses %s, want it accepted", archive, largeInput)
+			}
+			return true
+		})
+	}
+	if !found {
+		t.Errorf("no archive has %s", largeInput)
 	}
 }
 

@@ -55,6 +55,7 @@ type server struct {
 type pair struct {
 	dir                string
 	primary, secondary *server
+	settings           string // added to both templates
 }
 
 func newPair(t *testing.T, binary string) *pair {
@@ -68,7 +69,7 @@ func newPair(t *testing.T, binary string) *pair {
 		t.Cleanup(func() { s.stop(syscall.SIGKILL) })
 		return s
 	}
-	return &pair{dir, one("primary"), one("secondary")}
+	return &pair{dir: dir, primary: one("primary"), secondary: one("secondary")}
 }
 
 func must(t *testing.T, err error) {
@@ -89,7 +90,7 @@ func (p *pair) start(s *server) {
 	s.t.Helper()
 	template, err := os.ReadFile(filepath.Join(s.dir, "template.yaml"))
 	must(s.t, err)
-	s.write("geodns.yaml", strings.NewReplacer("PRIMARY", p.primary.at.String(), "SECONDARY", p.secondary.at.String()).Replace(string(template)))
+	s.write("geodns.yaml", strings.NewReplacer("PRIMARY", p.primary.at.String(), "SECONDARY", p.secondary.at.String()).Replace(string(template))+p.settings)
 	s.cmd = exec.Command(s.binary, "serve", "--config", "geodns.yaml")
 	s.cmd.Dir, s.cmd.Stderr = s.dir, &s.log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -110,7 +111,7 @@ func (s *server) stop(signal syscall.Signal) {
 
 func (s *server) until(what string, is func() bool) {
 	s.t.Helper()
-	if !harness.Within(3*harness.Patience, 20*time.Millisecond, is) {
+	if !harness.Within(3*harness.Patience, 100*time.Millisecond, is) {
 		s.t.Fatalf("%s: timed out waiting until %s\n%s", filepath.Base(s.dir), what, &s.log)
 	}
 }

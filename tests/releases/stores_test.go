@@ -36,10 +36,14 @@ func TestStores(t *testing.T) {
 			t.Errorf("store format 1.%d has no fixture", minor)
 		}
 	}
-	for _, fixture := range fixtures {
+	for i, fixture := range fixtures {
 		t.Run(strings.TrimSuffix(filepath.Base(fixture), ".tar.gz"), func(t *testing.T) {
 			t.Parallel()
-			reopen(t, fixture)
+			geography := ""
+			if i < len(fixtures)-1 { // the built-in data takes most of each start, so only one fixture loads it
+				geography = harness.TinyGeography(t)
+			}
+			reopen(t, fixture, geography)
 		})
 	}
 }
@@ -52,8 +56,9 @@ func currentMinor(t *testing.T) (minor int) {
 	return minor
 }
 
-func reopen(t *testing.T, fixture string) {
+func reopen(t *testing.T, fixture, settings string) {
 	both := newPair(t, target.Binary)
+	both.settings = settings
 	harness.MustRun(t, "tar", "xzf", fixture, "--no-same-owner", "-C", both.dir)
 	text, err := os.ReadFile(filepath.Join(both.dir, "shown.json"))
 	must(t, err)
