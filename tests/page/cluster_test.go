@@ -91,6 +91,7 @@ cdn A 127.77.3.2
 type cluster struct {
 	t         testing.TB
 	dir, http string
+	database  string // more keys of geo
 	server    *harness.Server
 	addresses map[string]string // by node, with the port
 	nodes     map[string]*http.Server
@@ -103,7 +104,14 @@ func check(t testing.TB, err error) {
 	}
 }
 
+// newCluster loads the built-in geography only for pictures and benchmarks, because the cities are in networks.csv.
 func newCluster(t testing.TB, nodesPerSite int, records string) *cluster {
+	t.Helper()
+	_, measures := t.(*testing.B)
+	return startCluster(t, nodesPerSite, records, measures || takesPictures())
+}
+
+func startCluster(t testing.TB, nodesPerSite int, records string, builtIn bool) *cluster {
 	t.Helper()
 	check(t, harness.NoteSources("../.."))
 	dir, err := os.MkdirTemp("", "gd") // short, for the control socket
@@ -129,6 +137,10 @@ func newCluster(t testing.TB, nodesPerSite int, records string) *cluster {
 	}
 	c.write("zones/example.org.zone", zone)
 	c.write("networks.csv", networks)
+	if !builtIn {
+		harness.WriteTinyDatabase(t, filepath.Join(dir, "tiny.mmdb"))
+		c.database = ", database: tiny.mmdb"
+	}
 	c.start()
 	t.Cleanup(c.stop)
 	return c
@@ -146,10 +158,10 @@ http: %s
 zones: zones
 store: geodns.db
 control: control.sock
-geo: {networks: networks.csv}
+geo: {networks: networks.csv%s}
 probe-allow: [127.0.0.0/8]
 identity: {id-server: ns1.example.org}
-`, port, c.http)
+`, port, c.http, c.database)
 }
 
 func (c *cluster) start() {
@@ -243,8 +255,13 @@ func (c *cluster) watch() (ended func()) {
 	}
 }
 
-// load sends up to 1,000 queries per second from all cities. stop returns how many were answered.
+// load sends up to 200 queries per second from all cities, or 1,000 for pictures and benchmarks.
+// stop returns how many were answered.
 func (c *cluster) load() (stop func() int) {
+	pause := 100 * time.Millisecond
+	if _, measures := c.t.(*testing.B); measures || takesPictures() {
+		pause = 20 * time.Millisecond
+	}
 	conn, err := dns.Dial("udp", c.server.Addr())
 	check(c.t, err)
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Minute)
@@ -252,7 +269,7 @@ func (c *cluster) load() (stop func() int) {
 	go func() {
 		defer conn.Close()
 		n, client := 0, dns.Client{Timeout: harness.Patience}
-		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(pause); ctx.Err() == nil; <-tick {
 			for range 20 {
 				if _, _, err := client.ExchangeWithConn(randomQuery(), conn); err == nil {
 					n++

@@ -92,7 +92,7 @@ sorry._steer TXT "v=steer1; check=web; empty=192.0.2.99"
 
 func TestExplain(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, policies)
+	c := startCluster(t, 2, policies, true)
 	c.geodns("drain", "tyo")
 	for query, want := range map[string]string{
 		"www.example.org":                      `gets London, the nearest site\..* New York nyc, route ≈.[5-7],\d\d0.km 2 no 2 of 2 no: London comes first`,

@@ -19,30 +19,50 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // The page follows a cluster through its incidents, and passes the audit in each.
 func TestStates(t *testing.T) {
 	t.Parallel()
-	c, b := newCluster(t, 3, ""), newBrowser(t)
+	b := newBrowser(t)
+	followIncidents(t, b, takesPictures())
+	showsTheDemo(t, b)
+}
+
+func TestStatesOnMoreScreens(t *testing.T) {
+	suite.Extra.Only(t)
+	t.Parallel()
+	followIncidents(t, newBrowser(t), true)
+}
+
+// followIncidents audits each page and each kind of screen. thorough adds further combinations.
+func followIncidents(t *testing.T, b *browser, thorough bool) {
+	auditAlso := func(name string, s screen) {
+		if thorough {
+			b.audit(name, s)
+		}
+	}
+	c := newCluster(t, 3, "")
 	stop := c.load()
 	b.open(c.url(""))
 	b.await("h1", `^All sites are up\.$`)
 	pose()
-	b.audit("all-up", light)
+	auditAlso("all-up", light)
 
 	c.geodns("drain", "tyo", "--for", "30m", "--reason", "new switch")
 	b.await("h1", "Tokyo is drained")
 	b.await(".countdown", "min left")
 	pose()
 	b.audit("drain", light)
-	b.audit("drain-dark", dark)
+	auditAlso("drain-dark", dark)
 	c.run("sh", "-c", eval[string](b, `document.querySelector("[data-key=tyo] .command code").textContent`))
 	b.await("h1", "All sites are up")
 	stop()
 
 	c = newCluster(t, 3, "") // without the drain's traffic on the map
-	c.load()
+	stop = c.load()
 	b.open(c.url(""))
 	b.await("h1", "All sites are up")
 	pose()
@@ -57,7 +77,7 @@ func TestStates(t *testing.T) {
 	b.await("nav a", "^Sites Names Traffic Zones Explain Wall$")
 	b.open(c.url("explain?name=www.example.org&client=" + inLondon))
 	b.await("h1", `^This client gets New York, because London is down\.$`)
-	b.audit("explain", light)
+	auditAlso("explain", light)
 	b.audit("explain-phone", screen{390, 844, "dark"})
 	b.open(c.url("wall"))
 	b.audit("wall", wall)
@@ -65,13 +85,12 @@ func TestStates(t *testing.T) {
 	c.kill("nyc1")
 	b.await(".critical h1", "shop.* no live node")
 	b.await(".also", "London is down")
-	b.audit("wall-no-live-node", screen{1920, 1080, "light"})
+	auditAlso("wall-no-live-node", screen{1920, 1080, "light"})
 	b.open(c.url(""))
 	b.await(".effects", "London is down")
 	eval[bool](b, `document.querySelector("[data-key=lon] details").open = true`)
 	b.audit("no-live-node", dark)
-
-	showsTheDemo(t, b)
+	stop()
 }
 
 // showsTheDemo looks at the page of make run, which is README's picture. It shares the browser, which is slow to start.
@@ -115,10 +134,10 @@ func TestLargeCluster(t *testing.T) {
 		records += fmt.Sprintf("app%d._steer TXT \"v=steer1; policy=nearest; check=web\"\n", i)
 		records += fmt.Sprintf("app%d A 127.77.1.%d\napp%[1]d A 127.77.%[3]d.%[2]d\n", i, i+1, 2+i%2)
 	}
+	b := newBrowser(t) // first, because the cluster is busy while it waits
 	c := newCluster(t, 100, records)
 	c.kill("lon77", "nyc61", "nyc62", "nyc63")
 	c.load()
-	b := newBrowser(t)
 	pose()
 	b.open(c.url(""))
 	b.await("#sites", "97 of 100 nodes up nyc61, nyc62, nyc63: .*refused")

@@ -20,9 +20,11 @@ import (
 // picturesDir gets the documentation's pictures, if suite.Writes.
 const picturesDir = "../../docs/pictures"
 
+func takesPictures() bool { return suite.Writes() || suite.KeepsArtifacts() }
+
 // pose lets rates settle and graphs fill, but only if pictures are taken.
 func pose() {
-	if suite.Writes() || suite.KeepsArtifacts() {
+	if takesPictures() {
 		time.Sleep(14 * time.Second) // the graphs show the last seconds
 	}
 }
