@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"geodns/tests/suite"
 )
 
 const alertsFile = "../docs/alerts.yml"
@@ -246,13 +248,12 @@ var sick = []struct {
 }
 
 // TestAlerts tests the rules with promtool. No alert fires for a healthy server, and each fires
-// only for its own condition.
+// for its own condition. A ticket that takes long to fire is evaluated alone here.
 func TestAlerts(t *testing.T) {
-	_, rules := readAlerts(t)
-	tested, pages := map[string]bool{}, map[string]bool{}
+	text, rules := readAlerts(t)
+	tested, pages := map[string]bool{}, rules.pages()
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
-			pages[r.Alert] = r.Labels["severity"] == "page"
 			if text := r.Annotations["summary"]; regexp.MustCompile(`\$value }} (\w+ )?\w+s\b`).MatchString(text) {
 				t.Errorf("%s reads wrongly if the value is 1: %s", r.Alert, text)
 			}
@@ -260,10 +261,7 @@ func TestAlerts(t *testing.T) {
 	}
 	// promtool evaluates every rule at every interval, so a trial of a whole day takes longer steps.
 	var b, wholeDay strings.Builder
-	path, err := filepath.Abs(alertsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var files []string
 	// No alert is even pending on a healthy server. The trial of GeodnsDrainOld runs these series for a whole day.
 	trial(&b, well(), 150, nil)
 	b.WriteString("  - {expr: ALERTS, eval_time: 150m, exp_samples: []}\n")
@@ -278,11 +276,14 @@ func TestAlerts(t *testing.T) {
 				}
 			}
 		}
-		trials := &b
-		if s.minute > 24*60 {
-			trials = &wholeDay
+		switch firing := append([]string{s.alert}, s.with...); {
+		case s.minute > 24*60:
+			trial(&wholeDay, all, s.minute, firing)
+		case s.minute > slowTicket && !pages[s.alert]:
+			files = append(files, trialAlone(t, text, all, s.minute, firing))
+		default:
+			trial(&b, all, s.minute, firing)
 		}
-		trial(trials, all, s.minute, append([]string{s.alert}, s.with...))
 	}
 	b.WriteString(namedAlerts)
 	// One secondary that is cut off does not page, while another hears the primary.
@@ -314,12 +315,62 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	promtool(t, "check", "rules", path)
-	for interval, trials := range map[string]string{"1m": b.String(), "10m": wholeDay.String()} {
-		file := filepath.Join(t.TempDir(), "alerts.yml")
-		must(t, os.WriteFile(file, fmt.Appendf(nil, "rule_files: [%q]\nevaluation_interval: %s\ntests:\n%s", path, interval, trials), 0o644))
-		promtool(t, "test", "rules", file)
+	promtool(t, "check", "rules", alertsFile)
+	files = append(files, writeTrials(t, text, "1m", b.String()), writeTrials(t, text, "10m", wholeDay.String()))
+	promtool(t, append([]string{"test", "rules"}, files...)...)
+}
+
+// slowTicket is the minute after which evaluating every rule is too slow for make test.
+const slowTicket = 3
+
+// The condition of a slow ticket fires no other alert.
+func TestSlowTicketsFireAlone(t *testing.T) {
+	suite.Extra.Only(t)
+	text, rules := readAlerts(t)
+	var b strings.Builder
+	for _, s := range sick {
+		if s.minute > slowTicket && s.minute <= 24*60 && !rules.pages()[s.alert] {
+			all := well()
+			all[s.metric] = s.values
+			trial(&b, all, s.minute, append([]string{s.alert}, s.with...))
+		}
 	}
+	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
+}
+
+// pages reports for each alert whether it pages.
+func (a alertRules) pages() map[string]bool {
+	pages := map[string]bool{}
+	for _, g := range a.Groups {
+		for _, r := range g.Rules {
+			pages[r.Alert] = r.Labels["severity"] == "page"
+		}
+	}
+	return pages
+}
+
+// trialAlone writes a trial with only the rules that must fire, and the series that they use. It returns the file.
+func trialAlone(t *testing.T, rules string, all series, minute int, firing []string) string {
+	own := "groups:\n  - name: alone\n    rules:\n"
+	for _, alert := range firing {
+		own += regexp.MustCompile(`(?m)^      - alert: ` + alert + `\n(        .*\n)+`).FindString(rules)
+	}
+	maps.DeleteFunc(all, func(name, _ string) bool {
+		metric, _, _ := strings.Cut(name, "{")
+		return !strings.Contains(own, metric)
+	})
+	var b strings.Builder
+	trial(&b, all, minute, firing)
+	return writeTrials(t, own, "1m", b.String())
+}
+
+// writeTrials writes rules and their trials, and returns the file for promtool.
+func writeTrials(t *testing.T, rules, interval, trials string) string {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "trials.yml")
+	must(t, os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(rules), 0o644))
+	must(t, os.WriteFile(file, fmt.Appendf(nil, "rule_files: [rules.yml]\nevaluation_interval: %s\ntests:\n%s", interval, trials), 0o644))
+	return file
 }
 
 func promtool(t *testing.T, args ...string) {

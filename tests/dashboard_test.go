@@ -64,7 +64,7 @@ func TestDashboard(t *testing.T) {
 	open().start(fmt.Sprintf("cd %q; prometheus --config.file prometheus.yml --web.listen-address %s", dir, web), "Server is ready")
 
 	queries := append(dashboardQueries(t), strings.Split(strings.TrimSpace(blocks(manual, "promql")), "\n")...)
-	if !harness.Within(2*time.Minute, 250*time.Millisecond, func() bool {
+	if !harness.Within(2*time.Minute, time.Second, func() bool {
 		queries = slices.DeleteFunc(queries, func(query string) bool { return hasData(t, "http://"+web.String(), query) })
 		return len(queries) == 0
 	}) {

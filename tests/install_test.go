@@ -6,18 +6,27 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
-// TestInstall installs from a clone, deletes the clone, and serves a steered zone with each
-// installed binary.
 func TestInstall(t *testing.T) {
+	installAndServe(t, `make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"`, "staged/opt/dns/bin/geodns")
+}
+
+func TestGoInstall(t *testing.T) {
+	suite.Extra.Only(t)
+	installAndServe(t, `GOBIN="$PWD/gobin" go install -C clone -ldflags=-w ./cmd/geodns`, "gobin/geodns")
+}
+
+// installAndServe installs from a clone, deletes the clone, and serves a steered zone with the installed binary.
+func installAndServe(t *testing.T, command, binary string) {
 	t.Parallel()
 	must(t, harness.NoteSources(".."))
 	tree, err := filepath.Abs("..")
 	must(t, err)
 	dir := t.TempDir()
 	// The clone comes from a commit of the working tree, so it lacks whatever git ignores.
-	// Compression and debug information would only cost time.
+	// Compression would only cost time.
 	harness.MustRun(t, "bash", "-euc", `
 		cd "$1"
 		unset ${!GIT_@}
@@ -26,8 +35,7 @@ func TestInstall(t *testing.T) {
 		git --git-dir=origin --work-tree="$2" add -A
 		git --git-dir=origin --work-tree="$2" -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -q --no-verify -m tree
 		git clone -q origin clone
-		make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"
-		GOBIN="$PWD/gobin" go install -C clone -ldflags=-w ./cmd/geodns
+		`+command+`
 		rm -rf clone origin`, "install", dir, tree)
 
 	must(t, os.Mkdir(filepath.Join(dir, "zones"), 0o755))
@@ -53,14 +61,12 @@ NOERROR aa
 answer www.example.test. 60 A 198.51.100.1
 edns any
 `), 0o644))
-	for _, binary := range []string{"staged/opt/dns/bin/geodns", "gobin/geodns"} {
-		installed := target
-		installed.Kind, installed.Binary = harness.Geodns, filepath.Join(dir, binary)
-		s, err := installed.Start(harness.Spec{Dir: dir})
-		must(t, err)
-		if wrong, err := harness.Ask(s, questions, binary); err != nil || len(wrong) > 0 {
-			t.Errorf("querying the installed server gave the error %v and the wrong answers %q, want neither", err, wrong)
-		}
-		must(t, s.Stop())
+	installed := target
+	installed.Kind, installed.Binary = harness.Geodns, filepath.Join(dir, binary)
+	s, err := installed.Start(harness.Spec{Dir: dir})
+	must(t, err)
+	if wrong, err := harness.Ask(s, questions, binary); err != nil || len(wrong) > 0 {
+		t.Errorf("querying the installed server gave the error %v and the wrong answers %q, want neither", err, wrong)
 	}
+	must(t, s.Stop())
 }

@@ -96,7 +96,7 @@ func (term *terminal) expectCalm(command string) {
 		status, _ = term.start(command, exitMark)
 		return strings.Contains(status, "All sites are up.") && !strings.Contains(status, "\n!")
 	}
-	if !harness.Within(time.Minute, 100*time.Millisecond, calm) {
+	if !harness.Within(time.Minute, 250*time.Millisecond, calm) {
 		term.t.Fatalf("$ %s\nprints\n%s\nbut should say that all sites are up, without a warning", command, status)
 	}
 }
@@ -161,7 +161,7 @@ func TestDemo(t *testing.T) {
 
 	running := open()
 	tour, _ := running.start(demo, endOfTour)
-	term.expect("while "+noTraffic+" > /dev/null; do :; done", "")
+	term.expect("while "+noTraffic+" > /dev/null; do sleep 0.2; done", "")
 	term.expect("bin/geodns reload"+socket, "...")
 	term.follow(transcriptOf(tour), 12)
 	term.expect("curl -f "+regexp.MustCompile(`http://\S+`).FindString(tour), "...")
@@ -172,7 +172,7 @@ func TestDemo(t *testing.T) {
 	// Two blind servers outvote the third, which is a secondary.
 	term.expect("bin/geodns demo blind ns1 nyc1; bin/geodns demo blind nyc nyc1", "...")
 	third := ports.Replace("dig @127.0.203.53 -p 5353 -b 127.1.0.1 +short www.demo.example")
-	term.expect("while "+third+" | grep -qx 127.0.202.1; do :; done; "+third, "127.0.202.2")
+	term.expect("while "+third+" | grep -qx 127.0.202.1; do sleep 0.2; done; "+third, "127.0.202.2")
 	term.expect("bin/geodns demo unblind ns1 nyc1 | grep -o 'finds .* up,'", "finds nyc1 (127.0.202.1) up,")
 	running.end(syscall.SIGHUP)
 	term.refuses("bin/geodns demo stop tyo", "no running demo")

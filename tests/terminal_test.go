@@ -108,7 +108,7 @@ func (term *terminal) expect(command, want string) {
 	term.patient = term.patient || strings.HasSuffix(command, "&")
 	var got, code string
 	var passed bool
-	harness.Within(time.Minute, 100*time.Millisecond, func() bool {
+	harness.Within(time.Minute, 250*time.Millisecond, func() bool {
 		got, code = term.start(command, exitMark)
 		passed = matches(got, want) && (code == "0" || want != "" && !strings.Contains(want, "..."))
 		return passed || !retry
