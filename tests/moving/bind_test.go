@@ -24,7 +24,7 @@ func TestBINDViews(t *testing.T) {
 	startBIND(t, filepath.Join(dir, "named.conf"), theirs.String(), "example.org")
 	ours := serve(t, importInto(t, "bind", filepath.Join(dir, "named.conf")), theirs.String()).Addr()
 	sameRecords(t, filepath.Join(dir, "records"), theirs.String(), ours)
-	list := clients(false, "10.0.0.0/8", "10.1.0.0/16", "10.1.2.0/24", "20.3.64.0/18", "20.3.65.0/24")
+	list := clients(t, false, "10.0.0.0/8", "10.1.0.0/16", "10.1.2.0/24", "20.3.64.0/18", "20.3.65.0/24")
 	eventually(t, func() string {
 		return sameSteering(t, filepath.Join(dir, "steered"), list, 15, func(q string, from netip.Addr) (string, string) {
 			return ask(theirs.String(), question(q), from, true), ask(ours, question(q), from, true)

@@ -33,7 +33,7 @@ func startGdnsd(t *testing.T, dir string) (theirs, ours, out string) {
 // sameSubnets is sameSteering for clients that are sent as subnets. TTLs are equal only while health is stable.
 func sameSubnets(t *testing.T, dir, theirs, ours string, atLeast int, ttls bool) string {
 	t.Helper()
-	list := clients(true, "20.0.128.0/17", "20.0.130.0/24", "30.0.0.0/8", "30.1.2.0/23", "2a10:3:8000::/33")
+	list := clients(t, true, "20.0.128.0/17", "20.0.130.0/24", "30.0.0.0/8", "30.1.2.0/23", "2a10:3:8000::/33")
 	return sameSteering(t, filepath.Join(dir, "steered"), list, atLeast, func(q string, from netip.Addr) (string, string) {
 		m := fromSubnet(question(q), from)
 		return ask(theirs, m, netip.Addr{}, ttls), ask(ours, m, netip.Addr{}, ttls)

@@ -6,7 +6,6 @@ package moving
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -26,6 +25,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // target is the server under test: TestMain builds it once.
@@ -105,15 +105,15 @@ func writeDatabase(t *testing.T, path string) {
 	write(t, path, file.String())
 }
 
-// clients returns 2,000 random addresses: of the places, of two unknown ones, and in the given networks.
-func clients(ipv6 bool, networks ...string) (list []netip.Addr) {
+// clients returns random addresses: of the places, of two unknown ones, and in the given networks.
+func clients(t *testing.T, ipv6 bool, networks ...string) (list []netip.Addr) {
 	for i := range len(places) + 2 {
 		if networks = append(networks, fmt.Sprintf("20.%d.0.0/16", i)); ipv6 {
 			networks = append(networks, fmt.Sprintf("2a10:%d::/32", i))
 		}
 	}
-	r := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
+	r := suite.Rand(t, 0)
+	for range suite.Count(t, 700, 2000) {
 		p := netip.MustParsePrefix(networks[r.IntN(len(networks))])
 		a := p.Addr().AsSlice()
 		for bit := p.Bits(); bit < 8*len(a); bit++ {

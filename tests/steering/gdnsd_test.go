@@ -17,6 +17,7 @@ import (
 
 	"geodns/internal/geo/country"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // twinMap is one generated map, written for both servers, with the database that locates its clients.
@@ -151,8 +152,9 @@ func (m *twinMap) outages(t *testing.T, names int, port uint16) (records string,
 
 // gdnsd and geodns send each client to the same site, while a site on the client's list is up.
 func TestMapBesideGdnsd(t *testing.T) {
-	const names, clients = 14, 10_000
-	m, port := &twinMap{Rand: rand.New(rand.NewPCG(32, 1))}, harness.FreePort(t).Port()
+	const names = 14
+	clients := suite.Count(t, 2000, 10_000)
+	m, port := &twinMap{Rand: suite.Rand(t, 0)}, harness.FreePort(t).Port()
 	m.database, _ = mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoIP2-City", Languages: []string{"en"}, Description: map[string]string{"en": "generated"}})
 	fmt.Fprintf(&m.zone, "tcp._check TXT \"v=check1; type=tcp; port=%d; every=1m; timeout=20s\"\n", port)
 	fmt.Fprintf(&m.gdnsd, "service_types => { tcp => { plugin => tcp_connect, port => %d, interval => 60, timeout => 20 }}\n", port)

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // zone is a random zone in two versions: with the steering subtrees, and
@@ -149,8 +150,8 @@ func (z *zone) isSteered(name string) bool {
 	return slices.ContainsFunc(z.steered, func(s string) bool { return strings.EqualFold(name, s+"."+z.name) })
 }
 
-func zones(n int) (list []*zone) {
-	r := rand.New(rand.NewPCG(17, 18))
+func zones(t *testing.T, n int) (list []*zone) {
+	r := suite.Rand(t, 0)
 	for i := range n {
 		list = append(list, randomZone(r, fmt.Sprintf("z%d.test.", i)))
 	}
@@ -176,10 +177,11 @@ func TestSubtreesChangeNothingElse(t *testing.T) {
 	if err := harness.NoteSources("../.."); err != nil {
 		t.Fatal(err)
 	}
-	list := zones(16)
+	list := zones(t, 16)
 	for _, kind := range []harness.Kind{harness.BIND, harness.NSD, harness.Geodns} {
 		t.Run(string(kind), func(t *testing.T) {
-			on, conf := target, config("")
+			suite.Extra.Case(t, kind == harness.Geodns)
+			on, conf := target, config(harness.TinyGeography(t))
 			if kind != harness.Geodns {
 				on, conf = peer(t, kind), ""
 			}
@@ -210,8 +212,8 @@ func TestSubtreesChangeNothingElse(t *testing.T) {
 
 // Clients without a key get the same responses as if the subtrees did not exist.
 func TestSubtreesAreHidden(t *testing.T) {
-	list := zones(16)
-	with, without := pair(t, target, list, config(""))
+	list := zones(t, 16)
+	with, without := pair(t, target, list, config(harness.TinyGeography(t)))
 	names := map[int]int{}
 	for _, z := range list {
 		for _, q := range z.below() {
@@ -232,8 +234,8 @@ func TestSubtreesAreHidden(t *testing.T) {
 
 // A client with a transfer key can query the stored records with dig.
 func TestKeySeesSubtrees(t *testing.T) {
-	list := zones(2)
-	s, _ := pair(t, target, list, config(""))
+	list := zones(t, 2)
+	s, _ := pair(t, target, list, config(harness.TinyGeography(t)))
 	z := list[0]
 	dig := func(key string, args ...string) string {
 		t.Helper()
