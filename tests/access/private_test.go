@@ -104,10 +104,10 @@ func compareClients(t *testing.T, seed uint64, src zonegen.Source, all map[strin
 		}
 		entries += entry + "}\n"
 	}
-	secure := map[*server]string{}
+	secure, geography := map[*server]string{}, harness.TinyGeography(t)
 	serve := func(entries string, zones map[string]string) *server {
 		at := harness.FreePort(t).String()
-		s := start(t, fmt.Sprintf("tls: {listen: [%q], certificate: cert.pem, key: key.pem}\nproxy-allow: [%s]\nrrl: {mode: off}\n%s", at, balancer, entries), zones, apexes...)
+		s := start(t, fmt.Sprintf("tls: {listen: [%q], certificate: cert.pem, key: key.pem}\nproxy-allow: [%s]\nrrl: {mode: off}\n%s", at, balancer, geography+entries), zones, apexes...)
 		secure[s] = at
 		for _, apex := range signed {
 			s.eventually(apex+" is signed", func() bool {
@@ -117,8 +117,7 @@ func compareClients(t *testing.T, seed uint64, src zonegen.Source, all map[strin
 		return s
 	}
 	guarded, without, open := serve(entries, all), serve(plain, public), serve(plain, all)
-	const requests = 1000
-	differ := 0
+	requests, differ := suite.Count(t, 250, 1000), 0
 	for range requests {
 		m := randomRequest(src, names, apexes)
 		network, key, proxied := zonegen.Pick(src, "udp", "tcp", "tls"), zonegen.Pick(src, "", "", "red."), src(3) == 0

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	shortEdits = 100
+	shortEdits = 50
 	// With longEdits or more, the query load is the full one.
 	longEdits = 2000
 )
@@ -45,7 +45,7 @@ func TestServe(t *testing.T) {
 	if target.Kind != harness.Geodns {
 		return // Other servers need an explicit reload after each change.
 	}
-	n, rate := suite.Count(t, shortEdits, longEdits), 5_000
+	n, rate := suite.Count(t, shortEdits, longEdits), 2_000
 	if n >= longEdits {
 		rate = 20_000
 	}

@@ -116,7 +116,7 @@ func (c *conn) send(rate int) {
 	rng := rand.New(rand.NewPCG(rand.Uint64(), 1))
 	start, skipped := time.Now(), 0
 	buf := make([]byte, 0, 512)
-	for n := 0; !c.stopped(); time.Sleep(time.Millisecond) { // paces the queries
+	for n := 0; !c.stopped(); time.Sleep(5 * time.Millisecond) { // paces the queries
 		due := int(time.Since(start).Seconds()*float64(rate)) - skipped
 		if late := due - n - maxBurst; late > 0 {
 			skipped += late // The machine is busy, so skip some queries.

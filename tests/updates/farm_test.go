@@ -187,7 +187,7 @@ func (f *farm) answered(when string) {
 			}
 		}
 		var got map[string]bool
-		if !harness.Within(30*time.Second, time.Millisecond, func() bool {
+		if !harness.Within(30*time.Second, 300*time.Millisecond, func() bool {
 			got = map[string]bool{}
 			for range 5 * machines { // the chance of missing one of 51 machines is 10^-18
 				list, err := f.wwwOf(s)

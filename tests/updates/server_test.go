@@ -110,7 +110,7 @@ zone:
       - {key: boss.example., names: ["@"], types: [NS, SOA]}
       - {key: certs.example., names: ["*"], types: [TXT]}
 `, boss.yaml(), certs.yaml(), stranger.yaml())
-	return startWith(t, config+strings.Join(settings, ""), 0, map[string]string{"zone.example": base})
+	return startWith(t, config+harness.TinyGeography(t)+strings.Join(settings, ""), 0, map[string]string{"zone.example": base})
 }
 
 // startWith starts geodns with the given configuration and zones, keyed by name.

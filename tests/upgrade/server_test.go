@@ -167,7 +167,7 @@ func (s *server) log() string {
 
 func (s *server) await(what string, done func() bool) {
 	s.Helper()
-	if !harness.Within(2*time.Minute, 2*time.Millisecond, done) {
+	if !harness.Within(2*time.Minute, 10*time.Millisecond, done) {
 		s.Fatal("timed out waiting for " + what)
 	}
 }
