@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -200,15 +199,12 @@ func cmdAsk(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// digEvery is the pause between attempts that each start dig.
-const digEvery = 100 * time.Millisecond
-
 // cmdAwait repeats the queries until all replies match, for changes that are not immediate.
 func cmdAwait(ts *testscript.TestScript, neg bool, args []string) {
 	server := running(ts, neg)
 	for _, f := range args {
 		var wrong []string
-		if !Within(Patience, digEvery, func() bool {
+		if !Within(Patience, pollEvery, func() bool {
 			var err error
 			wrong, err = Ask(server, ts.MkAbs(f), f)
 			ts.Check(err)
