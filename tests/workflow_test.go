@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"geodns/tests/harness"
 )
 
 // workflowCheck runs the check step of docs/review.yml in a directory.
@@ -64,7 +62,7 @@ transfer: {allow: [192.0.2.54], notify: ["192.0.2.54:53"]}
 			dir := t.TempDir()
 			must(t, os.Mkdir(filepath.Join(dir, "zones"), 0o700))
 			must(t, os.WriteFile(filepath.Join(dir, "zones", "example.org.zone"), []byte(zone), 0o600))
-			must(t, os.WriteFile(filepath.Join(dir, "geodns.yaml"), []byte(config+harness.TinyGeography(t)), 0o600))
+			must(t, os.WriteFile(filepath.Join(dir, "geodns.yaml"), []byte(config), 0o600))
 			tried++
 			if out, err := workflowCheck(t, dir); err != nil {
 				t.Errorf("geodns check of a recipe in %s failed (%v), want it to pass; zone:\n%s\noutput:\n%s", page, err, zone, out)
