@@ -162,6 +162,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 			t.Fatalf("during a ramp of 10 s, an answer has the TTL %d, want at most 11", ttl)
 		}
 		last = n
+		time.Sleep(either(0, every)) // paces the queries
 	}
 	if low > crowdSize/2 {
 		t.Errorf("at the start of the ramp, London got %d of %d networks, want at most half", low, crowdSize)

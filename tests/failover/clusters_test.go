@@ -24,7 +24,7 @@ web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
 www._steer TXT "v=steer1; check=web; answers=2"
 `)
 	c.serve()
-	w := c.watch("www", dns.TypeA, "")
+	w := c.watchEvery(gap, "www", dns.TypeA, "")
 	c.finds("up", addrs(nodes)...)
 	begin := time.Now()
 	w.shares(begin, addrs(nodes))

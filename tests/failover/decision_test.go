@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -123,8 +122,7 @@ db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failbac
 func TestBothWritersReturn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	one, two := c.database(c.addr(10), files), c.database(c.addr(20), files)
 	two.readOnly(true)
 	c.zone(`

@@ -73,7 +73,7 @@ func TestRollingDeploy(t *testing.T) {
 	defer visits.Wait()
 	defer stop()
 	visits.Go(func() {
-		for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(either(10*time.Millisecond, 40*time.Millisecond)); ctx.Err() == nil; <-tick {
 			v.visit(at.String(), c.port)
 		}
 	})

@@ -43,7 +43,9 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	os.Exit(harness.Main(m, &target))
+	code := harness.Main(m, &target)
+	_ = os.RemoveAll(databaseTemplate.dir)
+	os.Exit(code)
 }
 
 // measuring is true in the run that enforces time limits, which needs an idle machine. Any other run
@@ -176,6 +178,16 @@ func (c *cluster) eventually(what string, holds func() bool) {
 	}
 }
 
+// eventuallyPrints is like eventually, for a condition that runs a command each time.
+func (c *cluster) eventuallyPrints(what string, holds func() bool) {
+	c.t.Helper()
+	if measuring {
+		c.eventually(what, holds)
+	} else if !harness.Within(2*patience, 2*every, holds) {
+		c.t.Fatalf("timed out waiting until %s", what)
+	}
+}
+
 // finds waits until the last verdict that the server logged for each address is the given one.
 func (c *cluster) finds(verdict string, list ...netip.Addr) {
 	c.t.Helper()
@@ -208,18 +220,23 @@ const (
 	newYork = "127.1.0.1"
 )
 
+// writeGeography writes networks.csv and world.mmdb. Loading the built-in data would dominate the startup time.
+func (c *cluster) writeGeography() {
+	c.t.Helper()
+	write(c.t, c.dir, "networks.csv", networks)
+	harness.WriteTinyDatabase(c.t, filepath.Join(c.dir, "world.mmdb"))
+}
+
 // serve starts the server and stops it when the test ends.
 func (c *cluster) serve() {
 	c.t.Helper()
-	if err := os.WriteFile(filepath.Join(c.dir, "networks.csv"), []byte(networks), 0o644); err != nil {
-		c.t.Fatal(err)
-	}
+	c.writeGeography()
 	s, err := target.Start(harness.Spec{Dir: c.dir, Probes: c.probes, Config: `listen: ["127.0.0.1:@PORT@"]
 zones: zones
 store: "` + c.store + `"
 control: "` + c.control + `"
 http: ""
-geo: {networks: networks.csv}
+geo: {database: world.mmdb, networks: networks.csv}
 probe-allow: [127.0.0.0/8, 10.0.0.0/8, "fd00::/8"]
 ` + c.config})
 	if err != nil {

@@ -47,13 +47,13 @@ func (x *islands) serveAtLon() {
 	}
 	x.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	x.socket = filepath.Join(dir, "socket")
-	write(x.t, x.dir, "networks.csv", networks)
+	x.writeGeography()
 	x.server, err = target.Start(harness.Spec{Dir: x.dir, Probes: 16, Config: fmt.Sprintf(`listen: ["127.0.0.1:@PORT@"]
 zones: zones
 store: ""
 control: %s
 http: %s.2:8053
-geo: {networks: networks.csv}
+geo: {database: world.mmdb, networks: networks.csv}
 probe-allow: [10.0.0.0/8, 127.0.0.0/8]
 site: lon
 anchors: ["tcp://%s.10:%d", "icmp://%s.10"]

@@ -113,10 +113,10 @@ web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
 www._steer TXT "v=steer1; check=web; answers=3"
 `)
 	c.serve()
-	rate := suite.Size(t, 20_000) // queries a second
+	rate := suite.Size(t, either(20_000, 4_000)) // queries a second
 	f := c.flood("www", rate)
 	begin := time.Now()
-	w := c.watch("www", dns.TypeA, "")
+	w := c.watchEvery(gap, "www", dns.TypeA, "")
 	// On a busy machine the flood overflows the server's socket, and a long wait for each lost query would starve the watcher.
 	w.timeout.Store(int64(500 * time.Millisecond))
 	c.finds("up", addrs(nodes)...)

@@ -107,7 +107,7 @@ func (n *node) boot() {
 	n.process = start(n.t, c)
 	var conn net.Conn
 	var err error
-	harness.Within(patience, gap, func() bool {
+	harness.Within(patience, either(gap, 5*gap), func() bool {
 		conn, err = net.DialTimeout("tcp", netip.AddrPortFrom(n.addr, uint16(n.port)).String(), time.Second)
 		return err == nil || n.ended()
 	})

@@ -33,8 +33,7 @@ func (c *cluster) twin() *cluster {
 func TestWritersOfTwoServers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	one, two := c.database(c.addr(10), files), c.database(c.addr(20), files)
 	two.readOnly(true)
 	c.zone(`

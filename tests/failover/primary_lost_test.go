@@ -54,8 +54,7 @@ func newLostPrimary(t *testing.T) *lostPrimary {
 		x.web(nyc.at(last), nyc)
 	}
 	x.fourth = x.web(nyc.at(15), nyc)
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	x.lonDB, x.nycDB = x.databaseAt(lon.at(13), files, lon), x.databaseAt(nyc.at(13), files, nyc)
 	x.nycDB.readOnly(true)
 

@@ -82,7 +82,7 @@ func (r *region) id(n *nameServer) string { return fmt.Sprint("ns", slices.Index
 func (r *region) shows(pattern string, servers ...*nameServer) {
 	r.t.Helper()
 	for _, n := range servers {
-		r.eventually(fmt.Sprintf("the status of %s matches %q", r.id(n), pattern), func() bool {
+		r.eventuallyPrints(fmt.Sprintf("the status of %s matches %q", r.id(n), pattern), func() bool {
 			status, _ := n.try("status", "--all")
 			return regexp.MustCompile(pattern).Match(status)
 		})
@@ -265,5 +265,5 @@ func (n *nameServer) drains() map[string]bool {
 // watch starts querying the server from its own site.
 func (n *nameServer) watch(name string, qtype uint16, last int) *watcher {
 	n.t.Helper()
-	return observe(n.t, n.site.dial(n.addr, n.site.at(last)), dns.Fqdn(name), qtype, 5*gap)
+	return observe(n.t, n.site.dial(n.addr, n.site.at(last)), dns.Fqdn(name), qtype, siteGap)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,8 +17,7 @@ import (
 func TestTrioWriters(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	replica, writer := x.databaseAt(x.lon.at(13), files, x.lon), x.databaseAt(x.nyc.at(13), files, x.nyc)
 	replica.readOnly(true)
 	writer.readOnly(false)

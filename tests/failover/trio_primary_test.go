@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // These tests simulate the loss of the primary's site.
@@ -70,6 +72,7 @@ func TestTrioPowerLoss(t *testing.T) {
 		{"store lost after commands", true, []string{"tyo", "nyc", "tyo"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			suite.Extra.Case(t, measuring || test.name != "store lost") // the last case loses the store, too
 			t.Parallel()
 			x := newTrio(t)
 			x.writeZone(threeSites, steered("self", leadSelf, 10), steered("held", manual, 10))

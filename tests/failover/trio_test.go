@@ -125,7 +125,7 @@ func (x *trio) start(names ...string) {
 func (x *trio) record(names ...string) {
 	for _, n := range x.servers {
 		for _, name := range names {
-			x.logs[query{n, name}] = observe(x.t, n.site.dial(n.addr, n.site.at(14)), name+"."+origin, dns.TypeA, 20*gap)
+			x.logs[query{n, name}] = observe(x.t, n.site.dial(n.addr, n.site.at(14)), name+"."+origin, dns.TypeA, trioGap)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (x *trio) inSync(servers ...*nameServer) {
 	x.t.Helper()
 	pending := regexp.MustCompile("waiting for the primary|reporting this decision|primary unreachable")
 	for _, n := range servers[1:] {
-		x.eventually(x.id(n)+" follows its primary", func() bool {
+		x.eventuallyPrints(x.id(n)+" follows its primary", func() bool {
 			status, _ := n.try("status", "--all")
 			return !pending.Match(status) && n.serial() == servers[0].serial()
 		})

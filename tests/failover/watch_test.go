@@ -72,13 +72,27 @@ type watcher struct {
 	timeout atomic.Int64
 }
 
-// gap is a watcher's default pause between queries.
+// gap is the pause between the queries of a watcher that measures times or counts answers.
 const gap = 2 * time.Millisecond
+
+// The pauses of other watchers. Only the measuring run needs to know the exact time of a change.
+var (
+	usualGap = either(gap, 25*time.Millisecond)
+	// siteGap and trioGap are longer, because many watchers run at once.
+	siteGap = either(5*gap, 80*time.Millisecond)
+	trioGap = either(20*gap, 80*time.Millisecond)
+)
 
 var stalledAtStart = regexp.MustCompile(`"address":"([^"]+)".*"from":"unknown","to":"down","reason":"timeout after 800ms`)
 
 // watch starts querying a name in the zone. from is an optional source address.
 func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
+	c.t.Helper()
+	return c.watchEvery(usualGap, name, qtype, from)
+}
+
+// watchEvery is like watch, with another pause between queries.
+func (c *cluster) watchEvery(pause time.Duration, name string, qtype uint16, from string) *watcher {
 	c.t.Helper()
 	// The first probe alone decides a verdict, so even stallProof can't keep a stalled node up.
 	stalled := stalledAtStart.FindAllStringSubmatch(c.server.Log(), -1)
@@ -97,7 +111,7 @@ func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	w := observe(c.t, conn, full, qtype, gap)
+	w := observe(c.t, conn, full, qtype, pause)
 	if stalled != nil {
 		w.watchFor(every) // answers follow the log
 		w.mu.Lock()

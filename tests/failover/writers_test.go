@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,12 +24,32 @@ type database struct {
 	admin *sql.DB
 }
 
-// emptyDatabase initialises a MariaDB data directory.
-func emptyDatabase(t *testing.T, dir string) {
+// databaseTemplate is the data directory that all databases copy. TestMain removes it.
+var databaseTemplate struct {
+	sync.Mutex
+	dir   string
+	ready bool
+}
+
+// emptyDatabase returns an initialised MariaDB data directory, which the caller must not change.
+func emptyDatabase(t *testing.T) string {
 	t.Helper()
-	run(t, "mariadb-install-db", "--no-defaults", "--datadir="+dir, "--user="+userName(), "--auth-root-authentication-method=normal",
+	d := &databaseTemplate
+	d.Lock()
+	defer d.Unlock()
+	if d.ready {
+		return d.dir
+	}
+	_ = os.RemoveAll(d.dir) // another test may have failed halfway
+	var err error
+	if d.dir, err = os.MkdirTemp("", "gdmy"); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "mariadb-install-db", "--no-defaults", "--datadir="+d.dir, "--user="+userName(), "--auth-root-authentication-method=normal",
 		"--skip-test-db", "--skip-name-resolve", "--innodb-log-file-size=4M",
 		"--tmpdir="+t.TempDir()) // concurrent runs would conflict in /tmp
+	d.ready = true
+	return d.dir
 }
 
 // userName returns the user to run MariaDB as. It only runs as root if that is specified
@@ -104,8 +125,7 @@ const (
 func TestWriters(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	one, two := c.database(c.addr(10), files), c.database(c.addr(20), files)
 	two.readOnly(true)
 	c.zone(`
@@ -162,8 +182,7 @@ func TestWritersOutliveServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.store = filepath.Join(t.TempDir(), "geodns.db")
-	files := filepath.Join(t.TempDir(), "empty")
-	emptyDatabase(t, files)
+	files := emptyDatabase(t)
 	one, two := c.database(c.addr(10), files), c.database(c.addr(20), files)
 	one.readOnly(true)
 	two.readOnly(true)
