@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 const cluster = `$ORIGIN cluster.example.
@@ -26,6 +28,7 @@ www._steer TXT "v=steer1; policy=all"
 // This measures how long a git pull and a drain on the primary take to change the answers on ten
 // secondaries. The documented 0.5 s is not enforced; the times are printed for comparison.
 func TestTenSecondaries(t *testing.T) {
+	suite.Extra.Only(t) // it only prints times; TestSecondaries and TestRestarts have the transfers and drains
 	n := newNetwork(t)
 	dir := n.home(1)
 	origin, clone := filepath.Join(n.dir, "origin"), filepath.Join(dir, "zones")

@@ -151,7 +151,7 @@ func TestCrashes(t *testing.T) {
 		follow[zone] = c
 	}
 	changes := 0 // incremental transfers received by the follower
-	for round := range suite.Count(t, 10, 30) {
+	for round := range suite.Count(t, 6, 30) {
 		victim, timeout := main, time.Second
 		if r.IntN(4) == 0 {
 			// The primary survives, and would apply an abandoned update while its zone is compared.

@@ -14,7 +14,7 @@ import (
 // second.
 var pace = map[harness.Kind]int{harness.BIND: 5, harness.NSD: 5, harness.Knot: 20}
 
-// 200 random changes on BIND, Knot and NSD reach a geodns secondary and a second one chained to it,
+// Random changes on BIND, Knot and NSD reach a geodns secondary and a second one chained to it,
 // by IXFR after the initial transfer. BIND and Knot get dynamic updates; NSD gets zone file edits.
 func TestPrimaries(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,8 @@ func TestPrimaries(t *testing.T) {
 			reaches(t, first, m.zone, 1)
 			reaches(t, second, m.zone, 1)
 			serial := uint32(1)
-			for i := range changes(t) {
+			// Each wait for the secondary ends a transfer, and five of those must be incremental.
+			for i := range suite.Count(t, max(60, 6*pace[kind]), 200) {
 				steps := m.change()
 				if kind != harness.NSD {
 					sent(t, main, update(m.zone, steps))

@@ -19,7 +19,8 @@ const patience = 30 * time.Second
 // until waits for a condition, and fails the test on timeout.
 func until(t *testing.T, what string, is func() bool, more ...func() string) {
 	t.Helper()
-	if harness.Within(patience, 3*time.Millisecond, is) {
+	// Some conditions run a command or a transfer, so the pause grows.
+	if harness.Within(30*time.Millisecond, 5*time.Millisecond, is) || harness.Within(patience, 40*time.Millisecond, is) {
 		return
 	}
 	for _, detail := range more {

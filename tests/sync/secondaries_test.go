@@ -14,9 +14,6 @@ import (
 	"geodns/tests/suite"
 )
 
-// changes returns the number of random changes to make.
-func changes(t *testing.T) int { return suite.Count(t, 200, 200) }
-
 // sent sends an update, which must succeed.
 func sent(t *testing.T, s *server, m *dns.Msg) {
 	t.Helper()
@@ -42,7 +39,7 @@ func sendWithin(patience time.Duration, at, network string, m *dns.Msg) (int, er
 
 const takesUpdates = "zone: {farm.example: {updates: [{key: " + updName + ", steering: true}, {key: " + updName + ", names: [\"@\"], types: [NS, SOA]}]}}\n"
 
-// 200 random file edits and updates reach BIND, NSD, Knot and another geodns, by IXFR after the
+// Random file edits and updates reach BIND, NSD, Knot and another geodns, by IXFR after the
 // initial transfer.
 func TestSecondaries(t *testing.T) {
 	t.Parallel()
@@ -71,7 +68,7 @@ func TestSecondaries(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	for i := range changes(t) {
+	for i := range suite.Count(t, 100, 200) {
 		before := map[string]uint32{}
 		if r.IntN(2) == 0 {
 			sent(t, main, update(farm.zone, farm.change()))

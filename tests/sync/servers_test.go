@@ -234,6 +234,9 @@ func (n *network) configure(host int, s setup) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "listen: [%q]\nzones: zones\nstore: store/geodns.db\ncontrol: control.sock\nhttp: \"%s:8053\"\n", n.at(host), n.addr(host))
+	if !strings.Contains(s.more, "geo:") {
+		b.WriteString("geo: {database: world.mmdb}\n")
+	}
 	fmt.Fprintf(&b, "log: {format: json}\nkeys:\n  - {name: %s, algorithm: hmac-sha256, secret: %q}\n", keyName, key)
 	fmt.Fprintf(&b, "  - {name: %s, algorithm: hmac-sha256, secret: %q}\n", updName, updKey)
 	fmt.Fprintf(&b, "transfer:\n  allow: [\"key:%s\"]\n  notify: [", keyName)
@@ -249,6 +252,10 @@ func (n *network) configure(host int, s setup) {
 		b.WriteString("]}\n")
 	}
 	b.WriteString(s.more)
+	database := filepath.Join(n.home(host), "world.mmdb")
+	if _, err := os.Stat(database); err != nil {
+		harness.WriteTinyDatabase(n.t, database) // the built-in data would dominate the startup time
+	}
 	write(n.t, b.String(), n.home(host), "geodns.yaml")
 }
 

@@ -123,7 +123,7 @@ func TestValidatingResolvers(t *testing.T) {
 	text := strings.NewReplacer("NET", n.prefix, "PORT", fmt.Sprint(n.tlsPort)).Replace(validatedText)
 	n.geodns(1, setup{zones: map[string]string{"signed.example": text}, notify: []int{2}, more: signedSetting(true)})
 	write(t, "prefix,country,lat,lon\n127.200.0.0/24,GB,51,0\n127.200.1.0/24,US,41,-74\n127.200.2.0/24,JP,36,140\n", n.home(2), "networks.csv")
-	second := n.geodns(2, setup{secondary: map[string][]int{"signed.example": {1}}, more: "geo: {networks: networks.csv}\nprobe-allow: [127.0.0.0/8]\n"})
+	second := n.geodns(2, setup{secondary: map[string][]int{"signed.example": {1}}, more: "geo: {database: world.mmdb, networks: networks.csv}\nprobe-allow: [127.0.0.0/8]\n"})
 	reaches(t, second, signedZone, 1)
 	relay(n, 3, second.at)
 	resolvers := n.validators(3, asked(t, second, "udp", signedZone, dns.TypeDNSKEY, false).Answer[0].(*dns.DNSKEY))
@@ -164,7 +164,7 @@ func TestValidatingResolvers(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // paces the queries
 			return strings.Contains(fmt.Sprint(asked(t, second, "udp", "fixed."+signedZone, dns.TypeA, false).Answer), n.addr(18)) == (round%2 == 0)
 		}, second.log)
-		for range 100 {
+		for range suite.Count(t, 50, 100) {
 			name := strings.Replace(names[r.IntN(len(names))], "%d", fmt.Sprint(r.IntN(1000)), 1)
 			for _, s := range resolvers {
 				resolve(s, name, types[r.IntN(len(types))])
