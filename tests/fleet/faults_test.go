@@ -13,6 +13,7 @@ import (
 
 // A firewall blinds one server. The node stays in every answer.
 func TestBlindServer(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestBlindPrimary and TestUpgrade blind a server, too
 	w := newTrio(t)
 	w.steady("a blind server", "www", w.nodesAt(0, 1, 2), func() { w.firewall() }, func() {
 		began := w.firewall(w.blind(2, 0))
@@ -50,6 +51,7 @@ func TestBlindPrimary(t *testing.T) {
 
 // A node that only its own site can reach leaves every answer, also that of the site's server.
 func TestLocalOnlyNode(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestPacketLoss and TestManyTargets have such nodes, too
 	w := newTrio(t)
 	began := w.firewall("ip daddr " + w.node(2))
 	w.figure("the node is out everywhere", w.awaitAnswer("www", w.nodesAt(0, 1)).Sub(began), deadline)
@@ -63,6 +65,7 @@ func TestLostMajority(t *testing.T) {
 	parallel(t)
 	for name, lost := range map[string][]int{"larger of two sites": {0, 0, 0}, "two of three sites": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, measuring || name == "two of three sites")
 			last := slices.Max(lost) + 1
 			w := newWorld(t, last+1)
 			for _, site := range lost {

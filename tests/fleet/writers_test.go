@@ -33,6 +33,7 @@ func TestBlindServerFollowsMariaDB(t *testing.T) {
 }
 
 func TestBlindServerFollowsPostgreSQL(t *testing.T) {
+	suite.Extra.Case(t, measuring || suite.Previous(t) != "") // the vote is the same with MariaDB
 	needs.Programs(t, "pg_conftool", "setpriv")
 	followWriter(t, "postgres", newPostgres)
 }
