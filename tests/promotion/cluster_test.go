@@ -169,8 +169,18 @@ func (c *cluster) await(what string, try func(*server) error, servers ...*server
 	if servers == nil {
 		servers = slices.DeleteFunc(slices.Clone(c.servers), func(s *server) bool { return s.group == 0 })
 	}
+	const shortPause = 100 * time.Millisecond
+	longPause := 3 * shortPause
+	if measuring {
+		longPause = shortPause
+	}
 	for _, s := range servers {
-		if err := harness.Retry(patience, 100*time.Millisecond, func() error { return try(s) }); err != nil {
+		attempt := func() error { return try(s) }
+		// Many conditions run a command, so a long wait polls less often.
+		if harness.Retry(time.Second, shortPause, attempt) == nil {
+			continue
+		}
+		if err := harness.Retry(patience, longPause, attempt); err != nil {
 			c.Fatalf("timed out waiting until %s on %s: %v", what, s.name, err)
 		}
 	}

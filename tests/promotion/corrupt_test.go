@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/suite"
 )
 
 // corruptPrimary returns a cluster whose primary cannot read the last update of its zone. An earlier
@@ -58,6 +59,7 @@ func (c *cluster) loseUpdate(primary *server) {
 
 // A damaged zone is only behind if a member has its last version. The file of the static zone is stale by then.
 func TestDamagedZonesComeFromMembers(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestOneHistory damages the primary's store
 	c, ns1, _, ns3 := newCluster(t)
 	c.write("zones/a.example.zone", plainZone+"damaged 60 A "+added+"\n")
 	c.begin()
@@ -144,6 +146,7 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 
 // A former primary drops a lost zone that the new one has removed meanwhile.
 func TestLostZoneIsRemovedElsewhere(t *testing.T) {
+	suite.Extra.Case(t, measuring) // a variant of TestLostZoneLeavesWithHeldFile
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.write("zones/a.example.zone", plainZone) // for the shrink limit
 	c.write("zones/b.example.zone", plainZone)
@@ -245,6 +248,7 @@ func TestCorruptPrimaryMergesEdits(t *testing.T) {
 
 // The only member that has the lost update is away during the restore.
 func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestPartitionedPrimary exports a lost update
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
 	ns3.kill()
@@ -274,6 +278,7 @@ func TestCorruptPrimaryWithBrokenFile(t *testing.T) {
 
 // A stale checkout, which was held when the store was damaged, has no edits to merge.
 func TestCorruptPrimaryWithStaleFile(t *testing.T) {
+	suite.Extra.Case(t, measuring) // a variant of TestCorruptPrimaryMergesEdits
 	c, ns1, ns2, _ := newCluster(t)
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
 	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
@@ -290,6 +295,7 @@ func TestCorruptPrimaryWithStaleFile(t *testing.T) {
 
 // If the merge is refused, the restore says so, and the next primary does not take the file as loaded.
 func TestCorruptPrimaryWithStrictSerial(t *testing.T) {
+	suite.Extra.Case(t, measuring) // a variant of TestCorruptPrimaryWithBrokenFile
 	c, ns1, ns2, _ := newCluster(t)
 	c.write("geodns.yaml", strings.Replace(c.common(), "{dnssec: on,", "{dnssec: on, serial: strict,", 1)+c.list())
 	c.begin()

@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/suite"
 )
 
 // A promoted server has a stale checkout: one file is older, one is missing, and one was deleted in git.
@@ -107,6 +108,7 @@ func (s *server) accept() {
 
 // The next primary neither undoes a rollback nor forgets it.
 func TestRollbackSurvivesPromotion(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestAcceptedFileMergesFromTheBaseline promotes after a rollback
 	c, ns1, ns2, _ := newCluster(t)
 	c.write(zoneFile, c.zone("app A 192.0.2.101"))
 	c.begin()
@@ -138,6 +140,7 @@ func TestHeldFileEndsNoDrain(t *testing.T) {
 
 // The accepted file matched once, and has a record that the former primary removed since.
 func TestAcceptedFileRestoresRecords(t *testing.T) {
+	suite.Extra.Case(t, measuring) // a variant of TestAcceptedFileMergesFromTheBaseline
 	c, ns1, ns2, _ := newCluster(t)
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
 	c.begin()
@@ -231,6 +234,7 @@ func TestChangeToTheList(t *testing.T) {
 
 // Upgrades and a rotation of the fleet's key change neither the role nor the records.
 func TestUpgradeAndRotation(t *testing.T) {
+	suite.Extra.Case(t, measuring) // tests/takeover upgrades members, and TestRestoreFromBeforeKeyRotation rotates the key
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
 	for _, s := range c.servers {

@@ -68,6 +68,7 @@ func deal(r *rand.Rand, faults []string, n int) (sequences []string) {
 // TestMixedMembers moves the role between this build and GEODNS_TEST_PREVIOUS, and then upgrades the older
 // servers. Without that variable, it makes one switchover within this build.
 func TestMixedMembers(t *testing.T) {
+	suite.Extra.Case(t, measuring || suite.Previous(t) != "") // TestSwitchoverAndLoss has a switchover within this build
 	if !measuring {
 		t.Parallel()
 	}

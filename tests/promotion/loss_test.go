@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // bind starts BIND at the router, as a secondary of all servers.
@@ -269,6 +270,7 @@ func TestFormerPrimaryWithoutTransfers(t *testing.T) {
 
 // The primary returns with an older disk, and then with an empty one.
 func TestRestoredAndLostDisk(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestOneHistory restores a disk, and TestDrainWaitsForTheKeys loses one
 	c, ns1, _, _ := newCluster(t)
 	c.begin()
 	key, err := ns1.key()
