@@ -63,13 +63,13 @@ solo._steer  TXT "v=steer1; check=web"
 far._steer   TXT "v=steer1; check=web"
 blind._steer TXT "v=steer1; policy=nearest"
 `)
-	c.writeGeography()
+	write(t, c.dir, "networks.csv", networks)
 	s, err := target.Start(harness.Spec{Dir: c.dir, Probes: c.probes, Config: `listen: ["127.0.0.1:@PORT@"]
 zones: zones
 store: geodns.db
 control: control.sock
 http: ""
-geo: {database: world.mmdb, networks: networks.csv}
+geo: {networks: networks.csv}
 probe-allow: [127.0.0.0/8]
 `})
 	if err != nil {

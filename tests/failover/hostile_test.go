@@ -147,7 +147,7 @@ odd._steer TXT "v=steer1; check=odd; empty=none"
 `)
 	c.probes = each * len(hostile)
 	c.serve()
-	www, odd := c.watch("www", dns.TypeA, ""), c.watch("odd", dns.TypeA, "")
+	www, odd := c.watchEvery(gap, "www", dns.TypeA, ""), c.watchEvery(gap, "odd", dns.TypeA, "")
 	// Probes do not read the whole body.
 	begin := odd.until("names those whose header is fine", time.Now(), only(live...)).got
 	time.Sleep(time.Second) // memory is measured after a few rounds of probes
