@@ -16,6 +16,10 @@ type Typography struct {
 
 // FindTypography returns the most suspicious typographic character in text.
 func FindTypography(text string) (t Typography, ok bool) {
+	// Nearly all text is ASCII, and each search below would decode it again.
+	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return t, false
+	}
 	for _, k := range [...]struct {
 		chars, name, remedy string
 		prose               bool
