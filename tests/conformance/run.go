@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -25,8 +26,9 @@ const (
 	hangsAfter = 10 * time.Minute
 	// rapidChecks is the number of cases in one round of a property.
 	rapidChecks = 300
-	// shownLines is how much of a failure's output is printed. The log has all of it.
-	shownLines = 40
+	// shownLines is how much of each end of a failure's output is printed, and shownWidth how much of a line.
+	shownLines = 15
+	shownWidth = 300
 )
 
 type outcome string
@@ -169,7 +171,7 @@ func (r *runner) runAndReport(ctx context.Context, x round) result {
 	if err != nil {
 		log = fmt.Sprint("not saved: ", err)
 	}
-	fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, lastLines(got.output, shownLines), log, x.command())
+	fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, excerpt(got.output), log, x.command())
 	return got
 }
 
@@ -179,7 +181,15 @@ func (x round) command() string {
 	return fmt.Sprintf("make conformance PART=%s SEED=%d CASE='%s'", x.part.name, x.seed, quoted)
 }
 
-func lastLines(text string, n int) string {
+// excerpt returns both ends of a test's output. Tests of servers print their logs after the failure.
+func excerpt(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
-	return "    " + strings.Join(lines[max(0, len(lines)-n):], "\n    ") + "\n"
+	if len(lines) > 2*shownLines {
+		lines = slices.Replace(lines, shownLines, len(lines)-shownLines, "[..]")
+	}
+	var shown strings.Builder
+	for _, line := range lines {
+		fmt.Fprintf(&shown, "    %.*s\n", shownWidth, line)
+	}
+	return shown.String()
 }

@@ -46,7 +46,7 @@ type queue struct {
 	tests []*test
 	// broken says why the part has no tests.
 	broken error
-	// used is the CPU time in seconds that the part was given. A running test counts with its expected time.
+	// used is the CPU time in seconds that the part was given. A running test counts with the part's usual time.
 	used float64
 }
 
@@ -76,8 +76,7 @@ func schedule(ctx context.Context, queues []*queue, cpus float64, run func(conte
 // that are expected to finish by a certain time, and waits for them.
 func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, run func(context.Context, round) result) {
 	type booking struct {
-		queue    *queue
-		expected time.Duration
+		queue *queue
 		finished
 	}
 	done := make(chan booking)
@@ -85,12 +84,12 @@ func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, 
 	for {
 		q, t := neediest(queues, time.Until(until))
 		if t != nil && load < cpus && ctx.Err() == nil {
-			b := booking{queue: q, expected: q.expected(t)}
+			b := booking{queue: q}
 			b.round = round{test: t, part: q.part, env: q.env, seed: q.seedFor(t)}
 			t.running = true
 			running++
 			load += q.loadOf(t)
-			q.used += q.loadOf(t) * b.expected.Seconds()
+			q.used += q.loadOf(t) * q.part.takes.Seconds()
 			go func() {
 				began := time.Now()
 				b.result = run(ctx, b.round)
@@ -105,7 +104,7 @@ func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, 
 		b := <-done
 		running--
 		load -= b.queue.loadOf(b.test)
-		b.queue.used += b.queue.loadOf(b.test) * (b.took - b.expected).Seconds()
+		b.queue.used += b.queue.loadOf(b.test) * (b.took - b.queue.part.takes).Seconds()
 		b.test.record(b.finished)
 	}
 }
