@@ -26,7 +26,6 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -410,18 +409,6 @@ func (m *machine) run() {
 func (m *machine) restart() {
 	m.stop()
 	m.start()
-}
-
-func parseZone(name, text string) *zone.Zone {
-	b := zone.NewBuilder()
-	must(zonefile.Parse(strings.NewReader(text), zonefile.Options{Origin: apexOf(name)}, func(rr *wire.RR, _ zonefile.Pos) error {
-		if p := b.Add(rr); p != nil {
-			panic(p.Message)
-		}
-		return nil
-	}, func(f zonefile.Finding) { panic(f.String()) }))
-	z, _ := b.Finish()
-	return z
 }
 
 // load publishes the named zone files, or all.
