@@ -22,9 +22,12 @@ func largeZone(apex []byte, serial uint32, n int) Records {
 			return err
 		}
 		rr := wire.RR{Type: wire.TypeA, TTL: 300, Data: []byte{192, 0, 2, 0}}
+		rr.Owner = append([]byte("\x0bhost0000000"), apex...)
+		digits := rr.Owner[5:12]
 		for i := range n - 1 {
-			label := fmt.Sprintf("host%07d", i)
-			rr.Owner = append(append(append(rr.Owner[:0], byte(len(label))), label...), apex...)
+			for at, rest := len(digits)-1, i; rest > 0; at, rest = at-1, rest/10 { // fmt would take longer than the store
+				digits[at] = '0' + byte(rest%10)
+			}
 			rr.Data[2], rr.Data[3] = byte(i>>8), byte(i)
 			if err := yield(&rr); err != nil {
 				return err

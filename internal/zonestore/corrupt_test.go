@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // sample is a store file and its expected contents.
@@ -152,7 +153,7 @@ func TestDamaged(t *testing.T) {
 	if lost := in.open(t, in.file, "nothing"); lost != 0 {
 		t.Fatalf("%d zones of a sound file are lost", lost)
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := suite.Rand(t, 2)
 	noise := func(b []byte) {
 		for i := range b {
 			b[i] = byte(random.Uint32())
@@ -169,10 +170,11 @@ func TestDamaged(t *testing.T) {
 			return file
 		},
 	}
-	for kind, damage := range kinds {
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) { // in a fixed order, so that the seed repeats the damage
+		damage := kinds[kind]
 		t.Run(kind, func(t *testing.T) {
 			most := 0
-			for i := range 25 {
+			for i := range suite.Count(t, 8, 25) {
 				most = max(most, in.open(t, damage(bytes.Clone(in.file)), fmt.Sprintf("%s %d", kind, i)))
 			}
 			if kind != "truncated" && most > 30 {

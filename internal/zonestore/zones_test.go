@@ -493,6 +493,7 @@ func TestTimers(t *testing.T) {
 // nothing.
 func TestTotal(t *testing.T) {
 	s, _ := openTemp(t)
+	s.db.NoSync = true // nothing crashes here
 	const total = 48 << 20
 	s.SetLimits(Limits{Total: total})
 	apex, other := name("example.org."), name("example.com.")
