@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/resolver"
+	"geodns/tests/suite"
 )
 
 // subnet adds a client subnet to a query that has EDNS.
@@ -87,7 +88,7 @@ func TestEveryPathEqualsTheHost(t *testing.T) {
 	const hosts = 5
 	k := steeredWorld(t, steeredPlaces)
 	additional := 0
-	for seed := range uint64(60) {
+	for seed := range suite.Seeds(t, suite.Count(t, 20, 60)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		p := newSteeredPath(t, chainedHosts(t, random, hosts), k)
 		p.judge(func(string) health.State { return []health.State{health.Up, health.Down, health.Down}[random.IntN(3)] })

@@ -1,13 +1,13 @@
 package resolver_test
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
+	"geodns/tests/suite"
 	"geodns/tests/zonegen"
 )
 
@@ -16,8 +16,8 @@ func TestSigned(t *testing.T) {
 	for _, how := range zonegen.Signings() {
 		t.Run(how.Name, func(t *testing.T) {
 			proofs := map[string]int{}
-			src := zonegen.Source(rand.New(rand.NewPCG(1, 0)).IntN)
-			for range 8 {
+			src := zonegen.Source(suite.Rand(t, 0).IntN)
+			for range suite.Count(t, 3, 16) {
 				z := src.Zone("example.", 60).Signable()
 				s := zonegen.Sign(t, z, how)
 				p := newPath(t, s.Served)

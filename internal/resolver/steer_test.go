@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -27,6 +28,19 @@ const steeredPlaces = 2000
 // steeredWorld returns rankings from random geolocation data for 11.0.0.0/8 and 2a00::/16.
 func steeredWorld(t testing.TB, places int) *steer.Rankings {
 	t.Helper()
+	table, ok := steeredTables.Load(places)
+	if !ok {
+		table = steeredTable(t, places)
+		steeredTables.Store(places, table)
+	}
+	return steer.NewRankings(func() *geoplace.Table { return table.(*geoplace.Table) })
+}
+
+// steeredTables holds the tables by their number of places, because they are slow to load.
+var steeredTables sync.Map
+
+func steeredTable(t testing.TB, places int) *geoplace.Table {
+	t.Helper()
 	random := rand.New(rand.NewPCG(1, 2))
 	var b strings.Builder
 	b.WriteString("prefix,lat,lon\n")
@@ -42,7 +56,7 @@ func steeredWorld(t testing.TB, places int) *steer.Rankings {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return steer.NewRankings(func() *geoplace.Table { return table })
+	return table
 }
 
 // newSteeredPath is newPath for one zone with steering.

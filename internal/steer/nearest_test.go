@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
+	"geodns/tests/suite"
 )
 
 // point is a position in degrees.
@@ -124,13 +124,10 @@ func TestNearestWorld(t *testing.T) {
 
 func testNearest(t *testing.T, table *geo.Table, client func(*rand.Rand) netip.Addr) {
 	t.Helper()
-	k, clients := rankings(table), 4000
-	if os.Getenv("RAPID_CHECKS") != "" {
-		clients = 20_000
-	}
+	k, clients := rankings(table), suite.Count(t, 800, 20_000)
 	for _, sites := range []int{4, 8, 40, 200} {
 		n := newNear(t, table, k, sites)
-		random := rand.New(rand.NewPCG(13, uint64(sites)))
+		random := suite.Rand(t, uint64(sites))
 		seen := map[netip.Prefix]string{}
 		located := 0
 		for range clients {

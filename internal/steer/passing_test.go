@@ -3,7 +3,6 @@ package steer_test
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/suite"
 )
 
 // twoSites is a zone with two sites, of which lon is nearer to every client.
@@ -406,7 +406,7 @@ func TestScopesWhileSpilling(t *testing.T) {
 				shares[siteLabel(i)] = share
 			}
 			c.spill(shares)
-			random := rand.New(rand.NewPCG(3, uint64(sites)))
+			random := suite.Rand(t, uint64(sites))
 			seen := map[netip.Prefix]string{}
 			for f := range steer.Family(2) {
 				r := c.rule(t, "www", typeOf(f))

@@ -1,14 +1,15 @@
 package steer
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // The fast path for answers=2 picks the same records as the full chain.
 func TestDrawPairEqualsDraw(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := suite.Rand(t, 2)
 	for range 20_000 {
 		sites := make(recordSites, 3+random.IntN(10))
 		var list []uint16
@@ -32,7 +33,7 @@ func TestDrawPairEqualsDraw(t *testing.T) {
 
 // The fast path for two sticky records orders them as the full chain does, also if their scores tie.
 func TestStickyOfTwoEqualsSticky(t *testing.T) {
-	random := rand.New(rand.NewPCG(3, 4))
+	random := suite.Rand(t, 4)
 	chooser := NewChooser()
 	for range 2000 {
 		fam := &family{keys: []uint64{random.Uint64N(4), random.Uint64N(4), random.Uint64N(4)}}

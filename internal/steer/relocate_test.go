@@ -1,7 +1,6 @@
 package steer_test
 
 import (
-	"math/rand/v2"
 	"net/netip"
 	"runtime"
 	"testing"
@@ -9,11 +8,12 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/suite"
 )
 
 // Programs compiled before, during and after SetTable choose like those compiled with the new table.
 func TestSetTableEqualsCompile(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := suite.Rand(t, 2)
 	k := noWorld(t)
 	list := []*near{newNear(t, nil, k, 20)}
 	for step := range 4 {

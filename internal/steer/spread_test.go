@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
+	"geodns/tests/suite"
 )
 
 const draws = 1_000_000
@@ -154,8 +155,9 @@ func TestCanary(t *testing.T) {
 					continue
 				}
 				random, canary := rand.New(rand.NewPCG(1, 2)), 0
+				client := netip.MustParseAddr("192.0.2.1")
 				for range n {
-					c.ask(netip.MustParseAddr("192.0.2.1"), random.Uint64())
+					c.ask(client, random.Uint64())
 					if res := c.chooser.Address(&c.moment, r, steer.V4, nil); int(res.Pick[0]) == nodes {
 						canary++
 					}
@@ -206,13 +208,14 @@ func TestSecondIsWeighted(t *testing.T) {
 	}
 }
 
-// stickyFirst returns the first address in a client's answer.
-func (c *cluster) stickyFirst(t fataler, client netip.Addr, draw uint64) netip.Addr {
+// stickyFirst returns a function that gives the first address in a client's answer.
+func (c *cluster) stickyFirst(t fataler) func(client netip.Addr, draw uint64) netip.Addr {
 	t.Helper()
-	f := steer.V4
-	c.ask(client, draw)
-	res := c.chooser.Address(&c.moment, c.rule(t, "www", typeOf(f)), f, nil)
-	return picked(c.addrs(t, "www", f), res)[0]
+	r, addrs := c.rule(t, "www", wire.TypeA), c.addrs(t, "www", steer.V4)
+	return func(client netip.Addr, draw uint64) netip.Addr {
+		c.ask(client, draw)
+		return picked(addrs, c.chooser.Address(&c.moment, r, steer.V4, nil))[0]
+	}
 }
 
 const stickyZone = "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; pick=sticky; check=c; answers=2\"\n"
@@ -247,12 +250,12 @@ func networks(n int) (out []netip.Addr) {
 // nodes.
 func TestStickyMovesOnlyTheirs(t *testing.T) {
 	c := serve(t, top+pool("www", 10)+stickyZone, noWorld(t))
-	clients := networks(20_000)
+	clients, first := networks(20_000), c.stickyFirst(t)
 	c.down()
 	before := map[netip.Addr]netip.Addr{}
 	share := map[netip.Addr]int{}
 	for _, a := range clients {
-		before[a] = c.stickyFirst(t, a, 1)
+		before[a] = first(a, 1)
 		share[before[a]]++
 	}
 	for _, node := range c.addrs(t, "www", steer.V4) {
@@ -264,7 +267,7 @@ func TestStickyMovesOnlyTheirs(t *testing.T) {
 		c.down(lost.String())
 		to := map[netip.Addr]int{}
 		for i, a := range clients {
-			now := c.stickyFirst(t, a, uint64(i))
+			now := first(a, uint64(i))
 			if before[a] != lost && now != before[a] {
 				t.Fatalf("without %v, %v moved from %v to %v", lost, a, before[a], now)
 			}
@@ -283,7 +286,7 @@ func TestStickyMovesOnlyTheirs(t *testing.T) {
 	}
 	c.down()
 	for _, a := range clients {
-		if now := c.stickyFirst(t, a, 9); now != before[a] {
+		if now := first(a, 9); now != before[a] {
 			t.Fatalf("%v did not come back to %v, but to %v", a, before[a], now)
 		}
 	}
@@ -298,10 +301,10 @@ func TestStickyNetwork(t *testing.T) {
 	other := serve(t, top+strings.Join(lines, "\n")+"\n"+stickyZone, noWorld(t))
 	c.down()
 	other.down()
-	random := rand.New(rand.NewPCG(5, 6))
+	random, first, otherFirst := suite.Rand(t, 6), c.stickyFirst(t), other.stickyFirst(t)
 	for _, a := range networks(2000) {
-		want := c.stickyFirst(t, a, random.Uint64())
-		if got := other.stickyFirst(t, a, random.Uint64()); got != want {
+		want := first(a, random.Uint64())
+		if got := otherFirst(a, random.Uint64()); got != want {
 			t.Fatalf("%v gets %v, and %v where the records stand in another order", a, want, got)
 		}
 		res := c.chooser.Address(&c.moment, c.rule(t, "www", wire.TypeA), steer.V4, nil)
@@ -310,7 +313,7 @@ func TestStickyNetwork(t *testing.T) {
 			t.Fatalf("%v has the scope %d", a, res.Scope)
 		}
 		for range 8 {
-			if got := c.stickyFirst(t, inside(random, p), random.Uint64()); got != want {
+			if got := first(inside(random, p), random.Uint64()); got != want {
 				t.Fatalf("%v of %v gets %v, %v gets %v", inside(random, p), p, got, a, want)
 			}
 		}
