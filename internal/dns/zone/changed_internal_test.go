@@ -3,17 +3,17 @@ package zone
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // EachChanged finds exactly the changed names through growth and compaction, and reads only what a change has touched.
 func TestEachChanged(t *testing.T) {
 	const apex = "\x07example\x00"
-	b, r := NewBuilder(), rand.New(rand.NewPCG(1, 2))
+	b, r := NewBuilder(), suite.Rand(t, 2)
 	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeSOA, Data: make([]byte, 22)})
 	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeNS, Data: []byte(apex)})
 	z, _ := b.Finish()

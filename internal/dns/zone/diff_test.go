@@ -1,12 +1,12 @@
 package zone
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // Diff needs the index only around an edit, whatever the zone's size, and even if a name's records
@@ -30,7 +30,7 @@ func TestDiffReadsSequentially(t *testing.T) {
 // Diff is exact between any two versions, whether they were built in different orders or share an
 // arena that holds the nodes of other versions.
 func TestDiffOfRandomVersions(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := suite.Rand(t, 2)
 	var hosts []wire.RR
 	versions := []*Zone{compile(t, NewBuilder(), basics(name("example")))}
 	for i := range 300 {

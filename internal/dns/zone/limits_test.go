@@ -2,19 +2,19 @@ package zone
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"strings"
 	"testing"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // TestLargeZone exercises code that small zones don't reach: growth of a paged index, multiple
 // order and arena chunks, and compaction.
 func TestLargeZone(t *testing.T) {
 	apex := name("example")
-	random := rand.New(rand.NewPCG(1, 2))
+	random := suite.Rand(t, 2)
 	m := newModel(apex)
 	for _, r := range append(basics(apex), rr(apex, wire.TypeNSEC, 300, "x")) {
 		must(t, m.add(&r, false))

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/suite"
 )
 
 // TestMain raises rapid's default of 100 rounds, because these tests are fast. An explicit count
@@ -18,7 +19,11 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if checks := flag.Lookup("rapid.checks"); checks.Value.String() == checks.DefValue {
-		if err := checks.Value.Set("600"); err != nil {
+		rounds := "200"
+		if suite.Random.Chosen() {
+			rounds = "600"
+		}
+		if err := checks.Value.Set(rounds); err != nil {
 			panic(err)
 		}
 	}

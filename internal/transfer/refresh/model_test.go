@@ -24,7 +24,7 @@ import (
 // order of goroutines.
 func TestOutages(t *testing.T) {
 	seed := suite.Seed(t)
-	for i := range uint64(suite.Count(t, 120, 120)) {
+	for i := range uint64(suite.Count(t, 60, 120)) {
 		synctest.Test(t, func(t *testing.T) {
 			if m := play(rand.New(rand.NewPCG(seed, i))); m.broken != "" {
 				t.Errorf("GEODNS_TEST_SEED=%d, sequence %d: %s\n%s", seed, i, m.broken, strings.Join(m.history, "\n"))

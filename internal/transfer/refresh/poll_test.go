@@ -1,12 +1,12 @@
 package refresh
 
 import (
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
 	"geodns/internal/dns/zone"
+	"geodns/tests/suite"
 )
 
 // crowd is a secondary with too many monitored zones to poll each of them every pulse.
@@ -97,7 +97,7 @@ func TestUnsettledZoneInCrowd(t *testing.T) {
 	run(t, func(t *testing.T) {
 		alone, a := newCrowd(t, 5, 1)
 		crowded, b := newCrowd(t, 1500, 1)
-		random := rand.New(rand.NewPCG(1, 2))
+		random := suite.Rand(t, 2)
 		for step := range 16 {
 			apex := alone.zones[random.IntN(5)].Apex
 			z, broken, settles := version(apex, uint32(step*random.IntN(2)+4)), []error{nil, nil, errRefused}[random.IntN(3)], random.IntN(2) == 0

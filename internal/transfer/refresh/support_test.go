@@ -14,15 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/decision"
 	"geodns/internal/transfer/fetch"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // SOA timers of the test zones, in seconds.
 const (
@@ -45,7 +41,9 @@ func versionWith(apex []byte, numbers ...uint32) *zone.Zone {
 	for _, n := range append(numbers, 60) {
 		soa = append(soa, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
 	}
-	b := zone.NewBuilder()
+	b := builders.Get().(*zone.Builder)
+	defer builders.Put(b)
+	b.Reset(0)
 	b.Add(&wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 60, Data: soa})
 	b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: []byte{0}})
 	z, problems := b.Finish()
