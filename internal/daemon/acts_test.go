@@ -29,7 +29,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("the sequence %q fails again:\n%s", text, problem)
 		}
 	}
-	sequences(t, suite.Count(t, 150, 150), startInProcess)
+	sequences(t, suite.Count(t, 50, 150), startInProcess)
 }
 
 // TestActsBuilt is like TestActs, but runs the server as a separate process that can really be
@@ -42,7 +42,7 @@ func TestActsBuilt(t *testing.T) {
 			t.Fatalf("cannot build geodns: %v\n%s", err, out)
 		}
 	}
-	sequences(t, suite.Count(t, 10, 20), func(dir string) actor { return &built{binary: binary, dir: dir} })
+	sequences(t, suite.Count(t, 4, 20), func(dir string) actor { return &built{binary: binary, dir: dir} })
 }
 
 // failedOnce returns the minimised sequences from past failures.

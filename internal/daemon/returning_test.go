@@ -3,7 +3,6 @@ package daemon
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // nameServers is a primary (server 0) and its secondaries. Its zone has a node in lon and one in nyc.
@@ -354,7 +354,7 @@ func TestServerProbesItself(t *testing.T) {
 
 // After any commands, restarts and losses of either store, both servers have exactly the drains in force.
 func TestDrainsUnderRandomActs(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := suite.Rand(t, 2)
 	f := newNameServers(t, 2, "")
 	f.start(0, 1)
 	inForce := map[string]string{}
