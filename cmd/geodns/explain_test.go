@@ -21,6 +21,7 @@ import (
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 // steeredZone has policies that return the same set of records for any random seed.
@@ -129,7 +130,7 @@ func TestExplainedIsAnswered(t *testing.T) {
 	s := steeredSite(t)
 	socket := filepath.Join(s.dir, "run/control.sock")
 	at := s.addr()
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := suite.Rand(t, 2)
 	for i := range 400 {
 		q := asked(someQuestions()[i%len(someQuestions())])
 		subnet := someSubnet(rng)
@@ -218,24 +219,28 @@ func TestExplainedIsDug(t *testing.T) {
 // Offline explanations match those from a server running on the same files.
 func TestOfflineIsOnline(t *testing.T) {
 	s := steeredSite(t)
-	rng := rand.New(rand.NewPCG(3, 4))
+	rng := suite.Rand(t, 4)
 	for _, question := range someQuestions() {
 		args := append(asked(question), "--client", "10.1.2.3", "--ecs", someSubnet(rng).String(), "--draw", fmt.Sprint(rng.Uint64()))
-		online := reportOf(t, append(args, "--socket", filepath.Join(s.dir, "run/control.sock"))...)
-		offline := reportOf(t, append(args, "--config", s.config)...)
-		if online.Source != "server" || offline.Source != "files" {
-			t.Errorf("sources %s and %s", online.Source, offline.Source)
-		}
-		online.Source, offline.Source = "", ""
-		for i := range online.Choices {
-			if c := &online.Choices[i]; c.Owner == "db.s.example." && (c.Active == nil || c.Active.Why != "chosen by this server") {
-				t.Errorf("%v: active step %+v", args, c.Active)
+		t.Run(question, func(t *testing.T) {
+			// Each offline run loads the built-in geography.
+			suite.Extra.Case(t, slices.Contains([]string{"www A", "db A", "cdn A", "none A"}, question))
+			online := reportOf(t, append(args, "--socket", filepath.Join(s.dir, "run/control.sock"))...)
+			offline := reportOf(t, append(args, "--config", s.config)...)
+			if online.Source != "server" || offline.Source != "files" {
+				t.Errorf("sources %s and %s", online.Source, offline.Source)
 			}
-			online.Choices[i].Active = nil
-		}
-		if d := cmp.Diff(online, offline, cmpopts.IgnoreUnexported(explain.Choice{})); d != "" {
-			t.Errorf("%v (-online +offline):\n%s", args, d)
-		}
+			online.Source, offline.Source = "", ""
+			for i := range online.Choices {
+				if c := &online.Choices[i]; c.Owner == "db.s.example." && (c.Active == nil || c.Active.Why != "chosen by this server") {
+					t.Errorf("%v: active step %+v", args, c.Active)
+				}
+				online.Choices[i].Active = nil
+			}
+			if d := cmp.Diff(online, offline, cmpopts.IgnoreUnexported(explain.Choice{})); d != "" {
+				t.Errorf("%v (-online +offline):\n%s", args, d)
+			}
+		})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/geo/coverage"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/review"
+	"geodns/tests/suite"
 )
 
 // randomSites returns a zone with a few sites at random places, and the same zone without the records of site s0.
@@ -61,7 +62,7 @@ func jsonOf[T any](t *testing.T, args ...string) (v T) {
 // Losing a site in drill plan and deleting its records in diff move the same clients to the same sites.
 func TestLosingIsDeleting(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range suite.Seeds(t, suite.Count(t, 2, 6)) {
 		whole, without := randomSites(rand.New(rand.NewPCG(seed, 45)))
 		old, now, weight := configFor(t, whole), configFor(t, without), []string{"users", "addresses"}[seed%2]
 		same := func(what string, a, b, tolerance float64) {

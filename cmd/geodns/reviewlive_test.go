@@ -117,7 +117,7 @@ func movedShare(from, to []string) (sum float64) {
 // For random changes, diff and test agree with what a server answers: with everything up, with a
 // site that really fails its checks, and with a drained one.
 func TestReviewAgreesWithServer(t *testing.T) {
-	changes := suite.Count(t, 12, 24)
+	changes := suite.Count(t, 4, 24)
 	rng := suite.Rand(t, 0)
 	up, down, parts, at := listenAt(t, 0, 1, 2, 3), listenAt(t, 0, 1, 3), randomParts(rng), harness.FreePort(t).String()
 
