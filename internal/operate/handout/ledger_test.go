@@ -21,6 +21,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
+	"geodns/tests/suite"
 )
 
 const head = `@ 60 SOA ns hostmaster 1 3600 600 604800 60
@@ -144,7 +145,7 @@ func covers(got, want Offer, at time.Time) bool {
 func TestChangesAgreeWithScans(t *testing.T) {
 	t.Parallel()
 	withdrawn, revised := 0, 0
-	for seed := range uint64(30) {
+	for seed := range suite.Seeds(t, suite.Count(t, 15, 30)) {
 		synctest.Test(t, func(t *testing.T) {
 			s, r := newStage(t), rand.New(rand.NewPCG(seed, 49))
 			s.file = "" // nothing reads it here, and each write waits for the disk

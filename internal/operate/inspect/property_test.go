@@ -114,7 +114,7 @@ func randomEdit(t *testing.T, random *rand.Rand, database string) *edit {
 func TestOneVerdict(t *testing.T) {
 	database := smallDatabase(t)
 	seen := map[outcome]int{}
-	for seed := range suite.Seeds(t, suite.Count(t, 40, 40)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 15, 40)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			var e *edit

@@ -121,7 +121,7 @@ func (w *simulation) step(s *simulated) {
 // Each story ends with a dot at the receiver, after which all is repaired.
 func TestWhoSendsWhat(t *testing.T) {
 	type server = *simulated
-	seeds := suite.Seeds(t, suite.Count(t, 15, 15))
+	seeds := suite.Seeds(t, suite.Count(t, 6, 15))
 	for name, tt := range map[string]struct {
 		want string
 		play func(w *simulation, a, b, c server)
