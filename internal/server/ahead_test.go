@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/config"
+	"geodns/tests/suite"
 )
 
 // Batch is a UDP socket's worker and buffers, without the socket.
@@ -54,7 +54,7 @@ func floodServer(t testing.TB, cfg Config) *Server {
 
 // Looking ahead changes neither a response nor whether it is rate limited.
 func TestBatchesAnswerLikeSingleQueries(t *testing.T) {
-	r, now := rand.New(rand.NewPCG(1, 2)), time.Now()
+	r, now := suite.Rand(t, 2), time.Now()
 	names := []string{"www.example.", "WwW.example.", "alias.example.", "a.wild.example.", "b.wild.example.", "no.example.", "example.", "elsewhere.", "."}
 	var requests [][]byte
 	for range 4000 {

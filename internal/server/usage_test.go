@@ -1,13 +1,14 @@
 package server
 
 import (
-	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 func TestZoneTallyIsExact(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := suite.Rand(t, 2)
 	var tally zoneTally
 	var got [20]atomic.Uint64
 	var want [20]uint64

@@ -1,14 +1,15 @@
 package paged
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // Every version must keep its items, whatever happens to its clones.
 func TestClones(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := suite.Rand(t, 1)
 	lists, want := []List[int]{Of(make([]int, 3*pageSize))}, [][]int{make([]int, 3*pageSize)}
 	for range 500 {
 		from, n := r.IntN(len(lists)), max(0, r.IntN(4)*pageSize+r.IntN(5)-2)

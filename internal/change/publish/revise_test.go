@@ -20,6 +20,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/report"
 	"geodns/internal/zonestore"
+	"geodns/tests/suite"
 )
 
 const revisedDeclarations = `lon._site TXT "v=site1; net=10.1.0.0/16; at=51,0; capacity=100"
@@ -223,9 +224,9 @@ func (x *twins) describe(i int) (lines []string) {
 func TestRevisionsMatchCompile(t *testing.T) {
 	const seeds, acts = 16, 120
 	revised := 0
-	for seed := range seeds {
+	for seed := range suite.Seeds(t, seeds) {
 		synctest.Test(t, func(t *testing.T) {
-			x, secondary := &twins{T: t, Rand: rand.New(rand.NewPCG(uint64(seed), 0))}, seed%2 == 1
+			x, secondary := &twins{T: t, Rand: rand.New(rand.NewPCG(seed, 0))}, seed%2 == 1
 			text := revisedDeclarations + "resort A 10.1.0.4\n"
 			for _, owner := range []string{"@", "a", "b", "c", "d.a", "fixed"} {
 				text += fmt.Sprintf("%s A 10.1.0.%d\n A 10.2.0.2\n MX 10 %s\n", owner, 1+x.IntN(3), x.oneOf("i.h", "j.i.h"))

@@ -3,7 +3,6 @@ package fleet
 import (
 	"encoding/hex"
 	"log/slog"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/health"
+	"geodns/tests/suite"
 )
 
 type goldenMessage struct {
@@ -55,7 +55,7 @@ func TestEncodingIsPinned(t *testing.T) {
 }
 
 func TestReportsSurvivePaging(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := suite.Rand(t, 1)
 	for range 200 {
 		var states, got []health.State
 		for size, longest := r.IntN(20_000), 1<<r.IntN(12); len(states) < size; {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/tests/suite"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -298,7 +298,7 @@ func TestMakeOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	random := rand.New(rand.NewPCG(1, 1))
+	random := suite.Rand(t, 1)
 	for range 20 {
 		random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		z, _, err := makeBy(poorLabel, nil, name(t, origin), 1, members)

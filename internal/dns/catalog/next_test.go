@@ -2,17 +2,17 @@ package catalog
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/suite"
 )
 
 // Next must accept the same versions and find the same members as Members.
 func TestNextMatchesMembers(t *testing.T) {
 	const apex = "\x01a\x00"
-	r := rand.New(rand.NewPCG(1, 1))
+	r := suite.Rand(t, 1)
 	for range 100 {
 		z, _, _ := Make(nil, []byte(apex), 1, nil)
 		c, _ := Members(z)

@@ -1,15 +1,16 @@
 package place
 
 import (
-	"math/rand/v2"
 	"net/netip"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // Each block gets the place with the most addresses, at both ends of the IPv4 and IPv6 address
 // space.
 func TestBlocksByCounting(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := suite.Rand(t, 2)
 	const size = 4 * 256
 	for round := range 400 {
 		four, base := round&1 == 0, uint64(0)
@@ -61,7 +62,7 @@ func commonest(places []uint32) (best uint32) {
 
 // In and around the embedded ranges, all addresses within a scope return the same class and scope.
 func TestEmbeddedScopes(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
+	r := suite.Rand(t, 4)
 	table := largeTable(2000, 20).ByBlock()
 	v := table.View(fourClasses(table))
 	for _, text := range []string{"2002::/15", "2000::/13", "2001::/31", "64:ff9b::/95", "64:ff9b::/63"} {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"geodns/tests/suite"
 )
 
 // naive is a reference implementation of Table. It scans the networks for the longest match, then
@@ -271,7 +273,7 @@ func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 func TestScopes(t *testing.T) {
 	table := largeTable(20_000, 50)
 	view := table.View(fourClasses(table))
-	r := rand.New(rand.NewPCG(5, 6))
+	r := suite.Rand(t, 6)
 	narrow := 0
 	for range 2000 {
 		a := randomAddr(r, view)

@@ -29,6 +29,7 @@ import (
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
+	"geodns/tests/suite"
 )
 
 // restored lists everything that a restart would read from the store.
@@ -96,7 +97,7 @@ func TestAmendmentsMatchSnapshot(t *testing.T) {
 		go d.monitor.Run(t.Context())
 		d.Conditions.EndStartup()
 		go d.Conditions.Run(t.Context())
-		r, amendments := rand.New(rand.NewPCG(1, 1)), 0
+		r, amendments := suite.Rand(t, 1), 0
 		for round := range 60 {
 			for range 3 {
 				if changeState(t, d, r, r.IntN(9)); r.IntN(5) == 0 {

@@ -3,7 +3,6 @@ package primary
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
+	"geodns/tests/suite"
 )
 
 // Regression: a third party could receive a request signed with an authorised key and replay it to
@@ -69,7 +69,7 @@ func TestStripsOf(t *testing.T) {
 
 // A catalog that was extended must list the same zones as one made from all files.
 func TestProducedCatalogFollowsFiles(t *testing.T) {
-	cfg, dir, r := config.Default(), t.TempDir(), rand.New(rand.NewPCG(1, 1))
+	cfg, dir, r := config.Default(), t.TempDir(), suite.Rand(t, 1)
 	cfg.ShrinkLimit, cfg.Catalog.Produce = 0, "cat."
 	current, err := settings.New(cfg)
 	if err != nil {

@@ -3,7 +3,6 @@ package secondary
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
+	"geodns/tests/suite"
 )
 
 // Regression: a restart or upgrade forgot geodns reload --force if the catalog had not been
@@ -270,7 +270,7 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1, members: map[string]catalog.Member{}}
 		p.list(t)
-		cfg, r := config.Default(), rand.New(rand.NewPCG(1, 1))
+		cfg, r := config.Default(), suite.Rand(t, 1)
 		cfg.Store, cfg.ShrinkLimit = filepath.Join(t.TempDir(), "geodns.db"), 0
 		cfg.Catalog.Consume = []config.Secondary{{Zone: "one.", Primaries: p.from()}}
 		f := &follower{t: t, suppliers: []*supplier{p}}

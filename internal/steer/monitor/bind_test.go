@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -9,6 +8,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/suite"
 )
 
 // checkTable compares the recorded verdicts with the targets. The mere passage of time is recorded
@@ -39,7 +39,7 @@ func (b *bench) checkTable() {
 
 func TestExtendAndRetire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, r := run(t, nil), rand.New(rand.NewPCG(1, 1))
+		b, r := run(t, nil), suite.Rand(t, 1)
 		const check = "v=check1; type=tcp; port=80; every=1s; timeout=500ms"
 		b.m.Bind(program(t, check, addr(0), addr(1)), nil)
 		b.serve()

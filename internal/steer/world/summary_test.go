@@ -2,14 +2,15 @@ package world
 
 import (
 	"maps"
-	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // After random changes, the summaries cover exactly the current zones, and few zones are revisited.
 func TestSummaries(t *testing.T) {
-	r, table := rand.New(rand.NewPCG(1, 2)), many(2000)
+	r, table := suite.Rand(t, 2), many(2000)
 	apex := func() []byte { return []byte(name(strconv.Itoa(r.IntN(20)))) }
 	var cache Summaries[[]*Served]
 	for step := range 50 {

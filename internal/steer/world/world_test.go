@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/suite"
 )
 
 // name builds a wire-form name from labels.
@@ -138,7 +139,7 @@ func TestTableEqualsMap(t *testing.T) {
 
 // TestTableOfMany fills, empties and refills the buckets, using both small and large changes.
 func TestTableOfMany(t *testing.T) {
-	random := rand.New(rand.NewPCG(3, 4))
+	random := suite.Rand(t, 4)
 	table, zones := NewTable(), map[string]*Served{}
 	var names []string
 	for i := range 20_000 {

@@ -2,10 +2,11 @@ package notify
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/tests/suite"
 )
 
 func numbered(i int) []byte { return fmt.Appendf(nil, "\x05%05d\x00", i) }
@@ -44,7 +45,7 @@ func TestSilentPeer(t *testing.T) {
 // Whatever happens to waiting NOTIFYs, the last version of each zone is sent and no slot leaks.
 func TestWindowLosesNothing(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
-		random, want := rand.New(rand.NewPCG(1, 2)), map[int]uint32{}
+		random, want := suite.Rand(t, 2), map[int]uint32{}
 		for serial := range uint32(5000) {
 			switch i := random.IntN(1000); random.IntN(6) {
 			case 0:

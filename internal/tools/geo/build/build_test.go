@@ -17,6 +17,7 @@ import (
 
 	"geodns/internal/geo"
 	"geodns/internal/geo/place"
+	"geodns/tests/suite"
 )
 
 // entry is one source line in the reference implementation.
@@ -112,7 +113,7 @@ func random(t *testing.T, rnd *rand.Rand) (sources []Source, all []entry) {
 
 // The written database matches the reference implementation.
 func TestEqualsNaiveMap(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
+	rnd := suite.Rand(t, 2)
 	for range 10 {
 		sources, all := random(t, rnd)
 		d, err := Read(Options{Sources: sources})
