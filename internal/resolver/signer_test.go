@@ -217,7 +217,7 @@ func sketchQuestion(do bool, draw *rand.Rand) *dns.Msg {
 // on the primary, on a secondary that follows its changes, and after a restart.
 func TestSteeredAnswersValidate(t *testing.T) {
 	k, proofs := steeredWorld(t, 10), map[string]int{}
-	for seed := range suite.Seeds(t, suite.Count(t, 3, 30)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 6, 30)) {
 		x := &steeredSketch{Rand: rand.New(rand.NewPCG(seed, 33))}
 		for i, owner := range sketchOwners {
 			x.sections[i] = x.section(owner)
