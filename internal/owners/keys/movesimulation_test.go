@@ -65,11 +65,10 @@ func (v move) keepOurDS() {
 // TestDisastersDuringAMove plays disasters in move-ds, and in move-ns before and after the NS records change.
 func TestDisastersDuringAMove(t *testing.T) {
 	t.Parallel()
-	quick := []string{"promotion", "lost disk", "restored disk"} // by stage
 	for stage, name := range []string{"move-ds", "move-ns", "move-ns, delegated"} {
 		for i, d := range disasters {
 			t.Run(name+"/"+d.name, func(t *testing.T) {
-				suite.Extra.Case(t, d.name == quick[stage])
+				suite.Extra.Case(t, slices.Contains([]string{"lost disk", "restored disk", "promotion"}, d.name))
 				simulate(t, func(t *testing.T, n *internet) { playMove(t, n, stage, i) })
 			})
 		}

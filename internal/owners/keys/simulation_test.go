@@ -85,7 +85,7 @@ var disasters = []struct {
 // the status names must repair it.
 func TestDisasters(t *testing.T) {
 	t.Parallel()
-	for seed := range suite.Seeds(t, suite.Count(t, 2, 4)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 4, 4)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T, n *internet) { playDisasters(t, n, seed) })
 		})
