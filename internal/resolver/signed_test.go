@@ -17,7 +17,10 @@ func TestSigned(t *testing.T) {
 		t.Run(how.Name, func(t *testing.T) {
 			proofs := map[string]int{}
 			src := zonegen.Source(suite.Rand(t, 0).IntN)
-			for range suite.Count(t, 3, 16) {
+			kinds := []string{"answer", "expansion", "name error", "no data", "wildcard no data", "secure referral", "insecure referral"}
+			missing := func(kind string) bool { return proofs[kind] == 0 }
+			// Some seeds need more zones until each proof has occurred.
+			for i := 0; i < suite.Count(t, 3, 16) || i < 100 && slices.ContainsFunc(kinds, missing); i++ {
 				z := src.Zone("example.", 60).Signable()
 				s := zonegen.Sign(t, z, how)
 				p := newPath(t, s.Served)
@@ -27,8 +30,8 @@ func TestSigned(t *testing.T) {
 					compareSigned(t, s, p, o, question(src.Qname(names), src.Qtype(), dns.ClassINET, 4096, true), proofs)
 				}
 			}
-			for _, kind := range []string{"answer", "expansion", "name error", "no data", "wildcard no data", "secure referral", "insecure referral"} {
-				if proofs[kind] == 0 {
+			for _, kind := range kinds {
+				if missing(kind) {
 					t.Errorf("no question needed the proof %q: %v", kind, proofs)
 				}
 			}
