@@ -1,9 +1,10 @@
 package lab
 
 import (
-	"geodns/tests/suite"
 	"strconv"
 	"time"
+
+	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
 )
