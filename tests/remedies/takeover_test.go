@@ -2,6 +2,7 @@ package remedies
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,14 @@ var takeoverCases = []remedy{
 		e := l.withEtcd()
 		l.begin()
 		e.kill(2)
+		// A call that the kill interrupts sees a reset, like one to a TLS port. The next call sees the lasting cause.
+		l.await("the port of the killed member is closed", func() error {
+			p, err := l.servers[0].problem(problem.EtcdUnusable)
+			if err == nil && !strings.Contains(p.Text, "connection refused") {
+				return errors.New(p.Text)
+			}
+			return err
+		})
 		l.servers[0].reports().says("check that etcd runs there")
 		e.start(2)
 	}},
@@ -95,6 +104,9 @@ var takeoverCases = []remedy{
 		r.says("repeat those updates")
 		l.await("the update is repeated", func() error { return primary.add("lost A 192.0.2.1") })
 		r.run("geodns reload --force")
+		if primary != lone { // its successor has found the loss too, and each remedy is for its own server
+			lone.reports().run("geodns reload --force")
+		}
 	}},
 }
 
