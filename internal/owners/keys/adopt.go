@@ -45,6 +45,12 @@ func signedBy(z *zone.Zone, t wire.Type, p public) bool {
 	return false
 }
 
+// showsSigners reports whether the DNSKEY set of z has signatures. Zone.Signed is false for a witness, which has no NSEC chain.
+func showsSigners(z *zone.Zone) bool {
+	_, signed := z.ApexNode().Signatures(wire.TypeDNSKEY)
+	return signed
+}
+
 // requested reports whether the zone's CDS or CDNSKEY records ask the parent for a key's DS.
 func requested(z *zone.Zone, p public) bool {
 	cds, _ := z.ApexNode().Set(wire.TypeCDS)
@@ -104,7 +110,7 @@ func (s *state) behind(z *zone.Zone) bool {
 			return true // s does not publish this key yet
 		case next:
 			// The key that it replaces has stopped signing.
-			return z.Signed() && !signedBy(z, wire.TypeDNSKEY, current[0].public)
+			return showsSigners(z) && !signedBy(z, wire.TypeDNSKEY, current[0].public)
 		}
 		return false
 	})
@@ -209,7 +215,7 @@ func mayHaveDS(z *zone.Zone, p public) bool {
 	if requested(z, p) {
 		return true
 	}
-	return p.entry() && !p.revoked() && (signedBy(z, wire.TypeDNSKEY, p) || !z.Signed())
+	return p.entry() && !p.revoked() && (signedBy(z, wire.TypeDNSKEY, p) || !showsSigners(z))
 }
 
 // rollOrder returns the current one of two key-signing keys, and then the other unless it has been rolled out.
