@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -222,12 +223,38 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 	}
 	changed := s.Phase != e.state.Phase
 	k.set(e, s)
+	if changed && s.Phase == control.KeysSecure {
+		e.retireReplaced(&k.files)
+	}
 	if changed {
 		waits, todo := s.describe(&e.seen)
 		k.Log.Info("DNSSEC state changed", "event", "dnssec-state-changed", "zone", s.Zone,
 			"state", s.Phase, "waits-for", waits, "todo", todo)
 	}
 	return nil
+}
+
+// retireReplaced retires the files of unused keys that are older than the key-signing key of a secure zone. A restore
+// brings such files back, and they would be adopted if the state is lost, or signing is turned off and on again.
+func (e *entry) retireReplaced(f *Files) {
+	s := &e.state
+	current, err := e.load(f, s.with(key.signsKeys)[0].public)
+	if err != nil {
+		return // the status reports the lost key
+	}
+	f.poll()
+	for _, file := range f.names[filePrefix(s.Zone)] {
+		name, isPrivate := strings.CutSuffix(file, ".private")
+		signs := func(k key) bool { return k.signs() && k.fileName(s.Zone) == name }
+		if !isPrivate || slices.ContainsFunc(s.Keys, signs) {
+			continue
+		}
+		found, err := f.dir.readPairs(name+".key", file)
+		if err == nil && found[0].times.created.Before(current.times.created) {
+			f.dir.retireFile(name + ".key")
+			f.dir.retireFile(file)
+		}
+	}
 }
 
 // set puts a state in force. The zones that it affects are signed again by the next round of checks.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"geodns/internal/control"
 )
 
@@ -72,5 +74,63 @@ func TestRestoreNeedsNoReplacedKey(t *testing.T) {
 		}
 		m.edit("198.51.100.1", "198.51.100.2")
 		recovers(t, n)
+	})
+}
+
+// A backup brings back the file of a replaced key, which may have leaked. It must not be taken for a new first key.
+func TestReplacedKeyFromABackupStaysOut(t *testing.T) {
+	t.Parallel()
+	for _, way := range []string{"found", "imported"} {
+		t.Run(way, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				m := n.secure()
+				replaced := keysOf(n.secondary)[0]
+				beforeRoll := m.backup()
+				must(m.Roll(example))
+				n.reach(control.KeysSecure)
+				n.pass(2 * time.Hour)
+				exported := must(m.Export(example))
+				m.stop()
+
+				m = n.newMachine(on)
+				m.restore(beforeRoll, "K*")
+				if way == "found" {
+					m.restore(backupOf(exported), "*")
+				}
+				m.start()
+				if way == "imported" {
+					must(m.Import(control.ImportRequest{Files: exported}))
+				}
+				n.overtake()
+				n.reach(control.KeysSecure)
+				if got := m.keyFiles("retired/" + replaced.fileName(example) + ".*"); len(got) != 2 {
+					t.Errorf("retired files of the replaced key = %q, want its .key and .private", got)
+				}
+
+				m.reload(off)
+				must(m.Off(example, false))
+				n.reach(control.KeysOff)
+				m.reload(on)
+				if got := keysOf(m.serving(example)); len(got) != 1 || got[0] == replaced {
+					t.Errorf("keys after signing was turned on again = [%s], want one key other than %d", tagsText(got), replaced.tag())
+				}
+			})
+		})
+	}
+}
+
+// The operator may have put a newer key into the directory for later use.
+func TestNewerKeyFileIsKept(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(on)
+		m.start()
+		n.pass(time.Hour)
+		newer := must(generate(example, dns.ED25519, nil))
+		m.restore(backupOf(newer.files()), "*")
+		n.reach(control.KeysSecure)
+		if got := m.keyFiles(newer.fileName(example) + ".*"); len(got) != 2 {
+			t.Errorf("files of the newer key = %q, want its .key and .private", got)
+		}
 	})
 }
