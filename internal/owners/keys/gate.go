@@ -253,6 +253,18 @@ func (ev *evidence) hasLeft(s *state) bool {
 	return offersDS && (ev.unsigned || parentLacksDS)
 }
 
+// mayHaveLeft is like hasLeft, for a state that is in service, but may come from a backup. A zone that awaits its first DS
+// has none either, so there must be a further sign.
+func (ev *evidence) mayHaveLeft(s *state) bool {
+	offersDS := slices.ContainsFunc(s.Keys, func(k key) bool { return k.Offered })
+	parentLacksDS := ev.parent.known && !ev.parent.local && len(ev.ds) == 0
+	if !offersDS || !parentLacksDS || s.has(other) {
+		return false
+	}
+	hadDS := s.HasDS || s.Phase == control.KeysLeaving
+	return len(ev.rivals(s)) > 0 || (hadDS && !ev.complete)
+}
+
 // refusal returns err, as a contradiction if the zone's last version must not be served either.
 func (ev *evidence) refusal(s *state, rival *witness, last, served *zone.Zone, err error) error {
 	wrongKeys := rival != nil || ev.wrongDS(s) || s.Doubt == contradicted

@@ -206,6 +206,7 @@ func (k *Keeper) conclude(e *entry, ev *evidence) bool {
 		// The keys have passed already, so the answers only check the version in service.
 		last = k.Publisher.Serving(apex)
 		if last == nil || !ev.outdates(&s, last) {
+			k.holdBackDS(e)
 			k.reassure(e)
 			return false
 		}
@@ -243,6 +244,16 @@ func (g *gate) supplement(ev *evidence, s *state) {
 		if !ev.complete && len(ev.copies) == 0 {
 			ev.copies = earlier.copies
 		}
+	}
+}
+
+// holdBackDS stops offering a DS if the zone may have left DNSSEC since its state was stored. Without a DS the keys
+// in service do no harm, but a parent that reads CDS records would add one while caches hold other answers.
+func (k *Keeper) holdBackDS(e *entry) {
+	s := e.state
+	watched := e.seen.parent.known // the DS did not vanish unobserved
+	if !watched && k.setting(s.Zone).On && e.gate.seen.mayHaveLeft(&s) {
+		e.unsaved = k.commit(e, s.startOver(time.Now()))
 	}
 }
 

@@ -134,3 +134,64 @@ func TestNewerKeyFileIsKept(t *testing.T) {
 		}
 	})
 }
+
+// The zone left DNSSEC and got a new key after the backup, so a DS for the restored key would break it.
+func TestRestoreOffersNoDSAfterTheZoneHasLeft(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ leaving, cutOff bool }{
+		"secure, silent secondary":  {},
+		"secure, cut off":           {cutOff: true},
+		"leaving, silent secondary": {leaving: true},
+		"leaving, cut off":          {leaving: true, cutOff: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				m := n.secure()
+				m.stop()
+				old := m.backup()
+				m.start()
+				m.reload(off)
+				must(m.Off(example, false))
+				if n.pass(2 * time.Hour); tt.leaving {
+					m.stop()
+					old = m.backup()
+					m.start()
+				}
+				n.reach(control.KeysOff)
+				m.reload(on)
+				n.pass(time.Hour)
+				m.stop()
+
+				n.silent[resolverAddr], n.silent[secondaryAddr] = tt.cutOff, true
+				m = n.newMachine(on)
+				m.restore(old, "*")
+				m.start()
+				n.overtake()
+				if tt.cutOff {
+					n.locked(func() { clear(n.silent) })
+					time.Sleep(maxPause)
+				}
+				if n.pass(time.Hour); len(n.ds) > 0 {
+					t.Errorf("the parent's DS = %v, want none while caches hold answers with the newer key", n.ds)
+				}
+			})
+		})
+	}
+}
+
+// A silent server is no reason to take back a DS that the parent has yet to add.
+func TestRestartKeepsOfferingTheFirstDS(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		n.registry = false
+		m := n.newMachine(on)
+		m.start()
+		n.reach(control.KeysAwaitingDS)
+		m.stop()
+		n.silent[secondaryAddr] = true
+		m.start()
+		if got := m.status(example).State; got != control.KeysAwaitingDS {
+			t.Errorf("state after a restart = %s, want %s", got, control.KeysAwaitingDS)
+		}
+	})
+}
