@@ -2,6 +2,7 @@ package keys
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -194,4 +195,21 @@ func TestRestartKeepsOfferingTheFirstDS(t *testing.T) {
 			t.Errorf("state after a restart = %s, want %s", got, control.KeysAwaitingDS)
 		}
 	})
+}
+
+// excuseRemovedDS expires a DS that only caches still hold, if the restarted primary has other keys and no sign of that DS:
+// its disk is lost, the parent answers without a DS, and the secondary is silent. The resolver may show the former keys,
+// but so it does when a zone moves here without a DS, which must not be refused. See "No wrong keys" in dnssec.md.
+func (n *internet) excuseRemovedDS(disaster string) {
+	served := n.primary.serving(example)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	diskLost := strings.Contains(disaster, "disk")
+	onlyParentAnswers := !n.silent[resolverAddr] && n.silent[secondaryAddr]
+	otherKeys := served != nil && !sameSet(keysOf(served), keysOf(n.secondary))
+	if diskLost && onlyParentAnswers && len(n.ds) == 0 && otherKeys {
+		for _, c := range n.live(dns.TypeDS) {
+			c.until = n.now()
+		}
+	}
 }

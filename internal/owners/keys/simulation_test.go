@@ -130,6 +130,7 @@ func playDisasters(t *testing.T, n *internet, seed uint64) {
 		m.text = on + "transfer: {notify: [\"" + secondaryAddr + ":53\"]}\n" // its name needs the resolver
 		m.start()
 		n.overtake()
+		n.excuseRemovedDS(d.name)
 		n.pass(time.Duration(1+r.IntN(20)) * time.Hour)
 
 		n.locked(func() { clear(n.silent) })
