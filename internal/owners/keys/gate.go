@@ -238,6 +238,28 @@ func (s state) keepZSK(was *state, last *zone.Zone) state {
 	return s
 }
 
+// keepReplaced returns s with the replaced keys that other servers still publish beside ours: caches hold their signatures.
+// Those keys have no files, so a state that was rebuilt without answers lacks them.
+func (s state) keepReplaced(copies []*witness, now time.Time) state {
+	if s.Doubt != unanswered || s.Phase != control.KeysPublishing {
+		return s
+	}
+	ours := s.with(key.signsKeys)[0].public
+	for _, w := range copies {
+		if !signedBy(w.Zone, wire.TypeDNSKEY, ours) {
+			continue
+		}
+		for _, p := range keysOf(w.Zone) {
+			tagTaken := slices.ContainsFunc(s.Keys, func(k key) bool { return k.tag() == p.tag() })
+			if !tagTaken && p.Algorithm == s.algorithm() {
+				s = s.enter(s.Phase, now, nil)
+				s.Keys = append(s.Keys, key{public: p, Role: old})
+			}
+		}
+	}
+	return s
+}
+
 // hasLeft reports whether s offers a DS, although caches may hold unsigned answers: the zone may have
 // left DNSSEC since s was stored.
 func (ev *evidence) hasLeft(s *state) bool {

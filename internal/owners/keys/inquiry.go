@@ -263,6 +263,12 @@ func (k *Keeper) reassure(e *entry) {
 	if len(ev.rivals(&s)) > 0 {
 		return
 	}
+	if kept := s.keepReplaced(ev.copies, time.Now()); !kept.sameStep(&s) {
+		s = kept
+		if e.unsaved = k.commit(e, s); e.unsaved != nil {
+			return // the next inquiry tries again
+		}
+	}
 	e.gate.settled = ev.complete && ev.parentKnown() && len(e.gate.withheld()) == 0
 	if e.gate.settled {
 		ev.copies = nil // they would stay in memory permanently

@@ -57,25 +57,32 @@ func TestRestoreDoesNotRepeatAFinishedRollOver(t *testing.T) {
 // A replaced key stays published for a while, but signs nothing, so a backup from that time does not have it.
 func TestRestoreNeedsNoReplacedKey(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T, n *internet) {
-		m := n.secure()
-		must(m.Roll(example))
-		n.reach(control.KeysRollSign)
-		n.pass(time.Hour)
-		want := keysOf(n.secondary)
-		m.stop()
-		files := m.backup()
+	for name, cutOff := range map[string]bool{"with answers": false, "cut off": true} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				m := n.secure()
+				must(m.Roll(example))
+				n.reach(control.KeysRollSign)
+				n.pass(time.Hour)
+				want := keysOf(n.secondary)
+				m.stop()
+				files := m.backup()
 
-		m = n.newMachine(on)
-		m.restore(files, "K*+0*")
-		m.start()
-		n.overtake()
-		if got := keysOf(m.serving(example)); !sameSet(got, want) {
-			t.Fatalf("published keys = [%s], want [%s]; problems: %s", tagsText(got), tagsText(want), m.problems())
-		}
-		m.edit("198.51.100.1", "198.51.100.2")
-		recovers(t, n)
-	})
+				n.silent[resolverAddr], n.silent[secondaryAddr] = cutOff, cutOff
+				m = n.newMachine(on)
+				m.restore(files, "K*+0*")
+				m.start()
+				n.locked(func() { clear(n.silent) })
+				time.Sleep(maxPause)
+				n.overtake()
+				if got := keysOf(m.serving(example)); !sameSet(got, want) {
+					t.Fatalf("published keys = [%s], want [%s]; problems: %s", tagsText(got), tagsText(want), m.problems())
+				}
+				m.edit("198.51.100.1", "198.51.100.2")
+				recovers(t, n)
+			})
+		})
+	}
 }
 
 // A backup brings back the file of a replaced key, which may have leaked. It must not be taken for a new first key.
