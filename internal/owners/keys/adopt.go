@@ -109,8 +109,10 @@ func (s *state) behind(z *zone.Zone) bool {
 		case incoming:
 			return true // s does not publish this key yet
 		case next:
-			// The key that it replaces has stopped signing.
-			return showsSigners(z) && !signedBy(z, wire.TypeDNSKEY, current[0].public)
+			// The key that it replaces has stopped signing. Another signer may publish a KSK that never signed, so
+			// a witness must also show that the new key signs the data.
+			conclusive := z.Signed() || (showsSigners(z) && signedBy(z, wire.TypeSOA, p))
+			return conclusive && !signedBy(z, wire.TypeDNSKEY, current[0].public)
 		}
 		return false
 	})

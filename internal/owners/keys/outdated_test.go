@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/control"
+	"geodns/internal/dns/dnssec"
 )
 
 // A backup from the middle of a roll-over has both keys. Only the signatures on another server show that the
@@ -140,6 +141,36 @@ func TestNewerKeyFileIsKept(t *testing.T) {
 		if got := m.keyFiles(newer.fileName(example) + ".*"); len(got) != 2 {
 			t.Errorf("files of the newer key = %q, want its .key and .private", got)
 		}
+	})
+}
+
+// Another signer may publish a KSK that signs nothing. If that KSK is the older one, the other gets the role next here,
+// but the signer's copies are not ahead of us.
+func TestIdleKSKIsNoFinishedRollOver(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		idle, idleFiles := bindKey(257, "Created: 19990101000000\n")
+		entry, data := must(generate(example, dns.ECDSAP256SHA256, nil)), must(generate(example, dns.ECDSAP256SHA256, nil))
+		data.Flags = dns.ZONE
+		theirs, _, err := dnssec.Sign(t.Context(), dnssec.Request{
+			Zone: parseZone(example, exampleFile), Afresh: true, Now: time.Now(),
+			Keys: &dnssec.Keys{
+				DNSKEY: [][]byte{idle.rdata(), entry.rdata(), data.rdata()}, TTL: keyTTL,
+				Entry: []dnssec.Key{{DNSKEY: entry.rdata(), Signer: entry.private}},
+				Data:  dnssec.Key{DNSKEY: data.rdata(), Signer: data.private},
+			},
+		})
+		n.secondary, n.registry = must(theirs, err), false
+		n.ds = []dns.RR{entry.record(example).ToDS(dns.SHA256)}
+		m := n.newMachine(on)
+		m.restore(backupOf(idleFiles, entry.files(), data.files()), "*")
+		m.zoneFiles[example] = strings.Replace(exampleFile, "198.51.100.1", "198.51.100.2", 1)
+		m.start()
+		n.pass(time.Hour)
+		if got := m.problems(); strings.Contains(got, "withheld") {
+			t.Fatalf("problems = %s, want no withheld transfer", got)
+		}
+		recovers(t, n)
 	})
 }
 
