@@ -156,6 +156,14 @@ func (d directory) readKey(zone string, p public) (*pair, error) {
 	return list[0], nil
 }
 
+// wrote reports whether a key's files are exactly as geodns writes them. It writes only the keys that sign.
+func (d directory) wrote(p *pair) bool {
+	return p.private != nil && !slices.ContainsFunc(p.files(), func(f control.KeyFile) bool {
+		text, err := os.ReadFile(d.path(f.Name))
+		return err != nil || string(text) != f.Text
+	})
+}
+
 // fileVersion changes when a file is replaced or edited.
 type fileVersion struct{ inode, size, modified int64 }
 

@@ -236,6 +236,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 
 // retireReplaced retires the files of unused keys that are older than the key-signing key of a secure zone. A restore
 // brings such files back, and they would be adopted if the state is lost, or signing is turned off and on again.
+// Files from other programs stay, because the operator may have put them there for later use.
 func (e *entry) retireReplaced(f *Files) {
 	s := &e.state
 	current, err := e.load(f, s.with(key.signsKeys)[0].public)
@@ -250,7 +251,7 @@ func (e *entry) retireReplaced(f *Files) {
 			continue
 		}
 		found, err := f.dir.readPairs(name+".key", file)
-		if err == nil && found[0].times.created.Before(current.times.created) {
+		if err == nil && found[0].times.created.Before(current.times.created) && f.dir.wrote(found[0]) {
 			f.dir.retireFile(name + ".key")
 			f.dir.retireFile(file)
 		}

@@ -144,6 +144,40 @@ func TestNewerKeyFileIsKept(t *testing.T) {
 	})
 }
 
+// The files of a replaced key are recognised by their text, so reading and writing a key must not change that text.
+func TestOwnKeyFilesAreRecognised(t *testing.T) {
+	t.Parallel()
+	for algorithm := range bits {
+		d, p := directory(t.TempDir()), must(generate(example, algorithm, nil))
+		must(0, d.write(&state{Zone: example}, p))
+		if !d.wrote(must(d.readKey(example, p.public))) {
+			t.Errorf("the files of a key with algorithm %d are not recognised", algorithm)
+		}
+	}
+}
+
+// A key that the operator has put into the directory may be older than the current key, or have no date.
+func TestSpareKeyFileIsKept(t *testing.T) {
+	t.Parallel()
+	for name, times := range map[string]string{"older": "Created: 19990101000000\n", "without a date": ""} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				m := n.newMachine(on)
+				m.start()
+				n.pass(time.Hour)
+				spare, files := bindKey(257, "")
+				files[0].Text, _, _ = strings.Cut(files[0].Text, "Created")
+				files[0].Text += times
+				m.restore(backupOf(files), "*")
+				n.reach(control.KeysSecure)
+				if got := m.keyFiles(spare.fileName(example) + ".*"); len(got) != 2 {
+					t.Errorf("files of the spare key = %q, want its .key and .private", got)
+				}
+			})
+		})
+	}
+}
+
 // Another signer may publish a KSK that signs nothing. If that KSK is the older one, the other gets the role next here,
 // but the signer's copies are not ahead of us.
 func TestIdleKSKIsNoFinishedRollOver(t *testing.T) {
