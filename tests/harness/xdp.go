@@ -64,8 +64,12 @@ func addXDPKey(port int, config string) error {
 	return os.WriteFile(config, []byte(text), 0o644)
 }
 
-// keepXDP restores the key after a scenario has replaced the configuration.
+// keepXDP restores the key after a scenario has replaced the configuration. In a git checkout, that
+// would be an edit by hand, which the server treats differently from a commit.
 func keepXDP(ts *testscript.TestScript) {
+	if _, err := os.Stat(ts.MkAbs(".git")); err == nil {
+		return
+	}
 	if s := of(ts).server; s != nil && s.Target.XDP {
 		_ = addXDPKey(s.Port, ts.MkAbs("geodns.yaml")) // the scenario may have removed the file
 	}
