@@ -25,8 +25,9 @@ import (
 
 const (
 	shortEdits = 50
-	// With longEdits or more, the query load is the full one.
-	longEdits = 2000
+	longEdits  = 400
+	// With fullEdits or more, which GEODNS_TEST_SIZE can ask for, the query load is the full one.
+	fullEdits = 2000
 )
 
 // bound is the timeout for a commit to be served. The actual delay is only printed, since it
@@ -46,7 +47,7 @@ func TestServe(t *testing.T) {
 		return // Other servers need an explicit reload after each change.
 	}
 	n, rate := suite.Count(t, shortEdits, longEdits), 2_000
-	if n >= longEdits {
+	if n >= fullEdits {
 		rate = 20_000
 	}
 	r := newRepository(t, suite.Rand(t, 0), 100+n/4, 1+n/20)
