@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -150,7 +151,9 @@ func judge(printed []byte, name string, exit error, late bool) result {
 		got.outcome = skipped
 	default:
 		got.outcome = failed
-		fmt.Fprintf(&text, "no test named %s has run\n", name)
+		none := event{Output: "no test named " + name + " has run\n"}
+		text.WriteString(none.Output)
+		got.events = append(got.events, none)
 	}
 	got.output = text.String()
 	return got
@@ -171,7 +174,7 @@ func (r *runner) runAndReport(ctx context.Context, x round) result {
 	if err != nil {
 		log = fmt.Sprint("not saved: ", err)
 	}
-	fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, excerpt(got.output), log, x.command())
+	fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, excerpt(withoutPasses(got)), log, x.command())
 	return got
 }
 
@@ -179,6 +182,23 @@ func (r *runner) runAndReport(ctx context.Context, x round) result {
 func (x round) command() string {
 	quoted := strings.NewReplacer("'", `'\''`, "$", "$$").Replace(x.test.String()) // for the shell, and for make
 	return fmt.Sprintf("make conformance PART=%s SEED=%d CASE='%s'", x.part.name, x.seed, quoted)
+}
+
+// withoutPasses returns the output of a failed round, without that of its subtests that have not failed.
+func withoutPasses(got result) string {
+	fine := map[string]bool{}
+	for _, e := range got.events {
+		if e.Test != "" && (e.Action == "pass" || e.Action == "skip") {
+			fine[e.Test] = true
+		}
+	}
+	var text strings.Builder
+	for _, e := range got.events {
+		if !fine[e.Test] {
+			text.WriteString(e.Output)
+		}
+	}
+	return cmp.Or(text.String(), got.output) // a failed build has no events
 }
 
 // excerpt returns both ends of a test's output. Tests of servers print their logs after the failure.
