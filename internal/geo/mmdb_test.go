@@ -203,8 +203,7 @@ func TestUnreadable(t *testing.T) {
 		{Options{Databases: []string{dir}}, dir + ": not a regular file"},
 		{Options{Networks: filepath.Join(dir, "none.csv")}, "none.csv: cannot read file: file not found; correct the path"},
 		{Options{BuiltIn: func() (World, error) { return World{}, errors.New("no world") }}, "no world; reinstall geodns"},
-		{Options{BuiltIn: worldOf(Range{First: netip.MustParseAddr("1.0.0.9"), Last: netip.MustParseAddr("1.0.0.1")})}, "range 1.0.0.9 to 1.0.0.1"},
-		{Options{BuiltIn: worldOf(Range{First: netip.MustParseAddr("1.0.0.0"), Last: netip.MustParseAddr("1::")})}, "range 1.0.0.0 to 1::"},
+		{Options{BuiltIn: worldOf(Range{First: netip.MustParseAddr("1.0.0.9"), Last: netip.MustParseAddr("1.0.0.1")})}, "range at 1.0.0.2 out of order"},
 		{Options{BuiltIn: worldOf(
 			Range{First: netip.MustParseAddr("1.0.0.0"), Last: netip.MustParseAddr("255.255.255.255")},
 			Range{First: netip.MustParseAddr("0.0.0.0"), Last: netip.MustParseAddr("0.0.0.0")})}, "out of order"},
@@ -219,7 +218,26 @@ func TestUnreadable(t *testing.T) {
 }
 
 func worldOf(ranges ...Range) func() (World, error) {
-	return func() (World, error) { return World{Type: "test", Ranges: slices.Values(ranges)}, nil }
+	w := World{Type: "test"}
+	for _, r := range ranges {
+		w.Countries = append(w.Countries, r.Country)
+	}
+	family := func(four bool) Segments {
+		return Segments{Starts: func(yield func(place.Key, byte) bool) {
+			for i, r := range ranges {
+				if r.First.Is4() != four {
+					continue
+				}
+				next := r.Last.Next()
+				gap := next.IsValid() && (i+1 == len(ranges) || ranges[i+1].First != next)
+				if !yield(place.KeyOf(r.First), byte(i+1)) || gap && !yield(place.KeyOf(next), 0) {
+					return
+				}
+			}
+		}}
+	}
+	w.Four, w.Six = family(true), family(false)
+	return func() (World, error) { return w, nil }
 }
 
 // The built-in data is used if there is no database, and missing fields are derived from the

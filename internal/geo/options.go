@@ -4,6 +4,8 @@ import (
 	"iter"
 	"net/netip"
 	"time"
+
+	"geodns/internal/geo/place"
 )
 
 // Options configures the sources of location data.
@@ -36,11 +38,21 @@ type Options struct {
 	Continent func(country string) string
 }
 
-// World is a list of address ranges with their countries, such as the built-in data.
+// World maps addresses to countries, as the built-in data does. It uses numbers instead of
+// netip.Addr and strings, because converting over 500,000 ranges would double the time of a load.
 type World struct {
-	Type   string    // a description for display
-	Built  time.Time // when the data was generated
-	Ranges iter.Seq[Range]
+	Type      string    // a description for display
+	Built     time.Time // when the data was generated
+	Countries []string  // at most 255 codes of ISO 3166-1 alpha-2
+	Four, Six Segments
+}
+
+// Segments divides an address family. Each segment ends where the next one starts.
+type Segments struct {
+	Len int // the approximate number of segments
+	// Starts yields the first address of each segment, in ascending order, and its country: 0 for
+	// none, else a 1-based index into Countries.
+	Starts iter.Seq2[place.Key, byte]
 }
 
 // Range is an inclusive address range within one family. The ranges of a family must be disjoint

@@ -2,7 +2,6 @@ package geo
 
 import (
 	"fmt"
-	"net/netip"
 
 	"geodns/internal/geo/place"
 )
@@ -10,35 +9,27 @@ import (
 // readWorld builds a Table from the built-in data.
 func readWorld(world World, o Options) (*Table, error) {
 	b := o.builder()
-	countries := map[string]uint32{}
-	info := Info{Source: BuiltIn, Type: world.Type, Built: world.Built}
-	var ends [2]netip.Addr // of the last range in each family
-	for r := range world.Ranges {
-		end := &ends[r.First.BitLen()/128]
-		switch {
-		case !r.First.IsValid() || r.First.BitLen() != r.Last.BitLen() || r.Last.Less(r.First):
-			return nil, fmt.Errorf("the built-in geolocation data is corrupt (invalid range %v to %v); reinstall geodns", r.First, r.Last)
-		case !end.Less(r.First):
-			return nil, fmt.Errorf("the built-in geolocation data is corrupt (range %v to %v out of order); reinstall geodns",
-				r.First, r.Last)
+	b.Reserve(world.Four.Len, world.Six.Len)
+	var places [256]uint32 // by the index of the country
+	for i, country := range world.Countries {
+		if p := o.normalise(Place{Country: country, Source: BuiltIn}); hasData(&p) {
+			places[i+1] = b.Place(p)
 		}
-		at, known := countries[r.Country]
-		if !known {
-			if p := o.normalise(Place{Country: r.Country, Source: BuiltIn}); hasData(&p) {
-				at = b.Place(p)
-			}
-			countries[r.Country] = at
-		}
-		if gap := end.Next(); gap.IsValid() && gap != r.First {
-			b.Add(gap.Is4(), place.KeyOf(gap), 0)
-		}
-		b.Add(r.First.Is4(), place.KeyOf(r.First), at)
-		*end = r.Last
-		info.Networks++
 	}
-	for _, end := range ends {
-		if gap := end.Next(); gap.IsValid() {
-			b.Add(gap.Is4(), place.KeyOf(gap), 0)
+	info := Info{Source: BuiltIn, Type: world.Type, Built: world.Built}
+	for i, family := range []Segments{world.Four, world.Six} {
+		four := i == 0
+		var previous place.Key
+		begun := false
+		for start, country := range family.Starts {
+			if begun && !previous.Less(start) {
+				return nil, fmt.Errorf("the built-in geolocation data is corrupt (range at %v out of order); reinstall geodns", start.Addr(four))
+			}
+			previous, begun = start, true
+			b.Add(four, start, places[country])
+			if country != 0 {
+				info.Networks++
+			}
 		}
 	}
 	return b.Table(info), nil

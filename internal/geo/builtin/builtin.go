@@ -15,7 +15,7 @@ import (
 // "make world" generates the file from Debian's tor-geoipdb package.
 //
 //go:embed world.bin
-var world string
+var world []byte
 
 // Info describes the origin of the built-in data.
 type Info struct {
@@ -33,10 +33,10 @@ func (i Info) Stale(now time.Time) bool { return now.Sub(i.Date) > staleAfter }
 
 // Metadata returns the metadata without unpacking the ranges.
 func Metadata() (Info, error) {
-	info, _, err := readHead([]byte(world))
+	info, _, err := readHead(world)
 	return info, err
 }
 
 // World returns the built-in data for geo.Options.BuiltIn. Each call unpacks about 2 MiB, which
-// stays in memory as long as Ranges is referenced.
-func World() (geo.World, error) { return decode([]byte(world)) }
+// stays in memory as long as the World is referenced.
+func World() (geo.World, error) { return decode(world) }

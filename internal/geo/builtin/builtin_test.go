@@ -19,6 +19,22 @@ import (
 // sizeBudget is the maximum size of the built-in data, in octets.
 const sizeBudget = 800_000
 
+// rangesOf returns the segments that have a country.
+func rangesOf(w geo.World) (list []geo.Range) {
+	for i, family := range []geo.Segments{w.Four, w.Six} {
+		four, open := i == 0, false
+		for start, n := range family.Starts {
+			if open {
+				list[len(list)-1].Last = start.Addr(four).Prev()
+			}
+			if open = n != 0; open {
+				list = append(list, geo.Range{First: start.Addr(four), Last: lastAddress(four).Addr(four), Country: w.Countries[n-1]})
+			}
+		}
+	}
+	return list
+}
+
 func TestWorld(t *testing.T) {
 	if len(world) > sizeBudget {
 		t.Errorf("the file has %d octets, and the budget is %d", len(world), sizeBudget)
@@ -40,7 +56,7 @@ func TestWorld(t *testing.T) {
 	}
 	n, six, used := 0, 0, map[string]bool{}
 	last := netip.Addr{}
-	for r := range w.Ranges {
+	for _, r := range rangesOf(w) {
 		n++
 		if r.First.Is6() {
 			six++
@@ -144,7 +160,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := slices.Collect(w.Ranges); !slices.Equal(got, list) {
+		if got := rangesOf(w); !slices.Equal(got, list) {
 			t.Fatalf("got %v, want %v", got, list)
 		}
 	})
@@ -184,7 +200,7 @@ func TestStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := 0
-	for range w.Ranges {
+	for range w.Four.Starts {
 		if n++; n == 7 {
 			break
 		}
@@ -214,7 +230,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		last := netip.Addr{}
-		for r := range w.Ranges {
+		for _, r := range rangesOf(w) {
 			if !last.Less(r.First) || r.Last.Less(r.First) || r.First.Is4() != r.Last.Is4() {
 				t.Fatalf("decoded range %v follows %v, want sorted and disjoint ranges within one family", r, last)
 			}
@@ -269,7 +285,18 @@ func BenchmarkWorld(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		for range w.Ranges {
+		for range w.Four.Starts {
+		}
+		for range w.Six.Starts {
+		}
+	}
+}
+
+// BenchmarkLoad measures what each start of a server without a database pays.
+func BenchmarkLoad(b *testing.B) {
+	for b.Loop() {
+		if _, err := geo.Load(geo.Options{BuiltIn: World}); err != nil {
+			b.Fatal(err)
 		}
 	}
 }

@@ -189,35 +189,46 @@ func decode(file []byte) (geo.World, error) {
 	if err != nil {
 		return geo.World{}, err
 	}
-	body, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(rest)), maxBody+1))
+	unpacked := bytes.NewBuffer(make([]byte, 0, 4*len(rest))) // enough for the real data, so nothing is copied
+	_, err = unpacked.ReadFrom(io.LimitReader(flate.NewReader(bytes.NewReader(rest)), maxBody+1))
+	body := unpacked.Bytes()
 	if err != nil || len(body) > maxBody || len(body) == 0 || len(body) < 1+2*int(body[0]) {
 		return geo.World{}, errCorrupt
 	}
 	codes := body[1 : 1+2*int(body[0])]
-	names := make([]string, 1+len(codes)/2)
-	for i := range names[1:] {
-		names[i+1] = string(codes[2*i : 2*i+2])
+	names := make([]string, len(codes)/2)
+	for i := range names {
+		names[i] = string(codes[2*i : 2*i+2])
 	}
 	body = body[1+len(codes):]
 	var families [2]columns
 	for i := range families {
-		if body, err = families[i].read(body, i == 0, len(names)); err != nil {
+		if body, err = families[i].read(body, i == 0, 1+len(names)); err != nil {
 			return geo.World{}, err
 		}
 	}
 	if len(body) > 0 {
 		return geo.World{}, errCorrupt
 	}
-	return geo.World{Type: info.Source, Built: info.Date, Ranges: func(yield func(geo.Range) bool) {
-		for i := range families {
-			used := families[i].each(func(first, last place.Key, country byte) bool {
-				return country == 0 || yield(geo.Range{First: first.Addr(i == 0), Last: last.Addr(i == 0), Country: names[country]})
-			})
-			if used < 0 {
-				return
-			}
+	return geo.World{Type: info.Source, Built: info.Date, Countries: names, Four: families[0].starts(true), Six: families[1].starts(false)}, nil
+}
+
+// lastAddress returns the highest address of a family.
+func lastAddress(four bool) place.Key {
+	if four {
+		return place.Key{Lo: 1<<32 - 1}
+	}
+	return place.Key{Hi: ^uint64(0), Lo: ^uint64(0)}
+}
+
+// starts returns the segments that read has validated, and one without a country for the remaining addresses.
+func (c *columns) starts(four bool) geo.Segments {
+	return geo.Segments{Len: int(c.segments) + 1, Starts: func(yield func(place.Key, byte) bool) {
+		used := c.each(func(first, _ place.Key, country byte) bool { return yield(first, country) })
+		if used >= 0 && c.segments > 0 && c.at.Minus(place.Key{Lo: 1}) != lastAddress(four) {
+			yield(c.at, 0)
 		}
-	}}, nil
+	}}
 }
 
 // read parses and validates one address family. countries is the number of valid country indexes,
@@ -232,10 +243,7 @@ func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err 
 	c.countries = body[:n]
 	c.zeros = body[n : 2*n]
 	c.lengths = body[2*n:]
-	limit := place.Key{Hi: ^uint64(0), Lo: ^uint64(0)}
-	if four {
-		limit = place.Key{Lo: 1<<32 - 1}
-	}
+	limit := lastAddress(four)
 	begun := false
 	done := place.Key{}
 	used := c.each(func(first, last place.Key, country byte) bool {
@@ -250,6 +258,7 @@ func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err 
 		return nil, errCorrupt
 	}
 	c.lengths = c.lengths[:used]
+	c.at = done.Next()
 	return body[2*n+uint64(used):], nil
 }
 

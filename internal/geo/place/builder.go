@@ -183,6 +183,14 @@ func newBuilder(bits4, bits6 int, edges []Key) *Builder {
 	return b
 }
 
+// Reserve makes room for a number of ranges in each family, so that adding them copies nothing.
+func (b *Builder) Reserve(four, six int) {
+	v := &b.bounds.v
+	v.four.bounds = append(make([]bound4, 0, four), v.four.bounds...)
+	v.six.starts = append(make([]uint64, 0, six), v.six.starts...)
+	v.six.classes = append(make([]uint32, 0, six), v.six.classes...)
+}
+
 // Len returns the number of places, including the unknown place.
 func (b *Builder) Len() int { return len(b.places) }
 

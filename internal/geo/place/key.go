@@ -53,7 +53,7 @@ func (k Key) Compare(o Key) int {
 }
 
 // Less reports whether k sorts before o.
-func (k Key) Less(o Key) bool { return k.Compare(o) < 0 }
+func (k Key) Less(o Key) bool { return k.Hi < o.Hi || k.Hi == o.Hi && k.Lo < o.Lo }
 
 // Next returns the address after k, wrapping around to 0.
 func (k Key) Next() Key { return k.Plus(Key{Lo: 1}) }
