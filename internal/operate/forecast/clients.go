@@ -149,7 +149,10 @@ func blocks(before, after *place.Table, nets *place.View, f func(netip.Prefix, c
 				p = embedding[i]
 			} else {
 				old, a := before.Find(at)
-				now, b := after.Find(at)
+				now, b := old, a
+				if after != before {
+					now, b = after.Find(at)
+				}
 				net, c := nets.Find(at)
 				p, _ = at.Prefix(max(a, b, c))
 				f(p, cellKey{old, now, net})
