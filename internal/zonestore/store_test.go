@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -56,14 +57,22 @@ func holds(t *testing.T, s *Store, verdicts []Verdict, states []Entry) {
 	t.Helper()
 	gotVerdicts, err := s.Verdicts()
 	must(t, err)
-	if d := cmp.Diff(verdicts, gotVerdicts, compare); d != "" {
+	if d := difference(verdicts, gotVerdicts); d != "" {
 		t.Errorf("verdicts (-want +got):\n%s", d)
 	}
 	gotStates, err := s.Entries()
 	must(t, err)
-	if d := cmp.Diff(states, gotStates, compare); d != "" {
+	if d := difference(states, gotStates); d != "" {
 		t.Errorf("states (-want +got):\n%s", d)
 	}
+}
+
+// difference tries DeepEqual first, because cmp.Diff is slow and TestModel compares after every step.
+func difference[T Entry | Verdict](want, got []T) string {
+	if reflect.DeepEqual(want, got) {
+		return ""
+	}
+	return cmp.Diff(want, got, compare)
 }
 
 var day = time.Date(2026, 11, 20, 14, 0, 0, 123456000, time.UTC)
@@ -147,7 +156,7 @@ func TestRestart(t *testing.T) {
 
 // After any sequence of operations, the store matches an in-memory model.
 func TestModel(t *testing.T) {
-	dir := t.TempDir()
+	dir := fastDir(t)
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++

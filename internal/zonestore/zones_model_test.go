@@ -52,7 +52,7 @@ func drawRecords(t *rapid.T, apex []byte, serial uint32) []wire.RR {
 
 // After any sequence of operations, the store matches the model.
 func TestZonesModel(t *testing.T) {
-	dir := t.TempDir()
+	dir := fastDir(t)
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++
