@@ -71,9 +71,12 @@ func eachPolicy(t *testing.T, servers, steps uint8, test func(*testing.T, *model
 
 func TestModel(t *testing.T) {
 	for _, size := range [][2]uint8{{2, 2}, {2, 3}, {3, 2}} {
-		eachPolicy(t, size[0], size[1], func(t *testing.T, m *model) { walks(t, m, exhaust(t, m), 1000) })
+		eachPolicy(t, size[0], size[1], func(t *testing.T, m *model) {
+			suite.Extra.Case(t, size == [2]uint8{2, 2})
+			walks(t, m, exhaust(t, m), 1000)
+		})
 	}
-	eachPolicy(t, 3, 3, func(t *testing.T, m *model) { walks(t, m, nil, 5000) })
+	eachPolicy(t, 3, 3, func(t *testing.T, m *model) { walks(t, m, nil, suite.Count(t, 2000, 5000)) })
 }
 
 func TestLargestModel(t *testing.T) {
