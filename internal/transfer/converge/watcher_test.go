@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
+	"geodns/tests/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -424,28 +426,31 @@ func TestManyDead(t *testing.T) {
 // The sweep polls every pair once per period. The period grows as needed to respect the rate limit.
 func TestSweep(t *testing.T) {
 	for _, tt := range []struct {
-		zones int
-		sweep time.Duration
-	}{{10, 5 * time.Minute}, {1000, 5 * time.Minute}, {40_000, 400 * time.Second}} {
-		run(t, 2, Options{}, func(h *house, s []*server) {
-			for i := range tt.zones {
-				h.Served(apexOf(fmt.Sprint("z", i)), 0)
-			}
-			pairs := 2 * tt.zones
-			h.sleep(time.Duration(pairs)*time.Second/DefaultSweepRate + time.Second)
-			st := h.Status(0)
-			if st.Peers[0].InSync != tt.zones || st.Pairs != pairs || duration(st.SweepSeconds).Round(time.Second) != tt.sweep {
-				t.Errorf("status of %d zones = %+v, want all in sync, and a sweep of %v", tt.zones, st, tt.sweep)
-			}
-			h.asked(s[0], time.Now())
-			h.asked(s[1], time.Now())
-			h.sleep(tt.sweep)
-			if n := len(h.asked(s[0], time.Now())) + len(h.asked(s[1], time.Now())); n < pairs-pairs/50-1 || n > pairs+pairs/50+1 {
-				t.Errorf("%d pairs got %d polls in %v, want about one each", pairs, n, tt.sweep)
-			}
-			if s[0].most > 5 {
-				t.Errorf("the sweep had %d polls in flight, want at most 5", s[0].most)
-			}
+		zones, rate int
+		sweep       time.Duration
+	}{{10, 0, 5 * time.Minute}, {1000, 0, 5 * time.Minute}, {1000, 5, 400 * time.Second}, {40_000, 0, 400 * time.Second}} {
+		t.Run(fmt.Sprintf("%d zones in %v", tt.zones, tt.sweep), func(t *testing.T) {
+			suite.Extra.Case(t, tt.zones <= 1000)
+			run(t, 2, Options{SweepRate: tt.rate}, func(h *house, s []*server) {
+				for i := range tt.zones {
+					h.Served(apexOf(fmt.Sprint("z", i)), 0)
+				}
+				pairs := 2 * tt.zones
+				h.sleep(time.Duration(pairs)*time.Second/time.Duration(cmp.Or(tt.rate, DefaultSweepRate)) + time.Second)
+				st := h.Status(0)
+				if st.Peers[0].InSync != tt.zones || st.Pairs != pairs || duration(st.SweepSeconds).Round(time.Second) != tt.sweep {
+					t.Errorf("status of %d zones = %+v, want all in sync, and a sweep of %v", tt.zones, st, tt.sweep)
+				}
+				h.asked(s[0], time.Now())
+				h.asked(s[1], time.Now())
+				h.sleep(tt.sweep)
+				if n := len(h.asked(s[0], time.Now())) + len(h.asked(s[1], time.Now())); n < pairs-pairs/50-1 || n > pairs+pairs/50+1 {
+					t.Errorf("%d pairs got %d polls in %v, want about one each", pairs, n, tt.sweep)
+				}
+				if s[0].most > 5 {
+					t.Errorf("the sweep had %d polls in flight, want at most 5", s[0].most)
+				}
+			})
 		})
 	}
 }
@@ -527,20 +532,26 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Polling is rate-limited when a live peer is missing 10,000 zones.
+// Polling is rate-limited when a live peer is missing thousands of zones.
 func TestManyLost(t *testing.T) {
-	run(t, 1, Options{}, func(h *house, s []*server) {
-		s[0].lost = true
-		for i := range 10_000 {
-			h.Served(apexOf(fmt.Sprint("z", i)), 1)
-		}
-		h.sleep(20 * time.Minute)
-		h.asked(s[0], time.Now())
-		h.sleep(10 * time.Minute)
-		if n := len(h.asked(s[0], time.Now())); n > 600*slowRate*11/10 || n < 600*slowRate/2 {
-			t.Errorf("%d polls for missing zones in ten minutes, want about %d a second", n, slowRate)
-		}
-	})
+	for _, tt := range []struct{ zones, seconds int }{{3000, 180}, {10_000, 600}} {
+		t.Run(fmt.Sprint(tt.zones, " zones"), func(t *testing.T) {
+			suite.Extra.Case(t, tt.zones < 10_000)
+			run(t, 1, Options{}, func(h *house, s []*server) {
+				s[0].lost = true
+				for i := range tt.zones {
+					h.Served(apexOf(fmt.Sprint("z", i)), 1)
+				}
+				period := time.Duration(tt.seconds) * time.Second
+				h.sleep(2 * period)
+				h.asked(s[0], time.Now())
+				h.sleep(period)
+				if n := len(h.asked(s[0], time.Now())); n > tt.seconds*slowRate*11/10 || n < tt.seconds*slowRate/2 {
+					t.Errorf("%d polls for missing zones in %v, want about %d a second", n, period, slowRate)
+				}
+			})
+		})
+	}
 }
 
 // Versions are merged once there are too many to track, but lag is never understated.
