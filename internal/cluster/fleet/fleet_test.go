@@ -21,6 +21,7 @@ import (
 	"geodns/internal/base/handover"
 	"geodns/internal/config"
 	"geodns/internal/health"
+	"geodns/tests/suite"
 )
 
 // simulate runs a test in fake time, in which sleeping is exact and costs nothing.
@@ -76,24 +77,27 @@ func TestNewSiteArrivesWithoutGossip(t *testing.T) {
 }
 
 func TestPartitionHeals(t *testing.T) {
-	for _, length := range []time.Duration{time.Minute, 2 * time.Hour} {
-		simulate(t, func(t *testing.T, n *network) {
-			ns := n.fleet("abc")
-			n.drop(func(from, to int) bool { return from == 3 || to == 3 })
-			time.Sleep(heardFor - reportEvery - time.Millisecond)
-			ns[3].wantServers(1, 2, 0, "after a lost report")
-			time.Sleep(reportEvery + 2*time.Millisecond)
-			ns[3].wantServers(1, 0, 0, "cut off")
-			ns[1].wantServers(1, 1, 0, "without ns3")
-			time.Sleep(length)
-			n.drop(func(int, int) bool { return false })
-			time.Sleep(reportEvery + reportGap)
-			ns[3].wantServers(1, 2, 0, "healed")
-			ns[2].wantServers(1, 2, 0, "healed")
-			time.Sleep(6 * joinEvery)
-			if got := ns[3].engine.NumMembers(); got != 3 || ns[1].logged("fleet-peer-silent") != 1 {
-				t.Errorf("the engine has %d members; log:\n%s", got, &ns[1].log)
-			}
+	for _, length := range []time.Duration{time.Minute, 10 * time.Minute, 2 * time.Hour} {
+		t.Run(length.String(), func(t *testing.T) {
+			suite.Extra.Case(t, length < time.Hour)
+			simulate(t, func(t *testing.T, n *network) {
+				ns := n.fleet("abc")
+				n.drop(func(from, to int) bool { return from == 3 || to == 3 })
+				time.Sleep(heardFor - reportEvery - time.Millisecond)
+				ns[3].wantServers(1, 2, 0, "after a lost report")
+				time.Sleep(reportEvery + 2*time.Millisecond)
+				ns[3].wantServers(1, 0, 0, "cut off")
+				ns[1].wantServers(1, 1, 0, "without ns3")
+				time.Sleep(length)
+				n.drop(func(int, int) bool { return false })
+				time.Sleep(reportEvery + reportGap)
+				ns[3].wantServers(1, 2, 0, "healed")
+				ns[2].wantServers(1, 2, 0, "healed")
+				time.Sleep(6 * joinEvery)
+				if got := ns[3].engine.NumMembers(); got != 3 || ns[1].logged("fleet-peer-silent") != 1 {
+					t.Errorf("the engine has %d members; log:\n%s", got, &ns[1].log)
+				}
+			})
 		})
 	}
 }

@@ -34,7 +34,7 @@ const (
 // TestSimulation checks the promises in docs/fleet.md. A seed repeats the faults, but not the jitter of probes.
 func TestSimulation(t *testing.T) {
 	judged := map[promise]int{}
-	for seed := range suite.Seeds(t, suite.Count(t, 12, 24)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 8, 24)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { play(t, seed, judged) })
 		})
