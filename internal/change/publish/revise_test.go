@@ -222,7 +222,8 @@ func (x *twins) describe(i int) (lines []string) {
 
 // Revisions must give the same answers, probes, state and refusals as compiling the whole zone.
 func TestRevisionsMatchCompile(t *testing.T) {
-	const seeds, acts = 16, 120
+	const acts = 120
+	seeds := suite.Count(t, 8, 16)
 	revised := 0
 	for seed := range suite.Seeds(t, seeds) {
 		synctest.Test(t, func(t *testing.T) {
