@@ -20,6 +20,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/decision"
+	"geodns/tests/suite"
 )
 
 // setting is a steered name to which a tag is added.
@@ -124,10 +125,12 @@ func (row effectRow) holdsAlready(s setting) bool {
 	return false
 }
 
-func settings() (list []setting) {
+// settings returns the combinations of records and policies.
+// The sample has every pair of kind, policy and further tags at least once, and rest has the other combinations.
+func settings() (sample, rest []setting) {
 	const hosts = "h1 A 192.0.2.1\nh2 A 192.0.2.2\nh3 A 198.51.100.1\nh4 A 198.51.100.2\n"
 	const addresses = "@ A 192.0.2.1\n@ A 192.0.2.2\n@ A 198.51.100.1\n@ A 198.51.100.2\n@ AAAA 2001:db8:1::1\n@ AAAA 2001:db8:1::2\n@ AAAA 2001:db8:2::1\n"
-	for _, kind := range []setting{
+	for i, kind := range []setting{
 		{"www", addresses, ""},
 		{"*", addresses, ""},
 		{"www", "@ A 203.0.113.1\n@ A 203.0.113.2\n@ AAAA 2001:db8:3::1\n", ""},
@@ -137,19 +140,24 @@ func settings() (list []setting) {
 		{"www", hosts + "@ CNAME h2\n", "; cname=lon:h1; cname=nyc:h3"},
 		{"www", "@ CNAME cdn.test.\n", "; pool=cdn1,cdn2,cdn3"},
 	} {
-		for _, policy := range []string{"", "; policy=nearest", "; policy=nearest; map=m", "; policy=failover; order=lon,nyc", "; policy=failover; order=a,198.51.100.1"} {
+		for j, policy := range []string{"", "; policy=nearest", "; policy=nearest; map=m", "; policy=failover; order=lon,nyc", "; policy=failover; order=a,198.51.100.1"} {
 			records := kind.records
 			if _, order, ok := strings.Cut(policy, "order="); ok { // a decision for secondaries to follow
 				records += kind.owner + `._state TXT "v=state1; active=` + strings.Split(order, ",")[0] + "\"\n"
 			}
-			for _, more := range []string{"", "; check=web", "; check=writer", "; pick=weighted; answers=1; check=web", "; pick=sticky; answers=1; check=web"} {
-				if kind.owner != "*" || more == "; check=web" {
-					list = append(list, setting{kind.owner, strings.ReplaceAll(records, "@ ", kind.owner+" "), kind.tags + policy + more})
+			for k, more := range []string{"", "; check=web", "; check=writer", "; pick=weighted; answers=1; check=web", "; pick=sticky; answers=1; check=web"} {
+				s := setting{kind.owner, strings.ReplaceAll(records, "@ ", kind.owner+" "), kind.tags + policy + more}
+				switch {
+				case kind.owner == "*" && more != "; check=web":
+				case i < 2 || (i+j+k)%5 == 0:
+					sample = append(sample, s)
+				default:
+					rest = append(rest, s)
 				}
 			}
 		}
 	}
-	return list
+	return sample, rest
 }
 
 // text returns the setting's zone, with tags added to one record.
@@ -271,6 +279,15 @@ func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
 // Every tag, with every policy, pick, kind of check and kind of record, is refused, or changes the
 // answers, or gets a warning that the status also shows. A tag that changes the answers gets none.
 func TestEveryTagWorksOrWarns(t *testing.T) {
+	sample, rest := settings()
+	t.Run("sample", func(t *testing.T) { tryEveryTag(t, sample) })
+	t.Run("rest", func(t *testing.T) {
+		suite.Extra.Only(t)
+		tryEveryTag(t, rest)
+	})
+}
+
+func tryEveryTag(t *testing.T, list []setting) {
 	file := filepath.Join(t.TempDir(), "networks.csv")
 	if err := os.WriteFile(file, []byte("prefix,country,subdivision,asn,lat,lon\n10.0.0.0/16,GB,,,51.5,0\n10.0.128.0/17,DE,,,52.5,13\n10.1.0.0/16,US,US-NY,64500,40.7,-74\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -303,7 +320,7 @@ func TestEveryTagWorksOrWarns(t *testing.T) {
 		return &cluster{z, p, chooser, *p.AllUp()}, warnings
 	}
 	outcomes, failures := map[string]int{}, map[effectRow]int{}
-	for _, s := range settings() {
+	for _, s := range list {
 		plain, plainWarnings := compile(s.text(""))
 		if plain == nil || slices.ContainsFunc(plainWarnings, func(w string) bool { return strings.Contains(w, "no record at site") }) {
 			continue

@@ -144,28 +144,31 @@ func TestCanary(t *testing.T) {
 	const n = 100_000
 	for _, nodes := range []int{1, 2, 7, 40} {
 		for answers := range 3 {
-			text := "www._steer TXT \"v=steer1; pick=weighted; weight=95@ams; weight=5@203.0.113.10; check=web"
-			if answers > 0 {
-				text += fmt.Sprintf("; answers=%d", answers)
-			}
-			c := serve(t, top+pool("www", nodes)+"www A 203.0.113.10\nams._site TXT \"v=site1; net=192.0.2.0/24\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"+text+"\"\n", noWorld(t))
-			r := c.rule(t, "www", wire.TypeA)
-			for _, down := range []string{"", "192.0.2.1"} {
-				if c.down(down); nodes == 1 && down != "" {
-					continue
+			t.Run(fmt.Sprintf("%d nodes, answers=%d", nodes, answers), func(t *testing.T) {
+				suite.Extra.Case(t, nodes == 2 || answers == nodes%3)
+				text := "www._steer TXT \"v=steer1; pick=weighted; weight=95@ams; weight=5@203.0.113.10; check=web"
+				if answers > 0 {
+					text += fmt.Sprintf("; answers=%d", answers)
 				}
-				random, canary := rand.New(rand.NewPCG(1, 2)), 0
-				client := netip.MustParseAddr("192.0.2.1")
-				for range n {
-					c.ask(client, random.Uint64())
-					if res := c.chooser.Address(&c.moment, r, steer.V4, nil); int(res.Pick[0]) == nodes {
-						canary++
+				c := serve(t, top+pool("www", nodes)+"www A 203.0.113.10\nams._site TXT \"v=site1; net=192.0.2.0/24\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"+text+"\"\n", noWorld(t))
+				r := c.rule(t, "www", wire.TypeA)
+				for _, down := range []string{"", "192.0.2.1"} {
+					if c.down(down); nodes == 1 && down != "" {
+						continue
+					}
+					random, canary := rand.New(rand.NewPCG(1, 2)), 0
+					client := netip.MustParseAddr("192.0.2.1")
+					for range n {
+						c.ask(client, random.Uint64())
+						if res := c.chooser.Address(&c.moment, r, steer.V4, nil); int(res.Pick[0]) == nodes {
+							canary++
+						}
+					}
+					if got := 100 * float64(canary) / n; math.Abs(got-5) > 0.3 {
+						t.Errorf("beside %d nodes, answers=%d, %q down: the canary has %.2f %%", nodes, answers, down, got)
 					}
 				}
-				if got := 100 * float64(canary) / n; math.Abs(got-5) > 0.3 {
-					t.Errorf("beside %d nodes, answers=%d, %q down: the canary has %.2f %%", nodes, answers, down, got)
-				}
-			}
+			})
 		}
 	}
 }
