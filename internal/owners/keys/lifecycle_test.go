@@ -16,6 +16,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
 	"geodns/tests/needs"
+	"geodns/tests/suite"
 )
 
 var rollPhases = []control.KeyPhase{control.KeysRollPublish, control.KeysRollDS, control.KeysRollSign}
@@ -31,7 +32,18 @@ func staysSecure(t *testing.T, n *internet) {
 }
 
 func TestAYearWithTwoRollOvers(t *testing.T) {
+	suite.Extra.Only(t)
 	t.Parallel()
+	playTwoRollOvers(t, 180)
+}
+
+func TestTwoRollOvers(t *testing.T) {
+	t.Parallel()
+	playTwoRollOvers(t, 30)
+}
+
+// playTwoRollOvers signs a zone, rolls its key after each of two periods of days, and signs it anew with another algorithm.
+func playTwoRollOvers(t *testing.T, days uint32) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.newMachine(off)
 		m.start()
@@ -45,8 +57,8 @@ func TestAYearWithTwoRollOvers(t *testing.T) {
 		seen := keysOf(m.serving(example))
 		for range 2 {
 			serial := m.serving(example).Serial()
-			if n.pass(180 * day); m.serving(example).Serial() < serial+18 {
-				t.Errorf("only %d versions in 180 days", m.serving(example).Serial()-serial)
+			if n.pass(time.Duration(days) * day); m.serving(example).Serial() < serial+days/10 {
+				t.Errorf("only %d versions in %d days", m.serving(example).Serial()-serial, days)
 			}
 			must(m.Roll(example))
 			for _, p := range rollPhases {
