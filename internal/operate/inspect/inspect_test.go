@@ -73,6 +73,7 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 func serveZone(t *testing.T, records, expect string, refuse bool) *rig {
 	cfg := config.Default()
 	cfg.Zones = t.TempDir()
+	cfg.Geo.Databases = []string{smallDatabase(t)}
 	if refuse {
 		cfg.RiskyChanges = mistake.Refuse
 	}
