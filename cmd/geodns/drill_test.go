@@ -61,7 +61,7 @@ blind._steer TXT "v=steer1"
 func TestDrillPlanFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"geodns.yaml":            "zones: zones\nstore: \"\"\nprobe-allow: [127.0.0.0/8]\n",
+		"geodns.yaml":            "zones: zones\nstore: \"\"\nprobe-allow: [127.0.0.0/8]\ngeo: {database: geo.mmdb}\n",
 		"zones/s.example.zone":   drilledZone,
 		"zones/bad.example.zone": "@ A 1\n",
 		"queries":                "127.0.0.1 www.s.example A\n",
@@ -75,6 +75,7 @@ func TestDrillPlanFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	harness.WriteTinyDatabase(t, filepath.Join(dir, "geo.mmdb"))
 	plan := func(args ...string) (int, string, string) {
 		var stdout, stderr bytes.Buffer
 		code := run(append([]string{"drill", "plan", "--config", filepath.Join(dir, "geodns.yaml"), "--lose"}, args...), &stdout, &stderr)

@@ -116,6 +116,8 @@ func TestPlanWeights(t *testing.T) {
 	t.Parallel()
 	zone, _ := randomSites(rand.New(rand.NewPCG(1, 1)))
 	config := configFor(t, zone+"www2 A 198.18.0.1\nwww2 A 198.18.1.1\nwww2 A 198.18.2.1\nwww2._steer TXT \"v=steer1; check=web\"\n")
+	writeTree(t, filepath.Dir(config), "geodns.yaml", "zones: .\nprobe-allow: [198.18.0.0/15]\ngeo: {database: geo.mmdb}\n",
+		"geo.mmdb", reviewDatabase(t, reviewCountries))
 	plan := "drill plan --lose s0 --config " + config
 	reviewed(t, plan, exitOK, "weighted by users", "s0 33%, s1 33%, s2 33% -> s1 50%, s2 50%")
 	reviewed(t, plan+" --weight addresses", exitOK, "weighted by address count per country")

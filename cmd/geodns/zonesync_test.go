@@ -42,7 +42,7 @@ func (s *site) awaitZone(name, what string, ok func(*control.Zone) bool) control
 		z = s.zone(name)
 		return ok(&z)
 	}
-	if !harness.Within(harness.Patience, time.Millisecond, reached) {
+	if !harness.Within(harness.Patience, 10*time.Millisecond, reached) {
 		s.t.Fatalf("%s is not %s: %+v %+v", name, what, z, z.Copy)
 	}
 	return z
