@@ -64,7 +64,7 @@ func (p *inProcess) start() error {
 		return nil
 	})
 	serving := func() bool { return strings.Contains(log.String(), `"serving"`) }
-	harness.Within(startLimit, 200*time.Microsecond, func() bool { return serving() || len(result) > 0 })
+	harness.Within(startLimit, time.Millisecond, func() bool { return serving() || len(result) > 0 })
 	if !serving() {
 		return fmt.Errorf("%w; its log:\n%s", cmp.Or(p.end(), errors.New("it did not begin to serve")), log)
 	}
@@ -109,7 +109,7 @@ func (p *inProcess) upgrade() error {
 	err := <-done
 	p.d = d.shared.current.Load()
 	serving := func() bool { return strings.Count(p.log.String(), `"serving"`) > started }
-	if err == nil && !harness.Within(startLimit, 200*time.Microsecond, serving) {
+	if err == nil && !harness.Within(startLimit, time.Millisecond, serving) {
 		return errors.New("it does not serve again")
 	}
 	return err
