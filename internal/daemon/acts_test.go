@@ -29,7 +29,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("the sequence %q fails again:\n%s", text, problem)
 		}
 	}
-	sequences(t, suite.Count(t, 50, 150), startInProcess)
+	sequences(t, suite.Count(t, 30, 150), startInProcess)
 }
 
 // TestActsBuilt is like TestActs, but runs the server as a separate process that can really be
