@@ -56,7 +56,7 @@ func allParts() []*part {
 		{name: "servers", long: suite.Random, has: isRandomOnServers, kind: rounds, share: 20, load: 0.5, takes: 2 * time.Minute},
 		{name: "comparison", long: suite.Random, has: isComparison, kind: rounds, share: 7, load: 1, takes: time.Minute, yields: true},
 		{
-			name: "lab", long: suite.Lab, has: declares("Lab"), kind: cases, share: 25, load: 0.35, takes: 90 * time.Second,
+			name: "lab", long: suite.Lab, has: declares("Lab"), kind: cases, share: 25, load: 0.25, takes: 90 * time.Second,
 			installs: [][]string{{"scripts/deps", ".ci/lab-packages"}},
 		},
 		{name: "remedies", long: suite.Remedies, has: declares("Remedies"), kind: cases, share: 8, load: 0.1, takes: time.Minute},
