@@ -3,9 +3,11 @@ package tests
 import (
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"geodns/tests/harness"
 	"geodns/tests/needs"
 )
 
@@ -20,13 +22,17 @@ warning() { geodns status --socket ~/ns1/control.sock | tr -s ' \n' ' ' | grep -
 ask() { dig @127.0.0.1 -p $port +short $1.example.org; }
 mkdir -p author/zones; git init -q --bare remote; git init -q author; git -C author remote add origin ~/remote
 printf '$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns\nns A 192.0.2.53\nwww A 192.0.2.1\n' > author/$zone
-printf 'listen: ["127.0.0.1:5301"]\nhttp: ""\nstore: ""\ncontrol: control.sock\n' > author/geodns.yaml
+printf 'listen: ["127.0.0.1:5301"]\nhttp: ""\nstore: ""\ncontrol: control.sock\n%s\n' "$geography" > author/geodns.yaml
 push 'echo "*.secret" > .gitignore' && git clone -q remote ns1 && cd ns1`
 
 type pullTerminal struct{ *terminal }
 
 func newPullTerminal(t *testing.T) pullTerminal {
 	term := pullTerminal{withBinary(t)()}
+	// Each pull would otherwise load the built-in geography. TestPullAsRoot needs a copy that others can read.
+	database := filepath.Join(t.TempDir(), "geo.mmdb")
+	harness.WriteTinyDatabase(t, database)
+	term.expect(`install -m 644 `+database+` .; geography="geo: {database: $PWD/geo.mmdb}"`, "")
 	term.expect(freePorts(t).Replace(pullSetup), "")
 	return term
 }
@@ -67,12 +73,12 @@ func TestPullChecksFirst(t *testing.T) {
 	term.rejects(`push 'sed -i s/2.2$/2.3/ $zone; echo "bad A nonsense" >> $zone'`, invalid)
 	term.warns(invalid)
 	term.expect(`ask www; sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' .git/geodns-pull.json`, "192.0.2.2")
-	term.rejects(`push 'sed -i /^bad/d $zone; echo "DE www A gets 192.0.2.2" > zones/example.org.expect'`, "example.org.expect:1: failed")
+	term.rejects(`push 'sed -i /^bad/d $zone; echo "GB www A gets 192.0.2.2" > zones/example.org.expect'`, "example.org.expect:1: failed")
 	term.warns("since 2020-01-02 03:04:05 UTC.*example.org.expect:1")
 	term.accepts(`push 'sed -i s/2.2$/2.3/ zones/*.expect'`)
 	term.expect("ask www", "192.0.2.3")
 
-	term.rejects(`push 'echo "nonsense: 1" >> geodns.yaml'`, "ns1/geodns.yaml:5:.*nonsense")
+	term.rejects(`push 'echo "nonsense: 1" >> geodns.yaml'`, "ns1/geodns.yaml:6:.*nonsense")
 	term.expect("git pull -q && ! warning", "")
 	term.refuses("pull", "nonsense")
 	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'`)
@@ -81,6 +87,12 @@ func TestPullChecksFirst(t *testing.T) {
 		"submodules are not supported; remove shared with git rm")
 	term.accepts(`push 'git rm -q shared'`)
 	term.expect("ls $TMPDIR", "")
+}
+
+// Only the built-in geography has a network in Germany.
+func TestPullWithTheBuiltInGeography(t *testing.T) {
+	term := newPullTerminal(t)
+	term.accepts(`push 'sed -i /^geo:/d geodns.yaml; echo "DE www A gets 192.0.2.1" > zones/example.org.expect'`)
 }
 
 func TestPullRemovesTheLastZone(t *testing.T) {
@@ -107,7 +119,7 @@ func TestPullFindsTheServersFiles(t *testing.T) {
 	for _, layout := range []string{
 		`push 'echo "zones: $HOME/ns1/zones/" >> geodns.yaml'`,
 		`ln -s ns1 ~/link; config=~/link/geodns.yaml; push 'sed -i s,/ns1/,/link/, geodns.yaml'`,
-		`ln -s ns1/zones ~/zones; config=~/outside.yaml; head -4 geodns.yaml > $config`,
+		`ln -s ns1/zones ~/zones; config=~/outside.yaml; head -5 geodns.yaml > $config`,
 	} {
 		term.accepts(layout)
 		term.rejects(`push 'echo "bad A nonsense" >> $zone'`, "nonsense")
