@@ -91,15 +91,22 @@ func (t Target) command(s Spec, port int, state string) ([]string, error) {
 }
 
 func geodnsConfig(s Spec, port int, state string) string {
+	var geography string
+	if s.database != "" {
+		geography = fmt.Sprintf("geo: {database: %s}\n", s.database)
+	}
 	if s.Config != "" {
-		return strings.ReplaceAll(s.Config, "@PORT@", fmt.Sprint(port))
+		return strings.ReplaceAll(s.Config, "@PORT@", fmt.Sprint(port)) + geography
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "listen: [\"127.0.0.1:%d\"]\nzones: zones\n", port)
 	fmt.Fprintf(&b, "store: %s/geodns.db\ncontrol: %s/control.sock\n", state, state)
-	if s.database != "" {
+	switch {
+	case !s.has("networks.csv"):
+		b.WriteString(geography)
+	case s.database != "":
 		fmt.Fprintf(&b, "geo: {networks: networks.csv, database: %s}\n", s.database)
-	} else if s.has("networks.csv") {
+	default:
 		b.WriteString("geo: {networks: networks.csv}\n")
 	}
 	fmt.Fprintf(&b, "http: \"\"\nidentity: {nsid: %q, version: %q, id-server: %q}\n", s.NSID, s.Version, s.ID)

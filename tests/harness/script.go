@@ -109,12 +109,16 @@ func running(ts *testscript.TestScript, neg bool) *Server {
 func cmdServe(ts *testscript.TestScript, neg bool, args []string) {
 	s := of(ts)
 	s.stop()
-	spec := Spec{Dir: ts.MkAbs(".")}
+	spec, tiny := Spec{Dir: ts.MkAbs(".")}, false
 	for _, a := range args {
 		key, value, _ := strings.Cut(a, "=")
 		switch key {
 		case "config":
 			spec.Config = ts.ReadFile(value)
+		case "geo":
+			if tiny = value == "tiny"; !tiny {
+				ts.Fatalf("serve has no geo=%s: use geo=tiny", value)
+			}
 		case "unloaded":
 			spec.Unloaded = strings.Split(value, ",")
 		case "nsid":
@@ -132,11 +136,11 @@ func cmdServe(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Check(err)
 			spec.Probes = n
 		default:
-			ts.Fatalf("serve has no %q: use config=, unloaded=, nsid=, version=, id=, idle=, asks=", key)
+			ts.Fatalf("serve has no %q: use config=, geo=, unloaded=, nsid=, version=, id=, idle=, asks=", key)
 		}
 	}
-	if spec.Config == "" && spec.has("networks.csv") {
-		// The scenario locates its clients itself, and the built-in data would take most of its time.
+	if tiny || spec.Config == "" && spec.has("networks.csv") {
+		// The scenario locates its clients itself or not at all, and the built-in data would take most of its time.
 		spec.database = "tiny.mmdb"
 		ts.Check(writeTinyDatabase(ts.MkAbs(spec.database)))
 	}
