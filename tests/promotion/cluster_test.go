@@ -166,18 +166,34 @@ func unless[T any](ok bool, detail T) error {
 // await waits until try succeeds on the given servers, or else on all that run.
 func (c *cluster) await(what string, try func(*server) error, servers ...*server) {
 	c.Helper()
+	c.awaitEvery(shortPause, what, try, servers...)
+}
+
+// awaitOutput is like await, for a condition that runs a command each time.
+func (c *cluster) awaitOutput(what string, try func(*server) error, servers ...*server) {
+	c.Helper()
+	pause := 7 * shortPause
+	if measuring {
+		pause = shortPause
+	}
+	c.awaitEvery(pause, what, try, servers...)
+}
+
+const shortPause = 100 * time.Millisecond
+
+func (c *cluster) awaitEvery(pause time.Duration, what string, try func(*server) error, servers ...*server) {
+	c.Helper()
 	if servers == nil {
 		servers = slices.DeleteFunc(slices.Clone(c.servers), func(s *server) bool { return s.group == 0 })
 	}
-	const shortPause = 100 * time.Millisecond
-	longPause := 3 * shortPause
+	longPause := max(pause, 3*shortPause)
 	if measuring {
-		longPause = shortPause
+		longPause = pause
 	}
 	for _, s := range servers {
 		attempt := func() error { return try(s) }
-		// Many conditions run a command, so a long wait polls less often.
-		if harness.Retry(time.Second, shortPause, attempt) == nil {
+		// A long wait polls less often.
+		if harness.Retry(time.Second, pause, attempt) == nil {
 			continue
 		}
 		if err := harness.Retry(patience, longPause, attempt); err != nil {
@@ -213,8 +229,8 @@ func (c *cluster) awaitPrimary(primary *server, term uint64) {
 		if r := status.Role; r.Primary != primary.name || r.Term != term || r.Phase != phase || len(status.Reasons) > 0 {
 			return fmt.Errorf("%+v, %q", r, status.Reasons)
 		}
-		want, err := primary.run("zone", "export", origin)
-		got, gotErr := s.run("zone", "export", origin)
+		want, err := primary.export()
+		got, gotErr := s.export()
 		return cmp.Or(err, gotErr, unless(got == want, got+"\nthe primary has\n"+want))
 	})
 }
@@ -344,6 +360,13 @@ func (s *server) says(command string, parts ...string) {
 
 func (s *server) status() (control.Status, error) {
 	return s.control.Status(context.Background(), false)
+}
+
+// export returns what geodns zone export prints for the main zone, without starting a process.
+func (s *server) export() (string, error) {
+	var text strings.Builder
+	err := s.control.Export(context.Background(), origin, control.ExportRequest{}, &text)
+	return text.String(), err
 }
 
 func absolute(name string) string {

@@ -89,7 +89,7 @@ func TestCommandsOnAPrimaryWithoutKeys(t *testing.T) {
 	ns3.says("promote", "lacks the signing keys of "+origin, "ns3 is the primary now")
 	ns3.says("drain fra --for 1h", "reaches no other server", "promote on a server that has the keys")
 	c.must(ns3.expect("www", "192.0.2.17"))
-	c.await("the status has the remedy", func(s *server) error {
+	c.awaitOutput("the status has the remedy", func(s *server) error {
 		return s.shows("status", "the primary ns3 is not a signer", "run geodns promote on a server that has the keys")
 	})
 	ns1.says("promote", "ns3 lacks signing keys", "repeat them here")
@@ -130,7 +130,7 @@ func TestDrainOnARestoredPrimary(t *testing.T) {
 	ns1.setLink(true)
 	c.awaitAnswer("later", added, ns1)
 	c.awaitPrimary(ns1, 2)
-	c.await("it names the drain", func(s *server) error { return s.shows("status", "these drains ended", ": fra;") }, ns1)
+	c.awaitOutput("it names the drain", func(s *server) error { return s.shows("status", "these drains ended", ": fra;") }, ns1)
 }
 
 // Regression: a former primary that had just returned accepted a drain without a word, and dropped it a moment later.
@@ -149,7 +149,7 @@ func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
 	c.begin()
 	ns1.setLink(false)
-	c.await("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
+	c.awaitOutput("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
 	before := ns1.must("zone", "export", origin)
 	c.must(ns1.update("cut-off"))
 	serial := regexp.MustCompile(`serial (\d+)`).FindStringSubmatch(before)[1]

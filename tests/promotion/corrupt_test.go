@@ -256,7 +256,7 @@ func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
 	ns2.kill()
 	ns1.start()
 	ns3.start()
-	c.await("the zone is restored", func(s *server) error { return s.shows("zone restore "+origin, "saves it in a file") }, ns1)
+	c.awaitOutput("the zone is restored", func(s *server) error { return s.shows("zone restore "+origin, "saves it in a file") }, ns1)
 	ns2.start()
 	ns1.add("later")
 	c.awaitAnswer("damaged", "NXDOMAIN")

@@ -102,7 +102,7 @@ func TestAcceptedFileMergesFromTheBaseline(t *testing.T) {
 // accept loads the held file of the main zone, once its baseline is here.
 func (s *server) accept() {
 	s.c.Helper()
-	s.c.await("it has the baseline", func(s *server) error { return s.shows("status", "keeps dynamic records") }, s)
+	s.c.awaitOutput("it has the baseline", func(s *server) error { return s.shows("status", "keeps dynamic records") }, s)
 	s.must("zone", "reload", origin)
 }
 
@@ -165,7 +165,7 @@ func TestNewerCheckout(t *testing.T) {
 	ns2.says("promote --dry-run", "ns2 would be the primary") // it has compared its files now
 	ns2.write(zoneFile, c.zone("new A 192.0.2.101"))
 	ns2.write(static, plainZone+"\nnew A 192.0.2.101\n")
-	c.await("it has compared the edits", func(s *server) error {
+	c.awaitOutput("it has compared the edits", func(s *server) error {
 		return s.shows("status", "shop.example.zone differs", "static.example.zone differs")
 	}, ns2)
 	ns2.says("promote", "if it is newer, accept", "old."+origin+" 0 IN A 192.0.2.100\n", added+" (kept if you accept the file)")

@@ -204,8 +204,8 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.must(ns1.update("cut-off"))
 	ns1.must("drain", "dub")
 	ns2.says("promote", "in place of ns1")
-	c.await("a drain warns that it is alone", func(s *server) error { return s.shows("drain dub --dry-run", "hears no other server") }, ns1)
-	c.await("a drain does not warn", func(s *server) error { return s.shows("drain dub --dry-run", "would be", "!hears no other") }, ns2)
+	c.awaitOutput("a drain warns that it is alone", func(s *server) error { return s.shows("drain dub --dry-run", "hears no other server") }, ns1)
+	c.awaitOutput("a drain does not warn", func(s *server) error { return s.shows("drain dub --dry-run", "would be", "!hears no other") }, ns2)
 	c.must(ns2.update("promoted"))
 
 	// After a restart it answers, but takes no updates.
@@ -230,7 +230,7 @@ func TestPartitionedPrimary(t *testing.T) {
 	if len(files) != 1 || !strings.Contains(c.exports(), "cut-off") {
 		t.Fatalf("the exports are %q, want one file with the cut-off update:\n%s", files, c.exports())
 	}
-	c.await("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
+	c.awaitOutput("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
 	ns1.kill()
 	c.await("the status misses ns1", func(s *server) error {
 		status, err := s.status()

@@ -38,7 +38,7 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	ns3.write(zoneFile, c.zone("new A 192.0.2.100"))
 	c.awaitAnswer("new", "192.0.2.100")
 	c.awaitReady("primary", "no: its zone files differ", "yes")
-	c.await("it explains what differing files mean", func(s *server) error {
+	c.awaitOutput("it explains what differing files mean", func(s *server) error {
 		return cmp.Or(s.shows("status --peers", "do not prevent a takeover"), ns2.shows("status", "run geodns pull here and on ns1"))
 	})
 
@@ -47,7 +47,7 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 		"commit", "-qm", "first", "--allow-empty")
 	commit, err := exec.Command("git", "-C", ns2.dir, "rev-parse", "HEAD").Output()
 	c.must(cmp.Or(err, gitdir.Record(ns2.path(".git"), "cannot fetch"+strings.Repeat(" <", 500), time.Now())))
-	c.await("it sees the failing pull of ns2", func(s *server) error {
+	c.awaitOutput("it sees the failing pull of ns2", func(s *server) error {
 		return cmp.Or(s.shows("status --peers", string(commit[:8])+" (pull fails)"), s.shows("status", "been failing on ns2", "cannot fetch"))
 	}, ns1, ns3)
 	scrape := append(ns2.site.Enter(), "curl", "-sS", "http://127.0.0.1:8053/metrics")
@@ -56,10 +56,10 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	}
 
 	ns1.kill()
-	c.await("it recommends ns3", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns2)
-	c.await("it recommends itself", func(s *server) error { return s.shows("status", "Run this here, on ns3") }, ns3)
+	c.awaitOutput("it recommends ns3", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns2)
+	c.awaitOutput("it recommends itself", func(s *server) error { return s.shows("status", "Run this here, on ns3") }, ns3)
 	ns3.kill()
-	c.await("it warns of the only choice", func(s *server) error {
+	c.awaitOutput("it warns of the only choice", func(s *server) error {
 		return s.shows("status", "so it may be cut off", "If they are lost, run geodns promote on ns2", "is ns2, but its zone files differ")
 	})
 }

@@ -51,11 +51,11 @@ func TestStatusOfMembers(t *testing.T) {
 	c.note(ns1.shows("status --peers", "including the catalog"))
 
 	ns1.kill()
-	c.await("it does not point to the lost primary", func(s *server) error {
+	c.awaitOutput("it does not point to the lost primary", func(s *server) error {
 		return s.shows("status --peers", "ns1 is not heard", "!run this command on")
 	}, ns3)
 	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
-	c.await("it misses ns1", func(s *server) error { return s.shows("status", "The secondary ns1 is not responding") }, ns2)
+	c.awaitOutput("it misses ns1", func(s *server) error { return s.shows("status", "The secondary ns1 is not responding") }, ns2)
 	c.note(ns2.shows("status", "!transfer.allow", "!upgrade the secondaries"))
 }
 
@@ -66,11 +66,11 @@ func TestKeysOfMembers(t *testing.T) {
 	for _, s := range c.servers {
 		s.must("reload")
 	}
-	c.await("it names the keys that it kept", func(s *server) error {
+	c.awaitOutput("it names the keys that it kept", func(s *server) error {
 		return s.shows("status", "is not a signer, but has the private keys of "+origin, s.path("state/keys"))
 	}, ns2)
 	c.must(os.RemoveAll(ns2.path("state/keys")))
-	c.await("the warning ends", func(s *server) error { return s.shows("status", "!private keys") }, ns2)
+	c.awaitOutput("the warning ends", func(s *server) error { return s.shows("status", "!private keys") }, ns2)
 
 	ns1.kill()
 	ns3.kill()
@@ -91,7 +91,7 @@ func TestPrimaryReportsLocalDrains(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
 	c.begin()
 	ns3.must("drain", "fra")
-	c.await("it names ns3", func(s *server) error { return s.shows("status", "fra is drained by a local command on ns3") }, ns1)
+	c.awaitOutput("it names ns3", func(s *server) error { return s.shows("status", "fra is drained by a local command on ns3") }, ns1)
 	c.note(ns3.shows("status", "fra is drained", "!local command"))
 	const remedy = "fra has a local drain on ns3; run geodns undrain fra there"
 	c.note(ns1.shows("undrain fra", remedy))
