@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // crowd simulates clients from many London networks, in rotation.
@@ -95,6 +97,7 @@ func (k *crowd) during(d time.Duration, rate int) {
 
 // Cluster 12: a site that is over capacity passes only its excess clients to the next site.
 func TestSpill(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestTrioOverload spills on real servers, and TestLoadStep in internal/steer/spill has the shares
 	t.Parallel()
 	c := newCluster(t)
 	nodes := c.webs(10, 11, 130)
@@ -162,7 +165,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 			t.Fatalf("during a ramp of 10 s, an answer has the TTL %d, want at most 11", ttl)
 		}
 		last = n
-		time.Sleep(either(0, every)) // paces the queries
+		time.Sleep(either(0, 3*every)) // paces the queries
 	}
 	if low > crowdSize/2 {
 		t.Errorf("at the start of the ramp, London got %d of %d networks, want at most half", low, crowdSize)

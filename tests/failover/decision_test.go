@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // moody is a node that sends a configurable greeting after a delay, so that tests control exactly
@@ -76,6 +78,7 @@ func TestFirstStepIsSlower(t *testing.T) {
 // All nodes of a failover fail briefly at once, as when a shared dependency is down. The answer
 // must not change during or after the outage.
 func TestAllFailForAMoment(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestTrioAllDown has such an outage
 	t.Parallel()
 	c := newCluster(t)
 	var nodes []*moody
@@ -120,6 +123,7 @@ db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failbac
 // Both databases lose power and come back writable, one after the other. The previous writer stays
 // in the answer, because it has a ten-second grace period.
 func TestBothWritersReturn(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestTrioWriters has the same outage
 	t.Parallel()
 	c := newCluster(t)
 	files := emptyDatabase(t)

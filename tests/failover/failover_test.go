@@ -78,6 +78,8 @@ const (
 	patience = 30 * time.Second
 	// moment is how long to watch answers that must not change. It is longer than a probe interval.
 	moment = time.Second
+	// commandGap is the pause between the attempts of a command, outside the measuring run.
+	commandGap = 700 * time.Millisecond
 	// stallProof is the probe settings under which a two-second stall changes no verdict.
 	stallProof = "every=800ms; timeout=800ms; fall=3; rise=1"
 )
@@ -183,7 +185,7 @@ func (c *cluster) eventuallyPrints(what string, holds func() bool) {
 	c.t.Helper()
 	if measuring {
 		c.eventually(what, holds)
-	} else if !harness.Within(2*patience, 2*every, holds) {
+	} else if !harness.Within(2*patience, commandGap, holds) {
 		c.t.Fatalf("timed out waiting until %s", what)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // A node that fails repeatedly takes longer to be restored each time: with rise=1, it needs 1, 4
@@ -66,6 +68,7 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 // Without damping, a flapping node would change the answers every time. With damping, it stays out
 // after its third failure until it passes 16 consecutive probes.
 func TestFlapping(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestDamping counts the probes of a flapping node
 	t.Parallel()
 	// The node passes 6 probes and fails 3. It counts probes, so a stall can't stretch that.
 	const passed, beat = 6, 9
@@ -129,6 +132,7 @@ www._steer TXT "v=steer1; check=web"
 // All nodes fail at once but are marked down one by one. The server must keep returning the whole
 // pool, not just the last one or two nodes.
 func TestHoldOfAPool(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestTrioAllDown holds a pool, and TestHoldOfWhatFailedTogether in internal/steer varies the order
 	t.Parallel()
 	const nodes = 6
 	c := newCluster(t)

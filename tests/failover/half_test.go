@@ -21,7 +21,7 @@ import (
 func (c *cluster) says(command string, texts ...string) {
 	c.t.Helper()
 	for _, text := range texts {
-		c.eventually(fmt.Sprintf("geodns %s says %q", command, text), func() bool {
+		c.eventuallyPrints(fmt.Sprintf("geodns %s says %q", command, text), func() bool {
 			return strings.Contains(c.geodns(strings.Fields(command)...), text)
 		})
 	}

@@ -59,7 +59,7 @@ www._steer TXT "v=steer1; policy=failover; order=one,two; pool=a,b; check=web"
 	c.serve()
 	shows := func(text string, args ...string) {
 		t.Helper()
-		c.eventually(fmt.Sprint(args, " shows ", text), func() bool { return strings.Contains(c.geodns(args...), text) })
+		c.eventuallyPrints(fmt.Sprint(args, " shows ", text), func() bool { return strings.Contains(c.geodns(args...), text) })
 	}
 	shows(c.addr(10).String()+": 200 OK", "status")
 	c.cname("a.cdn.example.")

@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // settling is the grace period after isolation during which no node is marked down.
@@ -230,6 +231,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 // Reachable anchors do not delay failover when a site is lost. TestSiteLost covers the case without
 // anchors.
 func TestSiteLostWithAnchors(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestUplinkCut has anchors, and TestSiteLoss in internal/steer/monitor has this outage
 	t.Parallel()
 	needsNamespaces(t)
 	x := newIslands(t)

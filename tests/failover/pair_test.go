@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // twin returns an independent second server with the same zone and nodes.
@@ -31,6 +33,7 @@ func (c *cluster) twin() *cluster {
 // change both servers return the same writer within the failover deadline. Neither switches while
 // both databases are writable.
 func TestWritersOfTwoServers(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestWriters has these changes of role, and TestTrioWriters has several servers
 	t.Parallel()
 	c := newCluster(t)
 	files := emptyDatabase(t)

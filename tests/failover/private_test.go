@@ -48,7 +48,7 @@ www._steer TXT "v=steer1; check=h1,h2"
 `)
 	c.serve()
 	var status string
-	c.eventually("all nodes have a result", func() bool {
+	c.eventuallyPrints("all nodes have a result", func() bool {
 		status = c.geodns("status")
 		return strings.Count(status, "200 OK") == 2 && strings.Count(status, "unknown authority") >= 2 && strings.Count(status, "does not allow sending its headers") >= 2
 	})

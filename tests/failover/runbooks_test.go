@@ -265,7 +265,7 @@ func (d *desk) follow(p *part) int {
 	varies := regexp.MustCompile(d.varies)
 	d.varies = ""
 	var got string
-	if !harness.Within(limit, 100*time.Millisecond, func() bool {
+	if !harness.Within(limit, either(every/2, commandGap), func() bool {
 		got = d.typed(p.command)
 		return slices.Equal(blurred(varies.ReplaceAllString(got, "")), blurred(varies.ReplaceAllString(p.output, "")))
 	}) {
@@ -311,7 +311,7 @@ func (d *desk) happen(event string) {
 		run(d.t, "sed", append([]string{"-i", "-e", strings.Join(args, " ")}, filepath.Join(d.dir, "zones/cluster.example.zone"))...)
 	case "until": // geodns status matches a regular expression
 		pattern := regexp.MustCompile(strings.Join(args, " "))
-		d.eventually(event, func() bool { return pattern.MatchString(d.typed("geodns status")) })
+		d.eventuallyPrints(event, func() bool { return pattern.MatchString(d.typed("geodns status")) })
 	default:
 		d.t.Fatalf("the runbook has the unknown test event %q", event)
 	}

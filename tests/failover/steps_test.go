@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/suite"
 )
 
 // With failback=DURATION, each failover step has its own timer. The first target waits for the
 // whole duration, even if another preferred target has been up for longer.
 func TestStepsWaitForThemselves(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestLead and TestLeadAgain in internal/steer have these timers
 	t.Parallel()
 	c := newCluster(t)
 	const after, apart = 6 * time.Second, 4 * time.Second

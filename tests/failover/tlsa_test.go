@@ -40,19 +40,19 @@ dane ` + renew() + "\n"
 		t.Errorf("the record matches, but the status warns:\n%s", c.geodns("status"))
 	}
 	record := renew()
-	c.eventually("the status suggests "+record+", and the node is up", func() bool {
+	c.eventuallyPrints("the status suggests "+record+", and the node is up", func() bool {
 		status := c.geodns("status")
 		return strings.Contains(status, "dane.cluster.example. "+record) && strings.Contains(status, "targets: 1 up")
 	})
 	c.zone(zone + "dane " + record + "\n")
-	c.eventually("the new record ends the warning", quiet)
+	c.eventuallyPrints("the new record ends the warning", quiet)
 
 	// The records of a mail host also apply to its last resort.
 	c.zone(zone + "dane " + record + `
 spare A ADDR.11
 spare._steer TXT "v=steer1; empty=mx"
 _PORT._tcp.spare TLSA 3 1 1 ` + strings.Repeat("0", 64) + "\n")
-	c.eventually("the status names the last resort of spare", func() bool {
+	c.eventuallyPrints("the status names the last resort of spare", func() bool {
 		return strings.Contains(c.geodns("status"), "spare.cluster.example. at "+mx.addr.String()+" matches no TLSA record")
 	})
 }

@@ -72,7 +72,8 @@ func TestTrioPowerLoss(t *testing.T) {
 		{"store lost after commands", true, []string{"tyo", "nyc", "tyo"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			suite.Extra.Case(t, measuring || test.name != "store lost") // the last case loses the store, too
+			// The last case loses the store, too. In TestTrioCommand, a primary returns with its store.
+			suite.Extra.Case(t, measuring || test.earlier != nil)
 			t.Parallel()
 			x := newTrio(t)
 			x.writeZone(threeSites, steered("self", leadSelf, 10), steered("held", manual, 10))

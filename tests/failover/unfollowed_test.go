@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // follower is a secondary with a lead=self failover. The test controls its primaries.
@@ -155,7 +156,7 @@ http: %q
 probe-allow: [127.0.0.0/8]
 keys: [{name: %s, algorithm: hmac-sha256, secret: %q}]
 secondary: [{zone: cluster.example, primaries: [%s], key: %s}]
-`, f.http, xfer, secret, strings.Join(addrs, ", "), xfer)})
+`, f.http, xfer, secret, strings.Join(addrs, ", "), xfer) + harness.TinyGeography(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,6 +214,8 @@ func TestPrimaryNotFollowed(t *testing.T) {
 		{"is dead, another one is not", 2, conduct{serial: 5, dead: true}, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			// TestHeard in internal/transfer/refresh has a quiet primary, and these pairs of primaries.
+			suite.Extra.Case(t, measuring || test.primaries == 1 && test.name != "is quiet")
 			t.Parallel()
 			f := follow(t, test.primaries)
 			lon, nyc := f.lon, f.nyc
@@ -239,7 +242,7 @@ func TestPrimaryNotFollowed(t *testing.T) {
 			why := strings.ReplaceAll(test.lost, "PRIMARY", first.addr.String())
 			var code int
 			// After a stall, the first reason may be another one.
-			f.eventually("status, zone status and readyz say that the primary is lost: "+why, func() bool {
+			f.eventuallyPrints("status, zone status and readyz say that the primary is lost: "+why, func() bool {
 				var ready string
 				code, ready = f.ready()
 				return !slices.ContainsFunc([]string{f.status("status"), f.status("zone", "status", origin), ready}, func(text string) bool {
