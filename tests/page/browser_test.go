@@ -70,6 +70,14 @@ func newBrowser(t testing.TB) *browser {
 	return b
 }
 
+// in returns the same browser for a subtest, on an empty page. The earlier page's server has ended.
+func (b *browser) in(t *testing.T) *browser {
+	own := &browser{t, b.ctx}
+	own.open("about:blank")
+	own.use(light)
+	return own
+}
+
 func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	check(b.t, chromedp.Do(b.ctx, steps...))

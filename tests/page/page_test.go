@@ -27,8 +27,10 @@ import (
 func TestStates(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
-	followIncidents(t, b, takesPictures())
-	showsTheDemo(t, b)
+	// The subtests share the browser, which is slow to start. Each one's servers end with it.
+	t.Run("incidents", func(t *testing.T) { followIncidents(t, b.in(t), takesPictures()) })
+	t.Run("demo", func(t *testing.T) { showsTheDemo(t, b.in(t)) })
+	t.Run("large cluster", func(t *testing.T) { showsALargeCluster(t, b.in(t)) })
 }
 
 func TestStatesOnMoreScreens(t *testing.T) {
@@ -93,7 +95,7 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 	stop()
 }
 
-// showsTheDemo looks at the page of make run, which is README's picture. It shares the browser, which is slow to start.
+// showsTheDemo looks at the page of make run, which is README's picture.
 func showsTheDemo(t *testing.T, b *browser) {
 	demo := &cluster{t: t, dir: startDemo(t), http: "127.0.0.1:8053"}
 	b.open(demo.url(""))
@@ -127,14 +129,12 @@ func startDemo(t *testing.T) (dir string) {
 	return cmd.Dir
 }
 
-func TestLargeCluster(t *testing.T) {
-	t.Parallel()
+func showsALargeCluster(t *testing.T, b *browser) {
 	var records string
 	for i := range 57 {
 		records += fmt.Sprintf("app%d._steer TXT \"v=steer1; policy=nearest; check=web\"\n", i)
 		records += fmt.Sprintf("app%d A 127.77.1.%d\napp%[1]d A 127.77.%[3]d.%[2]d\n", i, i+1, 2+i%2)
 	}
-	b := newBrowser(t) // first, because the cluster is busy while it waits
 	c := newCluster(t, 100, records)
 	c.kill("lon77", "nyc61", "nyc62", "nyc63")
 	c.load()
