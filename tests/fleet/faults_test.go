@@ -95,6 +95,7 @@ func TestLostMajority(t *testing.T) {
 
 // In a partition each side judges alone. Afterwards the vote returns by itself.
 func TestPartition(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestLostMajority judges alone, and TestPartitionHeals in internal/cluster/fleet has the return
 	length := time.Duration(0)
 	if measuring {
 		length = suite.Duration(t, time.Minute)

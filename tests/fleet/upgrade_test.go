@@ -68,6 +68,7 @@ func TestFailedUpgrade(t *testing.T) {
 }
 
 func TestKeyRotation(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestKeysRotateWithoutSilence in internal/cluster/fleet has these steps, and tests/promotion reloads keys
 	w, steady := newDispute(t)
 	old := 0
 	steady("rotating the key", func() {
@@ -111,6 +112,7 @@ func TestMixedReleases(t *testing.T) {
 
 // A server comes back under its name at another address, as a Kubernetes pod does.
 func TestReplacedServer(t *testing.T) {
+	suite.Extra.Case(t, measuring) // TestMovedServerIsNoDuplicate in internal/cluster/fleet moves a server, and TestLateAddress has the flag
 	w := newTrio(t)
 	moved, address := w.servers[1], w.prefix(1)+".15"
 	w.firewall(w.blind(2, 0))
