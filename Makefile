@@ -95,10 +95,14 @@ help: ## show this list
 
 ##@ Long tests
 
-# SEED is new unless it is given. PART and CASE reach the shell as variables, so that any name of a test is safe.
+# The long tests get a new seed, unless SEED is given.
+GIVEN_SEED = $(if $(filter-out file,$(origin SEED)),$(SEED))
+timings chaos: export GEODNS_TEST_SEED := $(or $(GIVEN_SEED),$(GEODNS_TEST_SEED),$(shell date +%s))
+
+# PART and CASE reach the shell as variables, so that any name of a test is safe.
 conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts
 	@$(GO) run ./tests/conformance -budget '$(BUDGET)' -previous '$(PREVIOUS)' -part "$$PART" -case "$$CASE" \
-		$(if $(filter-out file,$(origin SEED)),-seed '$(SEED)')
+		-seed '$(or $(GIVEN_SEED),0)'
 
 remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
 	scripts/deps
@@ -113,7 +117,7 @@ timings: export GEODNS_TEST_LONG = timings
 timings: ## as root, on an idle machine: enforce all time limits, which make test only prints
 	scripts/deps
 	$(GO) test -count=1 -p 1 -timeout 30m ./tests/failover ./tests/fleet ./tests/promotion ./internal/cluster/fleet
-	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestFaults ./tests/takeover
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 60m -run 'TestFaults|TestNoTakeover' ./tests/takeover
 	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/takeover
 	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
 

@@ -113,7 +113,11 @@ func (r *runner) repeat(ctx context.Context, p *part, id string, seed uint64) er
 	if err != nil {
 		return err
 	}
-	got := r.run(ctx, round{test: &test{pkg: pkg, name: name}, part: p, env: env, seed: seed})
+	one := &test{pkg: pkg, name: name}
+	for _, listed := range r.testsIn(ctx, p, function{pkg: pkg, name: name}) {
+		one.waits = max(one.waits, listed.waits)
+	}
+	got := r.run(ctx, round{test: one, part: p, env: env, seed: seed})
 	fmt.Print(got.output)
 	if got.outcome != passed {
 		return fmt.Errorf("%s: %s", id, got.outcome)

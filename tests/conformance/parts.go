@@ -122,5 +122,5 @@ func hasTimeLimits(f function) bool {
 }
 
 func otherTimeLimits() []string {
-	return []string{"tests/promotion:TestSwitchoverAndLoss", "tests/takeover:TestFaults"}
+	return []string{"tests/promotion:TestSwitchoverAndLoss", "tests/takeover:TestFaults", "tests/takeover:TestNoTakeover"}
 }

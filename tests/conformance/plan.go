@@ -84,10 +84,11 @@ func (r *runner) testsIn(ctx context.Context, p *part, f function) []*test {
 		return []*test{whole}
 	}
 	listing := r.run(ctx, round{test: whole, part: p, seed: 1, env: []string{suite.EnvList + "=1"}})
-	if listing.outcome == failed {
-		return []*test{whole} // so that it fails again, with a report
+	list := casesOf(listing.events, p, f.pkg)
+	if len(list) == 0 || listing.outcome == failed || listing.outcome == cutOff {
+		return []*test{whole} // so that the summary shows what becomes of it
 	}
-	return casesOf(listing.events, p, f.pkg)
+	return list
 }
 
 // casesOf returns the cases of a part that have reported themselves.

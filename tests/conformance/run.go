@@ -159,10 +159,10 @@ func judge(printed []byte, name string, exit error, late bool) result {
 	return got
 }
 
-// runAndReport runs a round, and prints a failure at once.
+// runAndReport runs a round, and prints a failure at once. It also keeps the log of a round that is cut off, which may have hung.
 func (r *runner) runAndReport(ctx context.Context, x round) result {
 	got := r.run(ctx, x)
-	if got.outcome != failed {
+	if got.outcome != failed && got.outcome != cutOff {
 		return got
 	}
 	file := regexp.MustCompile(`[^\w.-]+`).ReplaceAllString(x.part.name+"-"+x.test.String(), "-")
@@ -174,7 +174,9 @@ func (r *runner) runAndReport(ctx context.Context, x round) result {
 	if err != nil {
 		log = fmt.Sprint("not saved: ", err)
 	}
-	fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, excerpt(withoutPasses(got)), log, x.command())
+	if got.outcome == failed {
+		fmt.Printf("\nFAIL %s\n%s  log: %s\n  to repeat: %s\n", x.test, excerpt(withoutPasses(got)), log, x.command())
+	}
 	return got
 }
 

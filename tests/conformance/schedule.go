@@ -65,7 +65,8 @@ func schedule(ctx context.Context, queues []*queue, cpus float64, run func(conte
 		}
 		until := end
 		if len(together) > 0 {
-			until = time.Now().Add(time.Duration(float64(time.Until(end)) * q.part.share / 100))
+			portion := time.Duration(float64(time.Until(end)) * q.part.share / 100)
+			until = time.Now().Add(max(portion, q.part.takes+time.Second)) // a small budget still allows one test
 		}
 		share(ctx, []*queue{q}, cpus, until, run)
 	}

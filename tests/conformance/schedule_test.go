@@ -137,6 +137,17 @@ func TestPartThatRanNothingFails(t *testing.T) {
 	}
 }
 
+func TestSmallBudgetReachesTimeLimits(t *testing.T) {
+	queues := []*queue{
+		queueOf(part{name: "random", kind: rounds, share: 1}, 7, "1s"),
+		queueOf(part{name: "timings", share: 10, alone: true}, 7, "30s"),
+	}
+	play(t, 5*time.Minute, queues...)
+	if text, ok := summarise(queues); !ok {
+		t.Errorf("the summary is\n%s\nwant a pass of both parts", text)
+	}
+}
+
 func TestTimeLimitsHaveTheMachineAlone(t *testing.T) {
 	others := queueOf(part{name: "random", kind: rounds, share: 1}, 7, "1s", "1s")
 	alone := queueOf(part{name: "timings", share: 10, alone: true}, 7, slices.Repeat([]string{"30s"}, 100)...)

@@ -47,8 +47,11 @@ func TestServe(t *testing.T) {
 		return // Other servers need an explicit reload after each change.
 	}
 	n, rate := suite.Count(t, shortEdits, longEdits), 2_000
-	if n >= fullEdits {
+	switch {
+	case n >= fullEdits:
 		rate = 20_000
+	case n >= longEdits:
+		rate = 5_000
 	}
 	r := newRepository(t, suite.Rand(t, 0), 100+n/4, 1+n/20)
 	s, err := target.Start(harness.Spec{Dir: r.tree})

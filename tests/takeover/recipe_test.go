@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"fmt"
+	"geodns/tests/suite"
 	"os"
 	"regexp"
 	"slices"
@@ -74,9 +75,11 @@ func (c *cluster) changeEtcdMembers(on *machine, commands string) {
 // A running fleet gets the key, and later replaces an etcd member whose disk is lost.
 func TestRecipe(t *testing.T) {
 	t.Parallel()
-	t.Run("witness", func(t *testing.T) { addKeyAndReplaceMember(t, withWitness) })
-	if measuring {
-		t.Run("three-sites", func(t *testing.T) { addKeyAndReplaceMember(t, threeSites) })
+	for name, layout := range map[string]int{"witness": withWitness, "three-sites": threeSites} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, layout == withWitness)
+			addKeyAndReplaceMember(t, layout)
+		})
 	}
 }
 
