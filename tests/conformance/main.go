@@ -40,12 +40,13 @@ type options struct {
 
 func main() {
 	var o options
-	flag.DurationVar(&o.budget, "budget", 50*time.Minute, "the most time to take, including installs and builds")
+	budget := flag.String("budget", "50m", "the most time to take, including installs and builds")
 	flag.Uint64Var(&o.seed, "seed", 0, "the seed (default: a new one)")
 	flag.StringVar(&o.parts, "part", "", "the parts to run, such as lab,slips (default: all)")
 	flag.StringVar(&o.one, "case", "", "run only this PACKAGE:TEST of one part, once, with exactly that seed")
 	flag.StringVar(&o.previous, "previous", "", "the commit or tag of the previous release")
 	flag.Parse()
+	o.budget, _ = time.ParseDuration(*budget) // conform refuses 0
 	if err := conform(o); err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(1)
@@ -59,7 +60,7 @@ func conform(o options) error {
 	case err != nil:
 		return err
 	case o.budget < leastBudget:
-		return fmt.Errorf("BUDGET=%v is too short; give at least %v", o.budget, leastBudget)
+		return fmt.Errorf("BUDGET must be a duration of at least %.0fm, such as 20m", leastBudget.Minutes())
 	case o.one != "" && len(parts) != 1:
 		return errors.New("CASE needs exactly one PART, as in the command that a failure prints")
 	case os.Geteuid() != 0:

@@ -2,12 +2,13 @@ package takeover
 
 import (
 	"fmt"
-	"geodns/tests/suite"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/tests/suite"
 )
 
 // recipe holds the code blocks of "Set up etcd" and "Replace an etcd server" in docs/servers.md, with a cluster's addresses.
