@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
@@ -188,7 +189,13 @@ func (s *server) takeStoreNext() (release func()) {
 	f, err := os.Open(s.path("state/geodns.db"))
 	s.lab.must(err)
 	fd := int(f.Fd())
-	go func() { _ = unix.Flock(fd, unix.LOCK_EX) }()
+	go func() {
+		// Linux only wakes a waiter, which must then run before the next server tries the lock. Real-time priority
+		// ensures that on a busy machine, where it is permitted. The thread ends with the goroutine.
+		runtime.LockOSThread()
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0)
+		_ = unix.Flock(fd, unix.LOCK_EX)
+	}()
 	s.eventually(`grep -q -e "-> FLOCK.*:$(stat -c %i state/geodns.db) " /proc/locks`)
 	return func() { s.lab.must(f.Close()) }
 }
