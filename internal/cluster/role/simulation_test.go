@@ -17,7 +17,7 @@ import (
 // of records, and each acknowledged update is served or exported.
 func TestSimulation(t *testing.T) {
 	seed := suite.Seed(t)
-	for i := range suite.Count(t, 25, 60) {
+	for i := range suite.Count(t, 60, 60) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulate(t, rand.New(rand.NewPCG(seed, uint64(i)))) })

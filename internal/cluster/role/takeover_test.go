@@ -51,7 +51,7 @@ var withoutRule = flag.Int("without-rule", 0, "show what TestTakeoverSimulation 
 // the fleet is protected.
 func TestTakeoverSimulation(t *testing.T) {
 	seed := suite.Seed(t)
-	for i := range suite.Count(t, 10, 20) {
+	for i := range suite.Count(t, 20, 20) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
