@@ -191,8 +191,15 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				case 6, 7:
 					_, _ = s.keeper.UndrainAs(conditions.Caller{}, "", site, false) // fails if it is not drained
 				case 8:
-					time.Sleep(pick(r, time.Second, time.Minute))
-					synctest.Wait()
+					// A timer can change the answers meanwhile, and the oracle must note when.
+					for range pick(r, 1, 60) {
+						before := s.keeper.World()
+						time.Sleep(time.Second)
+						synctest.Wait()
+						if s.keeper.World() != before {
+							compare()
+						}
+					}
 				default:
 					s.judge(anyAddress(r), pick(r, health.Up, health.Down))
 				}
