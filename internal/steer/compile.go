@@ -114,7 +114,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 
 func newCompiler(z *zone.Zone, o Options) *compiler {
 	return &compiler{
-		ledger:    ledger{sign: 1, readers: map[input]map[string]int{}},
+		ledger:    ledger{delta: 1, readers: map[input]map[string]int{}},
 		z:         z,
 		o:         o,
 		p:         &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings},

@@ -11,10 +11,11 @@ import (
 )
 
 // ledger holds reference counts for the resources that policies use, so that Revise can replace
-// individual policies. Compiling a policy increments the counts; recompiling the same records with
-// sign set to -1 decrements them.
+// individual policies. Compiling a policy increments the counts; recompiling the same records
+// within retract decrements them.
 type ledger struct {
-	sign int
+	// delta is what each use adds to a count: 1, or -1 within retract.
+	delta int
 	// generation identifies the program revision that the counts are valid for.
 	generation int
 	// reshaped is set when a shared resource gains its first reference or loses its last, which
@@ -44,8 +45,8 @@ type input struct {
 
 // count updates a reference count, and reports whether that was the first or the last reference.
 func (l *ledger) count(n *int) bool {
-	*n += l.sign
-	return *n == 0 || *n == l.sign
+	*n += l.delta
+	return *n == 0 || *n == l.delta
 }
 
 // countShared updates the reference count of a resource that affects the Program's or LiveProgram's
@@ -74,7 +75,7 @@ func (l *ledger) read(owner []byte, in input) {
 		owners = map[string]int{}
 		l.readers[in] = owners
 	}
-	if owners[string(owner)] += l.sign; owners[string(owner)] == 0 {
+	if owners[string(owner)] += l.delta; owners[string(owner)] == 0 {
 		delete(owners, string(owner))
 	}
 	if len(owners) == 0 {
@@ -175,4 +176,11 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 		}
 		rel = rel[1+int(rel[0]):] // drop the first label
 	}
+}
+
+// retract runs compile so that it releases whatever it would otherwise use.
+func (l *ledger) retract(compile func()) {
+	l.delta = -1
+	compile()
+	l.delta = 1
 }

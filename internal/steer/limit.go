@@ -43,7 +43,7 @@ func (c *compiler) budget() int64 {
 	return min(baseBudget+growth*int64(c.z.Size()), freeBudget+max(0, SharedBudget-c.o.Charged))
 }
 
-func (c *compiler) spend(price int) { c.spent += int64(c.sign * price) }
+func (c *compiler) spend(price int) { c.spent += int64(c.delta * price) }
 
 // exhausted reports whether the budget is used up, and if so fails the current policy.
 func (c *compiler) exhausted() bool {

@@ -168,15 +168,15 @@ func (c *compiler) replace(old *Program, owners map[string]bool) (warnings []Pro
 	}
 	v.New = c.rules
 	c.rules = nil
-	// Release the old policies, by compiling them from the old zone with the opposite sign.
+	// Release the old policies, by compiling them again from the old zone.
 	c.z = old.zone
-	c.sign = -1
 	clear(c.owned)
-	for owner := range owners {
-		c.compileOwner([]byte(owner))
-	}
+	c.retract(func() {
+		for owner := range owners {
+			c.compileOwner([]byte(owner))
+		}
+	})
 	c.z = c.p.zone
-	c.sign = 1
 	return warnings
 }
 
@@ -221,11 +221,11 @@ func (c *compiler) splice() {
 		c.install(r, numbers[i])
 	}
 	// Release the old rules last, as in replace.
-	c.sign = -1
-	for _, r := range v.Old {
-		c.countRule(r)
-	}
-	c.sign = 1
+	c.retract(func() {
+		for _, r := range v.Old {
+			c.countRule(r)
+		}
+	})
 }
 
 // UsedTargets iterates over the local slots and targets that have not been retired by Revise.
