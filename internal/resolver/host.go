@@ -68,7 +68,7 @@ func (r *Resolver) searchName(x *search, name []byte) {
 			}
 			alias.TTL = r.ttl(rule, &alias, &res)
 			x.confined = x.confined || res.Confined || rule.Confines()
-			if res.Stage > steer.LastResort {
+			if res.Stage.IsEmpty() {
 				x.res = res
 				x.ttl = min(x.ttl, alias.TTL)
 				return
@@ -113,7 +113,7 @@ func (r *Resolver) searchNode(x *search, n zone.Node) {
 	x.rule = rule
 	x.ttl = min(x.ttl, r.ttl(rule, &s, &x.res))
 	x.confined = x.confined || x.res.Confined
-	if x.res.Stage < steer.LastResort {
+	if x.res.Stage.HasOwnRecords() {
 		x.records = s.Records
 	} else if x.res.Stage == steer.LastResort {
 		r.searchLastResort(x, rule)

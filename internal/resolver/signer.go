@@ -59,7 +59,7 @@ func appendSignature(dst, head, tail []byte) []byte {
 
 // fit restricts a choice among a rule's own records to one group, and returns its signature or none.
 func (sg signer) fit(rule *steer.Rule, t wire.Type, res *steer.Result, trace *steer.Trace) (sig steer.Signature) {
-	if set := sg.tables.Own(rule, familyOf(t), sg.in.Now); set != nil && res.Stage < steer.LastResort {
+	if set := sg.tables.Own(rule, familyOf(t), sg.in.Now); set != nil && res.Stage.HasOwnRecords() {
 		sig = set.Fit(sg.chooser, &sg.now, rule, familyOf(t), res, trace)
 	}
 	return sig
@@ -116,7 +116,7 @@ func (sg signer) fallBack(n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome 
 // alias returns the signature of a chosen CNAME, or prepares the proof that there is none. Without a
 // table it falls back to the ordinary CNAME. The results are as for steerAlias.
 func (sg signer) alias(n zone.Node, s *zone.RRset, rule *steer.Rule, res *steer.Result) (sig steer.Signature, o Outcome) {
-	if res.Stage > steer.LastResort {
+	if res.Stage.IsEmpty() {
 		if sg.emptied.nsec = sg.tables.Denial(rule, steer.V4, sg.in.Now); sg.emptied.nsec != nil {
 			return sig, NoData
 		}

@@ -233,7 +233,7 @@ func (r *Resolver) nothingLive(n zone.Node) {
 
 // answerResult adds the records that rule chose from s. rule is nil if they are not steered.
 func (r *Resolver) answerResult(owner []byte, s *zone.RRset, rule *steer.Rule, res *steer.Result) Outcome {
-	if res.Stage > steer.LastResort || s.Records == nil {
+	if res.Stage.IsEmpty() || s.Records == nil {
 		return r.unanswerable(res, s.TTL)
 	}
 	r.reply.Answer = put(r.reply.Answer, owner, s, s.TTL)
@@ -333,7 +333,7 @@ func (r *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (sig ste
 	}
 	s.TTL = r.ttl(rule, s, &res)
 	o = Answered
-	if res.Stage > steer.LastResort {
+	if res.Stage.IsEmpty() {
 		o = r.unanswerable(&res, s.TTL)
 	} else if records != nil {
 		s.Records = records
@@ -396,7 +396,7 @@ func (r *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	}
 	m := r.moment(true)
 	res := r.chooser.Address(m, rule, familyOf(s.Type), nil)
-	if res.Stage >= steer.LastResort {
+	if !res.Stage.HasOwnRecords() {
 		return true
 	}
 	s.TTL = r.ttl(rule, s, &res)

@@ -12,17 +12,20 @@ import (
 
 // A policy with cname= or pool= is an ordinary rule whose members are hosts. Its answer is one CNAME.
 
-// alias is a host that a steered CNAME can point to.
+// alias is a host that a steered CNAME, MX or SRV record can point to.
 type alias struct {
 	name    string // in presentation form
-	records []byte // the packed CNAME
+	records []byte // the name, packed as a CNAME
 	// id tells the member from the others, which may have the same host. It has the length of an IPv6
-	// address, in whose place it is stored.
+	// address, in whose place it is stored. For MX and SRV, it is the name in wire form.
 	id string
 	// addresses holds the host's addresses in this zone, which decide whether it is live. If there are
 	// none, the member has targets of its own.
 	addresses []member
 }
+
+// wireName returns the host's name in wire form.
+func (a *alias) wireName() []byte { return a.records[2:] }
 
 // addresses returns the addresses that decide whether a host is live, or nil.
 func (x *member) addresses() []member {
@@ -190,20 +193,6 @@ func (c *Chooser) Alias(in *Inputs, r *Rule, t *Trace) (records []byte, res Resu
 // eligible default site. With check=, another site stands in for that one, as for addresses.
 func (in *Inputs) ordinary(r *Rule) bool {
 	return r.perSite && r.steps == nil && !in.NoClient && (r.def == NoSite || len(r.Spec.Check) == 0)
-}
-
-// bestOf returns the eligibility of a host, which is that of its best address.
-func bestOf(addresses []member, of func(*member) Eligibility) Eligibility {
-	best := Down
-	for i := range addresses {
-		switch w := of(&addresses[i]); {
-		case w == Eligible:
-			return w
-		case w == Awaited, best == Down:
-			best = w
-		}
-	}
-	return best
 }
 
 // hostUp reports whether a site's host has enough live addresses in each family. A site has only one

@@ -163,7 +163,7 @@ func (w *resorts) visit(host []byte) {
 	if r != nil {
 		// A steered CNAME can also point to each of its hosts, and to its own last resort.
 		for _, x := range r.family[V4].members {
-			w.visit(x.alias.records[2:])
+			w.visit(x.alias.wireName())
 		}
 		target, _, _ := wire.NextRecord(r.lastResort[V4])
 		w.visit(target)

@@ -211,3 +211,21 @@ func BenchmarkAddress(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkFilterHosts filters MX records, with all hosts up and with one down.
+func BenchmarkFilterHosts(b *testing.B) {
+	for _, tags := range []string{"", "; answers=1"} {
+		for _, down := range [][]string{nil, {"192.0.2.1"}} {
+			b.Run(fmt.Sprintf("short=%t/down=%d", tags != "", len(down)), func(b *testing.B) {
+				c := serve(b, top+strings.Replace(mailZone, "; answers=1", tags, 1), noWorld(b))
+				r := c.rule(b, "mail", wire.TypeMX)
+				c.down(down...)
+				b.ReportAllocs()
+				for n := uint64(0); b.Loop(); n++ {
+					c.ask(netip.Addr{}, n)
+					c.chooser.FilterHosts(&c.moment, r, nil)
+				}
+			})
+		}
+	}
+}

@@ -237,7 +237,7 @@ func clientOf(a netip.Addr) steer.Client {
 
 // picked returns the chosen addresses in answer order.
 func picked(addrs []netip.Addr, res steer.Result) (out []netip.Addr) {
-	if res.Stage >= steer.LastResort {
+	if !res.Stage.HasOwnRecords() {
 		return nil
 	}
 	if res.Pick == nil {

@@ -8,37 +8,6 @@ import (
 	"geodns/internal/steer/ranking"
 )
 
-// Stage is the fallback level at which an answer was found.
-type Stage int8
-
-// Steady comes before all other stages: live records that are not flaky. Results and traces show it as Normal.
-const Steady Stage = -1
-
-// The stages, from most to least preferred.
-const (
-	Normal        Stage = iota // live records at sites that meet their floor
-	BelowFloor                 // live records, ignoring floors
-	PartlyLive                 // nothing is live: records that work, ignoring need= and their nodes' other addresses
-	Reached                    // the same, counting targets that are down although some name server reaches them
-	Held                       // nothing is live: the last live records (empty=hold)
-	AsIfLive                   // nothing is live: all undrained records
-	AsIfUndrained              // everything is drained: all records
-	LastResort                 // the addresses or host in empty=
-	Nothing                    // empty=none: no data
-	NoWriter                   // role=writable: no possible writer is known
-	OtherFamily                // the active failover step has only the other address family: no data
-	Blocked                    // the failover policy failed to compile: see Rule.Problem
-	Confined                   // only=yes: the listed sites have nothing to give
-)
-
-// String returns the stage's name as shown in explanations.
-func (s Stage) String() string {
-	return [...]string{
-		"normal", "below-floor", "partly-live", "reached", "held", "as-if-live", "as-if-undrained", "last-resort",
-		"nothing", "no-writer", "other-family", "invalid-policy", "no-listed-site",
-	}[s]
-}
-
 // Result describes the records selected for an answer.
 type Result struct {
 	Stage Stage
@@ -90,7 +59,10 @@ type Chooser struct {
 	beyond  []SiteID
 	ranking *Ranking      // the ranking used for the current query
 	reach   ranking.Reach // describes the order of sites for the current query
+	// borrows is set once the active failover step has left the queried family to another step: see Chooser.step.
+	borrows bool
 	scores  [MaxMembers]uint64
+	graded  [MaxMembers]gradedHost
 	sums    [MaxSites]uint64 // weight per site: see family.weigh
 	// skipped[:skips] lists the sites that were skipped for this client (see shedsClient). seen
 	// marks the sites and nodes already counted for an answer (see Count).
@@ -127,18 +99,9 @@ func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
 // fullChain is the slow path of record selection. It applies every filter and fallback.
 func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
-	// Try live records first, then the best evidence, then fall back according to empty=.
-	if c.collectSteady(in, r, f, spread, order, &res, t) ||
-		c.collect(in, r, f, pass{stage: Normal, floors: true, spread: spread}, order, &res, t) ||
-		c.collect(in, r, f, pass{stage: BelowFloor, spread: spread}, order, &res, t) {
+	if c.descend(in, r, f, Steady, Reached, spread, order, &res, t) {
 		c.pick(in, r, fam, &res, t)
 		return res
-	}
-	for stage := PartlyLive; stage <= Reached; stage++ {
-		if in.tries(r, stage) && c.collect(in, r, f, pass{stage: stage}, order, &res, t) {
-			c.pick(in, r, fam, &res, t)
-			return res
-		}
 	}
 	// With cname=, a client of unknown location gets the ordinary CNAME, which is a result without a pick. If no host is
 	// live at all, a last resort or empty=none applies to this client too.
@@ -148,63 +111,67 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 	}
 	t.note("empty", "nothing is live")
 	res.Confined = c.reach.Only && fam.anyLive(in, r)
-	followsEmpty := !in.revives(r) && !in.Circular // empty= gives a last resort or no data
-	if followsEmpty {
-		switch {
-		case r.Spec.Empty != steertxt.EmptyNone:
-			res.Stage = LastResort
-		case res.Confined:
-			res.Stage = Confined
-		default:
-			res.Stage = Nothing
-		}
-		if !res.Confined {
-			res.Scope = 0 // no client gets live records, so the answer is the same for all
-		}
-		return res
-	}
-	if in.hasHeld(r, int(f)) && c.collect(in, r, f, pass{stage: Held}, order, &res, t) {
+	revives := in.revives(r) || in.Circular
+	if (revives || c.servedOverIPv4(in, r, f, order, res, t)) && c.descend(in, r, f, Held, AsIfUndrained, spread, order, &res, t) {
 		c.pick(in, r, fam, &res, t)
 		return res
 	}
-	// Retry, ignoring first health and then drains. Still prefer a site that meets its floor in
-	// both families.
-	for stage := AsIfLive; stage <= AsIfUndrained; stage++ {
-		if c.collect(in, r, f, pass{stage: stage, floors: true}, order, &res, t) ||
-			c.collect(in, r, f, pass{stage: stage}, order, &res, t) {
-			c.pick(in, r, fam, &res, t)
-			return res
-		}
-	}
-	if c.reach.Only {
-		res.Stage = Confined
-		return res
-	}
-	// No failover step has a record to return.
+
+	// Unless only=yes singles out this client, no client gets records, so the answer is the same for all.
+	ownAnswer := res.Confined || (revives && c.reach.Only)
 	res.Stage = Nothing
-	res.Scope = 0
-	if r.blocked {
+	switch {
+	case !revives && r.Spec.Empty != steertxt.EmptyNone:
+		res.Stage = LastResort
+		// Clients with working IPv4 must not get this answer from a cache.
+		ownAnswer = ownAnswer || (c.reach.Only && r.family[V4].anyLive(in, r))
+	case ownAnswer:
+		res.Stage = Confined
+	case !revives: // empty=none
+	case r.blocked:
 		res.Stage = Blocked
-	} else if r.neverHadWriter(in) && r.holdsFamily(&r.steps[0], f) {
+	case r.neverHadWriter(in) && r.holdsFamily(&r.steps[0], f):
 		res.Stage = NoWriter
+	}
+	if !ownAnswer {
+		res.Scope = 0
 	}
 	return res
 }
 
-// tries reports whether a stage up to Reached can apply. A node that most sites cannot reach is better
-// than a dead one, but not better than a last resort.
-func (in *Inputs) tries(r *Rule, stage Stage) bool {
-	if stage == Steady {
-		return in.avoidsFlaky(r)
+// servedOverIPv4 reports whether the last resort must stay out of an AAAA answer. Clients prefer IPv6, so it would
+// take them from nodes that still work over IPv4. The reverse does no harm, and clients without IPv6 need it.
+func (c *Chooser) servedOverIPv4(in *Inputs, r *Rule, f Family, order []SiteID, res Result, t *Trace) bool {
+	if f == V4 || r.Spec.Empty == steertxt.EmptyNone {
+		return false
 	}
-	return stage != Reached || (in.Verdicts.AnyReached() && r.Spec.Empty.KeepsRecords())
+	c.collect(in, r, V4, pass{stage: PartlyLive}, order, &res, nil)
+	if len(c.candidates) == 0 {
+		return false
+	}
+	t.note(ServedOverIPv4, "")
+	return true
 }
 
-// pass configures one attempt to find candidates: the stage, whether floors apply, and whether
-// sites and nodes may shed the client.
-type pass struct {
-	stage          Stage
-	floors, spread bool
+// descend collects the candidates of the first pass between two stages that gives an answer, and reports whether there is one.
+func (c *Chooser) descend(in *Inputs, r *Rule, f Family, first, last Stage, spread bool, order []SiteID, res *Result, t *Trace) bool {
+	c.borrows = false
+	for _, p := range &ladder {
+		if !p.stage.within(first, last) || !in.tries(r, int(f), p) {
+			continue
+		}
+		p.spread = p.spread && spread
+		before := *res
+		found := c.collect(in, r, f, p, order, res, t)
+		// A failover step that is steady only in the other family may still have flaky records in this one.
+		if p.stage == Steady && (res.Stage != Normal || len(c.candidates) == 0) {
+			*res = before
+			t.forgetSteps() // results and traces do not show this stage
+		} else if found {
+			return true
+		}
+	}
+	return false
 }
 
 // collect gathers the candidates for one pass and reports whether it succeeded.

@@ -219,10 +219,10 @@ func (c *compiler) install(r *Rule, number int) {
 	c.p.rules.Set(number, r)
 	c.p.index.add(c.z.Hash(r.Owner), r)
 	for f := range r.family {
-		c.settle(r.family[f].members)
+		c.settle(r.family[f].members, PartlyLive)
 	}
 	for i := range r.hosts {
-		c.settle(r.hosts[i].members)
+		c.settleHost(r.hosts[i].addresses())
 	}
 	c.spread(r)
 	c.countRule(r)
@@ -257,18 +257,31 @@ func (c *compiler) tie(m *member) {
 }
 
 // settle gives members their final bits in LiveProgram.Drained, and ties those of one node together.
-func (c *compiler) settle(members []member) {
+func (c *compiler) settle(members []member, aloneFrom Stage) {
 	for i := range members {
 		m := &members[i]
 		if m.siteUnit != noUnit {
 			m.siteUnit = c.p.SiteUnit(int(m.siteUnit))
 		}
 		c.tie(m)
+		m.aloneFrom = aloneFrom
 		m.own = c.newUnit()
 		if m.unit == noUnit {
 			m.unit = m.own
 		}
-		c.settle(m.addresses())
+		c.settleHost(m.addresses())
+	}
+}
+
+// settleHost is settle for the addresses of a host. With or without a node, a host that has lost only IPv6 is
+// better than one that has lost IPv4: see judgeHost.
+func (c *compiler) settleHost(addresses []member) {
+	c.settle(addresses, BelowFloor)
+	oneMachine := len(addresses) == 2 && addresses[0].addr.Is4() != addresses[1].addr.Is4()
+	for i := range addresses {
+		if a := &addresses[i]; oneMachine && a.unit == a.own {
+			a.unit = addresses[1-i].own // a drain of either address drains both
+		}
 	}
 }
 

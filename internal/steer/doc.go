@@ -5,6 +5,9 @@
 // floor, then picks, limits and orders the remaining records. Answers and explanations use the same
 // pure function of the Program, the verdicts, the client and a random number.
 //
+// The order of preference, from steady records down to drained ones, is written once, in ladder.go. spec_test.go
+// states what clients need from an answer.
+//
 // Invariant: a Program is immutable. Choosing does not allocate or read the clock, and its work is
 // bounded by the size of the RRset.
 //
@@ -13,8 +16,8 @@
 // Compiling: compile, declare, builder, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*,
 // unsteered, vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
-// Choosing: program, choose, quick, eligible, flaky, pick, weights, span, spread, prefetch, ttl, trace, reason,
-// ranking, answersets and signed. nearest, failover, alias and mxsrv each compile and choose one kind of policy.
+// Choosing: program, ladder, choose, quick, eligible, flaky, pick, weights, span, spread, prefetch, ttl, trace, reason,
+// ranking, answersets and signed. nearest, failover, alias and mxsrv (with needs) each compile and choose one kind of policy.
 //
 // State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, drained,
 // command, changed, meter, savedrule and typeset.
@@ -57,7 +60,7 @@
 //
 // After an update or IXFR, Program.Revise recompiles only the names whose records, policies or
 // hosts changed. The compiler keeps a ledger of what the policies use, and retracts an old policy
-// by compiling it again with the opposite sign. Compiler code that reads another name, or adds
+// by compiling it again within ledger.retract. Compiler code that reads another name, or adds
 // anything that rules share, must therefore record it in the ledger. A test compares revisions with
 // full compilation after random changes. The whole zone is compiled in these cases:
 //

@@ -247,7 +247,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 // describe writes the records and TTLs that a rule answers with.
 func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
 	put := func(res steer.Result, all int) {
-		if res.Stage < steer.LastResort {
+		if res.Stage.HasOwnRecords() {
 			res.Stage = steer.Normal // clients see only the records
 		}
 		// Resolvers shuffle an answer, so its order does not count.

@@ -5,25 +5,26 @@ import "geodns/internal/health"
 // Eligibility describes whether a record may be returned and, if not, why.
 type Eligibility uint8
 
-// Values of Eligibility.
+// Values of Eligibility. Of a host's addresses in one family, the lowest value counts.
 const (
-	Eligible Eligibility = iota
-	Down
-	Uncertain // health is unknown, but the check requires the node to be confirmed up
-	Awaited   // newly added and awaiting its first health check
+	Eligible  Eligibility = iota
+	Awaited               // newly added and awaiting its first health check
+	Uncertain             // health is unknown, but the check requires the node to be confirmed up
 	Drained
+	Down
 	wasNotLive // not among the last live members (empty=hold)
+	noAddress  // the host has no address of the family
 )
 
 func (w Eligibility) String() string {
 	return [...]string{
-		"", "down", "not known to be up", "waiting for its first health check", "drained", "not among the last live records",
+		"", "waiting for its first health check", "not known to be up", "drained", "down", "not among the last live records", "",
 	}[w]
 }
 
 // counts reports whether a member counts towards its site's floor. New members count even before
 // their first verdict, so adding one cannot take the site down.
-func (w Eligibility) counts() bool { return w == Eligible || w == Awaited }
+func (w Eligibility) counts() bool { return w <= Awaited }
 
 // eligible determines whether a record may be returned at the given fallback stage.
 func (r *Rule) eligible(in *Inputs, x *member, stage Stage) Eligibility {
@@ -31,7 +32,8 @@ func (r *Rule) eligible(in *Inputs, x *member, stage Stage) Eligibility {
 		return Drained
 	}
 	if list := x.addresses(); list != nil {
-		return bestOf(list, func(a *member) Eligibility { return r.eligible(in, a, stage) })
+		w, _ := judgeHost(list, stage, func(a *member) Eligibility { return r.eligible(in, a, stage) })
+		return w
 	}
 	if in.Slots != nil && stage < AsIfUndrained && in.Verdicts.Drains() && in.drainedByAgent(x) {
 		return Drained
@@ -60,7 +62,8 @@ func (r *Rule) untroubled(in *Inputs, fam *family) bool {
 // live returns a member's eligibility based on health alone.
 func (r *Rule) live(in *Inputs, x *member) Eligibility {
 	if list := x.addresses(); list != nil {
-		return bestOf(list, func(a *member) Eligibility { return r.live(in, a) })
+		w, _ := judgeHost(list, Normal, func(a *member) Eligibility { return r.live(in, a) })
+		return w
 	}
 	return r.liveAt(in, x, Normal)
 }
@@ -148,10 +151,8 @@ func (r *Rule) unsteady(in *Inputs) bool {
 		}
 	}
 	for i := range r.hosts {
-		for j := range r.hosts[i].members {
-			if in.troubled(&r.hosts[i].members[j]) {
-				return true
-			}
+		if in.troubled(&r.hosts[i].member) {
+			return true
 		}
 	}
 	return false

@@ -108,7 +108,7 @@ func compare(t *rapid.T, m *model, c *cluster, f int, a netip.Addr) {
 	if again := picked(m.addrs[f], told); !slices.Equal(again, answer) || told.Stage != got.Stage || told.Site != got.Site || told.Scope != got.Scope {
 		t.Fatalf("with a trace, the answer is %v, %+v; want %v, %+v as without one", again, told, answer, got)
 	}
-	if got.Stage < steer.LastResort {
+	if got.Stage.HasOwnRecords() {
 		var list []netip.Addr
 		for _, i := range trace.Picked {
 			list = append(list, m.addrs[f][i])

@@ -124,9 +124,8 @@ func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t 
 		if c.step(in, r, f, &r.steps[active], p, res, t) {
 			return true
 		}
-		binding := r.Shared() || in.forced(r)
 		// With an order for each family, an active step of the other family does not bind this one.
-		if binding && (!r.orderPerFamily || r.holdsFamily(&r.steps[active], f)) {
+		if in.binds(r) && (!r.orderPerFamily || r.holdsFamily(&r.steps[active], f)) {
 			// Keep a forced or shared step until a new decision is made. Otherwise clients could
 			// reach a second writer, and name servers would disagree.
 			return false
@@ -145,13 +144,19 @@ func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t 
 	return false
 }
 
-// step collects a failover step's records of family f. The step is selected even if only the
-// other address family is available, because A and AAAA must not point to different nodes.
+// binds reports whether all clients must use the active step, even if it does not work for them.
+func (in *Inputs) binds(r *Rule) bool { return r.Shared() || in.forced(r) }
+
+// step collects a failover step's records of family f. A step that works only in the other family is selected
+// too, so that A and AAAA point to the same nodes, unless the clients of f can be served further down the ladder.
 func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if c.stepRecords(in, r, f, s, p, res, t) {
 		return true
 	}
-	if r.orderPerFamily || !r.under(in).stepEligible(s, p) {
+	if r.orderPerFamily || c.borrows || !r.under(in).stepEligible(s, p) {
+		return false
+	}
+	if c.borrows = r.under(in).servesElsewhere(s, f); c.borrows {
 		return false
 	}
 	if s.site != NoSite {
@@ -167,6 +172,18 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 		c.stepRecords(in, r, f, s, pass{stage: AsIfLive}, res, t)
 	}
 	return true
+}
+
+// servesElsewhere reports whether clients of family f can get working records, although a pass has none for them in
+// the step that serves the other family.
+func (fo failover) servesElsewhere(s *step, f Family) bool {
+	weakest := pass{stage: Reached, without: bothFamilies &^ f.set()}
+	// Clients prefer IPv6. With a standby's AAAA records, most would leave a step that works as it was meant to.
+	meantForIPv4 := f == V6 && !fo.holdsFamily(s, V6)
+	if meantForIPv4 || fo.in.binds(fo.Rule) {
+		return fo.stepEligible(s, weakest)
+	}
+	return fo.firstIn(weakest, -1) >= 0
 }
 
 // stepRecords adds a step's eligible records of family f, and reports whether there are any.

@@ -280,20 +280,24 @@ func (fo failover) failBack(
 	return from, up, again
 }
 
-// bestPass returns the first of the Chooser's passes in which some step works, as far as this server
-// knows. If there is none, it returns the pass for live records, and false.
-func (fo failover) bestPass() (p pass, some bool) {
-	passes := [...]pass{{stage: Steady, floors: true}, {stage: Normal, floors: true}, {stage: Normal}, {stage: PartlyLive}, {stage: Reached}}
-	for _, p := range passes {
-		// Floors don't choose a writer: one that is below its floor is still the only one.
-		if (p.floors && fo.needsWriter != nil) || !fo.in.tries(fo.Rule, p.stage) {
+// descend returns the first pass between two stages in which some step is eligible, and the first such step.
+// If there is none, it returns the pass for live records, and -1.
+func (fo failover) descend(first, last Stage) (p pass, step int) {
+	for _, p := range &ladder {
+		if !p.stage.within(first, last) || !fo.in.tries(fo.Rule, ofSteps, p) {
 			continue
 		}
-		if fo.firstIn(p, -1) >= 0 {
-			return p, true
+		if step := fo.firstIn(p, -1); step >= 0 {
+			return p, step
 		}
 	}
-	return pass{stage: Normal}, false
+	return pass{stage: Normal}, -1
+}
+
+// bestPass returns the first pass in which some step works, as far as this server knows, and whether there is one.
+func (fo failover) bestPass() (p pass, some bool) {
+	p, step := fo.descend(Steady, Reached)
+	return p, step >= 0
 }
 
 // firstUp returns the index of the first failover step that is up, or -1. If no step is live, a step that
@@ -316,13 +320,10 @@ func (fo failover) firstIn(p pass, begin int) int {
 	return -1
 }
 
-// firstUndrained returns the step that answers point to if all are down and none is active. Like
-// Chooser.inSteps, it tries all steps with floor= applied and then without.
+// firstUndrained returns the step that answers point to if all are down and none is active.
 func (fo failover) firstUndrained() int {
-	if step := fo.firstIn(pass{stage: AsIfLive, floors: true}, -1); step >= 0 {
-		return step
-	}
-	return max(fo.firstIn(pass{stage: AsIfLive}, -1), 0)
+	_, step := fo.descend(AsIfLive, AsIfLive)
+	return max(step, 0)
 }
 
 // writers returns the names of the writable steps, including drained ones. open is the number of
@@ -395,7 +396,7 @@ func (fo failover) stepEligible(s *step, p pass) bool {
 	whole := true
 	fo.eachOf(s, func(x *member) {
 		w := fo.eligible(fo.in, x, p.stage)
-		some = some || w == Eligible
+		some = some || (w == Eligible && p.counts(x))
 		whole = whole && w.counts()
 	})
 	// For a node, the floor is that it works in both families.

@@ -192,7 +192,7 @@ func TestLeadIsTheFirst(t *testing.T) {
 				r := c.rule(t, "www", typeOf(steer.Family(f)))
 				plain := c.with(r, steer.Family(f), nil)
 				led := c.with(r, steer.Family(f), led)
-				if m.writers() || m.steer.Failback.Mode != steertxt.FailbackAuto || plain.Stage > steer.BelowFloor {
+				if m.writers() || m.steer.Failback.Mode != steertxt.FailbackAuto || !plain.Stage.IsLive() {
 					continue
 				}
 				if plain.Stage != led.Stage || plain.Site != led.Site || !slices.Equal(plain.Pick, led.Pick) {
@@ -351,7 +351,7 @@ func TestLeadAfterRestart(t *testing.T) {
 }
 
 // Regression test: when each site had lost one address family, queries for the family that the
-// active step had lost got no data. That family may be unreachable from this server only.
+// active step had lost got no data.
 func TestHalfDeadSteps(t *testing.T) {
 	c := serve(t, top+`
 db A 192.0.2.1
@@ -364,7 +364,7 @@ up._check TXT "v=check1; type=tcp; port=80"
 db._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=up"
 `, noWorld(t))
 	c.down("192.0.2.1", "2001:db8:2::1")
-	for f, want := range map[steer.Family]string{steer.V4: "192.0.2.1", steer.V6: "2001:db8:1::1"} {
+	for f, want := range map[steer.Family]string{steer.V4: "198.51.100.1", steer.V6: "2001:db8:1::1"} {
 		c.chooser.Reset()
 		got := picked(c.addrs(t, "db", f), c.chooser.Address(&c.moment, c.rule(t, "db", typeOf(f)), f, nil))
 		if len(got) != 1 || got[0].String() != want {

@@ -37,7 +37,7 @@ func (c *cluster) marked(t *testing.T, typ wire.Type) string {
 	if typ == wire.TypeMX {
 		res = c.chooser.FilterHosts(&c.moment, r, nil)
 	}
-	if res.Stage > steer.BelowFloor {
+	if !res.Stage.IsLive() {
 		return res.Stage.String()
 	}
 	marks := []byte("........")

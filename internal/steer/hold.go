@@ -15,11 +15,8 @@ import (
 // two outages either, because a busy server finds simultaneous failures far apart.
 
 // LastLiveSet marks the records to return when nothing is live. It has one bitset each for A, AAAA, and MX
-// or SRV.
+// or SRV (ofTargets).
 type LastLiveSet [3][]uint64
-
-// ofTargets is the index of the MX or SRV bitset in a LastLiveSet.
-const ofTargets = int(families)
 
 func (k LastLiveSet) equal(o LastLiveSet) bool {
 	return slices.EqualFunc(k[:], o[:], slices.Equal)
@@ -93,12 +90,12 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 	for f := range r.family {
 		members := r.family[f].members
 		note(f, len(members), func(i int) (string, bool) {
-			return members[i].id(), r.eligible(in, &members[i], Normal) == Eligible
+			return members[i].id(), r.eligible(in, &members[i], BelowFloor) == Eligible
 		})
 		held = in.holdConfined(r, &r.family[f], lost[f]) || held
 	}
 	note(ofTargets, len(r.hosts), func(i int) (string, bool) {
-		return string(r.hosts[i].name), r.reachable(in, &r.hosts[i], Normal) == Eligible
+		return r.hosts[i].id(), r.eligible(in, &r.hosts[i].member, BelowFloor) == Eligible
 	})
 	return now, lost, held
 }
@@ -111,7 +108,7 @@ func (r *Rule) outlives(in *Inputs, of int, since time.Time) bool {
 	case !in.probes() || in.Probes.LastPassed == nil:
 		return true
 	case of == ofTargets:
-		return slices.ContainsFunc(r.hosts, func(h host) bool { return h.foreign || slices.ContainsFunc(h.members, passed) })
+		return slices.ContainsFunc(r.hosts, func(h host) bool { return passed(h.member) })
 	}
 	return slices.ContainsFunc(r.family[of].members, passed)
 }
@@ -145,7 +142,7 @@ func (in *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) 
 		for _, s := range sites {
 			members = append(members, fam.bySite[s].members...)
 		}
-		if slices.ContainsFunc(members, func(i uint16) bool { return r.eligible(in, &fam.members[i], Normal) == Eligible }) {
+		if slices.ContainsFunc(members, func(i uint16) bool { return r.eligible(in, &fam.members[i], BelowFloor) == Eligible }) {
 			continue
 		}
 		for _, i := range members {
@@ -186,7 +183,7 @@ func (r *Rule) bits(kept *keptSet) (k LastLiveSet) {
 			was[rest[:n]] = true
 			rest = rest[n:]
 		}
-		k[ofTargets] = bitsOf(len(r.hosts), func(i int) bool { return was[string(r.hosts[i].name)] })
+		k[ofTargets] = bitsOf(len(r.hosts), func(i int) bool { return was[r.hosts[i].id()] })
 	}
 	return k
 }

@@ -50,3 +50,26 @@ func (b *ruleBuilder) followHost(host []byte) (last []byte, addrs []netip.Addr) 
 	}
 	return name.Bytes(), addrs
 }
+
+// neededUntil holds the last stage at which a host must work in each family that it has. One name serves clients of both
+// families, and far more of them need IPv4 than IPv6.
+var neededUntil = [families]Stage{V4: BelowFloor, V6: Normal}
+
+// judgeHost returns the eligibility of a host at a stage, given that of each address, and the families in which an address
+// is eligible.
+func judgeHost(addresses []member, stage Stage, of func(*member) Eligibility) (w Eligibility, works familySet) {
+	best := [families]Eligibility{noAddress, noAddress}
+	for i := range addresses {
+		f := FamilyOfAddr(addresses[i].addr)
+		best[f] = min(best[f], of(&addresses[i]))
+	}
+	w = min(best[V4], best[V6])
+	for f, in := range best {
+		if in == Eligible {
+			works |= Family(f).set()
+		} else if lost := !in.counts() && in != noAddress; lost && stage <= neededUntil[f] {
+			w = max(w, in)
+		}
+	}
+	return w, works
+}

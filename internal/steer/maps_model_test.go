@@ -157,7 +157,7 @@ func TestPoolEqualsOracle(t *testing.T) {
 				var want steertxt.Name
 				if res.Stage == steer.LastResort {
 					want = m.steer.EmptyHost
-				} else if res.Stage < steer.LastResort {
+				} else if res.Stage.HasOwnRecords() {
 					want = hostOf(m.steer.Pool[res.Pick[0]], m.addrs[0][res.Pick[0]])
 				}
 				if got, _, _ := wire.NextRecord(records); string(got) != string(want) {

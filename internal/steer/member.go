@@ -32,7 +32,6 @@ type Member struct {
 	in     *Inputs
 	rule   *Rule
 	member *member
-	host   *host // set instead of member for an MX or SRV target
 	// index is the position in the RRset, or -1 for a host's address. family may be ofTargets.
 	index, family int
 }
@@ -52,10 +51,11 @@ func (in *Inputs) Members(r *Rule, t wire.Type) []Member {
 	list := make([]Member, len(r.hosts))
 	for i := range r.hosts {
 		h := &r.hosts[i]
-		list[i] = Member{
-			Host: wire.NameString(h.name), SiteIndex: -1, SiteID: NoSite, Unit: noUnit, Own: noUnit, Priority: h.priority, Foreign: h.foreign,
-			in: in, rule: r, host: h, index: i, family: ofTargets,
-		}
+		list[i] = in.view(r, &h.member)
+		list[i].index = i
+		list[i].family = ofTargets
+		list[i].Priority = h.priority
+		list[i].Foreign = h.foreign()
 	}
 	return list
 }
@@ -117,22 +117,15 @@ func (x *Member) NodeName() string {
 
 // WireHost returns Host in wire form, or nil.
 func (x *Member) WireHost() []byte {
-	if x.host != nil {
-		return x.host.name
-	} else if x.member.alias != nil {
-		return x.member.alias.records[2:]
+	if x.member.alias == nil {
+		return nil
 	}
-	return nil
+	return x.member.alias.wireName()
 }
 
 // Addresses returns the addresses that the member's host has in this zone, which decide its health.
 func (x *Member) Addresses() (list []Member) {
-	var addresses []member
-	if x.host != nil {
-		addresses = x.host.members
-	} else {
-		addresses = x.member.addresses()
-	}
+	addresses := x.member.addresses()
 	for i := range addresses {
 		list = append(list, x.in.view(x.rule, &addresses[i]))
 	}
@@ -142,7 +135,7 @@ func (x *Member) Addresses() (list []Member) {
 // Quorums yields groups of the member's own targets, which have one check each, and how many of the
 // group must be live for the member to be.
 func (x *Member) Quorums(yield func(targets []uint32, need int) bool) {
-	for q := 0; x.member != nil && q < x.member.quorums(); q++ {
+	for q := range x.member.quorums() {
 		if !yield(x.member.quorum(q, Normal)) {
 			return
 		}
@@ -150,19 +143,11 @@ func (x *Member) Quorums(yield func(targets []uint32, need int) bool) {
 }
 
 // At returns whether the member may be returned at a fallback stage.
-func (x *Member) At(stage Stage) Eligibility {
-	if x.host != nil {
-		return x.rule.reachable(x.in, x.host, stage)
-	}
-	return x.rule.eligible(x.in, x.member, stage)
-}
+func (x *Member) At(stage Stage) Eligibility { return x.rule.eligible(x.in, x.member, stage) }
 
 // Health is like At(Normal), but ignores drains.
 func (x *Member) Health() Eligibility {
-	switch {
-	case x.host != nil && x.At(Normal) == Down:
-		return Down
-	case x.host != nil, x.in.Slots == nil:
+	if x.in.Slots == nil {
 		return Eligible
 	}
 	return x.rule.live(x.in, x.member)
@@ -181,27 +166,14 @@ const (
 
 // Drainer returns what has drained the member.
 func (x *Member) Drainer() Drainer {
-	if x.host != nil {
-		return x.targetDrainer()
-	}
-	switch {
-	case x.At(AsIfLive) != Drained:
-		return NotDrained
-	case x.member.drained:
-		return DrainedInZone
-	case !x.member.commanded(x.in.Drained) && x.in.Slots != nil && x.in.drainedByAgent(x.member):
-		return DrainedByAgent
-	}
-	return DrainedByCommand
-}
-
-// targetDrainer is Drainer for an MX or SRV target.
-func (x *Member) targetDrainer() Drainer {
+	inZone := func(a member) bool { return a.drained }
 	switch {
 	case x.At(Normal) != Drained:
 		return NotDrained
-	case slices.ContainsFunc(x.host.members, func(a member) bool { return a.drained }):
+	case x.member.drained, slices.ContainsFunc(x.member.addresses(), inZone):
 		return DrainedInZone
+	case !x.member.commanded(x.in.Drained) && x.in.Slots != nil && x.in.drainedByAgent(x.member):
+		return DrainedByAgent
 	}
 	return DrainedByCommand
 }
@@ -211,7 +183,7 @@ func (x *Member) Kept() bool { return x.index >= 0 && x.in.wasLive(x.rule, x.fam
 
 // Step returns the index of the first failover step that has the record, or -1.
 func (x *Member) Step() int {
-	if x.index < 0 || x.host != nil {
+	if x.index < 0 {
 		return -1
 	}
 	var has func(step) bool
@@ -237,8 +209,8 @@ func (r *Rule) each(f func(*member)) {
 		}
 	}
 	for i := range r.hosts {
-		for j := range r.hosts[i].members {
-			f(&r.hosts[i].members[j])
+		for j := range r.hosts[i].addresses() {
+			f(&r.hosts[i].alias.addresses[j])
 		}
 	}
 }

@@ -20,11 +20,10 @@ type model struct {
 	sites   map[string]steertxt.Site
 	nodes   map[string]steertxt.Node
 	checks  map[string]steertxt.Check
-	steer   steertxt.Steer // the policy for www, mail or cdn
+	steer   steertxt.Steer // the policy for www or cdn
 	maps    []steertxt.Map // the records of the policy's map
 	pool    bool           // each node stands for a host, and its one address for the host's name
 	addrs   [2][]netip.Addr
-	exch    []exchanger
 	world   []region
 	verdict map[probed]health.State
 	reached map[probed]bool // down, but some name server reaches it
@@ -32,7 +31,6 @@ type model struct {
 	active  int             // the active failover step, or -1
 	forced  bool            // the active step is used regardless of health
 	kept    []netip.Addr    // the last live addresses, for empty=hold
-	keptMX  []int           // the last live MX records
 	pressure
 }
 
@@ -50,14 +48,6 @@ type region struct {
 	asn         uint32
 	located     bool
 	lat, lon    float64
-}
-
-// exchanger is an MX record with its target's addresses, which are nil for a target outside the
-// zone.
-type exchanger struct {
-	priority int
-	target   string
-	addrs    []netip.Addr
 }
 
 var (
@@ -339,7 +329,7 @@ func drawClient(t *rapid.T) netip.Addr {
 
 func (m *model) drawMoment(t *rapid.T) {
 	clear(m.drained)
-	m.forced, m.kept, m.keptMX = false, nil, nil
+	m.forced, m.kept = false, nil
 	if m.active = -1; chance(t, 3) {
 		// Everything is up.
 		for p := range m.verdict {
@@ -365,9 +355,6 @@ func (m *model) drawMoment(t *rapid.T) {
 	}
 	probe(m.addrs[0])
 	probe(m.addrs[1])
-	for _, e := range m.exch {
-		probe(e.addrs)
-	}
 	for i := range 3 {
 		probe(m.nodes[fmt.Sprintf("n%d", i)].Probes)
 		if chance(t, 8) {
@@ -386,11 +373,6 @@ func (m *model) drawMoment(t *rapid.T) {
 	}
 	if m.steer.Empty == steertxt.EmptyHold && m.steer.Policy != steertxt.PolicyFailover && !chance(t, 4) {
 		m.kept = append(some(t, m.addrs[0], 7), some(t, m.addrs[1], 7)...)
-		for i := range m.exch {
-			if rapid.Bool().Draw(t, "kept") {
-				m.keptMX = append(m.keptMX, i)
-			}
-		}
 	}
 }
 
@@ -408,9 +390,6 @@ func (m *model) keptBits() (k steer.LastLiveSet) {
 				mark(f, i)
 			}
 		}
-	}
-	for _, i := range m.keptMX {
-		mark(2, i)
 	}
 	return k
 }
@@ -484,16 +463,6 @@ func (m *model) text(owner string) string {
 			if !m.pool {
 				fmt.Fprintf(&b, "%s %s %s\n", owner, typ, a)
 			}
-		}
-	}
-	for _, e := range m.exch {
-		fmt.Fprintf(&b, "%s MX %d %s\n", owner, e.priority, e.target)
-		for _, a := range e.addrs {
-			typ := "A"
-			if a.Is6() {
-				typ = "AAAA"
-			}
-			fmt.Fprintf(&b, "%s %s %s\n", e.target, typ, a)
 		}
 	}
 	if len(m.steer.CNAMEs) > 0 || m.pool {

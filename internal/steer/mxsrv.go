@@ -1,184 +1,152 @@
 package steer
 
 import (
+	"cmp"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
 
-// FilterHosts filters an MX or SRV set. It omits records whose target has no live address, and applies
-// answers= to each priority. Choosing between priorities is left to the client.
+// FilterHosts filters an MX or SRV set. The answer has the best hosts of each of the rule's needs. A short answer keeps
+// answers= of the best in each priority, and one of the best of each need. Choosing between priorities is left to the client.
 func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
-	res := Result{Site: NoSite, Unsteady: r.unsteady(in)}
+	res := Result{Site: NoSite, Unsteady: r.unsteady(in), Stage: Nothing}
 	t.begin(r, V4)
-	// Use the first stage that leaves a record.
-	for stage := Steady; stage <= AsIfUndrained; stage++ {
-		if stage == BelowFloor {
-			continue // floors do not apply to MX and SRV
-		}
-		if !in.tries(r, stage) {
-			continue
-		}
-		if stage == Held && r.Spec.Empty == steertxt.EmptyNone {
-			t.note("empty", "nothing is live")
-			res.Stage = Nothing
-			return res
-		}
-		if stage == Held && !in.hasHeld(r, ofTargets) {
-			continue
-		}
-		res.Stage = max(stage, Normal)
-		t.stage(res.Stage)
-		c.candidates = c.candidates[:0]
-		for i := range r.hosts {
-			w := r.reachable(in, &r.hosts[i], stage)
-			if stage == Held && !in.wasLive(r, ofTargets, i) {
-				w = wasNotLive
-			}
-			t.member(V4, i, w)
-			if w == Eligible {
-				c.candidates = append(c.candidates, uint16(i))
-			}
-		}
-		if len(c.candidates) > 0 {
-			break
+	for i := range r.hosts {
+		c.graded[i] = gradedHost{grade: r.grade(in, i)}
+		res.Stage = min(res.Stage, c.graded[i].grade[bothFamilies])
+	}
+	if !res.Stage.mayWork() && r.Spec.Empty == steertxt.EmptyNone {
+		t.note("empty", "nothing is live")
+		res.Stage = Nothing
+		return res
+	}
+	res.Stage = max(res.Stage, Normal)
+	for i := range r.needs {
+		c.promote(c.bestFor(&r.needs[i], leftOut), candidate)
+	}
+	hosts := c.candidates[:0]
+	for i := range r.hosts {
+		if c.graded[i].place == candidate {
+			hosts = append(hosts, uint16(i))
 		}
 	}
-	eligible := hostSetOf(c.candidates)
-	if c.keepNeeded(in, r) {
-		slices.Sort(c.candidates) // restore zone order
-	}
-	t.candidates(c.candidates)
+	t.candidates(hosts)
 	if r.answers > 0 {
-		fit := hostSetOf(c.candidates)
-		c.byPriority(in, r, &eligible)
-		c.keepOneNeeded(in, r, &fit)
+		hosts = c.shortAnswer(in, r)
 	}
-	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
-		copy(res.Pick, c.candidates)
-	}
+	res.Pick = c.copyPicks(hosts)
 	t.picked(res.Pick, nil)
 	return res
 }
 
-// reachable returns a target's eligibility. A target is eligible if any of its addresses is, or if
-// it has none in this zone.
-func (r *Rule) reachable(in *Inputs, h *host, stage Stage) Eligibility {
-	if h.foreign {
-		return Eligible
-	}
-	why := Down
-	for i := range h.members {
-		w := r.eligible(in, &h.members[i], stage)
-		if w == Eligible {
-			return Eligible
-		}
-		if w == Drained {
-			why = Drained
-		}
-	}
-	return why
+// gradedHost is what FilterHosts knows of a host.
+type gradedHost struct {
+	grade grade
+	place placement
 }
 
-// keepsNextHops reports whether the rule has MX hosts that forward mail to better priorities.
-func (r *Rule) keepsNextHops() bool {
-	return r.filteredType == wire.TypeMX && r.Spec.Backup == steertxt.BackupForwards
-}
+// grade holds the first stage at which a host is acceptable to a client, by the families that the client has.
+type grade [bothFamilies + 1]Stage
 
-// hostSet is a set of indexes into Rule.hosts.
-type hostSet [MaxMembers / 64]uint64
+// placement is how far a host has come on its way into the answer.
+type placement uint8
 
-func hostSetOf(list []uint16) (s hostSet) {
-	for _, i := range list {
-		s.add(i)
-	}
-	return s
-}
+const (
+	leftOut   placement = iota
+	candidate           // answers= may still leave it out
+	inAnswer
+)
 
-func (s *hostSet) add(i uint16)      { s[i/64] |= 1 << (i % 64) }
-func (s *hostSet) has(i uint16) bool { return bit(s[:], uint32(i)) }
-
-// keepNeeded gives each set in r.needed its best records back, if the candidates have none of them. It
-// reports whether it added any.
-func (c *Chooser) keepNeeded(in *Inputs, r *Rule) bool {
-	if r.needed == nil {
-		return false
-	}
-	chosen := hostSetOf(c.candidates)
-	had := len(c.candidates)
-	for _, set := range r.needed {
-		// Prefer live hosts, then undrained ones, then any.
-		for _, stage := range [...]Stage{Normal, AsIfLive, AsIfUndrained} {
-			if slices.ContainsFunc(set, chosen.has) {
-				break
-			}
-			for _, i := range set {
-				if r.reachable(in, &r.hosts[i], stage) == Eligible {
-					c.candidates = append(c.candidates, i)
-					chosen.add(i)
-				}
-			}
-		}
-	}
-	return len(c.candidates) > had
-}
-
-// keepOneNeeded gives a short answer one record of each set in r.needed that it lacks. fit holds the candidates before
-// the answer was shortened, and the extra record comes from those.
-func (c *Chooser) keepOneNeeded(in *Inputs, r *Rule, fit *hostSet) {
-	chosen := hostSetOf(c.candidates)
-	for _, set := range r.needed {
-		if slices.ContainsFunc(set, chosen.has) {
+// grade descends the ladder until a host is acceptable in each of its families.
+func (r *Rule) grade(in *Inputs, i int) grade {
+	h := &r.hosts[i]
+	g := grade{Nothing, Nothing, Nothing, Nothing}
+	pending := h.families
+	for at := 0; pending != 0; at++ { // the last pass accepts every host
+		p := ladder[at]
+		if !in.tries(r, ofTargets, p) || (p.stage == Held && !in.wasLive(r, ofTargets, i)) {
 			continue
 		}
-		had := len(c.candidates)
-		for _, i := range set {
-			if fit.has(i) {
-				c.candidates = append(c.candidates, i)
+		works := r.worksIn(in, h, p.stage)
+		pending &^= works
+		for over := range g {
+			if works&familySet(over) != 0 {
+				g[over] = min(g[over], p.stage)
 			}
 		}
-		if added := c.candidates[had:]; len(added) > 0 {
-			c.candidates = append(c.candidates[:had], added[below(mix(in.Draw), uint64(len(added)))])
-		}
 	}
+	return g
 }
 
-// byPriority limits each priority to the number of records in answers=. eligible holds the candidates without those that
-// keepNeeded has added.
-func (c *Chooser) byPriority(in *Inputs, r *Rule, eligible *hostSet) {
-	all := c.candidates
-	scores := c.scores[:len(all)]
-	// Sort the candidates by priority, and then by index.
-	for at, i := range all {
-		scores[at] = uint64(r.hosts[i].priority)<<16 | uint64(i)
+// worksIn returns the families in which a host is acceptable at a stage.
+func (r *Rule) worksIn(in *Inputs, h *host, stage Stage) familySet {
+	if h.foreign() {
+		return bothFamilies
 	}
-	slices.Sort(scores)
-	for at := range all {
-		all[at] = uint16(scores[at])
+	w, works := judgeHost(h.addresses(), stage, func(a *member) Eligibility { return r.eligible(in, a, stage) })
+	if w != Eligible {
+		return 0
 	}
-	kept := 0
+	return works
+}
+
+// bestFor returns the best hosts for a need, of those that have reached a placement. Hosts that do not work are
+// returned only if the need insists, and none of its hosts has come further. The result uses c.candidates.
+func (c *Chooser) bestFor(n *need, among placement) []uint16 {
+	best := c.candidates[:0]
+	top := Nothing
+	furthest := among
+	for _, i := range n.hosts {
+		h := &c.graded[i]
+		furthest = max(furthest, h.place)
+		grade := h.grade[n.over]
+		if h.place < among || grade > top {
+			continue
+		}
+		if grade < top {
+			top = grade
+			best = best[:0]
+		}
+		best = append(best, i)
+	}
+	if insists := n.always && furthest == among; top.mayWork() || insists {
+		return best
+	}
+	return nil
+}
+
+// promote gives hosts a placement, and returns them.
+func (c *Chooser) promote(hosts []uint16, to placement) []uint16 {
+	for _, i := range hosts {
+		c.graded[i].place = to
+	}
+	return hosts
+}
+
+// shortAnswer returns answers= of the best candidates in each priority, and one of the best for each need.
+func (c *Chooser) shortAnswer(in *Inputs, r *Rule) []uint16 {
+	answer := c.candidates[MaxMembers:MaxMembers] // bestFor uses the first half
 	draw := in.Draw
-	for at := 0; at < len(all); {
-		end := at
-		for end < len(all) && r.hosts[all[end]].priority == r.hosts[all[at]].priority {
-			end++
-		}
-		same := all[at:end]
-		if slices.ContainsFunc(same, eligible.has) { // a failed host must not take the place of a working one
-			same = slices.DeleteFunc(same, func(i uint16) bool { return !eligible.has(i) })
-		}
+	for at := range r.tiers {
+		same := c.bestFor(&r.tiers[at], candidate)
 		// Two backups that each find only the other at their priority would pass a message to and fro.
 		backups := at > 0 && r.keepsNextHops()
 		if len(same) > r.answers && !backups {
 			same = c.shorten(r, same, next(&draw))
 		}
-		kept += copy(all[kept:], same)
-		at = end
+		answer = append(answer, c.promote(same, inAnswer)...)
 	}
-	c.candidates = all[:kept]
+	isAnswered := func(i uint16) bool { return c.graded[i].place == inAnswer }
+	for i := range r.needs {
+		if best := c.bestFor(&r.needs[i], candidate); len(best) > 0 && !slices.ContainsFunc(best, isAnswered) {
+			drawn := below(next(&draw), uint64(len(best)))
+			answer = append(answer, c.promote(best[drawn:drawn+1], inAnswer)...)
+		}
+	}
+	return answer
 }
 
 // shorten returns answers= of the records of one priority: by their weights if these differ, and otherwise
@@ -251,63 +219,15 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 	}
 }
 
-// arrangeHosts sets r.tiers, r.needed and r.hostSites. A host is at the site of its first address.
-func (r *Rule) arrangeHosts() {
-	byPriority := map[uint16][]uint16{}
-	sites := make(recordSites, len(r.hosts))
-	for i, h := range r.hosts {
-		byPriority[h.priority] = append(byPriority[h.priority], uint16(i))
-		sites[i] = NoSite
-		if !h.foreign {
-			sites[i] = h.members[0].site
-		}
-	}
-	for _, priority := range slices.Sorted(maps.Keys(byPriority)) {
-		r.tiers = append(r.tiers, byPriority[priority])
-	}
-	r.hostSites = sitesToSpan(sites, r.answers)
-	if r.filteredType == wire.TypeMX {
-		r.needed = r.neededForMail()
-	}
-}
-
-// neededForMail returns the sets of MX records without which some server would bounce mail (RFC 5321 5.1).
-func (r *Rule) neededForMail() (sets [][]uint16) {
-	// A backup must find a better priority than its own.
-	if r.keepsNextHops() {
-		sets = slices.Clone(r.tiers[:len(r.tiers)-1])
-	}
-	// Many senders have no IPv6, and must find a host with an IPv4 address.
-	var withIPv4 []uint16
-	for i, h := range r.hosts {
-		if h.foreign || slices.ContainsFunc(h.members, func(x member) bool { return x.addr.Is4() }) {
-			withIPv4 = append(withIPv4, uint16(i))
-		}
-	}
-	if len(withIPv4) > 0 && len(withIPv4) < len(r.hosts) {
-		sets = append(sets, withIPv4)
-	}
-	return sets
-}
-
-// BackupMayBounce reports whether an MX policy can leave out a whole priority above another, and does not
-// say what the worse priorities do with mail.
-func (r *Rule) BackupMayBounce() bool {
-	if r.filteredType != wire.TypeMX || r.Spec.Backup != steertxt.BackupUnknown {
-		return false
-	}
-	return slices.ContainsFunc(r.tiers[:len(r.tiers)-1], func(tier []uint16) bool {
-		return !slices.ContainsFunc(tier, func(i uint16) bool { return r.hosts[i].foreign })
-	})
-}
-
 // host compiles the target of an MX or SRV record.
 func (b *ruleBuilder) host(target []byte, checks []int) host {
 	b.readHost(target)
-	h := host{name: slices.Clone(target)}
+	h := host{member: member{site: NoSite, own: noUnit, unit: noUnit, siteUnit: noUnit}}
+	h.alias = &alias{name: wire.NameString(target), records: wire.AppendRecord(nil, target), id: string(target)}
 	for _, a := range hostNode(b.z, target).Addresses() {
-		h.members = append(h.members, b.member(a, checks, nil))
+		h.alias.addresses = append(h.alias.addresses, b.member(a, checks, nil))
+		h.families |= familiesOf(a)
 	}
-	h.foreign = len(h.members) == 0
+	h.families = cmp.Or(h.families, bothFamilies)
 	return h
 }

@@ -14,8 +14,8 @@ import (
 	"geodns/internal/steer"
 )
 
-// The oracle is a slow, independent implementation of record selection. It follows the design step
-// by step, using the model's plain lists.
+// The oracle is a naive implementation of the choice of addresses, on the model's plain lists. It checks the fast
+// paths: precomputed lists, cached rankings and scopes. Whether an answer is right is for spec_test.go to say.
 
 // outcome is the result that the oracle expects.
 type outcome struct {
@@ -278,7 +278,12 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 		}
 		return outcome{stage: steer.Nothing}
 	case steertxt.EmptyAddress, steertxt.EmptyHost:
-		if own.stage = steer.LastResort; alone {
+		if f == 1 && m.servesIPv4(a, order, only) {
+			if o, ok := try(m.withoutHealth()...); ok {
+				return o
+			}
+		}
+		if own.stage = steer.LastResort; alone || (only && len(m.these(m.addrs[0], asPartly)) > 0) {
 			return own
 		}
 		return outcome{stage: steer.LastResort}
@@ -288,12 +293,27 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 			return o
 		}
 	}
-	o, ok := try(pass{steer.AsIfLive, asIfLive, true, false}, pass{steer.AsIfLive, asIfLive, false, false},
-		pass{steer.AsIfUndrained, asIfUndrained, true, false}, pass{steer.AsIfUndrained, asIfUndrained, false, false})
+	o, ok := try(m.withoutHealth()...)
 	if !ok {
 		return own
 	}
 	return o
+}
+
+// servesIPv4 reports whether a client has a working IPv4 address.
+func (m *model) servesIPv4(a netip.Addr, order []string, only bool) bool {
+	_, found, _ := m.run(0, a, pass{steer.PartlyLive, asPartly, false, false}, order, only)
+	return found != nil
+}
+
+// withoutHealth returns the passes for when nothing works.
+func (m *model) withoutHealth() []pass {
+	return []pass{
+		{steer.AsIfLive, asIfLive, true, false},
+		{steer.AsIfLive, asIfLive, false, false},
+		{steer.AsIfUndrained, asIfUndrained, true, false},
+		{steer.AsIfUndrained, asIfUndrained, false, false},
+	}
 }
 
 // evidence returns the passes for when nothing is live, which come before empty=.
@@ -433,22 +453,28 @@ func (m *model) failover(f int) outcome {
 	}
 	revives := m.forced || m.steer.Empty == steertxt.EmptyAll || m.steer.Empty == steertxt.EmptyHold
 	live := []pass{{steer.Normal, asIs, true, false}, {steer.BelowFloor, asIs, false, false}}
-	for _, p := range slices.Concat(live, m.evidence(), []pass{
-		{steer.AsIfLive, asIfLive, true, false},
-		{steer.AsIfLive, asIfLive, false, false},
-		{steer.AsIfUndrained, asIfUndrained, true, false},
-		{steer.AsIfUndrained, asIfUndrained, false, false},
-	}) {
+	works := func(f int, l level, steps ...string) bool {
+		return slices.ContainsFunc(steps, func(what string) bool { _, found := m.stepGives(f, what, pass{level: l}); return found != nil })
+	}
+	borrows := false
+	for _, p := range slices.Concat(live, m.evidence(), m.withoutHealth()) {
 		if p.level >= asLast && !revives {
 			if m.steer.Empty == steertxt.EmptyNone {
 				return outcome{stage: steer.Nothing}
 			}
-			return outcome{stage: steer.LastResort}
+			if f == 0 || !works(0, asPartly, steps...) {
+				return outcome{stage: steer.LastResort}
+			}
 		}
+		borrows = borrows && p.level < asLast
 		for _, what := range steps {
 			site, own := m.stepGives(f, what, p)
 			_, other := m.stepGives(1-f, what, p)
-			if own == nil && (other == nil || apart) {
+			if own == nil && (other == nil || apart || borrows) {
+				continue
+			}
+			if meantForIPv4 := f == 1 && !m.stepHas(f, what); own == nil && !meantForIPv4 && works(f, asReached, steps...) {
+				borrows = true
 				continue
 			}
 			if own == nil && revives && !m.writers() {
@@ -461,6 +487,9 @@ func (m *model) failover(f int) outcome {
 			}
 			return outcome{stage: p.stage, site: site, candidates: own}
 		}
+	}
+	if !revives {
+		return outcome{stage: steer.LastResort}
 	}
 	if m.neverHadWriter() && m.stepHas(f, m.steer.Order[0]) {
 		return outcome{stage: steer.NoWriter}

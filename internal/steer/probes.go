@@ -131,10 +131,10 @@ func (x *member) quorum(q int, stage Stage) (targets []uint32, need int) {
 	size := grouped / int(x.checks)
 	targets = x.targets[q*size:][:size]
 	switch {
+	case x.tied && stage >= x.aloneFrom:
+		return targets[:1], 1
 	case stage < PartlyLive:
 		return targets, int(x.need)
-	case x.tied:
-		return targets[:1], 1
 	}
 	return targets, 1
 }

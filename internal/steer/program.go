@@ -191,10 +191,10 @@ type Rule struct {
 	filteredType     wire.Type // MX or SRV, if hosts is not nil
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
-	// tiers lists the indexes of the hosts by priority, the best first.
-	tiers [][]uint16
-	// needed lists sets of hosts, of each of which an answer must have at least one.
-	needed    [][]uint16
+	// tiers lists the hosts by priority, the best first.
+	tiers []need
+	// needs lists the sets of hosts whose best an answer has. The first set has all hosts.
+	needs     []need
 	hostSites recordSites
 	// lastResort (packed records per family) and lastHost hold the fallback from empty=.
 	lastResort [families][]byte
@@ -246,14 +246,14 @@ type group struct {
 	weight uint64
 }
 
-// member is one address record, or one host that a CNAME can point to.
+// member is one address record, or one host that a CNAME, MX or SRV record can point to.
 type member struct {
 	addr  netip.Addr // for display
 	alias *alias     // set instead of addr for a host
 	key   uint64     // hash of the address, for sticky picks
 	site  SiteID     // index in Rule.sites, or NoSite
 	// own, unit and siteUnit are the member's bits in LiveProgram.Drained. Only this rule uses own.
-	// unit is the node's, or equals own.
+	// unit is the node's. Without a node it equals own, or that of the machine's other address: see settleHost.
 	own      uint32
 	unit     uint32
 	siteUnit uint32
@@ -267,17 +267,21 @@ type member struct {
 	fronts  uint16 // how many checks probe the member itself besides its real servers (probe-addr=yes)
 	need    uint8
 	tied    bool // targets also lists the node's other addresses, after this one for each check
+	// aloneFrom is the first stage at which a tied address is judged without its node's other addresses.
+	aloneFrom Stage
 }
 
 // host is the target of an MX or SRV record.
 type host struct {
-	name    []byte // wire form
-	foreign bool   // has no addresses in this zone, and is assumed to be live
-	members []member
+	member
+	families familySet // those of its addresses; both if they are unknown
 	// priority and weight come from the record.
 	priority uint16
 	weight   uint64
 }
+
+// foreign reports whether the host has no addresses in this zone, and is assumed to be live.
+func (h *host) foreign() bool { return h.addresses() == nil }
 
 // LiveProgram is a Program bound to the server's verdict slots and runtime state.
 type LiveProgram struct {

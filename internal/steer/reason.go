@@ -72,7 +72,7 @@ func (x *reason) item(b []byte, key, name string) []byte {
 
 // picked yields the members in the answer.
 func (x *reason) picked(yield func(int) bool) {
-	if x.res.Stage >= LastResort || (x.r.aliases && x.res.Pick == nil) {
+	if !x.res.Stage.HasOwnRecords() || (x.r.aliases && x.res.Pick == nil) {
 		return
 	}
 	for i := 0; x.res.Pick == nil && i < len(x.r.family[x.f].members); i++ {
@@ -88,7 +88,7 @@ func (x *reason) picked(yield func(int) bool) {
 }
 
 func (x *reason) appendSites(b []byte) []byte {
-	if name := x.in.SiteName(x.r, x.res.Site); name != "" && x.res.Stage < LastResort {
+	if name := x.in.SiteName(x.r, x.res.Site); name != "" && x.res.Stage.HasOwnRecords() {
 		return appendPair(b, "site=", name)
 	}
 	var seen [maxListed]SiteID
@@ -130,7 +130,7 @@ func (x *reason) appendSkipped(b []byte, order []SiteID) []byte {
 }
 
 func (x *reason) choseSite(s SiteID) bool {
-	if x.res.Site != NoSite && x.res.Stage < LastResort {
+	if x.res.Site != NoSite && x.res.Stage.HasOwnRecords() {
 		return s == x.res.Site
 	}
 	for i := range x.picked {

@@ -63,9 +63,9 @@ func (in *Inputs) signedGroups(r *Rule, f Family, candidates []uint16) []int {
 
 // targetShares is Shares for MX and SRV. Clients use the best priority that works, and SRV weights within it.
 func (in *Inputs) targetShares(r *Rule, candidates []uint16) []float64 {
-	// An answer may keep a failed host for the sake of mail (see keepNeeded), but that host gets no clients.
+	// An answer may keep a failed host for the sake of mail (see need), but that host gets no clients.
 	used := slices.DeleteFunc(slices.Clone(candidates), func(i uint16) bool {
-		return r.needed != nil && in.hostDown(r, &r.hosts[i])
+		return r.eligible(in, &r.hosts[i].member, Reached) == Down
 	})
 	if len(used) == 0 {
 		used = slices.Clone(candidates)
@@ -91,14 +91,6 @@ func (in *Inputs) targetShares(r *Rule, candidates []uint16) []float64 {
 		shares[slices.Index(candidates, i)] = parts[at]
 	}
 	return shares
-}
-
-// hostDown reports whether all addresses of an MX or SRV target have failed their checks.
-func (in *Inputs) hostDown(r *Rule, h *host) bool {
-	if h.foreign || in.Slots == nil {
-		return false
-	}
-	return !slices.ContainsFunc(h.members, func(x member) bool { return r.live(in, &x) != Down })
 }
 
 // shareDraws is the number of answers from which a share is estimated, to about 0.3 percentage points.

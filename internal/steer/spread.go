@@ -381,7 +381,7 @@ func (c *Chooser) filterAdmitted(in *Inputs, r *Rule, f Family, t *Trace) {
 // Count increments the load counter of each site and node in an answer, once each. lane is the
 // worker's shard (see Meters), and source is the query's source address.
 func (c *Chooser) Count(lp *LiveProgram, lane int, source *Client, r *Rule, f Family, res *Result) {
-	if lp.Cells == nil || res.Stage >= LastResort || len(r.spread.units) == 0 {
+	if lp.Cells == nil || !res.Stage.HasOwnRecords() || len(r.spread.units) == 0 {
 		return
 	}
 	members := r.spread.members[f]

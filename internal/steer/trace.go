@@ -46,6 +46,9 @@ type TraceStep struct {
 // Overflow is the value of TraceStep.What when every live site and node has diverted the client.
 const Overflow = "overflow"
 
+// ServedOverIPv4 is the value of TraceStep.What when an AAAA answer goes without the last resort, because IPv4 works.
+const ServedOverIPv4 = "served over IPv4"
+
 // Serves is the value of TraceStep.Why when the active failover step has no live record of the
 // queried address family.
 const Serves = "is active but has no live record of this address family"

@@ -79,3 +79,16 @@ func FamilyOfAddr(a netip.Addr) Family {
 	}
 	return V6
 }
+
+// familySet is a set of address families.
+type familySet uint8
+
+const (
+	ipv4         familySet = 1 << V4
+	ipv6         familySet = 1 << V6
+	bothFamilies           = ipv4 | ipv6
+)
+
+func (f Family) set() familySet { return 1 << f }
+
+func familiesOf(a netip.Addr) familySet { return FamilyOfAddr(a).set() }

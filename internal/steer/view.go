@@ -33,12 +33,8 @@ func (p *Program) Maps() []string { return p.maps }
 func (c *Chooser) Candidates(in *Inputs, r *Rule, f Family, order []SiteID, only bool) []uint16 {
 	var res Result
 	c.reach = ranking.Reach{Only: only}
-	for _, p := range [...]pass{{stage: Steady, floors: true}, {stage: Normal, floors: true}, {stage: BelowFloor}} {
-		if in.tries(r, p.stage) && c.collect(in, r, f, p, order, &res, nil) {
-			return c.candidates
-		}
-	}
-	return nil
+	c.descend(in, r, f, Steady, BelowFloor, false, order, &res, nil)
+	return c.candidates
 }
 
 // CandidatesAt is like Candidates for a client at p that no net= matches.
@@ -204,8 +200,7 @@ func (r *Rule) MayLeaveOut(t wire.Type, i int) bool {
 		return true
 	}
 	if r.Kind() == Targets {
-		alone := func(set []uint16) bool { return len(set) == 1 && int(set[0]) == i }
-		return len(r.hosts) > 1 && !slices.ContainsFunc(r.needed, alone)
+		return !slices.ContainsFunc(r.needs, func(n need) bool { return n.always && slices.Equal(n.hosts, []uint16{uint16(i)}) })
 	}
 	// The active step of a failover may have only the other family.
 	f, _ := familyFor(r, t)

@@ -181,7 +181,7 @@ func (c *cluster) wellFormed(t *rapid.T, r *steer.Rule, text string) {
 		if typ == wire.TypeCNAME { // the pick is one of the policy's targets, which replace the stored record
 			count = max(count, len(r.Spec.CNAMEs), len(r.Spec.Pool))
 		}
-		bad := res.First < 0 || res.First >= count || int(res.Scope) > a.BitLen() || typ != wire.TypeCNAME && res.Stage < steer.LastResort && res.Pick != nil && len(res.Pick) == 0
+		bad := res.First < 0 || res.First >= count || int(res.Scope) > a.BitLen() || typ != wire.TypeCNAME && res.Stage.HasOwnRecords() && res.Pick != nil && len(res.Pick) == 0
 		for i, x := range res.Pick {
 			bad = bad || int(x) >= count || slices.Contains(res.Pick[:i], x)
 		}

@@ -221,7 +221,7 @@ func (n *nameServer) choose(w *world.World, q question) (list []netip.Addr) {
 	} else {
 		result = n.chooser.Address(in, rule, family, &trace)
 	}
-	if result.Stage >= steer.LastResort {
+	if !result.Stage.HasOwnRecords() {
 		return nil
 	}
 	members := in.Members(rule, q.rtype)

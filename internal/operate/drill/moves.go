@@ -179,7 +179,7 @@ func (x *subject) outcome(a forecast.Answer) Outcome {
 		return o
 	}
 	for _, r := range a.Records {
-		if r.Member >= 0 && a.Choice.Stage < steer.LastResort {
+		if r.Member >= 0 && a.Choice.Stage.HasOwnRecords() {
 			o.shares[x.fates[r.Member].Site] += 100 * r.Share
 			o.Records = append(o.Records, a.Choice.Members[r.Member].Name())
 		}

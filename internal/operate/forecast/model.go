@@ -197,7 +197,7 @@ func (v *version) records(z *world.Served, set *wire.Set, c *resolver.Choice, fr
 	var members []steer.Member
 	var shares []float64
 	sent := len(set.Pick)
-	chosen := c != nil && c.Type == set.Type && c.Result.Stage < steer.LastResort
+	chosen := c != nil && c.Type == set.Type && c.Result.Stage.HasOwnRecords()
 	if chosen && (set.Type != wire.TypeCNAME || c.Result.Pick != nil) {
 		members = from
 	}

@@ -52,7 +52,7 @@ func (ch *chain) addresses() []Step {
 		what = "all hosts that the CNAME can point to"
 	}
 	steps, live := ch.eligible(what)
-	if ch.r.Kind() == steer.Aliases && ch.stage() < steer.LastResort && ch.choice.Result.Pick == nil {
+	if ch.r.Kind() == steer.Aliases && ch.stage().HasOwnRecords() && ch.choice.Result.Pick == nil {
 		ch.choice.Candidates = nil
 		return append(steps, ch.pass(steer.Normal), newStep("answers", "the default CNAME: no site was chosen"))
 	}
@@ -64,7 +64,7 @@ func (ch *chain) addresses() []Step {
 // spread explains how clients are diverted from sites that are over capacity or recovering. It
 // returns nil if diversion does not apply.
 func (ch *chain) spread() []Step {
-	if !ch.r.Spreads() || ch.stage() > steer.BelowFloor {
+	if !ch.r.Spreads() || !ch.stage().IsLive() {
 		return nil
 	}
 	s := newStep("spread", "no clients are diverted: no site or node is over capacity or recovering")
@@ -95,7 +95,7 @@ func (ch *chain) spread() []Step {
 // targets explains the selection of MX or SRV records.
 func (ch *chain) targets() []Step {
 	ch.members = ch.m.Members(ch.r, ch.choice.Type)
-	steps, _ := ch.eligible("all target hosts; a host is live if it has a live address")
+	steps, _ := ch.eligible("all target hosts; a host is live if it has a live address in each of its families")
 	return append(steps, ch.picked()...)
 }
 
@@ -109,8 +109,8 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		m := &ch.members[i]
 		it := itemOf(m)
 		members.In = append(members.In, it)
-		if ch.keptForMail(i) {
-			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because mail could bounce without it"
+		if why := ch.keptWhy(i); why != "" {
+			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because " + why
 			undrained.In = append(undrained.In, itemOf(m))
 			alive.In = append(alive.In, it)
 			continue
@@ -137,6 +137,10 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		alive.In = append(alive.In, it)
 	}
 	switch ch.stage() {
+	case steer.BelowFloor:
+		if live == 0 {
+			alive.Note = "no host is live in both families, so a host is served if it is live over IPv4"
+		}
 	case steer.PartlyLive:
 		alive.Note = ch.noneLive() + ", so a record is served if its own address or one of its real servers is up"
 	case steer.Reached:
@@ -151,6 +155,9 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		if ch.only {
 			alive.Note = ch.noneLive() + ", so empty=" + emptyName(ch.r.Spec) + " treats their records as live"
 		}
+		if ch.servedOverIPv4() {
+			alive.Note = "no eligible record is live, but all count as live, because empty= would take clients from nodes that work over IPv4"
+		}
 		if ch.m.Circular {
 			alive.Note = "no eligible record is live and the fallbacks form a loop, so all eligible records count as live"
 		}
@@ -158,16 +165,27 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 	return []Step{members, undrained, alive}, live
 }
 
-// keptForMail reports whether an MX record is a candidate although it is not eligible.
-func (ch *chain) keptForMail(i int) bool {
+// keptWhy returns why an MX or SRV record is a candidate although it is not eligible, or "".
+func (ch *chain) keptWhy(i int) string {
 	candidate := ch.r.Kind() == steer.Targets && slices.Contains(ch.choice.Candidates, uint16(i))
-	return candidate && ch.members[i].At(ch.stage()) != steer.Eligible
+	switch m := &ch.members[i]; {
+	case !candidate, m.At(ch.stage()) == steer.Eligible:
+		return ""
+	case m.At(steer.Reached) == steer.Eligible:
+		return "some clients can reach no better host"
+	}
+	return "mail could bounce without it"
+}
+
+// servedOverIPv4 reports whether an AAAA answer goes without the last resort.
+func (ch *chain) servedOverIPv4() bool {
+	return slices.ContainsFunc(ch.choice.Steps, func(x steer.TraceStep) bool { return x.What == steer.ServedOverIPv4 })
 }
 
 // standsIn reports whether a record that is not live counts as live at the answer's stage.
 func (ch *chain) standsIn(m *steer.Member) bool {
 	switch stage := ch.stage(); stage {
-	case steer.PartlyLive, steer.Reached:
+	case steer.BelowFloor, steer.PartlyLive, steer.Reached:
 		return m.At(stage) == steer.Eligible
 	case steer.Held:
 		return m.Kept()
@@ -259,7 +277,7 @@ func (ch *chain) picked() []Step {
 	if n := ch.r.Spec.Answers; n > 0 {
 		answers.Note = fmt.Sprintf("answers=%d", n)
 		if ch.r.Kind() == steer.Targets {
-			answers.Note += " per priority"
+			answers.Note += " per priority, or more if an address family needs them"
 		}
 		if ch.r.Steers(wire.TypeMX) && ch.r.Spec.Backup == steertxt.BackupForwards {
 			answers.Note = fmt.Sprintf("answers=%d for the best priority; backups that forward must all see each other", n)

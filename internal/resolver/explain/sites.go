@@ -18,7 +18,7 @@ func (ch *chain) sites(live int) []Step {
 			// Each of them repeats the step before it, unless it found the active step.
 			tried = slices.ContainsFunc(ch.choice.Steps, func(x steer.TraceStep) bool { return x.Stage == st && x.Why == steer.Serves })
 		}
-		shown := st <= steer.BelowFloor && live > 0
+		shown := st.IsLive() && live > 0
 		if last == steer.OtherFamily {
 			shown = tried
 		}
@@ -26,7 +26,7 @@ func (ch *chain) sites(live int) []Step {
 			steps = append(steps, ch.pass(st))
 		}
 	}
-	if last < steer.LastResort {
+	if last.HasOwnRecords() {
 		steps = append(steps, ch.pass(last))
 	}
 	return steps
@@ -41,7 +41,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 		}
 		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"
 	}
-	if st == steer.AsIfLive {
+	if st == steer.AsIfLive && !ch.servedOverIPv4() {
 		s.Note += "; no allowed site is live, so nodes that are down count as live (empty=" + emptyName(ch.r.Spec) + ")"
 	}
 	switch {

@@ -10,7 +10,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
-	"geodns/internal/steer"
 )
 
 // verdict says in one sentence what the client gets. The rest of r must be complete.
@@ -72,7 +71,7 @@ func (e *explainer) steeredVerdict(r *Report) string {
 		if !e.steered(end) && last.Use != resolver.ForLastResort {
 			return gets + what + ", because " + endName + " has no " + r.Question.Type + " records."
 		}
-		if last.Result.Stage > steer.LastResort {
+		if last.Result.Stage.IsEmpty() {
 			return gets + what + ", because no eligible " + wire.TypeString(last.Type) + " record is live."
 		}
 		return gets + what + ", because no node is live and the fallback has no " + r.Question.Type + " record."
@@ -122,7 +121,7 @@ func (e *explainer) hintsVerdict(r *Report) string {
 	}
 	result := r.Choices[0].Diagram().result()
 	for i := range r.Choices {
-		choseOwnRecords := e.trace.Choices[i].Result.Stage < steer.LastResort
+		choseOwnRecords := e.trace.Choices[i].Result.Stage.HasOwnRecords()
 		if !choseOwnRecords || r.Choices[i].Diagram().result() != result {
 			return gets + ", with address hints adjusted by steering."
 		}

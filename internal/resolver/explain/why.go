@@ -106,7 +106,7 @@ func (e *explainer) hidden(name []byte) bool {
 
 func (e *explainer) noData(s *resolver.Step, typ string) string {
 	if n := len(e.trace.Choices); n > 0 &&
-		(e.trace.Choices[n-1].Result.Stage >= steer.LastResort || e.trace.Choices[n-1].Use == resolver.ForLastResort) {
+		(!e.trace.Choices[n-1].Result.Stage.HasOwnRecords() || e.trace.Choices[n-1].Use == resolver.ForLastResort) {
 		return "its " + typ + " records are steered, but none was selected"
 	}
 	if _, address := steer.FamilyOf(e.asked.Type); address && alias.Generated(e.trace.Zone.Zone, s.At, e.asked.Type) {
@@ -187,11 +187,11 @@ func (e *explainer) choiceScope(c *resolver.Choice) Scope {
 	}
 	sticky := r.Sticks() && r.Kind() != steer.Targets
 	switch {
-	case c.Result.Stage >= steer.LastResort && s.Length > 0:
+	case !c.Result.Stage.HasOwnRecords() && s.Length > 0:
 		s.Why = "the widest prefix around the client that only=yes limits to the same sites"
 	case c.Result.Stage == steer.LastResort:
 		s.Why = "all clients get the fallback"
-	case c.Result.Stage > steer.LastResort:
+	case c.Result.Stage.IsEmpty():
 		s.Why = "no client gets an address"
 	case sticky && s.Length == int(steer.StickyScope(&c.Moment.Client)) && s.Length > int(c.Scope):
 		s.Why = "sticky selection gives all clients in this network the same answer"

@@ -22,9 +22,10 @@ type Count struct {
 	All     int
 }
 
-func (c *Count) add(x *steer.Member) {
+// add counts a record. It is live if it is eligible at the given stage.
+func (c *Count) add(x *steer.Member, live steer.Stage) {
 	c.All++
-	if x.At(steer.Normal) == steer.Eligible {
+	if x.At(live) == steer.Eligible {
 		c.Live++
 	}
 	if x.At(steer.AsIfLive) == steer.Drained {
@@ -56,7 +57,7 @@ type Census struct {
 	Writer bool
 	// Unfiltered is set if all records are returned, available or not, because the zone is signed.
 	Unfiltered bool
-	// Kept lists the MX hosts that are down or drained, but stay in the answer because mail could bounce without them.
+	// Kept lists the MX or SRV hosts that are down or drained, but stay in the answer because some clients have no better one.
 	// Queued is set if these are all that the best priority has, and backups keep the mail.
 	Kept   []string
 	Queued bool
@@ -88,24 +89,25 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 	m := &steer.Inputs{LiveProgram: b, Verdicts: v, NoClient: true}
 	for _, t := range r.TypeList() {
 		members := m.Members(r, t)
-		one := count(b.Program, r, members)
-		one.Type = t
 		c.Reset()
-		f, _ := steer.FamilyOf(t)
+		var res steer.Result
+		var trace steer.Trace
 		switch r.Kind() {
 		case steer.Targets:
-			var trace steer.Trace
-			one.Stage = c.FilterHosts(m, r, &trace).Stage
+			res = c.FilterHosts(m, r, &trace)
+		case steer.Aliases:
+			_, res = c.Alias(m, r, nil)
+		default:
+			f, _ := steer.FamilyOf(t)
+			res = c.Address(m, r, f, nil)
+		}
+		one := count(b.Program, r, members, liveAt(res.Stage))
+		one.Type = t
+		one.Stage = res.Stage
+		if r.Kind() == steer.Targets {
 			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
 			one.noteKept(r, members, trace.Candidates)
-		case steer.Aliases:
-			_, res := c.Alias(m, r, nil)
-			one.Stage = res.Stage
-			one.Writer = r.Traits().Writer
-			one.Step = countStep(r, members, &res)
-		default:
-			res := c.Address(m, r, f, nil)
-			one.Stage = res.Stage
+		} else {
 			one.Writer = r.Traits().Writer
 			one.Step = countStep(r, members, &res)
 		}
@@ -113,6 +115,10 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 	}
 	return list
 }
+
+// liveAt returns the stage at which records count as live, given that of the answers. A host that has lost IPv6 counts
+// while there is no better one.
+func liveAt(answers steer.Stage) steer.Stage { return min(answers, steer.BelowFloor) }
 
 // noteKept sets Kept and Queued, given the MX or SRV records that answers can have.
 func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []uint16) {
@@ -131,7 +137,7 @@ func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []ui
 func countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {
 	at := -1
 	switch {
-	case !r.FailsOver() || res.Stage >= steer.LastResort:
+	case !r.FailsOver() || !res.Stage.HasOwnRecords():
 	case len(res.Pick) > 0:
 		at = members[res.Pick[0]].Step()
 	case len(members) > 0 && r.Kind() == steer.Addresses: // all records are returned
@@ -144,23 +150,23 @@ func countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out St
 		out.Name = name
 		for i := range members {
 			if members[i].Step() == at {
-				out.add(&members[i])
+				out.add(&members[i], liveAt(res.Stage))
 			}
 		}
 	}
 	return out
 }
 
-func count(p *steer.Program, r *steer.Rule, members []steer.Member) (out Census) {
+func count(p *steer.Program, r *steer.Rule, members []steer.Member, live steer.Stage) (out Census) {
 	sites := make([]Count, r.Sites())
 	for i := range members {
 		x := &members[i]
 		if x.Stray() {
 			continue
 		}
-		out.add(x)
+		out.add(x, live)
 		if x.SiteID != steer.NoSite {
-			sites[x.SiteID].add(x)
+			sites[x.SiteID].add(x, live)
 		}
 	}
 	for s := range steer.SiteID(len(sites)) {
@@ -189,7 +195,7 @@ func stranded(r *steer.Rule, members []steer.Member) (groups [][]*steer.Member) 
 		if x.SiteID != steer.NoSite {
 			bySite[x.SiteID] = append(bySite[x.SiteID], x)
 		}
-		if x.At(steer.Normal) == steer.Eligible {
+		if x.At(steer.BelowFloor) == steer.Eligible {
 			live[x.SiteID] = true
 		}
 	}
@@ -219,10 +225,10 @@ func UnitCounts(b *steer.LiveProgram, v *health.Verdicts) []Count {
 		}
 		for _, x := range m.AllMembers(r) {
 			if x.Node != nil {
-				units[x.Unit].add(&x)
+				units[x.Unit].add(&x, steer.Normal)
 			}
 			if x.Site != nil {
-				units[b.SiteUnit(x.SiteIndex)].add(&x)
+				units[b.SiteUnit(x.SiteIndex)].add(&x, steer.Normal)
 			}
 		}
 	}
@@ -241,7 +247,7 @@ func AddressCount(b *steer.LiveProgram, a netip.Addr, v *health.Verdicts) (c Cou
 	for _, r := range b.Rules() {
 		for _, x := range m.AllMembers(r) {
 			if units[x.Unit] || units[x.Own] {
-				c.add(&x)
+				c.add(&x, steer.Normal)
 				declared = declared || x.Drainer() == steer.DrainedInZone
 			}
 		}

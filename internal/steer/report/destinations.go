@@ -40,7 +40,7 @@ func TargetsOf(x *steer.Member) []uint32 {
 // unknown.
 func Destinations(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, t wire.Type, p *place.Place) []steer.Member {
 	if r.Kind() == steer.Targets {
-		return bestTargets(m.Members(r, t))
+		return bestTargets(c, m, r, t)
 	}
 	f, _ := steer.FamilyOf(t)
 	return pick(m.Members(r, t), c.CandidatesAt(m, r, f, cmp.Or(p, &place.Place{})))
@@ -54,12 +54,16 @@ func pick(members []steer.Member, indexes []uint16) (list []steer.Member) {
 }
 
 // bestTargets returns the live addresses of the live targets with the best priority.
-func bestTargets(targets []steer.Member) (list []steer.Member) {
-	live := slices.DeleteFunc(targets, func(x steer.Member) bool { return x.At(steer.Normal) != steer.Eligible })
+func bestTargets(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, t wire.Type) (list []steer.Member) {
+	var trace steer.Trace
+	c.Reset()
+	stage := liveAt(c.FilterHosts(m, r, &trace).Stage)
+	targets := pick(m.Members(r, t), trace.Candidates)
+	live := slices.DeleteFunc(targets, func(x steer.Member) bool { return x.At(stage) != steer.Eligible })
 	slices.SortStableFunc(live, func(a, b steer.Member) int { return cmp.Compare(a.Priority, b.Priority) })
 	for _, host := range live {
 		for _, a := range host.Addresses() {
-			if host.Priority == live[0].Priority && a.Health() != steer.Down && a.Drainer() == steer.NotDrained {
+			if host.Priority == live[0].Priority && a.At(stage) != steer.Down && a.Drainer() == steer.NotDrained {
 				list = append(list, a)
 			}
 		}
@@ -74,7 +78,7 @@ func Moves(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, t wire.Type) iter.S
 	return func(yield func(usual, now []steer.Member) bool) {
 		calm := m.AllUp()
 		if r.Kind() == steer.Targets {
-			yield(bestTargets(calm.Members(r, t)), bestTargets(m.Members(r, t)))
+			yield(bestTargets(c, calm, r, t), bestTargets(c, m, r, t))
 			return
 		}
 		f, _ := steer.FamilyOf(t)

@@ -18,7 +18,7 @@ func Answers(b *steer.LiveProgram, r *steer.Rule, f steer.Family, v *health.Verd
 	var t steer.Trace
 	c.Reset()
 	stage := c.Address(m, r, f, &t).Stage
-	if stage >= steer.LastResort {
+	if !stage.HasOwnRecords() {
 		return stage, nil
 	}
 	var out []netip.Addr

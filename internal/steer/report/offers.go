@@ -21,7 +21,7 @@ type Offer struct {
 // Offers returns what a rule's answers of one type can point to, for any client. In doubt, it counts
 // a record as offered.
 func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (list []Offer) {
-	checked := len(r.Spec.Check) > 0 && census.Stage <= steer.BelowFloor
+	checked := len(r.Spec.Check) > 0 && census.Stage.IsLive()
 	switch r.Kind() {
 	case steer.Aliases:
 		return aliasOffers(c, m, r, census, checked)
@@ -45,10 +45,10 @@ func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Cen
 	}
 	for i := range members {
 		x := &members[i]
-		in := census.Stage < steer.LastResort && x.At(census.Stage) == steer.Eligible
+		in := census.Stage.HasOwnRecords() && x.At(census.Stage) == steer.Eligible
 		if r.FailsOver() {
 			// A standby gets clients only if the active step can shed some.
-			getsShedClients := in && r.Spreads() && census.Stage <= steer.BelowFloor
+			getsShedClients := in && r.Spreads() && census.Stage.IsLive()
 			in = slices.Contains(active, x.Addr) || getsShedClients
 		}
 		list = append(list, Offer{Addr: x.Addr, Out: !in && !slices.Contains(dead, x), Checked: checked && in})
@@ -66,6 +66,7 @@ func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Cen
 	return list
 }
 
+// aliasOffers returns the hosts of a steered CNAME: its members, its last resort, and the zone's ordinary CNAME.
 func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
 	var t steer.Trace
 	all := *m
@@ -83,7 +84,7 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 	var fallback []byte
 	if res.Stage == steer.LastResort {
 		fallback, _, _ = wire.NextRecord(active)
-	} else if (res.Stage < steer.LastResort && active == nil) || unplaced {
+	} else if (res.Stage.HasOwnRecords() && active == nil) || unplaced {
 		fallback = m.Zone().Set(slices.Concat(r.Owner, m.Zone().Apex()), wire.TypeCNAME).First()
 	}
 	if fallback != nil {
@@ -91,10 +92,12 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 	}
 	for i := range members {
 		x := &members[i]
-		choosesHost := active != nil && res.Stage < steer.LastResort
+		choosesHost := active != nil && res.Stage.HasOwnRecords()
 		standby := r.FailsOver() && !slices.Contains(t.Candidates, uint16(i))
 		in := choosesHost && !standby && x.At(census.Stage) == steer.Eligible
-		out := !in && !bytes.Equal(x.WireHost(), fallback) && !slices.Contains(dead, x)
+		// Some clients still get a host that was not chosen, if it is also the fallback, or only=yes keeps them there.
+		getsClientsAnyway := bytes.Equal(x.WireHost(), fallback) || slices.Contains(dead, x)
+		out := !in && !getsClientsAnyway
 		list = append(list, Offer{Host: x.WireHost(), Site: m.SiteName(r, x.SiteID), Out: out, Checked: checked && in})
 	}
 	return list

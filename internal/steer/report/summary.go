@@ -24,7 +24,7 @@ func Summary(p *steer.Program, r *steer.Rule, t wire.Type, res *steer.Result) st
 		listed = t == wire.TypeCNAME && res.Pick != nil
 	}
 	switch {
-	case !listed, res.Stage >= steer.LastResort:
+	case !listed, !res.Stage.HasOwnRecords():
 	case res.Pick == nil:
 		b.WriteString("; all")
 	default:
