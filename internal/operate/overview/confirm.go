@@ -47,24 +47,22 @@ func localSurvey(in *Input) *survey {
 
 // OutageReports returns this server's reports on the sites and nodes that are down, by key. It sends no queries.
 func OutageReports(in *Input) map[string]DrainReport {
-	s := localSurvey(in)
-	s.outages = map[string]DrainReport{}
-	sitesDown(s)
-	nodesDown(s)
-	return s.outages
-}
-
-// confirmOutage records this server's report on failed nodes, or else adds those of the name servers that
-// it does not monitor.
-func (s *survey) confirmOutage(e *exposure, nodes []*node, needed bool) {
-	key := reportKey("down", nodes)
-	if s.outages != nil {
-		s.outages[key] = DrainReport{
-			Needed: needed, CachedMillis: e.expires.Sub(s.Now).Milliseconds(), Serves: first(s.ownNameServers(e.zones), maxServes),
+	s, reports := localSurvey(in), map[string]DrainReport{}
+	report := func(down, all []*node, sites ...*site) {
+		e := s.exposure(all, sites...)
+		reports[outageKey(all)] = DrainReport{
+			Needed:       len(e.unchecked) > 0 || len(namesOf(down, (*node).deadNames)) > 0,
+			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
+			Serves:       first(s.ownNameServers(e.zones), maxServes),
 		}
-	} else if e.unmonitored != nil {
-		s.askFleet(e, &e.expires, key, "has not reported the same failure")
 	}
+	for _, at := range s.failedSites() {
+		report(where(at.nodes, (*node).down), at.nodes, at)
+	}
+	if nodes := s.failedAtLiveSites(); len(nodes) > 0 {
+		report(nodes, nodes)
+	}
+	return reports
 }
 
 // DrainReports returns this server's reports on the active drains, by key. It sends no queries.
@@ -131,6 +129,9 @@ func localDrains(s *survey) (list []control.Incident) {
 func drainKey(d *control.Drain, nodes []*node) string {
 	return reportKey(fmt.Sprint(d.Name, " ", d.From.Unix()), nodes)
 }
+
+// outageKey identifies an outage among servers by the failed nodes, or by all nodes of a failed site.
+func outageKey(nodes []*node) string { return reportKey("down", nodes) }
 
 func reportKey(event string, nodes []*node) string {
 	var addresses []string

@@ -303,8 +303,10 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		all = x.nodes
 	}
 	m := impact{exposure: s.exposure(all, sites...)}
+	if m.unmonitored != nil {
+		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
+	}
 	dead := namesOf(nodes, (*node).deadNames)
-	s.confirmOutage(&m.exposure, all, len(dead)+len(m.unchecked) > 0)
 	cached := m.expires.After(s.Now)
 	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
 	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since

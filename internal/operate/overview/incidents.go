@@ -167,11 +167,18 @@ func namesUsing(nodes []*node, sites ...*site) []*name {
 	return names
 }
 
+// failedSites returns the first sites that are down, unless a drill simulates that.
+func (s *survey) failedSites() []*site {
+	return where(first(where(s.sites, (*site).down), maxIncidents), func(x *site) bool { return !s.drilled(x) })
+}
+
+// failedAtLiveSites returns the nodes that are down at sites that are not, unless a drill simulates that.
+func (s *survey) failedAtLiveSites() []*node {
+	return where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
+}
+
 func sitesDown(s *survey) (list []control.Incident) {
-	for _, at := range first(where(s.sites, (*site).down), maxIncidents) {
-		if s.drilled(at) {
-			continue
-		}
+	for _, at := range s.failedSites() {
 		nodes := where(at.nodes, (*node).down)
 		claim := at.Name + " is down."
 		x := control.Incident{
@@ -249,7 +256,7 @@ func loads(sites []*site) string {
 
 // nodesDown reports failed nodes at sites that are still up.
 func nodesDown(s *survey) []control.Incident {
-	nodes := where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
+	nodes := s.failedAtLiveSites()
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -46,8 +46,6 @@ type survey struct {
 	askUntil   time.Time
 	// expiries lists when old answers expire, where the incidents could tell.
 	expiries []control.Event
-	// outages collects this server's reports for OutageReports. Otherwise it is nil.
-	outages map[string]DrainReport
 	// assumedOff lists the secondaries that assumeOff has left out.
 	assumedOff []netip.AddrPort
 }
