@@ -167,9 +167,8 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 		return false
 	}
 	var served []netip.Addr
-	var doubt string
 	for _, address := range f.Unreached {
-		doubt = "The name server at " + address + " cannot be reached."
+		e.doubts.add(fleetUnconfirmed, "The name server at "+address+" cannot be reached.")
 	}
 	reports := s.Reports[key]
 	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
@@ -177,32 +176,30 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 		the := "The name server " + x.Name
 		switch {
 		case x.Duplicate != "":
-			doubt = "Two name servers are called " + x.Name + "."
+			e.doubts.add(fleetUnconfirmed, "Two name servers are called "+x.Name+".")
 		case !x.Heard:
-			doubt = the + " is silent, and may still send users there."
+			e.doubts.add(fleetUnconfirmed, the+" is silent, and may still send users there.")
 		case !reported:
-			doubt = the + " " + missing + "."
+			e.doubts.add(fleetUnconfirmed, the+" "+missing+".")
 		case r.Needed:
 			e.elsewhere, e.reported = the+" still sends users there.", true
 		case r.Unrecorded:
-			doubt = the + " has no record of its answers before the drain."
+			e.doubts.add(fleetUnconfirmed, the+" has no record of its answers before the drain.")
 		}
 		if reported {
 			*expires, served = due.Later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
 		}
 	}
-	if e.unmonitored != nil {
-		e.doubt = ""
-		if rest := where(e.unmonitored, func(host string) bool {
-			addrs, _ := s.World.Addresses([]byte(zonefile.Apex(host)))
-			return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
-		}); rest != nil {
-			// It may be one of the fleet's servers, but nothing proves which one answers there.
-			e.doubt = "No fleet server reports listening at " + join(rest) + ", which may be a proxy or outside the fleet."
-		}
-	}
-	if doubt != "" && !e.late {
-		e.doubt = doubt
+	// The reports stand in for monitoring, but only at the addresses that they list.
+	e.doubts.remove(serverUnmonitored)
+	unlisted := where(e.unmonitored, func(host string) bool {
+		addrs, _ := s.World.Addresses([]byte(zonefile.Apex(host)))
+		return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
+	})
+	if len(unlisted) > 0 {
+		// It may be one of the fleet's servers, but nothing proves which one answers there.
+		e.doubts.add(serverUnmonitored,
+			"No fleet server reports listening at "+join(unlisted)+", which may be a proxy or outside the fleet.")
 	}
 	return true
 }

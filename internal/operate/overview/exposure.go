@@ -32,13 +32,13 @@ type exposure struct {
 	// expires is when the last answer that no longer goes out expires, or zero if none is known.
 	// spareExpires also covers answers that a name server with other probe results could have given.
 	expires, spareExpires time.Time
-	// elsewhere is a sentence about a name server that still points to the nodes. doubt explains why
-	// that is unknown, and late is set if the reason is a lagging secondary.
-	elsewhere, doubt string
-	late             bool
+	// elsewhere is a sentence about a name server that still points to the nodes. doubts explains why
+	// that is unknown.
+	elsewhere string
+	doubts    doubts
 	// reported is set if elsewhere comes from the report of a server in the fleet.
 	reported bool
-	// unmonitored lists the name servers that are not monitored, if they are the reason for doubt.
+	// unmonitored lists the name servers that are not monitored.
 	unmonitored []string
 	zones       map[string]bool // the zones that use the nodes, or did
 }
@@ -82,19 +82,18 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
 			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return zones[z.Zone] })
 		if text, _ := s.peerProblem(&p); text != "" && concerned {
-			e.doubt, e.late = theSecondary(s, p.Address)+" "+text+".", true
+			e.doubts.add(secondaryLate, theSecondary(s, p.Address)+" "+text+".")
 		}
 	}
-	if !e.late {
+	if e.doubts.worst().rank != secondaryLate {
 		s.askSecondaries(&e, names, addrs, hosts, sites)
 	}
-	var unmonitored []string
 	for zone := range zones {
-		unmonitored = append(unmonitored, s.unmonitored(s.byName[zone])...)
+		e.unmonitored = append(e.unmonitored, s.unmonitored(s.byName[zone])...)
 	}
-	slices.Sort(unmonitored)
-	if len(unmonitored) > 0 && e.doubt == "" {
-		e.doubt, e.unmonitored = "The name "+notMonitored(unmonitored)+".", unmonitored
+	slices.Sort(e.unmonitored)
+	if len(e.unmonitored) > 0 {
+		e.doubts.add(serverUnmonitored, "The name "+notMonitored(e.unmonitored)+".")
 	}
 	e.zones = zones
 	return e
@@ -116,7 +115,7 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 			e.expires = due.Later(e.expires, o.Expires)
 		}
 		if o.Late.IsValid() {
-			e.doubt, e.late = theSecondary(s, o.Late.String())+" may not have the latest changes.", true
+			e.doubts.add(secondaryLate, theSecondary(s, o.Late.String())+" may not have the latest changes.")
 		}
 	case o.Spare:
 	case o.Plain:
@@ -194,7 +193,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		}
 		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.Records.Live+len(n.census.Kept)
 		if errs[i] != nil {
-			e.doubt = theSecondary(s, servers[i].String()) + " did not answer a query for " + n.Name + "."
+			e.doubts.add(queryUnanswered, theSecondary(s, servers[i].String())+" did not answer a query for "+n.Name+".")
 		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) || hasExtraRecords {
 			e.elsewhere = theSecondary(s, servers[i].String()) + " still points " + n.Name +
 				" there. It may not steer, or have other probe results."
@@ -303,9 +302,10 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		all = x.nodes
 	}
 	m := impact{exposure: s.exposure(all, sites...)}
-	if m.unmonitored != nil {
+	if m.doubts.worst().rank == serverUnmonitored {
 		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
 	}
+	doubt := m.doubts.worst()
 	dead := namesOf(nodes, (*node).deadNames)
 	cached := m.expires.After(s.Now)
 	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
@@ -321,10 +321,10 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		m.Advice = users("Yes, some.", m.elsewhere)
 	case len(unsure) > 0:
 		m.Advice = users("Unknown.", clause(unsure, "now relies", "now rely")+" on nodes that are not probed.")
-	case m.doubt != "" && cached:
-		m.Advice = users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+m.doubt)
-	case m.doubt != "":
-		m.Advice = users("Unknown.", m.doubt+" This server's old answers have expired.")
+	case doubt.rank != noDoubt && cached:
+		m.Advice = users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+doubt.text)
+	case doubt.rank != noDoubt:
+		m.Advice = users("Unknown.", doubt.text+" This server's old answers have expired.")
 	case len(m.plain) > 0 && cached:
 		m.Advice = users("Some.", "Resolvers may have the old addresses cached until "+until+".")
 	case len(m.plain) > 0:

@@ -185,6 +185,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	e := s.exposure(nodes, sites...)
 	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
 		"has not confirmed the drain. It may not have it yet, or serve other zones")
+	doubt := e.doubts.worst()
 	until, cached := s.deadline(e.spareExpires), e.spareExpires.After(s.Now)
 	ours := "This server's old answers have expired."
 	if cached {
@@ -205,14 +206,14 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "Unknown.", "No steered name uses it.", false
 	case s.Status.Role.PrimaryLacksKeys():
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", false
-	case e.late:
-		short, long = "Not yet.", e.doubt
+	case doubt.rank == secondaryLate:
+		short, long = "Not yet.", doubt.text
 	case d.Primary && !inFleet && s.primaryTrouble(d.Zone) != "":
 		short, long = "Unknown.", "Check the other name servers, because "+s.primaryTrouble(d.Zone)+". "+ours
 	case d.Primary && !inFleet:
 		short, long = "Unknown.", "Ask the primary, which monitors the other name servers. "+ours
-	case e.doubt != "":
-		short, long = "Unknown.", e.doubt+" "+ours
+	case doubt.rank != noDoubt:
+		short, long = "Unknown.", doubt.text+" "+ours
 	case cached:
 		short, long = "Not before "+until+".", "Until then, resolvers may have its addresses cached."
 	case s.unrecorded(d):
