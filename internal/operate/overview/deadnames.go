@@ -120,8 +120,8 @@ func deadNames(s *survey, why loss) []control.Incident {
 	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
-	x.Advice = []control.Advice{affected, did, fix}
-	return []control.Incident{qualify(s, x, x.Headline, failed)}
+	b := briefing{Users: affected, Done: did, Todo: fix}
+	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
 }
 
 // fallbackOf describes what users get from a name without a live node, and what the server does.

@@ -87,16 +87,16 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Headline = the + clause(names, "is", "are") + " silent."
 		x.Since = one.LastHeard
 		x.Detail = f.Summary() + "."
-		x.Advice = []control.Advice{
-			users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
-			done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
-			todo("Check that geodns runs there.",
+		b := briefing{
+			Users: users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
+			Done:  done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
+			Todo: todo("Check that geodns runs there.",
 				"Then check that "+cmp.Or(one.Address, "its fleet port")+
 					" is open for UDP and TCP, and that fleet.key-file has the same keys."),
 		}
 		if one.Name == "" && s.Status.Role == nil { // none has ever been heard
 			x.Headline = "No name server was reached at " + join(names) + "."
-			x.Advice[2].Short = "Check the addresses in fleet.join, and that geodns runs there."
+			b.Todo.Short = "Check the addresses in fleet.join, and that geodns runs there."
 		}
 		if r := s.Status.Role; r != nil && len(f.Unreached) > 0 { // the summary counts only those that were ever heard
 			x.Detail = fmt.Sprintf("%d of the %d listed servers heard.", f.Heard, len(r.Servers))
@@ -104,14 +104,15 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		if hasOtherKey(s) {
 			x.Headline += " The fleet keys differ."
 			x.Explains = []plain.Code{problem.FleetWrongKey}
-			x.Advice[2] = todo("Give all servers the same fleet.key-file, and do not promote.",
+			b.Todo = todo("Give all servers the same fleet.key-file, and do not promote.",
 				"One side missed a key rotation, or comes from a backup before it. "+
 					"Copy the newest file, then run this where you replaced it:",
 				s.CLI.Command("reload"))
 		}
 		if f.Heard == 1 {
-			x.Advice[1].Short = "It answers by its own probes."
+			b.Done.Short = "It answers by its own probes."
 		}
+		x.Advice = b.list()
 	case control.FleetRelayed:
 		x.Headline = the + clause(names, "is", "are") + " heard only through other servers."
 		if r := s.Status.Role; r == nil || slices.Contains(names, r.Primary) {
@@ -162,48 +163,53 @@ func disputes(s *survey) []control.Incident {
 	x := control.Incident{
 		Kind: kindDispute, Subjects: nodes, Since: oldest.Since,
 		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
-		Advice: []control.Advice{
-			users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
-			done("It follows the majority of sites.", ""),
-			todo("If this lasts, check the path from the servers that report down.",
-				"Look for a firewall or a missing route. "+nodes[0]+" is "+oldest.String()+"."),
-		},
+	}
+	b := briefing{
+		Users: users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
+		Done:  done("It follows the majority of sites.", ""),
+		Todo: todo("If this lasts, check the path from the servers that report down.",
+			"Look for a firewall or a missing route. "+nodes[0]+" is "+oldest.String()+"."),
 	}
 	if !slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
-		x.Advice[0] = users("Not by the dispute itself.", "All name servers treat a node as down if most sites cannot reach it.")
+		b.Users = users("Not by the dispute itself.", "All name servers treat a node as down if most sites cannot reach it.")
 	}
 	if slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided }) {
-		x.Advice[1] = done("Without a majority, each server follows its own probes.",
+		b.Done = done("Without a majority, each server follows its own probes.",
 			"Their answers can differ, but a manual failover stays. Name servers at three sites avoid a tie.")
 	}
+	x.Advice = b.list()
 	if s.Now.Sub(oldest.Since) > disputeTolerance {
 		x.Level = control.LevelWarning
 	}
 	return []control.Incident{x}
 }
 
-// qualify limits an incident about failed nodes to this server's view, if others find one of them up
-// and no majority decides, or if this server may be the one that is cut off. claim is the headline's first sentence.
-func qualify(s *survey, x control.Incident, claim string, failed []*node) control.Incident {
+// qualify gives an incident about failed nodes its advice. It limits both to this server's view if others find one
+// of the nodes up and no majority decides, or if this server may be the one that is cut off. claim is the
+// headline's first sentence.
+func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*node) control.Incident {
 	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
-	doubt := func(why string, fix control.Advice) control.Incident {
+	inDoubt := func(why string, fix control.Advice) control.Incident {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
 		if isolation(s) == nil { // otherwise incidents adds it
 			x.Headline = fromHere + x.Headline
 		}
-		x.Advice[0], x.Advice[2] = users("Unknown.", "The fault may be in this server's network path."), fix
+		b.Users = users("Unknown.", "The fault may be in this server's network path.")
+		b.Todo = fix
+		x.Advice = b.list()
 		return x
 	}
 	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
 		if slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
-			return doubt("Other name servers disagree.",
+			return inDoubt("Other name servers disagree.",
 				todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+"."))
 		}
 	}
 	if home, alone := cutOff(s.Status); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
-		return doubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
+		return inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
 			"If those name servers hear each other, this site is cut off."))
 	}
+	x.Advice = b.list()
 	return x
 }
 

@@ -229,8 +229,8 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
 		}
-		x.Advice = []control.Advice{m.Advice, did, adviseOnDamping(fix, nodes)}
-		list = append(list, qualify(s, x, claim, nodes))
+		b := briefing{Users: m.Advice, Done: did, Todo: adviseOnDamping(fix, nodes)}
+		list = append(list, qualify(s, x, b, claim, nodes))
 	}
 	return list
 }
@@ -289,8 +289,8 @@ func nodesDown(s *survey) []control.Incident {
 	} else if m.over {
 		x.Headline += " Other nodes serve the users."
 	}
-	x.Advice = []control.Advice{m.Advice, did, adviseOnDamping(fix, nodes)}
-	return []control.Incident{qualify(s, x, claim, nodes)}
+	b := briefing{Users: m.Advice, Done: did, Todo: adviseOnDamping(fix, nodes)}
+	return []control.Incident{qualify(s, x, b, claim, nodes)}
 }
 
 func writers(s *survey) (list []control.Incident) {
@@ -302,16 +302,18 @@ func writers(s *survey) (list []control.Incident) {
 			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
 			Headline: short(f.Name) + " has no writable node that this server can reach.",
 		}
-		x.Advice = []control.Advice{
-			users("Probably.", "Writes fail, unless only this server has lost the writer."),
-			done("It did not switch.", "geodns reports the writer, but never elects one."),
-			todo("Check the old writer first.", "Promote another node only when the old one is stopped and cannot return as writable."),
+		b := briefing{
+			Users: users("Probably.", "Writes fail, unless only this server has lost the writer."),
+			Done:  done("It did not switch.", "geodns reports the writer, but never elects one."),
+			Todo: todo("Check the old writer first.",
+				"Promote another node only when the old one is stopped and cannot return as writable."),
 		}
 		if len(f.Writers) > 1 {
 			x.Headline, x.Detail = short(f.Name)+" has more than one writable node.", join(f.Writers)+" accept writes."
-			x.Advice[0] = users("Their data is at risk.", "The databases can diverge.")
-			x.Advice[2] = todo("Make all but one read-only.", "")
+			b.Users = users("Their data is at risk.", "The databases can diverge.")
+			b.Todo = todo("Make all but one read-only.", "")
 		}
+		x.Advice = b.list()
 		list = append(list, x)
 	}
 	return list

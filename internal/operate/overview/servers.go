@@ -26,15 +26,17 @@ func isolation(s *survey) []control.Incident {
 	x := control.Incident{
 		Kind: kindIsolated, Since: i.Since,
 		Headline: "This name server is cut off. Other sites may be fine.", Detail: "No connectivity check and no remote node responds.",
-		Advice: []control.Advice{
-			users("Unknown from here.", "Look at another name server."),
-			done("Marked unreachable nodes down.", "It waited until "+s.clock(i.Until)+" for the network to return."),
-			todo("Fix the network of "+s.Server+".", "Do not drain sites because of what this server reports."),
-		},
+	}
+	b := briefing{
+		Users: users("Unknown from here.", "Look at another name server."),
+		Done:  done("Marked unreachable nodes down.", "It waited until "+s.clock(i.Until)+" for the network to return."),
+		Todo:  todo("Fix the network of "+s.Server+".", "Do not drain sites because of what this server reports."),
 	}
 	if i.Until.After(s.Now) {
-		x.Until, x.Advice[1] = i.Until, done("Kept its answers unchanged.", "At "+s.clock(i.Until)+" it will mark unreachable nodes down.")
+		x.Until = i.Until
+		b.Done = done("Kept its answers unchanged.", "At "+s.clock(i.Until)+" it will mark unreachable nodes down.")
 	}
+	x.Advice = b.list()
 	return []control.Incident{x}
 }
 
@@ -86,18 +88,22 @@ const maxFileIncidents = 3
 
 // keptZone reports a zone that is still served although its file was refused.
 func keptZone(z *control.Zone) control.Incident {
+	b := adviseOnFile(z)
+	return control.Incident{
+		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
+		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".", Advice: b.list(),
+	}
+}
+
+func adviseOnFile(z *control.Zone) briefing {
 	effect, remedy := "But the latest edit is not being served.", "Correct the file."
 	if z.Missing {
 		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
 	}
-	return control.Incident{
-		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
-		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".",
-		Advice: []control.Advice{
-			users("No.", effect),
-			done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
-			todo(remedy, z.Findings[0].String()),
-		},
+	return briefing{
+		Users: users("No.", effect),
+		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
+		Todo:  todo(remedy, z.Findings[0].String()),
 	}
 }
 
@@ -114,7 +120,8 @@ func degraded(s *survey) (list []control.Incident) {
 	if r := s.Status.Role; r != nil && r.Term == 0 {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
 	}
-	for _, z := range where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 }) {
+	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
+	for _, z := range broken {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
 		list = append(list, keptZone(&z))
 	}
@@ -129,8 +136,10 @@ func degraded(s *survey) (list []control.Incident) {
 		list = list[:1]
 		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
-		list[0].Advice[1] = done("Kept the last good versions.", "")
-		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
+		b := adviseOnFile(&broken[0])
+		b.Done = done("Kept the last good versions.", "")
+		b.Todo.Short = "Restore or correct the files. The first problem:"
+		list[0].Advice = b.list()
 	}
 	texts, _ := plain.Lines(reasons)
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {

@@ -88,6 +88,11 @@ func because(text, reason string) string {
 // short removes the trailing dot from any name but the root.
 func short(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), name) }
 
+// briefing is the advice of an incident while its answers can still change.
+type briefing struct{ Users, Done, Todo control.Advice }
+
+func (b *briefing) list() []control.Advice { return []control.Advice{b.Users, b.Done, b.Todo} }
+
 func users(short, long string) control.Advice {
 	return control.Advice{Question: control.UsersQuestion, Short: short, Long: long}
 }
