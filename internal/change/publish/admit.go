@@ -77,7 +77,12 @@ func admit(k Kind, s situation) error {
 // Admit returns why a change must not be made, or nil. Edit asks by itself. c needs only its Apex, unless it
 // is a file. held is true if the zone's file waits for the operator.
 func (p *Publisher) Admit(k Kind, c Change, held bool) error {
-	s := p.situationOf(p.newDraft(c))
+	d := p.newDraft(c.Apex)
+	if c.Zone != nil {
+		d.origin = fromFile
+		d.file = c
+	}
+	s := p.situationOf(d)
 	s.held = held
 	return admit(k, s)
 }
@@ -87,7 +92,7 @@ func (p *Publisher) situationOf(d *draft) situation {
 	if d.cur != nil {
 		s.ahead = p.ahead(d.cur)
 	}
-	if theirs, err := p.o.Secondaries.DivergenceError(d.Apex); err != nil && !p.passesDivergence(d, theirs) {
+	if theirs, err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d, theirs) {
 		s.diverged = err
 	}
 	return s
@@ -96,10 +101,10 @@ func (p *Publisher) situationOf(d *draft) situation {
 // passesDivergence reports whether a draft may go ahead although a secondary has diverged at the serial theirs.
 // A file with a newer serial resolves the divergence, and the file that is served already changes nothing.
 func (p *Publisher) passesDivergence(d *draft, theirs uint32) bool {
-	if d.Zone == nil {
+	if d.origin != fromFile {
 		return false
 	}
-	return wire.NewerSerial(d.Zone.Serial(), theirs) || p.Storage.last(d.Apex).source.FileHash == d.FileHash
+	return wire.NewerSerial(d.file.Zone.Serial(), theirs) || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
 }
 
 func (p *Publisher) ahead(z *zone.Zone) uint32 { return p.NewestSerial(z) - z.Serial() }

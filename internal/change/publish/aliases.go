@@ -124,14 +124,14 @@ func (a *AliasSync) served(list []*draft) {
 		if d.aliases == nil && d.sameAddresses {
 			continue // only generated records have changed, and no alias reads those
 		}
-		a.changed(string(d.Apex))
-		a.track(string(d.Apex), d.aliases)
-		delete(a.failed, string(d.Apex))
+		a.changed(string(d.apex))
+		a.track(string(d.apex), d.aliases)
+		delete(a.failed, string(d.apex))
 		if d.aliases != nil {
 			d.aliases.Changes = nil // they would keep the previous version in memory
 		}
-		if d.aliases == nil && alias.Present(d.zone) && a.handles(d.Apex) {
-			a.pending[string(d.Apex)] = true // it comes from the store
+		if d.aliases == nil && alias.Present(d.zone) && a.handles(d.apex) {
+			a.pending[string(d.apex)] = true // it comes from the store
 			a.wake.Wake()
 		}
 	}

@@ -158,7 +158,7 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 		return nil, nil
 	}
 	c := &zone.Changeset{Del: Authored(d.cur, undo.Del), Add: Authored(d.zone, undo.Add)}
-	origins, err := st.origins(d.Apex, slices.Concat(c.Del, c.Add))
+	origins, err := st.origins(d.apex, slices.Concat(c.Del, c.Add))
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (st *Storage) baselineBeforeRollback(d *draft) (*baseline, error) {
 	switch {
 	// A version without updates is its own baseline, which is better than a stored one that belongs to another version.
 	case d.kept.baseline.stored && (!filesOnly || d.kept.hasBaseline(stamp)):
-		z, _, err := st.o.Store.ContentZone(d.Apex, zonestore.Seed)
+		z, _, err := st.o.Store.ContentZone(d.apex, zonestore.Seed)
 		return &baseline{Zone: z}, err
 	case d.kept.source.Modified && stamp.Term != 0 && !filesOnly:
 		return nil, nil // d.cur may have updates, so it cannot stand for the file

@@ -17,22 +17,22 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 	drafts = make([]*draft, len(changes))
 	contents = make(map[string]*zone.Zone, len(changes))
 	for i := range changes {
-		d := p.newDraft(changes[i])
-		d.edited = d.Zone != nil
+		d := p.draftOf(changes[i])
+		d.edited = d.origin == fromFile
 		drafts[i] = d
-		if d.Zone != nil {
+		if d.origin == fromFile {
 			d.err = p.readContent(d)
-			contents[string(d.Apex)] = d.zone
+			contents[string(d.apex)] = d.zone
 		}
 	}
 	for _, d := range drafts { // aliases read the other zones
-		if d.Zone == nil || d.err != nil {
+		if d.origin != fromFile || d.err != nil {
 			continue
 		}
 		if d.err = p.expandFile(d, contents); d.err == nil {
 			d.rebased, d.err = p.Signer.plan(d)
 		}
-		contents[string(d.Apex)] = d.zone
+		contents[string(d.apex)] = d.zone
 	}
 	return drafts, contents
 }
@@ -52,10 +52,10 @@ func (d *draft) choose() choice {
 		return useFile
 	}
 	stamp := lineage.Of(d.cur)
-	loadedHere := d.FileHash != 0 && d.kept.source.FileHash == d.FileHash
-	loadedElsewhere := d.kept.source.Inherited() && stamp.File == d.Zone.Digest()
-	unchanged := !d.Reapply && (loadedHere || loadedElsewhere)
-	rolledBack := unchanged && (d.kept.baseline.rewound == d.FileHash || stamp.Rewound)
+	loadedHere := d.file.FileHash != 0 && d.kept.source.FileHash == d.file.FileHash
+	loadedElsewhere := d.kept.source.Inherited() && stamp.File == d.file.Zone.Digest()
+	unchanged := !d.file.Reapply && (loadedHere || loadedElsewhere)
+	rolledBack := unchanged && (d.kept.baseline.rewound == d.file.FileHash || stamp.Rewound)
 	// In fleet.servers, baselineFor can do without a stored baseline.
 	canMerge := d.rules.Updates && (d.kept.baseline.stored || stamp.Term != 0)
 	switch {
@@ -69,24 +69,24 @@ func (d *draft) choose() choice {
 
 // readContent reads what is stored, and sets d.zone and d.baseline as choose decides.
 func (p *Publisher) readContent(d *draft) (err error) {
-	d.kept, _ = p.Storage.storedState(d.Apex)
+	d.kept, _ = p.Storage.storedState(d.apex)
 	if d.cur == nil && d.kept.source.Modified {
-		d.cur = p.Storage.loadNewest(d.Apex)
+		d.cur = p.Storage.loadNewest(d.apex)
 	}
-	d.zone = d.Zone
-	d.program = d.Steering
+	d.zone = d.file.Zone
+	d.program = d.file.Steering
 	var nextBaseline *zone.Zone // nil if none needs to be stored
 	switch d.choose() {
 	case useFile:
 		if d.needsBaseline() {
-			nextBaseline = d.Zone
+			nextBaseline = d.file.Zone
 		}
 	case keepCurrent:
 		d.source.Modified = true
 		d.zone = d.cur
 		// The file is unchanged, so it can replace a missing baseline, unless its edits were rolled back.
 		if d.rules.Updates && !d.kept.baseline.stored && !lineage.Of(d.cur).Rewound {
-			nextBaseline = d.Zone
+			nextBaseline = d.file.Zone
 		}
 		if d.kept.source.Sealed && !d.rules.Sealed { // ZONEMD was turned off
 			d.zone, err = d.cur.Apply(&zone.Changeset{Del: digests(d.cur)})
@@ -94,8 +94,8 @@ func (p *Publisher) readContent(d *draft) (err error) {
 	case mergeBoth:
 		d.source.Modified = true
 		var before *zone.Zone
-		if before, d.guessed, err = p.Storage.baselineFor(d.cur, d.Zone); err == nil {
-			d.zone, nextBaseline, d.conflicts, err = merge(before, d.cur, d.Zone)
+		if before, d.guessed, err = p.Storage.baselineFor(d.cur, d.file.Zone); err == nil {
+			d.zone, nextBaseline, d.conflicts, err = merge(before, d.cur, d.file.Zone)
 		}
 	}
 	if err == nil && nextBaseline != nil {
@@ -106,7 +106,7 @@ func (p *Publisher) readContent(d *draft) (err error) {
 
 // fileIsCurrent reports whether the file has the same records as d.cur, as it does after an export.
 func (d *draft) fileIsCurrent() bool {
-	file, _, err := WithSerial(d.Zone, d.cur.Serial())
+	file, _, err := WithSerial(d.file.Zone, d.cur.Serial())
 	return err == nil && onlyGenerated(d.cur, dnssec.Diff(d.cur, file), d.kept.source.Sealed)
 }
 

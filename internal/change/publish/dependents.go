@@ -36,12 +36,12 @@ func (ps *Programs) withVersion(apex []byte) *zone.Zone {
 // If d changes no sites, nodes or checks, the version stays the same, so that the dependent zones need no recompiling.
 // The version is nil if d takes the zone out of service. The caller must hold ps.mu.
 func (ps *Programs) updateWithVersion(d *draft) (version *zone.Zone, unchanged bool) {
-	apex := string(d.Apex)
+	apex := string(d.apex)
 	if len(ps.dependents[apex]) == 0 || d.changed == nil || steer.Declares(d.zone, d.changed) {
 		delete(ps.withVersions, apex)
 		return d.zone, false
 	}
-	version = ps.withVersion(d.Apex)
+	version = ps.withVersion(d.apex)
 	ps.withVersions[apex] = version
 	return version, version != nil
 }

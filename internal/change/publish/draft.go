@@ -8,9 +8,22 @@ import (
 	"geodns/internal/zonestore"
 )
 
+// draftOrigin is why a draft was begun.
+type draftOrigin uint8
+
+const (
+	fromServer draftOrigin = iota // an update, a command, a transfer or the store provides the records
+	fromFile                      // a zone file does
+	vacancy                       // the zone exists, but has no data
+	removal                       // the zone is removed
+)
+
 // draft is a zone version in the publishing pipeline. Each stage fills in more fields.
 type draft struct {
-	Change
+	apex   []byte
+	origin draftOrigin
+	// file is the zone file as it was read. It is set only if origin is fromFile.
+	file Change
 	// rules is read once, so that a change of role cannot divide a version between two terms.
 	rules ZoneSettings
 	// cur is the previous version, served or stored, or nil if unknown. kept is the zone's stored
@@ -60,8 +73,23 @@ type draft struct {
 }
 
 // newDraft begins the successor of the served version.
-func (p *Publisher) newDraft(c Change) *draft {
-	return &draft{Change: c, rules: p.o.Rules.ZoneSettings(c.Apex), cur: p.Serving(c.Apex)}
+func (p *Publisher) newDraft(apex []byte) *draft {
+	return &draft{apex: apex, rules: p.o.Rules.ZoneSettings(apex), cur: p.Serving(apex)}
+}
+
+// draftOf is like newDraft, for an argument of Publish or Check.
+func (p *Publisher) draftOf(c Change) *draft {
+	d := p.newDraft(c.Apex)
+	switch {
+	case c.Zone != nil:
+		d.origin = fromFile
+		d.file = c
+	case c.Vacant:
+		d.origin = vacancy
+	default:
+		d.origin = removal
+	}
+	return d
 }
 
 func (d *draft) addChanged(c *zone.Changeset) {

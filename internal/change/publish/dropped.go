@@ -21,8 +21,8 @@ func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
 	if d.err != nil || p.o.Store == nil || (!d.kept.source.Modified && !d.rules.Updates) {
 		return nil, d.cur
 	}
-	if before = d.cur; before == nil && d.kept.whole && d.kept.source.FileHash != d.FileHash {
-		before = p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
+	if before = d.cur; before == nil && d.kept.whole && d.kept.source.FileHash != d.file.FileHash {
+		before = p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 	}
 	if before == nil || d.zone == before {
 		return nil, before
@@ -43,8 +43,8 @@ func (d *draft) leftovers() []wire.RR {
 		return nil
 	}
 	var edited, others []wire.RR
-	for _, rr := range Removed(d.zone, d.Zone) {
-		if _, hasName := d.Zone.Find(rr.Owner); hasName {
+	for _, rr := range Removed(d.zone, d.file.Zone) {
+		if _, hasName := d.file.Zone.Find(rr.Owner); hasName {
 			edited = append(edited, rr)
 		} else {
 			others = append(others, rr)

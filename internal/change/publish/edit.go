@@ -35,7 +35,7 @@ type Version struct {
 // error means that nothing changed.
 func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Version) error {
 	defer p.locks.lock(apex)()
-	d := p.newDraft(Change{Apex: apex})
+	d := p.newDraft(apex)
 	if d.cur == nil {
 		return ErrNotServed
 	}

@@ -59,7 +59,7 @@ func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) error {
 		return nil
 	}
 	if d.cur == nil && d.kept.whole {
-		d.cur = p.Storage.loadNewest(d.Apex) // it has the last addresses
+		d.cur = p.Storage.loadNewest(d.apex) // it has the last addresses
 	}
 	d.aliases = p.expand(d.zone, d.cur, alias.Owners(d.zone), contents)
 	if err := Failure(steer.AliasProblems(d.aliases.Problems)); err != nil {
@@ -99,7 +99,7 @@ func (p *Publisher) expandEdited(d *draft, editions []Version) error {
 	if !d.edited || (!alias.Present(d.cur) && !alias.Present(last.Zone)) {
 		return nil
 	}
-	before := p.Aliases.current(d.Apex)
+	before := p.Aliases.current(d.apex)
 	if before == nil {
 		before = p.expand(d.cur, d.cur, alias.Owners(d.cur), nil)
 	}

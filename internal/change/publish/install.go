@@ -27,7 +27,7 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 	v.Serial = z.Serial()
 	v.At = time.Now()
 	defer p.locks.lock(z.Apex())()
-	d := p.newDraft(Change{Apex: z.Apex()})
+	d := p.newDraft(z.Apex())
 	d.zone = z
 	d.fresh = true
 	d.version = v
@@ -46,11 +46,11 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 	// A transferred version is served as it is. A restored one needs current addresses and signatures.
 	if v.Origin != zonestore.FromTransfer {
 		if err := p.expandInstalled(d); err != nil {
-			p.o.Failed(d.Apex, AliasesOutdated, err)
+			p.o.Failed(d.apex, AliasesOutdated, err)
 		}
 		rebased, err := p.Signer.plan(d)
 		if err != nil {
-			p.o.Failed(d.Apex, Refused, err)
+			p.o.Failed(d.apex, Refused, err)
 			return
 		}
 		d.unsealed = d.sign.on()
@@ -72,7 +72,7 @@ func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 	if failedWrite := p.Storage.behind.failedWrite(z.Apex()); failedWrite != nil {
 		z = failedWrite.zone
 	}
-	p.serveLeniently(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
+	p.serveLeniently(&draft{apex: z.Apex(), zone: z, mode: alreadyStored}, report)
 }
 
 // serveLeniently serves a version even if its steering has errors.
@@ -98,7 +98,7 @@ func (p *Publisher) Reserve(apexes ...[]byte) {
 func (p *Publisher) vacate(apexes [][]byte) {
 	list := make([]*draft, len(apexes))
 	for i, apex := range apexes {
-		list[i] = &draft{Change: Change{Apex: apex, Vacant: true}}
+		list[i] = &draft{apex: apex, origin: vacancy}
 	}
 	_ = p.finish(list...) // there is nothing to store
 }

@@ -30,11 +30,11 @@ func (p *Publisher) rebuildUnstored(d *draft) *zone.Zone {
 	// Format 1.1 stored the two hashes combined. It could count a new failover's first decision twice:
 	// with the file, and with the change that added it.
 	stored := d.kept.source.FileHash ^ d.kept.source.Commands
-	rebuilt := d.FileHash ^ stateHash(d.Zone, generated)
+	rebuilt := d.file.FileHash ^ stateHash(d.file.Zone, generated)
 	if !j.added[stored^rebuilt] { // the hashes must be equal, or differ by what one change added
 		return nil
 	}
-	z, _, err := WithSerial(d.Zone, d.kept.serial)
+	z, _, err := WithSerial(d.file.Zone, d.kept.serial)
 	if err != nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ type journalSummary struct {
 }
 
 func (st *Storage) readJournal(d *draft) (journalSummary, error) {
-	z := d.Zone
+	z := d.file.Zone
 	j := journalSummary{map[string]wire.RR{}, map[string]bool{}, map[uint64]bool{0: true}}
 	info, err := st.o.Store.Zone(z.Apex())
 	if err != nil || info.Oldest == info.Newest.Serial {
@@ -100,11 +100,11 @@ func (p *Publisher) oldStateRecords(d *draft) (list []wire.RR) {
 	}
 	for i := range d.program.Commands {
 		if c := &d.program.Commands[i]; c.Drain {
-			list = append(list, stateRecord(d.Zone, c.Name, &steertxt.State{Drain: true, From: c.From, Until: c.Until, Reason: c.Reason}))
+			list = append(list, stateRecord(d.file.Zone, c.Name, &steertxt.State{Drain: true, From: c.From, Until: c.Until, Reason: c.Reason}))
 		}
 	}
 	for owner, step := range p.conditions.ManualSteps(d.program) {
-		list = append(list, stateRecord(d.Zone, []byte(owner), &steertxt.State{Active: step}))
+		list = append(list, stateRecord(d.file.Zone, []byte(owner), &steertxt.State{Active: step}))
 	}
 	return list
 }

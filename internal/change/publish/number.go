@@ -47,14 +47,13 @@ func (p *Publisher) usedSerials(d *draft) (s serials) {
 		s.last = new(d.cur.Serial())
 	} else if d.kept.known {
 		s.last = &d.kept.serial
-	} else if noted, ok := p.o.Serials[string(d.Apex)]; ok {
+	} else if noted, ok := p.o.Serials[string(d.apex)]; ok {
 		s.last = &noted
 	}
-	fromFile := d.Zone != nil
-	if fromFile && dnssec.Presigned(d.zone) {
+	if d.origin == fromFile && dnssec.Presigned(d.zone) {
 		return s // its serial cannot be raised
 	}
-	strict := fromFile && d.rules.Strict // the file's serial is the operator's choice
+	strict := d.origin == fromFile && d.rules.Strict // the file's serial is the operator's choice
 	if d.cur != nil && d.edited && !strict {
 		s.secondary = new(p.NewestSerial(d.cur))
 	}
@@ -62,14 +61,14 @@ func (p *Publisher) usedSerials(d *draft) (s serials) {
 		s.takeovers = 1
 	}
 	if serial, ok := p.Storage.unstoredSerial(d); ok {
-		chosenByFile := strict && d.Zone.Serial() == serial
+		chosenByFile := strict && d.file.Zone.Serial() == serial
 		if !chosenByFile {
 			s.retired = &serial
 		}
 	}
 	// A zone that is taken over from another signer must pass that signer's serial. A dynamic zone does not, because its
 	// version would then replace copies that may have records from updates.
-	if fromFile && d.sign.keys != nil && !strict && !d.rules.Updates {
+	if d.origin == fromFile && d.sign.keys != nil && !strict && !d.rules.Updates {
 		s.retired = newest(s.retired, d.sign.keys.FormerSerial)
 	}
 	return s
@@ -106,9 +105,9 @@ func (p *Publisher) SerialAfterLoss(apex []byte, lost uint32, salvaged *zone.Zon
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
 func (p *Publisher) number(d *draft) (err error) {
-	d.source = d.sourceOf(d.FileHash, d.source.Modified)
+	d.source = d.sourceOf(d.file.FileHash, d.source.Modified)
 	// If the zone was removed, we don't know which version its secondaries have.
-	readded := p.Serving(d.Apex) == nil && d.kept.removed
+	readded := p.Serving(d.apex) == nil && d.kept.removed
 	if d.cur == nil {
 		p.loadPrevious(d, readded)
 	}
@@ -129,7 +128,7 @@ func (p *Publisher) number(d *draft) (err error) {
 	// Secondaries may have other records under the retired serial, so even an unchanged zone gets a new version.
 	d.fresh = true
 	if d.cur == nil {
-		d.cur = p.Storage.loadNewest(d.Apex) // keep the history continuous
+		d.cur = p.Storage.loadNewest(d.apex) // keep the history continuous
 	}
 	used.secondary = nil // only an edit overtakes a secondary
 	d.zone, _, err = WithSerial(d.zone, used.floor())
@@ -140,7 +139,7 @@ func (p *Publisher) number(d *draft) (err error) {
 func (p *Publisher) loadPrevious(d *draft, readded bool) {
 	switch {
 	case d.kept.whole && (readded || d.kept.source != d.source):
-		d.cur = p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
+		d.cur = p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
 		}
@@ -189,7 +188,7 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 	}
 	// A new version needs a newer serial. With strict serials, only a change of generated records gets one here.
 	if signed || (d.rules.Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
-		return &SerialError{Apex: d.Apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
+		return &SerialError{Apex: d.apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {
 		d.diff = changes // they are complete, so the journal need not compare the versions again
@@ -239,7 +238,7 @@ func (p *Publisher) reportOvertaking(d *draft) {
 		return
 	}
 	if used := p.NewestSerial(d.cur); used != d.cur.Serial() && wire.NewerSerial(d.zone.Serial(), used) {
-		p.o.Secondaries.Overtook(d.Apex, used, d.zone.Serial())
+		p.o.Secondaries.Overtook(d.apex, used, d.zone.Serial())
 	}
 }
 
@@ -262,12 +261,12 @@ func (d *draft) numberFirst(used serials) (err error) {
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh = false
 		next = last
-	case d.rules.Strict && d.kept.source.FileHash != d.FileHash:
+	case d.rules.Strict && d.kept.source.FileHash != d.file.FileHash:
 		// The file was edited without raising its serial. That is reported, but there is no other version to serve.
-		d.staleSerial = &SerialError{Apex: d.Apex, Own: own, Served: last}
+		d.staleSerial = &SerialError{Apex: d.apex, Own: own, Served: last}
 	}
 	if dnssec.Presigned(d.zone) && next != own { // another serial would break the SOA's signature
-		d.staleSerial = &SerialError{Apex: d.Apex, Own: own, Served: last, Signed: true}
+		d.staleSerial = &SerialError{Apex: d.apex, Own: own, Served: last, Signed: true}
 		return nil
 	}
 	d.zone, _, err = WithSerial(d.zone, next)

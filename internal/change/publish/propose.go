@@ -107,7 +107,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 		if z := p.replacedBy(d); z != nil {
 			before := Candidate{z, p.Candidate(z).Program, others, p.compiler(contents)}
 			after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, before.Compile}
-			c.Served, c.Risk = p.o.Judge.Review(&Proposal{Kind: KindFile, Before: before, After: after, By: []string{d.By}})
+			c.Served, c.Risk = p.o.Judge.Review(&Proposal{Kind: KindFile, Before: before, After: after, By: []string{d.file.By}})
 		}
 	}
 }
@@ -115,13 +115,13 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 // replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this
 // server or a former primary has accepted already, so that neither a restart nor a promotion can refuse it.
 func (p *Publisher) replacedBy(d *draft) *zone.Zone {
-	loadedHere := d.kept.source.FileHash == d.FileHash
-	accepted := loadedHere || (d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.Zone.Digest())
+	loadedHere := d.kept.source.FileHash == d.file.FileHash
+	accepted := loadedHere || (d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.file.Zone.Digest())
 	switch {
-	case accepted && !d.Reapply, d.kept.removed && p.Serving(d.Apex) == nil:
+	case accepted && !d.file.Reapply, d.kept.removed && p.Serving(d.apex) == nil:
 		return nil
 	case d.cur == nil && d.kept.whole:
-		return p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
+		return p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 	}
 	return d.cur
 }

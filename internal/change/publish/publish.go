@@ -134,8 +134,8 @@ func (p *Publisher) Publish(changes []Change) {
 	drafts, contents := p.begin(changes)
 	list := make([]*draft, 0, len(drafts))
 	for _, d := range drafts {
-		if d.Zone == nil {
-			list = append(list, d) // the zone is removed, or has no data
+		if d.origin == removal || d.origin == vacancy {
+			list = append(list, d)
 		} else if ready := p.prepareFile(d, contents); ready != nil {
 			list = append(list, ready)
 		}
@@ -148,7 +148,7 @@ func (p *Publisher) prepareFile(d *draft, contents map[string]*zone.Zone) *draft
 	err := p.settle(d, contents)
 	refused := err != nil && !errors.Is(err, ErrPending)
 	if refused || d.staleSerial != nil {
-		p.o.Failed(d.Apex, Refused, cmp.Or(err, d.staleSerial))
+		p.o.Failed(d.apex, Refused, cmp.Or(err, d.staleSerial))
 	}
 	if err != nil {
 		return p.Signer.fallback(d)
@@ -156,7 +156,7 @@ func (p *Publisher) prepareFile(d *draft, contents map[string]*zone.Zone) *draft
 	if d.fresh {
 		p.o.Secondaries.Numbered(d.zone)
 	}
-	d.version = zonestore.Version{Serial: d.zone.Serial(), At: time.Now(), Origin: zonestore.FromFile, By: d.By}
+	d.version = zonestore.Version{Serial: d.zone.Serial(), At: time.Now(), Origin: zonestore.FromFile, By: d.file.By}
 	// Numbering may already have compared the versions, which saves doing so for the journal.
 	if c := d.diff; c != nil && len(digests(d.zone)) == 0 && wire.NewerSerial(d.zone.Serial(), d.cur.Serial()) {
 		d.steps = []*zonestore.Change{{
@@ -242,8 +242,8 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c.Dropped, c.Before = p.dropped(d)
 		c.Signed = d.sign.keys != nil
 		c.Kept = d.leftovers()
-		c.Steering, c.Problems = p.CompileFile(d.Zone, d.cur, contents)
-		if t := d.rules; t.Strict || t.Updates || d.Zone.Signed() || d.sign.err != nil { // only these zones can fail
+		c.Steering, c.Problems = p.CompileFile(d.file.Zone, d.cur, contents)
+		if t := d.rules; t.Strict || t.Updates || d.file.Zone.Signed() || d.sign.err != nil { // only these zones can fail
 			d.program = c.Steering
 			if err := p.settle(d, contents); !errors.Is(err, ErrPending) {
 				c.Err = err
@@ -270,8 +270,8 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 			continue
 		}
 		failed = err
-		if fromFile := d.Zone != nil; fromFile {
-			p.o.Failed(d.Apex, Refused, err) // the caller of Publish gets no error
+		if d.origin == fromFile {
+			p.o.Failed(d.apex, Refused, err) // the caller of Publish gets no error
 		}
 		if last := p.Signer.fallback(d); last != nil {
 			list = append(list, last)
@@ -279,10 +279,10 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 	}
 	for i, d := range list {
 		if p.o.Judge != nil && !d.continues {
-			p.o.Judge.Replaced(d.Apex)
+			p.o.Judge.Replaced(d.apex)
 		}
-		if d.zone != nil && p.Signer.withdrawn(d.Apex) {
-			list[i] = &draft{Change: Change{Apex: d.Apex, Vacant: true}} // its keys are wrong, so it answers SERVFAIL
+		if d.zone != nil && p.Signer.withdrawn(d.apex) {
+			list[i] = &draft{apex: d.apex, origin: vacancy} // its keys are wrong, so it answers SERVFAIL
 		}
 	}
 	for _, z := range p.swapAndQueue(list) {
@@ -301,7 +301,7 @@ func (p *Publisher) complete(d *draft) error {
 	}
 	err := p.Storage.keepFirst(d)
 	if d.mode == storeFirst {
-		p.Storage.noteWrite(d.Apex, err)
+		p.Storage.noteWrite(d.apex, err)
 	}
 	return err
 }
@@ -312,7 +312,7 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 	defer p.Storage.behind.expect(list)()
 	p.Programs.swap(list)
 	for _, d := range list {
-		p.Drifts.outdate(d.Apex)
+		p.Drifts.outdate(d.apex)
 		if d.zone != nil && !p.Storage.queueWrite(d) {
 			unqueued = append(unqueued, d.zone)
 		}

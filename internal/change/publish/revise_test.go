@@ -264,7 +264,7 @@ func TestRevisionLosesItsBase(t *testing.T) {
 	s.put(zoneOf(t, "z.example.", revisedDeclarations+failovers(0, 40, "")))
 	z := s.served("z.example.").Zone
 	e := toggled(t, z, "n0 A 10.1.200.1")[0]
-	d := &draft{Change: Change{Apex: z.Apex()}, cur: z, zone: e.Zone}
+	d := &draft{apex: z.Apex(), cur: z, zone: e.Zone}
 	d.addChanged(e.Changes)
 	if err := s.Programs.compileEdited(d); err != nil || !d.program.Revised() {
 		t.Fatalf("no revision: %v", err)

@@ -96,7 +96,7 @@ func (s *Signer) Ready(z *zone.Zone) (err error) {
 // mayUnsign returns an error if d is unsigned, but the Keyring wants its predecessor to stay. It is for
 // a d.cur that was loaded after plan.
 func (s *Signer) mayUnsign(d *draft) (err error) {
-	if s.handles(d.Apex) && !d.zone.Signed() {
+	if s.handles(d.apex) && !d.zone.Signed() {
 		_, err = s.keysFor(d.cur)
 	}
 	return err
@@ -110,7 +110,7 @@ func signsLater(z *zone.Zone, keys *dnssec.Keys) bool {
 // plan sets d.sign, and gives d.zone the signatures to start from. rebased is true if that replaced
 // d.zone. Signatures made elsewhere are dropped.
 func (s *Signer) plan(d *draft) (rebased bool, err error) {
-	if !s.handles(d.Apex) {
+	if !s.handles(d.apex) {
 		return false, nil
 	}
 	s.chooseKeys(d)
@@ -120,24 +120,23 @@ func (s *Signer) plan(d *draft) (rebased bool, err error) {
 // chooseKeys sets the keys or the error in d.sign. It may load d.cur from the store.
 func (s *Signer) chooseKeys(d *draft) {
 	sp := &d.sign
-	fromFile := d.Zone != nil
-	if fromFile && d.cur == nil && d.kept.source.Signed {
-		d.cur = s.p.Storage.loadNewest(d.Apex)
+	if d.origin == fromFile && d.cur == nil && d.kept.source.Signed {
+		d.cur = s.p.Storage.loadNewest(d.apex)
 	}
 	sp.keys, sp.err = s.keysFor(cmp.Or(d.cur, d.zone))
 	// Loading is costly, so a version that was not signed here is loaded only if the zone turns out to need keys.
-	if fromFile && d.cur == nil && d.kept.whole && sp.on() {
-		if d.cur = s.p.Storage.loadNewest(d.Apex); d.cur != nil {
+	if d.origin == fromFile && d.cur == nil && d.kept.whole && sp.on() {
+		if d.cur = s.p.Storage.loadNewest(d.apex); d.cur != nil {
 			sp.keys, sp.err = s.keysFor(d.cur)
 		}
 	}
 	if sp.err == nil {
-		s.retryRefused(d.Apex)
+		s.retryRefused(d.apex)
 	}
 	if sp.on() {
-		s.track(d.Apex, sp.err)
+		s.track(d.apex, sp.err)
 	} else {
-		s.unblock(d.Apex)
+		s.unblock(d.apex)
 	}
 	wasUnsigned := d.cur != nil && !d.cur.Signed()
 	// A zone whose keys fail a gate may still change if it stays unsigned, or stays signed by another signer.
@@ -147,7 +146,7 @@ func (s *Signer) chooseKeys(d *draft) {
 	}
 	if (wasUnsigned || d.cur == nil) && sp.prepared == nil && signsLater(d.zone, sp.keys) {
 		sp.keys = nil // this version is served unsigned, and Run signs the zone in the background
-		s.Refresh(d.Apex)
+		s.Refresh(d.apex)
 	}
 }
 
@@ -158,7 +157,7 @@ func (d *draft) rebase() (rebased bool, err error) {
 	switch {
 	case sp.on() && dnssec.Managed(d.cur):
 		sp.base = d.cur
-		if d.Zone == nil || d.zone == d.cur {
+		if d.origin != fromFile || d.zone == d.cur {
 			return false, nil // d.zone was made from d.cur, and has its signatures
 		}
 	case sp.keys != nil && sp.prepared != nil:
@@ -172,7 +171,7 @@ func (d *draft) rebase() (rebased bool, err error) {
 	}
 	c := dnssec.Diff(sp.base, d.zone)
 	// signAndSeal decides about the digest.
-	c.Add = slices.DeleteFunc(c.Add, func(rr wire.RR) bool { return rr.Type == zonemd.Type && len(rr.Owner) == len(d.Apex) })
+	c.Add = slices.DeleteFunc(c.Add, func(rr wire.RR) bool { return rr.Type == zonemd.Type && len(rr.Owner) == len(d.apex) })
 	d.zone, err = sp.base.Apply(c)
 	return true, err
 }
@@ -189,7 +188,7 @@ func (s *Signer) signAndSeal(d *draft) (err error) {
 	case sp.keys == nil:
 		return d.seal()
 	}
-	defer func() { s.noteResult(d.Apex, err) }()
+	defer func() { s.noteResult(d.apex, err) }()
 	sealed := d.seals(d.zone)
 	digest := d.digestPlaceholder(sealed)
 	if err := d.apply(digest); err != nil {
@@ -226,7 +225,7 @@ func (d *draft) digestPlaceholder(sealed bool) *zone.Changeset {
 	if !sealed {
 		c.Del = have
 	} else if have == nil {
-		c.Add = []wire.RR{{Owner: d.Apex, Type: zonemd.Type, Data: []byte{}}}
+		c.Add = []wire.RR{{Owner: d.apex, Type: zonemd.Type, Data: []byte{}}}
 	}
 	return c
 }
@@ -292,12 +291,13 @@ func sign(ctx context.Context, r dnssec.Request) (z *zone.Zone, c *zone.Changese
 // fallback returns the draft that stands in for a zone's first version since startup, which failed:
 // the stored version, or else no data. It returns nil if the zone has a version in service.
 func (s *Signer) fallback(d *draft) *draft {
-	if !d.sign.on() || s.p.Serving(d.Apex) != nil {
+	if !d.sign.on() || s.p.Serving(d.apex) != nil {
 		return nil
 	}
-	last := &draft{Change: Change{Apex: d.Apex, Vacant: true}, zone: d.cur, mode: alreadyStored}
-	if d.cur != nil {
-		s.p.Programs.compileLenient(last)
+	if d.cur == nil {
+		return &draft{apex: d.apex, origin: vacancy, mode: alreadyStored}
 	}
+	last := &draft{apex: d.apex, zone: d.cur, mode: alreadyStored}
+	s.p.Programs.compileLenient(last)
 	return last
 }

@@ -35,8 +35,8 @@ func (d *draft) sourceOf(file uint64, modified bool) Source {
 	s.Stamped = d.rules.Term != 0 && !dnssec.Presigned(d.zone)
 	switch {
 	case !s.Signed:
-	case d.Zone != nil:
-		s.Records = uint32(d.Zone.Records())
+	case d.origin == fromFile:
+		s.Records = uint32(d.file.Zone.Records())
 	case d.cur.Signed():
 		s.Records = d.kept.source.Records
 	default:

@@ -41,13 +41,12 @@ func canCarryStamp(z *zone.Zone) bool {
 
 // withInputs returns s with what the draft knows of its file, its baseline and its updates.
 func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
-	fromFile := d.Zone != nil
-	if fromFile {
+	if d.origin == fromFile {
 		// An unchanged file keeps its Uncommitted flag, because any git command makes it look committed. The exception is a
 		// zone that was inherited from another primary: this server's checkout really has the file.
-		if d.Zone.Digest() != s.File || d.kept.source.Inherited() {
-			s.File = d.Zone.Digest()
-			s.Uncommitted = d.Uncommitted
+		if d.file.Zone.Digest() != s.File || d.kept.source.Inherited() {
+			s.File = d.file.Zone.Digest()
+			s.Uncommitted = d.file.Uncommitted
 		}
 	} else if d.cur == nil {
 		own := lineage.Of(d.zone) // a restored version: see withFile
@@ -71,8 +70,8 @@ func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 		s.Rewound = true
 	case d.baseline != nil:
 		s.Partial = d.baseline.Digest()
-		s.Rewound = s.Rewound && !fromFile // only a file ends a rollback
-	case fromFile && kept.rewound == d.FileHash && !s.Rewound:
+		s.Rewound = s.Rewound && d.origin != fromFile // only a file ends a rollback
+	case d.origin == fromFile && kept.rewound == d.file.FileHash && !s.Rewound:
 		// The file was rolled back before the zone had a stamp to record that.
 		s.Partial = kept.digest
 		s.Rewound = true
@@ -84,7 +83,7 @@ func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 }
 
 // isFileAlone reports whether the draft has the records of its file, and no others.
-func (d *draft) isFileAlone() bool { return d.Zone != nil && !d.source.Modified }
+func (d *draft) isFileAlone() bool { return d.origin == fromFile && !d.source.Modified }
 
 // withFile stamps a restored version with its file, so that loading an unchanged file makes no further version.
 func (p *Publisher) withFile(z, file *zone.Zone) (*zone.Zone, error) {

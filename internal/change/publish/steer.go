@@ -86,11 +86,11 @@ func (ps *Programs) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer
 
 // revise is like steer, but recompiles only the policies that a draft's changes affect, if possible.
 func (ps *Programs) revise(d *draft) (*steer.Program, []steer.Problem) {
-	old := ps.conditions.World().Zones.Get(d.Apex).Program()
+	old := ps.conditions.World().Zones.Get(d.apex).Program()
 	if old == nil || d.changed == nil {
 		return ps.steer(d.zone, nil, nil)
 	}
-	o := ps.options(d.zone, nil, nil, ps.o.Rules.ZoneSettings(d.Apex).Copy)
+	o := ps.options(d.zone, nil, nil, ps.o.Rules.ZoneSettings(d.apex).Copy)
 	program, problems := old.Revise(d.zone, d.changed, o)
 	o.Revisable = true
 	if program == nil {

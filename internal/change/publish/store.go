@@ -50,9 +50,9 @@ func (st *Storage) keepFirst(d *draft) error {
 	case st.o.Store == nil || d.mode == storeLater || d.mode == alreadyStored:
 		return nil
 	case d.mode == storeBestEffort:
-		_, _ = st.catchUp(d.Apex)
+		_, _ = st.catchUp(d.apex)
 		if err := st.keep(d); err != nil {
-			st.o.Failed(d.Apex, StoreFailed, err)
+			st.o.Failed(d.apex, StoreFailed, err)
 		}
 		return nil
 	case d.err != nil:
@@ -108,15 +108,15 @@ func (st *Storage) catchUp(apex []byte) (failedWrite *draft, err error) {
 // keep stores a version, along with any data from earlier failed writes. On failure, the version is
 // still served and the write is retried later.
 func (st *Storage) keep(d *draft) error {
-	if failedWrite := st.behind.failedWrite(d.Apex); failedWrite != nil && failedWrite != d {
+	if failedWrite := st.behind.failedWrite(d.apex); failedWrite != nil && failedWrite != d {
 		d = d.after(failedWrite)
 	}
 	err := st.write(d)
 	if err != nil && d.mode == storeLater {
-		err = errors.Join(err, st.o.Store.NoteUnstored(d.Apex, d.zone.Serial()))
+		err = errors.Join(err, st.o.Store.NoteUnstored(d.apex, d.zone.Serial()))
 	}
 	if err == nil && d.fresh {
-		st.noteWrite(d.Apex, nil) // a former primary refuses no further change, and stores only copies
+		st.noteWrite(d.apex, nil) // a former primary refuses no further change, and stores only copies
 	}
 	st.behind.recordResult(d, err)
 	return err
@@ -142,7 +142,7 @@ func (d *draft) after(failedWrite *draft) *draft {
 // write stores a version and its changes, so that the zone survives a broken or deleted file. If
 // the version needs a baseline, that is stored too, and otherwise deleted.
 func (st *Storage) write(d *draft) (err error) {
-	kept := st.last(d.Apex)
+	kept := st.last(d.apex)
 	if d.fresh {
 		if err := st.record(d); err != nil {
 			return err
@@ -157,16 +157,16 @@ func (st *Storage) write(d *draft) (err error) {
 	case hasBaseline:
 		err = st.keepBaseline(d.baseline)
 		if err == nil && onlySourceChanged {
-			err = st.o.Store.SetSource(d.Apex, d.version.Serial, d.source.hash())
+			err = st.o.Store.SetSource(d.apex, d.version.Serial, d.source.hash())
 		}
 	case kept.baseline.stored, onlySourceChanged:
 		// Begin stores the source, and deletes any baseline, which is no longer needed.
-		err = st.o.Store.Begin(d.Apex, d.version, d.source.hash())
+		err = st.o.Store.Begin(d.apex, d.version, d.source.hash())
 	}
 	// Earlier releases did not store the contents of zones that came from files. The state is read again, because
 	// record may just have stored them.
-	if err == nil && !kept.whole && !st.last(d.Apex).whole {
-		err = st.o.Store.Compact(d.Apex, zonestore.RecordsOf(d.zone))
+	if err == nil && !kept.whole && !st.last(d.apex).whole {
+		err = st.o.Store.Compact(d.apex, zonestore.RecordsOf(d.zone))
 	}
 	return err
 }
@@ -189,16 +189,16 @@ func (st *Storage) record(d *draft) error {
 		for _, c := range steps {
 			c.Source = source
 		}
-		err := st.o.Store.Append(d.Apex, steps...)
+		err := st.o.Store.Append(d.apex, steps...)
 		switch {
 		case err == nil:
-			st.compact(d.Apex)
+			st.compact(d.apex)
 			return nil
 		case !needsNewHistory(err):
 			return err // don't discard the history just because the disk is full
 		}
 	}
-	return st.o.Store.PutContent(d.Apex, zonestore.Current, d.version, source, zonestore.RecordsOf(d.zone))
+	return st.o.Store.PutContent(d.apex, zonestore.Current, d.version, source, zonestore.RecordsOf(d.zone))
 }
 
 // needsNewHistory reports whether an error of Append means that the journal cannot be continued.
@@ -283,6 +283,6 @@ func (st *Storage) unstoredSerial(d *draft) (serial uint32, ok bool) {
 	if st.o.Store == nil {
 		return 0, false
 	}
-	serial, ok = st.o.Store.Unstored(d.Apex)
+	serial, ok = st.o.Store.Unstored(d.apex)
 	return serial, ok && (!d.kept.known || wire.NewerSerial(serial, d.kept.serial))
 }

@@ -30,17 +30,17 @@ func (ps *Programs) swapLocked(list []*draft) {
 	zones := ps.conditions.World().Zones
 	for _, d := range list {
 		version, unchanged := ps.updateWithVersion(d)
-		batch[string(d.Apex)] = version
+		batch[string(d.apex)] = version
 		// A zone that leaves service does not affect its dependents, because with= then resolves to its stored version.
 		if d.zone != nil && !unchanged {
-			maps.Copy(dependents, ps.dependents[string(d.Apex)])
+			maps.Copy(dependents, ps.dependents[string(d.apex)])
 		}
 		switch {
 		case d.zone != nil: // it is added below, with its program
-		case d.Vacant:
-			c.Put = append(c.Put, world.Unavailable(d.Apex))
+		case d.origin == vacancy:
+			c.Put = append(c.Put, world.Unavailable(d.apex))
 		default:
-			c.Remove = append(c.Remove, d.Apex)
+			c.Remove = append(c.Remove, d.apex)
 		}
 	}
 	for apex := range dependents {
@@ -62,8 +62,8 @@ func (ps *Programs) swapLocked(list []*draft) {
 	ps.swapped(list)
 	for _, d := range list {
 		if d.zone == nil {
-			ps.setCharge(d.Apex, nil)
-			ps.o.Gone(d.Apex)
+			ps.setCharge(d.apex, nil)
+			ps.o.Gone(d.apex)
 		}
 	}
 }
@@ -83,8 +83,8 @@ func (ps *Programs) staleProgram(d *draft, batch map[string]*zone.Zone) bool {
 // happens if the served zone is recompiled, or switches between primary and secondary, while d is
 // being stored.
 func (ps *Programs) lostBase(d *draft) bool {
-	s := ps.conditions.World().Zones.Get(d.Apex)
-	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != ps.o.Rules.ZoneSettings(d.Apex).Copy)
+	s := ps.conditions.World().Zones.Get(d.apex)
+	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != ps.o.Rules.ZoneSettings(d.apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.

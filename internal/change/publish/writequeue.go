@@ -36,13 +36,13 @@ func (q *writeQueue) expect(list []*draft) (done func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, d := range list {
-		q.expected[string(d.Apex)] = true
+		q.expected[string(d.apex)] = true
 	}
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		for _, d := range list {
-			delete(q.expected, string(d.Apex))
+			delete(q.expected, string(d.apex))
 		}
 		q.done.Broadcast()
 	}
@@ -51,7 +51,7 @@ func (q *writeQueue) expect(list []*draft) (done func()) {
 func (q *writeQueue) add(d *draft) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	key := string(d.Apex)
+	key := string(d.apex)
 	if _, busy := q.drafts[key]; !busy {
 		q.waiting = append(q.waiting, key)
 	}
@@ -74,7 +74,7 @@ func (q *writeQueue) run() {
 		q.mu.Unlock()
 		for _, d := range list {
 			if err := q.st.keep(d); err != nil {
-				q.st.o.Failed(d.Apex, StoreFailed, err)
+				q.st.o.Failed(d.apex, StoreFailed, err)
 			}
 			if !d.announced {
 				// Announce even an unchanged zone: it may have been removed and added again, in
@@ -123,9 +123,9 @@ func (q *writeQueue) failedWrite(apex []byte) *draft {
 func (q *writeQueue) recordResult(d *draft, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.failedWrites[string(d.Apex)] = d
+	q.failedWrites[string(d.apex)] = d
 	if err == nil {
-		delete(q.failedWrites, string(d.Apex))
+		delete(q.failedWrites, string(d.apex))
 	}
 }
 
