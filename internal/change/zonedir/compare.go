@@ -87,39 +87,25 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 	}
 	made := t.defined(away, readings)
 	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
-	zones, lost := 0, 0
 	loses := func(f *file) bool {
 		if f.apex == nil || !f.loaded || made[string(f.apex)] {
 			return false
 		}
 		return t.ServedElsewhere == nil || !t.ServedElsewhere(string(f.apex))
 	}
-	for _, f := range t.files {
-		if f.loaded {
-			zones++
-		}
-	}
-	for _, name := range away {
-		if loses(t.files[name]) {
-			lost++
-		}
-	}
-	limited := t.ShrinkLimit > 0
-	overLimit := lost*100 > t.ShrinkLimit*zones
-	keepsAllAtStart := !t.scanned && (t.KeepMissing || undecided)
-	tooMany := limited && (overLimit || keepsAllAtStart)
+	a := t.absenceOf(away, loses, undecided)
 	for _, name := range away {
 		f := t.files[name]
-		if undecided && t.scanned && loses(f) {
+		if !loses(f) {
+			gone = append(gone, name)
+			continue
+		}
+		if undecided && t.scanned {
 			t.postpone(name)
 			continue
 		}
-		user := t.user(f, away, readings)
-		secure := loses(f) && t.HasDS != nil && t.HasDS(f.apex)
-		keptBefore := f.reported.what == missing
-		keptByLimit := limited && (tooMany || user != "" || keptBefore)
-		keep := secure || t.KeepZones || keptByLimit
-		if !loses(f) || !keep {
+		why, remedy := t.whyKept(f, t.user(f, away, readings), a)
+		if why == "" {
 			gone = append(gone, name)
 			continue
 		}
@@ -129,12 +115,39 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		}
 		f.reported = verdict{what: missing}
 		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Shrunk: true, Missing: true}
-		why, remedy := whyKept(secure, tooMany, user, lost, zones)
 		r.problem("shrink-limit", "the zone file for "+wire.NameString(f.apex)+" is missing"+why, remedy)
 		t.states.note(name, &r)
 		results = append(results, r)
 	}
 	return gone, results
+}
+
+// absence measures the missing files of one scan.
+type absence struct {
+	lost, zones int // the zones that would be lost, and all that are loaded
+	tooMany     bool
+}
+
+func (a absence) count() string {
+	return fmt.Sprintf(" (%d of %d zone files are missing)", a.lost, a.zones)
+}
+
+// absenceOf applies ShrinkLimit to the missing files. loses reports whether a file would take its zone with it.
+func (t *reconciler) absenceOf(away []string, loses func(*file) bool, undecided bool) (a absence) {
+	for _, f := range t.files {
+		if f.loaded {
+			a.zones++
+		}
+	}
+	for _, name := range away {
+		if loses(t.files[name]) {
+			a.lost++
+		}
+	}
+	overLimit := a.lost*100 > t.ShrinkLimit*a.zones
+	keepsAllAtStart := !t.scanned && (t.KeepMissing || undecided)
+	a.tooMany = t.ShrinkLimit > 0 && (overLimit || keepsAllAtStart)
+	return a
 }
 
 // defined returns the zones for which a file was just read, or is waiting.
@@ -149,20 +162,24 @@ func (t *reconciler) defined(away []string, readings []reading) map[string]bool 
 	return made
 }
 
-// whyKept completes the finding for a missing file whose zone is kept.
-func whyKept(hasDS, tooMany bool, user string, lost, zones int) (why, remedy string) {
-	count := fmt.Sprintf(" (%d of %d zone files are missing)", lost, zones)
+// whyKept returns the first reason to keep the zone of a missing file, as the end of a finding. why is "" if the
+// zone is to be removed. user is a zone that depends on it, or "".
+func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy string) {
+	limited := t.ShrinkLimit > 0
+	keptBefore := f.reported.what == missing
 	switch {
-	case hasDS:
+	case t.HasDS != nil && t.HasDS(f.apex):
 		return ", but the parent zone still has a DS record for it",
 			"restore the file; if the zone has moved away with its keys, run geodns reload --force; otherwise run geodns dnssec off first"
-	case tooMany:
-		return count, "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force"
-	case user != "":
+	case a.tooMany:
+		return a.count(), "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force"
+	case user != "" && (limited || t.KeepZones):
 		return ", but " + user + " still uses the zone in a with= setting, so secondaries need it",
 			"restore the file, or remove the with= setting and run geodns reload --force"
+	case t.KeepZones, limited && keptBefore:
+		return a.count(), "restore the file; to remove the zone, run geodns reload --force"
 	}
-	return count, "restore the file; to remove the zone, run geodns reload --force"
+	return "", ""
 }
 
 // user returns the name of a zone that depends on f's zone, or "". Zones whose files were also
