@@ -22,7 +22,8 @@ import (
 // servers. Keys that the zone's last version already has pass at once, and are withdrawn if the answers
 // show that version to be outdated. All others wait for the answers: see admit.
 type gate struct {
-	// open is set once the keys may be published, and settled once there is nothing left to ask.
+	// open is set once the keys may be published, and settled once there is nothing left to ask. They are independent:
+	// the operator can settle a closed gate, by confirming its withheld transfers.
 	open, settled bool
 	// seen holds the last answers, or is nil before the first. asked is closed when those have taken effect.
 	seen  *evidence
@@ -31,9 +32,8 @@ type gate struct {
 	justAsked bool
 	// arrived is when the zone began to wait, until its keys are first looked for. Zones that arrive together
 	// share one listing of the key directory.
-	arrived time.Time
-	// confirmed sets aside the answers of name servers, and their silence. forced sets aside the DS too.
-	confirmed, forced bool
+	arrived  time.Time
+	override override
 	// former is the serial at which the previous signer left the zone.
 	former *uint32
 
@@ -44,6 +44,15 @@ type gate struct {
 	// rival is the last copy for whose keys a transfer was withheld, or nil.
 	rival *witness
 }
+
+// override is how much of the evidence the operator has set aside. Each level includes those before it.
+type override uint8
+
+const (
+	noOverride override = iota
+	confirmed           // the answers of name servers, and their silence
+	forced              // the parent's DS too
+)
 
 // doubt is why a zone's keys are not known to be the right ones.
 type doubt string
@@ -124,7 +133,7 @@ func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error 
 		return ev.refusal(&was, rival, last, k.Publisher.Serving(last.Apex()), err)
 	}
 	s.Doubt = ""
-	if !ev.answered() && !g.confirmed {
+	if !ev.answered() && g.override < confirmed {
 		s.Doubt = unanswered
 	}
 	if serial := ev.formerSerial(&was, rival, k.NewStore); serial != nil {
@@ -196,12 +205,12 @@ func (g *gate) choose(files *Files, was state, rival *witness, last *zone.Zone) 
 		s, pairs, err = files.candidate(was, before, asOf)
 	}
 
-	unverified := rival == nil && !ev.answered() && !g.confirmed
+	unverified := rival == nil && !ev.answered() && g.override < confirmed
 	switch {
 	case err != nil && rival != nil:
 		err = fmt.Errorf("%s answers with other keys: %w; to replace those keys instead, run %s", rival.from, err, was.command("confirm"))
 	case err != nil: // it is returned as it is
-	case ev.wrongDS(&s) && !g.forced:
+	case ev.wrongDS(&s) && g.override < forced:
 		err = fmt.Errorf(`the parent's DS names key %d, which is not here, so signing would break the zone; `+
 			`run geodns dnssec import with its key files, or see "A lost key" in dnssec.md`, ev.ds[0].KeyTag)
 	case was.Doubt == contradicted && unverified:
@@ -218,7 +227,7 @@ func (g *gate) succeed(files *Files, was state, rival *witness, last *zone.Zone,
 	switch {
 	case err == nil && g.seen.rightDS(&was):
 		s = s.keepZSK(&was, last) // our version was valid too
-	case err != nil && g.confirmed:
+	case err != nil && g.override >= confirmed:
 		s, pairs, err = files.candidate(was, nil, asOf)
 		for _, w := range g.seen.rivals(&was) {
 			s = s.dismiss(keysOf(w.Zone))
@@ -371,12 +380,15 @@ func (k *Keeper) confirmGate(e *entry, force bool) (inTheWay bool, err error) {
 func (k *Keeper) passConfirmed(e *entry, last *zone.Zone, force bool) error {
 	g := &e.gate
 	s := e.state
-	g.confirmed, g.forced = true, force
+	g.override = confirmed
+	if force {
+		g.override = forced
+	}
 	_, err := k.keysOf(e, last)
 	if g.open {
 		return nil
 	}
-	g.confirmed, g.forced = false, false
+	g.override = noOverride
 	err = cmp.Or(err, e.refusal) // keysOf does not return the failure to make a first key
 	if g.seen.wrongDS(&s) && !force {
 		err = fmt.Errorf("%w; to sign despite the DS, add --force", err)

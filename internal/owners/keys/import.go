@@ -195,8 +195,12 @@ func (k *Keeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone, ev
 	}
 	delete(k.files.damaged, filePrefix(s.Zone))
 	k.files.listed, k.files.polled = time.Time{}, time.Time{} // the next use lists the directory again
-	if err = k.commit(e, adopted, pairs...); err == nil {
-		e.gate.confirmed, e.gate.forced = force, force
+	if err := k.commit(e, adopted, pairs...); err != nil {
+		return err
 	}
-	return err
+	e.gate.override = noOverride
+	if force {
+		e.gate.override = forced
+	}
+	return nil
 }
