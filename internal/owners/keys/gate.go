@@ -278,18 +278,23 @@ func (ev *evidence) hasLeft(s *state) bool {
 	if s.Phase == control.KeysPublishing {
 		return false // this phase already waits for unsigned answers to expire
 	}
-	offersDS := slices.ContainsFunc(s.Keys, func(k key) bool { return k.Offered })
-	// A parent that is served here gets its DS records from this server, so their absence proves nothing.
-	parentLacksDS := ev.parent.known && !ev.parent.local
-	return offersDS && (ev.unsigned || parentLacksDS)
+	return s.offersDS() && (ev.unsigned || ev.parentLacksDS())
+}
+
+func (s *state) offersDS() bool {
+	return slices.ContainsFunc(s.Keys, func(k key) bool { return k.Offered })
+}
+
+// parentLacksDS reports whether the parent is known to have no DS. A parent that is served here gets its DS records
+// from this server, so their absence proves nothing.
+func (ev *evidence) parentLacksDS() bool {
+	return ev.parent.known && !ev.parent.local && len(ev.ds) == 0
 }
 
 // mayHaveLeft is like hasLeft, for a state that is in service, but may come from a backup. A zone that awaits its first DS
 // has none either, so there must be a further sign.
 func (ev *evidence) mayHaveLeft(s *state) bool {
-	offersDS := slices.ContainsFunc(s.Keys, func(k key) bool { return k.Offered })
-	parentLacksDS := ev.parent.known && !ev.parent.local && len(ev.ds) == 0
-	if !offersDS || !parentLacksDS || s.has(other) {
+	if !s.offersDS() || !ev.parentLacksDS() || s.has(other) {
 		return false
 	}
 	hadDS := s.HasDS || s.Phase == control.KeysLeaving
