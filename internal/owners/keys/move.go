@@ -67,46 +67,36 @@ func (k *Keeper) importOthers(o control.ImportRequest) (control.Signing, error) 
 	}
 	ev := k.observer.gather(context.Background(), name, k.observer.zone(apexOf(name)))
 	k.mu.Lock()
-	err = k.addOthers(k.zones.entry(name), list, ttl, ev, o.Force)
+	if e := k.zones.entry(name); e.state.has(other) {
+		err = k.addToMove(e, list, ttl, ev)
+	} else {
+		err = k.beginMove(e, list, ttl, ev, o.Force)
+	}
 	k.mu.Unlock()
 	return k.imported(name, err)
 }
 
-// addOthers adds the other signer's keys to a zone's state. If that begins the move, it also makes our key.
-func (k *Keeper) addOthers(e *entry, list []public, ttl time.Duration, ev *evidence, force bool) error {
+// beginMove stores the other signer's keys, and makes our key.
+func (k *Keeper) beginMove(e *entry, list []public, ttl time.Duration, ev *evidence, force bool) error {
 	s := e.state
 	now := time.Now()
-	begun := s.has(other)
-	if !begun {
-		if secureHere := s.active() && s.HasDS && !ev.wrongDS(&s); secureHere {
-			return fmt.Errorf("it is already signed here, and its parent has the DS; see %s", s.command("status"))
-		}
-		s = s.end(now) // no DS depends on the zone's own keys, so the move starts without them
+	if secureHere := s.active() && s.HasDS && !ev.wrongDS(&s); secureHere {
+		return fmt.Errorf("it is already signed here, and its parent has the DS; see %s", s.command("status"))
 	}
-	// Our DNSKEY set must hold every key that the other signer's valid copies have.
-	for _, w := range ev.copies {
-		ttl = max(ttl, greatestTTL(w.Zone))
-		if !begun && !force && !ev.refutes(s.Zone, w.Zone) {
-			if lacking := slices.DeleteFunc(keysOf(w.Zone), func(p public) bool { return slices.Contains(list, p) }); len(lacking) > 0 {
-				return fmt.Errorf("%s also has key %s; include all of the zone's DNSKEY records", w.from, tagsText(lacking))
-			}
+	if !force {
+		if err := ev.checkAllListed(s.Zone, list); err != nil {
+			return err
 		}
 	}
-	s.TTL = max(s.TTL, ttl)
-	s = s.withOthers(list)
-	all := s.with(key.published)
-	if err := checkTogether(all); err != nil {
+	s = s.end(now) // no DS depends on the zone's own keys, so the move starts without them
+	s, err := s.withOthers(list, ttl, ev.copies)
+	if err != nil {
 		return err
 	}
-	switch {
-	case len(all) > 1+maxOthers: // one is ours
-		return fmt.Errorf("another signer may have %d keys at most; leave out those that are not in use", maxOthers)
-	case begun:
-		return k.commit(e, s)
-	case ev.parent.known && s.matches(ev.ds, key.published) == 0 && !force:
+	if ev.parent.known && s.matches(ev.ds, key.published) == 0 && !force {
 		return errors.New(`the parent has no DS for these keys, so there is nothing to keep secure; set "dnssec: on" instead`)
 	}
-	p, err := s.makeKey(k.Signers, all[0].Algorithm)
+	p, err := s.makeKey(k.Signers, s.with(key.published)[0].Algorithm)
 	if err != nil {
 		return err
 	}
@@ -115,15 +105,50 @@ func (k *Keeper) addOthers(e *entry, list []public, ttl time.Duration, ev *evide
 	return k.commit(e, s.enter(control.KeysMoveDS, now, nil), p)
 }
 
-// withOthers returns s with the listed keys as another signer's, unless they are in use already.
-func (s state) withOthers(list []public) state {
+// addToMove stores the keys that the other signer has made since the move began.
+func (k *Keeper) addToMove(e *entry, list []public, ttl time.Duration, ev *evidence) error {
+	s, err := e.state.withOthers(list, ttl, ev.copies)
+	if err != nil {
+		return err
+	}
+	return k.commit(e, s)
+}
+
+// checkAllListed returns an error if a valid copy of the zone has a key that list lacks. Our DNSKEY set must hold them all.
+func (ev *evidence) checkAllListed(name string, list []public) error {
+	for _, w := range ev.copies {
+		if ev.refutes(name, w.Zone) {
+			continue
+		}
+		lacking := slices.DeleteFunc(keysOf(w.Zone), func(p public) bool { return slices.Contains(list, p) })
+		if len(lacking) > 0 {
+			return fmt.Errorf("%s also has key %s; include all of the zone's DNSKEY records", w.from, tagsText(lacking))
+		}
+	}
+	return nil
+}
+
+// withOthers returns s with the listed keys as another signer's, unless they are in use already, and with the greatest
+// TTL of those keys and of that signer's copies. It returns an error if the keys cannot be published together.
+func (s state) withOthers(list []public, ttl time.Duration, copies []*witness) (state, error) {
+	s.TTL = max(s.TTL, ttl)
+	for _, w := range copies {
+		s.TTL = max(s.TTL, greatestTTL(w.Zone))
+	}
 	s.Keys = s.with(func(k key) bool { return k.inUse() || !slices.Contains(list, k.public) })
 	for _, p := range list {
 		if !s.knows(p) {
 			s.Keys = append(s.Keys, key{public: p, Role: other})
 		}
 	}
-	return s
+	all := s.with(key.published)
+	if err := checkTogether(all); err != nil {
+		return s, err
+	}
+	if len(all) > 1+maxOthers { // one is ours
+		return s, fmt.Errorf("another signer may have %d keys at most; leave out those that are not in use", maxOthers)
+	}
+	return s, nil
 }
 
 // checkTogether returns an error unless the keys have one supported algorithm, and different tags.
