@@ -77,18 +77,18 @@ func (o *Outline) note(p *parser) {
 		return nil
 	}
 	directive := len(words) > 1 && !p.lx.blank && strings.HasPrefix(words[0], "$")
-	soa := slices.IndexFunc(words[:min(len(words), 4)], func(w string) bool { return strings.EqualFold(w, "SOA") })
 	switch {
 	case directive && strings.EqualFold(words[0], "$INCLUDE"):
 		o.Includes = append(o.Includes, unescapeAll([]byte(words[1])))
-	case o.SOA:
+	case o.SOA: // the zone is known, so only its includes still matter
 	case directive && strings.EqualFold(words[0], "$ORIGIN"):
 		p.origin = name(words[1])
 		if o.Zone == "" {
 			o.Zone = string(p.origin)
 		}
-	case soa >= 0 && len(words) > soa+7 && slices.ContainsFunc(words[soa+3:], func(w string) bool { return w != "" && isDigit(w[0]) }):
-		o.SOA, o.Zone = true, string(p.origin)
+	case looksLikeSOA(words):
+		o.SOA = true
+		o.Zone = string(p.origin)
 		if !p.lx.blank {
 			o.Zone = string(name(words[0]))
 		}
@@ -97,4 +97,21 @@ func (o *Outline) note(p *parser) {
 		return
 	}
 	o.Records = true
+}
+
+// looksLikeSOA tells an SOA record, even one with errors, from a sentence that mentions "SOA".
+func looksLikeSOA(words []string) bool {
+	const (
+		maxBeforeType = 3 // the owner, the TTL and the class
+		names         = 2 // the primary and the mailbox
+		numbers       = 5 // the serial and four timers
+	)
+	head := words[:min(len(words), maxBeforeType+1)]
+	at := slices.IndexFunc(head, func(w string) bool { return strings.EqualFold(w, "SOA") })
+	if at < 0 {
+		return false
+	}
+	data := words[at+1:]
+	isNumber := func(w string) bool { return w != "" && isDigit(w[0]) }
+	return len(data) >= names+numbers && slices.ContainsFunc(data[names:], isNumber)
 }
