@@ -76,7 +76,8 @@ func (r *result) add(from []steertxt.Name, next *result) {
 	}
 }
 
-func only(name steertxt.Name, f steertxt.Found) *result {
+// endAt returns the result for a name that leads no further, but to f.
+func endAt(name steertxt.Name, f steertxt.Found) *result {
 	f.Path = []steertxt.Name{name}
 	return &result{found: []steertxt.Found{f}}
 }
@@ -117,11 +118,11 @@ func (e *expander) visit(host steertxt.Name) *result {
 	case apex == nil:
 		return e.outside(host)
 	case s.Private:
-		r := only(host, steertxt.Found{})
+		r := endAt(host, steertxt.Found{})
 		r.private = steertxt.Name(apex)
 		return r
 	case s.Zone == nil:
-		r := only(host, steertxt.Found{Pending: true})
+		r := endAt(host, steertxt.Found{Pending: true})
 		r.unloaded = steertxt.Name(apex)
 		return r
 	}
@@ -138,7 +139,7 @@ func (e *expander) visit(host steertxt.Name) *result {
 	}
 	rel, ok := match(s.Zone, s.Zone.Relative([]byte(host)))
 	if !ok {
-		return only(host, steertxt.Found{})
+		return endAt(host, steertxt.Found{})
 	}
 	if n := node(s.Zone, rel, ""); n.Valid() && n.Cut() { // a wildcard delegation
 		return e.outside(host)
@@ -153,7 +154,7 @@ func (e *expander) visit(host steertxt.Name) *result {
 		delete(e.followed, passed)
 	}
 	e.cyclic = e.cyclic[:known]
-	return only(host, steertxt.Found{})
+	return endAt(host, steertxt.Found{})
 }
 
 // visitName returns what a host gets from the name that matches it in its zone.
@@ -168,7 +169,7 @@ func (e *expander) visitName(host steertxt.Name, s Source, rel []byte) *result {
 	}
 	switch targets, _ := Targets(z, rel); {
 	case targets == nil:
-		r = only(host, steertxt.Found{Addrs: addresses(z, rel)})
+		r = endAt(host, steertxt.Found{Addrs: addresses(z, rel)})
 	case s.Copy:
 		found, copies := Notes(z, rel)
 		for i := range found {
@@ -196,7 +197,7 @@ func (e *expander) visitName(host steertxt.Name, s Source, rel []byte) *result {
 // hop follows a CNAME or DNAME.
 func (e *expander) hop(host steertxt.Name, target []byte) *result {
 	if len(target) > wire.MaxName {
-		return only(host, steertxt.Found{})
+		return endAt(host, steertxt.Found{})
 	}
 	next := e.follow(steertxt.Name(wire.AppendLower(nil, target)))
 	r := &result{copies: next.copies}
@@ -211,7 +212,7 @@ func (e *expander) outside(host steertxt.Name) *result {
 		a = e.noted(host)
 	}
 	e.out.Outside[host] = a
-	return only(host, steertxt.Found{Addrs: a.Addrs, Outside: true, Pending: a.Pending, Gone: a.Gone})
+	return endAt(host, steertxt.Found{Addrs: a.Addrs, Outside: true, Pending: a.Pending, Gone: a.Gone})
 }
 
 func (e *expander) noted(host steertxt.Name) Answer {
