@@ -234,8 +234,8 @@ func (l *Ledger) begin(w served) {
 func (l *Ledger) advance(w served) int {
 	names := l.changes.between(l.world, w.World, len(l.steered) > 0)
 	for n := range names {
-		l.was.only(l.world, n)
-		l.is.only(w.World, n)
+		l.was.scanName(l.world, n)
+		l.is.scanName(w.World, n)
 		l.recount()
 		l.compare(l.was.offers, l.is.offers, w.at)
 		for key, t := range l.is.offers {
@@ -245,7 +245,7 @@ func (l *Ledger) advance(w served) int {
 		}
 	}
 	eachShadowed(l.world, w.World, func(n name) {
-		l.was.only(l.world, n)
+		l.was.scanName(l.world, n)
 		l.compare(l.was.offers, nil, w.at)
 	})
 	if w.gap { // anything may have been answered

@@ -238,7 +238,7 @@ func gone(w *world.World, key Key) bool {
 	}
 	s := newScan()
 	apex := zonefile.Apex(key.Zone)
-	s.only(w, name{apex, strings.TrimSuffix(zonefile.Apex(key.Name), apex)})
+	s.scanName(w, name{apex, strings.TrimSuffix(zonefile.Apex(key.Name), apex)})
 	_, ok := s.offers[key]
 	return !ok
 }

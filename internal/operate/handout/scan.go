@@ -69,9 +69,9 @@ func offersOf(w *world.World, calm bool) *scan {
 	return s
 }
 
-// only replaces the scan with the offers of one name. It does not know which names are hosts, so all
+// scanName replaces the scan with the offers of one name. It does not know which names are hosts, so all
 // unsteered records count. That also covers the addresses that a host loses.
-func (s *scan) only(w *world.World, n name) {
+func (s *scan) scanName(w *world.World, n name) {
 	clear(s.offers)
 	clear(s.steered)
 	clear(s.pooled)
