@@ -34,6 +34,14 @@ func (x *drainCommand) parseWait(cmd *cobra.Command) (wait time.Duration, err er
 	return wait, nil
 }
 
+// switchOffText reports a wait that has succeeded.
+func switchOffText(name string, off *control.SwitchOff) string {
+	if condition := off.Condition(); condition != "" {
+		return "Can " + name + " be switched off? " + condition
+	}
+	return name + " can be switched off"
+}
+
 // awaitSwitchOff returns nil once the server proves that the site or node can be switched off. It keeps
 // asking while the server is unreachable, since it may be restarting.
 func (x *drainCommand) awaitSwitchOff(cmd *cobra.Command, wait time.Duration) error {
@@ -53,7 +61,7 @@ func (x *drainCommand) awaitSwitchOff(cmd *cobra.Command, wait time.Duration) er
 				notef(cmd.ErrOrStderr(), "assuming that no client gets answers from %s\n", strings.Join(off.Silent, ", "))
 			}
 			if x.output == "text" {
-				err = printf(cmd.OutOrStdout(), "%s can be switched off\n", x.order.Name)
+				err = printf(cmd.OutOrStdout(), "%s\n", switchOffText(x.order.Name, &off))
 			}
 			return err
 		case !off.Drained:

@@ -257,19 +257,24 @@ type Name struct {
 	Stranded []string `json:"stranded,omitempty"`
 	// Unfiltered is set if answers have all records, live or not, because a signed zone cannot filter so many.
 	Unfiltered bool `json:"unfiltered,omitempty"`
-	// Kept lists the MX hosts that are down or drained, but stay in the answer because mail could bounce without them.
+	// Kept lists the MX or SRV hosts that stay in the answer only because some clients have no better one.
 	Kept []string `json:"kept,omitempty"`
 }
 
 // KeptText explains Name.Kept. It returns "" if no host is kept.
 func (n *Name) KeptText() string {
-	switch len(n.Kept) {
-	case 0:
+	if len(n.Kept) == 0 {
 		return ""
-	case 1:
-		return n.Kept[0] + " stays in the answer, because mail could bounce without it"
 	}
-	return strings.Join(n.Kept, ", ") + " stay in the answer, because mail could bounce without them"
+	verb, pronoun := "stays", "it"
+	if len(n.Kept) > 1 {
+		verb, pronoun = "stay", "them"
+	}
+	why := "some clients have no better host"
+	if n.Type == "MX" {
+		why = "mail could bounce without " + pronoun
+	}
+	return strings.Join(n.Kept, ", ") + " " + verb + " in the answer, because " + why
 }
 
 // UnfilteredText explains Name.Unfiltered.
@@ -335,12 +340,24 @@ type UndrainRequest struct {
 type SwitchOff struct {
 	// Drained is set if a drain for all names is active or scheduled.
 	Drained bool `json:"drained"`
-	// Safe is set if no name server sends clients there, and all old answers have expired.
+	// Safe is set if no name server sends clients there, and all old answers have expired. Condition has the exceptions.
 	Safe bool   `json:"safe"`
 	Why  string `json:"why"`
 	// Silent names the secondaries that do not respond. SafeWithoutSilent is what Safe would be if they answered no client.
 	Silent            []string `json:"silent,omitempty"`
 	SafeWithoutSilent bool     `json:"safe-without-silent,omitempty"`
+}
+
+// OnlyIf begins an answer to SwitchOffQuestion that leaves a condition to the operator.
+const OnlyIf = "Only if "
+
+// Condition returns the end of Why, if the operator must check something that the server cannot. Safe does not
+// cover that.
+func (s *SwitchOff) Condition() string {
+	if i := strings.LastIndex(s.Why, OnlyIf); i >= 0 {
+		return s.Why[i:]
+	}
+	return ""
 }
 
 // DrainResult is the result of a drain, an undrain or a dry run of either.

@@ -191,7 +191,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		for _, a := range found {
 			s.Meter.Ledger.Seen(handout.Offer{Key: handout.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
-		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.Records.Live+len(n.census.Kept)
+		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.mostHosts()
 		if errs[i] != nil {
 			e.doubts.add(queryUnanswered, theSecondary(s, servers[i].String())+" did not answer a query for "+n.Name+".")
 		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) || hasExtraRecords {
@@ -289,6 +289,8 @@ type impact struct {
 	// ongoing is set if this server's steered answers still lead to errors. over is set if nothing but
 	// cached answers can, on any name server.
 	ongoing, over bool
+	// kept is a sentence about the hosts on the nodes that stay in answers, or "".
+	kept string
 }
 
 // programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
@@ -301,7 +303,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	for _, x := range sites {
 		all = x.nodes
 	}
-	m := impact{exposure: s.exposure(all, sites...)}
+	m := impact{exposure: s.exposure(all, sites...), kept: keptText(nodes)}
 	if m.doubts.worst().rank == serverUnmonitored {
 		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
 	}
@@ -311,6 +313,8 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
 	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
 	until := s.deadline(m.expires)
+	queued := queuedNames(nodes)
+	outlastsCaches := len(m.plain) > 0 || len(queued) > 0 || m.kept != ""
 	switch {
 	case len(dead) > 0:
 		m.Advice, m.ongoing = users("Yes.", noneLive(dead, "no live node")), true
@@ -325,8 +329,12 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		m.Advice = users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+doubt.text)
 	case doubt.rank != noDoubt:
 		m.Advice = users("Unknown.", doubt.text+" This server's old answers have expired.")
-	case len(m.plain) > 0 && cached:
+	case outlastsCaches && cached:
 		m.Advice = users("Some.", "Resolvers may have the old addresses cached until "+until+".")
+	case len(queued) > 0:
+		m.Advice = users("Mail may be delayed.", "")
+	case m.kept != "":
+		m.Advice = users("Possibly.", "Some clients are still sent there.")
 	case len(m.plain) > 0:
 		m.Advice = users("Only those of unsteered names.", "")
 	case cached:
@@ -339,17 +347,8 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	if len(m.plain) > 0 {
 		m.Long = sentences(m.Long, m.plainText())
 	}
-	if queued := queuedNames(nodes); len(queued) > 0 {
-		if m.over && !cached {
-			m.Advice = users("Mail is delayed.", "")
-		}
-		m.Long = sentences(m.Long, "The backup MX keeps the mail for "+join(queued)+" until the main one is back.")
-		m.over = false
+	if len(queued) > 0 {
+		m.Long = sentences(m.Long, "The backup MX keeps the mail for "+join(queued)+" while it cannot reach the main one.")
 	}
 	return m
-}
-
-// queuedNames returns the names whose best MX hosts are all down or drained, and include one of the nodes.
-func queuedNames(nodes []*node) []*name {
-	return where(namesUsing(nodes), func(n *name) bool { return n.census.Queued })
 }

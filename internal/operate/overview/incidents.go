@@ -18,6 +18,9 @@ import (
 // fromHere begins a headline that may be true only for this server.
 const fromHere = "As seen from here: "
 
+// movedSome says what geodns did about failed nodes that are still in some answers.
+const movedSome = "Moved the traffic where it could."
+
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired),
@@ -191,6 +194,9 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if len(at.movedTo) > 0 {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 		}
+		if m.kept != "" {
+			did = done(movedSome, sentences(m.kept, did.Long))
+		}
 		drain, on := drainCommand(s, at)
 		fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
 		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
@@ -284,8 +290,10 @@ func nodesDown(s *survey) []control.Incident {
 	}
 	if m.ongoing || m.elsewhere != "" {
 		x.Level = control.LevelWarning
-		did = done("Moved the traffic where it could.", "")
+		did = done(movedSome, m.kept)
 		fix.Short = "Bring the nodes back."
+	} else if m.kept != "" {
+		did = done(movedSome, m.kept)
 	} else if m.over {
 		x.Headline += " Other nodes serve the users."
 	}

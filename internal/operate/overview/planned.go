@@ -148,6 +148,9 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
 		affected.Long = sentences("They are served from "+join(at.movedTo)+".", loads(at.movedTo))
 	}
+	if keptText(nodes) != "" {
+		affected = users("Possibly.", "Some clients are still sent there.")
+	}
 	if failed := where(nodes, func(n *node) bool { return n.failure != nil }); len(failed) > 0 {
 		x.Headline += " " + clause(failed, "is", "are") + " also down."
 		m := s.impact(failed)
@@ -172,14 +175,18 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	}
 	short, long, safe := s.canSwitchOff(d, nodes, sites)
 	notes := roleWarnings(s, d)
-	if safe && len(notes) > 0 {
+	if safe && len(notes) > 0 && !strings.HasPrefix(short, control.OnlyIf) {
 		short = "The nodes, yes; the name server, not yet."
 	}
 	off := control.Advice{Question: control.SwitchOffQuestion, Short: short, Long: sentences(long, sentences(notes...))}
 	x.Advice = []control.Advice{affected, off, fix}
 }
 
-// canSwitchOff answers whether clients can still be sent to drained nodes. safe is set if there is proof that they cannot.
+// checkTraffic follows every answer that allows switching off.
+const checkTraffic = "Check its traffic first: connections may be open, and browsers keep an address for a minute."
+
+// canSwitchOff answers whether clients can still be sent to drained nodes. safe is set if there is proof that the drain
+// has done all that it can. If that may not be enough, short begins with control.OnlyIf.
 func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, safe bool) {
 	names := namesUsing(nodes, sites...)
 	e := s.exposure(nodes, sites...)
@@ -191,6 +198,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	if cached {
 		ours = "Old answers may be cached until " + until + "."
 	}
+	kept := keptText(nodes)
 	switch {
 	case d.Owner != "":
 		return "No.", "This drain is only" + d.For() + ".", false
@@ -221,13 +229,20 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 			" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
+	case kept != "":
+		safe = true
+		short, long = control.OnlyIf+"its remaining clients can wait.", "Other old answers have expired."
 	default:
 		safe = true
 		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
-		long = "Old answers have expired. Check its traffic first: connections may be open, and browsers keep an address for a minute."
-		if s.Now.Sub(s.knownSince) < 24*time.Hour {
-			long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
-		}
+		long = "Old answers have expired."
+	}
+	long = sentences(long, kept)
+	if safe {
+		long += " " + checkTraffic
+	}
+	if safe && s.Now.Sub(s.knownSince) < 24*time.Hour {
+		long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
 	}
 	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
 		long += " The drain ends before that: extend it."

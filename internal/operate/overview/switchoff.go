@@ -94,7 +94,9 @@ func switchOff(s *survey, zone, name string) control.SwitchOff {
 		nodes, sites := s.drained(&d)
 		short, long, safe := s.canSwitchOff(&d, nodes, sites)
 		out.Safe = safe
-		out.Why = short + " " + long
+		if !safe || out.Condition() == "" { // a yes for one zone must not hide the condition of another
+			out.Why = short + " " + long
+		}
 		if !out.Safe {
 			break
 		}
