@@ -375,7 +375,7 @@ type DrainResult struct {
 	Primaries []string `json:"primaries,omitempty"`
 	// Primary names the one among them that is in fleet.servers.
 	Primary string `json:"primary,omitempty"`
-	// Undrained lists the addresses at the site that stay in the answers, with reasons.
+	// Undrained lists the addresses that stay in the answers, although they are at the site or may be on the machine.
 	Undrained []string `json:"undrained,omitempty"`
 	// Withheld lists the secondaries that the command is not replicated to, with reasons.
 	Withheld []string `json:"withheld,omitempty"`

@@ -55,6 +55,12 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 	if len(sites) > 0 && len(o.Owners) == 0 {
 		r.Undrained = drill.Undrained(ad.World.Load(), out.Places[0].Name, sites)
 	}
+	if len(out.Drains) > 0 && len(o.Owners) == 0 {
+		others := overview.OtherFamilyOf(ad.World.Load(), out.Drains[0], slices.Concat(ad.Conditions.Drains()))
+		if note := others.Note(); note != "" {
+			r.Undrained = append(r.Undrained, note)
+		}
+	}
 	if len(o.Owners) > 0 && ad.hasSteeringSecondaries() {
 		r.Withheld = append(r.Withheld,
 			"this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")

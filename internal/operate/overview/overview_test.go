@@ -225,6 +225,8 @@ func scenes(t *testing.T) []scene {
 		{name: "main MX down, kept for its backup", records: forwards, down: "10.0.1.25", after: time.Hour},
 		{name: "site down with the only MX that has IPv4", records: onlyIPv4, down: "10.0.1.", after: time.Hour},
 		{name: "drained, main MX kept for its backup", records: forwards, drained: "lon", after: time.Hour},
+		{name: "an address is drained, but not the other family", records: dualStack, after: time.Hour, edit: draining("10.0.1.7")},
+		{name: "such a drain begins", records: dualStack, after: time.Minute, edit: draining("10.0.1.7")},
 		{name: "drained, in use as a last resort", records: resort, drained: "lon", down: "10.0.2.9", after: time.Hour},
 		{name: "site down, unknown name server", records: ns2, down: "10.0.1.", after: time.Hour},
 		{name: "drained, unknown name server", records: ns2, drained: "lon", after: time.Hour},

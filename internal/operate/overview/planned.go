@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/health"
 )
 
 // siteNamed returns the only site with a label, or nil. An empty zone matches all zones.
@@ -199,6 +200,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		ours = "Old answers may be cached until " + until + "."
 	}
 	kept := keptText(nodes)
+	otherFamily := s.otherFamilyText(d, sites)
 	switch {
 	case d.Owner != "":
 		return "No.", "This drain is only" + d.For() + ".", false
@@ -229,6 +231,10 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 			" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
+	case otherFamily != "":
+		safe = true
+		short = control.OnlyIf + "the machine has no other address in service."
+		long = "Old answers with " + d.Name + " have expired."
 	case kept != "":
 		safe = true
 		short, long = control.OnlyIf+"its remaining clients can wait.", "Other old answers have expired."
@@ -237,7 +243,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired."
 	}
-	long = sentences(long, kept)
+	long = sentences(long, otherFamily, kept)
 	if safe {
 		long += " " + checkTraffic
 	}
@@ -251,6 +257,16 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		long += " " + e.plainText()
 	}
 	return short, long, safe
+}
+
+// otherFamilyText describes the addresses that the drain of a node may have missed. sites are those that it covers.
+func (s *survey) otherFamilyText(d *control.Drain, sites []*site) string {
+	isSite := len(sites) > 0 && !s.nodeLabels[d.Name]
+	if isSite || d.Owner != "" {
+		return ""
+	}
+	o := OtherFamilyOf(s.World, health.Drain{Name: d.Name, Zone: s.zoneFlag(d), From: d.From}, nil)
+	return o.text()
 }
 
 func (s *survey) drilled(x *site) bool {

@@ -1,0 +1,76 @@
+package overview
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+)
+
+const (
+	appRecords = "app A 10.0.1.7\napp A 10.0.1.8\napp A 10.0.2.7\napp AAAA 2001:db8::7\napp AAAA 2001:db8::8\n"
+	dualStack  = appRecords + "app._steer TXT \"v=steer1; check=web\"\n"
+)
+
+// draining returns an edit that drains addresses, nodes or sites.
+func draining(names ...string) func(*Input) {
+	return func(in *Input) {
+		var list health.Drains
+		for _, name := range names {
+			list = append(list, health.Drain{Name: name, From: onset()})
+			in.Status.Nodes.Drains = append(in.Status.Nodes.Drains, control.Drain{Name: name, From: onset(), Active: true})
+		}
+		b := in.World.Zones.Get([]byte(simApex)).Steering
+		b.Drained, _ = b.DrainedBy(steer.IndexDrains(list, onset()))
+	}
+}
+
+func TestSwitchOffWithOtherFamily(t *testing.T) {
+	const both = "has 2001:db8::7 and 2001:db8::8."
+	const onlyA = appRecords + "app._steer TXT \"v=steer1; type=A; check=web\"\n"
+	const apart = onlyA + "app._steer TXT \"v=steer1; type=AAAA\"\n"
+	const inTokyo = "tyo._site TXT \"v=site1; net=2001:db8::8/128\"\n"
+	node := func(label, addrs string) string {
+		return label + "._node TXT \"v=node1; addr=" + strings.ReplaceAll(addrs, ",", "; addr=") + "\"\n"
+	}
+	for _, tt := range []struct {
+		name, records string
+		drains        string // the question is about the first
+		want          string // in the condition, or "" for a plain yes
+	}{
+		{"no nodes", dualStack, "10.0.1.7", both},
+		{"IPv6 first", dualStack, "2001:db8::7", "has 10.0.1.7, 10.0.1.8 and 10.0.2.7."},
+		{"one of each", dualStack, "10.0.1.7 2001:db8::7", ""},
+		{"one of each, asked for IPv6", dualStack, "2001:db8::7 10.0.1.7", ""},
+		{"two and one", dualStack, "10.0.1.7 10.0.1.8 2001:db8::7", "has 2001:db8::8."},
+		{"two sites and one", dualStack, "10.0.1.7 10.0.2.7 2001:db8::7", "has 2001:db8::8."},
+		{"only one family", dualStack, "10.0.1.2", ""},
+		{"a node with both", dualStack + node("a", "10.0.1.7,2001:db8::7"), "10.0.1.7", ""},
+		{"a node with one family", dualStack + node("a", "10.0.1.7"), "10.0.1.7", both},
+		{"that node by its label", dualStack + node("a", "10.0.1.7"), "a", both},
+		{"that node and an address", dualStack + node("a", "10.0.1.7"), "2001:db8::7 a", ""},
+		{"a node is one machine", dualStack + node("a", "10.0.1.7,10.0.1.8"), "a 2001:db8::7", ""},
+		{"another node's address", dualStack + node("b", "10.0.1.8,2001:db8::8"), "10.0.1.7", "has 2001:db8::7."},
+		{"another node is drained", dualStack + node("b", "10.0.1.8,2001:db8::8"), "10.0.1.7 b", "has 2001:db8::7."},
+		{"another site's address", dualStack + inTokyo, "10.0.1.7", "has 2001:db8::7."},
+		{"another site is drained", dualStack + inTokyo, "10.0.1.7 tyo", "has 2001:db8::7."},
+		{"a policy for each type", apart, "10.0.1.7", both},
+		{"a policy for each type, one of each", apart, "10.0.1.7 2001:db8::7", ""},
+		{"AAAA is not steered", onlyA, "10.0.1.7", both + " If the machine has one of these addresses, steer"},
+		{"a node's AAAA is not steered", onlyA + node("a", "10.0.1.7,2001:db8::7"), "a", "has 2001:db8::7."},
+	} {
+		drains := strings.Fields(tt.drains)
+		var got control.SwitchOff
+		synctest.Test(t, func(t *testing.T) {
+			got = SwitchOff(scene{records: tt.records, after: time.Hour, edit: draining(drains...)}.input(t), "", drains[0])
+		})
+		isYes := strings.HasPrefix(got.Why, "Yes")
+		if !got.Safe || isYes != (tt.want == "") || !strings.Contains(got.Condition(), tt.want) {
+			t.Errorf("%s: got %+v, want it safe with the condition %q", tt.name, got, tt.want)
+		}
+	}
+}
