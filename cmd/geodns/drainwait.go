@@ -36,8 +36,8 @@ func (x *drainCommand) parseWait(cmd *cobra.Command) (wait time.Duration, err er
 
 // switchOffText reports a wait that has succeeded.
 func switchOffText(name string, off *control.SwitchOff) string {
-	if condition := off.Condition(); condition != "" {
-		return "Can " + name + " be switched off? " + condition
+	if off.Condition != "" {
+		return "Can " + name + " be switched off? " + off.Condition
 	}
 	return name + " can be switched off"
 }

@@ -343,21 +343,11 @@ type SwitchOff struct {
 	// Safe is set if no name server sends clients there, and all old answers have expired. Condition has the exceptions.
 	Safe bool   `json:"safe"`
 	Why  string `json:"why"`
+	// Condition is what the operator must still check, because the server cannot. It is empty for a plain yes.
+	Condition string `json:"condition,omitempty"`
 	// Silent names the secondaries that do not respond. SafeWithoutSilent is what Safe would be if they answered no client.
 	Silent            []string `json:"silent,omitempty"`
 	SafeWithoutSilent bool     `json:"safe-without-silent,omitempty"`
-}
-
-// OnlyIf begins an answer to SwitchOffQuestion that leaves a condition to the operator.
-const OnlyIf = "Only if "
-
-// Condition returns the end of Why, if the operator must check something that the server cannot. Safe does not
-// cover that.
-func (s *SwitchOff) Condition() string {
-	if i := strings.LastIndex(s.Why, OnlyIf); i >= 0 {
-		return s.Why[i:]
-	}
-	return ""
 }
 
 // DrainResult is the result of a drain, an undrain or a dry run of either.

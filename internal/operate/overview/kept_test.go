@@ -59,7 +59,7 @@ func TestKeptHostConcernsOnlyItsNode(t *testing.T) {
 func TestSwitchOffOfKeptHostHasCondition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := SwitchOff(scene{records: forwards, drained: "lon", after: time.Hour}.input(t), "", "lon")
-		if !got.Safe || !strings.Contains(got.Condition(), mx1IsKept) {
+		if !got.Safe || !strings.Contains(got.Condition, mx1IsKept) {
 			t.Errorf("got %+v, want it safe, on a condition that names mx1", got)
 		}
 	})

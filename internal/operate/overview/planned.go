@@ -174,9 +174,9 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
 			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
 	}
-	short, long, safe := s.canSwitchOff(d, nodes, sites)
+	short, long, proof := s.canSwitchOff(d, nodes, sites)
 	notes := roleWarnings(s, d)
-	if safe && len(notes) > 0 && !strings.HasPrefix(short, control.OnlyIf) {
+	if proof == proven && len(notes) > 0 {
 		short = "The nodes, yes; the name server, not yet."
 	}
 	off := control.Advice{Question: control.SwitchOffQuestion, Short: short, Long: sentences(long, sentences(notes...))}
@@ -186,9 +186,17 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 // checkTraffic follows every answer that allows switching off.
 const checkTraffic = "Check its traffic first: connections may be open, and browsers keep an address for a minute."
 
-// canSwitchOff answers whether clients can still be sent to drained nodes. safe is set if there is proof that the drain
-// has done all that it can. If that may not be enough, short begins with control.OnlyIf.
-func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, safe bool) {
+// drainProof says whether a drain has done all that it can.
+type drainProof uint8
+
+const (
+	unproven            drainProof = iota
+	provenWithCondition            // the operator must check something that the server cannot
+	proven
+)
+
+// canSwitchOff answers whether clients can still be sent to drained nodes.
+func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, proof drainProof) {
 	names := namesUsing(nodes, sites...)
 	e := s.exposure(nodes, sites...)
 	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
@@ -203,19 +211,19 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	otherFamily := s.otherFamilyText(d, sites)
 	switch {
 	case d.Owner != "":
-		return "No.", "This drain is only" + d.For() + ".", false
+		return "No.", "This drain is only" + d.For() + ".", unproven
 	case len(e.steered) > 0:
-		return "No.", clause(e.steered, "still points", "still point") + " to it.", false
+		return "No.", clause(e.steered, "still points", "still point") + " to it.", unproven
 	case len(namesOf(nodes, (*node).deadNames)) > 0:
-		return "No.", "It may be needed to end the outage.", false
+		return "No.", "It may be needed to end the outage.", unproven
 	case d.Isolated || (!d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy })):
-		return "No.", "This drain applies only to this name server.", false
+		return "No.", "This drain applies only to this name server.", unproven
 	case e.elsewhere != "":
-		return "No.", e.elsewhere, false
+		return "No.", e.elsewhere, unproven
 	case len(names) == 0:
-		return "Unknown.", "No steered name uses it.", false
+		return "Unknown.", "No steered name uses it.", unproven
 	case s.Status.Role.PrimaryLacksKeys():
-		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", false
+		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
 	case doubt.rank == secondaryLate:
 		short, long = "Not yet.", doubt.text
 	case d.Primary && !inFleet && s.primaryTrouble(d.Zone) != "":
@@ -232,22 +240,22 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
 	case otherFamily != "":
-		safe = true
-		short = control.OnlyIf + "the machine has no other address in service."
+		proof = provenWithCondition
+		short = "Only if the machine has no other address in service."
 		long = "Old answers with " + d.Name + " have expired."
 	case kept != "":
-		safe = true
-		short, long = control.OnlyIf+"its remaining clients can wait.", "Other old answers have expired."
+		proof = provenWithCondition
+		short, long = "Only if its remaining clients can wait.", "Other old answers have expired."
 	default:
-		safe = true
+		proof = proven
 		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired."
 	}
 	long = sentences(long, otherFamily, kept)
-	if safe {
+	if proof != unproven {
 		long += " " + checkTraffic
 	}
-	if safe && s.Now.Sub(s.knownSince) < 24*time.Hour {
+	if proof != unproven && s.Now.Sub(s.knownSince) < 24*time.Hour {
 		long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
 	}
 	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
@@ -256,7 +264,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	if len(e.plain) > 0 {
 		long += " " + e.plainText()
 	}
-	return short, long, safe
+	return short, long, proof
 }
 
 // otherFamilyText describes the addresses that the drain of a node may have missed. sites are those that it covers.

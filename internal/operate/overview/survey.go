@@ -145,7 +145,7 @@ func (n *name) dead() bool {
 	if c.Writer && c.Stage == steer.AsIfLive && !n.probed {
 		return false // without probes the writer is unknown, not down
 	}
-	return (c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily) || c.Stranded != nil
+	return (!c.Stage.IsLive() && c.Stage != steer.OtherFamily) || c.Stranded != nil
 }
 
 func newSurvey(in *Input) *survey {

@@ -26,6 +26,7 @@ func SwitchOff(in *Input, zone, name string) control.SwitchOff {
 	if silent := assumeOff(s); silent != nil {
 		rest := switchOff(s, zone, name)
 		out.Silent, out.SafeWithoutSilent = silent, rest.Safe
+		out.Condition = rest.Condition
 		out.Why += " Apart from " + join(silent) + ": " + rest.Why
 	}
 	return out
@@ -92,14 +93,17 @@ func switchOff(s *survey, zone, name string) control.SwitchOff {
 		}
 		seen[d.Zone] = true
 		nodes, sites := s.drained(&d)
-		short, long, safe := s.canSwitchOff(&d, nodes, sites)
-		out.Safe = safe
-		if !safe || out.Condition() == "" { // a yes for one zone must not hide the condition of another
-			out.Why = short + " " + long
-		}
+		short, long, proof := s.canSwitchOff(&d, nodes, sites)
+		out.Safe = proof != unproven
+		out.Why = short + " " + long
 		if !out.Safe {
+			out.Condition = ""
 			break
 		}
+		if proof == provenWithCondition {
+			out.Condition = out.Why
+		}
+		out.Why = cmp.Or(out.Condition, out.Why) // a yes for one zone must not hide the condition of another
 	}
 	return out
 }
