@@ -87,6 +87,9 @@ func (o *Offer) expiry(at time.Time) time.Time {
 	return end
 }
 
+// Prolonged reports whether a secondary could make a withdrawn offer for longer than a change normally takes to reach it.
+func (o *Offer) Prolonged() bool { return o.Expires.After(o.expiry(o.Left.Add(publishDelay))) }
+
 // Ledger tracks offers. It is safe for concurrent use.
 type Ledger struct {
 	reached func(zone string, t time.Time) (time.Time, netip.AddrPort)

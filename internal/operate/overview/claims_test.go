@@ -441,6 +441,14 @@ func TestClaims(t *testing.T) {
 	}
 }
 
+// Regression: a dead site was drained and recovered, a secondary that lacked the drain sent clients there, and the site
+// failed again. The status said that no user was affected.
+func TestClaimsAfterLateDrain(t *testing.T) {
+	if failure := simulate(t, 859671218, false, map[string]int{}); failure != "" {
+		t.Errorf("the simulation contradicts the status: %s", failure)
+	}
+}
+
 func TestClaimsFindPlantedError(t *testing.T) {
 	for seed := range uint64(24) {
 		if failure := simulate(t, seed, true, map[string]int{}); failure != "" {

@@ -111,7 +111,7 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 	switch {
 	case !o.Left.IsZero():
 		e.spareExpires = due.Later(e.spareExpires, o.Expires)
-		if !o.Spare {
+		if !o.Spare || s.madeBySecondary(o) {
 			e.expires = due.Later(e.expires, o.Expires)
 		}
 		if o.Late.IsValid() {
@@ -125,6 +125,13 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 	default:
 		e.steered, e.unchecked = append(e.steered, name), append(e.unchecked, name)
 	}
+}
+
+// madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and its node
+// has been up since this server did.
+func (s *survey) madeBySecondary(o *handout.Offer) bool {
+	n := s.byAddr[o.Addr]
+	return o.Prolonged() && n != nil && n.failure != nil && n.failure.Since.After(o.Left)
 }
 
 // plainText names the unsteered names. The ledger keeps only the first few of an address.
