@@ -103,10 +103,12 @@ func (m *Memory) returning(o *Inputs, allDown bool, at time.Time) bool {
 	} else if m.AllDown && !allDown && m.RecoveredAt.IsZero() {
 		m.RecoveredAt = at
 	}
-	if !m.RecoveredAt.IsZero() && !at.Before(m.RecoveredAt.Add(returnGrace)) {
+	over := !at.Before(m.RecoveredAt.Add(returnGrace))
+	// If that standby is failing just now, its next good probe must find the wait over, and not begin another.
+	if over && !allDown {
 		m.RecoveredAt = time.Time{}
 	}
-	return !m.RecoveredAt.IsZero()
+	return !over
 }
 
 func (o *Inputs) has(h StepHealth) bool {

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"time"
 
 	"geodns/internal/health"
@@ -9,6 +10,9 @@ import (
 
 // reportAge is how long a report of the fleet counts.
 const reportAge = 3 * time.Second
+
+// flakyPatience is the number of failures in a row after which a flaky target that is down counts as dead.
+const flakyPatience = 8
 
 // evidence is what the monitor knows of a target besides its verdict.
 type evidence struct {
@@ -19,6 +23,8 @@ type evidence struct {
 	passedAt time.Time
 	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
 	upSince time.Time
+	// downSince is since when the target has been down in answers, or zero.
+	downSince time.Time
 	// reached is the value of health.Verdicts.Reached.
 	reached bool
 }
@@ -55,9 +61,27 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 	}
 	// Servers find the same failure at different times, so a dissent must last longer than that takes.
 	lastingDissent := dissent && now.Sub(e.upSince) >= t.ballotAge()
-	// The target would be up here by now, were it not for flap damping.
-	onlyDamped := t.judged.Dead() && !t.judged.Stale && t.judged.Successes >= t.rule.Rise
-	return lastingDissent || (voted == health.Down && onlyDamped)
+	if voted != health.Down {
+		e.downSince = time.Time{}
+		return false
+	}
+	e.downSince = cmp.Or(e.downSince, now)
+	return lastingDissent || t.onlyDamped() || t.worksInPart()
+}
+
+// onlyDamped reports whether the target would be up here by now, were it not for flap damping.
+func (t *target) onlyDamped() bool {
+	j := &t.judged
+	wouldRise := j.Successes >= t.rule.Rise
+	wouldStay := t.evidence.reached && j.Fails < t.rule.Fall
+	return j.Dead() && !j.Stale && (wouldRise || wouldStay)
+}
+
+// worksInPart reports whether a target that is down in answers is flaky, and still passes some probes. It may
+// never pass enough in a row to come up. A name does not go to such a writer: see upForSome.
+func (t *target) worksInPart() bool {
+	stillPasses := t.evidence.passedAt.After(t.evidence.downSince) && t.judged.Fails < flakyPatience && !t.judged.Stale
+	return t.flaky.own.Flaky() && stillPasses && !t.rule.Writer
 }
 
 // ballotAge returns how long after a change a peer's report can still be that of its previous probe.

@@ -65,3 +65,29 @@ func TestDampedTargetIsReached(t *testing.T) {
 		b.wantReached(slot, true, "after rise= good probes")
 	})
 }
+
+func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.set(true, addr(1))
+		p := program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=2; rise=30", addr(1))
+		slot := b.m.Bind(p, nil)[0]
+		b.serve()
+		probeOnce := func(fails bool) {
+			b.set(fails, addr(1))
+			sleep(time.Until(b.m.Target(slot).Next))
+		}
+		sleep(time.Minute)
+		probeOnce(false)
+		b.wantReached(slot, false, "after one good probe")
+		for i := range 16 {
+			probeOnce(i%2 == 0)
+		}
+		for range flakyPatience - 1 {
+			probeOnce(true)
+			b.wantReached(slot, true, "while it is flaky")
+		}
+		probeOnce(true)
+		b.wantReached(slot, false, "after a long run of failures")
+	})
+}
