@@ -29,7 +29,13 @@ type simulation struct {
 const (
 	faultRounds = 6
 	lookEvery   = 200 * time.Millisecond
+	// flakyWithin is the number of probes after which a node with any of flakyPatterns has failed eight that count.
+	flakyWithin = 17
 )
+
+// flakyPatterns are values of machine.pattern. With fall= from 2 to 4, some keep a node up, some keep it down,
+// and some make it flap.
+var flakyPatterns = []string{"-+", "--+", "--++", "----+", "----+++"}
 
 // TestSimulation checks the promises in docs/fleet.md. A seed repeats the faults, but not the jitter of probes.
 func TestSimulation(t *testing.T) {
@@ -39,7 +45,7 @@ func TestSimulation(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { play(t, seed, judged) })
 		})
 	}
-	for _, p := range []promise{avoidsDeadNodes, keepsWriter, followsWriter, ignoresCommonFault} {
+	for _, p := range []promise{avoidsDeadNodes, keepsWriter, followsWriter, ignoresCommonFault, prefersFlakyToDead, avoidsFlakyNodes} {
 		t.Logf("%d answers judged: %s", judged[p], p)
 		if judged[p] == 0 {
 			t.Errorf("no answer was judged, want some for: %s", p)
@@ -61,6 +67,11 @@ func play(t *testing.T, seed uint64, judged map[promise]int) {
 	rounds := faultRounds
 	if x.layout == databases {
 		rounds *= 4 // they are cheap, and few of them test a promise
+	} else {
+		x.onlyFlakyNodeSurvives()
+		if !suite.Random.Chosen() {
+			rounds -= 2 // they take as long, and a quick run must stay cheap
+		}
 	}
 	for range rounds {
 		for range 1 + random.IntN(3) {
@@ -93,8 +104,8 @@ func (x *simulation) apply(what string, change func()) {
 }
 
 func (x *simulation) report() string {
-	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, tied: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
-		x.seed, x.servers, x.layout, x.rule, x.tied, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
+	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, tied: %t, flaky=out: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
+		x.seed, x.servers, x.layout, x.rule, x.tied, x.flakyOut, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
 }
 
 func (x *simulation) setDead(what string, dead bool, list []netip.Addr) {
@@ -145,6 +156,27 @@ func (x *simulation) commonFault() {
 	x.oracle.endCommonFault()
 }
 
+// makeFlaky lets a node fail a part of its probes.
+func (x *simulation) makeFlaky(node netip.Addr) {
+	pattern := flakyPatterns[x.random.IntN(len(flakyPatterns))]
+	x.apply(fmt.Sprintf("%s becomes flaky: %s", node, pattern), func() { x.machines[node].pattern = pattern })
+}
+
+// onlyFlakyNodeSurvives makes a node flaky, and then lets all others die for a while. It begins with all nodes
+// and links in order, and leaves the node flaky.
+func (x *simulation) onlyFlakyNodeSurvives() {
+	node := v4At(x.random.IntN(len(siteNames)), 1)
+	x.makeFlaky(node)
+	x.pass(flakyWithin*x.rule.Every + heardFor)
+	x.oracle.judgeFlakyAmongSteady(node)
+
+	others := x.addressesWhere(func(a netip.Addr) bool { return a != node && !slices.Contains(x.machines[node].behind, a) })
+	x.setDead("all other nodes die", true, others)
+	x.pass(x.oracle.settling)
+	x.oracle.judgeFlakyAmongDead(node)
+	x.setDead("all of them return", false, others)
+}
+
 // randomChange breaks or repairs something.
 func (x *simulation) randomChange() {
 	r := x.random
@@ -160,11 +192,18 @@ func (x *simulation) randomChange() {
 		x.changeDatabases(site)
 	case x.layout == dualStack && r.IntN(8) == 0:
 		x.setDead("IPv6 dies everywhere", true, x.addressesWhere(netip.Addr.Is6))
+	case x.layout != databases && r.IntN(12) == 0:
+		x.makeFlaky(x.nodes[r.IntN(len(x.nodes))])
 	case draw < 3:
 		x.setDead(one.String()+" dies", true, []netip.Addr{one})
 	case draw < 5:
 		x.setDead(siteNames[site]+" dies", true, x.atSite(site))
 	case draw < 7:
+		x.apply(siteNames[site]+" is no longer flaky", func() {
+			for _, a := range x.atSite(site) {
+				x.machines[a].pattern = ""
+			}
+		})
 		x.setDead(siteNames[site]+" returns", false, x.atSite(site))
 	case draw < 10:
 		x.apply(fmt.Sprintf("ns%d loses %s", server+1, siteNames[site]), func() { blind(server, x.atSite(site)) })

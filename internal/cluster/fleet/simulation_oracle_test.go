@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -17,6 +18,8 @@ const (
 	keepsWriter        promise = "a name never leaves a writable database that most sites reach"
 	followsWriter      promise = "a name follows the only writable database that most sites reach"
 	ignoresCommonFault promise = "a fault that hits all nodes alike moves nothing"
+	prefersFlakyToDead promise = "clients get a flaky node if all others are dead"
+	avoidsFlakyNodes   promise = "with flaky=out, no client gets a flaky node while the others work"
 )
 
 // asked is a question to one server.
@@ -138,6 +141,27 @@ func (o *oracle) judgeDeadNodes(a asked, got []netip.Addr) {
 		got = slices.Concat(a.server.answer(question{a.policy, wire.TypeA}), a.server.answer(question{a.policy, wire.TypeAAAA}))
 	}
 	o.demand(avoidsDeadNodes, slices.ContainsFunc(got, o.truth.works), a, got, fmt.Sprint("a node that works, such as ", o.nodes[known]))
+}
+
+// judgeFlakyAmongSteady checks the answers while one node has been flaky for a while, and all else works.
+func (o *oracle) judgeFlakyAmongSteady(flaky netip.Addr) {
+	for _, a := range o.all {
+		// A site keeps a flaky node that it needs for its floor, and a mail server or a host has other addresses.
+		mayKeep := strings.Contains(a.tags, "floor=") || a.name == "mx" || a.name == "pool"
+		if got := a.server.answer(a.question); o.flakyOut && !mayKeep {
+			o.demand(avoidsFlakyNodes, !slices.Contains(got, flaky), a, got, "only nodes that are not flaky")
+		}
+	}
+}
+
+// judgeFlakyAmongDead checks the answers while only one flaky node works.
+func (o *oracle) judgeFlakyAmongDead(flaky netip.Addr) {
+	for _, a := range o.all {
+		// The operator prefers empty= to a node that is voted down.
+		if got := a.server.answer(a.question); o.mayAnswer(a, flaky) && !a.lastResort {
+			o.demand(prefersFlakyToDead, slices.Contains(got, flaky), a, got, flaky)
+		}
+	}
 }
 
 // mayAnswer reports whether a node is of the right type, and allowed for the client.

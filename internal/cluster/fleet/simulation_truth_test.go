@@ -15,6 +15,8 @@ import (
 type machine struct {
 	dead     bool
 	readOnly bool
+	// pattern, unless empty, repeats for each server's probes: + passes, and - fails.
+	pattern string
 	// behind lists the real servers of a balancer, which works while one of them does.
 	behind []netip.Addr
 }
@@ -34,8 +36,10 @@ type truth struct {
 	mu       sync.Mutex
 	machines map[netip.Addr]*machine
 	blocked  map[path]bool
+	probes   map[path]int
 	cutSince map[[2]int]time.Time // links between name servers, lower number first
-	// usableSince is when each path last began to lead to a node that works. Other paths have no entry.
+	// usableSince is when each path last began to lead to a node that works. Other paths have no entry,
+	// and neither has one to a flaky node.
 	usableSince map[path]time.Time
 	changed     time.Time // the last fault or repair
 	rejoined    time.Time // the last repair of a link between name servers
@@ -44,7 +48,7 @@ type truth struct {
 func newTruth(servers int, hangs bool, machines map[netip.Addr]*machine) *truth {
 	x := &truth{
 		servers: servers, hangs: hangs, machines: machines,
-		blocked: map[path]bool{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
+		blocked: map[path]bool{}, probes: map[path]int{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
 	}
 	x.change(func() {})
 	return x
@@ -63,7 +67,7 @@ func (x *truth) change(apply func()) {
 	for a := range x.machines {
 		for server := range x.servers {
 			p := path{server, a}
-			if !x.usable(p) {
+			if !x.usable(p) || x.flaky(a) {
 				delete(x.usableSince, p)
 			} else if x.usableSince[p].IsZero() {
 				x.usableSince[p] = x.changed
@@ -81,6 +85,9 @@ func (x *truth) works(a netip.Addr) bool {
 	}
 	return m.behind == nil || slices.ContainsFunc(m.behind, x.works)
 }
+
+// flaky reports whether an address fails a part of its probes, and so of its clients.
+func (x *truth) flaky(a netip.Addr) bool { return x.machines[a].pattern != "" }
 
 // usable reports whether a server can see that an address works.
 func (x *truth) usable(p path) bool {
@@ -136,6 +143,10 @@ func (x *truth) hears(a, b int) bool {
 func (x *truth) probe(ctx context.Context, server int, a netip.Addr, check *steertxt.Check) probe.Result {
 	x.mu.Lock()
 	m, blocked, works := *x.machines[a], x.blocked[path{server, a}], x.works(a)
+	if m.pattern != "" {
+		m.dead = m.dead || m.pattern[x.probes[path{server, a}]%len(m.pattern)] == '-'
+		x.probes[path{server, a}]++
+	}
 	x.mu.Unlock()
 	if blocked || (m.dead && x.hangs) {
 		<-ctx.Done()

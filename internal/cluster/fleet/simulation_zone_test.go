@@ -85,6 +85,7 @@ type setting struct {
 	servers  int
 	hangs    bool
 	tied     bool // a _node ties the two families of dualStack
+	flakyOut bool // the check has flaky=out
 	rule     health.Rule
 	policies []policy
 	// nodes lists the addresses in answers, and addresses all that exist.
@@ -102,6 +103,7 @@ func drawSetting(seed uint64, r *rand.Rand) *setting {
 		rule:    health.Rule{Fall: 2 + r.IntN(3), Rise: 1 + r.IntN(2), Every: time.Duration(1+r.IntN(2)) * time.Second},
 	}
 	s.rule.Timeout = s.rule.Every / time.Duration(1+r.IntN(2))
+	s.flakyOut = seed/4%2 == 0
 	// A failover that waits asks for extra probes, which could hide a mistake in another policy.
 	few := r.IntN(2) == 0
 	for _, p := range nodePolicies {
@@ -167,6 +169,8 @@ func (s *setting) zone() string {
 	kind := "type=tcp; port=80"
 	if s.layout == databases {
 		kind = "type=mysql; use=db; role=writable"
+	} else if s.flakyOut {
+		kind += "; flaky=out"
 	}
 	line(`up._check TXT "v=check1; %s; every=%v; timeout=%v; fall=%d; rise=%d"`, kind, s.rule.Every, s.rule.Timeout, s.rule.Fall, s.rule.Rise)
 	line(`any._map TXT "v=map1; order=lon,nyc,tyo"`)
