@@ -19,7 +19,8 @@ import (
 type State uint8
 
 // State values. Unknown counts as live unless the check requires a confirmed result. Joining marks
-// a target that was added to a name already being served and has not yet been found up or down.
+// a target that has not yet been found up or down, and was added to a name already being served or
+// has failed its first probes.
 // Joining does not count as live, and Judge never returns it.
 const (
 	Unknown State = iota

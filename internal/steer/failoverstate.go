@@ -222,7 +222,7 @@ func (fo failover) selectStep(
 	p, someWorks := fo.bestPass()
 	if old < 0 { // this is the first choice
 		if someWorks {
-			return fo.firstUp(-1), nil, time.Time{}
+			return fo.firstHopeful(p), nil, time.Time{}
 		}
 		return fo.firstUndrained(), nil, time.Time{} // stay on the failover step that answers already point to
 	}
@@ -242,7 +242,8 @@ func (fo failover) selectStep(
 	x.Observe(false, at)
 	step, again = fo.proveMove(x, old, p, at)
 	if step == old {
-		x.pinned = true // queries must not move before the proof either
+		// Queries must not move before the proof either, unless the step has never been found up.
+		x.pinned = !fo.joining(&fo.steps[old], p)
 		return old, nil, again
 	}
 	return fo.failBack(step, p, was, at)

@@ -66,16 +66,17 @@ func (fo failover) drains(s *step) (n int) {
 }
 
 // proveMove returns the step that replaces an active step that is not up, in a failover that each server
-// decides alone. Until there is proof, it returns the active step and when to look again.
+// decides alone. Until there is proof, it returns the active step, and again is when to look again.
 func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time) (step int, again time.Time) {
 	if !fo.in.probes() || !fo.needsProof(x, active) {
-		return fo.firstUp(-1), again
+		return fo.firstHopeful(p), at.Add(peersEvery)
 	}
 	o := decision.Inputs{Steps: fo.stepHealths(active, p, x.DownSince), Waited: at.Sub(x.DownSince) >= fo.in.Probes.Wait}
 	fo.noteRival(x, active, o.Steps, x.DownSince)
 	step = fo.stepNamed(o.First())
 	if isolated := fo.in.Probes.Isolated; step < 0 && isolated != nil && isolated() {
-		return fo.firstUp(-1), again // no proof can come, and a step that may work is better than a dead one
+		// No proof can come, and a step that may work is better than a dead one.
+		return fo.firstHopeful(p), at.Add(peersEvery)
 	}
 	if step < 0 {
 		return active, at.Add(peersEvery)
@@ -84,6 +85,17 @@ func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time
 		return active, at.Add(activeEvery)
 	}
 	return step, again
+}
+
+// firstHopeful returns the first step that is up in a pass or is joining, or -1. Queries skip a step that is
+// joining, but a failover that passed it over might never return to it.
+func (fo failover) firstHopeful(p pass) int {
+	return slices.IndexFunc(fo.steps, func(s step) bool { return fo.stepEligible(&s, p) || fo.joining(&s, p) })
+}
+
+// joining reports whether a step that is not up in a pass has a record that awaits its first verdict.
+func (fo failover) joining(s *step, p pass) bool {
+	return fo.stepHealth(s, p, false, time.Time{}) == decision.Stale // at the zero time, no probe result is stale
 }
 
 // noteRival updates x.rivalSince. since is when the active step went down, or zero if no proof is needed.
@@ -130,7 +142,9 @@ func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) deci
 		switch w := fo.eligible(fo.in, x, p.stage); {
 		case w == Eligible && up:
 			seen[fo.in.recordHealth(x, p.stage, since)] = true
-		case w == Awaited, w == Uncertain:
+		case w == Awaited:
+			seen[decision.Stale] = true // the monitor limits this wait, which can be longer than ProbeResults.Wait
+		case w == Uncertain:
 			seen[decision.Unprobed] = true
 		case w == Down && fo.needsWriter != nil && fo.in.answers(x):
 			seen[decision.Idle] = true

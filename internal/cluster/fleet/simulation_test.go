@@ -31,6 +31,7 @@ const (
 	simulatedApex = "\x03sim\x07example\x00"
 	// primaryLostAfter is how long a secondary goes on following a primary that it cannot reach.
 	primaryLostAfter = 6 * time.Second
+	firstResultsWait = 3 * time.Second
 )
 
 // nameServer is one simulated name server. Server 0 is the primary.
@@ -101,7 +102,7 @@ func startCluster(t *testing.T, facts *truth, records string) *cluster {
 		}
 		c.serve(n, nil)
 		go n.monitor.Run(t.Context())
-		n.monitor.AwaitFirstResults(t.Context(), time.Minute)
+		n.monitor.AwaitFirstResults(t.Context(), firstResultsWait)
 		n.keeper.ApplyVerdicts()
 		n.keeper.EndStartup()
 		go n.keeper.Run(t.Context())
@@ -126,7 +127,7 @@ func (c *cluster) newServer(number int, facts *truth) *nameServer {
 		Prober: monitortest.Prober(prober), Changed: func() { n.keeper.ApplyVerdicts() },
 		MaxInFlight: 256, Log: slog.New(slog.DiscardHandler),
 	})
-	results := n.monitor.Results(3 * time.Second)
+	results := n.monitor.Results(firstResultsWait)
 	n.keeper = conditions.New(world.NewCurrent(), conditions.Options{
 		Health: watchedHealth{n.monitor}, Links: n, Probes: results, Name: n.String(),
 	})

@@ -91,7 +91,7 @@ const (
 	// Stale means that the health state may be out of date. It applies to a standby that is up but
 	// has not been probed since the active step went down. It also applies to an active step
 	// that is marked down but is passing probes again, or has not been probed since another server
-	// chose it.
+	// chose it, and to any step that is joining.
 	Stale
 	// Failing means that a standby is still marked up but failed its latest probe.
 	Failing

@@ -204,8 +204,13 @@ func (g *isolationGuard) resolve(now time.Time) {
 	for t := range g.waiting {
 		switch g.decide(t, t.deferredSince, now) {
 		case health.Counts:
-			markedDown++
 			g.clearPending(t)
+			if t.needsConfirmation(t.judged.Fails) {
+				g.schedules.confirm(t, now)
+				g.dirty.Wake()
+				break
+			}
+			markedDown++
 			g.recorder.settle(t, health.Fall(t.judged, now), true, now)
 		case health.Pending:
 			g.anchors.refresh(t.deferredSince)

@@ -115,11 +115,21 @@ func (j *judge) updateRefusal(t *target, r *probe.Result) {
 }
 
 // takeResult applies a probe result, but defers marking the target down if this server may be
-// isolated.
+// isolated, or if the failure needs confirmation.
 func (j *judge) takeResult(t *target, ok bool, began, now time.Time) {
 	next, turned := health.Judge(t.judged, ok, t.rule, now)
 	goesDown := turned && next.Dead()
-	if goesDown && j.isolation.defers(t, began, now) {
+	unconfirmed := goesDown && t.needsConfirmation(next.Fails)
+	// The guard has let the first failure count, and is asked again only for the last one.
+	retried := unconfirmed && next.Fails > 1 && t.deferredSince.IsZero()
+	if goesDown && !retried && j.isolation.defers(t, began, now) {
+		return
+	}
+	if unconfirmed {
+		t.judged = health.Withhold(t.judged, now)
+		j.isolation.clearPending(t)
+		j.schedules.confirm(t, now)
+		j.dirty.Wake()
 		return
 	}
 	j.settle(t, next, turned, now)

@@ -40,6 +40,13 @@ func (s schedules) probeSoon(t *target) {
 	}
 }
 
+// confirm probes a target again at once, because it has failed without ever passing. Meanwhile the target is
+// joining: it gets no clients, but no failover gives it up. Monitor.mu must be held.
+func (s schedules) confirm(t *target, now time.Time) {
+	t.joining = now.Add(t.rule.Lifetime() + joinGrace)
+	s.probeSoon(t)
+}
+
 // connectionDropped schedules an immediate probe when a held connection drops. It runs on the goroutine
 // that watches all connections, so it must not block.
 func (s schedules) connectionDropped(t *target) {

@@ -11,12 +11,13 @@ import (
 const joinGrace = time.Second
 
 // startup owns the wait for each target's first verdict. While the server starts, the whole server
-// waits. Afterwards only a target that joins a name does, by staying out of its answers.
+// waits. Afterwards only a target that joins a name does, by staying out of its answers. So does a target
+// whose first probes fail: see needsConfirmation.
 //
 // Invariant: missing is the number of targets that have a task and whose waitOver is false.
 type startup struct {
 	serving  bool          // startup is over, so new targets may start in state health.Joining
-	missing  int           // probed targets without a result yet
+	missing  int           // probed targets without a verdict yet
 	complete chan struct{} // closed and replaced when missing reaches zero during startup
 }
 
@@ -34,6 +35,11 @@ func (s *startup) beginWait(t *target, recalled bool, arrival steer.Arrival, now
 		t.joining = now.Add(t.rule.Timeout + joinGrace)
 	}
 }
+
+// needsConfirmation reports whether fails is too few to mark a target down. That can only be so at its first
+// verdict, for which health.Judge takes one failure. A failover would then leave a healthy node, perhaps permanently.
+// A name returns to its writer anyway, and the first choice of one must not wait for a dead replica.
+func (t *target) needsConfirmation(fails int) bool { return fails < t.rule.Fall && !t.rule.Writer }
 
 // endWait stops waiting for a target's first verdict and reports whether the target was in state
 // health.Joining.
@@ -62,8 +68,8 @@ func (s *startup) countDown() {
 	}
 }
 
-// AwaitFirstResults waits, up to the given duration, for every target's first result, and returns how many are
-// still missing. Targets added afterwards may be left out of answers until their first verdict.
+// AwaitFirstResults waits, up to the given duration, for every target's first verdict, and returns how many
+// count as live for lack of one. Targets added afterwards may be left out of answers until their first verdict.
 func (m *Monitor) AwaitFirstResults(ctx context.Context, most time.Duration) (late int) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -80,5 +86,11 @@ func (m *Monitor) AwaitFirstResults(ctx context.Context, most time.Duration) (la
 	}
 	m.startup.serving = true
 	m.kept.endUpgrade()
-	return m.startup.missing
+	late = m.startup.missing
+	for t := range m.targets.all {
+		if !t.waitOver && !t.joining.IsZero() {
+			late--
+		}
+	}
+	return late
 }
