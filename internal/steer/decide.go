@@ -25,7 +25,7 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	}
 	steps := fo.stepHealths(old, p, since)
 	fo.noteRival(x, old, steps, since)
-	if old >= 0 && !x.DownSince.IsZero() {
+	if old >= 0 {
 		// The active step gets another probe after it was adopted, and after a rival recovered.
 		e.Recovering = fo.recovering(&fo.steps[old], p.stage, later(x.adopted, x.rivalSince))
 	}

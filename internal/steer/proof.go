@@ -123,10 +123,11 @@ func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Ste
 	}
 }
 
-// stepHealths returns the health of each failover step in a pass. since is when the active step went down.
+// stepHealths returns the health of each failover step in a pass. since is when the active step went down,
+// or zero if no proof is needed, as when no step is active.
 func (fo failover) stepHealths(active int, p pass, since time.Time) []decision.Step {
 	// A step that still works in part is left only for one that is proven to be whole.
-	whole := p.floors && active >= 0 && !since.IsZero() && fo.stepUp(&fo.steps[active], false)
+	whole := p.floors && !since.IsZero() && fo.stepUp(&fo.steps[active], false)
 	steps := make([]decision.Step, len(fo.steps))
 	for i := range fo.steps {
 		steps[i] = decision.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}

@@ -59,17 +59,14 @@ func (lp *LiveProgram) CaughtUp(timers []SavedRule, at time.Time) map[int]*RuleS
 func (r *Rule) delayFailback(x, other *RuleState, at time.Time) {
 	step := r.stepOf(&other.failoverMemory)
 	own := r.stepNamed(x.Step)
-	nothingToDelay := step < 1 || step < own // the other server is on the first step, or on an earlier one
+	nothingToDelay := step < max(1, own) // the other server is on the first step, or on an earlier one
 	commandWins := x.By == ByForce || (x.By == ByCommand && x.Since.After(other.Since))
 	if nothingToDelay || commandWins || !r.delaysFailback() {
 		return
 	}
 	up := map[string]time.Time{} // a step that is still down for the other server starts its timer afresh
 	for name, since := range other.up {
-		up[name] = sooner(since, at)
-		if x.up[name].After(since) {
-			up[name] = x.up[name]
-		}
+		up[name] = later(x.up[name], sooner(since, at))
 	}
 	x.up = up
 	x.Back = time.Time{}
