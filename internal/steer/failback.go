@@ -78,9 +78,9 @@ func (fo failover) why(s *step) string {
 	switch {
 	case none:
 		return "without records"
-	case fo.in.avoidsFlaky(fo.Rule) && fo.stepUp(s, true):
+	case fo.in.avoidsFlaky(fo.Rule) && fo.stepIsWhole(s):
 		return "flaky"
-	case fo.stepUp(s, false):
+	case fo.stepUp(s):
 		return "below its minimum of live nodes (floor=), or up in only one address family"
 	case down:
 		return "down"

@@ -142,7 +142,7 @@ func (fo failover) describeActiveStep(x *failoverMemory) {
 			x.drainsWhileUp = fo.drains(&fo.steps[step])
 		}
 		// A drained writer keeps serving until another node becomes writable.
-		x.Held = !fo.stepUp(&fo.steps[step], false) && x.Writers != x.Step
+		x.Held = !fo.stepUp(&fo.steps[step]) && x.Writers != x.Step
 		x.addresses = fo.addressesOf(step)
 	}
 	betterStepIsUp := step >= 0 && best >= 0 && best != step
@@ -342,7 +342,7 @@ func (fo failover) writers() (names []string, first, open int, unknown bool) {
 		if writable {
 			names = append(names, s.name)
 		}
-		if fo.stepUp(s, false) {
+		if fo.stepUp(s) {
 			open++
 			if first < 0 {
 				first = i
@@ -372,8 +372,11 @@ func (r *Rule) eachOf(s *step, f func(*member)) {
 }
 
 // stepUp reports whether a step has a live record in either family.
-func (fo failover) stepUp(s *step, floors bool) bool {
-	return fo.stepEligible(s, pass{stage: Normal, floors: floors})
+func (fo failover) stepUp(s *step) bool { return fo.stepEligible(s, pass{stage: BelowFloor}) }
+
+// stepIsWhole reports whether a step is live in each of its families, and meets its floor.
+func (fo failover) stepIsWhole(s *step) bool {
+	return fo.stepEligible(s, pass{stage: Normal, floors: true})
 }
 
 // stepEligible reports whether a step has an eligible record in either family.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
@@ -151,6 +152,40 @@ www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
 		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
 		if got := c.chooser.FilterHosts(&c.moment, c.rule(t, "www", wire.TypeMX), nil).Pick; !slices.Contains(got, six) {
 			t.Fatalf("query %d got the records %v, want them to include the live host, record %d", n, got, six)
+		}
+	}
+}
+
+// When all steps lose one family at once, their verdicts change one by one. The good probes of the other family
+// must not pass for proof that the standby is better.
+func TestLossOfFamilyEverywhereMovesNoFailover(t *testing.T) {
+	for name, s := range map[string]scene{
+		"hosts":             {kind: cname, steps: byNode, manual: true},
+		"sites":             {steps: bySite, manual: true},
+		"sites below floor": {steps: bySite, manual: true, floor: 2},
+		"timed":             {kind: cname, steps: byNode, more: "failback=10m"},
+	} {
+		for lost := range steer.Family(2) {
+			s.machines = []machine{{number: 0, site: 0, is: [2]condition{up, up}}, {number: 1, site: 1, is: [2]condition{up, up}}}
+			v := newView(t, &s, noWorld(t))
+			v.apply()
+			first := v.states[0].Serves().Step
+			at := v.now.Add(time.Minute)
+			failing := map[uint32]bool{}
+			for local, target := range v.program.Targets {
+				failing[v.moment.Slots[local]] = steer.FamilyOfAddr(target.Addr) == lost
+			}
+			v.moment.Probes = &steer.ProbeResults{Last: func(slot uint32) (time.Time, health.Outcome) {
+				if failing[slot] {
+					return at, health.Failed
+				}
+				return at, health.Passed
+			}}
+			v.down(s.machines[0].addr(lost).String())
+			state, _, _ := v.program.Rule(0).Next(&v.moment, v.states[0], at)
+			if got := state.Serves().Step; got != first {
+				t.Errorf("%s: after all %s records failed, the active step is %s, want %s", name, wire.TypeString(typeOf(lost)), got, first)
+			}
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Ste
 // or zero if no proof is needed, as when no step is active.
 func (fo failover) stepHealths(active int, p pass, since time.Time) []decision.Step {
 	// A step that still works in part is left only for one that is proven to be whole.
-	whole := p.floors && !since.IsZero() && fo.stepUp(&fo.steps[active], false)
+	whole := p.floors && !since.IsZero() && fo.stepEligible(&fo.steps[active], pass{stage: PartlyLive})
 	steps := make([]decision.Step, len(fo.steps))
 	for i := range fo.steps {
 		steps[i] = decision.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}
@@ -141,7 +141,7 @@ func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) deci
 	var seen [decision.Up + 1]bool // the states that the step's records are in
 	fo.in.eachProbed(fo.Rule, s, func(x *member) {
 		switch w := fo.eligible(fo.in, x, p.stage); {
-		case w == Eligible && up:
+		case w == Eligible && up && p.counts(x):
 			seen[fo.in.recordHealth(x, p.stage, since)] = true
 		case w == Awaited:
 			seen[decision.Stale] = true // the monitor limits this wait, which can be longer than ProbeResults.Wait
@@ -167,7 +167,7 @@ func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) deci
 // that have passed a probe since the given time.
 func (fo failover) provenWhole(s *step, since time.Time) bool {
 	if s.parts != nil {
-		return slices.ContainsFunc(s.parts, func(part step) bool { return fo.stepUp(&part, true) && fo.provenWhole(&part, since) })
+		return slices.ContainsFunc(s.parts, func(part step) bool { return fo.stepIsWhole(&part) && fo.provenWhole(&part, since) })
 	}
 	for f := range fo.family {
 		fam := &fo.family[f]
@@ -191,14 +191,21 @@ func (fo failover) provenWhole(s *step, since time.Time) bool {
 	return true
 }
 
-// passes reports whether a record, or an address of its host, is live and has passed its latest probes,
-// which began at or after the given time.
+// passes reports whether a record is live and has passed its latest probes, which began at or after the given time.
+// A host needs such an address in each of its families.
 func (r *Rule) passes(in *Inputs, x *member, since time.Time) bool {
 	if r.eligible(in, x, Normal) != Eligible {
 		return false
 	}
 	if list := x.addresses(); list != nil {
-		return slices.ContainsFunc(list, func(a member) bool { return r.passes(in, &a, since) })
+		var has, passed familySet
+		for i := range list {
+			has |= familiesOf(list[i].addr)
+			if r.passes(in, &list[i], since) {
+				passed |= familiesOf(list[i].addr)
+			}
+		}
+		return passed == has
 	}
 	return in.recordHealth(x, Normal, since) == decision.Up
 }
