@@ -420,7 +420,7 @@ probe-source: []
 # transfer.notify contains "ns".
 probe-resolver: ""
 
-# At startup, geodns waits at most this long (0s to 1m) for the first health check results, and then
+# At startup, geodns waits at most this long (0s to 1m) for the first verdict on each node, and then
 # begins to answer queries.
 #
 # If you have set transfer.decisions, a starting primary asks its secondaries which failovers

@@ -105,7 +105,7 @@ func (in *Inputs) recall(z *zone.Zone, r *Rule, had map[string]bool) {
 	for old := in.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {
 		if old.filteredType == r.filteredType {
 			old.each(func(x *member) {
-				if in.Slots != nil && old.live(in, x) == Down {
+				if in.Slots != nil && old.live(in, x, PartlyLive) == Down {
 					delete(had, x.id())
 				} else if old.aliases {
 					had[x.id()] = true

@@ -112,7 +112,9 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 	t.note("empty", "nothing is live")
 	res.Confined = c.reach.Only && fam.anyLive(in, r)
 	revives := in.revives(r) || in.Circular
-	if (revives || c.servedOverIPv4(in, r, f, order, res, t)) && c.descend(in, r, f, Held, AsIfUndrained, spread, order, &res, t) {
+	overIPv4 := !revives && c.servedOverIPv4(in, r, f, order, res, t)
+	// An empty answer would be cached for all clients, so a confined client gets its dead IPv6 addresses instead.
+	if (revives || (overIPv4 && res.Confined)) && c.descend(in, r, f, Held, AsIfUndrained, spread, order, &res, t) {
 		c.pick(in, r, fam, &res, t)
 		return res
 	}
@@ -121,13 +123,16 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 	ownAnswer := res.Confined || (revives && c.reach.Only)
 	res.Stage = Nothing
 	switch {
+	case overIPv4 && !res.Confined:
+		// The answer is empty, and clients use IPv4.
 	case !revives && r.Spec.Empty != steertxt.EmptyNone:
 		res.Stage = LastResort
 		// Clients with working IPv4 must not get this answer from a cache.
 		ownAnswer = ownAnswer || (c.reach.Only && r.family[V4].anyLive(in, r))
 	case ownAnswer:
 		res.Stage = Confined
-	case !revives: // empty=none
+	case !revives:
+		// empty=none
 	case r.blocked:
 		res.Stage = Blocked
 	case r.neverHadWriter(in) && r.holdsFamily(&r.steps[0], f):

@@ -38,7 +38,7 @@ func (r *Rule) eligible(in *Inputs, x *member, stage Stage) Eligibility {
 	if in.Slots != nil && stage < AsIfUndrained && in.Verdicts.Drains() && in.drainedByAgent(x) {
 		return Drained
 	}
-	if stage >= Held && r.neverHadWriter(in) && in.Slots != nil && r.live(in, x) == Down {
+	if stage >= Held && r.neverHadWriter(in) && in.Slots != nil && r.liveAt(in, x, Normal) == Down {
 		// Never send clients to a read-only node unless it was the last writer.
 		return Down
 	}
@@ -59,10 +59,10 @@ func (r *Rule) untroubled(in *Inputs, fam *family) bool {
 	return !fam.drained && in.Drained == nil && (!fam.probed || in.Slots == nil || (r.needsWriter == nil && in.Verdicts.Quiet()))
 }
 
-// live returns a member's eligibility based on health alone.
-func (r *Rule) live(in *Inputs, x *member) Eligibility {
+// live returns a member's eligibility based on health alone. A host needs the families that it needs at hostStage.
+func (r *Rule) live(in *Inputs, x *member, hostStage Stage) Eligibility {
 	if list := x.addresses(); list != nil {
-		w, _ := judgeHost(list, Normal, func(a *member) Eligibility { return r.live(in, a) })
+		w, _ := judgeHost(list, hostStage, func(a *member) Eligibility { return r.liveAt(in, a, Normal) })
 		return w
 	}
 	return r.liveAt(in, x, Normal)

@@ -156,7 +156,10 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 	if r.orderPerFamily || c.borrows || !r.under(in).stepEligible(s, p) {
 		return false
 	}
-	if c.borrows = r.under(in).servesElsewhere(s, f); c.borrows {
+	// A name with a writer has no other place for its clients, not even the last resort.
+	lost := r.needsWriter == nil && r.holdsFamily(s, f)
+	leftToEmpty := lost && f == V4 && !in.revives(r) // for IPv6, see servedOverIPv4
+	if c.borrows = leftToEmpty || r.under(in).servesElsewhere(s, f); c.borrows {
 		return false
 	}
 	if s.site != NoSite {
@@ -164,7 +167,7 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 	} else {
 		t.note(s.name, Serves)
 	}
-	if r.needsWriter == nil && in.revives(r) && r.holdsFamily(s, f) {
+	if lost && in.revives(r) {
 		// This address family may be unreachable only from this server, so return the records
 		// anyway.
 		t.stage(AsIfLive)

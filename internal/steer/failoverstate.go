@@ -221,10 +221,10 @@ func (fo failover) selectStep(
 ) (step int, up map[string]time.Time, again time.Time) {
 	p, someWorks := fo.bestPass()
 	if old < 0 { // this is the first choice
-		if someWorks {
-			return fo.firstHopeful(p), nil, time.Time{}
+		if !someWorks {
+			return fo.firstUndrained(), nil, time.Time{} // stay on the failover step that answers already point to
 		}
-		return fo.firstUndrained(), nil, time.Time{} // stay on the failover step that answers already point to
+		old = fo.firstHopeful(p) // if it is only joining, the wait for its verdict begins below
 	}
 	oldWorks := fo.stepEligible(&fo.steps[old], p)
 	if oldWorks || !someWorks {
@@ -335,7 +335,7 @@ func (fo failover) writers() (names []string, first, open int, unknown bool) {
 		s := &fo.steps[i]
 		writable := false
 		fo.eachOf(s, func(x *member) {
-			w := fo.live(fo.in, x)
+			w := fo.live(fo.in, x, PartlyLive)
 			writable = writable || w == Eligible
 			unknown = unknown || w == Uncertain
 		})

@@ -189,3 +189,52 @@ func TestLossOfFamilyEverywhereMovesNoFailover(t *testing.T) {
 		}
 	}
 }
+
+// Regression: a drained machine got the clients that prefer IPv6, although another one served them over IPv4.
+func TestDrainedMachineDoesNotReplaceLastResort(t *testing.T) {
+	for _, empty := range []string{lastResorts, "192.0.2.99"} {
+		v := newView(t, &scene{empty: empty, machines: []machine{
+			{number: 0, declared: true, drained: true, is: [2]condition{up, up}}, {number: 1, is: [2]condition{up, absent}},
+		}}, noWorld(t))
+		v.apply()
+		v.query(1)
+		if len(v.answered(onlyIPv6)) > 0 || v.lastResort[onlyIPv6] {
+			t.Errorf("want an empty AAAA answer, got:\n%s", v)
+		}
+	}
+}
+
+// A name server without IPv6 counts those addresses as live. That must not keep the last resort from IPv4 clients.
+func TestFailoverHasLastResortForIPv4(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		v := newView(t, &scene{steps: bySite, manual: manual, empty: lastResorts, machines: []machine{
+			{number: 0, site: 0, is: [2]condition{down, up}}, {number: 1, site: 1, is: [2]condition{down, up}},
+		}}, noWorld(t))
+		v.apply()
+		v.query(1)
+		if !v.lastResort[onlyIPv4] {
+			t.Errorf("want the last resort for IPv4, got:\n%s", v)
+		}
+	}
+}
+
+// A database that takes writes over one family is a writer.
+func TestHostIsWriterInOneFamily(t *testing.T) {
+	c := serve(t, top+`db CNAME a
+a A 192.0.2.1
+a AAAA 2001:db8::1
+b A 192.0.2.2
+b AAAA 2001:db8::2
+lon._site TXT "v=site1; net=192.0.2.1/32"
+nyc._site TXT "v=site1; net=192.0.2.2/32"
+sql._check TXT "v=check1; type=mysql; use=db; role=writable"
+db._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:a; cname=nyc:b; check=sql"
+`, noWorld(t))
+	for want, down := range map[string][]string{"lon": {"2001:db8::1", "192.0.2.2", "2001:db8::2"}, "lon,nyc": {"2001:db8::2"}} {
+		c.down(down...)
+		states, _ := c.follow(c.program.Inherit(nil), time.Unix(1_800_000_000, 0))
+		if got := states[0].Serves().Writers; got != want {
+			t.Errorf("with %v down, the writers are %q, want %q", down, got, want)
+		}
+	}
+}

@@ -67,7 +67,7 @@ func judgeHost(addresses []member, stage Stage, of func(*member) Eligibility) (w
 	for f, in := range best {
 		if in == Eligible {
 			works |= Family(f).set()
-		} else if lost := !in.counts() && in != noAddress; lost && stage <= neededUntil[f] {
+		} else if lost := in == Down || in == Drained; lost && stage <= neededUntil[f] {
 			w = max(w, in)
 		}
 	}

@@ -150,7 +150,7 @@ func (x *Member) Health() Eligibility {
 	if x.in.Slots == nil {
 		return Eligible
 	}
-	return x.rule.live(x.in, x.member)
+	return x.rule.live(x.in, x.member, Normal)
 }
 
 // Drainer is the source of a drain.

@@ -93,8 +93,7 @@ func (r *Rule) worksIn(in *Inputs, h *host, stage Stage) familySet {
 	return works
 }
 
-// bestFor returns the best hosts for a need, of those that have reached a placement. Hosts that do not work are
-// returned only if the need insists, and none of its hosts has come further. The result uses c.candidates.
+// bestFor returns the best hosts for a need, of those that have reached a placement. The result uses c.candidates.
 func (c *Chooser) bestFor(n *need, among placement) []uint16 {
 	best := c.candidates[:0]
 	top := Nothing
@@ -112,10 +111,12 @@ func (c *Chooser) bestFor(n *need, among placement) []uint16 {
 		}
 		best = append(best, i)
 	}
-	if insists := n.always && furthest == among; top.mayWork() || insists {
-		return best
+	// If none of the hosts works, one that is in the answer for other clients is as good as any.
+	redundant := !top.mayWork() && furthest > among
+	if redundant || !top.within(n.first, n.last) {
+		return nil
 	}
-	return nil
+	return best
 }
 
 // promote gives hosts a placement, and returns them.

@@ -13,8 +13,13 @@ type need struct {
 	hosts []uint16 // indexes into Rule.hosts
 	// over holds the families that those clients have.
 	over familySet
-	// always is set if the answer must have one of the hosts even if none of them works.
-	always bool
+	// The need applies if the grade of its best hosts is from first to last.
+	first, last Stage
+}
+
+// always returns a need that applies even if none of the hosts works.
+func always(hosts []uint16, over familySet) need {
+	return need{hosts: hosts, over: over, first: Steady, last: AsIfUndrained}
 }
 
 // arrangeHosts sets r.tiers, r.needs and r.hostSites. A host is at the site of its first address.
@@ -31,14 +36,18 @@ func (r *Rule) arrangeHosts() {
 		}
 	}
 	for _, priority := range slices.Sorted(maps.Keys(byPriority)) {
-		r.tiers = append(r.tiers, need{hosts: byPriority[priority], over: bothFamilies, always: true})
+		r.tiers = append(r.tiers, always(byPriority[priority], bothFamilies))
 	}
 	r.hostSites = sitesToSpan(sites, r.answers)
 
-	r.needs = append([]need{{hosts: all, over: bothFamilies, always: true}}, r.mainServers()...)
-	// A sender that finds no address of its family bounces the mail (RFC 5321 5.1). A dead host only delays it.
+	r.needs = append([]need{always(all, bothFamilies)}, r.mainServers()...)
+	last := Reached
+	if r.filteredType == wire.TypeMX {
+		// A sender that finds no address of its family bounces the mail (RFC 5321 5.1). A dead host only delays it.
+		last = AsIfUndrained
+	}
 	for _, over := range [...]familySet{ipv4, ipv6} {
-		r.needs = append(r.needs, need{hosts: r.hostsWith(over, all), over: over, always: r.filteredType == wire.TypeMX})
+		r.needs = append(r.needs, need{hosts: r.hostsWith(over, all), over: over, first: Steady, last: last})
 	}
 }
 
@@ -52,9 +61,18 @@ func (r *Rule) keepsNextHops() bool {
 	return r.filteredType == wire.TypeMX && r.Spec.Backup == steertxt.BackupForwards
 }
 
+// backupUnknown reports whether an MX policy does not say what its backups do with mail.
+func (r *Rule) backupUnknown() bool {
+	return r.filteredType == wire.TypeMX && r.Spec.Backup == steertxt.BackupUnknown
+}
+
 // mainServers returns what backups that forward need: a host of the best priority that they can address. A backup
 // that finds no better priority than its own bounces the mail (RFC 5321 5.1).
 func (r *Rule) mainServers() (needs []need) {
+	if r.backupUnknown() {
+		// The backups may forward, and a stale AAAA record is no reason to find out.
+		return []need{{hosts: r.tiers[0].hosts, over: ipv4, first: BelowFloor, last: BelowFloor}}
+	}
 	if !r.keepsNextHops() {
 		return nil
 	}
@@ -68,7 +86,7 @@ func (r *Rule) mainServers() (needs []need) {
 			mains := r.hostsWith(over, tier.hosts)
 			hasBackup := r.hosts[tier.hosts[0]].priority < worst[over]
 			if len(mains) > 0 && hasBackup {
-				needs = append(needs, need{hosts: mains, over: over, always: true})
+				needs = append(needs, always(mains, over))
 				break
 			}
 		}
@@ -79,10 +97,7 @@ func (r *Rule) mainServers() (needs []need) {
 // BackupMayBounce reports whether an MX policy can leave out a whole priority above another, and does not
 // say what the worse priorities do with mail.
 func (r *Rule) BackupMayBounce() bool {
-	if r.filteredType != wire.TypeMX || r.Spec.Backup != steertxt.BackupUnknown {
-		return false
-	}
-	return slices.ContainsFunc(r.tiers[:len(r.tiers)-1], func(tier need) bool {
+	return r.backupUnknown() && slices.ContainsFunc(r.tiers[:len(r.tiers)-1], func(tier need) bool {
 		return !slices.ContainsFunc(tier.hosts, func(i uint16) bool { return r.hosts[i].foreign() })
 	})
 }

@@ -279,6 +279,9 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 		return outcome{stage: steer.Nothing}
 	case steertxt.EmptyAddress, steertxt.EmptyHost:
 		if f == 1 && m.servesIPv4(a, order, only) {
+			if !alone {
+				return outcome{stage: steer.Nothing}
+			}
 			if o, ok := try(m.withoutHealth()...); ok {
 				return o
 			}
@@ -459,12 +462,10 @@ func (m *model) failover(f int) outcome {
 	borrows := false
 	for _, p := range slices.Concat(live, m.evidence(), m.withoutHealth()) {
 		if p.level >= asLast && !revives {
-			if m.steer.Empty == steertxt.EmptyNone {
+			if m.steer.Empty == steertxt.EmptyNone || (f == 1 && works(0, asPartly, steps...)) {
 				return outcome{stage: steer.Nothing}
 			}
-			if f == 0 || !works(0, asPartly, steps...) {
-				return outcome{stage: steer.LastResort}
-			}
+			return outcome{stage: steer.LastResort}
 		}
 		borrows = borrows && p.level < asLast
 		for _, what := range steps {
@@ -473,7 +474,9 @@ func (m *model) failover(f int) outcome {
 			if own == nil && (other == nil || apart || borrows) {
 				continue
 			}
-			if meantForIPv4 := f == 1 && !m.stepHas(f, what); own == nil && !meantForIPv4 && works(f, asReached, steps...) {
+			meantForIPv4 := f == 1 && !m.stepHas(f, what)
+			leftToEmpty := f == 0 && !revives && !m.writers() && m.stepHas(f, what)
+			if own == nil && (leftToEmpty || (!meantForIPv4 && works(f, asReached, steps...))) {
 				borrows = true
 				continue
 			}
@@ -487,9 +490,6 @@ func (m *model) failover(f int) outcome {
 			}
 			return outcome{stage: p.stage, site: site, candidates: own}
 		}
-	}
-	if !revives {
-		return outcome{stage: steer.LastResort}
 	}
 	if m.neverHadWriter() && m.stepHas(f, m.steer.Order[0]) {
 		return outcome{stage: steer.NoWriter}

@@ -308,7 +308,7 @@ func (in *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
 func (fo failover) healthyButDrained(s *step) (some bool) {
 	fo.eachOf(s, func(x *member) {
 		if !some && fo.eligible(fo.in, x, Normal) == Drained {
-			some = fo.in.Slots == nil || fo.live(fo.in, x) == Eligible
+			some = fo.in.Slots == nil || fo.live(fo.in, x, PartlyLive) == Eligible
 		}
 	})
 	return some

@@ -18,6 +18,7 @@ var rules = []struct {
 	{"a short answer has more hosts only for clients that need them", (*view).staysShort},
 	{"a sender finds an address wherever plain DNS has one", (*view).bouncesNoSender},
 	{"a backup that forwards finds a main server, and a working one if there is any", (*view).bouncesNoBackup},
+	{"a main server is not left to backups of unknown kind only because it has lost IPv6", (*view).keepsMainOverIPv4},
 	{"a failover keeps clients with both families at a sound first step", (*view).keepsToFirstStep},
 	{"failback=manual keeps all clients at one step", (*view).keepsToOneStep},
 }
@@ -125,7 +126,10 @@ func (v *view) leavesOutTheFlaky() string {
 		return ""
 	}
 	return firstClient(func(c client) bool {
-		return c != both && slices.ContainsFunc(v.answered(c), func(m machine) bool { return m.offers(c) == flaky })
+		return c != both && slices.ContainsFunc(v.answered(c), func(m machine) bool {
+			mainWithoutIPv6 := v.kind == mx && v.isMain(m) && !m.works()
+			return m.offers(c) == flaky && !mainWithoutIPv6
+		})
 	})
 }
 
@@ -160,9 +164,7 @@ func (v *view) staysShort() string {
 	})
 }
 
-func (v *view) isBackup(m machine) bool {
-	return v.forwards && slices.ContainsFunc(v.machines, func(other machine) bool { return other.priority < m.priority })
-}
+func (v *view) isBackup(m machine) bool { return v.forwards && !v.isMain(m) }
 
 func (v *view) bouncesNoSender() string {
 	if v.kind != mx || v.empty != "" {
@@ -183,6 +185,23 @@ func (v *view) bouncesNoBackup() string {
 		}
 	}
 	return ""
+}
+
+func (v *view) keepsMainOverIPv4() string {
+	mains := slices.DeleteFunc(slices.Clone(v.machines), func(m machine) bool { return !v.isMain(m) })
+	onlyLostIPv6 := func(m machine) bool { return m.offers(onlyIPv4) == up && m.offers(onlyIPv6) == down }
+	// flaky=out asks for a flaky main server to be left out.
+	if v.kind != mx || !slices.ContainsFunc(mains, onlyLostIPv6) || slices.ContainsFunc(mains, machine.works) {
+		return ""
+	}
+	if !slices.ContainsFunc(v.answered(both), v.isMain) {
+		return "a backup"
+	}
+	return ""
+}
+
+func (v *view) isMain(m machine) bool {
+	return !slices.ContainsFunc(v.machines, func(other machine) bool { return other.priority < m.priority })
 }
 
 // mainsOf returns the hosts that a backup forwards to: those with the best priority among the ones that it can

@@ -200,7 +200,7 @@ func (r *Rule) MayLeaveOut(t wire.Type, i int) bool {
 		return true
 	}
 	if r.Kind() == Targets {
-		return !slices.ContainsFunc(r.needs, func(n need) bool { return n.always && slices.Equal(n.hosts, []uint16{uint16(i)}) })
+		return !slices.ContainsFunc(r.needs, func(n need) bool { return n.last == AsIfUndrained && slices.Equal(n.hosts, []uint16{uint16(i)}) })
 	}
 	// The active step of a failover may have only the other family.
 	f, _ := familyFor(r, t)

@@ -334,6 +334,9 @@ func blockedWhy(r *steer.Rule) string {
 }
 
 func (ch *chain) nothingWhy() string {
+	if ch.servedOverIPv4() {
+		return "no record is live, and the answer is empty, because empty= would take clients from nodes that work over IPv4"
+	}
 	if ch.r.Spec.Empty == steertxt.EmptyNone {
 		return "no record is live, so the answer is empty (empty=none)"
 	}
