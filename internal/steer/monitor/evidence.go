@@ -60,7 +60,8 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 		e.upSince = now.Add(-t.ballotAge()) // a restart must not change answers
 	}
 	// Servers find the same failure at different times, so a dissent must last longer than that takes.
-	lastingDissent := dissent && now.Sub(e.upSince) >= t.ballotAge()
+	// A target that is reached already has not just failed: its damping has ended on some servers.
+	lastingDissent := dissent && (e.reached || now.Sub(e.upSince) >= t.ballotAge())
 	if voted != health.Down {
 		e.downSince = time.Time{}
 		return false

@@ -91,3 +91,24 @@ func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
 		b.wantReached(slot, false, "after a long run of failures")
 	})
 }
+
+// Damping ends on one server after the other, so the target is up here while the peers still vote it down.
+func TestTargetStaysReachedWhenDampingEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.m.EnableVoting(&drill{}, false)
+		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
+		b.serve()
+		for _, dead := range []bool{true, false, true} {
+			b.set(dead, addr(1))
+			sleep(10 * time.Second)
+		}
+		b.tell(slot, health.Down)
+		b.set(false, addr(1))
+		sleep(3 * time.Second)
+		for b.m.Target(slot).Judged.State != health.Up {
+			sleep(time.Second)
+		}
+		b.wantReached(slot, true, "once it is up for this server")
+	})
+}
