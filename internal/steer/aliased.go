@@ -230,7 +230,7 @@ func (fo failover) awaitsTarget() bool {
 		return false
 	}
 	preferred := fo.steps
-	if first := fo.firstUp(-1); first >= 0 {
+	if first := fo.firstUp(); first >= 0 {
 		preferred = fo.steps[:first]
 	}
 	return slices.ContainsFunc(preferred, func(s step) bool { return !fo.holdsFamily(&s, V4) && !fo.holdsFamily(&s, V6) })

@@ -282,9 +282,6 @@ func (c *Chooser) candidate(in *Inputs, r *Rule, f Family, i int, stage Stage, t
 func (r *Rule) up(in *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool {
 	for _, f := range [families]Family{asked, 1 - asked} {
 		fam := &r.family[f]
-		if !fam.present {
-			continue
-		}
 		g := &fam.bySite[s]
 		if len(g.members) == 0 {
 			continue

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 	"geodns/internal/steer/decision"
 )
@@ -27,14 +28,14 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	fo.noteRival(x, old, steps, since)
 	if old >= 0 {
 		// The active step gets another probe after it was adopted, and after a rival recovered.
-		e.Recovering = fo.recovering(&fo.steps[old], p.stage, later(x.adopted, x.rivalSince))
+		e.Recovering = fo.recovering(&fo.steps[old], p.stage, due.Later(x.adopted, x.rivalSince))
 	}
 	o := decision.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
 	next := x.Decide(x.decision(), &o, e, decision.Decision.Next)
 	x.Follows = !o.Leads()
 	// A step that is kept although it is down is pinned, so that queries do not move to a step that is up. If none is
 	// up, it is not pinned, and empty= decides the answer on every server.
-	x.pinned = next.Keeps && fo.firstUp(-1) >= 0
+	x.pinned = next.Keeps && fo.firstUp() >= 0
 	x.waits = next.Waits
 	if next.Step != x.Step {
 		fo.rank(x, next.Decision)
@@ -43,7 +44,7 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 		x.By = ByCommand // the forced step has come up, so automatic failover resumes
 	}
 	if next.Waits {
-		return sooner(next.Again, at.Add(peersEvery))
+		return due.First(next.Again, at.Add(peersEvery))
 	}
 	return next.Again
 }
@@ -58,7 +59,7 @@ func (fo failover) alarm(s *FailoverState, at time.Time) (again time.Time) {
 	if fo.in.Slots == nil {
 		return again // nothing is probed
 	}
-	names, _, _, unknown := fo.writers()
+	names, _, unknown := fo.writers()
 	s.Writers = strings.Join(names, ",")
 	switch {
 	case len(names) == 1:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 )
@@ -85,7 +86,7 @@ func (x DrainIndex) ofNode(zone string, n *Node, owner string) drained {
 // of the next change may be too early, but never too late.
 func (d drained) and(o drained) drained {
 	// While a drain is in force, the next change is its end, or the later end of two.
-	turn := sooner(d.turn, o.turn)
+	turn := due.First(d.turn, o.turn)
 	switch {
 	case d.now && o.now && (d.turn.IsZero() || o.turn.IsZero()):
 		turn = time.Time{} // one of them never ends
@@ -196,7 +197,7 @@ func (p *Program) untils(turns map[uint32]int64) (list []int64) {
 
 // until returns the time of the next drain change that affects a rule, or 0.
 func (p *Program) until(r *Rule, units map[uint32]int64) (first int64) {
-	sooner := func(unit uint32) {
+	note := func(unit uint32) {
 		if t := units[unit]; t != 0 && (first == 0 || t < first) {
 			first = t
 		}
@@ -205,9 +206,9 @@ func (p *Program) until(r *Rule, units map[uint32]int64) (first int64) {
 		if x.drained {
 			return // already drained by drain=yes, so drain commands have no effect
 		}
-		sooner(x.own)
-		sooner(x.unit)
-		sooner(x.siteUnit)
+		note(x.own)
+		note(x.unit)
+		note(x.siteUnit)
 	})
 	return first
 }

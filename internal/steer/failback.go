@@ -2,6 +2,7 @@ package steer
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"geodns/internal/dns/steertxt"
@@ -28,7 +29,7 @@ func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bo
 		if step = r.stepNamed(to); step < 0 {
 			return s, nil, fmt.Errorf("%s is not a failover step in order=%s", to, strings.Join(r.Order(), ","))
 		}
-	} else if first := r.under(in).firstUp(-1); first >= 0 {
+	} else if first := r.under(in).firstUp(); first >= 0 {
 		step = first
 	}
 	s = FailoverState{Step: r.steps[step].name, By: ByCommand}
@@ -53,10 +54,10 @@ func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bo
 // refuseStep returns the reason not to activate a step, or nil.
 func (fo failover) refuseStep(step int) *Refusal {
 	name := fo.steps[step].name
-	if fo.firstUp(step) != step {
+	if !fo.isUp(step) {
 		return &Refusal{Text: name + " is " + fo.why(&fo.steps[step]), Forcible: true}
 	}
-	if first := fo.firstUp(-1); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
+	if first := fo.firstUp(); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
 		return &Refusal{
 			Text: fmt.Sprintf("%s is up and is preferred over %s, so failback=auto would switch back immediately; "+
 				"drain the preferred step, or set failback=manual in the zone", fo.steps[first].name, name),
@@ -94,14 +95,14 @@ func (fo failover) why(s *step) string {
 // node, so no command overrides a known sole writer.
 func (fo failover) refuseWriter(step int) *Refusal {
 	name := fo.steps[step].name
-	names, found, open, _ := fo.writers()
+	names, open, _ := fo.writers()
 	switch {
-	case open == 1 && found == step:
+	case slices.Equal(open, []int{step}):
 		return nil
-	case open == 1:
+	case len(open) == 1:
 		return &Refusal{
 			Text: fmt.Sprintf("%s is the writable node, not %s; promote %s in the database and DNS answers will follow automatically",
-				fo.steps[found].name, name, name),
+				fo.steps[open[0]].name, name, name),
 		}
 	case len(names) > 1:
 		return &Refusal{

@@ -186,7 +186,7 @@ func (fo failover) servesElsewhere(s *step, f Family) bool {
 	if meantForIPv4 || fo.in.binds(fo.Rule) {
 		return fo.stepEligible(s, weakest)
 	}
-	return fo.firstIn(weakest, -1) >= 0
+	return fo.firstIn(weakest) >= 0
 }
 
 // stepRecords adds a step's eligible records of family f, and reports whether there are any.

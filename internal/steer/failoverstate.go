@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/steer/decision"
 )
@@ -105,17 +106,17 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	case x.Step == "" && fo.awaitsTarget():
 		// The first choice has to wait.
 	case fo.Shared():
-		again = sooner(again, fo.decide(&x, at))
+		again = due.First(again, fo.decide(&x, at))
 	default:
 		up, again = fo.decideLocally(&x, fo.upSince(before), at)
 	}
 	fo.describeActiveStep(&x)
 	x.Back = time.Time{}
 	for _, since := range up {
-		x.Back = sooner(x.Back, since.Add(fo.Spec.Failback.After))
+		x.Back = due.First(x.Back, since.Add(fo.Spec.Failback.After))
 	}
 	if x.Back.After(at) { // a failback that is overdue waits for a probe
-		again = sooner(again, x.Back)
+		again = due.First(again, x.Back)
 	}
 	return x, up, again
 }
@@ -134,20 +135,20 @@ func (fo failover) forgetChoice(x *failoverMemory) {
 // describeActiveStep sets the fields of x that follow from the active step and its health.
 func (fo failover) describeActiveStep(x *failoverMemory) {
 	step := fo.stepNamed(x.Step)
-	best := fo.firstUp(step) // step itself, if that is up
-	if step < 0 {
-		x.Held = best < 0
-	} else {
-		if best == step {
+	someStepIsUp := fo.firstUp() >= 0
+	x.Held = !someStepIsUp
+	x.Unproven = false
+	if step >= 0 {
+		if fo.isUp(step) {
 			x.drainsWhileUp = fo.drains(&fo.steps[step])
+		} else {
+			movesOnProof := !x.Follows && !x.Role && x.By != ByForce
+			x.Unproven = someStepIsUp && movesOnProof
 		}
 		// A drained writer keeps serving until another node becomes writable.
 		x.Held = !fo.stepUp(&fo.steps[step]) && x.Writers != x.Step
 		x.addresses = fo.addressesOf(step)
 	}
-	betterStepIsUp := step >= 0 && best >= 0 && best != step
-	movesOnProof := !x.Follows && !x.Role && x.By != ByForce
-	x.Unproven = betterStepIsUp && movesOnProof
 	x.First = step <= 0
 	x.Plain = x.First && x.By == "" && !fo.Shared() && !x.decision().Counted()
 }
@@ -177,7 +178,7 @@ func (fo failover) decideLocally(x *failoverMemory, was map[string]time.Time, at
 	}
 	old := fo.stepNamed(s.Step)
 	if s.By == ByForce {
-		if oldIsUp := fo.firstUp(old) == old; !oldIsUp {
+		if !fo.isUp(old) {
 			return nil, time.Time{} // a forced step stays until it has come up
 		}
 		s.By = ByCommand
@@ -203,7 +204,7 @@ func (fo failover) move(s *FailoverState, to string, at time.Time) {
 		s.Reason = "the active failover step was removed from the zone"
 	case s.Role:
 		s.Reason = to + " was the only writable step"
-	case fo.firstUp(old) == old:
+	case fo.isUp(old):
 		s.Reason = to + " recovered"
 	default:
 		s.Reason = s.Step + " was " + fo.why(&fo.steps[old])
@@ -265,7 +266,7 @@ func (fo failover) failBack(
 			since = at
 		}
 		timed := fo.Spec.Failback.Mode == steertxt.FailbackAfter
-		if due := !timed || at.Sub(since) >= fo.Spec.Failback.After; due {
+		if isDue := !timed || at.Sub(since) >= fo.Spec.Failback.After; isDue {
 			if !fo.failing(s, p) {
 				return i, up, again
 			}
@@ -288,7 +289,7 @@ func (fo failover) descend(first, last Stage) (p pass, step int) {
 		if !p.stage.within(first, last) || !fo.in.tries(fo.Rule, ofSteps, p) {
 			continue
 		}
-		if step := fo.firstIn(p, -1); step >= 0 {
+		if step := fo.firstIn(p); step >= 0 {
 			return p, step
 		}
 	}
@@ -302,17 +303,20 @@ func (fo failover) bestPass() (p pass, some bool) {
 }
 
 // firstUp returns the index of the first failover step that is up, or -1. If no step is live, a step that
-// works by the best evidence counts as up. If begin is not -1, that step is tried first.
-func (fo failover) firstUp(begin int) int {
-	p, _ := fo.bestPass()
-	return fo.firstIn(p, begin)
+// works by the best evidence counts as up.
+func (fo failover) firstUp() int {
+	_, step := fo.descend(Steady, Reached)
+	return step
 }
 
-// firstIn returns the first step that is eligible in a pass, or -1. begin is as for firstUp.
-func (fo failover) firstIn(p pass, begin int) int {
-	if begin >= 0 && fo.stepEligible(&fo.steps[begin], p) {
-		return begin
-	}
+// isUp reports whether a step is as good as the first one that is up.
+func (fo failover) isUp(step int) bool {
+	p, _ := fo.bestPass()
+	return fo.stepEligible(&fo.steps[step], p)
+}
+
+// firstIn returns the first step that is eligible in a pass, or -1.
+func (fo failover) firstIn(p pass) int {
 	for i := range fo.steps {
 		if fo.stepEligible(&fo.steps[i], p) {
 			return i
@@ -327,10 +331,9 @@ func (fo failover) firstUndrained() int {
 	return max(step, 0)
 }
 
-// writers returns the names of the writable steps, including drained ones. open is the number of
-// eligible steps, and first is the first of them. unknown reports whether any step lacks a verdict.
-func (fo failover) writers() (names []string, first, open int, unknown bool) {
-	first = -1
+// writers returns the names of the writable steps, including drained ones, and the indexes of those that are
+// eligible. unknown reports whether any step lacks a verdict.
+func (fo failover) writers() (names []string, open []int, unknown bool) {
 	for i := range fo.steps {
 		s := &fo.steps[i]
 		writable := false
@@ -343,13 +346,10 @@ func (fo failover) writers() (names []string, first, open int, unknown bool) {
 			names = append(names, s.name)
 		}
 		if fo.stepUp(s) {
-			open++
-			if first < 0 {
-				first = i
-			}
+			open = append(open, i)
 		}
 	}
-	return names, first, open, unknown
+	return names, open, unknown
 }
 
 // eachOf calls f for each member of a step.
@@ -360,7 +360,6 @@ func (r *Rule) eachOf(s *step, f func(*member)) {
 	for i := range r.family {
 		fam := &r.family[i]
 		switch {
-		case !fam.present:
 		case s.site != NoSite:
 			for _, j := range fam.bySite[s.site].members {
 				f(&fam.members[j])

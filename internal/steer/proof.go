@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 	"geodns/internal/steer/decision"
 )
@@ -113,7 +114,7 @@ func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Ste
 		proven = proven || s.Health == decision.Up
 		fo.in.eachProbed(fo.Rule, &fo.steps[i], func(m *member) {
 			for _, local := range m.targets {
-				recovered = later(recovered, fo.in.Probes.PassingSince(fo.in.Slots[local]))
+				recovered = due.Later(recovered, fo.in.Probes.PassingSince(fo.in.Slots[local]))
 			}
 		})
 	}
@@ -171,9 +172,6 @@ func (fo failover) provenWhole(s *step, since time.Time) bool {
 	}
 	for f := range fo.family {
 		fam := &fo.family[f]
-		if !fam.present {
-			continue
-		}
 		members := s.members(fam, Family(f))
 		missing := min(1, len(members)) // a node needs its one record, and a site its floor
 		if s.site != NoSite && len(members) > 0 {

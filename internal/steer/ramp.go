@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 )
 
@@ -127,7 +128,7 @@ func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint3
 		if share == Whole {
 			x.since = time.Time{} // the ramp is over
 		} else {
-			k.again = sooner(k.again, x.since.Add(rampNext(elapsed, k.r.Spec.Ramp)))
+			k.again = due.First(k.again, x.since.Add(rampNext(elapsed, k.r.Spec.Ramp)))
 		}
 	}
 	k.next[name] = x

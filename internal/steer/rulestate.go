@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/paged"
 	"geodns/internal/health"
 	"geodns/internal/steer/decision"
@@ -135,7 +136,7 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 		now.Ramp = ramps.ramp(in)
 		next.away = ramps.next
 		next.seenBefore = true
-		again = sooner(again, ramps.again)
+		again = due.First(again, ramps.again)
 	}
 	if r.former {
 		next.former = FallbackPolicy{r.Spec.String(), r.with}
@@ -168,21 +169,6 @@ func (r *Rule) EachTarget(f func(local uint32)) {
 			f(local)
 		}
 	})
-}
-
-// sooner returns the earlier of two times, treating zero as never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // Inherit maps the state from another version of the zone to this program's rules. A rule keeps its
@@ -276,7 +262,7 @@ func (r *Rule) stateAfter(in, after *Inputs, at time.Time) *QueryState {
 	step := r.active(in)
 	if r.FailsOver() {
 		if step < 0 {
-			step = r.under(in).firstUp(-1)
+			step = r.under(in).firstUp()
 		}
 		if step >= 0 {
 			state.Step = r.steps[step].name

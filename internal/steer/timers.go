@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -66,14 +67,14 @@ func (r *Rule) delayFailback(x, other *RuleState, at time.Time) {
 	}
 	up := map[string]time.Time{} // a step that is still down for the other server starts its timer afresh
 	for name, since := range other.up {
-		up[name] = later(x.up[name], sooner(since, at))
+		up[name] = due.Later(x.up[name], due.First(since, at))
 	}
 	x.up = up
 	x.Back = time.Time{}
 	if step != own {
 		reason := cmp.Or(other.Reason, "a preferred step was down")
 		x.Step = r.steps[step].name
-		x.Since = sooner(other.Since, at)
+		x.Since = due.First(other.Since, at)
 		x.By = ""
 		x.Reason = reason + ", as reported by another name server"
 	}
@@ -88,7 +89,7 @@ func delayRamps(x, other *RuleState, at time.Time) {
 		case c.away:
 			x.away[name] = c
 		case c.since.After(own.since):
-			x.away[name] = rampState{since: sooner(c.since, at)}
+			x.away[name] = rampState{since: due.First(c.since, at)}
 		}
 	}
 }
