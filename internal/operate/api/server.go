@@ -48,6 +48,7 @@ type Server struct {
 	attempts    attempts
 	connections connections
 	running     atomic.Int64 // requests with a valid token
+	accepting   sync.WaitGroup
 
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]net.Listener
@@ -114,7 +115,7 @@ func (s *Server) Serve() {
 // serve accepts connections at an address, if Serve has been called. s.mu is held.
 func (s *Server) serve(at netip.AddrPort) {
 	if server, l := s.http, (listener{s.listeners[at], s, at.Addr().IsLoopback()}); server != nil {
-		go func() { _ = server.Serve(l) }() // it retries until the listener is closed
+		s.accepting.Go(func() { _ = server.Serve(l) }) // it retries until the listener is closed
 	}
 }
 
@@ -165,6 +166,7 @@ func (s *Server) Detach(ctx context.Context) error {
 	if server == nil {
 		return nil
 	}
+	s.accepting.Wait() // a connection that was just accepted is not counted yet
 	begin := time.Now()
 	requestMayArrive := func() bool { return s.connections.any() && time.Since(begin) < arrivalWait }
 	for ctx.Err() == nil && (s.running.Load() > 0 || requestMayArrive()) {
