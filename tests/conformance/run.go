@@ -88,7 +88,7 @@ func (r *runner) run(ctx context.Context, x round) result {
 		command = append(command, "nice")
 	}
 	command = append(command, r.builds.test2json, binary, "-test.v=test2json", "-test.paniconexit0",
-		"-test.run="+patternOf(x.test.name), fmt.Sprint("-test.timeout=", hangsAfter+x.test.waits))
+		"-test.run="+suite.Pattern(x.test.name), fmt.Sprint("-test.timeout=", hangsAfter+x.test.waits))
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir = x.test.pkg
 	cmd.Env = append(r.environment(x), "TMPDIR="+scratch)
@@ -116,11 +116,6 @@ func (r *runner) environment(x round) []string {
 		"RAPID_NOFAILFILE=true", // such a file would fail every later run in this tree
 	)
 	return append(env, x.env...)
-}
-
-// patternOf returns the value of -run that chooses exactly one test or subtest.
-func patternOf(name string) string {
-	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
 }
 
 // judge reads what test2json has printed for a test. Only a test that has said so has passed.

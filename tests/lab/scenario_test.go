@@ -6,9 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -178,8 +176,7 @@ func launch(t *testing.T, steered bool) (result counts) {
 	}
 	defer os.RemoveAll(dir)
 
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	cmd := exec.Command(os.Args[0], "-test.run", pattern, "-test.timeout", "15m")
+	cmd := exec.Command(os.Args[0], "-test.run", suite.Pattern(t.Name()), "-test.timeout", "15m")
 	cmd.Env = append(os.Environ(),
 		envRunDir+"="+dir,
 		fmt.Sprint(envRunSteered, "=", steered),

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
@@ -60,3 +62,8 @@ func KeepsArtifacts() bool { return flag.Lookup("test.artifacts").Value.String()
 
 // Writes reports whether EnvWrite is set.
 func Writes() bool { return os.Getenv(EnvWrite) != "" }
+
+// Pattern returns the value of -run that chooses exactly one test or subtest.
+func Pattern(name string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+}
