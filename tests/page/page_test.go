@@ -31,6 +31,7 @@ func TestStates(t *testing.T) {
 	t.Run("incidents", func(t *testing.T) { followIncidents(t, b.in(t), takesPictures()) })
 	t.Run("demo", func(t *testing.T) { showsTheDemo(t, b.in(t)) })
 	t.Run("large cluster", func(t *testing.T) { showsALargeCluster(t, b.in(t)) })
+	t.Run("live", func(t *testing.T) { staysLive(t, b.in(t)) }) // last, because it turns scripts off
 }
 
 func TestStatesOnMoreScreens(t *testing.T) {
@@ -147,15 +148,14 @@ func showsALargeCluster(t *testing.T, b *browser) {
 	b.audit("300-nodes", light)
 }
 
-// The steps share a browser, which is slow to start, and reach the page through a proxy's prefix.
-func TestLive(t *testing.T) {
-	t.Parallel()
+// staysLive reaches the page through a proxy's prefix.
+func staysLive(t *testing.T, b *browser) {
 	c := newCluster(t, 2, "")
 	addStuckSecondary(t, c) // early, because a short lag is tolerated
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.http})
 	proxy := httptest.NewServer(http.StripPrefix("/dns", forward))
 	t.Cleanup(proxy.Close)
-	b := newBrowser(t)
+	defer b.open("about:blank") // Close would wait for the page's event stream
 	for _, step := range []func(*testing.T, *cluster, *browser){numbersAgree, secondaryIsBehind, updatesKeepState, serverIsLost, worksWithoutScript} {
 		b.open(proxy.URL + "/dns/")
 		step(t, c, b)
