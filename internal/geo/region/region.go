@@ -27,27 +27,39 @@ type name struct {
 	bare    bool
 }
 
-type table struct {
-	parents map[[2]string]string // by country and code; "" at the top level
-	codes   map[name][]string
-}
-
-var load = sync.OnceValue(func() table {
-	t := table{map[[2]string]string{}, map[name][]string{}}
+// parents maps a country and a code to the parent's code, which is "" at the top level.
+var parents = sync.OnceValue(func() map[[2]string]string {
+	all := make(map[[2]string]string, strings.Count(embedded, "\n"))
 	for line := range strings.Lines(embedded) {
-		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		country, code, _ := strings.Cut(fields[0], "-")
-		t.parents[[2]string{country, code}] = fields[1]
-		for _, text := range fields[2:] {
+		country, code, parent, _ := parse(line)
+		all[[2]string{country, code}] = parent
+	}
+	return all
+})
+
+// codes is separate from parents, because it takes much longer to build, and only Find needs it.
+var codes = sync.OnceValue(func() map[name][]string {
+	all := map[name][]string{}
+	for line := range strings.Lines(embedded) {
+		country, code, _, names := parse(line)
+		for text := range strings.SplitSeq(names, "\t") {
 			for _, n := range namesOf(country, text) {
-				if !slices.Contains(t.codes[n], code) {
-					t.codes[n] = append(t.codes[n], code)
+				if !slices.Contains(all[n], code) {
+					all[n] = append(all[n], code)
 				}
 			}
 		}
 	}
-	return t
+	return all
 })
+
+// parse splits a line of the file. The names stay separated by tabs.
+func parse(line string) (country, code, parent, names string) {
+	id, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+	country, code, _ = strings.Cut(id, "-")
+	parent, names, _ = strings.Cut(rest, "\t")
+	return country, code, parent, names
+}
 
 // generic lists the words that sources add to a name or omit, as in "State of Berlin".
 const generic = " and autonomous borough canton capital city co community county de del department departamento district division do " +
@@ -67,13 +79,13 @@ func namesOf(country, text string) [2]name {
 
 // Known reports whether a subdivision is in the table.
 func Known(country, code string) bool {
-	_, ok := load().parents[[2]string{country, code}]
+	_, ok := parents()[[2]string{country, code}]
 	return ok
 }
 
 // Path returns the subdivisions that contain the given one, widest first, followed by code itself.
 func Path(country, code string) (path []string) {
-	for ; code != ""; code = load().parents[[2]string{country, code}] {
+	for ; code != ""; code = parents()[[2]string{country, code}] {
 		path = slices.Insert(path, 0, code)
 	}
 	return path
@@ -85,7 +97,7 @@ func Find(country, within, text string) string {
 	names := namesOf(country, text)
 	for _, top := range [...]bool{true, false} {
 		for _, n := range names {
-			found := slices.DeleteFunc(slices.Clone(load().codes[n]), func(code string) bool {
+			found := slices.DeleteFunc(slices.Clone(codes()[n]), func(code string) bool {
 				path := Path(country, code)
 				if top != (len(path) == 1) {
 					return true

@@ -45,7 +45,7 @@ func TestPath(t *testing.T) {
 	if got := Path("GB", "WBK"); !slices.Equal(got, []string{"ENG", "WBK"}) || Known("GB", "XYZ") {
 		t.Errorf("Path(GB, WBK) = %q and Known(GB, XYZ) = %t, want ENG WBK and false", got, Known("GB", "XYZ"))
 	}
-	for code, parent := range load().parents {
+	for code, parent := range parents() {
 		if parent != "" && !Known(code[0], parent) || len(Path(code[0], code[1])) > 3 {
 			t.Errorf("%v has the parent %q, want a known one and at most 3 levels", code, parent)
 		}
