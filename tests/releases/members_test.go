@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // TestStoredMembers starts this build on the stores of two servers in fleet.servers. To add a fixture:
@@ -24,26 +25,33 @@ func TestStoredMembers(t *testing.T) {
 		t.Fatal("there is no fixture")
 	}
 	for _, fixture := range fixtures {
-		both := newPair(t, target.Binary)
-		harness.MustRun(t, "tar", "xzf", fixture, "--no-same-owner", "-C", both.dir)
-		former, promoted := both.primary, both.secondary
-		both.start(former)
-		if got := former.role(); got != "secondary 2 following" || former.addresses("first.dyn.example.") != "192.0.2.1" {
-			t.Errorf("%s: the former primary is %q, or has lost its copy", fixture, got)
-		}
-		both.start(promoted)
-		promoted.awaitRole("secondary 2 writing")
-		promoted.update("second.dyn.example. 60 A 192.0.2.2")
-		former.until("the update arrives", func() bool { return former.addresses("second.dyn.example.") == "192.0.2.2" })
-		if exported, _ := filepath.Glob(filepath.Join(both.dir, "*", "exported")); exported != nil {
-			t.Errorf("%s: the history was not recognised: %q", fixture, exported)
-		}
-		if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
-			t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
-		}
-		former.stop(syscall.SIGTERM)
-		promoted.stop(syscall.SIGTERM)
+		t.Run(nameOf(fixture), func(t *testing.T) {
+			suite.Extra.Case(t, !superseded(fixture, fixtures)) // the release's fixture has the same format
+			reopenMembers(t, fixture)
+		})
 	}
+}
+
+func reopenMembers(t *testing.T, fixture string) {
+	both := newPair(t, target.Binary)
+	harness.MustRun(t, "tar", "xzf", fixture, "--no-same-owner", "-C", both.dir)
+	former, promoted := both.primary, both.secondary
+	both.start(former)
+	if got := former.role(); got != "secondary 2 following" || former.addresses("first.dyn.example.") != "192.0.2.1" {
+		t.Errorf("%s: the former primary is %q, or has lost its copy", fixture, got)
+	}
+	both.start(promoted)
+	promoted.awaitRole("secondary 2 writing")
+	promoted.update("second.dyn.example. 60 A 192.0.2.2")
+	former.until("the update arrives", func() bool { return former.addresses("second.dyn.example.") == "192.0.2.2" })
+	if exported, _ := filepath.Glob(filepath.Join(both.dir, "*", "exported")); exported != nil {
+		t.Errorf("%s: the history was not recognised: %q", fixture, exported)
+	}
+	if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
+		t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
+	}
+	former.stop(syscall.SIGTERM)
+	promoted.stop(syscall.SIGTERM)
 }
 
 // role returns the primary, the term and the phase.

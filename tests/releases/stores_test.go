@@ -17,6 +17,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // TestStores starts this build on the files of each fixture, and compares what it shows with what
@@ -37,15 +38,24 @@ func TestStores(t *testing.T) {
 		}
 	}
 	for i, fixture := range fixtures {
-		t.Run(strings.TrimSuffix(filepath.Base(fixture), ".tar.gz"), func(t *testing.T) {
+		t.Run(nameOf(fixture), func(t *testing.T) {
+			suite.Extra.Case(t, !superseded(fixture, fixtures)) // the release's fixture has the same format
 			t.Parallel()
 			geography := ""
-			if i < len(fixtures)-1 { // the built-in data takes most of each start, so only one fixture loads it
+			if i > 0 { // the built-in data takes most of each start, so only one fixture loads it
 				geography = harness.TinyGeography(t)
 			}
 			reopen(t, fixture, geography)
 		})
 	}
+}
+
+func nameOf(fixture string) string { return strings.TrimSuffix(filepath.Base(fixture), ".tar.gz") }
+
+// superseded reports whether a fixture was recorded before the release of its format, and that release has
+// a fixture too. For example, store-1.8-1.2.0 supersedes store-1.8.
+func superseded(fixture string, all []string) bool {
+	return slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(nameOf(other), nameOf(fixture)+"-") })
 }
 
 func currentMinor(t *testing.T) (minor int) {
