@@ -155,7 +155,7 @@ func staysLive(t *testing.T, b *browser) {
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.http})
 	proxy := httptest.NewServer(http.StripPrefix("/dns", forward))
 	t.Cleanup(proxy.Close)
-	defer b.open("about:blank") // Close would wait for the page's event stream
+	t.Cleanup(proxy.CloseClientConnections) // the browser outlives this test, and Close would wait for its event streams
 	for _, step := range []func(*testing.T, *cluster, *browser){numbersAgree, secondaryIsBehind, updatesKeepState, serverIsLost, worksWithoutScript} {
 		b.open(proxy.URL + "/dns/")
 		step(t, c, b)
