@@ -31,9 +31,11 @@ func flakyNodes(s *survey) []control.Incident {
 	case slices.ContainsFunc(nodes, func(n *node) bool { return n.flaky.Flaky.Avoided }):
 		x.Advice = []control.Advice{
 			users("Only where no other node can take them.", "Cached answers may also still lead there."),
-			done("It sends users to steady nodes.",
-				sentences("A flaky node stays if a name has no other, or if its site needs it for floor=.", keptText(nodes))),
+			done("It sends users to steady nodes.", "A flaky node stays if a name has no other, or if its site needs it for floor=."),
 			repair,
+		}
+		if staying := stayingText(nodes, s.unsteadyHosts); staying != "" {
+			x.Advice = []control.Advice{users("Possibly.", "Some clients are still sent there."), done(movedSome, staying), repair}
 		}
 	default:
 		x.Level = control.LevelNotice

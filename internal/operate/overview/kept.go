@@ -3,44 +3,73 @@ package overview
 import (
 	"slices"
 
+	"geodns/internal/control"
 	"geodns/internal/steer"
 )
 
-// This file covers the MX and SRV hosts that stay in answers although they are down, drained, flaky or
-// partly down. The ledger can count them as gone.
+// This file covers the MX and SRV hosts that stay in answers although they are down, drained, partly down or flaky.
+// The ledger counts all but the flaky ones as gone.
 
-// keptHosts returns the records of a name that are in Census.Kept.
+// unfiltered reports whether a name's answers have all its MX or SRV records, whatever their state.
+func (n *name) unfiltered() bool { return n.census.Unfiltered && n.census.Stage.HasOwnRecords() }
+
+// keptHosts returns the records that stay in a name's answers although they are down, drained or partly down.
 func (n *name) keptHosts() []steer.Member {
-	if n.census.Kept == nil {
+	if n.census.Kept == nil && !n.unfiltered() {
 		return nil
 	}
-	return where(n.inputs.Members(n.rule, n.census.Type), func(x steer.Member) bool { return slices.Contains(n.census.Kept, x.Host) })
+	return where(n.inputs.Members(n.rule, n.census.Type), func(x steer.Member) bool {
+		inAnswers := n.unfiltered() || slices.Contains(n.census.Kept, x.Host)
+		return inAnswers && x.At(n.census.Stage) != steer.Eligible
+	})
 }
 
-// mostHosts returns how many MX or SRV records a steered answer can have.
-func (n *name) mostHosts() int {
-	notLive := where(n.keptHosts(), func(x steer.Member) bool { return x.At(steer.Normal) != steer.Eligible })
-	return n.Records.Live + len(notLive)
+// unsteadyHosts is like keptHosts, but includes the flaky hosts, which a census counts as live.
+func (s *survey) unsteadyHosts(n *name) (hosts []steer.Member) {
+	if n.rule.Kind() != steer.Targets {
+		return nil
+	}
+	var trace steer.Trace
+	s.chooser.Reset()
+	s.chooser.FilterHosts(n.inputs, n.rule, &trace)
+	for i, x := range n.inputs.Members(n.rule, n.census.Type) {
+		inAnswers := n.unfiltered() || slices.Contains(trace.Candidates, uint16(i))
+		if inAnswers && x.At(steer.Steady) != steer.Eligible {
+			hosts = append(hosts, x)
+		}
+	}
+	return hosts
 }
 
-// keptText returns a sentence about the kept hosts that are on the nodes, or "" if there are none.
-func keptText(nodes []*node) string {
+// mostHosts returns how many MX or SRV records a steered answer can have. Flaky hosts count as live, because
+// another name server may find them steady.
+func (n *name) mostHosts() int { return n.Records.Live + len(n.keptHosts()) }
+
+// keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
+func keptText(nodes []*node) string { return stayingText(nodes, (*name).keptHosts) }
+
+// stayingText says why some hosts on the nodes stay in answers. hostsOf returns those of one name.
+func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
 	onNodes := func(a steer.Member) bool {
 		return slices.ContainsFunc(nodes, func(n *node) bool { return slices.Contains(n.addrs, a.Addr) })
 	}
-	var hosts, names []string
-	for _, n := range namesUsing(nodes) {
-		for _, host := range n.keptHosts() {
-			if slices.ContainsFunc(host.Addresses(), onNodes) {
-				hosts = append(hosts, short(host.Host))
-				names = append(names, n.Name)
+	used := namesUsing(nodes)
+	explain := func(unfiltered bool, reason string) string {
+		var hosts, names []string
+		for _, n := range where(used, func(n *name) bool { return n.unfiltered() == unfiltered }) {
+			for _, host := range hostsOf(n) {
+				if slices.ContainsFunc(host.Addresses(), onNodes) {
+					hosts = append(hosts, short(host.Host))
+					names = append(names, n.Name)
+				}
 			}
 		}
+		if hosts == nil {
+			return ""
+		}
+		return clause(hosts, "stays", "stay") + " in the answers for " + join(names) + ", because " + reason + "."
 	}
-	if hosts == nil {
-		return ""
-	}
-	return clause(hosts, "stays", "stay") + " in the answers for " + join(names) + ", because some clients have no better host."
+	return sentences(explain(false, "some clients have no better host"), explain(true, control.UnfilteredText))
 }
 
 // queuedNames returns the names that use one of the nodes, and whose backups may have to keep the mail.
