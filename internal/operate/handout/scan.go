@@ -175,6 +175,7 @@ func (s *scan) addRule(z *zone.Zone, m *steer.Inputs, r *steer.Rule) {
 				spare.Addr = u.Addr
 				spare.Host = u.Host
 				spare.Spare = true
+				spare.Checked = u.Health() != steer.Down
 				s.add(spare)
 			}
 		}

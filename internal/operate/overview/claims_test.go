@@ -85,7 +85,7 @@ type simulation struct {
 
 	primary, secondary version
 	programs           map[string]*world.Served
-	down               map[string]time.Time // by site
+	down, recovered    map[string]time.Time // by site
 	// plain is set if the secondary doesn't steer, stuck while it transfers nothing, and unwatched if
 	// the primary doesn't monitor it.
 	plain, stuck, unwatched bool
@@ -104,6 +104,15 @@ type simulation struct {
 	cache map[string]time.Time // by site: when the last answer that points there expires
 	// forgetful plants a false claim: the ledger loses its past with every new version.
 	forgetful bool
+}
+
+func newSimulation(t *testing.T, v version) *simulation {
+	m := &simulation{
+		t: t, primary: v, secondary: v, reply: wire.NewReply(), programs: map[string]*world.Served{},
+		down: map[string]time.Time{}, recovered: map[string]time.Time{}, cache: map[string]time.Time{},
+	}
+	m.serial.Store(v.serial)
+	return m
 }
 
 func simPeer() netip.AddrPort { return netip.MustParseAddrPort("10.9.0.2:53") }
@@ -260,7 +269,7 @@ func (m *simulation) act() (what string) {
 	case n < 8:
 		defer m.serve()
 		if len(m.down) > 0 && n < 7 {
-			clear(m.down)
+			m.recoverAll()
 			return "all recover"
 		}
 		if m.down[site].IsZero() {
@@ -279,6 +288,13 @@ func (m *simulation) act() (what string) {
 	defer m.start()
 	m.primary.serial++
 	return "restart, with " + m.edit()
+}
+
+func (m *simulation) recoverAll() {
+	for site := range m.down {
+		m.recovered[site] = time.Now()
+	}
+	clear(m.down)
 }
 
 // pass lets time go by, in which the secondary follows and scheduled drains begin.
@@ -313,7 +329,11 @@ func (m *simulation) overview() control.Overview {
 		Zones: func(map[string]bool) []control.Zone { return nil }, Copies: func() []*control.TransferStatus { return nil },
 		Own: func(a netip.Addr) bool { return a.String() == "10.9.0.1" },
 		Target: func(slot uint32) control.Target {
-			return control.Target{Verdict: "down", Since: m.down[siteOf(z.Steering.Targets[slot].Addr)]}
+			site := siteOf(z.Steering.Targets[slot].Addr)
+			if m.down[site].IsZero() {
+				return control.Target{Verdict: "up", Since: m.recovered[site]}
+			}
+			return control.Target{Verdict: "down", Since: m.down[site]}
 		},
 		Ask: func(_ context.Context, server netip.AddrPort, _ netip.Addr, name string, t wire.Type) (handout.Reply, error) {
 			if server != simPeer() {
@@ -402,13 +422,9 @@ func timeIn(text string) time.Time {
 // simulate plays a seed, and returns the history that led to a false claim, or "".
 func simulate(t *testing.T, seed uint64, forgetful bool, seen map[string]int) (failure string) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &simulation{
-			t: t, rand: rand.New(rand.NewPCG(seed, 0)), forgetful: forgetful, plain: seed%8 == 7, unwatched: seed%8 == 6,
-			programs: map[string]*world.Served{}, down: map[string]time.Time{}, cache: map[string]time.Time{},
-			primary: version{serial: 1, ttl: 400}, reply: wire.NewReply(),
-		}
-		m.secondary = m.primary
-		m.serial.Store(1)
+		m := newSimulation(t, version{serial: 1, ttl: 400})
+		m.rand = rand.New(rand.NewPCG(seed, 0))
+		m.forgetful, m.plain, m.unwatched = forgetful, seed%8 == 7, seed%8 == 6
 		m.start()
 		defer func() { m.stop() }()
 		for range 40 {

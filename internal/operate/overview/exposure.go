@@ -13,6 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/handout"
+	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
@@ -127,11 +128,29 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 	}
 }
 
-// madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and its node
-// has been up since this server did.
+// madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and the
+// node failed after this server withdrew the offer. A restart forgets this evidence, because it resets Offer.Left.
 func (s *survey) madeBySecondary(o *handout.Offer) bool {
 	n := s.byAddr[o.Addr]
-	return o.Prolonged() && n != nil && n.failure != nil && n.failure.Since.After(o.Left)
+	failedLater := n != nil && n.failure != nil && n.failure.Since.After(o.Left)
+	return o.Prolonged() && failedLater && !s.unusedStandby(n, o)
+}
+
+// unusedStandby reports whether a node was a healthy standby when its spare offer was withdrawn, and an earlier step of
+// the failover has been up ever since. A secondary then had no reason to send clients to the node.
+func (s *survey) unusedStandby(n *node, o *handout.Offer) bool {
+	at := slices.IndexFunc(n.names, func(of *name) bool { return of.Name == short(o.Name) && of.census.Type == o.Type })
+	if !o.Checked || at < 0 || n.names[at].inputs.Slots == nil {
+		return false
+	}
+	of := n.names[at]
+	members := of.inputs.Members(of.rule, o.Type)
+	own := slices.IndexFunc(members, func(x steer.Member) bool { return x.Addr == o.Addr })
+	changed := func(local uint32) bool { return !s.Target(of.inputs.Slots[local]).Since.Before(o.Left) }
+	return own >= 0 && slices.ContainsFunc(members, func(x steer.Member) bool {
+		earlier := !x.Stray() && x.Step() < members[own].Step()
+		return earlier && x.At(steer.Normal) == steer.Eligible && !slices.ContainsFunc(x.Targets, changed)
+	})
 }
 
 // plainText names the unsteered names. The ledger keeps only the first few of an address.
