@@ -47,12 +47,16 @@ type exposure struct {
 // exposure examines nodes, and all else that belongs to the sites.
 func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	addrs := map[netip.Addr]bool{}
+	listed := map[netip.Addr]bool{}
 	hosts := map[string]bool{}
 	zones := map[string]bool{}
 	names := namesUsing(nodes, sites...)
 	for _, n := range nodes {
 		for _, a := range n.addrs {
 			addrs[a] = true
+		}
+		for _, a := range n.listed {
+			listed[a] = true
 		}
 		if n.host != "" {
 			hosts[n.host] = true
@@ -70,7 +74,8 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 			labelled := o.Site == x.Label && (len(s.byLabel[x.Label]) == 1 || zones[o.Zone])
 			return labelled || s.inside(x, o.Addr)
 		}
-		if !addrs[o.Addr] && !hosts[o.Host] && !slices.ContainsFunc(sites, here) {
+		toNode := addrs[o.Addr] || (o.Plain && listed[o.Addr])
+		if !toNode && !hosts[o.Host] && !slices.ContainsFunc(sites, here) {
 			continue
 		}
 		e.add(s, &o)

@@ -19,10 +19,12 @@ type OtherFamily struct {
 	addrs []netip.Addr
 	// unsteered is set if no drain could remove one of them.
 	unsteered bool
+	// guessed is set unless _node records list them all.
+	guessed bool
 }
 
-// OtherFamilyOf examines a drain for all names, which need not be in force. The drains in alongside count as in
-// force too, if they are at its start.
+// OtherFamilyOf examines a drain for all names, which may be only planned. It also counts the drains in alongside
+// that are active when d starts.
 func OtherFamilyOf(w *world.World, d health.Drain, alongside health.Drains) (o OtherFamily) {
 	together := steer.IndexDrains(append(slices.Clone(alongside), d), d.From)
 	for z := range w.Zones.Each {
@@ -54,7 +56,7 @@ func (o *OtherFamily) Note() string {
 	if o.addrs == nil {
 		return ""
 	}
-	return o.fact() + "; if " + o.remedy()
+	return o.fact() + "; " + o.remedy()
 }
 
 // text is Note in sentences.
@@ -62,7 +64,7 @@ func (o *OtherFamily) text() string {
 	if o.addrs == nil {
 		return ""
 	}
-	return o.fact() + ". If " + o.remedy() + "."
+	return o.fact() + ". " + sentence(o.remedy())
 }
 
 func (o *OtherFamily) fact() string {
@@ -70,9 +72,13 @@ func (o *OtherFamily) fact() string {
 }
 
 func (o *OtherFamily) remedy() string {
-	condition := "the machine has one of these addresses, "
-	if len(o.addrs) == 1 {
-		condition = "the machine has that address, "
+	var condition string
+	switch {
+	case !o.guessed:
+	case len(o.addrs) == 1:
+		condition = "if the machine has that address, "
+	default:
+		condition = "if the machine has one of these addresses, "
 	}
 	if o.unsteered {
 		return condition + "steer both A and AAAA records, so that you can drain it too"
@@ -113,6 +119,7 @@ func (p *pairing) examine(r *steer.Rule, t, other wire.Type) {
 		p.found.names = append(p.found.names, short(wire.NameString(owner)))
 		p.found.addrs = append(p.found.addrs, addrs...)
 		p.found.unsteered = p.found.unsteered || others == nil
+		p.found.guessed = p.found.guessed || !hasBothFamilies(&own[i])
 	}
 }
 
@@ -158,19 +165,19 @@ func (p *pairing) drained(x *steer.Member) bool {
 	return x.Drainer() != steer.NotDrained || planned(x.Unit) || planned(x.Own)
 }
 
-// mayPair reports whether the zone leaves open if two records of different families are one machine.
+// mayPair reports whether two records of different families could belong to one machine, given the zone's sites and nodes.
 func mayPair(x, y *steer.Member) bool {
 	atOtherSites := x.Site != nil && y.Site != nil && x.SiteIndex != y.SiteIndex
-	ofOtherTargets := ofTarget(x) && ofTarget(y) && x.Unit != y.Unit
+	ofOtherTargets := fromAliasTarget(x) && fromAliasTarget(y) && x.Unit != y.Unit
 	return !atOtherSites && !ofOtherTargets && !hasBothFamilies(x) && !hasBothFamilies(y)
 }
 
-// ofTarget reports whether an address comes from the target of an ALIAS. Those are drained one by one, although
+// fromAliasTarget reports whether an address comes from the target of an ALIAS. Those are drained one by one, although
 // they have a node.
-func ofTarget(x *steer.Member) bool { return x.Node != nil && x.Node.Target != "" }
+func fromAliasTarget(x *steer.Member) bool { return x.Node != nil && x.Node.Target != "" }
 
 // declared reports whether a _node record lists the address.
-func declared(x *steer.Member) bool { return x.Node != nil && !ofTarget(x) }
+func declared(x *steer.Member) bool { return x.Node != nil && !fromAliasTarget(x) }
 
 func hasBothFamilies(x *steer.Member) bool {
 	return declared(x) && slices.ContainsFunc(x.Node.Addrs, netip.Addr.Is4) && slices.ContainsFunc(x.Node.Addrs, netip.Addr.Is6)

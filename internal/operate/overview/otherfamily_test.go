@@ -9,6 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/internal/steer/world"
 )
 
 const (
@@ -61,7 +62,6 @@ func TestSwitchOffWithOtherFamily(t *testing.T) {
 		{"a policy for each type", apart, "10.0.1.7", both},
 		{"a policy for each type, one of each", apart, "10.0.1.7 2001:db8::7", ""},
 		{"AAAA is not steered", onlyA, "10.0.1.7", both + " If the machine has one of these addresses, steer"},
-		{"a node's AAAA is not steered", onlyA + node("a", "10.0.1.7,2001:db8::7"), "a", "has 2001:db8::7."},
 	} {
 		drains := strings.Fields(tt.drains)
 		var got control.SwitchOff
@@ -73,4 +73,32 @@ func TestSwitchOffWithOtherFamily(t *testing.T) {
 			t.Errorf("%s: got %+v, want it safe with the condition %q", tt.name, got, tt.want)
 		}
 	}
+}
+
+// Regression: a node was safe to switch off "if the machine has that address", although its _node record lists it.
+func TestUnsteeredAddressOfNode(t *testing.T) {
+	const records = appRecords + "app._steer TXT \"v=steer1; type=A; check=web\"\n" +
+		"a._node TXT \"v=node1; addr=10.0.1.7; addr=2001:db8::7\"\n"
+	const want = "app.example is not steered and still points there."
+	for _, drain := range []string{"a", "10.0.1.7", "lon"} {
+		synctest.Test(t, func(t *testing.T) {
+			got := SwitchOff(scene{records: records, after: time.Hour, edit: draining(drain)}.input(t), "", drain)
+			if got.Safe || !strings.Contains(got.Why, want) || strings.Contains(got.Why, "If the machine") {
+				t.Errorf("%s: got %+v, want it not safe, with %q and without an if", drain, got, want)
+			}
+		})
+	}
+}
+
+// Regression: a secondary has a copy of a drain for each zone, and visited all zones for each copy.
+func TestOtherFamilyIsFoundOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := scene{records: dualStack, edit: draining("10.0.1.7")}.input(t)
+		s := newSurvey(in)
+		want := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true}, nil)
+		in.World = world.New() // a second visit would find nothing
+		if got := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}, nil); got != want || got == "" {
+			t.Errorf("got %q for the second copy, want %q", got, want)
+		}
+	})
 }

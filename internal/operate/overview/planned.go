@@ -207,8 +207,6 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	if cached {
 		ours = "Old answers may be cached until " + until + "."
 	}
-	kept := keptText(nodes)
-	otherFamily := s.otherFamilyText(d, sites)
 	switch {
 	case d.Owner != "":
 		return "No.", "This drain is only" + d.For() + ".", unproven
@@ -224,6 +222,10 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "Unknown.", "No steered name uses it.", unproven
 	case s.Status.Role.PrimaryLacksKeys():
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
+	}
+	kept := keptText(nodes)
+	otherFamily := s.otherFamilyText(d, sites)
+	switch {
 	case doubt.rank == secondaryLate:
 		short, long = "Not yet.", doubt.text
 	case d.Primary && !inFleet && s.primaryTrouble(d.Zone) != "":
@@ -245,7 +247,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		long = "Old answers with " + d.Name + " have expired."
 	case kept != "":
 		proof = provenWithCondition
-		short, long = "Only if its remaining clients can wait.", "Other old answers have expired."
+		short, long = "Only if some mail or requests can wait until it is back.", "Other old answers have expired."
 	default:
 		proof = proven
 		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
@@ -273,8 +275,14 @@ func (s *survey) otherFamilyText(d *control.Drain, sites []*site) string {
 	if isSite || d.Owner != "" {
 		return ""
 	}
-	o := OtherFamilyOf(s.World, health.Drain{Name: d.Name, Zone: s.zoneFlag(d), From: d.From}, nil)
-	return o.text()
+	scope := drainScope{d.Name, s.zoneFlag(d)}
+	text, known := s.otherFamily[scope]
+	if !known {
+		o := OtherFamilyOf(s.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil)
+		text = o.text()
+		s.otherFamily[scope] = text
+	}
+	return text
 }
 
 func (s *survey) drilled(x *site) bool {

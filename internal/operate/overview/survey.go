@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -44,11 +45,16 @@ type survey struct {
 	offers     []handout.Offer
 	knownSince time.Time
 	askUntil   time.Time
+	// otherFamily caches otherFamilyText, because a secondary has a copy of a drain for each zone.
+	otherFamily map[drainScope]string
 	// expiries lists when old answers expire, where the incidents could tell.
 	expiries []control.Event
 	// assumedOff lists the secondaries that assumeOff has left out.
 	assumedOff []netip.AddrPort
 }
+
+// drainScope identifies what a drain for all names covers. An empty zone stands for all zones.
+type drainScope struct{ name, zone string }
 
 // siteKey identifies a data centre. Zones that declare it alike mean the same one.
 type siteKey struct {
@@ -94,9 +100,11 @@ type node struct {
 	control.NodeView
 	site  *site
 	addrs []netip.Addr
-	host  string   // set instead of addrs for the host of a CNAME
-	zones []string // the zones that declare it, possibly with duplicates
-	names []*name
+	// listed holds all addresses of its _node record, including those that no policy uses.
+	listed []netip.Addr
+	host   string   // set instead of addrs for the host of a CNAME
+	zones  []string // the zones that declare it, possibly with duplicates
+	names  []*name
 	// failure is the probe target that failed last, preferably one that still fails, or nil if the node isn't down.
 	failure         *control.Target
 	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
@@ -153,6 +161,7 @@ func newSurvey(in *Input) *survey {
 		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
 		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
+		otherFamily: map[drainScope]string{},
 	}
 	for z := range in.World.Zones.Each {
 		if z.Zone == nil && wire.NameString(z.Apex()) != in.Catalog {
@@ -307,6 +316,11 @@ func (s *survey) node(u *steer.Member) *node {
 	if u.Node != nil {
 		n.Name = u.Node.Name
 		n.zones = append(n.zones, u.Node.Zone)
+	}
+	if declared(u) {
+		for _, a := range u.Node.Addrs {
+			n.listed = lists.AppendNew(n.listed, a)
+		}
 	}
 	if u.Host != "" {
 		n.Addresses = []string{short(u.Host)}
