@@ -62,6 +62,8 @@ func (x *drainCommand) awaitSwitchOff(cmd *cobra.Command, wait time.Duration) er
 			}
 			if x.output == "text" {
 				err = printf(cmd.OutOrStdout(), "%s\n", switchOffText(x.order.Name, &off))
+			} else if off.Condition != "" {
+				notef(cmd.ErrOrStderr(), "%s\n", switchOffText(x.order.Name, &off))
 			}
 			return err
 		case !off.Drained:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -34,6 +35,10 @@ www._steer TXT "v=steer1"
 	expect("drained from", "also has", "drain", "2001:db8::2", "--at", "2099-01-01 02:00")
 
 	expect("Can 203.0.113.1 be switched off? Only if", "can be switched off", "drain", "203.0.113.1", "--wait", "1m")
+	code, out, errs := s.geodns("drain", "203.0.113.1", "--wait", "1m", "-o", "json")
+	if code != exitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "switched off? Only if") {
+		t.Errorf("with JSON: got %q, the notes %q and exit code %d, want JSON and the condition as a note", out, errs, code)
+	}
 	expect(hint, "Yes, since", "status")
 	expect("2001:db8::1 (", "also has", "drain", "2001:db8::1")
 	expect("203.0.113.1 can be switched off", "also has", "drain", "203.0.113.1", "--wait", "1m")
