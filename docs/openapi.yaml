@@ -80,7 +80,7 @@ paths:
                   drained: {type: boolean, description: A drain for all names is active or scheduled}
                   safe: {type: boolean, description: "No name server sends clients there, and old answers have expired"}
                   why: {type: string}
-                  condition: {type: string, description: "What you must still check although safe is true, such as the machine's other address"}
+                  condition: {type: string, description: "What you must still check although safe or safe-without-silent is true, such as the machine's other address"}
                   silent: {type: array, items: {type: string}, description: The secondaries that do not respond}
                   safe-without-silent: {type: boolean, description: What safe would be if they answered no client}
         "400": {$ref: "#/components/responses/Invalid"}
