@@ -13,7 +13,7 @@ type draftOrigin uint8
 
 const (
 	fromServer draftOrigin = iota // an update, a command, a transfer or the store provides the records
-	fromFile                      // a zone file does
+	fromFile                      // a zone file provides the records
 	vacancy                       // the zone exists, but has no data
 	removal                       // the zone is removed
 )

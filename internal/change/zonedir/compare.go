@@ -132,7 +132,7 @@ func (a absence) count() string {
 	return fmt.Sprintf(" (%d of %d zone files are missing)", a.lost, a.zones)
 }
 
-// absenceOf applies ShrinkLimit to the missing files. loses reports whether a file would take its zone with it.
+// absenceOf applies ShrinkLimit to the missing files. loses reports whether removing a file would remove its zone.
 func (t *reconciler) absenceOf(away []string, loses func(*file) bool, undecided bool) (a absence) {
 	for _, f := range t.files {
 		if f.loaded {

@@ -76,7 +76,7 @@ func (r *result) add(from []steertxt.Name, next *result) {
 	}
 }
 
-// endAt returns the result for a name that leads no further, but to f.
+// endAt returns the result for the last name of a chain, at which f was found.
 func endAt(name steertxt.Name, f steertxt.Found) *result {
 	f.Path = []steertxt.Name{name}
 	return &result{found: []steertxt.Found{f}}

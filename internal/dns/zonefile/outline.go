@@ -99,7 +99,7 @@ func (o *Outline) note(p *parser) {
 	o.Records = true
 }
 
-// looksLikeSOA tells an SOA record, even one with errors, from a sentence that mentions "SOA".
+// looksLikeSOA reports whether words are an SOA record, even one with errors, and not a sentence that mentions "SOA".
 func looksLikeSOA(words []string) bool {
 	const (
 		maxBeforeType = 3 // the owner, the TTL and the class
