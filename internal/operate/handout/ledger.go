@@ -104,6 +104,7 @@ type Ledger struct {
 	earlier []byte       // the argument of New, until the first World
 	world   *world.World // the last World that Update has seen
 	since   time.Time
+	begun   time.Time // when this process served its first World
 	changes changes
 	// was and is are reused for each name. scanned is the last scan of all zones, or nil.
 	was, is, scanned *scan
@@ -216,11 +217,11 @@ func (l *Ledger) begin(w served) {
 			before[o.Key] = o.terms()
 			continue
 		}
-		o.Left = w.at // secondaries are compared with the versions found at the start
 		l.keep(o)
 	}
 	all := offersOf(w.World, false)
 	l.earlier = nil
+	l.begun = w.at
 	l.since = s.Since
 	l.scanned = all
 	l.unsaved = true
@@ -329,7 +330,8 @@ func (l *Ledger) note(o Offer) {
 func (l *Ledger) follow(now time.Time) {
 	for key := range l.open {
 		o := l.past[key]
-		published := o.Left.Add(publishDelay)
+		// Secondaries are compared with the versions found at the start, and no earlier ones.
+		published := due.Later(o.Left, l.begun).Add(publishDelay)
 		at, late := l.reached(o.Zone, published)
 		if !late.IsValid() || at.IsZero() || now.Before(published) {
 			o.ExpiresIfOff = time.Time{}

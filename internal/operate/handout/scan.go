@@ -179,6 +179,14 @@ func (s *scan) addRule(z *zone.Zone, m *steer.Inputs, r *steer.Rule) {
 				s.add(spare)
 			}
 		}
+		// A name server that finds no live node answers with the last resort.
+		for _, a := range r.Spec.EmptyAddrs {
+			spare := o
+			spare.Addr = a
+			spare.Spare = true
+			spare.Checked = true
+			s.add(spare)
+		}
 		for _, x := range report.Offers(s.chooser, m, r, &census) {
 			o.Addr = x.Addr
 			o.Site = x.Site

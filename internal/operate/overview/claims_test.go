@@ -457,11 +457,12 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// Regression: a dead site was drained and recovered, a secondary that lacked the drain sent clients there, and the site
-// failed again. The status said that no user was affected.
-func TestClaimsAfterLateDrain(t *testing.T) {
-	if failure := simulate(t, 859671218, false, map[string]int{}); failure != "" {
-		t.Errorf("the simulation contradicts the status: %s", failure)
+// Regression: a secondary that lagged gave answers that the primary never gave, and the status overlooked them.
+func TestClaimsAfterLateSecondary(t *testing.T) {
+	for answer, seed := range map[string]uint64{"a site that recovered": 859671218, "a dead site": 145, "a last resort": 305} {
+		if failure := simulate(t, seed, false, map[string]int{}); failure != "" {
+			t.Errorf("with %s, the simulation contradicts the status: %s", answer, failure)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ type doubtRank int
 
 const (
 	noDoubt           doubtRank = iota
+	secondaryCaughtUp           // a secondary was late, and its answers may still be cached
 	serverUnmonitored           // nothing is known about a host in the NS records
 	queryUnanswered             // a secondary did not answer our query
 	fleetUnconfirmed            // a server of the fleet is silent, or its report proves nothing

@@ -67,6 +67,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	}
 	if s.offers == nil {
 		s.offers, s.knownSince = s.Meter.Ledger.Offers()
+		s.lagged = laggedNames(s.offers, s.Now)
 	}
 	for _, o := range s.offers {
 		here := func(x *site) bool {
@@ -124,6 +125,10 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 			e.doubts.add(secondaryLate, theSecondary(s, o.Late.String())+" may not have the latest changes.")
 		}
 	case o.Spare:
+		// With an older version, a secondary may have had no live node, and answered with the dead ones.
+		if !o.Checked && s.lagged[o.Name] {
+			e.doubts.add(secondaryCaughtUp, "A secondary got changes late, so it may have sent users there.")
+		}
 	case o.Plain:
 		e.plain = append(e.plain, cmp.Or(name, otherNames))
 	case o.Checked:
@@ -133,8 +138,19 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 	}
 }
 
+// laggedNames returns the names for which resolvers may still have an answer of a secondary that was late.
+func laggedNames(offers []handout.Offer, now time.Time) map[string]bool {
+	names := map[string]bool{}
+	for _, o := range offers {
+		if !o.Spare && o.Expires.After(now) && o.Prolonged() {
+			names[o.Name] = true
+		}
+	}
+	return names
+}
+
 // madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and the
-// node failed after this server withdrew the offer. A restart forgets this evidence, because it resets Offer.Left.
+// node failed after this server withdrew the offer.
 func (s *survey) madeBySecondary(o *handout.Offer) bool {
 	n := s.byAddr[o.Addr]
 	failedLater := n != nil && n.failure != nil && n.failure.Since.After(o.Left)

@@ -44,6 +44,7 @@ type survey struct {
 	// offers and knownSince come from the Ledger, on first use.
 	offers     []handout.Offer
 	knownSince time.Time
+	lagged     map[string]bool // see laggedNames
 	askUntil   time.Time
 	// otherFamily caches otherFamilyText, because a secondary has a copy of a drain for each zone.
 	otherFamily map[drainScope]string
