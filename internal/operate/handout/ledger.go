@@ -245,6 +245,7 @@ func (l *Ledger) advance(w served) int {
 		for key, t := range l.is.offers {
 			if old, ok := l.was.offers[key]; !ok || old != t {
 				l.note(t.offer(key))
+				l.inheritTerms(t.offer(key), w.at)
 			}
 		}
 	}
@@ -262,6 +263,16 @@ func (l *Ledger) advance(w served) int {
 	}
 	l.scanned, l.unsaved = nil, true
 	return len(names)
+}
+
+// inheritTerms allows for a node that recovers while a secondary has an older version. That secondary makes the new
+// offer on the terms of the spare one that it still has, which may last longer.
+func (l *Ledger) inheritTerms(made Offer, at time.Time) {
+	key := made.Key
+	key.Spare = true
+	if earlier := l.past[key]; earlier.Open && earlier.expiry(at).After(made.expiry(at)) {
+		l.withdraw(earlier.terms().offer(made.Key), at)
+	}
 }
 
 // recount replaces the share of l.was in the counts with that of l.is.

@@ -184,7 +184,6 @@ func (s *scan) addRule(z *zone.Zone, m *steer.Inputs, r *steer.Rule) {
 			spare := o
 			spare.Addr = a
 			spare.Spare = true
-			spare.Checked = true
 			s.add(spare)
 		}
 		for _, x := range report.Offers(s.chooser, m, r, &census) {

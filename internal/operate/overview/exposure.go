@@ -125,7 +125,7 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 			e.doubts.add(secondaryLate, theSecondary(s, o.Late.String())+" may not have the latest changes.")
 		}
 	case o.Spare:
-		// With an older version, a secondary may have had no live node, and answered with the dead ones.
+		// With an older version, a secondary may have had no live node, and answered with a dead one or the last resort.
 		if !o.Checked && s.lagged[o.Name] {
 			e.doubts.add(secondaryCaughtUp, "A secondary got changes late, so it may have sent users there.")
 		}
@@ -142,7 +142,7 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 func laggedNames(offers []handout.Offer, now time.Time) map[string]bool {
 	names := map[string]bool{}
 	for _, o := range offers {
-		if !o.Spare && o.Expires.After(now) && o.Prolonged() {
+		if !o.Spare && o.Expires.After(now) && (o.Late.IsValid() || o.Prolonged()) {
 			names[o.Name] = true
 		}
 	}
