@@ -201,6 +201,10 @@ func (c *Chooser) stepRecords(in *Inputs, r *Rule, f Family, s *step, p pass, re
 			c.candidates = slices.Compact(c.candidates)
 		}
 		res.Site = NoSite
+		if len(c.candidates) > 0 && p.floors && !r.under(in).stepEligible(s, p) {
+			t.note(s.name, whyOther)
+			c.candidates = c.candidates[:0]
+		}
 		return len(c.candidates) > 0
 	}
 	i := s.record[f]
@@ -245,6 +249,16 @@ func (in *Inputs) revives(r *Rule) bool {
 // neverHadWriter reports whether the rule needs a writer but has never seen one.
 func (r *Rule) neverHadWriter(in *Inputs) bool {
 	return r.needsWriter != nil && r.steps != nil && r.active(in) < 0
+}
+
+// familiesOf returns the families in which a step has records.
+func (r *Rule) familiesOf(s *step) (set familySet) {
+	for f := range Family(families) {
+		if r.holdsFamily(s, f) {
+			set |= f.set()
+		}
+	}
+	return set
 }
 
 func (r *Rule) holdsFamily(s *step, f Family) bool {

@@ -380,13 +380,8 @@ func (fo failover) stepIsWhole(s *step) bool {
 
 // stepEligible reports whether a step has an eligible record in either family.
 func (fo failover) stepEligible(s *step, p pass) bool {
-	if s.parts != nil { // a step of several sites or nodes needs only one of them
-		for i := range s.parts {
-			if fo.stepEligible(&s.parts[i], p) {
-				return true
-			}
-		}
-		return false
+	if s.parts != nil {
+		return fo.partsSuffice(s, p.floors, func(part *step) bool { return fo.stepEligible(part, p) })
 	}
 	isSite := s.site != NoSite
 	if isSite {
@@ -405,6 +400,17 @@ func (fo failover) stepEligible(s *step, p pass) bool {
 	// For a node, the floor is that it works in both families.
 	meetsFloor := isSite || whole
 	return some && (meetsFloor || !p.floors)
+}
+
+// partsSuffice reports whether a step such as a+b has a good part. A whole step needs one for each of its families.
+func (r *Rule) partsSuffice(s *step, whole bool, good func(part *step) bool) bool {
+	var served familySet
+	for i := range s.parts {
+		if good(&s.parts[i]) {
+			served |= r.familiesOf(&s.parts[i])
+		}
+	}
+	return served != 0 && (!whole || served == r.familiesOf(s))
 }
 
 func (r *Rule) stepNamed(name string) int {

@@ -163,6 +163,7 @@ func TestLossOfFamilyEverywhereMovesNoFailover(t *testing.T) {
 		"hosts":             {kind: cname, steps: byNode, manual: true},
 		"sites":             {steps: bySite, manual: true},
 		"sites below floor": {steps: bySite, manual: true, floor: 2},
+		"pairs":             {steps: byPair, manual: true},
 		"timed":             {kind: cname, steps: byNode, more: "failback=10m"},
 	} {
 		for lost := range steer.Family(2) {

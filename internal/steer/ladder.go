@@ -5,7 +5,7 @@ package steer
 var ladder = [...]pass{
 	{stage: Steady, floors: true, spread: true},
 	{stage: Normal, floors: true, spread: true},
-	// No step of a failover works in both families now, and far more clients need IPv4 than IPv6.
+	// If all clients must share one step, and none works in both families, far more of them need IPv4 than IPv6.
 	{stage: BelowFloor, without: ipv6},
 	{stage: PartlyLive, without: ipv6},
 	{stage: BelowFloor, spread: true},
@@ -39,14 +39,13 @@ const (
 
 // tries reports whether a pass can apply to a rule's records of a family, ofTargets or ofSteps.
 func (in *Inputs) tries(r *Rule, of int, p pass) bool {
-	switch {
-	case of == ofSteps && r.needsWriter != nil:
-		// Floors and families don't choose a writer: one that falls short of them is still the only one.
-		if p.floors || p.without != 0 {
-			return false
-		}
-	case p.without != 0:
-		return of == ofSteps
+	// Floors and families don't choose a writer: one that falls short of them is still the only one.
+	choosesWriter := of == ofSteps && r.needsWriter != nil
+	if p.without != 0 {
+		return of == ofSteps && r.Shared() && !choosesWriter
+	}
+	if p.floors && choosesWriter {
+		return false
 	}
 	switch p.stage {
 	case Steady:

@@ -508,9 +508,16 @@ func (m *model) apart() bool {
 // stepGives returns a step's eligible records of one family.
 func (m *model) stepGives(f int, what string, p pass) (site string, found []netip.Addr) {
 	if parts := steertxt.Parts(what); len(parts) > 1 {
+		var others []netip.Addr
 		for _, part := range parts {
 			_, given := m.stepGives(f, part, p)
 			found = append(found, given...)
+			_, given = m.stepGives(1-f, part, p)
+			others = append(others, given...)
+		}
+		awaits := func(part string) bool { _, given := m.stepGives(f, part, p); return given != nil && m.stepHas(1-f, part) }
+		if p.floors && others == nil && m.stepHas(1-f, what) && !slices.ContainsFunc(parts, awaits) {
+			return "", nil
 		}
 		return "", m.inZoneOrder(f, found)
 	}

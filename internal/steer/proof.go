@@ -168,7 +168,7 @@ func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) deci
 // that have passed a probe since the given time.
 func (fo failover) provenWhole(s *step, since time.Time) bool {
 	if s.parts != nil {
-		return slices.ContainsFunc(s.parts, func(part step) bool { return fo.stepIsWhole(&part) && fo.provenWhole(&part, since) })
+		return fo.partsSuffice(s, true, func(part *step) bool { return fo.stepIsWhole(part) && fo.provenWhole(part, since) })
 	}
 	for f := range fo.family {
 		fam := &fo.family[f]

@@ -126,6 +126,7 @@ const (
 	bySite    = "site"
 	byNode    = "node"
 	byAddress = "address"
+	byPair    = "pair" // the addresses of a machine, joined by +
 )
 
 // scene is a steered name: a policy and its machines. The client is nearest to site 0.
@@ -168,11 +169,15 @@ func (s *scene) stepOf(m machine) int {
 
 func (s *scene) order() (steps []string) {
 	for _, m := range s.machines {
+		var addrs []string
+		for f := range m.families {
+			addrs = append(addrs, m.addr(f).String())
+		}
 		switch {
 		case s.steps == byAddress:
-			for f := range m.families {
-				steps = append(steps, m.addr(f).String())
-			}
+			steps = append(steps, addrs...)
+		case s.steps == byPair:
+			steps = append(steps, strings.Join(addrs, "+"))
 		case s.steps == byNode && s.kind == cname:
 			steps = append(steps, "p"+m.name())
 		case s.steps == byNode:
@@ -377,7 +382,7 @@ func (v *view) firstHost(wrong func(machine) bool) string {
 // ordersEachFamily reports whether order= is one order for each family, because no step joins the two.
 func (v *view) ordersEachFamily() bool {
 	hasBoth := slices.ContainsFunc(v.machines, func(m machine) bool { return m.client() == both })
-	return v.kind == addresses && (v.steps == byAddress || (v.steps == byNode && !hasBoth))
+	return v.kind == addresses && (v.steps == byAddress || (v.steps != bySite && !hasBoth))
 }
 
 func (v *view) machinesOf(step int) []machine {

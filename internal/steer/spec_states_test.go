@@ -25,6 +25,7 @@ var specified = map[string]scene{
 	"sites-manual":     {steps: bySite, manual: true},
 	"nodes":            {steps: byNode},
 	"nodes-manual":     {steps: byNode, manual: true},
+	"pairs-manual":     {steps: byPair, manual: true},
 	"addresses":        {steps: byAddress, empty: lastResorts},
 	"mx":               {kind: mx},
 	"mx-short":         {kind: mx, answers: 1},
@@ -151,7 +152,7 @@ func randomScene(random *rand.Rand) *scene {
 		s.more = oneOf(random, "", "", "pick=weighted", "pick=sticky")
 		s.empty = oneOf(random, "", "", lastResorts, "none")
 		s.floor = oneOf(random, 0, 0, 0, 2)
-		s.steps = oneOf(random, "", "", "", bySite, byNode, byAddress)
+		s.steps = oneOf(random, "", "", "", bySite, byNode, byAddress, byPair)
 	case cname:
 		s.answers = 0
 		s.floor = oneOf(random, 0, 0, 0, 2)
