@@ -338,6 +338,8 @@ type impact struct {
 	ongoing, over bool
 	// kept is a sentence about the hosts on the nodes that stay in answers, or "".
 	kept string
+	// needsIPv4 is a sentence about the names that are left with hosts without IPv6, or "".
+	needsIPv4 string
 }
 
 // programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
@@ -350,7 +352,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	for _, x := range sites {
 		all = x.nodes
 	}
-	m := impact{exposure: s.exposure(all, sites...), kept: keptText(nodes)}
+	m := impact{exposure: s.exposure(all, sites...), kept: keptText(nodes), needsIPv4: needsIPv4Text(nodes)}
 	if m.doubts.worst().rank == serverUnmonitored {
 		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
 	}
@@ -370,6 +372,10 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		m.ongoing = true
 	case m.elsewhere != "":
 		m.Advice = users("Yes, some.", m.elsewhere)
+	case m.needsIPv4 != "" && cached:
+		m.Advice = users("Yes, some.", "Resolvers may have the old addresses cached until "+until+".")
+	case m.needsIPv4 != "":
+		m.Advice = users("Yes, some.", "")
 	case len(unsure) > 0:
 		m.Advice = users("Unknown.", clause(unsure, "now relies", "now rely")+" on nodes that are not probed.")
 	case doubt.rank != noDoubt && cached:
@@ -391,6 +397,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	default:
 		m.Advice, m.over = users("Not any more.", sentences("The last old answers expired at "+until+".", programsKeep)), true
 	}
+	m.Long = sentences(m.Long, m.needsIPv4)
 	if len(m.plain) > 0 {
 		m.Long = sentences(m.Long, m.plainText())
 	}

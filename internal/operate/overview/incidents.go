@@ -288,7 +288,7 @@ func nodesDown(s *survey) []control.Incident {
 	if slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
 		x.Level = control.LevelWarning // fewer nodes are left, and the drain must not hide that
 	}
-	if m.ongoing || m.elsewhere != "" {
+	if m.ongoing || m.elsewhere != "" || m.needsIPv4 != "" {
 		x.Level = control.LevelWarning
 		did = done(movedSome, m.kept)
 		fix.Short = "Bring the nodes back."

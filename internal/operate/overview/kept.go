@@ -1,14 +1,16 @@
 package overview
 
 import (
+	"bytes"
 	"slices"
 
 	"geodns/internal/control"
 	"geodns/internal/steer"
+	"geodns/internal/steer/report"
 )
 
 // This file covers the MX and SRV hosts that stay in answers although they are down, drained, partly down or flaky.
-// The ledger counts all but the flaky ones as gone.
+// The ledger counts all but the flaky ones as gone. It also covers the hosts, of a CNAME too, that stay without IPv6.
 
 // unfiltered reports whether a name's answers have all its MX or SRV records, whatever their state.
 func (n *name) unfiltered() bool { return n.census.Unfiltered && n.census.Stage.HasOwnRecords() }
@@ -22,6 +24,36 @@ func (n *name) keptHosts() []steer.Member {
 		inAnswers := n.unfiltered() || slices.Contains(n.census.Kept, x.Host)
 		return inAnswers && x.At(n.census.Stage) != steer.Eligible
 	})
+}
+
+// hostsWithoutIPv6 returns the hosts that have lost IPv6, but are in a name's answers because no host is better.
+func (s *survey) hostsWithoutIPv6(n *name) []steer.Member {
+	if n.addresses() || n.census.Stage != steer.BelowFloor {
+		return nil
+	}
+	offers := report.Offers(s.chooser, n.inputs, n.rule, &n.census)
+	return where(n.inputs.Members(n.rule, n.census.Type), func(x steer.Member) bool {
+		lostIPv6 := x.At(steer.BelowFloor) == steer.Eligible && x.At(steer.Normal) != steer.Eligible
+		return lostIPv6 && slices.ContainsFunc(offers, func(o report.Offer) bool { return !o.Out && bytes.Equal(o.Host, x.WireHost()) })
+	})
+}
+
+// needsIPv4 reports whether a name's answers have a host that has lost IPv6, and no other host to replace it.
+func (n *name) needsIPv4() bool {
+	if n.withoutIPv6 == nil {
+		return false
+	}
+	worksOverIPv6 := func(a steer.Member) bool { return a.Addr.Is6() && a.At(steer.PartlyLive) == steer.Eligible }
+	return !slices.ContainsFunc(n.keptHosts(), func(x steer.Member) bool { return slices.ContainsFunc(x.Addresses(), worksOverIPv6) })
+}
+
+// needsIPv4Text names what clients without IPv4 cannot reach, of the names that use the nodes. It returns "" if nothing.
+func needsIPv4Text(nodes []*node) string {
+	names := where(namesUsing(nodes), (*name).needsIPv4)
+	if len(names) == 0 {
+		return ""
+	}
+	return "Clients without IPv4 cannot reach the hosts of " + join(names) + "."
 }
 
 // unsteadyHosts is like keptHosts, but includes the flaky hosts, which a census counts as live.
@@ -46,7 +78,9 @@ func (s *survey) unsteadyHosts(n *name) (hosts []steer.Member) {
 func (n *name) mostHosts() int { return n.Records.Live + len(n.keptHosts()) }
 
 // keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
-func keptText(nodes []*node) string { return stayingText(nodes, (*name).keptHosts) }
+func keptText(nodes []*node) string {
+	return stayingText(nodes, func(n *name) []steer.Member { return slices.Concat(n.keptHosts(), n.withoutIPv6) })
+}
 
 // stayingText says why some hosts on the nodes stay in answers. hostsOf returns those of one name.
 func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
@@ -58,7 +92,8 @@ func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
 		var hosts, names []string
 		for _, n := range where(used, func(n *name) bool { return n.unfiltered() == unfiltered }) {
 			for _, host := range hostsOf(n) {
-				if slices.ContainsFunc(host.Addresses(), onNodes) {
+				isNode := slices.ContainsFunc(nodes, func(x *node) bool { return x.host == host.Host })
+				if isNode || slices.ContainsFunc(host.Addresses(), onNodes) {
 					hosts = append(hosts, short(host.Host))
 					names = append(names, n.Name)
 				}

@@ -152,6 +152,9 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if keptText(nodes) != "" {
 		affected = users("Possibly.", "Some clients are still sent there.")
 	}
+	if text := needsIPv4Text(nodes); text != "" {
+		affected = users("Yes, some.", text)
+	}
 	if failed := where(nodes, func(n *node) bool { return n.failure != nil }); len(failed) > 0 {
 		x.Headline += " " + clause(failed, "is", "are") + " also down."
 		m := s.impact(failed)

@@ -132,6 +132,7 @@ type name struct {
 	failed          []*node // the nodes that fail this name's checks
 	unchecked       []*node // the nodes whose probes fail on this machine
 	uncheckedWhy    string
+	withoutIPv6     []steer.Member // see hostsWithoutIPv6
 }
 
 func (n *name) String() string { return n.Name }
@@ -241,6 +242,7 @@ func (s *survey) addNames(z *world.Served) {
 					x.aliases = append(x.aliases, n)
 				}
 			}
+			n.withoutIPv6 = s.hostsWithoutIPv6(n)
 			n.Level = n.level()
 			s.names = append(s.names, n)
 		}
