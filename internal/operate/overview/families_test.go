@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geodns/internal/control"
@@ -65,5 +66,29 @@ func TestHostThatLostIPv6(t *testing.T) {
 			draining(strings.Fields(tt.drained)...)(in)
 		}}.overview(t)
 		wantClaims(t, tt.name, o.Incidents, tt.want, tt.unwanted)
+	}
+}
+
+// Regression: no steered name seemed to use the address of a pool's host, so drain --wait timed out.
+func TestSwitchOffAddressOfPoolHost(t *testing.T) {
+	const second = "h1 A 10.0.1.26\n"
+	for _, tt := range []struct {
+		name, records, drain string
+		after                time.Duration
+		want                 string
+	}{
+		{"IPv4", "", "10.0.1.25", time.Hour, "Yes, since"},
+		{"IPv6", "", "fd00:1::25", time.Hour, "Yes, since"},
+		{"cached", "", "10.0.1.25", time.Minute, "Not before"},
+		{"an unsteered name has it", "old A 10.0.1.25\n", "10.0.1.25", time.Hour, "Only if unsteered names"},
+		{"the host stays", second, "10.0.1.25", time.Hour, "No. cdn.example still points to it."},
+		{"the host stays without it", second + "h1._steer TXT \"v=steer1; check=web\"\n", "10.0.1.25", time.Hour, "Only if the machine has no other"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			in := scene{records: hostsOfPool + tt.records, after: tt.after, edit: draining(tt.drain)}.input(t)
+			if got := SwitchOff(in, "", tt.drain); !strings.HasPrefix(got.Why, tt.want) {
+				t.Errorf("%s: got %q, want %q", tt.name, got.Why, tt.want)
+			}
+		})
 	}
 }

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -134,8 +135,21 @@ func (s *survey) underMaintenance(label string) bool {
 
 // drained returns what a drain covers.
 func (s *survey) drained(d *control.Drain) ([]*node, []*site) {
-	return where(s.nodes, func(n *node) bool { return n.coveredBy(d) }),
-		where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+	nodes := where(s.nodes, func(n *node) bool { return n.coveredBy(d) })
+	// If the host's own addresses are steered, the host can stay in a pool without the drained one.
+	if slices.ContainsFunc(nodes, func(n *node) bool { return n.host == "" }) {
+		nodes = where(nodes, func(n *node) bool { return n.drained || !n.hostHas(d) })
+	}
+	return nodes, where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+}
+
+// withDrainedAddress adds the address by which a host was drained, because other names may point to it too.
+func withDrainedAddress(d *control.Drain, nodes []*node) []*node {
+	if !slices.ContainsFunc(nodes, func(n *node) bool { return n.hostHas(d) }) {
+		return nodes
+	}
+	a, _ := netip.ParseAddr(d.Name)
+	return append(slices.Clip(nodes), &node{addrs: []netip.Addr{a}})
 }
 
 // unrecorded reports whether a drain outlived the record of answers, as after a lost store.
@@ -201,7 +215,7 @@ const (
 // canSwitchOff answers whether clients can still be sent to drained nodes.
 func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, proof drainProof) {
 	names := namesUsing(nodes, sites...)
-	e := s.exposure(nodes, sites...)
+	e := s.exposure(withDrainedAddress(d, nodes), sites...)
 	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
 		"has not confirmed the drain. It may not have it yet, or serve other zones")
 	doubt := e.doubts.worst()

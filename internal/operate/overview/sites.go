@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -120,11 +121,16 @@ func (n *node) coveredBy(d *control.Drain) bool {
 	if n.site.coveredBy(d) {
 		return true
 	}
-	if d.Name != n.Name && !slices.Contains(n.Addresses, d.Name) {
+	if d.Name != n.Name && !slices.Contains(n.Addresses, d.Name) && !n.hostHas(d) {
 		return false
 	}
 	return d.Zone == "" || slices.Contains(n.zones, d.Zone) ||
 		slices.ContainsFunc(n.names, func(of *name) bool { return of.zone == d.Zone })
+}
+
+// hostHas reports whether a drain names an address of the node's host.
+func (n *node) hostHas(d *control.Drain) bool {
+	return slices.ContainsFunc(n.hostAddrs, func(a netip.Addr) bool { return a.String() == d.Name })
 }
 
 func (n *node) down() bool { return n.Health == control.HealthDown }

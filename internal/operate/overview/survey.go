@@ -103,9 +103,11 @@ type node struct {
 	addrs []netip.Addr
 	// listed holds all addresses of its _node record, including those that no policy uses.
 	listed []netip.Addr
-	host   string   // set instead of addrs for the host of a CNAME
-	zones  []string // the zones that declare it, possibly with duplicates
-	names  []*name
+	host   string // set instead of addrs for the host of a CNAME
+	// hostAddrs holds the addresses that host has in the zone.
+	hostAddrs []netip.Addr
+	zones     []string // the zones that declare it, possibly with duplicates
+	names     []*name
 	// failure is the probe target that failed last, preferably one that still fails, or nil if the node isn't down.
 	failure         *control.Target
 	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
@@ -328,6 +330,9 @@ func (s *survey) node(u *steer.Member) *node {
 	if u.Host != "" {
 		n.Addresses = []string{short(u.Host)}
 		s.byHost[u.Host] = n
+		for _, a := range u.Addresses() {
+			n.hostAddrs = lists.AppendNew(n.hostAddrs, a.Addr)
+		}
 	} else if !slices.Contains(n.addrs, u.Addr) {
 		n.addrs = append(n.addrs, u.Addr)
 		n.Addresses = append(n.Addresses, u.Addr.String())
