@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 )
@@ -19,8 +20,9 @@ type loss int
 const (
 	noLoss loss = iota
 	noNode
-	stuck    // a failover has a live step, but has not switched to it
-	stranded // only=yes keeps some clients from the live nodes
+	stuck      // a failover has a live step, but has not switched to it
+	lostFamily // a failover's best step has lost one address family, and all clients must use that step
+	stranded   // only=yes keeps some clients from the live nodes
 )
 
 func (n *name) loss() loss {
@@ -29,11 +31,29 @@ func (n *name) loss() loss {
 		return noLoss
 	case n.census.Stranded != nil:
 		return stranded
-	case n.Records.Live > 0 && n.rule.FailsOver():
-		return stuck
+	case n.Records.Live == 0 || !n.rule.FailsOver():
+		return noNode
+	case n.addresses() && n.atBestStep():
+		return lostFamily
 	}
-	return noNode
+	return stuck
 }
+
+// atBestStep reports whether geodns failback would choose the step that is already active.
+func (n *name) atBestStep() bool {
+	best, _, err := n.inputs.Failback(n.inputs.Verdicts, n.rule, "", false)
+	return err == nil && best.Step == n.inputs.ActiveStep(n.rule).Step
+}
+
+// family returns the address family of a name's A or AAAA records.
+func (n *name) family() string {
+	if n.census.Type == wire.TypeA {
+		return "IPv4"
+	}
+	return "IPv6"
+}
+
+func hasLostFamily(n *name) bool { return n.loss() == lostFamily }
 
 func isStuck(n *name) bool { return n.loss() == stuck }
 
@@ -43,10 +63,10 @@ func (n *node) deadNames() []*name {
 	})
 }
 
-// noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that is down.
+// noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that has failed.
 func noneLive(names []*name, what string) string {
 	var without, pointing string
-	if rest := where(names, func(n *name) bool { return !isStuck(n) }); len(rest) > 0 {
+	if rest := where(names, func(n *name) bool { return !isStuck(n) && !hasLostFamily(n) }); len(rest) > 0 {
 		if !slices.ContainsFunc(rest, func(n *name) bool { return n.loss() == noNode }) {
 			what += " for some clients"
 		}
@@ -54,6 +74,11 @@ func noneLive(names []*name, what string) string {
 	}
 	if failovers := where(names, isStuck); len(failovers) > 0 {
 		pointing = clause(failovers, "points", "point") + " to a step that is down."
+	}
+	for _, family := range []string{"IPv4", "IPv6"} {
+		if failovers := where(names, func(n *name) bool { return hasLostFamily(n) && n.family() == family }); len(failovers) > 0 {
+			pointing = sentences(pointing, clause(failovers, "points", "point")+" to a step that has lost "+family+".")
+		}
 	}
 	return sentences(without, pointing)
 }
@@ -102,6 +127,11 @@ func deadNames(s *survey, why loss) []control.Incident {
 	case why == stuck:
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
 		did, fix = adviseOnStuck(s, n)
+	case why == lostFamily && n.Records.Drained == 0:
+		step := n.inputs.ActiveStep(n.rule).Step
+		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
+		did = done("It keeps "+n.Name+" at "+step+".", "No other step is better, and all clients must use one step.")
+		fix = todo("Repair "+n.family()+" at "+step+".", "")
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
 			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."

@@ -24,7 +24,7 @@ const movedSome = "Moved the traffic where it could."
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired),
-		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, stranded), overload(s),
+		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s), flakyNodes(s),
