@@ -121,7 +121,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 		Headline: noneLive(names, "no live node"),
 	}
 	x.Since, x.Detail = failures(failed)
-	affected, did := fallbackOf(n)
+	affected, did := fallbackOfFirst(names)
 	fix := todo("Bring back a node.", nodesNeeded(names))
 	switch {
 	case why == stuck:
@@ -147,11 +147,32 @@ func deadNames(s *survey, why loss) []control.Incident {
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
 	}
-	if i := slices.IndexFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() && o.probed }); i >= 0 {
+	isLiveSibling := func(o *name) bool { return o.Name == n.Name && o.probed && !o.dead() && o.census.Stage.IsLive() }
+	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
 	b := briefing{Users: affected, Done: did, Todo: fix}
 	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
+}
+
+// fallbackOfFirst is fallbackOf for the first name. It says which name that is, if the others fare differently.
+func fallbackOfFirst(names []*name) (affected, did control.Advice) {
+	n := names[0]
+	affected, did = fallbackOf(n)
+	others := where(first(names, maxNames), func(o *name) bool {
+		_, other := fallbackOf(o)
+		return other.Short != did.Short || other.Long != did.Long
+	})
+	if len(others) == 0 {
+		return affected, did
+	}
+	subject := n.Name
+	if slices.ContainsFunc(others, func(o *name) bool { return o.Name == n.Name }) {
+		subject += " " + n.Type
+	}
+	about := func(text string) string { return "For " + subject + ": " + strings.ToLower(text[:1]) + text[1:] }
+	affected.Short, did.Short = about(affected.Short), about(did.Short)
+	return affected, did
 }
 
 // fallbackOf describes what users get from a name without a live node, and what the server does.

@@ -49,3 +49,28 @@ func TestBestStepHasLostFamily(t *testing.T) {
 		wantClaims(t, tt.name, o.Incidents, tt.want, tt.unwanted)
 	}
 }
+
+// Regression: a name "still had live AAAA records", although its AAAA answers were empty because IPv6 was dead.
+func TestEmptyFamilyIsNotLive(t *testing.T) {
+	const records = "fe A 10.0.1.7\nfe AAAA fd00::7\nm._node TXT \"v=node1; addr=10.0.1.7; addr=fd00::7\"\n" +
+		"fe._steer TXT \"v=steer1; policy=failover; order=m; check=web; empty=none\"\n"
+	o := scene{records: records, down: "fd00:", after: time.Hour}.overview(t)
+	wantClaims(t, "IPv6 is dead", deadNameIncidents(o), []string{"fe.example"}, []string{"still has live"})
+}
+
+// Regression: the advice gave the first name's fallback as that of all dead names.
+func TestFallbacksOfDeadNames(t *testing.T) {
+	dead := func(label, empty string) string {
+		return label + " A 10.0.1.7\n" + label + "._steer TXT \"v=steer1; check=web; empty=" + empty + "\"\n"
+	}
+	for empty, want := range map[string]string{
+		"none":     "Stopped returning addresses.",
+		"all":      "For a.example: stopped returning addresses.",
+		"10.0.9.9": "For a.example: stopped returning addresses.",
+	} {
+		o := scene{records: dead("a", "none") + dead("b", empty), down: "10.0.1.7", after: time.Hour}.overview(t)
+		if got := deadNameIncidents(o)[0].Answer(control.DoneQuestion).Short; got != want {
+			t.Errorf("with empty=%s for b: got %q, want %q", empty, got, want)
+		}
+	}
+}
