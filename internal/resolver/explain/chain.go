@@ -111,6 +111,7 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		members.In = append(members.In, it)
 		if why := ch.keptWhy(i); why != "" {
 			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because " + why
+			it.Kept = why
 			undrained.In = append(undrained.In, itemOf(m))
 			alive.In = append(alive.In, it)
 			continue

@@ -32,6 +32,8 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		out.Steps = ch.targets()
 	} else {
 		out.Steps = ch.addresses()
+		out.bypassed = ch.bypassedStep()
+		out.overIPv4 = ch.servedOverIPv4()
 	}
 	out.Votes, out.VotesAll = ch.votes(e.asked.Vote)
 	out.Drawn = ch.drawn

@@ -145,6 +145,9 @@ type Choice struct {
 	Scope Scope `json:"scope"`
 
 	sites map[string]steertxt.Site // the policy's sites, by label
+	// bypassed is the active failover step, if it has no live record of the type and another step answers.
+	bypassed string
+	overIPv4 bool // the AAAA answer goes without the fallback, because IPv4 works
 }
 
 // Active describes a failover's active step: when and why it was chosen, and what would cause a
@@ -211,6 +214,8 @@ type Item struct {
 	After string `json:"-"`
 	// Flaky is set if the record is live, but was removed because it fails many of its probes.
 	Flaky bool `json:"-"`
+	// Kept says why an MX or SRV host stays in the answer, if it is down or drained.
+	Kept string `json:"-"`
 }
 
 // Floor holds a site's live and total record counts, and the minimum needed for it to be up.

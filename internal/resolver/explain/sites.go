@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"slices"
 
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
+	"geodns/internal/steer/report"
 )
 
 // sites returns a site selection step for each fallback stage that was tried and had candidates.
@@ -35,11 +38,7 @@ func (ch *chain) sites(live int) []Step {
 func (ch *chain) pass(st steer.Stage) Step {
 	s := newStep("sites", "policy="+ch.r.PolicyName())
 	if st == steer.BelowFloor {
-		what := "no site is up"
-		if stays := ch.r.Shared() || ch.m.ActiveStep(ch.r).Unproven; stays && ch.m.ActiveIndex(ch.r) >= 0 {
-			what = "the active step is not up"
-		}
-		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"
+		s.Note += "; " + ch.retryWhy()
 	}
 	if st == steer.AsIfLive && !ch.servedOverIPv4() {
 		s.Note += "; no allowed site is live, so nodes that are down count as live (empty=" + emptyName(ch.r.Spec) + ")"
@@ -53,6 +52,25 @@ func (ch *chain) pass(st steer.Stage) Step {
 		ch.unranked(&s, st)
 	}
 	return s
+}
+
+// retryWhy says why the sites are tried a second time, and what is no longer asked of them.
+func (ch *chain) retryWhy() string {
+	what := "no site is up"
+	if stays := ch.r.Shared() || ch.m.ActiveStep(ch.r).Unproven; stays && ch.m.ActiveIndex(ch.r) >= 0 {
+		what = "the active step is not up"
+	}
+	liveOverIPv4 := func(m steer.Member) bool { return m.At(steer.BelowFloor) != m.At(steer.Normal) }
+	dualStack := len(ch.m.Members(ch.r, wire.TypeA)) > 0 && len(ch.m.Members(ch.r, wire.TypeAAAA)) > 0
+	switch {
+	case ch.r.Spec.Floor != steertxt.Floor{}:
+		return what + "; retrying without a minimum number of live nodes (floor=)"
+	case slices.ContainsFunc(ch.members, liveOverIPv4):
+		return what + " in both address families; retrying with IPv4 alone"
+	case dualStack:
+		return what + " in both address families; retrying with " + ch.typ() + " alone"
+	}
+	return what
 }
 
 // considered returns the last trace entry in stage st that satisfies match, or nil.
@@ -159,6 +177,9 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 				sameSite := p.Site != steer.NoSite && x.Site == p.Site
 				return x.What == p.Name || x.What == names[i] || sameSite
 			})
+			if ofWholeStep := entry != nil && step.Parts != nil && entry.What == names[i]; ofWholeStep && entry.Why != steer.Serves {
+				entry.Why = names[i] + " " + entry.Why // the part itself may be in order
+			}
 			list = append(list, tried{Item: it, TraceStep: entry, step: i, unused: ch.unusedReason(p, it.Floor)})
 		}
 	}
@@ -171,6 +192,21 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		list = append(slices.DeleteFunc(slices.Clone(list), other), slices.DeleteFunc(list, func(x tried) bool { return !other(x) })...)
 	}
 	s.addCandidates(list, true)
+}
+
+// bypassedStep returns the active failover step if it has no live record of the family, so that another step answers.
+func (ch *chain) bypassedStep() string {
+	if report.StandIn(ch.m, ch.r, ch.f, ch.choice.Candidates) == "" {
+		return ""
+	}
+	for i := range ch.members {
+		m := &ch.members[i]
+		inActiveStep := !m.Stray() && report.StandIn(ch.m, ch.r, ch.f, []uint16{uint16(i)}) == ""
+		if inActiveStep && m.At(steer.Normal) == steer.Eligible {
+			return "" // the step is passed over for another reason, such as its load
+		}
+	}
+	return report.ActiveName(ch.m, ch.r)
 }
 
 // unusedReason says why a failover step gets no clients while a later step is active. The trace has no reason, because

@@ -71,6 +71,9 @@ func (e *explainer) steeredVerdict(r *Report) string {
 		if !e.steered(end) && last.Use != resolver.ForLastResort {
 			return gets + what + ", because " + endName + " has no " + r.Question.Type + " records."
 		}
+		if r.Choices[len(r.Choices)-1].overIPv4 {
+			return gets + what + ", because no eligible AAAA record is live, and the fallback would take it from nodes that work over IPv4."
+		}
 		if last.Result.Stage.IsEmpty() {
 			return gets + what + ", because no eligible " + wire.TypeString(last.Type) + " record is live."
 		}
@@ -182,8 +185,18 @@ func (d *Diagram) result() string {
 
 // reason returns the end of the verdict on a choice that needed no fallback. The choice must have a lane.
 func (d *Diagram) reason() string {
+	for _, l := range d.Lanes {
+		for _, it := range l.in["live"] {
+			answered := slices.ContainsFunc(l.Records(), func(x Item) bool { return x.Name == it.Name })
+			if it.Kept != "" && answered {
+				return "; " + nameInSentence(it.Name) + " is kept, because " + it.Kept
+			}
+		}
+	}
 	first := d.Lanes[0]
 	switch {
+	case d.bypassed != "":
+		return ", because the active step, " + d.bypassed + ", has no live " + d.Type + " record"
 	case d.Policy == "nearest" && len(d.Ranking) == 0:
 		return ", because its location is unknown"
 	case len(d.preference()) == 0:

@@ -1,0 +1,65 @@
+package explain
+
+import (
+	"strings"
+	"testing"
+)
+
+const dualStack = `$ORIGIN f.example.
+$TTL 60
+@    SOA  ns1 hostmaster 1 3600 600 604800 60
+     NS   ns1
+ns1  A    192.0.2.53
+www  A    10.0.1.10
+     A    10.0.2.10
+     A    10.0.3.10
+     AAAA fd00:1::10
+     AAAA fd00:2::10
+     MX   10 x1
+     MX   10 x2
+x1   A    10.0.1.25
+     AAAA fd00:1::25
+x2   A    10.0.2.25
+a._site  TXT "v=site1; net=10.0.1.0/24; net=fd00:1::/32"
+b._site  TXT "v=site1; net=10.0.2.0/24; net=fd00:2::/32"
+c._site  TXT "v=site1; net=10.0.3.0/24"
+c._check TXT "v=check1; type=tcp; port=80"
+`
+
+func TestLostFamilies(t *testing.T) {
+	table := networks(t)
+	for _, tt := range []struct {
+		name, policy, typ, down string
+		active                  uint8
+		want                    string
+	}{
+		{
+			"family-other-step", "policy=failover; order=a,b", "AAAA", "10.0.1.10 fd00:2::10", 2,
+			"gets a, because the active step, b, has no live AAAA record.",
+		},
+		{
+			"family-no-floor", "policy=failover; order=a,b", "A", "10.0.1.10 fd00:2::10", 2,
+			"no site is up in both address families; retrying with A alone",
+		},
+		{"family-joint-step", "policy=failover; order=a+c,b", "A", "fd00:1::10", 0, "a+c is not live in the other address family"},
+		{"family-joint-standby", "policy=failover; order=a+c,b", "A", "fd00:1::10", 2, "gets b, the active failover step."},
+		{
+			"family-no-fallback", "empty=fd00:9::1", "AAAA", "fd00:1::10 fd00:2::10", 0,
+			"is live, and the fallback would take it from nodes that work over IPv4.",
+		},
+		{"family-kept-host", "type=MX", "MX", "10.0.1.25", 0, "x1.f.example is kept, because some clients can reach no better host."},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			text := dualStack + `www._steer TXT "v=steer1; check=c; ` + tt.policy + "\"\n"
+			w := serve(t, text, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
+			var out strings.Builder
+			if err := ask(t, w, table, "www.f.example "+tt.typ+" 192.0.2.1").Text(&out, false); err != nil {
+				t.Fatal(err)
+			}
+			if got := out.String(); !strings.Contains(got, tt.want) || strings.Contains(got, "floor=") {
+				t.Errorf("got\n%s\nwant %q in it, and no floor=", got, tt.want)
+			}
+			golden(t, tt.name+".txt", out.String())
+		})
+	}
+}
