@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -292,10 +293,15 @@ func movedText(f *control.Failback) string {
 	serves := activeStepText(&f.After, &f.Answers[0].After)
 	// Manual failback does not apply if the primary or the database role decides.
 	manual := f.Policy == "manual" && !f.After.Role && f.After.By != control.ByPrimary
+	before, after := f.Answers[0].Before.StandIn, f.Answers[0].After.StandIn
+	hasStandIn := before != "" || after != ""
+	moves := cmp.Or(before, f.Before.Step) != cmp.Or(after, f.After.Step)
 	switch {
+	case hasStandIn && !moves:
+		return serves + " keeps serving"
 	case !f.Same && manual:
 		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until you run geodns failback"
-	case !f.Same:
+	case moves:
 		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
 	case f.After.Role:
 		return activeStepText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) +

@@ -81,9 +81,9 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	}
 }
 
-// activeStepText formats the active failover step and its addresses.
+// activeStepText formats the failover step that answers, and its addresses.
 func activeStepText(s *control.FailoverState, a *control.AnswerSet) string {
-	text := cmp.Or(s.Step, "no step") + plain.Aside(strings.Join(a.Addresses, ", "))
+	text := cmp.Or(a.StandIn, s.Step, "no step") + plain.Aside(strings.Join(a.Addresses, ", "))
 	if a.Stage != control.StageNormal {
 		text += ", " + a.Stage
 	}
@@ -153,8 +153,16 @@ func alarmLine(s *control.FailoverState, now time.Time) string {
 // what would cause a switch.
 func failoverLine(s *control.FailoverState, now time.Time) string {
 	text := fmt.Sprintf("%s %s: %s serves", s.Name, s.Types, s.Step)
-	if s.Held {
+	var others []string
+	for _, x := range s.StandIns {
+		others = append(others, x.Type+" queries get "+x.Step)
+	}
+	switch {
+	case s.Held:
 		text = fmt.Sprintf("%s %s: %s is not up, but stays active", s.Name, s.Types, s.Step)
+		text = strings.Join(append([]string{text}, others...), ", and ")
+	case others != nil:
+		text = fmt.Sprintf("%s %s: %s is active, but %s", s.Name, s.Types, s.Step, strings.Join(others, " and "))
 	}
 	text += fmt.Sprintf(" (for %s, %s); ", plain.Age(max(0, now.Sub(s.Since))), s.Why)
 	if !s.Back.IsZero() {

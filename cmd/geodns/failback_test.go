@@ -100,7 +100,7 @@ func TestFailback(t *testing.T) {
 	out, _ := do(exitOK, "failback", "www.s.example", "--to", "nyc", "-o", "json")
 	var r control.FailbackResult
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Refused || len(r.Failovers) != 1 || r.Failovers[0].After.Step != "nyc" || r.Failovers[0].Policy != "manual" ||
-		len(r.Failovers[0].Answers) != 1 || fmt.Sprint(r.Failovers[0].Answers[0].After) != "{normal [198.51.100.1]}" {
+		len(r.Failovers[0].Answers) != 1 || fmt.Sprint(r.Failovers[0].Answers[0].After) != "{normal [198.51.100.1] }" {
 		t.Errorf("failback -o json: decoding error %v; want one accepted switch to 198.51.100.1:\n%s", err, out)
 	}
 	serves("nyc", "command")

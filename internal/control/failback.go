@@ -45,6 +45,14 @@ type FailoverState struct {
 	Role    bool      `json:"role"`
 	Writers []string  `json:"writers"`
 	Alarm   time.Time `json:"alarm"`
+	// StandIns lists the record types that another step answers. Only the status has it.
+	StandIns []StandIn `json:"stand-ins,omitempty"`
+}
+
+// StandIn is a step that answers one record type in place of the active step.
+type StandIn struct {
+	Type string `json:"type"`
+	Step string `json:"step"`
 }
 
 // Alarmed reports whether there is no writer or more than one.
@@ -95,4 +103,6 @@ type AnswerChange struct {
 type AnswerSet struct {
 	Stage     string   `json:"stage"` // see Name.Stage
 	Addresses []string `json:"addresses"`
+	// StandIn is the step that the addresses belong to, unless that is the active one.
+	StandIn string `json:"stand-in,omitempty"`
 }

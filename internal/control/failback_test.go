@@ -25,7 +25,9 @@ func TestFailback(t *testing.T) {
 	want := FailbackResult{
 		Failovers: []Failback{{
 			Policy: "10m0s", Before: side, After: FailoverState{Step: "two"}, Refused: "two is down", Forcible: true, Same: true,
-			Answers: []AnswerChange{{Type: "A", Before: AnswerSet{StageNormal, []string{"192.0.2.1"}}, After: AnswerSet{"no-writer", nil}}},
+			Answers: []AnswerChange{{
+				Type: "A", Before: AnswerSet{Stage: StageNormal, Addresses: []string{"192.0.2.1"}}, After: AnswerSet{Stage: "no-writer"},
+			}},
 		}},
 		Refused: true, DryRun: true, Unstored: "no store",
 	}

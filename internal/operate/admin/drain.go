@@ -11,9 +11,11 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/overview"
+	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/transfer"
@@ -39,6 +41,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun, By: conditions.Caller{Token: o.Token},
 	})
 	r := ad.drainResult(&out, o.DryRun)
+	r.Withheld = append(r.Withheld, familyWarnings(out.Effects)...)
 	r.Withheld = append(r.Withheld, backupWarnings(out.Effects)...)
 	var sites []string // the zones that declare the site
 	for i := range out.Places {
@@ -77,6 +80,24 @@ func backupWarnings(effects []conditions.Effect) (list []string) {
 	for i := range effects {
 		if r := effects[i].Rule; r.BackupMayBounce() {
 			list = append(list, r.SteerName+": "+advice.BackupText+"; "+advice.BackupRemedy)
+		}
+	}
+	return plain.Top(list)
+}
+
+// familyWarnings warns about the names that keep a working host, but not for the clients of one address family.
+func familyWarnings(effects []conditions.Effect) (list []string) {
+	for i := range effects {
+		e := &effects[i]
+		who := "clients"
+		if e.After.Type == wire.TypeMX {
+			who = "senders"
+		}
+		for f, other := range [...]string{steer.V4: "IPv6", steer.V6: "IPv4"} {
+			if e.LostFamilies[f] && !e.Lost && !e.After.Unfiltered {
+				list = append(list, fmt.Sprintf("%s %s: %s without %s lose their last working host",
+					e.Name, wire.TypeString(e.After.Type), who, other))
+			}
 		}
 	}
 	return plain.Top(list)

@@ -8,6 +8,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
 	"geodns/internal/steer/report"
@@ -72,7 +73,7 @@ func failbackOf(x *conditions.Failback) control.Failback {
 }
 
 func answeredOf(a *conditions.Answered) control.AnswerSet {
-	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: convert(a.Addresses, (*netip.Addr).String)}
+	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: convert(a.Addresses, (*netip.Addr).String), StandIn: a.StandIn}
 	if a.Host != "" {
 		out.Addresses = append(out.Addresses, a.Host)
 	}
@@ -93,6 +94,11 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 		out.By = control.ByCutOff
 	case s.Follows && !s.Ahead:
 		out.By = control.ByPrimary
+	}
+	for f, typ := range [...]string{steer.V4: "A", steer.V6: "AAAA"} {
+		if step := s.StandIns[f]; step != "" {
+			out.StandIns = append(out.StandIns, control.StandIn{Type: typ, Step: step})
+		}
 	}
 	if s.Writers != "" {
 		out.Writers = strings.Split(s.Writers, ",")

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/internal/steer/report"
 )
 
 // ActiveStep is a failover and its active step.
@@ -16,10 +18,26 @@ type ActiveStep struct {
 	Zone, Owner, Types string
 	steer.FailoverState
 	Rule *steer.Rule
+	// StandIns holds, by address family, the step that answers in place of the active one, or "". Only UrgentSteps sets it.
+	StandIns [steer.V6 + 1]string
+
+	program *steer.LiveProgram
+}
+
+func (s *ActiveStep) findStandIns(v *health.Verdicts, c *steer.Chooser) {
+	m := &steer.Inputs{LiveProgram: s.program, Verdicts: v, NoClient: true}
+	for _, t := range s.Rule.TypeList() {
+		if f, isAddress := steer.FamilyOf(t); isAddress {
+			s.StandIns[f] = report.StandInNow(m, s.Rule, f, c)
+		}
+	}
 }
 
 func activeStep(apex []byte, b *steer.LiveProgram, r *steer.Rule) ActiveStep {
-	return ActiveStep{wire.NameString(apex), ownerOf(apex, r), r.Types().String(), b.ActiveStep(r), r}
+	return ActiveStep{
+		Zone: wire.NameString(apex), Owner: ownerOf(apex, r), Types: r.Types().String(),
+		FailoverState: b.ActiveStep(r), Rule: r, program: b,
+	}
 }
 
 // urgency orders failovers: those with an alarm, then those whose step is not up, then those not
@@ -50,7 +68,8 @@ func (k *Keeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 			list = list[:limit]
 		}
 	}
-	for s := range k.served.Load().Zones.Each {
+	w := k.served.Load()
+	for s := range w.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -70,6 +89,10 @@ func (k *Keeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 		}
 	}
 	trim()
+	c := steer.NewChooser()
+	for i := range list {
+		list[i].findStandIns(w.Verdicts, c)
+	}
 	return list, all
 }
 

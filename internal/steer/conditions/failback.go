@@ -51,6 +51,8 @@ type Answered struct {
 	Stage     steer.Stage
 	Host      string // for a CNAME
 	Addresses []netip.Addr
+	// StandIn is the step that the addresses belong to, unless that is the active one.
+	StandIn string
 }
 
 // Outcome is the result of a failback command or its dry run.
@@ -149,10 +151,12 @@ func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v 
 		if r.Types()&(steer.HasA<<f) == 0 || !slices.Contains(types, t) {
 			continue
 		}
-		turn := Turn{Type: t}
-		turn.Before.Stage, turn.Before.Addresses = report.Answers(before, r, steer.Family(f), v, c)
-		turn.After.Stage, turn.After.Addresses = report.Answers(after, r, steer.Family(f), v, c)
-		out.Answers = append(out.Answers, turn)
+		answered := func(p *steer.LiveProgram) (a Answered) {
+			a.Stage, a.Addresses = report.Answers(p, r, steer.Family(f), v, c)
+			a.StandIn = report.StandInNow(&steer.Inputs{LiveProgram: p, Verdicts: v, NoClient: true}, r, steer.Family(f), c)
+			return a
+		}
+		out.Answers = append(out.Answers, Turn{t, answered(before), answered(after)})
 	}
 	return out
 }

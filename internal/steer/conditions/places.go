@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
@@ -20,6 +21,8 @@ type Effect struct {
 	Before, After report.Census
 	// Lost is set if the name would lose its last live record.
 	Lost bool
+	// LostFamilies marks the address families in which an MX, SRV or CNAME would lose its last working host.
+	LostFamilies report.Families
 	// Failover is the effect on the active step, or nil if the name has no failover.
 	Failover *Failback
 }
@@ -33,15 +36,22 @@ func effects(before, after *world.World) (list []Effect) {
 			continue
 		}
 		for _, r := range is.Steering.Rules() {
-			old, fresh := report.CensusOf(was.Steering, r, before.Verdicts, c), report.CensusOf(is.Steering, r, after.Verdicts, c)
+			from := &steer.Inputs{LiveProgram: was.Steering, Verdicts: before.Verdicts, NoClient: true}
+			to := &steer.Inputs{LiveProgram: is.Steering, Verdicts: after.Verdicts, NoClient: true}
+			if to.ActiveStep(r).Unproven && !from.ActiveStep(r).Unproven {
+				to.LiveProgram = afterProof(to, r)
+			}
+			old, fresh := report.CensusOf(from.LiveProgram, r, from.Verdicts, c), report.CensusOf(to.LiveProgram, r, to.Verdicts, c)
 			for t := range old {
 				b, a := old[t], fresh[t]
-				if b.Count == a.Count && b.Stage == a.Stage && slices.Equal(b.Stranded, a.Stranded) {
+				lost := report.WorkingFamilies(from, r, b.Type, c).Without(report.WorkingFamilies(to, r, b.Type, c))
+				sameCensus := b.Count == a.Count && b.Stage == a.Stage && slices.Equal(b.Stranded, a.Stranded)
+				if sameCensus && lost == (report.Families{}) {
 					continue
 				}
-				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Apex(), r), Rule: r, Before: b, After: a}
+				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Apex(), r), Rule: r, Before: b, After: a, LostFamilies: lost}
 				if r.FailsOver() {
-					e.Failover = failbackOf(is.Apex(), r, was.Steering, is.Steering, after.Verdicts, b.Type)
+					e.Failover = failbackOf(is.Apex(), r, from.LiveProgram, to.LiveProgram, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step
 				}
 				// A writable database stays active until another takes over.
@@ -52,6 +62,19 @@ func effects(before, after *world.World) (list []Effect) {
 	}
 	slices.SortStableFunc(list, func(a, b Effect) int { return comparePairs(a.Zone, a.Name, b.Zone, b.Name) })
 	return list
+}
+
+// afterProof returns a copy of the program in which a failover has made the move that still waits for probes. A drain
+// of a step that works only in part has that wait, and its preview must show where the clients end up.
+func afterProof(m *steer.Inputs, r *steer.Rule) *steer.LiveProgram {
+	// Without m.Probes, all probes count as passed.
+	state, now, _ := r.Next(m, m.States.At(r.Number), time.Now())
+	b := *m.LiveProgram
+	b.States = b.States.Clone(b.States.Len())
+	b.States.Set(r.Number, state)
+	b.Now = b.Now.Clone(b.States.Len())
+	b.Now.Set(r.Number, now)
+	return &b
 }
 
 // stays reports whether answers still point to the previously active failover step.

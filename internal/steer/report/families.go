@@ -3,8 +3,61 @@ package report
 import (
 	"slices"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
+
+// Families holds one flag for each address family.
+type Families [steer.V6 + 1]bool
+
+// WorkingFamilies returns the families in which the answers of an MX, SRV or CNAME rule offer a host that works and is
+// not drained. A host whose addresses are unknown counts for both.
+func WorkingFamilies(m *steer.Inputs, r *steer.Rule, t wire.Type, c *steer.Chooser) (works Families) {
+	both := Families{true, true}
+	var trace steer.Trace
+	c.Reset()
+	switch r.Kind() {
+	case steer.Addresses:
+		return works // each family has its own Census
+	case steer.Targets:
+		c.FilterHosts(m, r, &trace)
+	case steer.Aliases:
+		if host, res := c.Alias(m, r, &trace); host == nil && res.Stage.HasOwnRecords() {
+			return both // the ordinary CNAME
+		}
+	}
+	for _, x := range pick(m.Members(r, t), trace.Candidates) {
+		if x.At(steer.Reached) != steer.Eligible {
+			continue
+		}
+		addresses := x.Addresses()
+		if addresses == nil {
+			return both
+		}
+		for _, a := range addresses {
+			if a.At(steer.Reached) == steer.Eligible {
+				works[steer.FamilyOfAddr(a.Addr)] = true
+			}
+		}
+	}
+	return works
+}
+
+// Without returns the families of f that are not in other.
+func (f Families) Without(other Families) Families {
+	for i := range f {
+		f[i] = f[i] && !other[i]
+	}
+	return f
+}
+
+// StandInNow is like StandIn for the current answers of a family.
+func StandInNow(m *steer.Inputs, r *steer.Rule, f steer.Family, c *steer.Chooser) string {
+	var trace steer.Trace
+	c.Reset()
+	c.Address(m, r, f, &trace)
+	return StandIn(m, r, f, trace.Candidates)
+}
 
 // StandIn returns the failover step that the candidates of an address family come from, or "" if that is the active step.
 func StandIn(m *steer.Inputs, r *steer.Rule, f steer.Family, candidates []uint16) string {
