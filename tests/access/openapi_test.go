@@ -85,7 +85,7 @@ func TestOpenAPI(t *testing.T) {
 		"/v1/drain post responses 200":     drains,
 		"/v1/drain post responses 409":     control.Refusal{Primary: "192.0.2.53:53"},
 		"/v1/failback post responses 200":  control.FailbackResult{Failovers: []control.Failback{}, Withheld: some},
-		"/v1/switch-off get responses 200": control.SwitchOff{Silent: some, SafeWithoutSilent: true},
+		"/v1/switch-off get responses 200": control.SwitchOff{Silent: some, SafeWithoutSilent: true, Condition: "x"},
 	} {
 		var fields object
 		data, _ := json.Marshal(value)
