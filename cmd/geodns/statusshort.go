@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -95,14 +96,14 @@ func outageLines(w *printer, o *control.Outage, limit int) []styled {
 func unexplained(s *control.Status, now time.Time) (list []string) {
 	// The other outages show only their headlines, so their remedies stay.
 	worst := control.Outages(s.Incidents)[0]
-	var explained []plain.Code
+	var explained []problem.Code
 	for _, x := range append(worst.Consequences, worst.Incident) {
 		explained = append(explained, x.Explains...)
 	}
 	rest := *s
 	if len(explained) > 0 { // early releases send only the lines, and explain nothing
-		problems := slices.DeleteFunc(slices.Clone(s.Problems), func(p plain.Problem) bool { return slices.Contains(explained, p.Code) })
-		rest.Reasons, rest.Warnings = plain.Lines(problems)
+		problems := slices.DeleteFunc(slices.Clone(s.Problems), func(p problem.Problem) bool { return slices.Contains(explained, p.Code) })
+		rest.Reasons, rest.Warnings = problem.Lines(problems)
 	}
 	detailsText(&printer{w: io.Discard, onRemark: func(text string) { list = append(list, text) }}, &rest, now)
 	return list

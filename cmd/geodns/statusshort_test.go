@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -18,7 +18,7 @@ func TestShortStatus(t *testing.T) {
 	site := control.Incident{
 		ID: "site", Headline: "lon is down.", Advice: []control.Advice{step("geodns drain lon")}, Next: new(step("geodns promote")), Runbook: "a.md",
 	}
-	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []plain.Code{"silent"}}
+	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []problem.Code{"silent"}}
 	drain := control.Incident{Headline: "nyc is drained.", Advice: []control.Advice{{Question: control.SwitchOffQuestion, Short: "No."}}}
 	long := strings.Repeat("é\x1b[2J\n words ", 90) + strings.Repeat("x", 300)
 	wordy := site
@@ -29,7 +29,7 @@ func TestShortStatus(t *testing.T) {
 		want, not []string
 	}{
 		"one outage": {
-			control.Status{Incidents: []control.Incident{primary, site, drain}, Problems: []plain.Problem{{Code: "silent", Text: "explained"}, {Text: "other"}}},
+			control.Status{Incidents: []control.Incident{primary, site, drain}, Problems: []problem.Problem{{Code: "silent", Text: "explained"}, {Text: "other"}}},
 			[]string{"lon is down.\n  - The primary is lost.\n", "geodns promote\n", "docs/a.md", "Also: nyc is drained. Can I switch it off? No.", "! other"},
 			[]string{"geodns drain", "explained", "did not fit"},
 		},
@@ -42,18 +42,18 @@ func TestShortStatus(t *testing.T) {
 			nil,
 		},
 		"too many": {
-			control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: slices.Repeat([]plain.Problem{{Text: "a"}}, 30)},
+			control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: slices.Repeat([]problem.Problem{{Text: "a"}}, 30)},
 			[]string{"11 more messages did not fit", "--long"},
 			nil,
 		},
 		"too long": {
-			control.Status{Incidents: append(slices.Repeat([]control.Incident{primary}, 18), wordy, drain), Problems: []plain.Problem{{Text: long}}},
+			control.Status{Incidents: append(slices.Repeat([]control.Incident{primary}, 18), wordy, drain), Problems: []problem.Problem{{Text: long}}},
 			[]string{" ...\n", "  - and 1", "geodns promote\n", "Also: nyc", "1 more message did not fit"},
 			[]string{"\x1b"},
 		},
 	} {
 		var out strings.Builder
-		c.status.Reasons, c.status.Warnings = plain.Lines(c.status.Problems)
+		c.status.Reasons, c.status.Warnings = problem.Lines(c.status.Problems)
 		statusText(newPrinter(&out), &c.status, time.Now(), true)
 		got := out.String()
 		lines := strings.Split(strings.TrimSpace(got), "\n")

@@ -5,17 +5,16 @@ import (
 	"path/filepath"
 	"slices"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
 // ExposedSecrets returns the warnings about secrets that other users can access. They don't stop the
 // server, because git checkouts and Kubernetes volumes have such modes by default. It looks at the modes
 // again, so that a chmod ends a warning without a reload.
-func (c *Config) ExposedSecrets() (list []plain.Problem) {
+func (c *Config) ExposedSecrets() (list []problem.Problem) {
 	for _, w := range c.Warnings {
 		if w.SecretFile != "" && openToOthers(w.SecretFile) && !inPrivateDir(w.SecretFile) {
-			list = append(list, plain.Problem{Code: problem.SecretExposed, Text: w.Error()})
+			list = append(list, problem.Problem{Code: problem.SecretExposed, Text: w.Error()})
 		}
 	}
 	return list

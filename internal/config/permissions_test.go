@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 func TestExposedSecrets(t *testing.T) {
@@ -42,7 +42,7 @@ func TestExposedSecrets(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, warnings := plain.Lines(c.ExposedSecrets())
+			_, warnings := problem.Lines(c.ExposedSecrets())
 			if got := strings.Join(warnings, "\n"); (got != "") != exposed || exposed && !strings.Contains(got, `"chmod o= s"`) {
 				t.Errorf("%v with modes %o: %q", tt, modes, got)
 			}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 )
@@ -59,7 +58,7 @@ func (c *Config) AllTransfers() *Transfer {
 }
 
 // PublicChildren warns of the served zones that lie below a private zone, but have no query-allow.
-func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []plain.Problem) {
+func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []problem.Problem) {
 	if !slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Private }) {
 		return nil
 	}
@@ -73,7 +72,7 @@ func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []plain.Problem) 
 			if above := c.ZoneOf(wire.NameString(apex)); above != nil && above.Exempt {
 				break
 			} else if above != nil && above.Private {
-				list = append(list, plain.Problem{
+				list = append(list, problem.Problem{
 					Code: problem.ChildZonePublic, Zone: name,
 					Text:   fmt.Sprintf("zone %s is public, although %s above it is private", name, above.Name),
 					Remedy: fmt.Sprintf(`set query-allow for it or for "*.%s"; to keep it public, list [0.0.0.0/0, "::/0"]`, above.Name),
@@ -82,5 +81,5 @@ func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []plain.Problem) 
 			}
 		}
 	}
-	return plain.Arrange(list)
+	return problem.Arrange(list)
 }

@@ -41,7 +41,7 @@ func (i *Isolation) Answering() (n int) {
 }
 
 // Problem describes the isolation.
-func (i *Isolation) Problem() plain.Problem {
+func (i *Isolation) Problem() problem.Problem {
 	outside := "any node"
 	if i.Site != "" {
 		outside = "any node outside " + i.Site
@@ -55,5 +55,5 @@ func (i *Isolation) Problem() plain.Problem {
 	}
 	text := fmt.Sprintf("isolated since %s: no response from the connectivity checks (%s) or from %s; %s %s",
 		i.Since.UTC().Format(time.RFC3339), plain.Count(len(i.Anchors), "anchor"), outside, held, i.Until.UTC().Format(time.RFC3339))
-	return plain.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network", Unready: true}
+	return problem.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network", Unready: true}
 }

@@ -3,7 +3,7 @@ package control
 import (
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // Overview is the response to GET /api/v1/overview and holds all the data for the status page.
@@ -72,7 +72,7 @@ type Incident struct {
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
 	Continues string `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.
-	Explains []plain.Code `json:"explains,omitempty"`
+	Explains []problem.Code `json:"explains,omitempty"`
 	// Next is what to do first about it and its consequences. It is nil if there is a Cause.
 	Next    *Advice `json:"next,omitempty"`
 	Runbook string  `json:"runbook,omitempty"` // a page of the manual, relative to docs/

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // Status is the response to GET /v1/status.
@@ -37,7 +37,7 @@ type Status struct {
 	// Incidents is the summary that the status page shows: see Overview.
 	Incidents []Incident `json:"incidents"`
 	// Problems holds the entries of Reasons and Warnings, each with its code.
-	Problems []plain.Problem `json:"problems"`
+	Problems []problem.Problem `json:"problems"`
 	// Reasons lists why the server is degraded, as in /readyz.
 	Reasons    []string `json:"reasons"`
 	LastReload *Reload  `json:"last-reload"` // null before the first reload

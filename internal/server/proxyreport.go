@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
@@ -36,11 +35,11 @@ func (w *worker) rejectProxy(why Counter, from *addr) {
 }
 
 // reasons pairs each kind of rejection with its description.
-func (b *balancers) reasons(yield func(*rejections, plain.Problem) bool) {
-	_ = yield(&b.invalid, plain.Problem{
+func (b *balancers) reasons(yield func(*rejections, problem.Problem) bool) {
+	_ = yield(&b.invalid, problem.Problem{
 		Code: problem.ProxyHeaderInvalid, Text: "dropped requests without a valid PROXY header",
 		Remedy: "enable the PROXY protocol on this balancer, or remove its address from proxy-allow",
-	}) && yield(&b.unlisted, plain.Problem{
+	}) && yield(&b.unlisted, problem.Problem{
 		Code: problem.ProxyUnlisted, Text: "dropped requests with a PROXY header from an unlisted address",
 		Remedy: "if this is your load balancer, add its address to proxy-allow",
 	})
@@ -59,7 +58,7 @@ func (s *Server) reportBalancers() {
 
 // BalancerProblems lists the senders whose requests were recently dropped because of the PROXY protocol,
 // unless proxy-allow has been corrected for them since.
-func (s *Server) BalancerProblems() (list []plain.Problem) {
+func (s *Server) BalancerProblems() (list []problem.Problem) {
 	b := &s.defences.balancers
 	for r, p := range b.reasons {
 		x := cmp.Or(r.pending.Load(), r.reported.Load())

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 const anycastAddr = "192.0.2.53"
@@ -98,11 +98,11 @@ func (s *server) breakHTTP() {
 	})
 }
 
-func (w *world) awaitProblem(code plain.Code, want bool, servers ...*server) time.Time {
+func (w *world) awaitProblem(code problem.Code, want bool, servers ...*server) time.Time {
 	w.Helper()
 	return w.await(fmt.Sprintf("%s is %t", code, want), w.each(func(s *server) error {
 		status, err := s.status()
-		has := slices.ContainsFunc(status.Problems, func(p plain.Problem) bool { return p.Code == code })
+		has := slices.ContainsFunc(status.Problems, func(p problem.Problem) bool { return p.Code == code })
 		return cmp.Or(err, unless(has == want, status.Problems))
 	}, servers...))
 }

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast"},
+	"cmd/geodns":      {"base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -36,7 +36,7 @@ var mayImport = map[string][]string{
 	"internal/steer/tables":     {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer"},
 	"internal/steer/world":      {"dns/wire", "dns/zone", "steer", "health"},
 	"internal/resolver":         {"geo/place", "dns/wire", "dns/zone", "steer/world", "steer", "dns/steertxt", "dns/dnssec", "dns/catalog", "steer/report"},
-	"internal/server":           {"base/lists", "base/osfile", "base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/dnstap", "server/rrl", "server/verified", "server/xdp", "base/handover", "base/plain"},
+	"internal/server":           {"base/lists", "base/osfile", "base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/dnstap", "server/rrl", "server/verified", "server/xdp", "base/handover", "base/plain", "base/problem"},
 	"internal/base/handover":    {"base/osfile"},
 	"internal/server/dnstap":    {"base/due", "base/osfile", "config", "dns/wire"},
 	"internal/server/cookie":    nil,
@@ -70,19 +70,19 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"base/plain", "dns/wire", "dns/steertxt"},
-	"internal/change/gitdir":    {"base/atomicfile", "base/plain"},
+	"internal/change/gitdir":    {"base/atomicfile", "base/problem"},
 	"internal/change/zonedir":   {"base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,
 	"internal/tools/learn":      {"base/lists", "base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
 	"internal/base/bulk":        nil,
 	"internal/operate/querylog": {"base/due", "base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
-	"internal/health/probe":     {"base/osfile", "base/bulk", "base/plain", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient"},
+	"internal/health/probe":     {"base/osfile", "base/bulk", "base/plain", "base/problem", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient"},
 	"internal/operate/review":   {"base/lists", "dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias", "base/mistake"},
 	"internal/operate/drill":    {"base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
-	"internal/cluster/fleet":    {"base/due", "base/handover", "base/limit", "base/plain", "config", "health", "steer/spill"},
-	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile", "dns/wire"},
+	"internal/cluster/fleet":    {"base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
+	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire"},
 	"internal/operate/check":    {"base/lists", "base/osfile", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias", "base/mistake"},
 	"internal/resolver/explain": {"control", "base/lists", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias", "dns/dnsclient"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
@@ -107,9 +107,9 @@ var mayImport = map[string][]string{
 	"internal/change/update": {"config", "dns/zonefile", "base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish", "dns/steertxt", "dns/dnssec", "dns/alias"},
 
 	// What is handed readers by daemon.
-	"internal/control":              {"base/osfile", "base/lists", "base/handover", "base/plain", "dns/lineage"},
+	"internal/control":              {"base/osfile", "base/lists", "base/handover", "base/plain", "base/problem", "dns/lineage"},
 	"internal/operate/handout":      {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
-	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/handout", "control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
+	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/handout", "control", "geo/place", "health", "base/plain", "base/problem", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
 	"internal/base/problem":         {"base/plain"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
@@ -117,9 +117,9 @@ var mayImport = map[string][]string{
 	"internal/base/limit":           nil,
 	"internal/base/lists":           nil,
 	"internal/base/due":             nil,
-	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/plain", "control", "transfer", "transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "cluster/fleet", "steer/monitor", "steer/world", "steer/report"},
+	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/problem", "control", "transfer", "transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "cluster/fleet", "steer/monitor", "steer/world", "steer/report"},
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "control", "steer/world"},
-	"internal/config":               {"base/lists", "base/bulk", "base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
+	"internal/config":               {"base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
 
 	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
@@ -129,31 +129,31 @@ var mayImport = map[string][]string{
 
 	// The owners in a running server. Each calls only those that the package comment of owners lists before it.
 	"internal/owners":                    {"owners/aliases", "base/limit", "change/publish", "owners/settings", "change/zonedir", "steer/conditions", "steer/world"},
-	"internal/cluster/etcd":              {"base/plain", "cluster/role", "config", "control"},
+	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control"},
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},
-	"internal/owners/member":             {"owners/risk", "base/atomicfile", "base/due", "base/plain", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},
-	"internal/owners/files":              {"dns/alias", "change/gitdir", "base/due", "base/limit", "base/plain", "owners", "owners/persist", "owners/primary", "change/publish", "owners/secondary", "owners/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd", "base/mistake"},
-	"internal/owners/geography":          {"base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/plain", "base/mistake"},
-	"internal/owners/persist":            {"base/due", "base/plain", "owners", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
-	"internal/owners/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "owners", "owners/persist", "change/publish", "owners/settings", "transfer", "transfer/converge", "transfer/fetch", "transfer/notify", "transfer/report", "transfer/send", "change/update", "owners/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer", "steer/world", "zonestore", "dns/dnssec"},
-	"internal/owners/secondary":          {"base/due", "base/limit", "base/plain", "owners", "owners/persist", "change/publish", "owners/settings", "transfer/fetch", "transfer/refresh", "transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "cluster/role", "dns/lineage"},
+	"internal/owners/member":             {"owners/risk", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},
+	"internal/owners/files":              {"dns/alias", "change/gitdir", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "owners/primary", "change/publish", "owners/secondary", "owners/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd", "base/mistake"},
+	"internal/owners/geography":          {"base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/problem", "base/mistake"},
+	"internal/owners/persist":            {"base/due", "base/plain", "base/problem", "owners", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
+	"internal/owners/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer", "transfer/converge", "transfer/fetch", "transfer/notify", "transfer/report", "transfer/send", "change/update", "owners/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer", "steer/world", "zonestore", "dns/dnssec"},
+	"internal/owners/secondary":          {"base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer/fetch", "transfer/refresh", "transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "cluster/role", "dns/lineage"},
 	"internal/owners/settings":           {"base/guard", "change/publish", "transfer", "transfer/fetch", "transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "cluster/role"},
 	"internal/owners/versions":           {"owners/risk", "base/atomicfile", "base/plain", "owners/files", "owners/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "dns/dnssec", "owners/settings", "steer/world", "dns/alias", "dns/steertxt"},
-	"internal/daemon/probing":            {"base/plain", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
+	"internal/daemon/probing":            {"base/problem", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
 	"internal/daemon/process":            {"base/due", "config", "server"},
-	"internal/operate/admin":             {"base/due", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
-	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "config", "control", "cluster/fleet"},
+	"internal/operate/admin":             {"base/due", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
+	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet"},
 	"internal/tools/backup":              {"base/atomicfile", "config", "control"},
-	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "config", "control"},
+	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},
 	"internal/operate/offline":           {"change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake"},
-	"internal/server/certs":              {"base/bulk", "config", "server", "control", "base/plain"},
-	"internal/owners/risk":               {"base/plain", "owners", "change/publish", "owners/settings", "change/zonedir", "config", "dns/alias", "dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer", "steer/world", "base/mistake"},
+	"internal/server/certs":              {"base/bulk", "config", "server", "control", "base/problem"},
+	"internal/owners/risk":               {"base/plain", "base/problem", "owners", "change/publish", "owners/settings", "change/zonedir", "config", "dns/alias", "dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer", "steer/world", "base/mistake"},
 	"internal/operate/inspect":           {"owners", "change/publish", "owners/risk", "change/zonedir", "dns/alias", "dns/steertxt", "dns/zone", "dns/wire", "operate/check", "operate/forecast", "operate/offline", "operate/review", "steer", "steer/world", "base/lists", "base/mistake"},
-	"internal/cluster/standby":           {"base/due", "base/plain", "change/gitdir", "cluster/role", "config", "dns/lineage", "control", "cluster/fleet"},
+	"internal/cluster/standby":           {"base/due", "base/plain", "base/problem", "change/gitdir", "cluster/role", "config", "dns/lineage", "control", "cluster/fleet"},
 	"internal/base/osfile":               nil,
-	"internal/owners/keys":               {"base/lists", "base/osfile", "dns/dnsclient", "base/bulk", "owners", "base/atomicfile", "base/due", "base/plain", "owners/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer/world", "change/publish"},
+	"internal/owners/keys":               {"base/lists", "base/osfile", "dns/dnsclient", "base/bulk", "owners", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer/world", "change/publish"},
 	"internal/dns/alias":                 {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone"},
-	"internal/owners/aliases":            {"dns/dnsclient", "base/due", "base/guard", "base/plain", "change/publish", "owners/settings", "dns/alias", "dns/steertxt", "dns/wire", "dns/zone", "control", "steer/world", "steer/report"},
+	"internal/owners/aliases":            {"dns/dnsclient", "base/due", "base/guard", "base/plain", "base/problem", "change/publish", "owners/settings", "dns/alias", "dns/steertxt", "dns/wire", "dns/zone", "control", "steer/world", "steer/report"},
 	"internal/dns/dnssec":                {"dns/steertxt", "dns/wire", "dns/zone"},
 	"internal/dns/dnssec/dnssectest":     {"dns/dnssec", "dns/wire", "dns/zone"},
 	"internal/tools/migrate":             {"base/lists", "dns/alias", "base/bulk", "base/guard", "base/plain", "config", "dns/steertxt", "dns/wire", "dns/zonefile", "operate/check", "operate/offline", "change/zonedir"},
@@ -165,7 +165,7 @@ var mayImport = map[string][]string{
 	"tests/moving":                       nil,
 	"internal/tools/migrate/route53":     {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "tools/migrate"},
 
-	"internal/tools/pull": {"change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "change/gitdir", "config", "operate/offline", "control"},
+	"internal/tools/pull": {"change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "base/problem", "change/gitdir", "config", "operate/offline", "control"},
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},
@@ -242,9 +242,7 @@ func forbiddenImports(all map[string]*pkg, table map[string][]string) []string {
 		}
 		for _, path := range p.Imports {
 			name, ours := strings.CutPrefix(path, module)
-			// Whatever describes a plain.Problem needs its code.
-			reports := name == "internal/base/problem" && slices.Contains(allowed, "base/plain")
-			if !ours || reports || slices.Contains(allowed, anything) ||
+			if !ours || slices.Contains(allowed, anything) ||
 				slices.Contains(allowed, strings.TrimPrefix(name, "internal/")) {
 				continue
 			}

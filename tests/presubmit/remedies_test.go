@@ -61,7 +61,7 @@ func TestProblemCodesComeFromTheTable(t *testing.T) {
 		}
 		for _, file := range p.files() {
 			text := string(read(t, file))
-			if strings.HasSuffix(file, "_test.go") || !strings.Contains(text, "plain.Problem") {
+			if strings.HasSuffix(file, "_test.go") || !strings.Contains(text, "problem.Problem") {
 				continue
 			}
 			for _, match := range literalCode.FindAllStringSubmatch(text, -1) {

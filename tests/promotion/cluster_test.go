@@ -22,7 +22,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 	"geodns/tests/suite"
@@ -209,11 +209,11 @@ func (c *cluster) awaitAnswer(name, want string, servers ...*server) {
 }
 
 // awaitProblem waits until a server has a problem with a code, or no longer has it.
-func (c *cluster) awaitProblem(s *server, code plain.Code, has bool) {
+func (c *cluster) awaitProblem(s *server, code problem.Code, has bool) {
 	c.Helper()
 	c.await(fmt.Sprint(code, " is ", has), func(s *server) error {
 		status, err := s.status()
-		return cmp.Or(err, unless(has == slices.ContainsFunc(status.Problems, func(p plain.Problem) bool { return p.Code == code }), status.Problems))
+		return cmp.Or(err, unless(has == slices.ContainsFunc(status.Problems, func(p problem.Problem) bool { return p.Code == code }), status.Problems))
 	}, s)
 }
 

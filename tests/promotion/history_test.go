@@ -14,7 +14,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/tests/suite"
@@ -240,10 +239,10 @@ func (h *history) load() {
 // runPull runs geodns pull on the primary, and gives the lone server the same commit, unless that is an older one.
 func (h *history) runPull() {
 	h.awaitRoles()
-	var held []plain.Problem
+	var held []problem.Problem
 	h.await("the baselines are here", func(s *server) error {
 		held = s.problems(problem.FileHeld)
-		return unless(!slices.ContainsFunc(held, func(p plain.Problem) bool { return strings.Contains(p.Remedy, "no server has sent") }), held)
+		return unless(!slices.ContainsFunc(held, func(p problem.Problem) bool { return strings.Contains(p.Remedy, "no server has sent") }), held)
 	}, h.primary)
 	if h.primary.program() == target.Binary {
 		h.Log("  " + h.inCheckout(h.primary, `"$geodns" pull --config geodns.yaml`))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
@@ -227,10 +226,10 @@ func signedBy(key *dns.DNSKEY, records []dns.RR) error {
 }
 
 // problems returns the server's problems that have one of the codes.
-func (s *server) problems(codes ...plain.Code) []plain.Problem {
+func (s *server) problems(codes ...problem.Code) []problem.Problem {
 	status, err := s.status()
 	s.c.must(err)
-	return slices.DeleteFunc(status.Problems, func(p plain.Problem) bool { return !slices.Contains(codes, p.Code) })
+	return slices.DeleteFunc(status.Problems, func(p problem.Problem) bool { return !slices.Contains(codes, p.Code) })
 }
 
 // awaitNamed waits until the primary's status names a missing record's owner, and an export that has the given records.
@@ -247,7 +246,7 @@ func (c *cluster) awaitNamed(primary *server, zone, owner string, records []dns.
 					continue
 				}
 				files = append(files, path)
-				if slices.ContainsFunc(problems, func(p plain.Problem) bool {
+				if slices.ContainsFunc(problems, func(p problem.Problem) bool {
 					has := func(part string) bool { return strings.Contains(p.String(), part) }
 					return has(filepath.Base(path)) && (s == primary || has(s.name) && has(strings.TrimSuffix(owner, "."+zone)))
 				}) {

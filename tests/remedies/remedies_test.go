@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 	"geodns/tests/suite"
 )
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 
 // remedy is one way to cause a problem and to end it.
 type remedy struct {
-	code plain.Code
+	code problem.Code
 	// variant tells the cases of one code apart.
 	variant string
 	// quick is set if the case is cheap, and waits for no timer.
@@ -78,9 +78,9 @@ func (s *server) reports() report {
 }
 
 // reportsOther is like reports, for a problem that comes with that of the case.
-func (s *server) reportsOther(code plain.Code) report {
+func (s *server) reportsOther(code problem.Code) report {
 	s.lab.Helper()
-	var p plain.Problem
+	var p problem.Problem
 	s.lab.awaitFor(patience+s.lab.remedy.delay, fmt.Sprintf("%s reports %s", s.name, code), func() (err error) {
 		p, err = s.problem(code)
 		return err
@@ -92,14 +92,14 @@ func (s *server) reportsOther(code plain.Code) report {
 var errNotReported = errors.New("the problem is not listed")
 
 // problem returns the first problem with a code, or an error if there is none.
-func (s *server) problem(code plain.Code) (plain.Problem, error) {
+func (s *server) problem(code problem.Code) (problem.Problem, error) {
 	status, err := s.status()
 	for _, p := range status.Problems {
 		if p.Code == code {
 			return p, nil
 		}
 	}
-	return plain.Problem{}, cmp.Or(err, fmt.Errorf("%w among %s", errNotReported, describe(status.Problems)))
+	return problem.Problem{}, cmp.Or(err, fmt.Errorf("%w among %s", errNotReported, describe(status.Problems)))
 }
 
 // says checks that the report advises what the case does next, where that is not a command.
@@ -170,7 +170,7 @@ func (l *lab) awaitNoProblems() {
 	})
 }
 
-func describe(list []plain.Problem) string {
+func describe(list []problem.Problem) string {
 	var lines []string
 	for _, p := range list {
 		lines = append(lines, string(p.Code)+": "+p.String())

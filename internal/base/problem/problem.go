@@ -1,53 +1,84 @@
-// Package problem is the table of the codes that geodns status reports. The metrics, the manual and the
-// inventory of a release are derived from it. Owners compute their problems from their state, so none goes stale.
+// Package problem defines the problems that geodns status reports, and the table of their codes. The metrics, the manual
+// and the inventory of a release are derived from that table. Owners compute their problems from their state, so none goes stale.
 package problem
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"time"
 
 	"geodns/internal/base/plain"
 )
 
-// Area is the part of the server that a code belongs to. Its value is a heading in the manual.
-type Area string
+// Code identifies a kind of problem, and never changes. Table lists all codes.
+type Code string
+
+// Problem is something that the operator should know or fix. Programs look at Code, Zone and Peer only,
+// so Text and Remedy can be reworded freely.
+type Problem struct {
+	Code    Code   `json:"code"` // the log's event name, where there is one
+	Zone    string `json:"zone,omitempty"`
+	Text    string `json:"text"`
+	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
+	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning
+	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
+	Node    string `json:"-"`                // the address or host of the node that it is about, if any
+	File    string `json:"-"`                // the name of the exported file that it is about, if any
+	// Since is when it began. It is set only for problems that often end by themselves.
+	Since time.Time `json:"-"`
+}
+
+// String returns the text and the remedy as one line.
+func (p Problem) String() string {
+	if p.Remedy == "" {
+		return p.Text
+	}
+	return p.Text + "; " + p.Remedy
+}
+
+// Scope tells an owner which problems are needed, if its warnings take long to find.
+type Scope bool
 
 const (
-	OfServer    Area = "The server"
-	OfStore     Area = "The store"
-	OfZones     Area = "Zones"
-	OfAliases   Area = "Aliases"
-	OfSteering  Area = "Steering and health"
-	OfPrimary   Area = "A primary"
-	OfSecondary Area = "A secondary"
-	OfFleet     Area = "The fleet's messages"
-	OfRole      Area = "The fleet's primary"
-	OfTakeover  Area = "Automatic takeover"
+	WithWarnings Scope = true
+	OnlyUnready  Scope = false // for /readyz, which must be quick
 )
 
-// Row describes one code.
-type Row struct {
-	Code    plain.Code
-	Area    Area
-	Meaning string // a sentence in Markdown, for the manual
+// Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
+// by zone. A group ends with a count after plain.MaxListed problems, unless it has only one more.
+func Arrange(all []Problem) []Problem {
+	var codes []Code
+	groups := map[Code][]Problem{}
+	for _, p := range all {
+		if groups[p.Code] == nil {
+			codes = append(codes, p.Code)
+		}
+		groups[p.Code] = append(groups[p.Code], p)
+	}
+	list := []Problem{}
+	for _, code := range codes {
+		group := groups[code]
+		// Those without a zone come last: they may be an owner's own count.
+		slices.SortStableFunc(group, func(a, b Problem) int { return cmp.Compare(cmp.Or(a.Zone, "\xff"), cmp.Or(b.Zone, "\xff")) })
+		if more := len(group) - plain.MaxListed; more > 1 {
+			text := fmt.Sprintf("%d more problems of this kind (%s)", more, code)
+			group = append(group[:plain.MaxListed], Problem{Code: code, Text: text, Unready: group[0].Unready})
+		}
+		list = append(list, group...)
+	}
+	return list
 }
 
-// table is filled by the declarations in codes.go, and never changes afterwards.
-var table []Row
-
-func (a Area) add(code plain.Code, meaning string) plain.Code {
-	table = append(table, Row{Code: code, Area: a, Meaning: meaning})
-	return code
-}
-
-// Table returns all rows, in the order of the manual.
-func Table() []Row { return slices.Clone(table) }
-
-// Codes returns the codes of the area.
-func (a Area) Codes() (codes []plain.Code) {
-	for _, row := range table {
-		if row.Area == a {
-			codes = append(codes, row.Code)
+// Lines returns a line for each problem that fails /readyz, and for each warning. Neither list is nil.
+func Lines(list []Problem) (reasons, warnings []string) {
+	reasons, warnings = []string{}, []string{}
+	for _, p := range list {
+		if p.Unready {
+			reasons = append(reasons, p.String())
+		} else {
+			warnings = append(warnings, p.String())
 		}
 	}
-	return codes
+	return reasons, warnings
 }

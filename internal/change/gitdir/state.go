@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
@@ -46,11 +45,11 @@ func Record(dir, failure string, since time.Time) error {
 }
 
 // Problems returns a warning if the pull fails.
-func (s State) Problems() []plain.Problem {
+func (s State) Problems() []problem.Problem {
 	if s.Failure == "" {
 		return nil
 	}
-	return []plain.Problem{{
+	return []problem.Problem{{
 		Code: problem.PullFailed, Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,
 		Since: s.Since,
 	}}

@@ -18,7 +18,7 @@ import (
 
 // Diagnosis is what is wrong with etcd, as this server sees it.
 type Diagnosis struct {
-	Problems []plain.Problem
+	Problems []problem.Problem
 	// Fragile is set if members are missing, and the loss of one more would end the majority.
 	Fragile error
 	// Answers is true if a server answers reads. Refusal is then why it takes no write, or nil.
@@ -43,7 +43,7 @@ func (c *Client) Diagnose(ctx context.Context) Diagnosis {
 	counting.Wait()
 	answering := len(working)
 	if len(c.servers) < voters {
-		d.Problems = append(d.Problems, plain.Problem{
+		d.Problems = append(d.Problems, problem.Problem{
 			Code:   problem.EtcdUnusable,
 			Text:   fmt.Sprintf("fleet.etcd.servers lists %d of etcd's %d members", len(c.servers), voters),
 			Remedy: "add the client URLs that etcdctl member list shows, and restart",
@@ -75,7 +75,7 @@ func (c *Client) countVoters(ctx context.Context) int {
 
 // probeAll lists the problems of the servers, and one server for each distinct member that answers. It asks them
 // side by side, so that a lost server does not delay the result.
-func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, working []*clientv3.Client) {
+func (c *Client) probeAll(ctx context.Context) (list []problem.Problem, working []*clientv3.Client) {
 	replies := make([]*clientv3.TxnResponse, len(c.servers))
 	failures := make([]error, len(c.servers))
 	var probes sync.WaitGroup
@@ -101,13 +101,13 @@ func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, working []
 		}
 		clusters[keys.Header.GetClusterId()] = true
 		if _, err := c.decode(keys); err != nil {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.EtcdPrefixTaken, Text: plain.Text(err.Error()),
 				Remedy: "give this fleet its own fleet.etcd.prefix and restart, or delete that key if nothing uses it",
 			})
 		}
 		if len(clusters) > 1 {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code:   problem.EtcdUnusable,
 				Peer:   server.Endpoints()[0],
 				Text:   fmt.Sprintf("etcd at %s is not in the same cluster as the servers listed before it", server.Endpoints()[0]),
@@ -154,7 +154,7 @@ func innermostCause(err error) string {
 }
 
 // explain adds the remedy to an error. gRPC passes on only the text of a connection's error.
-func explain(server *clientv3.Client, err error) plain.Problem {
+func explain(server *clientv3.Client, err error) problem.Problem {
 	url := server.Endpoints()[0]
 	cause := innermostCause(err)
 	has := func(parts ...string) bool {
@@ -183,7 +183,7 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 	case closed, has("tls:", "handshake failed"):
 		remedy = "fleet.etcd.cert-file must hold a valid client certificate from the CA in etcd's trusted-ca-file"
 	}
-	return plain.Problem{
+	return problem.Problem{
 		Code: problem.EtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy,
 	}
 }

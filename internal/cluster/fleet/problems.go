@@ -37,10 +37,10 @@ const (
 )
 
 // describe returns the log event, the message and the remedy. The event is also the code in the status.
-func (p trouble) describe() (event plain.Code, text, remedy string) {
+func (p trouble) describe() (event problem.Code, text, remedy string) {
 	const firewall = "allow only the fleet's servers to reach the port in fleet.listen"
 	d := [problemKinds]struct {
-		event        plain.Code
+		event        problem.Code
 		text, remedy string
 	}{
 		wrongKey: {
@@ -132,17 +132,17 @@ func (p *problems) end(kind trouble) (occurred bool) {
 }
 
 // of returns the problem as the status shows it.
-func (p trouble) of(peer string) plain.Problem {
+func (p trouble) of(peer string) problem.Problem {
 	event, text, remedy := p.describe()
-	return plain.Problem{Code: event, Peer: peer, Text: text + " (" + peer + ")", Remedy: remedy}
+	return problem.Problem{Code: event, Peer: peer, Text: text + " (" + peer + ")", Remedy: remedy}
 }
 
 // unreadablePeers lists the first server of another format. Such a server is noticed only once, when it joins.
 // The caller holds f.mu.
-func (f *Fleet) unreadablePeers() []plain.Problem {
+func (f *Fleet) unreadablePeers() []problem.Problem {
 	for _, p := range f.peers {
 		if p.listed && p.Unreadable {
-			return []plain.Problem{otherFormat.of(plain.Text(clip(p.Name, maxPeerText)))}
+			return []problem.Problem{otherFormat.of(plain.Text(clip(p.Name, maxPeerText)))}
 		}
 	}
 	return nil
@@ -150,7 +150,7 @@ func (f *Fleet) unreadablePeers() []plain.Problem {
 
 // recent returns the problems for Status. It omits those that any port scan causes, those of unreadablePeers, and
 // valueTooLarge, which is only logged.
-func (p *problems) recent() (list []plain.Problem) {
+func (p *problems) recent() (list []problem.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for kind := range problemKinds {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/health"
 )
 
@@ -48,7 +48,7 @@ type Status struct {
 	// Unreached lists the entries of fleet.join at which no server is known.
 	Unreached []string
 	// Problems are the warnings of the last minute, such as a wrong key, each with its remedy.
-	Problems []plain.Problem
+	Problems []problem.Problem
 	// Sent and Received count bytes since startup, and Rejected counts unusable packets and connections.
 	Sent, Received, Rejected uint64
 }

@@ -59,7 +59,7 @@ func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why 
 
 // Problems lists the members that have differed for long, and the others whose pull job fails. The primary lists
 // those with another commit at once, because it may be the one that is behind. r has passed Describe.
-func Problems(r *control.Role) (list []plain.Problem) {
+func Problems(r *control.Role) (list []problem.Problem) {
 	primary := control.RoleServer{Name: r.Primary}
 	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Primary }); i >= 0 {
 		primary = r.Servers[i]
@@ -71,19 +71,19 @@ func Problems(r *control.Role) (list []plain.Problem) {
 		// A failing pull job explains another commit, and is reported by itself.
 		otherCommit := pulls(s) && pulls(&primary) && s.Commit != primary.Commit
 		if drift >= warnAfter {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.MemberDrifted, Remedy: remedy(s, &primary),
 				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
 			})
 		} else if r.Self == r.Primary && otherCommit && s.Drift() != nil {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.CommitDiffers, Remedy: "if this persists, run geodns pull here and on " + s.Name,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
 			repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
 				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
 			})

@@ -38,7 +38,7 @@ func (t *Tracker) Reloaded(accepted bool) {
 }
 
 // TakeoverProblems warns if a takeover has changed the configuration that governs the fleet.
-func (t *Tracker) TakeoverProblems() []plain.Problem {
+func (t *Tracker) TakeoverProblems() []problem.Problem {
 	c := t.taken.Load()
 	if c == nil || c.Match != control.MatchDiffers || !t.o.Settings.Config().Fleet.Leads {
 		return nil
@@ -52,5 +52,5 @@ func (t *Tracker) TakeoverProblems() []plain.Problem {
 	if slices.Contains(c.Differing, "keys") {
 		remedy = "first compare the key files, which a pull does not bring, and install the newer ones; " + remedy
 	}
-	return []plain.Problem{{Code: problem.TakeoverConfig, Text: text, Remedy: remedy}}
+	return []problem.Problem{{Code: problem.TakeoverConfig, Text: text, Remedy: remedy}}
 }

@@ -14,7 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
@@ -91,7 +91,7 @@ func (p *Probes) source(to netip.Addr) netip.Addr {
 }
 
 // Problems returns the warnings about status files.
-func (p *Probes) Problems() (list []plain.Problem) {
+func (p *Probes) Problems() (list []problem.Problem) {
 	entries := *p.entries.Load()
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		list = append(list, p.Subjects.Problems(entries[name])...)

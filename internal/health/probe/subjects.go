@@ -52,15 +52,15 @@ func (s *Subjects) of(e *Entry) func(name string) bool {
 }
 
 // Problems warns of the names without an effect in an entry's status file, as it was last read.
-func (s *Subjects) Problems(e *Entry) []plain.Problem {
+func (s *Subjects) Problems(e *Entry) []problem.Problem {
 	e.mu.Lock()
 	file, known := e.parsed, s.of(e)
 	e.mu.Unlock()
 	if file == nil || len(file.heads) == 0 || !known("") {
 		return nil
 	}
-	warn := func(text, remedy string) []plain.Problem {
-		return []plain.Problem{{Code: problem.StatusFileUnmatched, Text: plain.Text("the status file " + e.File + text), Remedy: remedy}}
+	warn := func(text, remedy string) []problem.Problem {
+		return []problem.Problem{{Code: problem.StatusFileUnmatched, Text: plain.Text("the status file " + e.File + text), Remedy: remedy}}
 	}
 	if e.Unlisted != "" || file.isList(known) {
 		if names := slices.DeleteFunc(slices.Sorted(maps.Keys(file.lines)), known); len(names) > 0 {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/operate/api"
@@ -58,7 +58,7 @@ type Owners struct {
 	Geography    *geography.Data
 	Monitor      *monitor.Monitor
 	Fleet        *fleet.Fleet // nil without a fleet
-	StatusFiles  interface{ Problems() []plain.Problem }
+	StatusFiles  interface{ Problems() []problem.Problem }
 	Loss         *drill.Loss
 	Store        *persist.Store
 	Primary      *primary.Primary

@@ -104,7 +104,7 @@ func sameRelease(f *control.Fleet, secondaries []control.Peer, release string) b
 }
 
 // partialLoads warns if a fleet-capacity= is enforced without knowing the load of all servers.
-func partialLoads(f *control.Fleet, loads []control.Load) []plain.Problem {
+func partialLoads(f *control.Fleet, loads []control.Load) []problem.Problem {
 	var names []string
 	incomplete := func(l control.Load) bool {
 		lacksServers := f.Heard < len(f.Servers) && l.Servers < len(f.Servers)
@@ -120,12 +120,12 @@ func partialLoads(f *control.Fleet, loads []control.Load) []plain.Problem {
 	case names == nil:
 		return nil
 	case f == nil:
-		return []plain.Problem{{
+		return []problem.Problem{{
 			Code: problem.FleetCapacityLocal, Text: of + " counts only this server",
 			Remedy: `with more name servers, add the "fleet" section to geodns.yaml`,
 		}}
 	default:
-		return []plain.Problem{{
+		return []problem.Problem{{
 			Code: problem.FleetCapacityPartial, Text: of + " leaves out the silent servers, which may fill the whole capacity again",
 			Remedy: "restore the connection to them",
 		}}

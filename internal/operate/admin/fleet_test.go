@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/health"
@@ -98,7 +98,7 @@ func TestPartialLoads(t *testing.T) {
 		{&control.Fleet{Servers: three, Heard: 2}, 3, ""}, // its last report still counts
 		{&control.Fleet{Servers: three, Heard: 2}, 2, "leaves out the silent servers"},
 	} {
-		_, warnings := plain.Lines(partialLoads(test.fleet, []control.Load{{Capacity: 1}, {Name: "lon", Measured: true, FleetCapacity: 9, Servers: test.servers}}))
+		_, warnings := problem.Lines(partialLoads(test.fleet, []control.Load{{Capacity: 1}, {Name: "lon", Measured: true, FleetCapacity: 9, Servers: test.servers}}))
 		got := strings.Join(warnings, "")
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("partialLoads(%+v) warns %q, want %q", test, got, test.want)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
@@ -18,7 +17,7 @@ import (
 )
 
 // ownersProblems collects the problems of every owner that can fail /readyz. Causes come before their effects.
-func (ad *Admin) ownersProblems(scope plain.Scope) []plain.Problem {
+func (ad *Admin) ownersProblems(scope problem.Scope) []problem.Problem {
 	return slices.Concat(
 		ad.serverProblems(),
 		ad.Store.Problems(),
@@ -35,7 +34,7 @@ func (ad *Admin) ownersProblems(scope plain.Scope) []plain.Problem {
 const maxUndos = 5
 
 // trialProblems reports the edited checks that no node passes, with the rollback that undoes each.
-func (ad *Admin) trialProblems() (list []plain.Problem) {
+func (ad *Admin) trialProblems() (list []problem.Problem) {
 	for i, t := range ad.Monitor.Trials() {
 		p := t.Problem()
 		if i < maxUndos {
@@ -51,14 +50,14 @@ func (ad *Admin) trialProblems() (list []plain.Problem) {
 
 // addProblems adds all problems to a status that is otherwise complete.
 func (ad *Admin) addProblems(s *control.Status) {
-	var signing []plain.Problem
+	var signing []problem.Problem
 	s.DNSSEC, signing = ad.Keys.Summary()
 	w := ad.World.Load()
 	list := slices.Concat(
 		ad.Judge.Problems(),
 		ad.Member.Problems(),
 		signing,
-		ad.ownersProblems(plain.WithWarnings),
+		ad.ownersProblems(problem.WithWarnings),
 		ad.Aliases.Problems(),
 		ad.Fleet.Status().Problems,
 		ad.routeProblems(),
@@ -78,22 +77,22 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.trialProblems(),
 	)
 	for _, u := range s.Unsteered {
-		list = append(list, plain.Problem{Code: problem.Unsteered, Zone: u.Zone, Text: u.Reason})
+		list = append(list, problem.Problem{Code: problem.Unsteered, Zone: u.Zone, Text: u.Reason})
 	}
 	for _, x := range s.XDP {
 		if x.Problem != "" {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.XDPUnavailable, Text: "AF_XDP is not in use on " + x.Interface + ": " + x.Problem,
 			})
 		}
 	}
-	s.Problems = plain.Arrange(list)
-	s.Reasons, s.Warnings = plain.Lines(s.Problems)
+	s.Problems = problem.Arrange(list)
+	s.Reasons, s.Warnings = problem.Lines(s.Problems)
 }
 
 // Reasons explains why the server is degraded, for /readyz.
 func (ad *Admin) Reasons() []string {
-	reasons, _ := plain.Lines(plain.Arrange(ad.ownersProblems(plain.OnlyUnready)))
+	reasons, _ := problem.Lines(problem.Arrange(ad.ownersProblems(problem.OnlyUnready)))
 	return reasons
 }
 
@@ -109,21 +108,21 @@ func (ad *Admin) Notes() (notes []string) {
 }
 
 // serverProblems lists the problems of the process, its sockets and its network.
-func (ad *Admin) serverProblems() (list []plain.Problem) {
+func (ad *Admin) serverProblems() (list []problem.Problem) {
 	if err := ad.Health(); err != nil {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.NotServing, Text: err.Error(), Remedy: "if this lasts, restart the server", Unready: true,
 		})
 	}
 	failure, stuck := ad.UpgradeFailure()
 	if stuck {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Unready: true,
 			Remedy: "repair the cause that the log gives at resume-failed; the server keeps trying",
 		})
 	}
 	if failure != "" {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.UpgradeFailed, Text: failure, Remedy: "repair the cause, then run geodns upgrade again",
 		})
 	}
@@ -131,7 +130,7 @@ func (ad *Admin) serverProblems() (list []plain.Problem) {
 		list = append(list, i.Problem())
 	}
 	if err := ad.Server.DnstapErr(); err != nil {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.QueryLogFailed, Text: "cannot write the query log: " + err.Error(),
 			Remedy: "check the disk and the permissions, or the collector; the server keeps trying",
 		})
@@ -141,7 +140,7 @@ func (ad *Admin) serverProblems() (list []plain.Problem) {
 
 // missingWithZones lists the zones referenced by with= that are missing or not permitted. Failover names
 // that depend on such a zone return SERVFAIL.
-func (ad *Admin) missingWithZones() (list []plain.Problem) {
+func (ad *Admin) missingWithZones() (list []problem.Problem) {
 	missing := map[string]string{} // maps each missing zone to the first zone that needs it
 	for s := range ad.World.Load().Zones.Each {
 		if s.Steering == nil || s.Steering.Program == nil {
@@ -155,7 +154,7 @@ func (ad *Admin) missingWithZones() (list []plain.Problem) {
 	}
 	for _, apex := range slices.Sorted(maps.Keys(missing)) {
 		name, user := wire.NameString([]byte(apex)), missing[apex]
-		p := plain.Problem{
+		p := problem.Problem{
 			Code: problem.WithZoneMissing, Zone: user, Unready: true,
 			Text: "zone " + name + " is not served here, but zone " + user + " needs it (with=" +
 				name + "): failover names return SERVFAIL",
@@ -173,7 +172,7 @@ func (ad *Admin) missingWithZones() (list []plain.Problem) {
 }
 
 // unmatchedTags lists the steering tags in w that match no client.
-func unmatchedTags(w *world.World) (list []plain.Problem) {
+func unmatchedTags(w *world.World) (list []problem.Problem) {
 	texts := advice.Unmatched(func(yield func(*steer.Program) bool) {
 		for s := range w.Zones.Each {
 			if s.Steering != nil && s.Steering.Program != nil && !yield(s.Steering.Program) {
@@ -182,14 +181,14 @@ func unmatchedTags(w *world.World) (list []plain.Problem) {
 		}
 	})
 	for _, text := range texts {
-		list = append(list, plain.Problem{Code: problem.TagUnmatched, Text: text})
+		list = append(list, problem.Problem{Code: problem.TagUnmatched, Text: text})
 	}
 	return list
 }
 
 // ignoredTags lists steering tags that have no effect: one policy's for each zone, and those
 // of sites and nodes.
-func ignoredTags(w *world.World) (list []plain.Problem) {
+func ignoredTags(w *world.World) (list []problem.Problem) {
 	var idle advice.IdleDeclarations
 	var found []*steer.Problem
 	for s := range w.Zones.Each {
@@ -202,41 +201,41 @@ func ignoredTags(w *world.World) (list []plain.Problem) {
 		}
 	}
 	for _, p := range append(found, idle.Problems()...) {
-		list = append(list, plain.Problem{Code: problem.TagIgnored, Text: p.Error()})
+		list = append(list, problem.Problem{Code: problem.TagIgnored, Text: p.Error()})
 	}
-	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortFunc(list, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
 }
 
 // vacantPolicies lists the policies whose records are gone, or not there yet.
-func vacantPolicies(w *world.World) (list []plain.Problem) {
+func vacantPolicies(w *world.World) (list []problem.Problem) {
 	for s := range w.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
 		for _, p := range s.Steering.Vacancies() {
 			text := wire.NameString(p.Owner) + " is idle: " + p.Text
-			list = append(list, plain.Problem{Code: problem.PolicyIdle, Zone: wire.NameString(s.Apex()), Text: text, Remedy: p.Remedy})
+			list = append(list, problem.Problem{Code: problem.PolicyIdle, Zone: wire.NameString(s.Apex()), Text: text, Remedy: p.Remedy})
 		}
 	}
 	return list
 }
 
 // unknownBackups lists the MX policies that do not say what their backups do with mail.
-func unknownBackups(w *world.World) (list []plain.Problem) {
+func unknownBackups(w *world.World) (list []problem.Problem) {
 	for s := range w.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
 		for _, r := range s.Steering.Rules() {
 			if r.BackupMayBounce() {
-				list = append(list, plain.Problem{
+				list = append(list, problem.Problem{
 					Code: problem.MXBackupUnknown, Zone: wire.NameString(s.Apex()),
 					Text: r.SteerName + ": " + advice.BackupText, Remedy: advice.BackupRemedy,
 				})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortFunc(list, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
 }

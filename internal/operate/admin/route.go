@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
@@ -93,19 +92,19 @@ func (ad *Admin) routeMarker() string {
 	return cmp.Or(ad.Settings.Start.Store, ad.Settings.Start.Control) + ".withdrawn"
 }
 
-func (ad *Admin) routeProblems() []plain.Problem {
+func (ad *Admin) routeProblems() []problem.Problem {
 	info, err := os.Stat(ad.routeMarker())
 	if err != nil {
 		return nil
 	}
-	p := plain.Problem{
+	p := problem.Problem{
 		Code: problem.RouteWithdrawn, Remedy: "to put it back, run geodns route in",
 		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
 	}
 	if ad.noOtherRoutable() {
 		p.Code = problem.RouteNone
 	}
-	return []plain.Problem{p}
+	return []problem.Problem{p}
 }
 
 // Route implements control.Commands.

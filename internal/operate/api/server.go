@@ -177,7 +177,7 @@ func (s *Server) Detach(ctx context.Context) error {
 }
 
 // Problems lists the addresses that could not be opened. s may be nil.
-func (s *Server) Problems() []plain.Problem {
+func (s *Server) Problems() []problem.Problem {
 	if s == nil {
 		return nil
 	}
@@ -188,5 +188,5 @@ func (s *Server) Problems() []plain.Problem {
 	}
 	text := fmt.Sprintf("remote commands are unavailable: %s", plain.Text(s.failure.Error()))
 	const remedy = "free the address or correct api.listen, then run geodns reload"
-	return []plain.Problem{{Code: problem.APIListenFailed, Text: text, Remedy: remedy}}
+	return []problem.Problem{{Code: problem.APIListenFailed, Text: text, Remedy: remedy}}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
@@ -152,7 +151,7 @@ func (c *collector) zones(s sink) {
 	s.gauge(zonesDesc, float64(serving))
 	s.gauge(brokenDesc, float64(local.Broken))
 	s.gauge(shrunkDesc, float64(local.Shrunk))
-	risky := map[plain.Code]uint64{}
+	risky := map[problem.Code]uint64{}
 	for _, p := range c.Judge.Problems() {
 		risky[p.Code]++
 	}

@@ -3,7 +3,6 @@ package metrics
 import (
 	"slices"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -20,7 +19,7 @@ var (
 )
 
 // roleMetrics exports nothing without fleet.servers.
-func roleMetrics(s sink, r *control.Role, problems []plain.Problem) {
+func roleMetrics(s sink, r *control.Role, problems []problem.Problem) {
 	if r == nil {
 		return
 	}

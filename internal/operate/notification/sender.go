@@ -293,7 +293,7 @@ func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
 }
 
 // Problems lists the receivers that are unusable, or did not accept their last message.
-func (s *Sender) Problems() (list []plain.Problem) {
+func (s *Sender) Problems() (list []problem.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, to := range s.Config().Notifications.Receivers {
@@ -302,7 +302,7 @@ func (s *Sender) Problems() (list []plain.Problem) {
 			err = errNoURL
 		}
 		if err != nil {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.NotificationFailed, Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
 				Remedy: "fix that, then run geodns notifications test",
 			})

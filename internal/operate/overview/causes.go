@@ -20,7 +20,7 @@ func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
 			continue
 		}
 		problems := s.problems(k.explains...)
-		lasting := where(problems, func(p plain.Problem) bool { return s.Now.Sub(p.Since) >= k.patience })
+		lasting := where(problems, func(p problem.Problem) bool { return s.Now.Sub(p.Since) >= k.patience })
 		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
 			if len(lasting) == 0 {
 				x.Level = control.LevelNotice
@@ -38,7 +38,7 @@ func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
 }
 
 // problemIncident returns an incident with the remedy of the first problem, if there is one.
-func problemIncident(kind, headline, affected string, problems []plain.Problem) []control.Incident {
+func problemIncident(kind, headline, affected string, problems []problem.Problem) []control.Incident {
 	if len(problems) == 0 {
 		return nil
 	}
@@ -55,7 +55,7 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 }
 
 // subjectOf returns the node, file or zone that a problem is about, or "".
-func subjectOf(p plain.Problem) string {
+func subjectOf(p problem.Problem) string {
 	if p.Code == problem.StoreRefusesChanges { // its zone is only the last that was refused
 		return ""
 	}
@@ -63,9 +63,9 @@ func subjectOf(p plain.Problem) string {
 }
 
 // problems returns the problems with any of the codes, in the order of the codes.
-func (s *survey) problems(codes ...plain.Code) (list []plain.Problem) {
+func (s *survey) problems(codes ...problem.Code) (list []problem.Problem) {
 	for _, code := range codes {
-		list = append(list, where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == code })...)
+		list = append(list, where(s.Status.Problems, func(p problem.Problem) bool { return p.Code == code })...)
 	}
 	return list
 }
@@ -160,7 +160,7 @@ func explainer(s *survey, kind string, list []control.Incident) int {
 		return -1
 	}
 	i := -1
-	for _, p := range where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready == (kind == kindDegraded) }) {
+	for _, p := range where(s.Status.Problems, func(p problem.Problem) bool { return p.Unready == (kind == kindDegraded) }) {
 		if i = slices.IndexFunc(list, func(x control.Incident) bool { return slices.Contains(x.Explains, p.Code) }); i < 0 {
 			break
 		}

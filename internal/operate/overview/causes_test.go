@@ -8,13 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
 // member returns an edit that makes the server one of roleOf, with the primary ns1 and problems with the given codes.
-func member(self, servers string, codes ...plain.Code) func(*Input) {
+func member(self, servers string, codes ...problem.Code) func(*Input) {
 	return func(in *Input) {
 		in.Server, in.Status.Role, in.Status.Fleet = self, roleOf(self, "ns1", servers), &control.Fleet{}
 		for _, x := range in.Status.Role.Servers {
@@ -28,7 +27,7 @@ func member(self, servers string, codes ...plain.Code) func(*Input) {
 			in.Status.Fleet.Servers = append(in.Status.Fleet.Servers, server)
 		}
 		for _, code := range codes {
-			in.Status.Problems = append(in.Status.Problems, plain.Problem{Code: code, Text: string(code), Remedy: "mend " + string(code), Unready: code == "store-failed"})
+			in.Status.Problems = append(in.Status.Problems, problem.Problem{Code: code, Text: string(code), Remedy: "mend " + string(code), Unready: code == "store-failed"})
 		}
 	}
 }
@@ -53,7 +52,7 @@ func TestCauses(t *testing.T) {
 		}
 	}
 	// ns2 has drifted, and the server with the given index cannot pull.
-	drifted := func(stuck int, codes ...plain.Code) func(*Input) {
+	drifted := func(stuck int, codes ...problem.Code) func(*Input) {
 		return func(in *Input) {
 			member("ns1", "KKK", append(codes, problem.MemberDrifted, problem.MemberPullFailed)...)(in)
 			in.Status.Role.Servers[1].DriftSeconds, in.Status.Role.Servers[stuck].PullFailure = 900, "timed out"

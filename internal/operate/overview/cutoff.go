@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -79,7 +78,7 @@ func cutOffServer(s *survey) []control.Incident {
 			s.CLI.Command("reload"))
 		return []control.Incident{{
 			Kind: kindCutOff, Headline: s.Server + " hears no other site, and cannot decrypt the fleet messages that arrive.",
-			Advice: []control.Advice{affected, fix}, Explains: []plain.Code{problem.FleetWrongKey},
+			Advice: []control.Advice{affected, fix}, Explains: []problem.Code{problem.FleetWrongKey},
 		}}
 	}
 	lostEtcd := r != nil && r.Takeover != nil && !r.Takeover.Etcd && !r.Takeover.Alone

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -103,7 +102,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		}
 		if hasOtherKey(s) {
 			x.Headline += " The fleet keys differ."
-			x.Explains = []plain.Code{problem.FleetWrongKey}
+			x.Explains = []problem.Code{problem.FleetWrongKey}
 			b.Todo = todo("Give all servers the same fleet.key-file, and do not promote.",
 				"One side missed a key rotation, or comes from a backup before it. "+
 					"Copy the newest file, then run this where you replaced it:",

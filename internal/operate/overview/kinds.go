@@ -3,7 +3,6 @@ package overview
 import (
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -99,7 +98,7 @@ type kind struct {
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
 	// explains lists the codes of the problems that it accounts for.
-	explains []plain.Code
+	explains []problem.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
 	headline, affected string
 	// patience is how long those problems only make a notice, because they often end by themselves.
@@ -121,10 +120,10 @@ func kinds() map[string]kind {
 	)
 	// A fault in this server's own network explains what it sees of all others.
 	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
-	etcd := []plain.Code{problem.EtcdUnusable, problem.Unprotected}
+	etcd := []problem.Code{problem.EtcdUnusable, problem.Unprotected}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
-		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []plain.Code{problem.Isolated}},
+		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []problem.Code{problem.Isolated}},
 		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}},
 
 		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
@@ -138,7 +137,7 @@ func kinds() map[string]kind {
 		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
 		kindUnprobed:     {level: warning, runbook: probing},
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
-		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []plain.Code{problem.Unsteered}},
+		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []problem.Code{problem.Unsteered}},
 		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone"},
 		kindAliasFailing: {level: warning, runbook: general + "#an-alias-target-is-gone", causes: networkOr()},
 		kindDrain:        {level: planned, runbook: maintenance, about: ofSite},
@@ -147,27 +146,27 @@ func kinds() map[string]kind {
 
 		kindCheckEdit: {
 			level: critical, runbook: "health.md#an-edited-check-is-on-trial",
-			explains: []plain.Code{problem.CheckOnTrial, problem.CheckTrialExpired},
+			explains: []problem.Code{problem.CheckOnTrial, problem.CheckTrialExpired},
 		},
 		kindTLSA: {
-			level: warning, runbook: "health.md#tlsa-records", explains: []plain.Code{problem.TLSAMismatch},
+			level: warning, runbook: "health.md#tlsa-records", explains: []problem.Code{problem.TLSAMismatch},
 			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
 		},
 		kindExpired: {
-			level: warning, runbook: "health.md#certificates", explains: []plain.Code{problem.CertificateExpired},
+			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpired},
 			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do, and still get the node.",
 		},
 		kindExpiring: {
-			level: warning, runbook: "health.md#certificates", explains: []plain.Code{problem.CertificateExpiring},
+			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpiring},
 			headline: "A node's certificate is about to expire.", affected: "Not yet, unless cert-days= takes the node out.",
 		},
 		kindWithdrawn: {
 			level: planned, runbook: "balancer.md#which-servers-get-clients", about: ofThisServer,
-			explains: []plain.Code{problem.RouteWithdrawn},
+			explains: []problem.Code{problem.RouteWithdrawn},
 			headline: "This name server is taken out of routing.", affected: "No, while other name servers take its clients.",
 		},
 		kindNoRoute: {
-			level: critical, runbook: "balancer.md#no-server-is-routed", explains: []plain.Code{problem.RouteNone},
+			level: critical, runbook: "balancer.md#no-server-is-routed", explains: []problem.Code{problem.RouteNone},
 			headline: "No name server that is heard passes /routez.", affected: "Yes, if anycast or a load balancer follows it.",
 		},
 
@@ -187,12 +186,12 @@ func kinds() map[string]kind {
 		kindAddress: {level: warning, runbook: server, about: ofServers},
 		kindSilent: {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
-			explains: []plain.Code{problem.Unprotected, problem.FleetCapacityPartial},
+			explains: []problem.Code{problem.Unprotected, problem.FleetCapacityPartial},
 		},
-		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.PrimaryCutOff}},
+		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.PrimaryCutOff}},
 		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
-		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.FleetDuplicateName}},
-		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []plain.Code{problem.FleetFormatUnknown}},
+		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetDuplicateName}},
+		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetFormatUnknown}},
 		kindGeography:  {level: notice, runbook: server},
 		kindDispute: {
 			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
@@ -205,35 +204,35 @@ func kinds() map[string]kind {
 		},
 		kindNoStandby: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent),
-			explains: []plain.Code{problem.PrimaryAlone}, servers: otherServers,
+			explains: []problem.Code{problem.PrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindAtRisk: {
-			level: warning, runbook: unprotected, explains: []plain.Code{problem.Unprotected},
+			level: warning, runbook: unprotected, explains: []problem.Code{problem.Unprotected},
 			causes:   networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore),
 			headline: "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
 		},
 		kindLost: {
-			level: warning, runbook: fleet + "#acknowledged-updates-are-lost", explains: []plain.Code{problem.UpdatesUnrecovered},
+			level: warning, runbook: fleet + "#acknowledged-updates-are-lost", explains: []problem.Code{problem.UpdatesUnrecovered},
 			headline: "Acknowledged updates have been lost.", affected: "Possibly. Those updates are not being served.",
 		},
 		kindExported: {
 			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
-			explains: []plain.Code{problem.Exported, problem.MemberExported},
+			explains: []problem.Code{problem.Exported, problem.MemberExported},
 			headline: "A server had changes that the primary lacks.", affected: "Possibly. Those changes are not being served.",
 		},
 		kindFileHeld: {
-			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []plain.Code{problem.FileHeld},
+			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []problem.Code{problem.FileHeld},
 			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
 		},
 		kindDrifted: {
 			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
-			explains: []plain.Code{problem.TakeoverConfig, problem.MemberDrifted},
+			explains: []problem.Code{problem.TakeoverConfig, problem.MemberDrifted},
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {
 			level: warning, runbook: "servers.md#when-a-pull-fails", causes: networkOr(),
-			explains: []plain.Code{problem.PullFailed, problem.MemberPullFailed},
+			explains: []problem.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.",
 			affected: "No. But the latest edits may not be served.", servers: withoutCommits,
 			patience: 5 * time.Minute, // the next runs of the timer may succeed
@@ -249,20 +248,20 @@ func kinds() map[string]kind {
 		},
 		kindZoneDiffers: {
 			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky},
-			explains: []plain.Code{problem.RecordsMissing, problem.StandInServed},
+			explains: []problem.Code{problem.RecordsMissing, problem.StandInServed},
 			headline: "A zone does not serve what its file says.", affected: "Yes, unless the updates were intended.",
 		},
 		kindRisky: {
-			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []plain.Code{problem.RiskyChange},
+			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyChange},
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
 		},
 		kindRiskyRefused: {
-			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []plain.Code{problem.RiskyRefused},
+			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyRefused},
 			headline: "An update that looks like a mistake was refused.", affected: "Not by that update.",
 		},
 		kindStore: {
 			level: warning, about: ofThisServer,
-			explains: []plain.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
+			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
 			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
@@ -273,4 +272,4 @@ func kinds() map[string]kind {
 }
 
 // staleCodes returns the codes of the problems that follow when the primary is unreachable.
-func staleCodes() []plain.Code { return []plain.Code{problem.PrimaryLost, problem.RefreshFailed} }
+func staleCodes() []problem.Code { return []problem.Code{problem.PrimaryLost, problem.RefreshFailed} }

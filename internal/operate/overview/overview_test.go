@@ -18,7 +18,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"geodns/internal/base/paged"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -271,7 +270,7 @@ func scenes(t *testing.T) []scene {
 			in.Status.Role.Servers[0].Fleet = f.Unreached[0]
 		}},
 		{name: "a secondary cannot refresh", after: time.Hour, edit: func(in *Input) {
-			in.Status.Problems = []plain.Problem{{Code: problem.RefreshFailed, Text: "1 zone not refreshed"}}
+			in.Status.Problems = []problem.Problem{{Code: problem.RefreshFailed, Text: "1 zone not refreshed"}}
 			in.Copies = func() []*control.TransferStatus {
 				return []*control.TransferStatus{{
 					Zone: "partner.example.", Error: "the TSIG signature is wrong", FailingSince: onset(), Confirmed: onset(), Expires: onset().Add(24 * time.Hour),

@@ -6,26 +6,27 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
 func TestMessagesFollowParts(t *testing.T) {
-	type problems = []plain.Problem
+	type problems = []problem.Problem
 	type step struct {
 		problems problems
 		want     []string
 	}
-	inZones := func(code plain.Code, zones ...string) (list problems) {
+	inZones := func(code problem.Code, zones ...string) (list problems) {
 		for _, zone := range zones {
-			list = append(list, plain.Problem{Code: code, Zone: zone, Text: string(code)})
+			list = append(list, problem.Problem{Code: code, Zone: zone, Text: string(code)})
 		}
 		return list
 	}
 	differs := func(zones ...string) problems { return inZones(problem.RecordsMissing, zones...) }
 	refusedInB := inZones(problem.RiskyRefused, "b.")
-	expiring := func(node string) plain.Problem { return plain.Problem{Code: problem.CertificateExpiring, Node: node} }
-	export := func(file string) plain.Problem { return plain.Problem{Code: problem.Exported, File: file} }
+	expiring := func(node string) problem.Problem {
+		return problem.Problem{Code: problem.CertificateExpiring, Node: node}
+	}
+	export := func(file string) problem.Problem { return problem.Problem{Code: problem.Exported, File: file} }
 	for name, steps := range map[string][]step{
 		"a cause ends no part": {
 			{differs("a."), []string{"does not serve"}},

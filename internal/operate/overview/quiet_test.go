@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -38,7 +37,7 @@ type siteState struct {
 	down      string // a prefix of the failed addresses
 	drained   string // a site
 	servers   string // as for roleOf
-	problems  []plain.Problem
+	problems  []problem.Problem
 	copy      control.TransferStatus // of a zone from an outside primary
 	downSince time.Time
 	drainFrom time.Time
@@ -118,14 +117,14 @@ func drainSite(label string) func(*siteState) {
 func hear(servers string) func(*siteState) { return func(s *siteState) { s.servers = servers } }
 
 func failPull(s *siteState) {
-	s.problems = []plain.Problem{{Code: problem.PullFailed, Text: "cannot fetch", Since: time.Now()}}
+	s.problems = []problem.Problem{{Code: problem.PullFailed, Text: "cannot fetch", Since: time.Now()}}
 }
 
 // failRefresh fails the hourly refresh of a zone.
 func failRefresh(expire time.Duration) func(*siteState) {
 	return func(s *siteState) {
 		confirmed := time.Now().Add(-time.Hour)
-		s.problems = []plain.Problem{{Code: problem.RefreshFailed, Text: "1 zone not refreshed"}}
+		s.problems = []problem.Problem{{Code: problem.RefreshFailed, Text: "1 zone not refreshed"}}
 		s.copy = control.TransferStatus{
 			Zone: "partner.example.", Error: "timed out", FailingSince: time.Now(), Confirmed: confirmed, Expires: confirmed.Add(expire),
 		}

@@ -14,8 +14,8 @@ import (
 // This file covers the primary of fleet.servers.
 
 // hasOwnIncident reports whether noPrimary describes a problem.
-func hasOwnIncident(p plain.Problem) bool {
-	return slices.Contains([]plain.Code{problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting}, p.Code)
+func hasOwnIncident(p problem.Problem) bool {
+	return slices.Contains([]problem.Code{problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting}, p.Code)
 }
 
 // noPrimary reports why no server accepts changes.

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -29,7 +28,7 @@ func roleOf(self, primary, servers string) *control.Role {
 func TestRole(t *testing.T) {
 	for _, c := range []struct {
 		name, drained string
-		code          plain.Code
+		code          problem.Code
 		role          *control.Role
 		want, not     string
 	}{
@@ -46,7 +45,7 @@ func TestRole(t *testing.T) {
 	} {
 		o := scene{drained: c.drained, after: time.Hour, edit: func(in *Input) {
 			if in.Status.Role = c.role; c.code != "" {
-				in.Status.Problems = []plain.Problem{{Code: c.code, Text: "text", Remedy: "remedy"}}
+				in.Status.Problems = []problem.Problem{{Code: c.code, Text: "text", Remedy: "remedy"}}
 			}
 		}}.overview(t)
 		if got := fmt.Sprint(o.Incidents); len(control.Outages(o.Incidents)) != 1 || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {

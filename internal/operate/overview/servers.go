@@ -70,7 +70,7 @@ func unavailableZones(s *survey) []control.Incident {
 	names := lists.Map(s.unavailable, short)
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
 	if lost := s.problems(problem.UpdatesLost); len(lost) > 0 {
-		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
+		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
 	return []control.Incident{{
@@ -116,13 +116,13 @@ func fileFault(z *control.Zone) string {
 
 // degraded reports the reasons for which /readyz fails.
 func degraded(s *survey) (list []control.Incident) {
-	reasons := where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready && p.Code != problem.Isolated })
+	reasons := where(s.Status.Problems, func(p problem.Problem) bool { return p.Unready && p.Code != problem.Isolated })
 	if r := s.Status.Role; r != nil && r.Term == 0 {
-		reasons = where(reasons, func(p plain.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
+		reasons = where(reasons, func(p problem.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
 	}
 	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
 	for _, z := range broken {
-		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
+		reasons = where(reasons, func(p problem.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
 		list = append(list, keptZone(&z))
 	}
 	if len(list) > maxFileIncidents {
@@ -141,9 +141,9 @@ func degraded(s *survey) (list []control.Incident) {
 		b.Todo.Short = "Restore or correct the files. The first problem:"
 		list[0].Advice = b.list()
 	}
-	texts, _ := plain.Lines(reasons)
+	texts, _ := problem.Lines(reasons)
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
-		x.Failed = lists.Map(reasons, func(p plain.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
+		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > plain.MaxListed
 		list = append(list, x)
 	}
@@ -151,7 +151,7 @@ func degraded(s *survey) (list []control.Incident) {
 }
 
 func warnings(s *survey) []control.Incident {
-	_, texts := plain.Lines(where(s.Status.Problems, func(p plain.Problem) bool {
+	_, texts := problem.Lines(where(s.Status.Problems, func(p problem.Problem) bool {
 		return p.Code != problem.Unsteered && !hasOwnIncident(p)
 	}))
 	if keys := s.Status.Restart; len(keys) > 0 {

@@ -1,13 +1,12 @@
 package overview
 
 import (
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
 // checkEdits reports the edited checks that no node passes. One commit can edit many, so they are one incident.
-func checkEdits(s *survey, code plain.Code) []control.Incident {
+func checkEdits(s *survey, code problem.Code) []control.Incident {
 	problems, affected := s.problems(code), "Not yet. The previous check decides for ten minutes."
 	if len(problems) == 0 {
 		return nil

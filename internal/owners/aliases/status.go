@@ -89,7 +89,7 @@ func (f *Follower) Status(limit int) *control.Aliases {
 }
 
 // Problems returns the warnings about targets and aliases.
-func (f *Follower) Problems() (list []plain.Problem) {
+func (f *Follower) Problems() (list []problem.Problem) {
 	noted := f.absences.in(f.o.World.Load())
 	f.mu.Lock()
 	for _, t := range f.targets {
@@ -113,22 +113,22 @@ func (f *Follower) Problems() (list []plain.Problem) {
 		for _, p := range problems {
 			remedy := p.Remedy
 			p.Remedy = ""
-			list = append(list, plain.Problem{Code: codeOf(p.Rule), Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
+			list = append(list, problem.Problem{Code: codeOf(p.Rule), Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
 		}
 	}
-	slices.SortFunc(list, func(a, b plain.Problem) int { return cmp.Compare(a.Text, b.Text) })
+	slices.SortFunc(list, func(a, b problem.Problem) int { return cmp.Compare(a.Text, b.Text) })
 	return list
 }
 
 // codeOf returns the code for the rule that a served alias breaks.
-func codeOf(rule string) plain.Code {
-	if code := plain.Code(rule); slices.Contains(problem.OfAliases.Codes(), code) {
+func codeOf(rule string) problem.Code {
+	if code := problem.Code(rule); slices.Contains(problem.OfAliases.Codes(), code) {
 		return code
 	}
 	return problem.AliasInvalid
 }
 
-func problemOf(t *control.AliasTarget, apexes []string) (p plain.Problem) {
+func problemOf(t *control.AliasTarget, apexes []string) (p problem.Problem) {
 	what := "ALIAS target " + t.Target
 	if len(apexes) == 1 {
 		p.Zone = wire.NameString([]byte(apexes[0]))

@@ -14,7 +14,7 @@ import (
 )
 
 // driftProblems lists the zones in which updates have changed the records of the file.
-func (ld *Loader) driftProblems() (list []plain.Problem) {
+func (ld *Loader) driftProblems() (list []problem.Problem) {
 	for apex, d := range ld.Publisher.Drifts.All(ld.ignoresDrift) {
 		list = append(list, ld.problemsOf([]byte(apex), d)...)
 	}
@@ -25,10 +25,10 @@ func (ld *Loader) ignoresDrift(apex []byte) bool {
 	return ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore
 }
 
-func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []plain.Problem) {
+func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []problem.Problem) {
 	name := wire.NameString(apex)
-	add := func(code plain.Code, text, remedy string) {
-		list = append(list, plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy})
+	add := func(code problem.Code, text, remedy string) {
+		list = append(list, problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy})
 	}
 	revert, where := "geodns zone revert "+name, ""
 	if ld.Settings.Start.Fleet.Self != "" {

@@ -163,9 +163,9 @@ func (ld *Loader) noteHold(apex []byte, why hold) {
 	}
 }
 
-func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
+func (ld *Loader) heldProblem(apex []byte, why hold) problem.Problem {
 	name := wire.NameString(apex)
-	p := plain.Problem{
+	p := problem.Problem{
 		Code: problem.FileHeld, Zone: name,
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
 		Remedy: "run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload " + name,
@@ -236,7 +236,7 @@ func (ld *Loader) unloadedWarnings() (list []string) {
 }
 
 // HeldFiles lists the files that are held.
-func (ld *Loader) HeldFiles() (list []plain.Problem) {
+func (ld *Loader) HeldFiles() (list []problem.Problem) {
 	if !ld.Settings.Role().Phase.Writes() {
 		return nil
 	}
@@ -247,7 +247,7 @@ func (ld *Loader) HeldFiles() (list []plain.Problem) {
 		}
 		list = append(list, ld.heldProblem([]byte(apex), z.held))
 		if z.held != heldUnlisted && z.shrinks {
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.HeldFileShrinks, Zone: name,
 				Text:   "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
 				Remedy: "compare it with geodns zone export " + name + " before you accept it",
@@ -258,7 +258,7 @@ func (ld *Loader) HeldFiles() (list []plain.Problem) {
 }
 
 // heldProblems lists the files that are held, and the zones that have no file.
-func (ld *Loader) heldProblems() []plain.Problem {
+func (ld *Loader) heldProblems() []problem.Problem {
 	if !ld.Settings.Role().Phase.Writes() {
 		return nil
 	}
@@ -267,7 +267,7 @@ func (ld *Loader) heldProblems() []plain.Problem {
 		return list // the failed scan is reported
 	}
 	for _, name := range ld.Fileless() {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.FileMissing, Zone: name, Text: name + " is served without a file",
 			Remedy: "run geodns pull; without git, update the checkout, " +
 				"or save the output of geodns zone export " + name + " in the zones directory",

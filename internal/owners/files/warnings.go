@@ -20,28 +20,28 @@ import (
 
 // Problems lists a failed reload and the broken files. Its warnings are about served zones that differ from
 // their files, or whose with= zone is gone.
-func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
+func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
 		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.ReloadFailed, Text: text, Remedy: "correct that, then run geodns reload", Unready: true,
 		})
 	}
 	list = append(list, ld.brokenProblems()...)
-	if scope == plain.OnlyUnready {
+	if scope == problem.OnlyUnready {
 		return list
 	}
-	var rollbacks, merges []plain.Problem
+	var rollbacks, merges []problem.Problem
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict+z.dropped+z.kept != "" }) {
 		name := wire.NameString([]byte(apex))
 		if z.conflict != "" {
-			merges = append(merges, plain.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
+			merges = append(merges, problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
 		}
 		if z.dropped != "" {
-			merges = append(merges, plain.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped})
+			merges = append(merges, problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped})
 		}
 		if z.kept != "" {
-			merges = append(merges, plain.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
+			merges = append(merges, problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
 		}
 		if len(rollbacks) < plain.MaxListed { // each one reads the store
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
@@ -51,9 +51,9 @@ func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 }
 
 // brokenProblems describes the first broken files, and counts the others.
-func (ld *Loader) brokenProblems() (list []plain.Problem) {
+func (ld *Loader) brokenProblems() (list []problem.Problem) {
 	add := func(zone, text string) {
-		list = append(list, plain.Problem{Code: problem.FileBroken, Zone: zone, Text: text, Unready: true})
+		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: zone, Text: text, Unready: true})
 	}
 	broken := ld.Broken()
 	for _, z := range broken[:min(len(broken), plain.MaxListed)] {
@@ -103,7 +103,7 @@ func (ld *Loader) RolledBack(apex []byte) {
 }
 
 // rollbackWarning returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
-func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
+func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 	state := ld.zones.Get([]byte(apex))
 	if !state.rolledBack || (state.followed && ld.Settings.Secondary([]byte(apex))) {
 		return nil
@@ -125,7 +125,7 @@ func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
 		text = name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes"
 		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy
 	}
-	return []plain.Problem{{Code: problem.FileDiffers, Zone: name, Text: text, Remedy: remedy}}
+	return []problem.Problem{{Code: problem.FileDiffers, Zone: name, Text: text, Remedy: remedy}}
 }
 
 // updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
@@ -146,7 +146,7 @@ func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
 }
 
 // withWarnings lists the zones whose with= refers to a removed zone, or that use an outdated policy.
-func (ld *Loader) withWarnings() (list []plain.Problem) {
+func (ld *Loader) withWarnings() (list []problem.Problem) {
 	for s := range ld.World.Load().Zones.Each {
 		if s.Steering == nil {
 			continue
@@ -154,7 +154,7 @@ func (ld *Loader) withWarnings() (list []plain.Problem) {
 		with, rules := s.Steering.With(), s.Steering.Rules()
 		if i := slices.IndexFunc(with, ld.store.WasRemoved); i >= 0 {
 			name := wire.NameString(s.Apex())
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.WithZoneRemoved, Zone: name, Remedy: "restore that zone or remove the with= tag",
 				Text: fmt.Sprintf(
 					"%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries",
@@ -168,7 +168,7 @@ func (ld *Loader) withWarnings() (list []plain.Problem) {
 				why = "no longer matches the zone that it takes sites, nodes or checks from (with=): " +
 					"answers follow its last valid version, and edits to " + name + " are rejected until it is fixed"
 			}
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.PolicyOutdated, Zone: name, Text: "the steering policy " + rules[i].SteerName + " " + why,
 				Remedy: "run geodns check on the primary to see the error",
 			})

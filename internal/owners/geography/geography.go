@@ -11,7 +11,6 @@ import (
 	"geodns/internal/base/background"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -96,13 +95,13 @@ func (g *Data) logWarnings(list []geo.Error) {
 }
 
 // Problems lists files that cannot be loaded, and warnings about those in use.
-func (g *Data) Problems() (list []plain.Problem) {
+func (g *Data) Problems() (list []problem.Problem) {
 	if err := g.Err(); err != nil {
 		text := "cannot load the configured geolocation data: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, plain.Problem{Code: problem.GeographyLoadFailed, Text: text, Unready: true})
+		list = append(list, problem.Problem{Code: problem.GeographyLoadFailed, Text: text, Unready: true})
 	}
 	for _, w := range g.Warnings(time.Now()) {
-		list = append(list, plain.Problem{Code: problem.GeographyWarning, Text: w.Error()})
+		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: w.Error()})
 	}
 	return list
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 )
@@ -158,7 +158,7 @@ func TestDSWithoutItsKey(t *testing.T) {
 		n.locked(func() { n.ds[0] = must(generate(example, dns.ED25519, nil)).record(example).ToDS(dns.SHA256) })
 		time.Sleep(61 * time.Minute)
 		sum, problems := m.Summary()
-		_, warnings := plain.Lines(problems)
+		_, warnings := problem.Lines(problems)
 		contains(t, warnings, "the parent's DS names key", "validating resolvers reject it")
 		contains(t, sum.Bogus, example)
 	})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -86,7 +86,7 @@ type verdict struct {
 	why, remedy string
 }
 
-func (v verdict) String() string { return plain.Problem{Text: v.why, Remedy: v.remedy}.String() }
+func (v verdict) String() string { return problem.Problem{Text: v.why, Remedy: v.remedy}.String() }
 
 type answer uint8
 

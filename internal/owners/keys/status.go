@@ -406,7 +406,7 @@ func (k *Keeper) warnings(e *entry) (list []string) {
 // summary is a result of Summary, and what it depends on.
 type summary struct {
 	sum      *control.SigningSummary
-	warnings []plain.Problem
+	warnings []problem.Problem
 	zones    weak.Pointer[world.Table]
 	changes  uint64
 	stale    time.Time
@@ -415,7 +415,7 @@ type summary struct {
 // Summary returns the totals for the server's status, or nil if no zone is signed, and the
 // problems. They never affect readiness: signatures age equally on all name servers.
 // With many zones, a problem that comes without a new version or key state may show a minute late.
-func (k *Keeper) Summary() (*control.SigningSummary, []plain.Problem) {
+func (k *Keeper) Summary() (*control.SigningSummary, []problem.Problem) {
 	const perZone, few = 10 * time.Millisecond, 100
 	s := k.summary.Load()
 	zones := k.World.Load().Zones
@@ -429,7 +429,7 @@ func (k *Keeper) Summary() (*control.SigningSummary, []plain.Problem) {
 	return s.sum, slices.Clone(s.warnings)
 }
 
-func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []plain.Problem) {
+func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []problem.Problem) {
 	for _, s := range k.Brief() {
 		if sum == nil {
 			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}, Failing: []string{}}
@@ -446,7 +446,7 @@ func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []plain.Prob
 			sum.Failing = append(sum.Failing, s.Zone)
 		}
 		for _, text := range s.Problems {
-			warnings = append(warnings, plain.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})
+			warnings = append(warnings, problem.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})
 		}
 	}
 	return sum, warnings

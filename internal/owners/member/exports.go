@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/control"
@@ -158,16 +159,16 @@ func (m *Member) exported() (paths []string) {
 }
 
 // exportProblems describes the exported files, for the status of a server that calls this one who.
-func (m *Member) exportProblems(code plain.Code, who string) (list []plain.Problem) {
+func (m *Member) exportProblems(code problem.Code, who string) (list []problem.Problem) {
 	paths := m.exported()
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
 		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
 		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
 			", repeat the updates or pull the commits that you need, then delete the file"
-		list = append(list, plain.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
+		list = append(list, problem.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {
-		list = append(list, plain.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})
+		list = append(list, problem.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})
 	}
 	return list
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -60,13 +59,13 @@ func (n *notices) share(list []risk.Notice) {
 	topicNotices.SetEach(n.m.Fleet, byPosition, topicNoticeCount.Entry(len(list)))
 }
 
-func (n *notices) own() (list []plain.Problem) {
+func (n *notices) own() (list []problem.Problem) {
 	f := n.m.fleet()
 	if !f.Leads {
 		return n.m.exportProblems(problem.MemberExported, f.Self)
 	}
 	if n.m.Writing() && n.m.Store.AnyLost() {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.PrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
 			Remedy: "see geodns status on " + f.Self,
 		})
@@ -137,7 +136,7 @@ func (n *notices) handOver() {
 }
 
 // problems returns the other members' notices for this server.
-func (n *notices) problems() (list []plain.Problem) {
+func (n *notices) problems() (list []problem.Problem) {
 	f := n.m.fleet()
 	heard := n.senders()
 	n.mu.Lock()

@@ -347,7 +347,7 @@ func (m *Member) keysOfMembers() map[string]string {
 }
 
 // leftKeys reports the private keys on a server that is not a signer, while a signer is the primary and has all keys.
-func (m *Member) leftKeys(r *control.Role) []plain.Problem {
+func (m *Member) leftKeys(r *control.Role) []problem.Problem {
 	safe := func(s control.RoleServer) bool { return s.Name == r.Primary && s.Signer && s.Keys == control.KeysAll }
 	if self := m.fleet().Member(r.Self); self == nil || self.Signer || !slices.ContainsFunc(r.Servers, safe) {
 		return nil
@@ -356,17 +356,17 @@ func (m *Member) leftKeys(r *control.Role) []plain.Problem {
 	if len(zones) == 0 {
 		return nil
 	}
-	return []plain.Problem{{
+	return []problem.Problem{{
 		Code: problem.KeysLeft, Text: "this server is not a signer, but has the private keys of " + plain.List(zones, plain.MaxListed),
 		Remedy: "delete their files in " + m.Settings.Config().KeyDirectory() + `, or set "signer: true"`,
 	}}
 }
 
-func keyProblems(r *control.Role) []plain.Problem {
+func keyProblems(r *control.Role) []problem.Problem {
 	var names []string
 	for _, s := range r.Servers {
 		if s.Keys == control.KeysNone && s.Name == r.Primary {
-			return []plain.Problem{{
+			return []problem.Problem{{
 				Code: problem.KeysNotCopied,
 				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
 					s.Name),
@@ -380,7 +380,7 @@ func keyProblems(r *control.Role) []plain.Problem {
 	if names == nil {
 		return nil
 	}
-	return []plain.Problem{{
+	return []problem.Problem{{
 		Code: problem.KeysNotCopied,
 		Text: fmt.Sprintf("some signing keys have not reached %s, so a promotion there would block signed zones",
 			strings.Join(names, ", ")),

@@ -66,7 +66,7 @@ func hearsDirectly(v role.View, name string) bool {
 
 // Problems lists what keeps changes from being made, and what a change of primary has left behind. None
 // fails /readyz, because the server still answers.
-func (m *Member) Problems() []plain.Problem {
+func (m *Member) Problems() []problem.Problem {
 	if m == nil {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (m *Member) Problems() []plain.Problem {
 }
 
 // endedDrainProblems lists the drains that recently ended with this server's term.
-func (m *Member) endedDrainProblems(r *control.Role) []plain.Problem {
+func (m *Member) endedDrainProblems(r *control.Role) []problem.Problem {
 	e := m.ended.Load()
 	if e == nil || len(e.list) == 0 || time.Since(e.at) >= endedShown {
 		return nil
@@ -99,7 +99,7 @@ func (m *Member) endedDrainProblems(r *control.Role) []plain.Problem {
 	if r.Primary == r.Self {
 		when = "took newer zones from the others"
 	}
-	return []plain.Problem{{
+	return []problem.Problem{{
 		Code:   problem.DrainsEnded,
 		Text:   "these drains ended when this server " + when + ": " + plain.List(names, plain.MaxListed),
 		Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&e.list[0]),
@@ -107,24 +107,24 @@ func (m *Member) endedDrainProblems(r *control.Role) []plain.Problem {
 }
 
 // roleProblems says why no primary accepts changes, as far as this server can tell.
-func (m *Member) roleProblems(r *control.Role) []plain.Problem {
+func (m *Member) roleProblems(r *control.Role) []problem.Problem {
 	v := m.keeper.View()
 	silence := time.Since(r.LastHeard)
 	waiting := v.Phase.Compares()
-	var p plain.Problem
+	var p problem.Problem
 	switch {
 	case r.Term == 0:
-		p = plain.Problem{
+		p = problem.Problem{
 			Code: problem.NoPrimary, Text: "there is no primary yet, so zone files and updates are not accepted",
 			Remedy: "run geodns promote on one server",
 		}
 	case waiting && v.Obstacle != nil:
-		p = plain.Problem{
+		p = problem.Problem{
 			Code: problem.PrimaryWaiting, Text: "this primary holds updates, zone files and new keys: " + oneLine(v.Obstacle),
 			Remedy: "repair that, or stop that server and run geodns promote --force here",
 		}
 	case waiting && time.Since(v.Since) > role.HeardFor:
-		p = plain.Problem{
+		p = problem.Problem{
 			Code: problem.PrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
 			Remedy: "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
@@ -133,20 +133,20 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 	case r.Heard || silence < silentAfter:
 		return nil
 	case len(r.HeardBy) > 0:
-		p = plain.Problem{
+		p = problem.Problem{
 			Code: problem.PrimaryCutOff,
 			Text: fmt.Sprintf("this server has not heard the primary %s for %s, but it reaches %s",
 				r.Primary, plain.Age(silence), strings.Join(r.HeardBy, ", ")),
 			Remedy: "repair the network between the two",
 		}
 	default:
-		p = plain.Problem{
+		p = problem.Problem{
 			Code:   problem.PrimarySilent,
 			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, plain.Age(silence)),
 			Remedy: "if it will not return soon, run geodns promote on one server",
 		}
 	}
-	return []plain.Problem{p}
+	return []problem.Problem{p}
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
@@ -170,7 +170,7 @@ func (m *Member) checkoutMatch() control.Match {
 func (m *Member) primaryServes(zone string) bool { return !m.Secondary.Dropped(string(apexOf(zone))) }
 
 // checkoutProblems lists the zone files that differ from the primary's.
-func (m *Member) checkoutProblems() (list []plain.Problem) {
+func (m *Member) checkoutProblems() (list []problem.Problem) {
 	d := m.checkout.result.Load()
 	s := m.Settings.Role()
 	followsPrimary := s.Term != 0 && s.Phase == role.Following
@@ -181,7 +181,7 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 		return nil
 	}
 	add := func(zone, text string) {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.CheckoutDiffers, Zone: zone, Text: text,
 			Remedy: "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there",
 		})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/role"
 	"geodns/internal/zonestore"
@@ -47,7 +46,7 @@ func (p *storeProof) proven() bool {
 }
 
 // problems says why the last write to the store at path proves nothing.
-func (p *storeProof) problems(path string) []plain.Problem {
+func (p *storeProof) problems(path string) []problem.Problem {
 	var text string
 	switch last := p.last.Load(); {
 	case last == nil:
@@ -60,11 +59,11 @@ func (p *storeProof) problems(path string) []plain.Problem {
 	default:
 		return nil
 	}
-	return []plain.Problem{{Code: problem.StoreLosesState, Text: text, Remedy: "check for a full disk"}}
+	return []problem.Problem{{Code: problem.StoreLosesState, Text: text, Remedy: "check for a full disk"}}
 }
 
 // rehearsalProblems reports a store that fails the rehearsal, unless the store already reports a failure.
-func (m *Member) rehearsalProblems() []plain.Problem {
+func (m *Member) rehearsalProblems() []problem.Problem {
 	if m.takeover == nil {
 		return nil
 	}

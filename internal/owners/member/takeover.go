@@ -139,7 +139,7 @@ func (t *takeover) status() *control.Takeover {
 }
 
 // problems returns the problems of the role as they are with fleet.etcd, and adds its own.
-func (t *takeover) problems(r *control.Role, ofRole []plain.Problem) []plain.Problem {
+func (t *takeover) problems(r *control.Role, ofRole []problem.Problem) []problem.Problem {
 	if t == nil {
 		return ofRole
 	}
@@ -152,7 +152,7 @@ func (t *takeover) problems(r *control.Role, ofRole []plain.Problem) []plain.Pro
 }
 
 // explainWait says why no server has taken over.
-func explainWait(p *plain.Problem, obstacle error, silence time.Duration) {
+func explainWait(p *problem.Problem, obstacle error, silence time.Duration) {
 	const force = "changes resume once that is repaired; if it cannot be, geodns promote --force goes ahead, and can lose updates"
 	switch {
 	case p.Code == problem.PrimaryWaiting && obstacle != nil:
@@ -167,30 +167,30 @@ func explainWait(p *plain.Problem, obstacle error, silence time.Duration) {
 }
 
 // protectionProblems lists the risks that have lasted long enough to need a person.
-func protectionProblems(p role.Protection, unprotected time.Duration) (list []plain.Problem) {
+func protectionProblems(p role.Protection, unprotected time.Duration) (list []problem.Problem) {
 	if p.Stalled && p.WhyNot != nil {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code:   problem.PrimaryWaiting,
 			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
 			Remedy: "run geodns check --etcd; to go on without etcd and a standby, restart this server and run geodns promote --force",
 		})
 	}
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code:   problem.PrimaryAlone,
 			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", plain.Age(alone)),
 			Remedy: "start or reconnect another server with fleet.etcd, and see geodns status there",
 		})
 	}
 	if p.WhyNot != nil && unprotected >= unprotectedAfter {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code:   problem.Unprotected,
 			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
 			Remedy: "another fault can stop changes; see geodns status --peers and geodns check --etcd",
 		})
 	}
 	if p.Loss != nil {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.UpdatesUnrecovered,
 			Text: fmt.Sprintf("%s came back with an empty or older store at %s, so the updates that it had acknowledged without a standby are lost",
 				p.Loss.Member, p.Loss.At.UTC().Format(time.RFC3339)),
@@ -198,7 +198,7 @@ func protectionProblems(p role.Protection, unprotected time.Duration) (list []pl
 		})
 	}
 	if p.Takeovers >= manyTakeovers {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.ManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
 			Remedy: "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd",
 		})

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
@@ -38,7 +37,7 @@ func TestProtectionProblems(t *testing.T) {
 
 func TestExplainWait(t *testing.T) {
 	for _, tt := range []struct {
-		code     plain.Code
+		code     problem.Code
 		obstacle error
 		silence  time.Duration
 		want     string
@@ -49,7 +48,7 @@ func TestExplainWait(t *testing.T) {
 		{problem.PrimaryWaiting, errors.New("waiting for ns2"), 0, "a new term: waiting for ns2"},
 		{problem.PrimaryCutOff, errors.New("waiting for ns1"), 0, "the usual remedy"},
 	} {
-		p := plain.Problem{Code: tt.code, Remedy: "the usual remedy"}
+		p := problem.Problem{Code: tt.code, Remedy: "the usual remedy"}
 		if explainWait(&p, tt.obstacle, tt.silence); !strings.Contains(p.String(), tt.want) {
 			t.Errorf("%s with %v after %v: got %q, want %q", tt.code, tt.obstacle, tt.silence, p, tt.want)
 		}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet/fleettest"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/lineage"
@@ -51,10 +51,10 @@ func TestNoticesOnTheWire(t *testing.T) {
 	receiver := &notices{m: &Member{Uses: Uses{Fleet: p.Receiver}}, last: map[string][]risk.Notice{}}
 	// The primary must name an export's file as its member does, or both would report it.
 	short := risk.Notice{
-		Problem: plain.Problem{Code: "c", Zone: "a.", Text: "<t>", Remedy: "r", File: "a.term-1.zone"},
+		Problem: problem.Problem{Code: "c", Zone: "a.", Text: "<t>", Remedy: "r", File: "a.term-1.zone"},
 		At:      1, Rollback: true, Removed: true, Needs: 2,
 	}
-	long := risk.Notice{Problem: plain.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}}
+	long := risk.Notice{Problem: problem.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}}
 	clipped := long
 	clipped.Text = strings.Repeat("ä", 351) + "..."
 	send := func() { sender.share([]risk.Notice{short, long}) }

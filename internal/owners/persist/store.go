@@ -169,9 +169,9 @@ func (st *Store) SetLimits(cfg *config.Config) {
 }
 
 // Problems lists what is wrong with the store.
-func (st *Store) Problems() (list []plain.Problem) {
-	unready := func(code plain.Code, zone, text, remedy string) {
-		list = append(list, plain.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
+func (st *Store) Problems() (list []problem.Problem) {
+	unready := func(code problem.Code, zone, text, remedy string) {
+		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
 	}
 	if st.Err != nil {
 		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", openRemedy)
@@ -195,7 +195,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	}
 	// Even a complete recovery suggests a failing disk.
 	if st.DB.Rebuilt() && time.Since(st.Started) <= 24*time.Hour {
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.StoreRebuilt, Text: "the store was corrupt at startup and has been rebuilt",
 			Remedy: "check the disk, and see the store-corrupted event in the log; this warning ends after a day, or with a restart",
 		})

@@ -13,7 +13,7 @@ import (
 const refusalShown = time.Hour
 
 // WriteProblems lists what an open store has failed to write.
-func (st *Store) WriteProblems() (list []plain.Problem) {
+func (st *Store) WriteProblems() (list []problem.Problem) {
 	if st.DB == nil {
 		return nil
 	}
@@ -21,20 +21,20 @@ func (st *Store) WriteProblems() (list []plain.Problem) {
 	path := st.Settings.Start.Store
 	if n := st.Publisher.Storage.UnstoredCount(); n > 0 {
 		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", plain.Count(n, "zone"), path)
-		list = append(list, plain.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy, Unready: true})
+		list = append(list, problem.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy, Unready: true})
 	}
 	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
 		zone := wire.NameString(f.Apex)
 		text := fmt.Sprintf("cannot write to the store %s, so the last update or command was refused (zone %s, at %s): %v",
 			path, zone, f.At.UTC().Format(time.RFC3339), f.Err)
-		list = append(list, plain.Problem{Code: problem.StoreRefusesChanges, Zone: zone, Text: text, Remedy: remedy})
+		list = append(list, problem.Problem{Code: problem.StoreRefusesChanges, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if st.tooManyEntries.Load() {
 		text := "there are too many drains for the store " + path + ": new drains and failovers will be lost on restart"
-		list = append(list, plain.Problem{Code: problem.StoreLosesState, Text: text, Remedy: "cancel some with geodns undrain"})
+		list = append(list, problem.Problem{Code: problem.StoreLosesState, Text: text, Remedy: "cancel some with geodns undrain"})
 	} else if st.healthUnstored.Load() || st.Conditions.Unstored() != "" {
 		text := "cannot write to the store " + path + ": drains, failovers and node health will be lost on restart"
-		list = append(list, plain.Problem{Code: problem.StoreLosesState, Text: text, Remedy: remedy})
+		list = append(list, problem.Problem{Code: problem.StoreLosesState, Text: text, Remedy: remedy})
 	}
 	return list
 }

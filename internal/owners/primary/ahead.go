@@ -153,7 +153,7 @@ func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32) bool {
 }
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.
-func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
+func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 	s := pr.watcher.Status(plain.MaxListed)
 	list = differing(s.Peers)
 	for i := range s.Peers {
@@ -176,14 +176,14 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 		if pr.OnlyFromNS(p.Address) {
 			text += `; if it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses`
 		}
-		list = append(list, plain.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
+		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
 	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
 		apex, r := []byte(key), z.replaced
 		if !pr.Settings.Secondary(apex) {
 			name := wire.NameString(apex)
 			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes", r.ours, name, r.theirs)
-			list = append(list, plain.Problem{
+			list = append(list, problem.Problem{
 				Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, r.theirs),
 			})
 		}

@@ -9,7 +9,6 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/catalog"
@@ -31,7 +30,7 @@ type Catalog struct {
 	*owners.Parts
 	store    *persist.Store
 	outdated due.Signal
-	held     atomic.Pointer[plain.Problem] // why the newest version was refused
+	held     atomic.Pointer[problem.Problem] // why the newest version was refused
 
 	mu       sync.Mutex      // held while building the catalog
 	name     string          // of the last produced catalog
@@ -97,7 +96,7 @@ func (ct *Catalog) Produce(force bool) {
 	}
 	if err != nil {
 		text := "catalog " + name + " was not updated: " + err.Error()
-		ct.held.Store(&plain.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text, Unready: true})
+		ct.held.Store(&problem.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text, Unready: true})
 		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
 	} else {

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -103,7 +102,7 @@ func (pr *Primary) primaryZonesWith(is func(*steer.Rule) bool) (list []*zone.Zon
 
 // ungrantedDecisions warns if secondaries can fail over independently but are not allowed to report
 // their decisions.
-func (pr *Primary) ungrantedDecisions() []plain.Problem {
+func (pr *Primary) ungrantedDecisions() []problem.Problem {
 	if t := pr.Settings.Config().AllTransfers(); len(t.Allow) == 0 || len(t.Decisions) > 0 {
 		return nil
 	}
@@ -112,7 +111,7 @@ func (pr *Primary) ungrantedDecisions() []plain.Problem {
 		return nil
 	}
 	name := wire.NameString(zones[0].Apex())
-	return []plain.Problem{{
+	return []problem.Problem{{
 		Code: problem.DecisionsNotAllowed, Zone: name, Remedy: "add the secondaries' key to transfer.decisions",
 		Text: name +
 			" has a failover with lead=self, but secondaries are not allowed to report their decisions: " +

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/transfer/converge"
@@ -22,7 +21,7 @@ func (pr *Primary) askSecondary(ctx context.Context, p converge.Peer, apex []byt
 }
 
 // differing lists the secondaries that have other records under our serial.
-func differing(peers []control.Peer) (list []plain.Problem) {
+func differing(peers []control.Peer) (list []problem.Problem) {
 	for i := range peers {
 		p := &peers[i]
 		at := slices.IndexFunc(p.List, func(z control.PeerZone) bool { return z.State == control.PeerDiffers })
@@ -34,7 +33,7 @@ func differing(peers []control.Peer) (list []plain.Problem) {
 		if p.Differs > 1 {
 			text += fmt.Sprintf(" (geodns status --peers lists all %d zones)", p.Differs)
 		}
-		list = append(list, plain.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair()})
+		list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair()})
 	}
 	return list
 }

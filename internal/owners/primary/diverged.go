@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -87,10 +86,10 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 }
 
 // divergedProblems lists the diverged zones that the operator must resolve.
-func (pr *Primary) divergedProblems() (list []plain.Problem) {
+func (pr *Primary) divergedProblems() (list []problem.Problem) {
 	for _, apex := range pr.diverged.apexes() {
 		theirs := pr.diverged.serial(apex)
-		p := plain.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex), Unready: true}
+		p := problem.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex), Unready: true}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			p.Text = err.Error()
 			list = append(list, p)

@@ -4,17 +4,17 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 )
 
 // Problems lists diverged zones and an outdated catalog. Its warnings are about changes that do not reach the
 // secondaries or come back from them.
-func (pr *Primary) Problems(scope plain.Scope) []plain.Problem {
+func (pr *Primary) Problems(scope problem.Scope) []problem.Problem {
 	list := pr.divergedProblems()
 	if p := pr.Catalog.held.Load(); p != nil {
 		list = append(list, *p)
 	}
-	if scope == plain.OnlyUnready {
+	if scope == problem.OnlyUnready {
 		return list
 	}
 	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()))

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -127,7 +126,7 @@ func (pr *Primary) logUnnotified() {
 func (o omission) matters() bool { return !o.harmless }
 
 // unnotifiedWarning reports the name servers that are known to get no NOTIFY at all.
-func (pr *Primary) unnotifiedWarning() []plain.Problem {
+func (pr *Primary) unnotifiedWarning() []problem.Problem {
 	if r := pr.Settings.Zones().Any; pr.hasOutsiders(r.Notify) && !r.NotifyNS {
 		return nil
 	}
@@ -137,7 +136,7 @@ func (pr *Primary) unnotifiedWarning() []plain.Problem {
 	}
 	const text = "some name servers are not notified of changes, so edits, " +
 		"drains and failbacks can take up to one refresh interval to reach them: "
-	return []plain.Problem{{Code: problem.NotNotified, Text: text + strings.Join(lists.Strings(list), ", "), Remedy: pr.notifyRemedy(list)}}
+	return []problem.Problem{{Code: problem.NotNotified, Text: text + strings.Join(lists.Strings(list), ", "), Remedy: pr.notifyRemedy(list)}}
 }
 
 // notifyRemedy returns how to get the omitted servers notified, or "" if they all are, at other addresses.

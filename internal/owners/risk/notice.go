@@ -5,14 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/steer/world"
 )
 
 // Notice is a problem as it is sent to the other members.
 type Notice struct {
-	plain.Problem
+	problem.Problem
 	// At is the Unix time of a risky change that all members serve, or else 0.
 	At       int64 `json:"at,omitempty"`
 	Rollback bool  `json:"rollback,omitempty"`

@@ -25,7 +25,7 @@ type warnings struct {
 }
 
 type warning struct {
-	plain.Problem
+	problem.Problem
 	*harm
 	apex []byte
 	at   time.Time
@@ -93,7 +93,7 @@ func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
 const ifIntended = "; if it is intended, run geodns "
 
 // problem adds the narrowest command that ends a warning, which depends on this server's current role.
-func (j *Judge) problem(w *warning) plain.Problem {
+func (j *Judge) problem(w *warning) problem.Problem {
 	p := w.Problem
 	where := ""
 	if self := j.Settings.Start.Fleet.Self; self != "" {
@@ -123,9 +123,9 @@ func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) 
 	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
 }
 
-func (j *Judge) report(apex []byte, h *harm, code plain.Code, text, remedy string) {
+func (j *Judge) report(apex []byte, h *harm, code problem.Code, text, remedy string) {
 	name := wire.NameString(apex)
-	p := plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
+	p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
 	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()})
 }
 
@@ -136,7 +136,7 @@ func (j *Judge) raise(w *warning) {
 }
 
 // Problems lists the recent risky changes that have not been repaired, and the refused updates. j may be nil.
-func (j *Judge) Problems() (list []plain.Problem) {
+func (j *Judge) Problems() (list []problem.Problem) {
 	for _, w := range j.current() {
 		list = append(list, j.problem(w))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
@@ -25,8 +26,8 @@ type consumed struct {
 	// held is why its newest version was refused. forced lets the next one bypass the limits.
 	held    error
 	forced  bool
-	dropped map[string]bool  // the members, by apex, that the refused version no longer lists
-	skipped [2]plain.Problem // warnings about members that are not served; see overlaps
+	dropped map[string]bool    // the members, by apex, that the refused version no longer lists
+	skipped [2]problem.Problem // warnings about members that are not served; see overlaps
 }
 
 // edit changes a catalog's state. The caller holds sec.mu.

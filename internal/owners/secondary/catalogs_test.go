@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -201,7 +201,7 @@ func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
 		relist("x", "a.")
 		f.suppliers[0].dead = true
 		f.pass(3 * time.Hour)
-		_, warnings := plain.Lines(f.Problems(time.Now()))
+		_, warnings := problem.Lines(f.Problems(time.Now()))
 		// The two zones are "a" and the catalog.
 		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "2 zones not refreshed") {
 			f.t.Errorf("the warnings are:\n%s\nwant 2 zones not refreshed", got)
@@ -226,7 +226,7 @@ func TestRefusedCatalogHidesNoLaterError(t *testing.T) {
 		relist("x")
 		f.suppliers[0].dead = true
 		f.pass(3 * time.Hour)
-		_, warnings := plain.Lines(f.Problems(time.Now()))
+		_, warnings := problem.Lines(f.Problems(time.Now()))
 		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "1 zone not refreshed") {
 			f.t.Errorf("the warnings are:\n%s\nwant 1 zone not refreshed", got)
 		}
@@ -374,6 +374,6 @@ func TestDrainLimit(t *testing.T) {
 }
 
 func (sec *Secondary) refusedCatalogs() []string {
-	reasons, _ := plain.Lines(sec.catalogProblems())
+	reasons, _ := problem.Lines(sec.catalogProblems())
 	return reasons
 }

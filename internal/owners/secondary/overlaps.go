@@ -81,7 +81,7 @@ func (sec *Secondary) delegatesHere(apex, name []byte) bool {
 func (o *overlaps) logChanged() {
 	for i, kind := range [...]struct {
 		found        map[string][]string
-		code         plain.Code
+		code         problem.Code
 		text, remedy string
 	}{
 		{
@@ -97,10 +97,10 @@ func (o *overlaps) logChanged() {
 		for apex := range o.order {
 			name := wire.NameString([]byte(apex))
 			zones := plain.List(kind.found[apex], plain.MaxListed)
-			var warning plain.Problem
+			var warning problem.Problem
 			if zones != "" {
 				text := fmt.Sprintf("%s: %s (catalog %s)", kind.text, zones, name)
-				warning = plain.Problem{Code: kind.code, Zone: name, Text: text, Remedy: kind.remedy}
+				warning = problem.Problem{Code: kind.code, Zone: name, Text: text, Remedy: kind.remedy}
 			}
 			o.sec.mu.Lock()
 			before := o.sec.catalogs[apex].skipped[i]

@@ -18,7 +18,7 @@ import (
 
 // Problems lists the zones that can't be served or fail to refresh, the catalogs whose newest version was
 // refused, and skipped catalog members.
-func (sec *Secondary) Problems(now time.Time) []plain.Problem {
+func (sec *Secondary) Problems(now time.Time) []problem.Problem {
 	states := sec.states(func(s *refresh.State) bool { return copyState(s) != control.StateServing || s.LastError != "" })
 	return slices.Concat(unserved(states), sec.catalogProblems(), sec.unrefreshed(states, now, true), sec.unrefreshed(states, now, false))
 }
@@ -47,7 +47,7 @@ func (sec *Secondary) Count() (zones int) {
 }
 
 // unserved describes the first zones that can't be served, and counts the others.
-func unserved(states []refresh.State) (list []plain.Problem) {
+func unserved(states []refresh.State) (list []problem.Problem) {
 	more := 0
 	for _, s := range states {
 		if copyState(&s) == control.StateServing {
@@ -70,32 +70,32 @@ func unserved(states []refresh.State) (list []plain.Problem) {
 		if s.LastError != "" {
 			text += ": " + s.LastError
 		}
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: code, Zone: name, Text: "zone " + name + " " + text, Remedy: refreshRemedy(name), Unready: true,
 		})
 	}
 	if more > 0 {
 		text := fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more)
-		list = append(list, plain.Problem{
+		list = append(list, problem.Problem{
 			Code: problem.MoreZonesUnserved, Text: text, Remedy: "geodns zone status lists them", Unready: true,
 		})
 	}
 	return list
 }
 
-func (sec *Secondary) catalogProblems() (list []plain.Problem) {
+func (sec *Secondary) catalogProblems() (list []problem.Problem) {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	for apex, c := range sec.catalogs {
 		name := wire.NameString([]byte(apex))
 		if c.held != nil {
 			text := "catalog " + name + " was not updated: " + c.held.Error() + c.describeDropped()
-			list = append(list, plain.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text, Unready: true})
+			list = append(list, problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text, Unready: true})
 		}
 		list = append(list, c.skipped[:]...)
 	}
-	list = slices.DeleteFunc(list, func(p plain.Problem) bool { return p.Code == "" })
-	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
+	list = slices.DeleteFunc(list, func(p problem.Problem) bool { return p.Code == "" })
+	slices.SortFunc(list, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return list
 }
 
@@ -114,7 +114,7 @@ func (c *consumed) describeDropped() string {
 
 // unrefreshed returns one warning about the served zones that are failing to refresh, if any. If lost is
 // true, it covers zones whose primary is considered lost; otherwise it covers the rest.
-func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bool) []plain.Problem {
+func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bool) []problem.Problem {
 	n, since := 0, time.Time{}
 	var first refresh.State // first to expire
 	for _, s := range states {
@@ -145,7 +145,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
-	return []plain.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
+	return []problem.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
 }
 
 // refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.

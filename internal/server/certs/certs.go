@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 )
@@ -153,7 +152,7 @@ func logValidity(log *slog.Logger, cfg config.TLS, cert *tls.Certificate) (texts
 }
 
 // Problems lists refused files, and a certificate that is not valid now.
-func (c *Current) Problems() (list []plain.Problem) {
+func (c *Current) Problems() (list []problem.Problem) {
 	cert := c.current.Load()
 	if cert == nil {
 		return nil
@@ -161,10 +160,10 @@ func (c *Current) Problems() (list []plain.Problem) {
 	cfg := *c.uses.Load()
 	unready := len(cfg.Listen) > 0 // DNS does not depend on the API
 	if text := c.refused.Load(); text != nil {
-		list = append(list, plain.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", Unready: unready})
+		list = append(list, problem.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", Unready: unready})
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
-		list = append(list, plain.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), Unready: unready})
+		list = append(list, problem.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), Unready: unready})
 	}
 	return list
 }

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
 // CertificateProblems lists the nodes whose last probe saw a certificate that has expired, or soon will.
-func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
+func (m *Monitor) CertificateProblems(now time.Time) (list []problem.Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
@@ -19,7 +18,7 @@ func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
 			continue
 		}
 		ends := t.last.Certificate.NotAfter
-		p := plain.Problem{Code: problem.CertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
+		p := problem.Problem{Code: problem.CertificateExpiring, Zone: t.zone, Remedy: "renew it on the node, and reload its service"}
 		p.Node = t.key.Node()
 		verb := "expires"
 		if now.After(ends) {
@@ -33,6 +32,6 @@ func (m *Monitor) CertificateProblems(now time.Time) (list []plain.Problem) {
 		}
 		list = append(list, p)
 	}
-	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortFunc(list, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(list)
 }

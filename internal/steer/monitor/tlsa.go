@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -24,7 +23,7 @@ type presented struct {
 }
 
 // TLSAProblems lists the mail servers whose last certificate matches none of their TLSA records in w.
-func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
+func (m *Monitor) TLSAProblems(w *world.World) (list []problem.Problem) {
 	chains := m.chains()
 	if len(chains) == 0 {
 		return nil
@@ -38,7 +37,7 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
 				tlsaName := zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", c.port, host))
 				records, owner := w.Records([]byte(tlsaName), wire.TypeTLSA)
 				if record := c.Mismatch(records); record != "" {
-					list = append(list, plain.Problem{
+					list = append(list, problem.Problem{
 						Code: problem.TLSAMismatch,
 						Node: a.String(),
 						Text: fmt.Sprintf("the certificate of %s at %s matches no TLSA record that counts, "+

@@ -25,12 +25,12 @@ type Trial struct {
 }
 
 // Problem describes the trial for the status and the log.
-func (t *Trial) Problem() plain.Problem {
+func (t *Trial) Problem() problem.Problem {
 	code, effect := problem.CheckOnTrial, "the previous check decides until"
 	if t.Expired {
 		code, effect = problem.CheckTrialExpired, "the edit has been in force since"
 	}
-	return plain.Problem{
+	return problem.Problem{
 		Code: code, Zone: t.Zone,
 		Text: fmt.Sprintf("no node passes the edited check %s in %s (%s): %s: %s; %s %s",
 			t.Check, t.Zone, t.Edit, t.Node, t.Failure, effect, t.Until.UTC().Format(time.RFC3339)),

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -35,7 +34,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	}
 	verify := sync.OnceValue(func() error { return j.judgeCheckout(ctx) })
 	for _, p := range status.Problems {
-		shrinks := func(o plain.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
+		shrinks := func(o problem.Problem) bool { return o.Code == problem.HeldFileShrinks && o.Zone == p.Zone }
 		if p.Code == problem.FileHeld && p.Zone != "" && !slices.ContainsFunc(status.Problems, shrinks) {
 			if rejected := verify(); rejected != nil {
 				return fmt.Errorf("the commit in the checkout is rejected, so %s is not loaded: %w", p.Zone, rejected)
@@ -43,7 +42,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 			err = errors.Join(err, j.accept(ctx, server, p))
 		}
 	}
-	if slices.ContainsFunc(status.Problems, func(p plain.Problem) bool { return p.Code == problem.FileMissing }) {
+	if slices.ContainsFunc(status.Problems, func(p problem.Problem) bool { return p.Code == problem.FileMissing }) {
 		err = errors.Join(err, j.removeDeleted(ctx, server, verify))
 	}
 	if err != nil {
@@ -52,7 +51,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	return nil
 }
 
-func (j *Job) accept(ctx context.Context, server *control.Client, held plain.Problem) error {
+func (j *Job) accept(ctx context.Context, server *control.Client, held problem.Problem) error {
 	zone := held.Zone
 	z, err := server.Zone(ctx, zone)
 	if err != nil {

@@ -1,9 +1,11 @@
-package plain
+package problem
 
 import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"geodns/internal/base/plain"
 )
 
 func TestArrange(t *testing.T) {
@@ -20,15 +22,15 @@ func TestArrange(t *testing.T) {
 }
 
 func TestArrangeCapsEachCode(t *testing.T) {
-	for n, last := range map[int]string{MaxListed + 1: "z20.", 50: "30 more problems of this kind (many)"} {
+	for n, last := range map[int]string{plain.MaxListed + 1: "z20.", 50: "30 more problems of this kind (many)"} {
 		var all []Problem
 		for i := range n {
 			zone := fmt.Sprintf("z%02d.", n-1-i)
 			all = append(all, Problem{Code: "many", Zone: zone, Text: zone, Unready: true})
 		}
 		reasons, warnings := Lines(Arrange(append(all, Problem{Code: "one", Text: "kept"})))
-		if len(reasons) != MaxListed+1 || reasons[0] != "z00." || reasons[MaxListed] != last || len(warnings) != 1 {
-			t.Errorf("%d problems: Lines = %q, %q; want %d reasons from z00. to %q, and one warning", n, reasons, warnings, MaxListed+1, last)
+		if len(reasons) != plain.MaxListed+1 || reasons[0] != "z00." || reasons[plain.MaxListed] != last || len(warnings) != 1 {
+			t.Errorf("%d problems: Lines = %q, %q; want %d reasons from z00. to %q, and one warning", n, reasons, warnings, plain.MaxListed+1, last)
 		}
 	}
 }
