@@ -42,7 +42,7 @@
 //   - 1.3 added amendments. The server replaces them with a snapshot at shutdown, so older
 //     releases miss them only after a crash.
 //   - 1.4 added the catalog and label of member zones, at the end of their heads, and state
-//     entries for recovered drains. Package handout keeps a file of its own beside the store.
+//     entries for recovered drains. Package cached keeps a file of its own beside the store.
 //   - 1.5 changed no encoding. It added verdicts of host names, entries for drains of one name,
 //     steering memory for pools and steps of several sites, and the records that signing generates.
 //   - 1.6 changed no encoding. It added state entries for the role and for held files, the stamp

@@ -108,8 +108,8 @@ var mayImport = map[string][]string{
 
 	// What is handed readers by daemon.
 	"internal/control":              {"base/osfile", "base/lists", "base/handover", "base/plain", "base/problem", "dns/lineage"},
-	"internal/operate/handout":      {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
-	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/handout", "control", "geo/place", "health", "base/plain", "base/problem", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
+	"internal/operate/cached":       {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
+	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/cached", "control", "geo/place", "health", "base/plain", "base/problem", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
 	"internal/base/problem":         {"base/plain"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
@@ -141,7 +141,7 @@ var mayImport = map[string][]string{
 	"internal/owners/versions":           {"owners/risk", "base/atomicfile", "base/plain", "owners/files", "owners/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "dns/dnssec", "owners/settings", "steer/world", "dns/alias", "dns/steertxt"},
 	"internal/daemon/probing":            {"base/problem", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
 	"internal/daemon/process":            {"base/due", "config", "server"},
-	"internal/operate/admin":             {"base/due", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
+	"internal/operate/admin":             {"base/due", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/cached", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet"},
 	"internal/tools/backup":              {"base/atomicfile", "config", "control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/operate/handout"
+	"geodns/internal/operate/cached"
 	"geodns/internal/operate/overview"
 	"geodns/internal/owners/versions"
 	"geodns/internal/server"
@@ -122,7 +122,7 @@ func (ad *Admin) ledgerFile() string {
 func (ad *Admin) startLedger(ctx context.Context, wg *sync.WaitGroup) {
 	path, store := ad.ledgerFile(), ad.Settings.Start.Store
 	data, _ := os.ReadFile(path) // the ledger can do without
-	ledger := handout.New(data, ad.reachedSecondaries)
+	ledger := cached.New(data, ad.reachedSecondaries)
 	ad.meter.Ledger = ledger
 	ad.World.Observe(ledger.Serve)
 	wg.Go(func() { ledger.Run(ctx, path, store) })
@@ -166,7 +166,7 @@ func (ad *Admin) secondariesOf(apex []byte) (list []netip.AddrPort) {
 
 func (ad *Admin) askSecondary(
 	ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
-) (handout.Reply, error) {
+) (cached.Reply, error) {
 	via := dnsclient.Client{Source: ad.Settings.SourceFor(server.Addr()), Control: ad.Settings.GuardFor(server).Control}
-	return handout.Ask(ctx, via, server, client, name, t)
+	return cached.Ask(ctx, via, server, client, name, t)
 }

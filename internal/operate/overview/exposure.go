@@ -12,7 +12,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/operate/handout"
+	"geodns/internal/operate/cached"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
@@ -113,7 +113,7 @@ func notMonitored(servers []string) string {
 	return "servers " + join(servers) + " are not monitored from here"
 }
 
-func (e *exposure) add(s *survey, o *handout.Offer) {
+func (e *exposure) add(s *survey, o *cached.Offer) {
 	name := short(o.Name)
 	switch {
 	case !o.Left.IsZero():
@@ -139,7 +139,7 @@ func (e *exposure) add(s *survey, o *handout.Offer) {
 }
 
 // laggedNames returns the names for which resolvers may still have an answer of a secondary that was late.
-func laggedNames(offers []handout.Offer, now time.Time) map[string]bool {
+func laggedNames(offers []cached.Offer, now time.Time) map[string]bool {
 	names := map[string]bool{}
 	for _, o := range offers {
 		if !o.Spare && o.Expires.After(now) && (o.Late.IsValid() || o.Prolonged()) {
@@ -151,7 +151,7 @@ func laggedNames(offers []handout.Offer, now time.Time) map[string]bool {
 
 // madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and the
 // node failed after this server withdrew the offer.
-func (s *survey) madeBySecondary(o *handout.Offer) bool {
+func (s *survey) madeBySecondary(o *cached.Offer) bool {
 	n := s.byAddr[o.Addr]
 	failedLater := n != nil && n.failure != nil && n.failure.Since.After(o.Left)
 	return o.Prolonged() && failedLater && !s.unusedStandby(n, o)
@@ -159,7 +159,7 @@ func (s *survey) madeBySecondary(o *handout.Offer) bool {
 
 // unusedStandby reports whether a node was a healthy standby when its spare offer was withdrawn, and an earlier step of
 // the failover has been up ever since. A secondary then had no reason to send clients to the node.
-func (s *survey) unusedStandby(n *node, o *handout.Offer) bool {
+func (s *survey) unusedStandby(n *node, o *cached.Offer) bool {
 	at := slices.IndexFunc(n.names, func(of *name) bool { return of.Name == short(o.Name) && of.census.Type == o.Type })
 	if !o.Checked || at < 0 || n.names[at].inputs.Slots == nil {
 		return false
@@ -224,7 +224,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 	ctx, cancel := context.WithDeadline(context.Background(), s.askUntil)
 	defer cancel()
 	servers, about := s.secondariesFor(names)
-	replies, errs := make([]handout.Reply, len(servers)), make([]error, len(servers))
+	replies, errs := make([]cached.Reply, len(servers)), make([]error, len(servers))
 	var queries sync.WaitGroup
 	for i, server := range servers {
 		n := about[i]
@@ -236,7 +236,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		n := about[i]
 		found := where(r.Addrs, func(a netip.Addr) bool { return addrs[a] })
 		for _, a := range found {
-			s.Meter.Ledger.Seen(handout.Offer{Key: handout.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
+			s.Meter.Ledger.Seen(cached.Offer{Key: cached.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
 		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.mostHosts()
 		if errs[i] != nil {

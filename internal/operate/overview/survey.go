@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
-	"geodns/internal/operate/handout"
+	"geodns/internal/operate/cached"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
@@ -42,7 +42,7 @@ type survey struct {
 	byName map[string]*world.Served           // the steered zones
 	copies map[string]*control.TransferStatus // by zone, on first use
 	// offers and knownSince come from the Ledger, on first use.
-	offers     []handout.Offer
+	offers     []cached.Offer
 	knownSince time.Time
 	lagged     map[string]bool // see laggedNames
 	askUntil   time.Time

@@ -1,4 +1,4 @@
-package handout
+package cached
 
 import (
 	"context"
