@@ -29,7 +29,7 @@ import (
 // a sticky failover waited for them forever.
 func TestFailoverWithoutIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var keeper *conditions.Keeper
+		var keeper *conditions.WorldKeeper
 		var dead atomic.Pointer[netip.Addr]
 		m := monitor.New(monitor.Options{
 			Prober: monitortest.Prober(func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {

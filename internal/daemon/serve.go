@@ -99,7 +99,7 @@ type instance struct {
 	secondary *secondary.Secondary
 	judge     *risk.Judge
 	files     *files.Loader
-	keys      *keys.Keeper
+	keys      *keys.KeyKeeper
 	member    *member.Member // nil without fleet.servers
 	exchanger *transfer.Exchanger
 	server    *server.Server
@@ -160,7 +160,7 @@ func (d *instance) prepare() (err error) {
 	d.upgrade.requests = make(chan process.Upgrade, 1)
 	d.upgrade.carried.Replays = update.NewReplays()
 	if d.resumed != nil {
-		d.geography = &geography.Data{Keeper: d.shared.geography, Files: cfg.Geo, Log: d.Log, Config: d.Settings.Config}
+		d.geography = &geography.Data{TableKeeper: d.shared.geography, Files: cfg.Geo, Log: d.Log, Config: d.Settings.Config}
 		return nil
 	}
 	if err := d.shared.certificates.Open(cfg.TLS, d.Log); err != nil {
@@ -170,7 +170,7 @@ func (d *instance) prepare() (err error) {
 		d.Log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
 	d.geography.Config = d.Settings.Config
-	d.shared.geography = d.geography.Keeper
+	d.shared.geography = d.geography.TableKeeper
 	return d.fatalDuringUpgrade(err)
 }
 

@@ -38,7 +38,7 @@ type shared struct {
 	started time.Time
 	// These outlast a failed upgrade, because their files may be the reason why it failed.
 	certificates certs.Current
-	geography    *geo.Keeper
+	geography    *geo.TableKeeper
 	reloads      files.History
 }
 

@@ -31,7 +31,7 @@ type library struct {
 	path    string
 	store   *zonestore.Store
 	holder  *world.Current
-	keeper  *conditions.Keeper
+	keeper  *conditions.WorldKeeper
 	strict  bool
 	updates bool
 	sealed  bool

@@ -15,7 +15,7 @@ import (
 
 func TestLayers(t *testing.T) {
 	f := newFolder(t)
-	f.k = NewKeeper(Options{
+	f.k = NewTableKeeper(Options{
 		Databases: []string{database(t, "GeoIP2-City")}, Networks: f.path("nets"), Whois: f.path("whois"),
 		Feeds: []Feed{{File: f.path("a")}, {File: f.path("b")}},
 	})
@@ -157,10 +157,10 @@ func TestFeedLimits(t *testing.T) {
 
 // Regression test: status blocked while a database was being parsed, which would deadlock here.
 func TestStatusDuringReload(t *testing.T) {
-	var k *Keeper
-	k = NewKeeper(Options{BuiltIn: func() (World, error) {
+	var k *TableKeeper
+	k = NewTableKeeper(Options{BuiltIn: func() (World, error) {
 		if k.Warnings(time.Time{}) != nil || k.Err() != nil {
-			t.Error("a new Keeper has warnings or an error, want none before the first Reload")
+			t.Error("a new TableKeeper has warnings or an error, want none before the first Reload")
 		}
 		return World{}, os.ErrInvalid
 	}})

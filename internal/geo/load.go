@@ -23,15 +23,15 @@ const maxFile = 1 << 30
 // Load reads all sources and flattens them into a Table. Errors include the file, the position if
 // known, and a remedy.
 func Load(o Options) (*Table, error) {
-	t, _, err := NewKeeper(o).Reload()
+	t, _, err := NewTableKeeper(o).Reload()
 	if err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// Keeper keeps a Table in sync with its source files. It is safe for concurrent use.
-type Keeper struct {
+// TableKeeper keeps a Table in sync with its source files. It is safe for concurrent use.
+type TableKeeper struct {
 	o Options
 	// last is atomic so that readers need not wait for Reload, which may hold mu for seconds.
 	last atomic.Pointer[outcome]
@@ -53,9 +53,9 @@ type outcome struct {
 	losses []loss
 }
 
-// NewKeeper returns an empty Keeper. Call Reload to load the sources.
-func NewKeeper(o Options) *Keeper {
-	k := &Keeper{o: o, databases: databasesOf(o), layers: layersOf(o)}
+// NewTableKeeper returns an empty TableKeeper. Call Reload to load the sources.
+func NewTableKeeper(o Options) *TableKeeper {
+	k := &TableKeeper{o: o, databases: databasesOf(o), layers: layersOf(o)}
 	k.last.Store(&outcome{})
 	return k
 }
@@ -64,13 +64,13 @@ func NewKeeper(o Options) *Keeper {
 // error means that a file was rejected and its last good content is still in use; another file may
 // still have changed the Table. A file that has never loaded is omitted. Until a database has
 // loaded, the built-in data is used.
-func (k *Keeper) Reload() (t *Table, changed bool, err error) {
+func (k *TableKeeper) Reload() (t *Table, changed bool, err error) {
 	return k.ReloadWithin(mistake.Policy{})
 }
 
 // ReloadWithin is like Reload, but applies the shrink limit to each file. A file that exceeds it is no error, but
 // is listed by Losses. The zero Policy accepts the files that were held back.
-func (k *Keeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, err error) {
+func (k *TableKeeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer func() { k.last.Store(&outcome{k.table, k.err, k.guard.losses}) }()
@@ -117,7 +117,7 @@ func (k *Keeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, err err
 }
 
 // markChanged makes the next reload read some files again.
-func (k *Keeper) markChanged(files []string) {
+func (k *TableKeeper) markChanged(files []string) {
 	if slices.Contains(files, k.o.Networks) {
 		k.networks = stamp{}
 	}
@@ -129,19 +129,19 @@ func (k *Keeper) markChanged(files []string) {
 }
 
 // Loaded returns the Table from the last Reload, or nil.
-func (k *Keeper) Loaded() *Table { return k.last.Load().table }
+func (k *TableKeeper) Loaded() *Table { return k.last.Load().table }
 
 // Err returns the error from the last Reload.
-func (k *Keeper) Err() error { return k.last.Load().err }
+func (k *TableKeeper) Err() error { return k.last.Load().err }
 
 // stale reports whether any file has changed since the last attempt to load it.
-func (k *Keeper) stale() bool {
+func (k *TableKeeper) stale() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.filesChanged()
 }
 
-func (k *Keeper) filesChanged() bool {
+func (k *TableKeeper) filesChanged() bool {
 	return stampOf(k.o.Networks) != k.networks || slices.ContainsFunc(slices.Concat(k.databases, k.layers), (*layer).stale)
 }
 
@@ -192,7 +192,7 @@ func readBuiltIn(o Options) (*Table, error) {
 
 // overlayNetworks reads the custom networks file and applies it on top of lower. The Table is nil if the
 // file has an error, or is held back.
-func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
+func (k *TableKeeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 	if k.o.Networks == "" {
 		return lower, stamp{}, nil
 	}

@@ -16,12 +16,12 @@ import (
 type folder struct {
 	*testing.T
 	dir string
-	k   *Keeper
+	k   *TableKeeper
 }
 
 func newFolder(t *testing.T) *folder {
 	f := &folder{T: t, dir: t.TempDir()}
-	f.k = NewKeeper(Options{Databases: []string{f.path("db")}, Networks: f.path("nets")})
+	f.k = NewTableKeeper(Options{Databases: []string{f.path("db")}, Networks: f.path("nets")})
 	return f
 }
 
@@ -63,8 +63,8 @@ func countryAt(t *Table, addr string) string {
 	return t.Place(n).Country
 }
 
-// A Keeper reloads changed files and keeps the previous content of rejected ones.
-func TestKeeper(t *testing.T) {
+// A TableKeeper reloads changed files and keeps the previous content of rejected ones.
+func TestTableKeeper(t *testing.T) {
 	f := newFolder(t)
 	city, asn := read(t, database(t, "GeoIP2-City")), read(t, database(t, "GeoLite2-ASN"))
 	f.expect(true, "file not found", "", "")
@@ -102,7 +102,7 @@ func TestKeeper(t *testing.T) {
 }
 
 // An in-place write keeps the inode and size, so only the timestamps reveal the change.
-func TestKeeperInPlace(t *testing.T) {
+func TestTableKeeperInPlace(t *testing.T) {
 	f := newFolder(t)
 	f.replace("db", read(t, database(t, "GeoIP2-City")))
 	f.replace("nets", []byte("192.0.2.0/24,US\n"))
@@ -202,7 +202,7 @@ func TestWatch(t *testing.T) {
 func TestWatchSweeps(t *testing.T) {
 	f := newFolder(t)
 	f.must(os.Mkdir(f.path("sub"), 0o700))
-	f.k = NewKeeper(Options{Networks: f.path("sub/nets")})
+	f.k = NewTableKeeper(Options{Networks: f.path("sub/nets")})
 	told := f.watch(WatchOptions{Sweep: 10 * time.Millisecond})
 	f.replace("sub/nets", []byte("192.0.2.0/24,US\n"))
 	f.until(told, "US")
@@ -216,7 +216,7 @@ func TestWatchSweeps(t *testing.T) {
 func TestWatchNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	NewKeeper(Options{}).Watch(ctx, WatchOptions{}, func() { t.Error("Watch reported a change, although there are no files") })
+	NewTableKeeper(Options{}).Watch(ctx, WatchOptions{}, func() { t.Error("Watch reported a change, although there are no files") })
 }
 
 // Loading does not block on a named pipe.

@@ -44,7 +44,7 @@ func (l loss) warning() Error {
 		"restore the file, or end this warning with geodns reload --force", l.Loss)}
 }
 
-// guard applies the shrink limit to the files of a Keeper, whose lock protects it.
+// guard applies the shrink limit to the files of a TableKeeper, whose lock protects it.
 type guard struct {
 	policy mistake.Policy
 	// inUse has the number of networks in the accepted content of each file.
@@ -96,10 +96,10 @@ func (g *guard) setPolicy(p mistake.Policy) (held []string) {
 }
 
 // HasLosses reports whether a file has exceeded the shrink limit, so that another policy may change something.
-func (k *Keeper) HasLosses() bool { return len(k.last.Load().losses) > 0 }
+func (k *TableKeeper) HasLosses() bool { return len(k.last.Load().losses) > 0 }
 
 // Losses returns a warning for each file that has exceeded the shrink limit, and has not been repaired.
-func (k *Keeper) Losses(now time.Time) (list []Error) {
+func (k *TableKeeper) Losses(now time.Time) (list []Error) {
 	for _, l := range k.last.Load().losses {
 		if l.applies(now) {
 			list = append(list, l.warning())

@@ -28,7 +28,7 @@ func TestLosses(t *testing.T) {
 		"whois":    func(file string) Options { return Options{Whois: file} },
 	} {
 		file := filepath.Join(t.TempDir(), kind)
-		k := NewKeeper(options(file))
+		k := NewTableKeeper(options(file))
 		for i, step := range []struct {
 			policy         mistake.Policy
 			written, inUse int
@@ -82,7 +82,7 @@ func TestDeletedWhoisFileIsALoss(t *testing.T) {
 	if err := os.WriteFile(file, []byte("5.0.0.0/24,DE\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k := NewKeeper(Options{Whois: file})
+	k := NewTableKeeper(Options{Whois: file})
 	before, _, _ := k.Reload()
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)

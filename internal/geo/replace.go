@@ -10,7 +10,7 @@ import (
 	"geodns/internal/base/atomicfile"
 )
 
-// Replace writes a file atomically, so that a Keeper never sees partial content, even after a
+// Replace writes a file atomically, so that a TableKeeper never sees partial content, even after a
 // crash. The parameter "like" is the path of the configured file, whose permissions are copied if
 // it exists. Symbolic links are followed only when writing the configured file itself, since an
 // attacker could plant links next to it.

@@ -193,9 +193,9 @@ func TestSeveralDatabases(t *testing.T) {
 }
 
 // Each database is watched and keeps its last good content by itself.
-func TestKeeperOfSeveralDatabases(t *testing.T) {
+func TestTableKeeperOfSeveralDatabases(t *testing.T) {
 	f := newFolder(t)
-	f.k = NewKeeper(Options{Databases: []string{f.path("city"), f.path("own")}})
+	f.k = NewTableKeeper(Options{Databases: []string{f.path("city"), f.path("own")}})
 	own := func(code string) []byte {
 		return write(t, mmdbwriter.Options{}, records{"192.0.2.0/24": in(code)})
 	}

@@ -43,7 +43,7 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 }
 
 // Warnings returns the warnings for the current Table, and its Losses.
-func (k *Keeper) Warnings(now time.Time) []Error {
+func (k *TableKeeper) Warnings(now time.Time) []Error {
 	t := k.Loaded()
 	if t == nil {
 		return nil

@@ -28,7 +28,7 @@ type WatchOptions struct {
 // Watch calls onChange whenever a file has changed since the last attempt to load it, until the
 // context ends. Calls never overlap. onChange should call Reload; if a file was only half written,
 // it is called again on the next change.
-func (k *Keeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
+func (k *TableKeeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
 	o.Settle = cmp.Or(o.Settle, 100*time.Millisecond)
 	o.Sweep = cmp.Or(o.Sweep, time.Minute)
 	o.Interval = cmp.Or(o.Interval, 5*time.Second)
@@ -66,7 +66,7 @@ func (k *Keeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
 	}
 }
 
-func (k *Keeper) files() []string {
+func (k *TableKeeper) files() []string {
 	names := []string{k.o.Networks}
 	for _, l := range slices.Concat(k.databases, k.layers) {
 		names = append(names, l.File)

@@ -29,7 +29,7 @@ type Parts struct {
 	Settings   *settings.Current
 	Dir        *zonedir.Dir
 	World      *world.Current
-	Conditions *conditions.Keeper
+	Conditions *conditions.WorldKeeper
 	Publisher  *publish.Publisher
 	Aliases    *aliases.Follower
 

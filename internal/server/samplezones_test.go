@@ -78,7 +78,7 @@ func serveSamples(t testing.TB, limits config.RRL, moreFiles ...string) *samples
 
 // newExchanger applies and compiles updates, but does not publish them. It accepts NOTIFY for
 // vip.example.
-func newExchanger(k *conditions.Keeper, p *publish.Publisher) *transfer.Exchanger {
+func newExchanger(k *conditions.WorldKeeper, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
 		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
 		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func([]byte, netip.Addr, *uint32) bool { return true },

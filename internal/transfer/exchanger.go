@@ -46,7 +46,7 @@ type Zones interface {
 	Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
 }
 
-// Keys guards the copies of signed zones. keys.Keeper implements it.
+// Keys guards the copies of signed zones. keys.KeyKeeper implements it.
 type Keys interface {
 	// MayTransfer returns an error if the served version could replace a copy that has other keys.
 	MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error
@@ -55,7 +55,7 @@ type Keys interface {
 // Options configures an Exchanger.
 type Options struct {
 	// Conditions has the served zones and the failover decisions.
-	Conditions *conditions.Keeper
+	Conditions *conditions.WorldKeeper
 	Rules      Rules
 	Zones      Zones
 	Keys       Keys // may be nil

@@ -27,8 +27,8 @@ func newPair(t *testing.T, f *stored) *pair {
 	p := &pair{t: t, secondary: newServer(t), link: decision.Connected}
 	p.startPrimary(f)
 	s := p.secondary
-	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
-	s.Publisher = New(s.Keeper, s.o)
+	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
+	s.Publisher = New(s.WorldKeeper, s.o)
 	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	return p
 }

@@ -89,13 +89,13 @@ type Publisher struct {
 	// Drifts knows how updates have changed the records of the files.
 	Drifts *Drifts
 
-	conditions *conditions.Keeper
+	conditions *conditions.WorldKeeper
 	o          Options
 	locks      *locks
 }
 
 // New returns a Publisher.
-func New(k *conditions.Keeper, o Options) *Publisher {
+func New(k *conditions.WorldKeeper, o Options) *Publisher {
 	o.Rules = cmp.Or[Rules](o.Rules, standalone{})
 	o.Secondaries = cmp.Or[Secondaries](o.Secondaries, standalone{})
 	if o.Served == nil {
@@ -324,7 +324,7 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 // or nil.
 func (p *Publisher) Serving(apex []byte) *zone.Zone { return serving(p.conditions, apex) }
 
-func serving(k *conditions.Keeper, apex []byte) *zone.Zone {
+func serving(k *conditions.WorldKeeper, apex []byte) *zone.Zone {
 	if s := k.World().Zones.Get(apex); s != nil {
 		return s.Zone
 	}

@@ -142,7 +142,7 @@ func (w *watch) Verdicts() *health.Verdicts {
 type server struct {
 	t fataler
 	*Publisher
-	*conditions.Keeper
+	*conditions.WorldKeeper
 	live     *world.Current
 	watch    *watch
 	reported []string
@@ -158,11 +158,11 @@ func newServerOf(t fataler, store conditions.Store) *server {
 	if err != nil {
 		t.Fatalf("cannot load the geography: %v", err)
 	}
-	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
-	if err := s.Keeper.Start(); err != nil {
+	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
+	if err := s.WorldKeeper.Start(); err != nil {
 		t.Fatalf("cannot restore the stored state: %v", err)
 	}
-	s.Publisher = New(s.Keeper, Options{
+	s.Publisher = New(s.WorldKeeper, Options{
 		Rankings: steer.NewRankings(func() *geo.Table { return table }), Health: s.watch,
 		Failed: func(apex []byte, _ Trouble, _ error) { s.reported = append(s.reported, wire.NameString(apex)) },
 	})

@@ -46,8 +46,8 @@ func allocated(f func()) uint64 {
 func monitored(t *testing.T, zones ...*zone.Zone) *server {
 	m := monitor.New(monitor.Options{Prober: monitortest.Prober(nil), Log: slog.New(slog.DiscardHandler)})
 	s := &server{t: t, live: world.NewCurrent()}
-	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
-	s.Publisher = New(s.Keeper, Options{Health: m})
+	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
+	s.Publisher = New(s.WorldKeeper, Options{Health: m})
 	s.put(zones...)
 	return s
 }
@@ -98,8 +98,8 @@ func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 	for secondary, state := range map[bool]string{false: "", true: "NAME._state TXT \"v=state1; active=lon\"\n"} {
 		s, visited := &server{t: t, live: world.NewCurrent()}, map[string]bool{}
 		s.watch = newWatch(t, s.live)
-		s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: visits(visited)})
-		s.Publisher = New(s.Keeper, Options{
+		s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: visits(visited)})
+		s.Publisher = New(s.WorldKeeper, Options{
 			Health: s.watch, Rules: rules(func(apex []byte) ZoneSettings {
 				visited[wire.NameString(apex)] = true
 				return ZoneSettings{Copy: secondary, Transferable: true}

@@ -25,7 +25,7 @@ import (
 )
 
 // This file wires the simulation's name servers as the daemon does. Their schedule, monitor, fleet,
-// Keeper and steering are the real ones. Only the probes and the zone transfers are simulated.
+// WorldKeeper and steering are the real ones. Only the probes and the zone transfers are simulated.
 
 const (
 	simulatedApex = "\x03sim\x07example\x00"
@@ -39,7 +39,7 @@ type nameServer struct {
 	number  int
 	truth   *truth
 	monitor *monitor.Monitor
-	keeper  *conditions.Keeper
+	keeper  *conditions.WorldKeeper
 	chooser *steer.Chooser
 	slots   []uint32
 	// decisions holds the primary's records in the version that is served.

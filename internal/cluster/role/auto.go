@@ -44,9 +44,9 @@ type Replica interface {
 	Request(ctx context.Context, member string, r Request) error
 }
 
-// Auto is the part of a Keeper that exists only with fleet.etcd.
+// Auto is the part of a RoleKeeper that exists only with fleet.etcd.
 type Auto struct {
-	k        *Keeper
+	k        *RoleKeeper
 	id       uint64
 	replica  Replica
 	register *register
@@ -65,7 +65,7 @@ type Auto struct {
 	testimony atomic.Pointer[testimony] // the last one
 	loss      atomic.Pointer[Loss]      // the last one
 
-	// Keeper.acting guards these.
+	// RoleKeeper.acting guards these.
 	vacantSince  time.Time
 	retryAt      time.Time
 	startedEmpty bool // until noteOwnLoss has read etcd
@@ -81,7 +81,7 @@ type Carried struct {
 }
 
 // newAuto begins to read etcd at once, so that the lease lasts while an upgrade loads the zones.
-func newAuto(k *Keeper) *Auto {
+func newAuto(k *RoleKeeper) *Auto {
 	o := &k.o
 	a := &Auto{k: k, id: NewID(), replica: o.Replica, register: newRegister(o.Etcd), reread: due.NewSignal()}
 	a.ctx, a.stop = context.WithCancel(context.Background())
@@ -109,13 +109,13 @@ func (a *Auto) resumeTerm(c *Carried) *term {
 	return t
 }
 
-// Close stops all work. Keeper.Run calls it too.
+// Close stops all work. RoleKeeper.Run calls it too.
 func (a *Auto) Close() {
 	a.stop()
 	a.work.Wait()
 }
 
-// Carry returns what the next process needs. Keeper.Run must have returned.
+// Carry returns what the next process needs. RoleKeeper.Run must have returned.
 func (a *Auto) Carry() *Carried {
 	c := &Carried{ID: a.id, Role: a.storedRole()}
 	if t := a.term.Load(); t != nil {
@@ -169,7 +169,7 @@ func (a *Auto) resting() bool {
 	return at != nil && time.Since(*at) < restFor
 }
 
-// run begins the work that needs the zones. The store has its own watcher, because a disk that hangs can block the Keeper.
+// run begins the work that needs the zones. The store has its own watcher, because a disk that hangs can block the RoleKeeper.
 func (a *Auto) run() {
 	a.runTerm()
 	a.work.Go(a.callWitness)

@@ -19,7 +19,7 @@ type answer struct {
 	err      error
 }
 
-func (k *Keeper) ask(ctx context.Context, member string, r Report) answer {
+func (k *RoleKeeper) ask(ctx context.Context, member string, r Report) answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	versions, err := k.o.Host.VersionsOf(ctx, member)
@@ -53,7 +53,7 @@ func unanswered(answers []answer) (names []string) {
 
 // news returns a member's versions, once for each process and run that it reports, and again after a silence. The
 // list has one answer if ok is true. It asks in the background, so that a dead connection cannot delay learn.
-func (k *Keeper) news(ctx context.Context, heard map[string]Report) (answers []answer, ok bool) {
+func (k *RoleKeeper) news(ctx context.Context, heard map[string]Report) (answers []answer, ok bool) {
 	sameRun := func(a, b Report) bool { return a.Boot == b.Boot && a.Writer == b.Writer }
 	// A silent member has the zero Report, so its comparison is dropped too.
 	maps.DeleteFunc(k.compared, func(name string, then Report) bool { return !sameRun(heard[name], then) })
@@ -91,7 +91,7 @@ func (k *Keeper) news(ctx context.Context, heard map[string]Report) (answers []a
 
 // follow has the zones transferred that differ from the primary's. A copy from an earlier term is replaced
 // whatever its serial. One from this term that is ahead stays, because the primary is about to take it.
-func (k *Keeper) follow(ctx context.Context, heard map[string]Report) {
+func (k *RoleKeeper) follow(ctx context.Context, heard map[string]Report) {
 	s := k.State()
 	maps.DeleteFunc(heard, func(name string, r Report) bool {
 		writingPrimary := name == s.Primary && r.Role == s.Role && r.Phase == Writing
@@ -110,7 +110,7 @@ func (k *Keeper) follow(ctx context.Context, heard map[string]Report) {
 }
 
 // watchMembers stops writing if a member turns out to have versions that this server has forgotten or lost.
-func (k *Keeper) watchMembers(ctx context.Context, heard map[string]Report) {
+func (k *RoleKeeper) watchMembers(ctx context.Context, heard map[string]Report) {
 	theirs, ok := k.news(ctx, heard)
 	if !ok {
 		return
@@ -124,20 +124,20 @@ func (k *Keeper) watchMembers(ctx context.Context, heard map[string]Report) {
 	}
 }
 
-func (k *Keeper) logAhead() {
+func (k *RoleKeeper) logAhead() {
 	k.o.Log.Warn("a member has versions that this primary lacks, as after a lost, damaged or restored store: taking the newest copies",
 		"event", "member-ahead")
 }
 
 // tooEarly reports whether a new primary should wait before it compares versions.
-func (k *Keeper) tooEarly(heard map[string]Report) bool {
+func (k *RoleKeeper) tooEarly(heard map[string]Report) bool {
 	mayHearMore := len(heard) < len(k.o.Host.Others()) && time.Since(k.started) < HeardFor
 	return mayHearMore || time.Now().Before(k.retryAt)
 }
 
 // awaitsFence reports whether a new primary should wait for one of the members to adopt its role. Until then, that
 // member may still receive versions from the former primary.
-func (k *Keeper) awaitsFence(members map[string]Report) bool {
+func (k *RoleKeeper) awaitsFence(members map[string]Report) bool {
 	s := k.State()
 	for _, r := range members {
 		if r.Role != s.Role {
@@ -148,7 +148,7 @@ func (k *Keeper) awaitsFence(members map[string]Report) bool {
 }
 
 // establish lets the primary write, once it has the newest versions of the members that it hears.
-func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
+func (k *RoleKeeper) establish(ctx context.Context, heard map[string]Report) {
 	s := k.State()
 	mayWriteAlone := k.promoted || len(k.o.Host.Others()) == 0
 	if k.needsWitness(s) {
@@ -177,10 +177,10 @@ func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
 }
 
 // needsWitness reports whether a new term must be written to etcd, and take its versions from a witness (rule 3).
-func (k *Keeper) needsWitness(s State) bool { return s.Auto && !k.unchecked }
+func (k *RoleKeeper) needsWitness(s State) bool { return s.Auto && !k.unchecked }
 
 // carryOut takes the newest copies, and begins to write.
-func (k *Keeper) carryOut(ctx context.Context, d decision) {
+func (k *RoleKeeper) carryOut(ctx context.Context, d decision) {
 	s := k.State()
 	if s.Phase == Starting && (d.raise || len(d.take) > 0) {
 		k.logAhead()
@@ -212,7 +212,7 @@ func (k *Keeper) carryOut(ctx context.Context, d decision) {
 }
 
 // raise stores a role that names this server, and begins to gather.
-func (k *Keeper) raise(ctx context.Context, r lineage.Role) error {
+func (k *RoleKeeper) raise(ctx context.Context, r lineage.Role) error {
 	s := k.State()
 	if k.needsWitness(s) {
 		defer k.learn() // adopts the role from etcd
@@ -234,7 +234,7 @@ func (k *Keeper) raise(ctx context.Context, r lineage.Role) error {
 }
 
 // postpone notes why the primary cannot write yet.
-func (k *Keeper) postpone(why error) {
+func (k *RoleKeeper) postpone(why error) {
 	k.retryAt = time.Now().Add(retryAfter)
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -2,7 +2,7 @@
 // geodns promote, and a number fences: the higher term wins, and of equal terms the name that sorts
 // first. Nothing is elected or counted here, so two servers suffice.
 //
-// A Keeper only sends reports and gives orders to a Host, so a simulation can run it as it ships.
+// A RoleKeeper only sends reports and gives orders to a Host, so a simulation can run it as it ships.
 //
 //	following ──promote──► catching-up ──the primary hands over──► gathering ──► writing
 //	    │                                                              ▲          │  ▲

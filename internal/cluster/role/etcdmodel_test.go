@@ -92,13 +92,13 @@ func (p process) withEtcd(o Options) Options {
 	return o
 }
 
-func (s *server) running() (k *Keeper) {
+func (s *server) running() (k *RoleKeeper) {
 	s.locked(func() { k = s.keeper })
 	return k
 }
 
 func (s *server) upgrade() {
-	var k *Keeper
+	var k *RoleKeeper
 	var wrote bool
 	if s.locked(func() { k, wrote = s.keeper, s.state.Phase == Writing }); k != nil {
 		s.crash()

@@ -27,7 +27,7 @@ const (
 	handOverFor = 30 * time.Second
 )
 
-// Options configures a Keeper.
+// Options configures a RoleKeeper.
 type Options struct {
 	Name    string
 	Host    Host
@@ -43,8 +43,8 @@ type Options struct {
 	Carried *Carried
 }
 
-// Keeper owns a server's role. It is safe for concurrent use.
-type Keeper struct {
+// RoleKeeper owns a server's role. It is safe for concurrent use.
+type RoleKeeper struct {
 	// Auto is nil without fleet.etcd.
 	Auto *Auto
 
@@ -79,10 +79,10 @@ type Keeper struct {
 	obstacle     error // why the primary cannot begin to write
 }
 
-// New returns a Keeper. The caller must put its State in force before it calls Run.
-func New(o Options) *Keeper {
+// New returns a RoleKeeper. The caller must put its State in force before it calls Run.
+func New(o Options) *RoleKeeper {
 	now := time.Now()
-	k := &Keeper{
+	k := &RoleKeeper{
 		o: o, started: now, primaryHeard: now, announce: due.NewSignal(), acting: make(chan struct{}, 1),
 		compared: map[string]Report{}, asking: map[string]bool{}, answers: make(chan answer),
 		state: State{Writer: lineage.Writer{Role: o.Role}, Phase: Following, Since: now, Auto: o.Etcd != nil},
@@ -111,7 +111,7 @@ func New(o Options) *Keeper {
 func NewID() uint64 { return rand.Uint64() | 1 }
 
 // State returns the current state.
-func (k *Keeper) State() State {
+func (k *RoleKeeper) State() State {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.state
@@ -134,7 +134,7 @@ type View struct {
 }
 
 // View returns what is known now.
-func (k *Keeper) View() View {
+func (k *RoleKeeper) View() View {
 	heard := k.heard()
 	k.mu.Lock()
 	v := View{State: k.state, Heard: heard, PrimaryHeard: k.primaryHeard, Obstacle: k.obstacle, Former: k.former, Replaced: k.replaced}
@@ -149,7 +149,7 @@ func (k *Keeper) View() View {
 }
 
 // heard returns the reports of the listed members.
-func (k *Keeper) heard() map[string]Report {
+func (k *RoleKeeper) heard() map[string]Report {
 	all := k.o.Network.Heard()
 	listed := map[string]Report{}
 	for _, name := range k.o.Host.Others() {
@@ -168,7 +168,7 @@ func direct(heard map[string]Report) map[string]Report {
 }
 
 // Run reports and follows the role until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *RoleKeeper) Run(ctx context.Context) {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	announcing.Go(func() { k.announceLoop(ctx) })
@@ -186,7 +186,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // act takes k.acting, unless ctx is done.
-func (k *Keeper) act(ctx context.Context) bool {
+func (k *RoleKeeper) act(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
 	}
@@ -199,7 +199,7 @@ func (k *Keeper) act(ctx context.Context) bool {
 }
 
 // announceLoop has a goroutine of its own, so that a server is heard while it fetches zones.
-func (k *Keeper) announceLoop(ctx context.Context) {
+func (k *RoleKeeper) announceLoop(ctx context.Context) {
 	for tick := time.Tick(announceEvery); ; {
 		heard := k.heard()
 		k.mu.Lock()
@@ -220,7 +220,7 @@ func (k *Keeper) announceLoop(ctx context.Context) {
 }
 
 // tell edits the report, and sends it if that changes it.
-func (k *Keeper) tell(edit func(*Report)) {
+func (k *RoleKeeper) tell(edit func(*Report)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	was := k.report
@@ -230,14 +230,14 @@ func (k *Keeper) tell(edit func(*Report)) {
 	}
 }
 
-func (k *Keeper) ownReport() Report {
+func (k *RoleKeeper) ownReport() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.report
 }
 
 // step does what the reports require.
-func (k *Keeper) step(ctx context.Context) {
+func (k *RoleKeeper) step(ctx context.Context) {
 	heard := direct(k.learn())
 	if k.Auto != nil {
 		k.Auto.step(ctx)
@@ -257,7 +257,7 @@ func (k *Keeper) step(ctx context.Context) {
 }
 
 // learn adopts the highest role that is reported, and returns the reports.
-func (k *Keeper) learn() map[string]Report {
+func (k *RoleKeeper) learn() map[string]Report {
 	heard := k.heard()
 	s := k.State()
 	highest, namedInEtcd := k.highestRole(s.Role, heard)
@@ -293,7 +293,7 @@ func (k *Keeper) learn() map[string]Report {
 
 // highestRole returns the highest of the current role, the one in etcd and those in the reports. namedInEtcd is true if
 // etcd has a higher role than the current one, and names this process as its leader.
-func (k *Keeper) highestRole(current lineage.Role, heard map[string]Report) (highest lineage.Role, namedInEtcd bool) {
+func (k *RoleKeeper) highestRole(current lineage.Role, heard map[string]Report) (highest lineage.Role, namedInEtcd bool) {
 	highest = current
 	if k.Auto != nil {
 		if r, _ := k.Auto.register.last(); r.Role.Compare(highest) > 0 {
@@ -310,7 +310,7 @@ func (k *Keeper) highestRole(current lineage.Role, heard map[string]Report) (hig
 }
 
 // enter puts a state in force, and only then reports it.
-func (k *Keeper) enter(s State) {
+func (k *RoleKeeper) enter(s State) {
 	was := k.State()
 	if s.Phase.Leads() && !was.Phase.Leads() {
 		s.Run = NewID()
@@ -359,7 +359,7 @@ func (k *Keeper) enter(s State) {
 }
 
 // enterPhase changes only the phase.
-func (k *Keeper) enterPhase(p Phase) {
+func (k *RoleKeeper) enterPhase(p Phase) {
 	s := k.State()
 	s.Phase = p
 	k.enter(s)

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// The model runs Keepers, stamps and the comparison of files as they ship, on a simulated clock. The network,
+// The model runs RoleKeepers, stamps and the comparison of files as they ship, on a simulated clock. The network,
 // the store and the transfer of the one zone are modelled.
 
 const (
@@ -90,7 +90,7 @@ type server struct {
 	machine
 
 	// These belong to the running process. keeper is nil if there is none.
-	keeper  *Keeper
+	keeper  *RoleKeeper
 	alive   context.Context
 	stop    func()
 	state   State
@@ -191,7 +191,7 @@ func (s *server) crash() {
 }
 
 func (s *server) promote(force bool) (p Promotion, err error) {
-	var k *Keeper
+	var k *RoleKeeper
 	var ctx context.Context
 	if s.locked(func() { k, ctx = s.keeper, s.alive }); k == nil {
 		return p, errors.New("not running")

@@ -38,7 +38,7 @@ type Promotion struct {
 }
 
 // Promote makes this server the primary, and waits until it writes. With dryRun it changes nothing.
-func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, error) {
+func (k *RoleKeeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, error) {
 	if !k.act(ctx) {
 		return Promotion{}, errors.New("the server is busy or stopping; try again")
 	}
@@ -72,7 +72,7 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 }
 
 // becomePrimary carries out a promotion that may go ahead, and adds the outcome to p.
-func (k *Keeper) becomePrimary(ctx context.Context, p *Promotion, force bool) error {
+func (k *RoleKeeper) becomePrimary(ctx context.Context, p *Promotion, force bool) error {
 	// In a switchover the former primary has begun the term. A Release without fleet.etcd keeps its term.
 	needsTerm := p.Kind != Switchover && p.To != p.From
 	if needsTerm {
@@ -96,7 +96,7 @@ func (k *Keeper) becomePrimary(ctx context.Context, p *Promotion, force bool) er
 }
 
 // forecast adds to p what a new term would take from the members, and what it would wait for.
-func (k *Keeper) forecast(ctx context.Context, p *Promotion) {
+func (k *RoleKeeper) forecast(ctx context.Context, p *Promotion) {
 	answers := survey(ctx, direct(k.heard()), k.ask)
 	d := plan(State{Writer: lineage.Writer{Role: p.To}, Phase: Gathering}, k.o.Host.History(), answers)
 	p.Copies = d.take
@@ -112,7 +112,7 @@ func waitsFor(obstacle error) string {
 
 // assess finds out how this server can become the primary. It waits until reports that are still on their
 // way can no longer change the result.
-func (k *Keeper) assess(ctx context.Context) Promotion {
+func (k *RoleKeeper) assess(ctx context.Context) Promotion {
 	for begin := time.Now(); ; {
 		k.step(ctx)
 		p := k.assessNow()
@@ -130,7 +130,7 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 }
 
 // assessNow returns the promotion that the current reports allow.
-func (k *Keeper) assessNow() Promotion {
+func (k *RoleKeeper) assessNow() Promotion {
 	v := k.View()
 	heard := direct(v.Heard)
 	p := Promotion{From: v.Role, To: lineage.Role{Term: v.Term + 1, Primary: k.o.Name}}
@@ -167,7 +167,7 @@ func (k *Keeper) assessNow() Promotion {
 }
 
 // whyNotRelease returns why a primary that does not write yet needs force to go ahead.
-func (k *Keeper) whyNotRelease(obstacle error) string {
+func (k *RoleKeeper) whyNotRelease(obstacle error) string {
 	if obstacle != nil && k.promoted { // an earlier promotion is still waiting
 		return waitsFor(obstacle)
 	}
@@ -177,7 +177,7 @@ func (k *Keeper) whyNotRelease(obstacle error) string {
 }
 
 // awaitWriting takes the steps from gathering to writing.
-func (k *Keeper) awaitWriting(ctx context.Context) error {
+func (k *RoleKeeper) awaitWriting(ctx context.Context) error {
 	var obstacle error
 	for begin := time.Now(); ; {
 		k.step(ctx)

@@ -124,7 +124,7 @@ type Copy struct {
 	Version      lineage.Version
 }
 
-// Host is the server whose role a Keeper decides. Only Others, Versions and VersionsOf are called concurrently.
+// Host is the server whose role a RoleKeeper decides. Only Others, Versions and VersionsOf are called concurrently.
 type Host interface {
 	// Others returns the names of the other members.
 	Others() []string

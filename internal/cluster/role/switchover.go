@@ -17,7 +17,7 @@ import (
 // write at once.
 
 // beginHandOver stops writing if a member asks for a switchover, and reports whether it did.
-func (k *Keeper) beginHandOver(heard map[string]Report) bool {
+func (k *RoleKeeper) beginHandOver(heard map[string]Report) bool {
 	for _, name := range slices.Sorted(maps.Keys(heard)) {
 		if r := heard[name]; r.Asks != 0 && r.Asks != k.refused && r.Role == k.State().Role {
 			k.enterPhase(HandingOver)
@@ -29,7 +29,7 @@ func (k *Keeper) beginHandOver(heard map[string]Report) bool {
 }
 
 // handOver completes the switchover, or resumes writing.
-func (k *Keeper) handOver(ctx context.Context, heard map[string]Report) {
+func (k *RoleKeeper) handOver(ctx context.Context, heard map[string]Report) {
 	s := k.State()
 	request := k.ownReport().HandsTo
 	inTime := func() bool { return time.Since(s.Since) < handOverFor }
@@ -71,7 +71,7 @@ func (k *Keeper) handOver(ctx context.Context, heard map[string]Report) {
 var errSilent = errors.New("the primary is no longer heard")
 
 // switchOver asks the primary for its role. It returns nil once the role has changed, to whichever server.
-func (k *Keeper) switchOver(ctx context.Context) error {
+func (k *RoleKeeper) switchOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverFor+HeardFor)
 	defer cancel()
 	from := k.State().Role
@@ -117,7 +117,7 @@ func (k *Keeper) switchOver(ctx context.Context) error {
 }
 
 // withdrawRequest stops asking for a switchover, and follows the primary again if the role has not changed.
-func (k *Keeper) withdrawRequest() {
+func (k *RoleKeeper) withdrawRequest() {
 	k.tell(func(r *Report) {
 		r.Asks = 0
 		r.Ready = false
@@ -128,7 +128,7 @@ func (k *Keeper) withdrawRequest() {
 }
 
 // catchUp fetches the primary's version of every zone that differs.
-func (k *Keeper) catchUp(ctx context.Context, primary string) error {
+func (k *RoleKeeper) catchUp(ctx context.Context, primary string) error {
 	a := k.ask(ctx, primary, Report{})
 	if a.err != nil {
 		return a.err

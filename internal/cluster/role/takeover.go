@@ -196,7 +196,7 @@ func (a *Auto) vet(p *Promotion) {
 	}
 }
 
-// establish is Keeper.establish for a term that is in etcd.
+// establish is RoleKeeper.establish for a term that is in etcd.
 func (a *Auto) establish(ctx context.Context, heard map[string]Report) {
 	k := a.k
 	s := k.State()

@@ -65,7 +65,7 @@ type Owners struct {
 	Secondary    *secondary.Secondary
 	Files        *files.Loader
 	Judge        *risk.Judge
-	Keys         *keys.Keeper
+	Keys         *keys.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
 	Journal      *overview.Journal

@@ -31,10 +31,10 @@ nyc._site 60 TXT "v=site1; net=10.0.2.0/24; at=40.7,-74"
 web._check 60 TXT "v=check1; type=tcp; port=80"
 `
 
-// stage serves zones through a real Keeper, and revises their programs as updates do.
+// stage serves zones through a real WorldKeeper, and revises their programs as updates do.
 type stage struct {
 	*testing.T
-	keeper   *conditions.Keeper
+	keeper   *conditions.WorldKeeper
 	ledger   *Ledger
 	rankings *steer.Rankings
 	slots    map[string]uint32 // by target

@@ -35,7 +35,7 @@ import (
 type server struct {
 	t testing.TB
 	*publish.Publisher
-	keeper   *conditions.Keeper
+	keeper   *conditions.WorldKeeper
 	follower *Follower
 	stop     func()
 

@@ -31,7 +31,7 @@ func Options(cfg *config.Config) geo.Options {
 
 // Data locates clients. Its files are read at startup and whenever they change.
 type Data struct {
-	*geo.Keeper
+	*geo.TableKeeper
 	Files config.Geo
 	Log   *slog.Logger
 	// Config returns the configuration in force.
@@ -43,7 +43,7 @@ type Data struct {
 // Open loads any configured geolocation files. The built-in data is loaded lazily, when a
 // policy first needs it. The result is usable even with an error.
 func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
-	g := &Data{Keeper: geo.NewKeeper(Options(cfg)), Files: cfg.Geo, Log: log, Config: func() *config.Config { return cfg }}
+	g := &Data{TableKeeper: geo.NewTableKeeper(Options(cfg)), Files: cfg.Geo, Log: log, Config: func() *config.Config { return cfg }}
 	if !cfg.Geo.HasFiles() {
 		return g, nil
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // find returns the entry of a zone that is served or has keys.
-func (k *Keeper) find(text string) (*entry, error) {
+func (k *KeyKeeper) find(text string) (*entry, error) {
 	name, err := zoneName(text)
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (k *Keeper) find(text string) (*entry, error) {
 }
 
 // Signing checks a zone's name servers and parent, and returns its status.
-func (k *Keeper) Signing(name string) (control.Signing, error) {
+func (k *KeyKeeper) Signing(name string) (control.Signing, error) {
 	e, err := k.find(name)
 	if err != nil {
 		return control.Signing{}, err
@@ -41,7 +41,7 @@ func (k *Keeper) Signing(name string) (control.Signing, error) {
 
 // edit calls change with the lock held and the state of a local zone, and then has the zone signed
 // accordingly.
-func (k *Keeper) edit(name string, change func(*entry, state) error) (control.Signing, error) {
+func (k *KeyKeeper) edit(name string, change func(*entry, state) error) (control.Signing, error) {
 	e, err := k.find(name)
 	if err != nil {
 		return control.Signing{}, err
@@ -77,7 +77,7 @@ func (e *entry) mustSign() error {
 }
 
 // DS is like Signing, but fails if no DS may be submitted yet. With force, it offers the DS early.
-func (k *Keeper) DS(name string, force bool) (control.Signing, error) {
+func (k *KeyKeeper) DS(name string, force bool) (control.Signing, error) {
 	out, err := k.edit(name, func(e *entry, s state) error {
 		if s.Phase == control.KeysMoveDS {
 			return nil // in a move, the parent needs the DS before the zone is signed here
@@ -124,7 +124,7 @@ func (s state) offerEarly() state {
 }
 
 // RollAlgorithm begins to replace a zone's keys with one new key. An empty algorithm keeps the current one.
-func (k *Keeper) RollAlgorithm(name, algorithm string) (control.Signing, error) {
+func (k *KeyKeeper) RollAlgorithm(name, algorithm string) (control.Signing, error) {
 	number := dns.StringToAlgorithm[strings.ToUpper(algorithm)]
 	if n, err := strconv.ParseUint(algorithm, 10, 8); err == nil {
 		number = uint8(n)
@@ -149,7 +149,7 @@ func (k *Keeper) RollAlgorithm(name, algorithm string) (control.Signing, error) 
 
 // ConfirmKeys lets the keys pass the gate, unless the parent's DS contradicts them and force is not set. If the
 // gate is not in the way, it stands in for the checks of the current phase that give no result. It skips no wait.
-func (k *Keeper) ConfirmKeys(name string, force bool) (control.Signing, error) {
+func (k *KeyKeeper) ConfirmKeys(name string, force bool) (control.Signing, error) {
 	if _, err := k.Signing(name); err != nil { // the decision needs fresh checks
 		return control.Signing{}, err
 	}
@@ -209,7 +209,7 @@ func (s *state) disproved(o *observation) bool {
 }
 
 // Off asks the parent to remove the DS. With force, it stops signing at once, even if the keys are lost.
-func (k *Keeper) Off(name string, force bool) (control.Signing, error) {
+func (k *KeyKeeper) Off(name string, force bool) (control.Signing, error) {
 	return k.edit(name, func(e *entry, s state) error {
 		apex := apexOf(s.Zone)
 		switch {
@@ -231,7 +231,7 @@ func (k *Keeper) Off(name string, force bool) (control.Signing, error) {
 }
 
 // Resign renews the signatures that are due, although the clock seems wrong.
-func (k *Keeper) Resign(name string) (control.Signing, error) {
+func (k *KeyKeeper) Resign(name string) (control.Signing, error) {
 	out, err := k.edit(name, func(e *entry, _ state) error { return e.mustSign() })
 	if err == nil {
 		err = k.Publisher.Signer.Resign(apexOf(out.Zone))
@@ -243,7 +243,7 @@ func (k *Keeper) Resign(name string) (control.Signing, error) {
 }
 
 // Export returns the files of the keys that sign a zone.
-func (k *Keeper) Export(name string) (files []control.KeyFile, err error) {
+func (k *KeyKeeper) Export(name string) (files []control.KeyFile, err error) {
 	e, err := k.find(name)
 	if err != nil {
 		return nil, err

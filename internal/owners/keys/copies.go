@@ -64,7 +64,7 @@ func nameSenders(err error, z *zone.Zone, f *config.Fleet) error {
 }
 
 // HasKeysOf reports whether this server could sign the next version of z, if that needs keys.
-func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
+func (k *KeyKeeper) HasKeysOf(z *zone.Zone) bool {
 	if !NeedsKeys(z) {
 		return true
 	}
@@ -78,7 +78,7 @@ func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
 }
 
 // Revision returns a number that changes whenever HasKeysOf or Holdings may, for the same zones and settings.
-func (k *Keeper) Revision() uint64 {
+func (k *KeyKeeper) Revision() uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.files.poll()
@@ -87,7 +87,7 @@ func (k *Keeper) Revision() uint64 {
 
 // held returns the keys of a zone that can be copied: on the primary those that its state signs with, and
 // elsewhere those in use whose files are here. The caller holds the lock.
-func (k *Keeper) held(name string, z *zone.Zone) []public {
+func (k *KeyKeeper) held(name string, z *zone.Zone) []public {
 	if e := k.zones.byName[name]; e != nil && e.state.active() && !k.Settings.Secondary(apexOf(name)) {
 		return publics(e.state.with(key.signs))
 	}
@@ -104,7 +104,7 @@ func tagsOf(list []public) string {
 }
 
 // Holdings returns Copy.Tags for those of the zones that have keys here, by name.
-func (k *Keeper) Holdings(zones []*zone.Zone) map[string]string {
+func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]string {
 	all := map[string]string{}
 	for _, z := range zones {
 		name := wire.NameString(z.Apex())
@@ -119,7 +119,7 @@ func (k *Keeper) Holdings(zones []*zone.Zone) map[string]string {
 }
 
 // CopyOf returns a zone's keys for another server.
-func (k *Keeper) CopyOf(name string) (Copy, error) {
+func (k *KeyKeeper) CopyOf(name string) (Copy, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	list := k.held(name, k.Publisher.Serving(apexOf(name)))
@@ -142,7 +142,7 @@ func (k *Keeper) CopyOf(name string) (Copy, error) {
 
 // StoreCopies writes keys from another server to the key directory. Those from the primary replace the zone's
 // keys that are no longer in use. Of those from a secondary, only the ones that the zone publishes are stored.
-func (k *Keeper) StoreCopies(copies []Copy, fromPrimary bool) error {
+func (k *KeyKeeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	if k.Paused.Load() {
 		return errors.New("the server is being upgraded")
 	}
@@ -210,7 +210,7 @@ func (d directory) retireUnused(files []string, inUse map[string]bool) []string 
 
 // ForgetStates drops the states of the members' signed zones when this server stops being their primary,
 // because the next primary moves on from them. The key files stay.
-func (k *Keeper) ForgetStates() {
+func (k *KeyKeeper) ForgetStates() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, e := range k.zones.byName {
@@ -264,7 +264,7 @@ func (s *state) uncopied(z *zone.Zone, others Signers) (waiting public, signers 
 func (s *state) startsSigning(z *zone.Zone) bool { return !s.Exposed && (z == nil || !z.Signed()) }
 
 // CopiesStored lets the new keys of some zones be published, if no other signer lacks them.
-func (k *Keeper) CopiesStored(names []string) {
+func (k *KeyKeeper) CopiesStored(names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range names {

@@ -3,7 +3,7 @@ package keys
 import "geodns/internal/control"
 
 // Roll is geodns dnssec roll without flags.
-func (k *Keeper) Roll(name string) (control.Signing, error) { return k.RollAlgorithm(name, "") }
+func (k *KeyKeeper) Roll(name string) (control.Signing, error) { return k.RollAlgorithm(name, "") }
 
 // Confirm is geodns dnssec confirm without flags.
-func (k *Keeper) Confirm(name string) (control.Signing, error) { return k.ConfirmKeys(name, false) }
+func (k *KeyKeeper) Confirm(name string) (control.Signing, error) { return k.ConfirmKeys(name, false) }

@@ -173,7 +173,7 @@ func childRecords(children []*entry, secondary func(apex []byte) bool) (list []w
 
 // releaseChildren leaves the DS of a former signed child to its parent's file, once the child has
 // moved away or has another signer.
-func (k *Keeper) releaseChildren(e *entry) {
+func (k *KeyKeeper) releaseChildren(e *entry) {
 	for _, child := range k.zones.below[e.state.Zone] {
 		s := child.state
 		if !s.Withdrawn || s.active() {

@@ -20,7 +20,7 @@ type Files struct {
 	listed, polled time.Time
 	// modified is the directory's time at the last listing, or zero if a change in the same tick could hide behind it.
 	modified time.Time
-	revision uint64           // see Keeper.Revision
+	revision uint64           // see KeyKeeper.Revision
 	damaged  map[string]error // unusable state files, by filePrefix
 }
 

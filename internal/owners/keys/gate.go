@@ -68,7 +68,7 @@ type contradiction struct{ error }
 func (c contradiction) Unwrap() []error { return []error{c.error, publish.ErrContradicted} }
 
 // pass lets a zone's keys through the gate, or returns why not. last is its previous version or file.
-func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
+func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 	s, g := &e.state, &e.gate
 	before := s.foreign(last)
 	inService := last.Signed() && s.Doubt != contradicted
@@ -107,7 +107,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 }
 
 // resetGate closes the gate, and forgets all answers.
-func (k *Keeper) resetGate(e *entry) {
+func (k *KeyKeeper) resetGate(e *entry) {
 	e.gate.finish()
 	e.gate = gate{}
 	k.observer.hold(apexOf(e.state.Zone), nil)
@@ -123,7 +123,7 @@ func (g *gate) finish() {
 
 // admit puts keys in use unless the answers contradict them. Made, imported, found, restored and
 // copied keys all come this way.
-func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error {
+func (k *KeyKeeper) admit(e *entry, setting config.Signing, last *zone.Zone) error {
 	g := &e.gate
 	ev := g.seen
 	was := e.state
@@ -314,7 +314,7 @@ func (ev *evidence) refusal(s *state, rival *witness, last, served *zone.Zone, e
 	return err // the zone stays unsigned
 }
 
-func (k *Keeper) firstKey(e *entry, s state, setting config.Signing) error {
+func (k *KeyKeeper) firstKey(e *entry, s state, setting config.Signing) error {
 	if !k.hasStore {
 		return errors.New(`signing requires a store; set "store" to a writable path and restart the server`)
 	}
@@ -323,7 +323,7 @@ func (k *Keeper) firstKey(e *entry, s state, setting config.Signing) error {
 
 // introduce makes a key, stores it, and enters the phase that publishes it. Every key that this server
 // publishes as new comes this way.
-func (k *Keeper) introduce(e *entry, s state, algorithm uint8, r role) error {
+func (k *KeyKeeper) introduce(e *entry, s state, algorithm uint8, r role) error {
 	p, err := s.makeKey(k.Signers, algorithm)
 	if err != nil {
 		return err
@@ -360,7 +360,7 @@ func (ev *evidence) outdates(s *state, served *zone.Zone) bool {
 }
 
 // confirmGate lets the operator overrule the gate, and reports whether it was in the way.
-func (k *Keeper) confirmGate(e *entry, force bool) (inTheWay bool, err error) {
+func (k *KeyKeeper) confirmGate(e *entry, force bool) (inTheWay bool, err error) {
 	g := &e.gate
 	last := k.observer.held.Get(apexOf(e.state.Zone))
 	refusedByAnswers := last != nil && g.seen != nil
@@ -382,7 +382,7 @@ func (k *Keeper) confirmGate(e *entry, force bool) (inTheWay bool, err error) {
 }
 
 // passConfirmed tries the gate again with the operator's confirmation, which is withdrawn if the gate stays closed.
-func (k *Keeper) passConfirmed(e *entry, last *zone.Zone, force bool) error {
+func (k *KeyKeeper) passConfirmed(e *entry, last *zone.Zone, force bool) error {
 	g := &e.gate
 	s := e.state
 	g.override = confirmed

@@ -12,7 +12,7 @@ import (
 )
 
 // Import installs the keys of one zone, which need not be served yet.
-func (k *Keeper) Import(o control.ImportRequest) (out control.Signing, err error) {
+func (k *KeyKeeper) Import(o control.ImportRequest) (out control.Signing, err error) {
 	if o.OtherSigner {
 		return k.importOthers(o)
 	}
@@ -74,7 +74,7 @@ func splitLone(files []control.KeyFile) (whole, lone []control.KeyFile) {
 }
 
 // imported has a zone signed after an import that ended with err, and returns its status.
-func (k *Keeper) imported(name string, err error) (control.Signing, error) {
+func (k *KeyKeeper) imported(name string, err error) (control.Signing, error) {
 	if err != nil {
 		return control.Signing{}, fmt.Errorf("cannot import the keys of %s: %w", name, err)
 	}
@@ -109,7 +109,7 @@ func (e *entry) missedKey(f *Files, pairs []*pair, ev *evidence) *pair {
 }
 
 // install restores the files of keys in use, or else replaces the zone's keys. last may be nil.
-func (k *Keeper) install(e *entry, pairs []*pair, last *zone.Zone, ev *evidence, force bool) error {
+func (k *KeyKeeper) install(e *entry, pairs []*pair, last *zone.Zone, ev *evidence, force bool) error {
 	s := e.state
 	now := time.Now()
 	before := s.predecessor(last, ev, force)
@@ -169,7 +169,7 @@ func (s *state) predecessor(last *zone.Zone, ev *evidence, force bool) *zone.Zon
 }
 
 // replace adopts imported keys in place of those of s, unless the parent's DS contradicts them. before may be nil.
-func (k *Keeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone, ev *evidence, force bool) error {
+func (k *KeyKeeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone, ev *evidence, force bool) error {
 	// A roll-over whose new key is lost can be abandoned until the parent has that key's DS. So a key is unneeded if
 	// the parent has DS records and none names it. With force, every key is.
 	unneeded := keysOf(before)

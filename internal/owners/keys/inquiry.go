@@ -36,7 +36,7 @@ const (
 
 // inquiries queues the first inquiries, so that no zone waits for the routine checks of others.
 type inquiries struct {
-	mu sync.Mutex // taken after Keeper.mu
+	mu sync.Mutex // taken after KeyKeeper.mu
 	// urgent is for the zones that wait at the gate, and routine for the others.
 	urgent, routine *lane
 	wake            due.Signal
@@ -52,7 +52,7 @@ type lane struct {
 
 func newLane(limit int) *lane { return &lane{slots: make(chan struct{}, limit)} }
 
-// askSoon schedules a zone's first inquiry. The caller holds Keeper.mu.
+// askSoon schedules a zone's first inquiry. The caller holds KeyKeeper.mu.
 func (q *inquiries) askSoon(e *entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -104,7 +104,7 @@ func (q *inquiries) run(ctx context.Context, inquire func(ctx context.Context, e
 }
 
 // inquireFirst is like inquire, unless the zone got its first answers while it was queued.
-func (k *Keeper) inquireFirst(ctx context.Context, e *entry, yield func()) {
+func (k *KeyKeeper) inquireFirst(ctx context.Context, e *entry, yield func()) {
 	k.mu.Lock()
 	waiting := e.gate.asked != nil
 	k.mu.Unlock()
@@ -115,7 +115,7 @@ func (k *Keeper) inquireFirst(ctx context.Context, e *entry, yield func()) {
 
 // inquire asks about a zone's keys, unless that is settled, and acts on the answers. yield is called
 // before it waits for the inquiries of other zones.
-func (k *Keeper) inquire(ctx context.Context, e *entry, why occasion, yield func()) {
+func (k *KeyKeeper) inquire(ctx context.Context, e *entry, why occasion, yield func()) {
 	k.mu.Lock()
 	name, earlier := e.state.Zone, e.gate.seen
 	k.mu.Unlock()
@@ -159,7 +159,7 @@ func (k *Keeper) inquire(ctx context.Context, e *entry, why occasion, yield func
 	k.finish(e)
 }
 
-func (k *Keeper) finish(list ...*entry) {
+func (k *KeyKeeper) finish(list ...*entry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range list {
@@ -170,7 +170,7 @@ func (k *Keeper) finish(list ...*entry) {
 }
 
 // waitingBelow returns the first inquiries of the zones below e, if e itself waits at the gate.
-func (k *Keeper) waitingBelow(e *entry) (list []chan struct{}) {
+func (k *KeyKeeper) waitingBelow(e *entry) (list []chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, child := range k.zones.below[e.state.Zone] {
@@ -182,7 +182,7 @@ func (k *Keeper) waitingBelow(e *entry) (list []chan struct{}) {
 }
 
 // conclude applies the answers to the gate, and reports whether the zone must be released.
-func (k *Keeper) conclude(e *entry, ev *evidence) bool {
+func (k *KeyKeeper) conclude(e *entry, ev *evidence) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	g := &e.gate
@@ -249,7 +249,7 @@ func (g *gate) supplement(ev *evidence, s *state) {
 
 // holdBackDS stops offering a DS if the zone may have left DNSSEC since its state was stored. Without a DS the keys
 // in service do no harm, but a parent that reads CDS records would add one while caches hold other answers.
-func (k *Keeper) holdBackDS(e *entry) {
+func (k *KeyKeeper) holdBackDS(e *entry) {
 	s := e.state
 	watched := e.seen.parent.known // the DS did not vanish unobserved
 	if !watched && k.setting(s.Zone).On && e.gate.seen.mayHaveLeft(&s) {
@@ -258,7 +258,7 @@ func (k *Keeper) holdBackDS(e *entry) {
 }
 
 // reassure ends the doubt about keys in use, as far as the answers allow.
-func (k *Keeper) reassure(e *entry) {
+func (k *KeyKeeper) reassure(e *entry) {
 	s, ev := e.state, e.gate.seen
 	if len(ev.rivals(&s)) > 0 {
 		return
@@ -281,7 +281,7 @@ func (k *Keeper) reassure(e *entry) {
 
 // release has the zones served as the gate now allows. Zones that are released meanwhile share one
 // reading of the files.
-func (k *Keeper) release(list ...*entry) {
+func (k *KeyKeeper) release(list ...*entry) {
 	var withdrawn, apexes [][]byte
 	var causes []error
 	k.mu.Lock()
@@ -326,7 +326,7 @@ func (u *unplugged) exchange(context.Context, dnsclient.Client, netip.AddrPort, 
 
 // Start signs the zones about which there is no server to ask, so that they are served from the first
 // query on. Call it between loading the zones and Run.
-func (k *Keeper) Start() {
+func (k *KeyKeeper) Start() {
 	list := k.entries()
 	slices.SortFunc(list, func(a, b *entry) int { return len(b.state.Zone) - len(a.state.Zone) }) // children first
 	var decided []*entry
@@ -349,7 +349,7 @@ func (k *Keeper) Start() {
 
 // Await waits a few seconds at most for the zones that have just come to the gate, and returns
 // warnings about those that did not pass.
-func (k *Keeper) Await() (warnings []string) {
+func (k *KeyKeeper) Await() (warnings []string) {
 	k.awaitAll()
 	for _, e := range k.entries() {
 		k.mu.Lock()
@@ -362,7 +362,7 @@ func (k *Keeper) Await() (warnings []string) {
 	return plain.Top(warnings)
 }
 
-func (k *Keeper) awaitAll() {
+func (k *KeyKeeper) awaitAll() {
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
 	defer cancel()
 	for _, e := range k.entries() {
@@ -371,7 +371,7 @@ func (k *Keeper) awaitAll() {
 }
 
 // awaitAnswers waits until the first answers have taken effect for a zone that waits at the gate.
-func (k *Keeper) awaitAnswers(ctx context.Context, e *entry) {
+func (k *KeyKeeper) awaitAnswers(ctx context.Context, e *entry) {
 	k.mu.Lock()
 	asked, inService := e.gate.asked, e.gate.open && e.gate.seen == nil
 	k.mu.Unlock()

@@ -30,7 +30,7 @@ func TestManyZonesAtTheGate(t *testing.T) {
 		m.run()
 		stacks := make([]byte, 8<<20)
 		stacks = stacks[:runtime.Stack(stacks, true)]
-		if got := bytes.Count(stacks, fmt.Appendf(nil, "(*Keeper).inquire(%p", m.Keeper)); got == 0 || got > limit+maxChecks {
+		if got := bytes.Count(stacks, fmt.Appendf(nil, "(*KeyKeeper).inquire(%p", m.KeyKeeper)); got == 0 || got > limit+maxChecks {
 			t.Errorf("%d inquiries have started, want at most %d", got, limit+maxChecks)
 		}
 		close(n.held)

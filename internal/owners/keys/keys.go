@@ -1,7 +1,7 @@
 // Package keys owns the DNSSEC keys of local zones: their files, and the states that take a zone from
 // unsigned to secure, through roll-overs, and back.
 //
-// The states are a pure machine (state.go). A Keeper feeds it with what the name servers and the
+// The states are a pure machine (state.go). A KeyKeeper feeds it with what the name servers and the
 // parent answer (network.go), stores the result in the key directory, and only then has the zone
 // signed that way. Nothing is in the store, so a rollback or an older store restores data only.
 //
@@ -37,13 +37,13 @@ import (
 // keyTTL is the TTL of DNSKEY, CDS and CDNSKEY records, and of the DS records that are set here.
 const keyTTL = 3600
 
-// Uses holds what a Keeper uses of the server.
+// Uses holds what a KeyKeeper uses of the server.
 type Uses struct {
 	Log      *slog.Logger
 	Settings *settings.Current
 	World    *world.Current
 	Paused   *atomic.Bool // see owners.Parts
-	// Publisher is set after New and before the first version, because it needs the Keeper as its keyring.
+	// Publisher is set after New and before the first version, because it needs the KeyKeeper as its keyring.
 	Publisher *publish.Publisher
 	// Reread loads the files of zones that waited for their keys, and Notify announces a version whose
 	// transfer was withheld. NewStore is true if this run created the store.
@@ -54,8 +54,8 @@ type Uses struct {
 	Signers Signers
 }
 
-// Keeper holds the keys of all zones. It implements publish.Keyring and control.KeyCommands.
-type Keeper struct {
+// KeyKeeper holds the keys of all zones. It implements publish.Keyring and control.KeyCommands.
+type KeyKeeper struct {
 	Uses
 	hasStore  bool
 	observer  observer
@@ -97,8 +97,8 @@ type entry struct {
 }
 
 // New reads the key directory. hasStore is false if the server runs without a store.
-func New(u Uses, hasStore bool) *Keeper {
-	k := &Keeper{
+func New(u Uses, hasStore bool) *KeyKeeper {
+	k := &KeyKeeper{
 		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.World), rereading: make(chan struct{}, 1),
 		inquiries: inquiries{wake: due.NewSignal(), urgent: newLane(maxInquiries), routine: newLane(maxInquiries / 4)},
 		zones:     roster{byName: map[string]*entry{}, below: map[string][]*entry{}, unconfirmed: map[*entry]bool{}, loop: due.NewLoop()},
@@ -109,7 +109,7 @@ func New(u Uses, hasStore bool) *Keeper {
 }
 
 // resume puts a stored state in force, unless its zone has one already.
-func (k *Keeper) resume(s state) {
+func (k *KeyKeeper) resume(s state) {
 	if e := k.zones.entry(s.Zone); e.state.Phase == "" {
 		k.set(e, s)
 	}
@@ -118,7 +118,7 @@ func (k *Keeper) resume(s state) {
 func apexOf(name string) []byte { return []byte(zonefile.Apex(name)) }
 
 // setting returns a zone's "dnssec" setting. It is off for a secondary zone.
-func (k *Keeper) setting(name string) config.Signing {
+func (k *KeyKeeper) setting(name string) config.Signing {
 	if k.Settings.Secondary(apexOf(name)) {
 		return config.Signing{}
 	}
@@ -127,7 +127,7 @@ func (k *Keeper) setting(name string) config.Signing {
 
 // For returns what a local zone is signed with, or nil if it is not signed. last is its previous
 // version, or else its file.
-func (k *Keeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
+func (k *KeyKeeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 	name := wire.NameString(apex)
 	setting := k.Settings.Config().SigningOf(name)
 	k.mu.Lock()
@@ -139,7 +139,7 @@ func (k *Keeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 }
 
 // keysOf is like For, with the lock held.
-func (k *Keeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
+func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 	err := k.prepare(e, k.Settings.Config().SigningOf(e.state.Zone), last)
 	// A zone is starting if its keys have just changed, or it has had no round of checks yet.
 	starting := err == nil && e.state.active() && (e.value == nil || e.seen.now.IsZero())
@@ -173,7 +173,7 @@ type noFirstKey struct{ error }
 var errStandby = errors.New(`set "dnssec: on" and reload before you install the unsigned zone file`)
 
 // prepare starts or ends signing, as the setting and the previous version require.
-func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) error {
+func (k *KeyKeeper) prepare(e *entry, setting config.Signing, last *zone.Zone) error {
 	s, now := e.state, time.Now()
 	before := s.foreign(last)
 	switch {
@@ -201,7 +201,7 @@ func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) erro
 }
 
 // commit stores a new state, with those of the given keys that sign in it, and then puts it in force.
-func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
+func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 	if k.Paused.Load() { // the next process owns the directory
 		return errors.New("the server is being upgraded; try again")
 	}
@@ -259,7 +259,7 @@ func (e *entry) retireReplaced(f *Files) {
 }
 
 // set puts a state in force. The zones that it affects are signed again by the next round of checks.
-func (k *Keeper) set(e *entry, s state) {
+func (k *KeyKeeper) set(e *entry, s state) {
 	was := e.state
 	if !s.active() && s.Phase != was.Phase {
 		last := k.observer.held.Get(apexOf(s.Zone))
@@ -303,7 +303,7 @@ func (e *entry) load(f *Files, p public) (*pair, error) {
 }
 
 // build returns what the state prescribes.
-func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
+func (k *KeyKeeper) build(e *entry) (*dnssec.Keys, error) {
 	s := new(e.state) // a copy, which may lose a key that the other signers lack
 	waiting, signers := s.uncopied(k.Publisher.Serving(apexOf(s.Zone)), k.Signers)
 	e.uncopied = signers
@@ -347,7 +347,7 @@ func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 
 // HasDS reports whether the parent had a DS record for a zone that is signed here, when it was last
 // asked.
-func (k *Keeper) HasDS(apex []byte) bool {
+func (k *KeyKeeper) HasDS(apex []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.zones.byName[wire.NameString(apex)]

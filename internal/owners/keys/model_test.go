@@ -311,10 +311,10 @@ func (n *internet) secure() *machine {
 	return m
 }
 
-// machine is a primary: the real Keeper, Publisher and store, without sockets.
+// machine is a primary: the real KeyKeeper, Publisher and store, without sockets.
 type machine struct {
-	*Keeper
-	conditions *conditions.Keeper
+	*KeyKeeper
+	conditions *conditions.WorldKeeper
 	n          *internet
 	home       string
 	text       string            // the part of the configuration that varies
@@ -377,7 +377,7 @@ func (m *machine) start() {
 func (m *machine) open() {
 	parts := Uses{Log: slog.New(slog.NewTextHandler(&m.log, nil)), Settings: must(settings.New(m.config())), World: world.NewCurrent(), Paused: new(atomic.Bool)}
 	m.store = must(zonestore.Open(parts.Settings.Start.Store, parts.Log))
-	m.Keeper = New(parts, true)
+	m.KeyKeeper = New(parts, true)
 	m.observer.network, m.Notify = m.n, func(*zone.Zone) error { return nil }
 	m.Reread = func(apexes [][]byte) {
 		for _, apex := range apexes {
@@ -385,7 +385,7 @@ func (m *machine) open() {
 		}
 	}
 	m.conditions = conditions.New(parts.World, conditions.Options{})
-	m.Publisher = publish.New(m.conditions, publish.Options{Store: m.store, Rules: parts.Settings, Keyring: m.Keeper})
+	m.Publisher = publish.New(m.conditions, publish.Options{Store: m.store, Rules: parts.Settings, Keyring: m.KeyKeeper})
 }
 
 func (m *machine) run() {
@@ -400,7 +400,7 @@ func (m *machine) run() {
 		if err := m.store.Close(); err != nil {
 			panic(err)
 		}
-		m.Keeper = nil
+		m.KeyKeeper = nil
 	})
 	m.n.t.Cleanup(m.stop)
 	synctest.Wait()
@@ -446,7 +446,7 @@ func (m *machine) copy(z *zone.Zone) {
 }
 
 func (m *machine) serving(name string) *zone.Zone {
-	if m == nil || m.Keeper == nil {
+	if m == nil || m.KeyKeeper == nil {
 		return nil
 	}
 	return m.Publisher.Serving(apexOf(name))

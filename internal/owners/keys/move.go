@@ -60,7 +60,7 @@ func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.
 }
 
 // importOthers begins a move, or adds keys that the other signer has made since.
-func (k *Keeper) importOthers(o control.ImportRequest) (control.Signing, error) {
+func (k *KeyKeeper) importOthers(o control.ImportRequest) (control.Signing, error) {
 	name, list, ttl, err := parseOthers(o.Files)
 	if err != nil {
 		return control.Signing{}, err
@@ -77,7 +77,7 @@ func (k *Keeper) importOthers(o control.ImportRequest) (control.Signing, error) 
 }
 
 // beginMove stores the other signer's keys, and makes our key.
-func (k *Keeper) beginMove(e *entry, list []public, ttl time.Duration, ev *evidence, force bool) error {
+func (k *KeyKeeper) beginMove(e *entry, list []public, ttl time.Duration, ev *evidence, force bool) error {
 	s := e.state
 	now := time.Now()
 	if secureHere := s.active() && s.HasDS && !ev.wrongDS(&s); secureHere {
@@ -106,7 +106,7 @@ func (k *Keeper) beginMove(e *entry, list []public, ttl time.Duration, ev *evide
 }
 
 // addToMove stores the keys that the other signer has made since the move began.
-func (k *Keeper) addToMove(e *entry, list []public, ttl time.Duration, ev *evidence) error {
+func (k *KeyKeeper) addToMove(e *entry, list []public, ttl time.Duration, ev *evidence) error {
 	s, err := e.state.withOthers(list, ttl, ev.copies)
 	if err != nil {
 		return err

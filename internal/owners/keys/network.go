@@ -55,7 +55,9 @@ func newObserver(s *settings.Current, served *world.Current) observer {
 }
 
 // TrustMirrors saves the queries to servers that f knows to serve exactly the version z. Call it before Start.
-func (k *Keeper) TrustMirrors(f func(to netip.AddrPort, z *zone.Zone) bool) { k.observer.mirrors = f }
+func (k *KeyKeeper) TrustMirrors(f func(to netip.AddrPort, z *zone.Zone) bool) {
+	k.observer.mirrors = f
+}
 
 // zone returns a zone that is served here or waits at the gate, or nil.
 func (ob *observer) zone(apex []byte) *zone.Zone {

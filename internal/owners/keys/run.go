@@ -22,7 +22,7 @@ const (
 )
 
 // Run advances the states of all zones until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *KeyKeeper) Run(ctx context.Context) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	checks.Go(func() { k.inquiries.run(ctx, k.inquireFirst) })
@@ -43,7 +43,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // check runs one round of checks for a zone, and takes the step that follows from it.
-func (k *Keeper) check(ctx context.Context, e *entry, why occasion) {
+func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	e.checking.Lock()
 	defer e.checking.Unlock()
 	k.inquire(ctx, e, why, func() {})
@@ -81,7 +81,7 @@ func (k *Keeper) check(ctx context.Context, e *entry, why occasion) {
 }
 
 // currentKeys returns what a zone must be signed with now, or nil, and the signers that a new key waits for.
-func (k *Keeper) currentKeys(e *entry) (value *dnssec.Keys, uncopied []string) {
+func (k *KeyKeeper) currentKeys(e *entry) (value *dnssec.Keys, uncopied []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if e.uncopied != nil {
@@ -96,7 +96,7 @@ func (k *Keeper) currentKeys(e *entry) (value *dnssec.Keys, uncopied []string) {
 
 // observe brings the served zone in line with the state, and asks other servers what the phase
 // depends on.
-func (k *Keeper) observe(ctx context.Context, e *entry, s *state, o *observation) {
+func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observation) {
 	apex := apexOf(s.Zone)
 	value, uncopied := k.currentKeys(e)
 	z := k.Publisher.Serving(apex)
@@ -136,7 +136,7 @@ func (s *state) publishedIn(z *zone.Zone) bool {
 
 // neededSerial returns the serial that the other servers must have reached, or nil if their keys are proof enough.
 // z is fully signed with value.
-func (k *Keeper) neededSerial(e *entry, s *state, value *dnssec.Keys, z *zone.Zone) *uint32 {
+func (k *KeyKeeper) neededSerial(e *entry, s *state, value *dnssec.Keys, z *zone.Zone) *uint32 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	signerChanged := s.has(old) || s.has(incoming) || s.has(other)
@@ -163,7 +163,7 @@ func publics(list []key) []public {
 const stillSigning, notServed = "this server is still signing", "the zone is not served here"
 
 // advance takes one step. A step that cannot be stored is not taken.
-func (k *Keeper) advance(e *entry, o *observation) {
+func (k *KeyKeeper) advance(e *entry, o *observation) {
 	o.now = time.Now()
 	if !e.seen.now.IsZero() {
 		o.elapsed = o.now.Sub(e.seen.now)
@@ -188,7 +188,7 @@ func (s *state) worthSaving(was *state) bool {
 }
 
 // checkFiles notes whether a restart would find the zone's keys.
-func (k *Keeper) checkFiles(e *entry) {
+func (k *KeyKeeper) checkFiles(e *entry) {
 	e.reading.Lock()
 	defer e.reading.Unlock()
 	k.mu.Lock()
@@ -200,7 +200,7 @@ func (k *Keeper) checkFiles(e *entry) {
 	k.mu.Unlock()
 }
 
-func (k *Keeper) logProblems(e *entry) {
+func (k *KeyKeeper) logProblems(e *entry) {
 	s := k.status(e, false)
 	if text := strings.Join(s.Problems, "; "); text != e.logged {
 		e.logged = text
@@ -222,7 +222,7 @@ func (e *entry) follows(on bool) bool {
 
 // Reconfigure follows a reload of the configuration, and looks for new files in the key directory. It
 // returns warnings about settings that cannot be applied.
-func (k *Keeper) Reconfigure() (warnings []string) {
+func (k *KeyKeeper) Reconfigure() (warnings []string) {
 	defer k.zones.changes.Add(1)
 	var changed []string
 	k.mu.Lock()

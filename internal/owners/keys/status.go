@@ -180,14 +180,14 @@ func (s *state) wrongDS(ds *dns.DS) string {
 		"run geodns dnssec import with that key, or remove the DS at the registrar", ds.KeyTag)
 }
 
-func (k *Keeper) entries() []*entry {
+func (k *KeyKeeper) entries() []*entry {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Collect(maps.Values(k.zones.byName))
 }
 
 // status returns a zone's status. It leaves out the records and keys unless full is set.
-func (k *Keeper) status(e *entry, full bool) control.Signing {
+func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	k.mu.Lock()
 	s := e.state
 	o := e.seen
@@ -246,7 +246,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 }
 
 // addProblems adds what is wrong with a zone that is signed here.
-func (k *Keeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
+func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
 	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
 	list, bogus := s.problems(o, faults, setting.On, setting.Algorithm, now)
 	out.Problems = append(out.Problems, list...)
@@ -361,15 +361,15 @@ func addRecords(out *control.Signing, s *state, o *observation) {
 }
 
 // Signings returns the status of all zones that are signed, or have keys, sorted by name.
-func (k *Keeper) Signings() []control.Signing {
+func (k *KeyKeeper) Signings() []control.Signing {
 	k.awaitAll()
 	return k.all(true)
 }
 
 // Brief is like Signings, but leaves out the records and keys.
-func (k *Keeper) Brief() []control.Signing { return k.all(false) }
+func (k *KeyKeeper) Brief() []control.Signing { return k.all(false) }
 
-func (k *Keeper) all(full bool) []control.Signing {
+func (k *KeyKeeper) all(full bool) []control.Signing {
 	entries := k.entries()
 	k.mu.Lock()
 	for s := range k.World.Load().Zones.Each {
@@ -395,7 +395,7 @@ func warning(s *control.Signing, problem string) string {
 }
 
 // warnings returns a line for each of a zone's problems.
-func (k *Keeper) warnings(e *entry) (list []string) {
+func (k *KeyKeeper) warnings(e *entry) (list []string) {
 	s := k.status(e, false)
 	for _, text := range s.Problems {
 		list = append(list, warning(&s, text))
@@ -415,7 +415,7 @@ type summary struct {
 // Summary returns the totals for the server's status, or nil if no zone is signed, and the
 // problems. They never affect readiness: signatures age equally on all name servers.
 // With many zones, a problem that comes without a new version or key state may show a minute late.
-func (k *Keeper) Summary() (*control.SigningSummary, []problem.Problem) {
+func (k *KeyKeeper) Summary() (*control.SigningSummary, []problem.Problem) {
 	const perZone, few = 10 * time.Millisecond, 100
 	s := k.summary.Load()
 	zones := k.World.Load().Zones
@@ -429,7 +429,7 @@ func (k *Keeper) Summary() (*control.SigningSummary, []problem.Problem) {
 	return s.sum, slices.Clone(s.warnings)
 }
 
-func (k *Keeper) summarise() (sum *control.SigningSummary, warnings []problem.Problem) {
+func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem.Problem) {
 	for _, s := range k.Brief() {
 		if sum == nil {
 			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}, Failing: []string{}}

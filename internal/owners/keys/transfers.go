@@ -18,7 +18,7 @@ import (
 // MayTransfer returns an error if the served version could replace a copy that has other keys. Until
 // the gate is settled, it asks each server for its keys before the first transfer. hasCopy is true if
 // the request shows that the server has a copy. key is the TSIG key of the request.
-func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error {
+func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error {
 	name := wire.NameString(apex)
 	e, withheld := k.guarded(apex, name, peer)
 	to, listed := k.observer.portOf(apex, peer)
@@ -82,7 +82,7 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy b
 
 // guarded returns a zone's entry if peer must be asked for its keys before a transfer, and otherwise nil. withheld is
 // why its last transfer was withheld, or "".
-func (k *Keeper) guarded(apex []byte, name string, peer netip.Addr) (e *entry, withheld string) {
+func (k *KeyKeeper) guarded(apex []byte, name string, peer netip.Addr) (e *entry, withheld string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e = k.zones.byName[name]

@@ -28,7 +28,7 @@ func newMember(t *testing.T) *Member {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Member{Uses: Uses{Settings: s, World: world.NewCurrent()}, Owners: Owners{Keys: new(keys.Keeper)}}
+	return &Member{Uses: Uses{Settings: s, World: world.NewCurrent()}, Owners: Owners{Keys: new(keys.KeyKeeper)}}
 }
 
 func TestInputs(t *testing.T) {

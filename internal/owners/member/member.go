@@ -46,12 +46,12 @@ type Uses struct {
 
 // Owners holds the owners that a Member drives. They are created after it, because they read the role.
 type Owners struct {
-	Conditions *conditions.Keeper
+	Conditions *conditions.WorldKeeper
 	Publisher  *publish.Publisher
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
-	Keys       *keys.Keeper
+	Keys       *keys.KeyKeeper
 	Judge      *risk.Judge
 	Server     Reloader
 }
@@ -67,7 +67,7 @@ type Member struct {
 	Uses
 	Owners
 	Standby   *standby.Tracker
-	keeper    *role.Keeper
+	keeper    *role.RoleKeeper
 	takeover  *takeover
 	checkout  checkout
 	baselines *baselines

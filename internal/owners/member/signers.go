@@ -80,7 +80,7 @@ type signer struct {
 type holdings struct {
 	inputs
 	revision uint64                   // of the keys
-	tags     func() map[string]string // keys.Keeper.Holdings, called on demand
+	tags     func() map[string]string // keys.KeyKeeper.Holdings, called on demand
 }
 
 // Unstored implements keys.Signers.

@@ -56,7 +56,7 @@ func urgency(s *steer.FailoverState) int {
 
 // UrgentSteps returns the active steps of up to limit failovers, most urgent first, and the number
 // of all served failovers.
-func (k *Keeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
+func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 	var last ActiveStep // once the list is full, failovers that sort after this one are skipped
 	trim := func() {
 		slices.SortFunc(list, func(a, b ActiveStep) int {
@@ -107,7 +107,7 @@ func ownerOf(apex []byte, r *steer.Rule) string { return fullName(apex, r.Owner)
 
 // PreviousPolicies returns a function that looks up the previous policies of an owner (relative to the
 // apex). They come from the most recently served version or from the store.
-func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.FallbackPolicy {
+func (k *WorldKeeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.FallbackPolicy {
 	x := k.snapshot(apex)
 	stored := map[string][]steer.FallbackPolicy{}
 	for _, state := range x.states {
@@ -121,7 +121,7 @@ func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.Fallba
 }
 
 // ForgetSteps drops the state of a zone that was permanently removed.
-func (k *Keeper) ForgetSteps(apex []byte) {
+func (k *WorldKeeper) ForgetSteps(apex []byte) {
 	k.replace(func(n *change) bool {
 		k.dropAway(apex)
 		k.Pending.set(true)
@@ -142,7 +142,7 @@ type ruleID struct {
 }
 
 // noteTurn queues a change for logging and reports whether other servers need to know about it.
-func (k *Keeper) noteTurn(t turn) bool {
+func (k *WorldKeeper) noteTurn(t turn) bool {
 	was, is := t.was.Serves(), t.is.Serves()
 	if was == is {
 		return false
@@ -157,7 +157,7 @@ func (k *Keeper) noteTurn(t turn) bool {
 }
 
 // logTurn logs a move to another step, and any change of the writer alarm.
-func (k *Keeper) logTurn(id ruleID, t turn) {
+func (k *WorldKeeper) logTurn(id ruleID, t turn) {
 	was, s := t.was.Serves(), t.is.Serves()
 	log := k.o.Log
 	name := fullName(t.apex, []byte(id.owner))

@@ -18,13 +18,13 @@ import (
 // waiting is a failover with failback=manual and three targets, in slots 0 to 2, whose health the
 // test controls.
 type waiting struct {
-	*Keeper
+	*WorldKeeper
 	states []health.State
 	heard  []time.Time
 	silent map[uint32]bool // slots that don't answer at all
 	rising map[uint32]bool // slots that are down, but pass their probes
 	asked  int
-	turns  atomic.Int64 // shows the race detector that the test and the Keeper's timers take turns
+	turns  atomic.Int64 // shows the race detector that the test and the WorldKeeper's timers take turns
 }
 
 func wait(t *testing.T) *waiting { return waitFor(t, "db") }
@@ -34,7 +34,7 @@ func wait(t *testing.T) *waiting { return waitFor(t, "db") }
 func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
-	w.Keeper = New(world.NewCurrent(), Options{
+	w.WorldKeeper = New(world.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
 		Probes: &steer.ProbeResults{Last: func(slot uint32) (time.Time, health.Outcome) {
 			w.turns.Add(1)

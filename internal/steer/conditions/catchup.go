@@ -8,7 +8,7 @@ import (
 )
 
 // CatchUp merges another server's failback delays and ramps for a zone; see steer.LiveProgram.CaughtUp.
-func (k *Keeper) CatchUp(apex []byte, timers []steer.SavedRule) {
+func (k *WorldKeeper) CatchUp(apex []byte, timers []steer.SavedRule) {
 	k.replace(func(n *change) bool {
 		z := k.zones[string(apex)]
 		if z == nil || len(timers) == 0 {
@@ -24,7 +24,7 @@ func (k *Keeper) CatchUp(apex []byte, timers []steer.SavedRule) {
 
 // RecoverDrains corrects the local drains after the store was lost or restored from a backup.
 // Commands given since startup take precedence.
-func (k *Keeper) RecoverDrains(cancelled, missing health.Drains) {
+func (k *WorldKeeper) RecoverDrains(cancelled, missing health.Drains) {
 	k.replace(func(n *change) bool {
 		outdated := func(d health.Drain) bool { return d.Over(n.clock) || k.commanded[d.Name] }
 		cancelled, missing = slices.DeleteFunc(cancelled, outdated), slices.DeleteFunc(missing, outdated)

@@ -30,7 +30,7 @@ type ruleRef struct {
 	rule int
 }
 
-// user is a rule that depends on a probe target's health; see Keeper.users.
+// user is a rule that depends on a probe target's health; see WorldKeeper.users.
 type user struct {
 	ruleRef
 	replaced int // the rule's count in steered.replaced when this entry was added
@@ -39,7 +39,7 @@ type user struct {
 func (u user) stale() bool { return u.zone.ended || u.zone.replaced[u.rule] != u.replaced }
 
 // watch starts tracking a new rule and the state that it has inherited. k.mu is held.
-func (k *Keeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
+func (k *WorldKeeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 	if r.Remembers() {
 		u := user{ruleRef{z, r.Number}, z.replaced[r.Number]}
 		r.EachTarget(func(local uint32) { k.use(b, local, u) })
@@ -49,7 +49,7 @@ func (k *Keeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 
 // noteState queues a zone for saving, or for reporting to its primary, if a rule's state requires
 // it. k.mu is held.
-func (k *Keeper) noteState(apex []byte, state *steer.RuleState) {
+func (k *WorldKeeper) noteState(apex []byte, state *steer.RuleState) {
 	if state.Stored() {
 		k.markUnsaved(apex)
 	}
@@ -60,7 +60,7 @@ func (k *Keeper) noteState(apex []byte, state *steer.RuleState) {
 
 // use records that a rule depends on a verdict slot. Rules that have been replaced are pruned
 // when the list is full. k.mu is held.
-func (k *Keeper) use(b *steer.LiveProgram, local uint32, u user) {
+func (k *WorldKeeper) use(b *steer.LiveProgram, local uint32, u user) {
 	if b.Slots == nil {
 		return
 	}
@@ -80,7 +80,7 @@ func (k *Keeper) use(b *steer.LiveProgram, local uint32, u user) {
 }
 
 // plan schedules an update of a rule. k.mu is held.
-func (k *Keeper) plan(u ruleRef, at time.Time) {
+func (k *WorldKeeper) plan(u ruleRef, at time.Time) {
 	it := u.zone.due[u.rule]
 	if it == nil {
 		it = &due.Item{Value: u}
@@ -95,7 +95,7 @@ func (k *Keeper) plan(u ruleRef, at time.Time) {
 // change is a pending update to the served World and related state. It has no effect until enforce
 // is called.
 type change struct {
-	k *Keeper
+	k *WorldKeeper
 	w world.World
 	// now is the time of the change, and clock is the same without the monotonic reading. Scheduled
 	// commands follow the wall clock, even if it is adjusted.
@@ -118,7 +118,7 @@ type change struct {
 }
 
 // begin starts a change. k.mu is held.
-func (k *Keeper) begin() *change {
+func (k *WorldKeeper) begin() *change {
 	now := time.Now()
 	return &change{
 		k: k, w: *k.served.Load(), now: now, clock: now.Round(0), drains: k.drains,
@@ -129,7 +129,7 @@ func (k *Keeper) begin() *change {
 
 // replace calls do on a new change and applies the change if do returns true. It returns do's
 // result.
-func (k *Keeper) replace(do func(n *change) bool) bool {
+func (k *WorldKeeper) replace(do func(n *change) bool) bool {
 	done, turns := k.replaceWorld(do)
 	for id, t := range turns {
 		k.logTurn(id, t)
@@ -139,7 +139,7 @@ func (k *Keeper) replace(do func(n *change) bool) bool {
 
 // replaceWorld runs do and applies the change under k.mu. It returns the failover changes, so that
 // they can be logged without the lock.
-func (k *Keeper) replaceWorld(do func(n *change) bool) (done bool, turns map[ruleID]turn) {
+func (k *WorldKeeper) replaceWorld(do func(n *change) bool) (done bool, turns map[ruleID]turn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.frozen {
@@ -160,7 +160,7 @@ func (k *Keeper) replaceWorld(do func(n *change) bool) (done bool, turns map[rul
 }
 
 // enforce applies a change and publishes the new World. k.mu is held.
-func (k *Keeper) enforce(n *change) {
+func (k *WorldKeeper) enforce(n *change) {
 	for it := k.due.Take(n.now); it != nil; it = k.due.Take(n.now) {
 		u := it.Value.(ruleRef)
 		n.refreshLink(u.zone)
@@ -199,7 +199,7 @@ func (k *Keeper) enforce(n *change) {
 
 // noteTurns queues the changes of rule state for logging, saving and publishing. It reports whether there
 // is anything to save, and anything to publish. k.mu is held.
-func (k *Keeper) noteTurns(turns []turn) (save, publish bool) {
+func (k *WorldKeeper) noteTurns(turns []turn) (save, publish bool) {
 	for _, t := range turns {
 		k.noteState(t.apex, t.is)
 		stored := t.was.Stored() || t.is.Stored()
@@ -217,7 +217,7 @@ func (k *Keeper) noteTurns(turns []turn) (save, publish bool) {
 }
 
 // probeResults returns Options.Probes, with Starting set until EndStartup is called. k.mu is held.
-func (k *Keeper) probeResults() *steer.ProbeResults {
+func (k *WorldKeeper) probeResults() *steer.ProbeResults {
 	if k.o.Probes == nil || k.started {
 		return k.o.Probes
 	}
@@ -227,7 +227,7 @@ func (k *Keeper) probeResults() *steer.ProbeResults {
 }
 
 // ask requests probes for the rules that have just started waiting for results. k.mu is held.
-func (k *Keeper) ask(n *change) {
+func (k *WorldKeeper) ask(n *change) {
 	var slots []uint32
 	for u, waits := range n.waits {
 		if !waits {
@@ -265,7 +265,7 @@ const (
 )
 
 // wake sets the timer for the next scheduled update. k.mu is held.
-func (k *Keeper) wake(now time.Time) {
+func (k *WorldKeeper) wake(now time.Time) {
 	if k.stopped {
 		return
 	}
@@ -409,8 +409,8 @@ func ramps(now *steer.QueryState) int {
 	return 1
 }
 
-// stop cancels the timer, so that the Keeper and its server can be garbage collected.
-func (k *Keeper) stop() {
+// stop cancels the timer, so that the WorldKeeper and its server can be garbage collected.
+func (k *WorldKeeper) stop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.stopped = true

@@ -1,20 +1,20 @@
 // Package conditions owns the runtime state that is not zone data: the verdicts in use, drains,
 // active failover steps, held answers, ramps and spill.
 //
-// Invariant: only a Keeper replaces the served World, one change at a time. The state that queries
+// Invariant: only a WorldKeeper replaces the served World, one change at a time. The state that queries
 // and rules use is stored and replaced together with the zone's steering, so every answer sees one
 // consistent snapshot. A change has no effect until it is applied; a dry run builds the same change
 // and discards it. SavedState is the state that survives a restart.
 //
 // A rule is evaluated only when one of its verdicts changes or it is due, so even among 100,000
-// rules only the affected ones cost anything. Keeper.away keeps the state of zones that have
+// rules only the affected ones cost anything. WorldKeeper.away keeps the state of zones that have
 // expired, were removed or are not served yet.
 //
 // A drain reaches the secondaries as a record below _state:
 //
-//   - Keeper.Drain applies it locally, and sets Pending.Publish.
+//   - WorldKeeper.Drain applies it locally, and sets Pending.Publish.
 //   - publish.StateSync makes a version of each zone with the record.
-//   - A secondary transfers the zone, and passes publish.DrainsOf to Keeper.SetForeign. The drain
+//   - A secondary transfers the zone, and passes publish.DrainsOf to WorldKeeper.SetForeign. The drain
 //     ends on time even if the primary is gone.
 //
 // A drain stays local if it was set on a secondary, or while the server was isolated. The active
@@ -60,7 +60,7 @@ type Links interface {
 	Verify(apex []byte)
 }
 
-// Options configures a Keeper. Any field may be zero. Health and Links are called while the World
+// Options configures a WorldKeeper. Any field may be zero. Health and Links are called while the World
 // is being replaced, and must not block.
 type Options struct {
 	Health Health
@@ -90,8 +90,8 @@ func (p *Pending) set(commands bool) {
 	p.Save.Wake()
 }
 
-// Keeper manages the runtime state. It is safe for concurrent use.
-type Keeper struct {
+// WorldKeeper manages the runtime state. It is safe for concurrent use.
+type WorldKeeper struct {
 	Pending Pending
 
 	o      Options
@@ -146,10 +146,10 @@ type zoneState struct {
 	program *steer.Program
 }
 
-// New returns a Keeper for the World in h.
-func New(h *world.Current, o Options) *Keeper {
+// New returns a WorldKeeper for the World in h.
+func New(h *world.Current, o Options) *WorldKeeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &Keeper{
+	return &WorldKeeper{
 		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
@@ -160,7 +160,7 @@ func New(h *world.Current, o Options) *Keeper {
 
 // EndStartup enables logging of failover changes and starts measuring load. Call it once the first
 // verdicts are available, before any query is answered.
-func (k *Keeper) EndStartup() {
+func (k *WorldKeeper) EndStartup() {
 	k.replace(func(*change) bool {
 		k.started = true
 		return true
@@ -169,7 +169,7 @@ func (k *Keeper) EndStartup() {
 }
 
 // Run evaluates site and node load until ctx is done. Call it after EndStartup.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *WorldKeeper) Run(ctx context.Context) {
 	defer k.stop()
 	tick := time.NewTicker(loadsEvery)
 	defer tick.Stop()
@@ -184,10 +184,10 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // World returns the currently served World.
-func (k *Keeper) World() *world.World { return k.served.Load() }
+func (k *WorldKeeper) World() *world.World { return k.served.Load() }
 
 // Serve applies zone changes and carries each zone's state over to its new version.
-func (k *Keeper) Serve(c world.Change) {
+func (k *WorldKeeper) Serve(c world.Change) {
 	k.replace(func(n *change) bool {
 		n.publishes = true
 		n.plain.Remove = c.Remove
@@ -231,7 +231,7 @@ func (n *change) putAll(list []*world.Served) {
 }
 
 // ApplyVerdicts publishes the current verdicts and runs any updates that are due.
-func (k *Keeper) ApplyVerdicts() {
+func (k *WorldKeeper) ApplyVerdicts() {
 	k.replace(func(n *change) bool {
 		n.applyVerdicts()
 		return true
@@ -240,7 +240,7 @@ func (k *Keeper) ApplyVerdicts() {
 
 // ApplyLinks re-evaluates the given secondary zones after their primary's reachability
 // (Options.Links) has changed.
-func (k *Keeper) ApplyLinks(apexes ...[]byte) {
+func (k *WorldKeeper) ApplyLinks(apexes ...[]byte) {
 	k.replace(func(n *change) bool {
 		var zones []*steered
 		for _, apex := range apexes {
@@ -254,7 +254,7 @@ func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 }
 
 // known returns the state of a zone, whether or not it is served. k.mu is held.
-func (k *Keeper) known(apex []byte) zoneState {
+func (k *WorldKeeper) known(apex []byte) zoneState {
 	x := k.awayState(apex)
 	if s := k.served.Load().Zones.Get(apex); s != nil && s.Steering != nil {
 		return zoneState{append(s.Steering.States.Slice(), x.states...), s.Steering.Program}
@@ -263,7 +263,7 @@ func (k *Keeper) known(apex []byte) zoneState {
 }
 
 // snapshot locks k.mu and returns the result of known.
-func (k *Keeper) snapshot(apex []byte) zoneState {
+func (k *WorldKeeper) snapshot(apex []byte) zoneState {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.known(apex)
@@ -271,7 +271,7 @@ func (k *Keeper) snapshot(apex []byte) zoneState {
 
 // awayState returns the state retained for a zone in k.away, excluding expired failover decisions.
 // k.mu is held.
-func (k *Keeper) awayState(apex []byte) zoneState {
+func (k *WorldKeeper) awayState(apex []byte) zoneState {
 	x := k.away[wire.NameString(apex)]
 	x.states = unexpired(x.states)
 	return x
@@ -282,7 +282,7 @@ func unexpired(states []*steer.RuleState) []*steer.RuleState {
 }
 
 // setAway keeps the state of a zone that is not served.
-func (k *Keeper) setAway(apex []byte, x zoneState) {
+func (k *WorldKeeper) setAway(apex []byte, x zoneState) {
 	if x.states != nil || x.program != nil {
 		k.away[wire.NameString(apex)] = x
 		k.markUnsaved(apex)
@@ -290,7 +290,7 @@ func (k *Keeper) setAway(apex []byte, x zoneState) {
 }
 
 // dropAway discards the state kept by setAway.
-func (k *Keeper) dropAway(apex []byte) {
+func (k *WorldKeeper) dropAway(apex []byte) {
 	name := wire.NameString(apex)
 	if _, ok := k.away[name]; ok {
 		delete(k.away, name)

@@ -23,9 +23,9 @@ import (
 // roundTrip is the response time of the simulated nodes and anchors.
 const roundTrip = 10 * time.Millisecond
 
-// cluster is a real schedule, monitor and Keeper for a name with two simulated nodes.
+// cluster is a real schedule, monitor and WorldKeeper for a name with two simulated nodes.
 type cluster struct {
-	*Keeper
+	*WorldKeeper
 	first netip.Addr
 	// dead makes the first node refuse connections, or hang if hangs is set.
 	dead  atomic.Bool
@@ -68,7 +68,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		Prober: monitortest.Prober(c.probe), Changed: func() { c.ApplyVerdicts() },
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
-	c.Keeper = New(world.NewCurrent(), Options{
+	c.WorldKeeper = New(world.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: c.mon.Results(3 * time.Second), Log: log,
 	})
 	c.EndStartup()

@@ -33,7 +33,7 @@ func (n *change) setLink(z *steered, link decision.Link) {
 
 // reportUnsettled calls Links.Verify for each failover that has just come to depend on the
 // primary's reachability. k.mu is held.
-func (k *Keeper) reportUnsettled(turns []turn) {
+func (k *WorldKeeper) reportUnsettled(turns []turn) {
 	for _, t := range turns {
 		if k.o.Links != nil && t.is.Unsettled() && !t.was.Unsettled() {
 			k.o.Links.Verify(t.apex)
@@ -43,7 +43,7 @@ func (k *Keeper) reportUnsettled(turns []turn) {
 
 // Gathered unfreezes shared failovers once the secondaries have been asked for their decisions: see
 // Options.Gathering.
-func (k *Keeper) Gathered() {
+func (k *WorldKeeper) Gathered() {
 	k.replace(func(n *change) bool {
 		k.o.Gathering = false
 		for _, z := range k.zones {
@@ -57,7 +57,7 @@ func (k *Keeper) Gathered() {
 
 // ToPublish returns the decision records that a primary adds to the program's zone. That version of
 // the zone need not be served yet.
-func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
+func (k *WorldKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
 	if program == nil || !slices.ContainsFunc(program.Rules(), (*steer.Rule).Shared) {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
 
 // TakeUnpublished returns the apexes of the steered zones whose records or decisions have changed
 // since the last call. all is true if local drains have changed, which can affect any zone.
-func (k *Keeper) TakeUnpublished() (apexes map[string]bool, all bool) {
+func (k *WorldKeeper) TakeUnpublished() (apexes map[string]bool, all bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	apexes, all = k.toPublish, k.publishAll
@@ -99,14 +99,14 @@ func (k *Keeper) TakeUnpublished() (apexes map[string]bool, all bool) {
 }
 
 // Decisions returns a zone's current failover decisions, even if the zone has expired.
-func (k *Keeper) Decisions(apex []byte) []wire.RR {
+func (k *WorldKeeper) Decisions(apex []byte) []wire.RR {
 	x := k.snapshot(apex)
 	return k.records(apex, x.states, func(s *steer.FailoverState) bool { return s.Step != "" })
 }
 
 // Unreported returns, by apex, the local failover decisions that supersede those published by a
 // reachable primary.
-func (k *Keeper) Unreported() map[string][]wire.RR {
+func (k *WorldKeeper) Unreported() map[string][]wire.RR {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	all := map[string][]wire.RR{}
@@ -127,7 +127,7 @@ func (k *Keeper) Unreported() map[string][]wire.RR {
 
 func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == decision.Connected }
 
-func (k *Keeper) records(apex []byte, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
+func (k *WorldKeeper) records(apex []byte, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
 	for _, state := range states {
 		if state == nil || state.IsDormant() || !wanted(&state.FailoverState) {
 			continue
@@ -142,7 +142,7 @@ func (k *Keeper) records(apex []byte, states []*steer.RuleState, wanted func(*st
 
 // Adopt merges the decisions that another server reports for a zone. It ignores those for
 // failovers or steps that the zone no longer has.
-func (k *Keeper) Adopt(apex []byte, records []wire.RR, from string) error {
+func (k *WorldKeeper) Adopt(apex []byte, records []wire.RR, from string) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) 
 
 // Yield discards the decisions from Unreported that the zone's primary did not accept. It returns
 // the commands that would restore them.
-func (k *Keeper) Yield(apex []byte, records []wire.RR) (commands []string) {
+func (k *WorldKeeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 	sent, _ := readDecisions(apex, records) // generated locally, so always valid
 	k.replace(func(n *change) bool {
 		z := k.zones[string(apex)]
@@ -199,7 +199,7 @@ func (k *Keeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 	return commands
 }
 
-func (k *Keeper) logOverruled(zone, name string, lost, won *steer.FailoverState) {
+func (k *WorldKeeper) logOverruled(zone, name string, lost, won *steer.FailoverState) {
 	text := func(s *steer.FailoverState) string {
 		return fmt.Sprintf("%s (after %d operator commands, then %d automatic switches), %s", s.Step, s.Commands, s.Turns, report.Why(s))
 	}

@@ -8,7 +8,7 @@ import (
 
 // GiveUpDrains cancels the drains that were issued here, when this server stops being the primary, and
 // returns them. Call SetForeign first, so that the published ones stay in force.
-func (k *Keeper) GiveUpDrains() (given health.Drains) {
+func (k *WorldKeeper) GiveUpDrains() (given health.Drains) {
 	k.replace(func(n *change) bool {
 		given = slices.DeleteFunc(slices.Clone(n.local), func(d health.Drain) bool { return d.Isolated })
 		n.setDrains(n.local.Without(given))

@@ -93,11 +93,11 @@ func (n *change) advanceDrains() bool {
 	return true
 }
 
-func (k *Keeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
+func (k *WorldKeeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
 
 // SetForeign replaces the drains transferred with a zone. They end on time even if the primary
 // becomes unreachable.
-func (k *Keeper) SetForeign(zone string, list health.Drains) {
+func (k *WorldKeeper) SetForeign(zone string, list health.Drains) {
 	k.replace(func(n *change) bool {
 		if slices.Equal(n.transferred[zone], list) {
 			return false
@@ -116,7 +116,7 @@ func (k *Keeper) SetForeign(zone string, list health.Drains) {
 }
 
 // TakeOver converts a zone's transferred drains to local ones when this server becomes its primary.
-func (k *Keeper) TakeOver(zone string) {
+func (k *WorldKeeper) TakeOver(zone string) {
 	k.replace(func(n *change) bool {
 		list := n.transferred[zone]
 		if len(list) == 0 {
@@ -136,7 +136,7 @@ func (k *Keeper) TakeOver(zone string) {
 }
 
 // Drains returns the local and the transferred drains, both active and scheduled.
-func (k *Keeper) Drains() (local, foreign health.Drains) {
+func (k *WorldKeeper) Drains() (local, foreign health.Drains) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.local), k.foreign(time.Now())
@@ -203,7 +203,7 @@ type Drained struct {
 }
 
 // Drain drains a site or node. It returns an error if the command is invalid.
-func (k *Keeper) Drain(o DrainOrder) (out Drained, err error) {
+func (k *WorldKeeper) Drain(o DrainOrder) (out Drained, err error) {
 	done := k.replace(func(n *change) bool {
 		var d health.Drain
 		if d, err = o.drain(n.clock); err != nil {
@@ -281,7 +281,7 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 
 // UndrainAs cancels drains of a site or node, in one zone or in all: see toCancel. If owners are
 // given, it cancels only drains that are limited to them.
-func (k *Keeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
+func (k *WorldKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
 	name, zone = unitName(name), absolute(zone)
 	done := k.replace(func(n *change) bool {
 		k.commanded[name] = k.commanded[name] || !dryRun // even if the drain has yet to be recovered

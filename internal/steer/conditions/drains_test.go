@@ -35,7 +35,7 @@ func (s *store) Save(known SavedState) error {
 }
 
 type bench struct {
-	*Keeper
+	*WorldKeeper
 	log *bytes.Buffer
 	cut atomic.Bool // this server is isolated
 }
@@ -54,11 +54,11 @@ ny._steer TXT v=steer1
 	}}
 }
 
-// start returns a Keeper that serves the test zones.
+// start returns a WorldKeeper that serves the test zones.
 func start(t *testing.T, s Store) *bench {
 	t.Helper()
 	b := &bench{log: &bytes.Buffer{}}
-	b.Keeper = New(world.NewCurrent(), Options{Store: s, Health: fakeHealth{isolated: b.cut.Load}, Log: slog.New(slog.NewTextHandler(b.log, nil))})
+	b.WorldKeeper = New(world.NewCurrent(), Options{Store: s, Health: fakeHealth{isolated: b.cut.Load}, Log: slog.New(slog.NewTextHandler(b.log, nil))})
 	if err := b.Start(); err != nil {
 		b.log.WriteString(err.Error())
 	}

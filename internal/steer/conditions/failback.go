@@ -66,7 +66,7 @@ type Outcome struct {
 
 // Failback applies a command to all failovers of a name, or to none if it is refused for any. It
 // returns an error if the command is invalid.
-func (k *Keeper) Failback(o FailbackOrder) (out Outcome, err error) {
+func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 	if err := checkReason(o.Reason); err != nil {
 		return out, err
 	}
@@ -163,7 +163,7 @@ func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v 
 
 // CopiesWith returns the apexes of the secondary zones that have a failover with the given name. A
 // command's effect there depends on whether the primary is reachable.
-func (k *Keeper) CopiesWith(zone, name string) (list [][]byte) {
+func (k *WorldKeeper) CopiesWith(zone, name string) (list [][]byte) {
 	found, _ := failovers(k.served.Load(), zone, name)
 	for _, s := range found {
 		if apex := s.served.Apex(); s.served.Steering.Copy &&

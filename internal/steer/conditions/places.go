@@ -99,7 +99,7 @@ type Place struct {
 
 // NodesOf returns a Place for address a in each zone that steers it, using the address as the node
 // name.
-func (k *Keeper) NodesOf(a netip.Addr) (list []Place) {
+func (k *WorldKeeper) NodesOf(a netip.Addr) (list []Place) {
 	w := k.served.Load()
 	for s := range w.Zones.Each {
 		if s.Steering == nil {
@@ -115,7 +115,7 @@ func (k *Keeper) NodesOf(a netip.Addr) (list []Place) {
 
 // Places returns the sites and nodes that any policy uses, sorted by name, with record counts
 // summed across zones.
-func (k *Keeper) Places() []Place {
+func (k *WorldKeeper) Places() []Place {
 	type key struct {
 		node       bool
 		zone, name string

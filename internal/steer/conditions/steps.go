@@ -9,7 +9,7 @@ import (
 
 // ManualSteps returns the active step of each failover with failback=manual, by relative owner name.
 // The program need not be served yet; a failover without a stored step is on its first.
-func (k *Keeper) ManualSteps(program *steer.Program) map[string]string {
+func (k *WorldKeeper) ManualSteps(program *steer.Program) map[string]string {
 	x := k.snapshot(program.Zone().Apex())
 	states := program.Inherit(x.states)
 	steps := map[string]string{}

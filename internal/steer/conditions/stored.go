@@ -47,7 +47,7 @@ func (all *SavedState) Apply(changed SavedState) {
 }
 
 // Start restores as much stored state as it can read. Call it before serving any zone.
-func (k *Keeper) Start() error {
+func (k *WorldKeeper) Start() error {
 	if k.o.Store == nil {
 		k.unstored = "no store is available"
 		return nil
@@ -77,7 +77,7 @@ func (k *Keeper) Start() error {
 
 // takeUnsaved returns the drains, the spill, and the apexes of the zones that have changed since
 // the last call. k.mu is held.
-func (k *Keeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
+func (k *WorldKeeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
 	s.Spill = k.spilling()
 	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated })
 	apexes, k.toSave = k.toSave, map[string]bool{}
@@ -85,7 +85,7 @@ func (k *Keeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
 }
 
 // changedState returns the argument for Store.Amend.
-func (k *Keeper) changedState() SavedState {
+func (k *WorldKeeper) changedState() SavedState {
 	k.mu.Lock()
 	s, apexes := k.takeUnsaved()
 	zones := k.statesOf(apexes)
@@ -95,7 +95,7 @@ func (k *Keeper) changedState() SavedState {
 }
 
 // statesOf returns the state of some zones, by name. k.mu is held.
-func (k *Keeper) statesOf(apexes map[string]bool) map[string][]*steer.RuleState {
+func (k *WorldKeeper) statesOf(apexes map[string]bool) map[string][]*steer.RuleState {
 	zones := map[string][]*steer.RuleState{}
 	for apex := range apexes {
 		zones[wire.NameString([]byte(apex))] = k.known([]byte(apex)).states
@@ -115,7 +115,7 @@ func remembered(zones map[string][]*steer.RuleState) steer.Remembered {
 }
 
 // wholeState returns the argument for Store.Save.
-func (k *Keeper) wholeState() SavedState {
+func (k *WorldKeeper) wholeState() SavedState {
 	zones := map[string][]*steer.RuleState{}
 	k.mu.Lock()
 	s, _ := k.takeUnsaved()
@@ -141,7 +141,7 @@ func (k *Keeper) wholeState() SavedState {
 }
 
 // markUnsaved records that the stored state of a zone may have changed. k.mu is held.
-func (k *Keeper) markUnsaved(apex []byte) {
+func (k *WorldKeeper) markUnsaved(apex []byte) {
 	if k.o.Store != nil {
 		k.toSave[string(apex)] = true
 	}
@@ -149,7 +149,7 @@ func (k *Keeper) markUnsaved(apex []byte) {
 
 // stored saves the state if a command was applied. It returns the reason the state is not saved, or
 // "" if it is.
-func (k *Keeper) stored(applied bool) string {
+func (k *WorldKeeper) stored(applied bool) string {
 	if applied {
 		k.Save()
 	}
@@ -157,12 +157,12 @@ func (k *Keeper) stored(applied bool) string {
 }
 
 // Save writes what has changed to the store, if there is one. Failures are reported by Unstored.
-func (k *Keeper) Save() { k.save(false) }
+func (k *WorldKeeper) Save() { k.save(false) }
 
 // SaveAll is like Save, but rewrites the whole state.
-func (k *Keeper) SaveAll() { k.save(true) }
+func (k *WorldKeeper) SaveAll() { k.save(true) }
 
-func (k *Keeper) save(all bool) {
+func (k *WorldKeeper) save(all bool) {
 	if k.o.Store == nil {
 		return
 	}
@@ -186,7 +186,7 @@ func (k *Keeper) save(all bool) {
 }
 
 // Unstored returns the reason that the state will not survive a restart, or "" if it will.
-func (k *Keeper) Unstored() string {
+func (k *WorldKeeper) Unstored() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.unstored

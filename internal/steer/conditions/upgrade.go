@@ -10,7 +10,7 @@ import (
 
 // Freeze stops all changes until Thaw. It returns the rule state of the zones that have changed since the
 // last save.
-func (k *Keeper) Freeze() steer.Remembered {
+func (k *WorldKeeper) Freeze() steer.Remembered {
 	k.mu.Lock()
 	k.frozen = true
 	zones := k.statesOf(k.toSave)
@@ -19,7 +19,7 @@ func (k *Keeper) Freeze() steer.Remembered {
 }
 
 // Thaw undoes Freeze.
-func (k *Keeper) Thaw() {
+func (k *WorldKeeper) Thaw() {
 	k.mu.Lock()
 	k.frozen = false
 	k.mu.Unlock()
@@ -28,7 +28,7 @@ func (k *Keeper) Thaw() {
 
 // Continue applies the current verdicts together with the result of another process's Freeze. A shared
 // decision stays if it outranks the other's, since it may have come from a secondary.
-func (k *Keeper) Continue(latest steer.Remembered) {
+func (k *WorldKeeper) Continue(latest steer.Remembered) {
 	states := latest.Recall()
 	k.replace(func(n *change) bool {
 		n.applyVerdicts()

@@ -4,8 +4,8 @@
 // Invariant: a secondary and its primary converge quickly once they are in contact. Either the
 // primary publishes the secondary's decision or the secondary abandons it.
 //
-// Sender.Run takes a decision that is ahead of the copy from conditions.Keeper.Unreported, and
-// sends it as an update. If the primary refuses, Keeper.Yield abandons it. Otherwise Keeper.Adopt
+// Sender.Run takes a decision that is ahead of the copy from conditions.WorldKeeper.Unreported, and
+// sends it as an update. If the primary refuses, WorldKeeper.Yield abandons it. Otherwise WorldKeeper.Adopt
 // keeps the higher one there, which is replicated like a drain. A starting primary fetches the
 // decisions with Gather.
 package report
