@@ -174,7 +174,7 @@ func TestDamaged(t *testing.T) {
 		damage := kinds[kind]
 		t.Run(kind, func(t *testing.T) {
 			most := 0
-			for i := range 25 {
+			for i := range suite.Count(t, 12, 25) {
 				most = max(most, in.open(t, damage(bytes.Clone(in.file)), fmt.Sprintf("%s %d", kind, i)))
 			}
 			if kind != "truncated" && most > 30 {
