@@ -63,10 +63,11 @@ func failedOnce() []string {
 		"secondary@seeded.0",
 		"strict@plain.0; ttl@plain.7; many@plain.5",
 		"secondary@seeded.7; promote@seeded.6",
-		"update@seeded.1; delete@seeded.5; return@seeded.2", // restoring the file also restores the updates
-		"many@plain.1; many@plain.1; many@plain.1",          // the file was refused after a restart
-		"promote@copied.0; mount@plain.0",                   // the zone was removed
-		"delete@seeded.3; delete@plain.6; promote@copied.3", // a restart removed zones that were still being served
+		"update@seeded.1; delete@seeded.5; return@seeded.2",    // restoring the file also restores the updates
+		"many@plain.1; many@plain.1; many@plain.1",             // the file was refused after a restart
+		"promote@copied.0; mount@plain.0",                      // the zone was removed
+		"delete@seeded.3; delete@plain.6; promote@copied.3",    // a restart removed zones that were still being served
+		"commanded@copied.5; drain@copied.0; promote@copied.4", // a restart merged two drains, and raised the serial
 		// Revised steering must match a fresh start.
 		"address@seeded.0; node@seeded.0; address@seeded.1; address@seeded.2",
 		// Maps, pools and drains of one name.

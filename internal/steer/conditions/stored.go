@@ -61,7 +61,7 @@ func (k *WorldKeeper) Start() error {
 		var local health.Drains
 		for _, d := range all.Drains {
 			if !d.Over(n.clock) {
-				local = local.With(d, n.clock)
+				local = append(local, d) // Drains.With could merge two that were in force side by side
 				k.o.Log.With("event", "drain-restored").Info("drain restored", drainAttrs(&d)...)
 			}
 		}
@@ -69,7 +69,7 @@ func (k *WorldKeeper) Start() error {
 			k.away[name] = zoneState{states: states}
 		}
 		k.recall(all.Spill)
-		n.setDrains(local)
+		n.setDrains(local.Sorted())
 		return true
 	})
 	return err
