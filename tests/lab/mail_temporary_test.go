@@ -117,9 +117,8 @@ func TestMailUnusableHosts(t *testing.T) {
 				"mx1 AAAA fd00:202::25",
 				`mx1._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=smtp"`,
 			)},
-			servers:  mailboxesEverywhere,
-			faults:   onlyMailFaults(),
-			warnedBy: "steer-one-family",
+			servers: mailboxesEverywhere,
+			faults:  onlyMailFaults(),
 		},
 	)
 }
