@@ -35,6 +35,13 @@ func (x *member) addresses() []member {
 	return x.alias.addresses
 }
 
+// eachAddress calls f for each address that a host has in this zone.
+func (x *member) eachAddress(f func(*member)) {
+	for i := range x.addresses() {
+		f(&x.alias.addresses[i])
+	}
+}
+
 // name returns the member's address or host.
 func (x *member) name() string {
 	if x.alias != nil {

@@ -291,7 +291,7 @@ func (r *Rule) up(in *Inputs, s SiteID, asked Family, stage Stage, t *Trace) boo
 			t.site(s, whyFloor)
 			return false
 		}
-		if len(g.members) >= g.floor && r.untroubled(in, fam) {
+		if len(g.members) >= g.floor && r.untroubled(in, fam.troubles) {
 			continue // all are live, so there is no need to count
 		}
 		live := 0

@@ -54,9 +54,9 @@ func (x *member) commanded(drained []uint64) bool {
 }
 
 // untroubled reports whether all members are known to be live and undrained.
-func (r *Rule) untroubled(in *Inputs, fam *family) bool {
+func (r *Rule) untroubled(in *Inputs, may troubles) bool {
 	// Quiet verdicts may still be unknown, which is not enough for a writer.
-	return !fam.drained && in.Drained == nil && (!fam.probed || in.Slots == nil || (r.needsWriter == nil && in.Verdicts.Quiet()))
+	return !may.drained && in.Drained == nil && (!may.probed || in.Slots == nil || (r.needsWriter == nil && in.Verdicts.Quiet()))
 }
 
 // live returns a member's eligibility based on health alone. A host needs the families that it needs at hostStage.

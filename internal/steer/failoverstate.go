@@ -221,21 +221,18 @@ func (fo failover) selectStep(
 	x *failoverMemory, old int, was map[string]time.Time, at time.Time,
 ) (step int, up map[string]time.Time, again time.Time) {
 	p, someWorks := fo.bestPass()
-	if old < 0 { // this is the first choice
-		if !someWorks {
-			return fo.firstUndrained(), nil, time.Time{} // stay on the failover step that answers already point to
-		}
-		old = fo.firstHopeful(p) // if it is only joining, the wait for its verdict begins below
-	}
-	oldWorks := fo.stepEligible(&fo.steps[old], p)
-	if oldWorks || !someWorks {
-		// No move is pending, so a later one must collect its proof afresh.
-		x.DownSince, x.rivalSince = time.Time{}, time.Time{}
-	}
 	if !someWorks {
+		x.DownSince, x.rivalSince = time.Time{}, time.Time{} // a later move must collect its proof afresh
+		if old < 0 {
+			old = fo.firstUndrained() // stay on the failover step that answers already point to
+		}
 		return old, nil, time.Time{}
 	}
-	if oldWorks {
+	if old < 0 {
+		old = fo.firstHopeful(p) // if it is only joining, the wait for its verdict begins below
+	}
+	if fo.stepEligible(&fo.steps[old], p) {
+		x.DownSince, x.rivalSince = time.Time{}, time.Time{}
 		return fo.failBack(old, p, was, at)
 	}
 

@@ -203,15 +203,11 @@ func (r *Rule) each(f func(*member)) {
 		for j := range r.family[i].members {
 			x := &r.family[i].members[j]
 			f(x)
-			for k := range x.addresses() {
-				f(&x.alias.addresses[k])
-			}
+			x.eachAddress(f)
 		}
 	}
 	for i := range r.hosts {
-		for j := range r.hosts[i].addresses() {
-			f(&r.hosts[i].alias.addresses[j])
-		}
+		r.hosts[i].eachAddress(f)
 	}
 }
 

@@ -12,8 +12,15 @@ import (
 // FilterHosts filters an MX or SRV set. The answer has the best hosts of each of the rule's needs. A short answer keeps
 // answers= of the best in each priority, and one of the best of each need. Choosing between priorities is left to the client.
 func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
-	res := Result{Site: NoSite, Unsteady: r.unsteady(in), Stage: Nothing}
+	res := Result{Site: NoSite, Unsteady: r.unsteady(in)}
 	t.begin(r, V4)
+	if r.answers == 0 && r.untroubled(in, r.targetTroubles) {
+		res.Pick = slices.Clip(r.needs[0].hosts)
+		t.candidates(res.Pick)
+		t.picked(res.Pick, nil)
+		return res
+	}
+	res.Stage = Nothing
 	for i := range r.hosts {
 		c.graded[i] = gradedHost{grade: r.grade(in, i)}
 		res.Stage = min(res.Stage, c.graded[i].grade[bothFamilies])
@@ -72,12 +79,13 @@ func (r *Rule) grade(in *Inputs, i int) grade {
 		}
 		works := r.worksIn(in, h, p.stage)
 		pending &^= works
-		for over := range g {
-			if works&familySet(over) != 0 {
-				g[over] = min(g[over], p.stage)
+		for f := range Family(families) {
+			if works&f.set() != 0 {
+				g[f.set()] = min(g[f.set()], p.stage)
 			}
 		}
 	}
+	g[bothFamilies] = min(g[ipv4], g[ipv6])
 	return g
 }
 
@@ -213,6 +221,7 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 			h.weight = max(1, uint64(binary.BigEndian.Uint16(data[2:]))*srvWeightUnit)
 		}
 		r.hosts = append(r.hosts, h)
+		r.targetTroubles.note(&h.member)
 	}
 	if b.affordable() && b.withinLimit(len(r.hosts), MaxMembers, "records") {
 		r.arrangeHosts()

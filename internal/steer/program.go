@@ -194,8 +194,9 @@ type Rule struct {
 	// tiers lists the hosts by priority, the best first.
 	tiers []need
 	// needs lists the sets of hosts whose best an answer has. The first set has all hosts.
-	needs     []need
-	hostSites recordSites
+	needs          []need
+	hostSites      recordSites
+	targetTroubles troubles
 	// lastResort (packed records per family) and lastHost hold the fallback from empty=.
 	lastResort [families][]byte
 	lastHost   []byte // wire form
@@ -229,6 +230,11 @@ type family struct {
 	sites   recordSites
 	shared  bool // weight= lists at least one site
 	present bool // the RRset exists
+	troubles
+}
+
+// troubles says what can keep any of some members out of an answer, apart from drain commands.
+type troubles struct {
 	// probed is set if any member has targets, and drained if the zone drains any member.
 	probed, drained bool
 }

@@ -297,9 +297,7 @@ func (in *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
 			f(x)
 			return
 		}
-		for i := range x.alias.addresses {
-			f(&x.alias.addresses[i])
-		}
+		x.eachAddress(f)
 	})
 }
 

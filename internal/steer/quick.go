@@ -6,7 +6,7 @@ import "geodns/internal/dns/steertxt"
 // rotation is a subslice of them. It either gives the same result as the full chain or returns
 // false without side effects.
 func (c *Chooser) quick(in *Inputs, r *Rule, fam *family, order []SiteID, res *Result) bool {
-	if !r.untroubled(in, &r.family[V4]) || !r.untroubled(in, &r.family[V6]) {
+	if !r.untroubled(in, r.family[V4].troubles) || !r.untroubled(in, r.family[V6].troubles) {
 		return false
 	}
 	if r.perSite && r.hasFloor() {

@@ -146,9 +146,13 @@ func addressKey(a netip.Addr) uint64 {
 
 func (f *family) add(m member) {
 	f.members = append(f.members, m)
-	for _, x := range append([]member{m}, m.addresses()...) {
-		f.probed = f.probed || len(x.targets) > 0
-		f.drained = f.drained || x.drained
+	f.note(&m)
+}
+
+func (t *troubles) note(m *member) {
+	for _, x := range append([]member{*m}, m.addresses()...) {
+		t.probed = t.probed || len(x.targets) > 0
+		t.drained = t.drained || x.drained
 	}
 }
 
