@@ -109,6 +109,7 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 		again = due.First(again, fo.decide(&x, at))
 	default:
 		up, again = fo.decideLocally(&x, fo.upSince(before), at)
+		again = due.First(again, fo.delaySplit(&x, before.noneWholeSince, at))
 	}
 	fo.describeActiveStep(&x)
 	x.Back = time.Time{}

@@ -239,3 +239,24 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:a; cname=nyc:
 		}
 	}
 }
+
+// In an outage of all steps, the verdicts on their addresses change one by one. No family may move meanwhile.
+func TestFamiliesSplitOnlyAfterVerdictsSettle(t *testing.T) {
+	v := newView(t, &scene{steps: bySite, machines: []machine{
+		{number: 0, site: 0, is: [2]condition{up, up}}, {number: 1, site: 1, is: [2]condition{up, up}},
+	}}, noWorld(t))
+	v.apply()
+	v.moment.Probes = &steer.ProbeResults{Last: func(uint32) (time.Time, health.Outcome) { return v.now, health.Passed }}
+	v.down(v.machines[0].addr(steer.V4).String(), v.machines[1].addr(steer.V6).String())
+	state := v.states[0]
+	for _, want := range []string{"m0", "m1"} {
+		var now *steer.QueryState
+		at := v.now
+		state, now, v.now = v.program.Rule(0).Next(&v.moment, state, at)
+		v.choose([]*steer.QueryState{now})
+		v.query(1)
+		if got := v.answered(onlyIPv4)[0].name(); got != want {
+			t.Errorf("at %s, A queries get %s, want %s", at.Format(time.TimeOnly), got, want)
+		}
+	}
+}

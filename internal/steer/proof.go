@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -86,6 +87,25 @@ func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time
 		return active, at.Add(activeEvery)
 	}
 	return step, again
+}
+
+// delaySplit keeps both families on the active step while no step is whole, until all verdicts have had time to change.
+// In an outage of all steps, each seems for a moment to have lost a different family. since is the previous value of
+// x.noneWholeSince. The result is when the delay ends, or zero.
+func (fo failover) delaySplit(x *failoverMemory, since, at time.Time) (again time.Time) {
+	if p, _ := fo.bestPass(); !p.stage.within(BelowFloor, Reached) || !fo.in.probes() {
+		return again
+	}
+	delay := fo.detectionTime(fo.in)
+	if fo.in.Probes.Starting {
+		since = at.Add(-delay) // a restart must not change answers
+	}
+	x.noneWholeSince = cmp.Or(since, at)
+	if end := x.noneWholeSince.Add(delay); at.Before(end) {
+		x.pinned = true
+		return end
+	}
+	return again
 }
 
 // firstHopeful returns the first step that is up in a pass or is joining, or -1. Queries skip a step that is

@@ -42,6 +42,8 @@ type failoverMemory struct {
 	// rivalSince is when another step began to pass again after failures of its own, or zero. The active
 	// step is left only if it fails after that.
 	rivalSince time.Time
+	// noneWholeSince is since when the steps have worked only in part, or zero: see failover.delaySplit.
+	noneWholeSince time.Time
 	// drainsWhileUp is how many of the active step's records were drained when it was last up.
 	drainsWhileUp int
 	// adopted is when the active step was adopted from another server. pinned is set if the step is

@@ -72,7 +72,7 @@ func (p *Program) SiteAt(a netip.Addr) int {
 // Floor returns how many of a site's records in family f are live, how many exist, and how many
 // floor= requires.
 func (in *Inputs) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
-	if !r.family[f].present || int(s) >= len(r.family[f].bySite) {
+	if int(s) >= len(r.family[f].bySite) {
 		return 0, 0, 0
 	}
 	g := &r.family[f].bySite[s]
