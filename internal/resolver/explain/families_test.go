@@ -63,3 +63,30 @@ func TestLostFamilies(t *testing.T) {
 		})
 	}
 }
+
+// Regression: the IPv4 half of a step was listed for AAAA, and its lack of an AAAA record was given as the reason.
+func TestStepsOfAddressPairs(t *testing.T) {
+	const policy = `www._steer TXT "v=steer1; check=c; policy=failover; order=10.0.1.10+fd00:1::10,10.0.2.10+fd00:2::10"` + "\n"
+	table := networks(t)
+	for _, tt := range []struct {
+		typ, down string
+		active    uint8
+		want      string
+	}{
+		{"AAAA", "", 1, "fd00:1::10, the active failover step"},
+		{"AAAA", "10.0.1.10", 2, "fd00:2::10, the active failover step"},
+		{"AAAA", "fd00:1::10", 2, "fd00:2::10, because fd00:1::10 is down"},
+		{"A", "10.0.1.10", 2, "10.0.2.10, because 10.0.1.10 is down"},
+	} {
+		w := serve(t, dualStack+policy, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
+		r := ask(t, w, table, "www.f.example "+tt.typ+" 192.0.2.1")
+		if want := "This client gets " + tt.want + "."; r.Verdict != want {
+			t.Errorf("%s with %q down: the verdict is %q, want %q", tt.typ, tt.down, r.Verdict, want)
+		}
+		for _, s := range r.Choices[0].Steps {
+			if s.Step == "sites" && (len(s.In) != 1 || len(s.Out) != 1) {
+				t.Errorf("%s with %q down: got the sites %v and %v, want one in and one out", tt.typ, tt.down, s.In, s.Out)
+			}
+		}
+	}
+}

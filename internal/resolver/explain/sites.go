@@ -163,8 +163,8 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 			parts = []steer.Step{step}
 		}
 		for _, p := range parts {
-			if ch.r.Traits().Follows && p.Empty && p.Site == steer.NoSite && !step.Empty {
-				continue // an ALIAS target's address of the other family
+			if p.Empty && p.Site == steer.NoSite && !step.Empty {
+				continue // a part of the other family, such as one half of an address pair
 			}
 			it := Item{Name: p.Name}
 			if p.Site != steer.NoSite {
