@@ -158,11 +158,11 @@ func (x *reason) chose(s *step) bool {
 	return false
 }
 
-// whyNot returns why a failover step was skipped. The first part speaks for a step of several.
+// whyNot returns why a failover step was skipped.
 func (x *reason) whyNot(s *step) string {
 	switch {
 	case s.parts != nil:
-		return x.whyNot(&s.parts[0])
+		return x.whyNotParts(s)
 	case s.site != NoSite:
 		return x.whyNotSite(s.site)
 	case s.record[x.f] < 0:
@@ -173,6 +173,24 @@ func (x *reason) whyNot(s *step) string {
 			continue
 		}
 		if why := x.whyNone(Family(f), []uint16{uint16(i)}); why != "" {
+			return why
+		}
+	}
+	return "standby"
+}
+
+// whyNotParts is whyNot for a step such as a+b. The first part of each address family speaks for it.
+func (x *reason) whyNotParts(s *step) string {
+	if !x.r.holdsFamily(s, x.f) {
+		return "no-record"
+	}
+	for _, f := range [families]Family{x.f, 1 - x.f} {
+		first := slices.IndexFunc(s.parts, func(part step) bool { return x.r.holdsFamily(&part, f) })
+		if first < 0 {
+			continue
+		}
+		inFamily := reason{in: x.in, r: x.r, f: f, res: x.res}
+		if why := inFamily.whyNot(&s.parts[first]); why != "standby" {
 			return why
 		}
 	}

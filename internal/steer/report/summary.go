@@ -3,12 +3,21 @@ package report
 import (
 	"strings"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
 // maxSummarised is the maximum number of addresses in a summary.
 const maxSummarised = 4
+
+// stageText names a stage for people. Without floor=, only the loss of an address family leads to steer.BelowFloor.
+func stageText(r *steer.Rule, stage steer.Stage) string {
+	if stage == steer.BelowFloor && r.Spec.Floor == (steertxt.Floor{}) {
+		return "live in only one address family"
+	}
+	return stage.String()
+}
 
 // Summary describes in one line which records were selected and why.
 func Summary(p *steer.Program, r *steer.Rule, t wire.Type, res *steer.Result) string {
@@ -17,7 +26,7 @@ func Summary(p *steer.Program, r *steer.Rule, t wire.Type, res *steer.Result) st
 	if name := p.SiteName(r, res.Site); name != "" {
 		b.WriteString(", site " + name)
 	}
-	b.WriteString(": " + res.Stage.String())
+	b.WriteString(": " + stageText(r, res.Stage))
 	f, listed := steer.FamilyOf(t)
 	if r.Kind() == steer.Aliases {
 		f = steer.V4
