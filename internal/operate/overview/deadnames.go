@@ -53,6 +53,26 @@ func (n *name) family() string {
 	return "IPv6"
 }
 
+// markOnlyDeadFamilies sets name.onlyDeadFamily. The other family may have its own policy, or none.
+func markOnlyDeadFamilies(names []*name) {
+	dead := where(names, func(n *name) bool { return n.addresses() && n.dead() })
+	families := map[string]int{}
+	for _, n := range dead {
+		families[n.Name]++
+	}
+	for _, n := range where(dead, func(n *name) bool { return families[n.Name] == 1 }) {
+		n.onlyDeadFamily = n.zoneSetOf(wire.TypeA).Records != nil && n.zoneSetOf(wire.TypeAAAA).Records != nil
+	}
+}
+
+// overFamily returns the words that limit a claim about a dead name to one address family, or "".
+func (n *name) overFamily() string {
+	if !n.onlyDeadFamily {
+		return ""
+	}
+	return " over " + n.family()
+}
+
 func hasLostFamily(n *name) bool { return n.loss() == lostFamily }
 
 func isStuck(n *name) bool { return n.loss() == stuck }
@@ -66,11 +86,15 @@ func (n *node) deadNames() []*name {
 // noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that has failed.
 func noneLive(names []*name, what string) string {
 	var without, pointing string
-	if rest := where(names, func(n *name) bool { return !isStuck(n) && !hasLostFamily(n) }); len(rest) > 0 {
-		if !slices.ContainsFunc(rest, func(n *name) bool { return n.loss() == noNode }) {
-			what += " for some clients"
+	for _, limit := range []string{"", " over IPv4", " over IPv6"} {
+		rest := where(names, func(n *name) bool { return !isStuck(n) && !hasLostFamily(n) && n.overFamily() == limit })
+		if len(rest) == 0 {
+			continue
 		}
-		without = clause(rest, "has", "have") + " " + what + "."
+		if !slices.ContainsFunc(rest, func(n *name) bool { return n.loss() == noNode }) {
+			limit += " for some clients"
+		}
+		without = sentences(without, clause(rest, "has", "have")+" "+what+limit+".")
 	}
 	if failovers := where(names, isStuck); len(failovers) > 0 {
 		pointing = clause(failovers, "points", "point") + " to a step that is down."
@@ -200,9 +224,14 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 	case steer.LastResort:
 		affected.Long = "They get the last resort instead of your nodes."
 		did = done("Switched to the last resort.", "It is set by empty= in the policy.")
-	case steer.Nothing, steer.NoWriter, steer.Blocked, steer.Confined:
+	case steer.Nothing, steer.NoWriter, steer.OtherFamily, steer.Blocked, steer.Confined:
 		affected.Long = sentences("The name does not resolve.", afterRepair(n, stage))
 		did = done("Stopped returning addresses.", "")
+		if n.onlyDeadFamily {
+			effect := n.Type + " queries get no address, so clients that have only " + n.family() + " cannot reach the name."
+			affected = users("Yes, some.", sentences(effect, afterRepair(n, stage)))
+			did = done("Stopped returning "+n.family()+" addresses.", "")
+		}
 	case steer.AsIfUndrained:
 		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
 		did.Long = "It still returns the drained nodes."
@@ -216,7 +245,7 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 // afterRepair says how long caches can keep the failure of a name that does not resolve.
 func afterRepair(n *name, stage steer.Stage) string {
 	switch stage {
-	case steer.Nothing:
+	case steer.Nothing, steer.OtherFamily:
 		negative := time.Duration(n.served.Zone.NegativeTTL()) * time.Second
 		return "Caches can keep that for " + plain.Span(negative) + " after the repair."
 	case steer.Confined:

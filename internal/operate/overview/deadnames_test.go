@@ -74,3 +74,39 @@ func TestFallbacksOfDeadNames(t *testing.T) {
 		}
 	}
 }
+
+// dualSites has a name with both families at two sites. It lacks the last tags of its policy, and the closing quote.
+const dualSites = `a._site TXT "v=site1; net=10.1.0.0/16; net=fd00:1::/32"
+b._site TXT "v=site1; net=10.2.0.0/16; net=fd00:2::/32"
+db A 10.1.0.1
+db A 10.2.0.1
+db AAAA fd00:1::1
+db AAAA fd00:2::1
+db._steer TXT "v=steer1; check=web; `
+
+// Regression: a name "did not resolve" although only IPv6 was dead, and a failover had no incident at all.
+func TestNameThatLostOneFamily(t *testing.T) {
+	const ipv4, ipv6, failover = "10.1.0.1 10.2.0.1", "fd00:1::1 fd00:2::1", "policy=failover; order=a,b; "
+	lost := func(family string) []string {
+		return []string{"db.example has no live node over " + family + ".", "Yes, some.", "clients that have only " + family}
+	}
+	wholeName := []string{"has no live node.", "The name does not resolve.", "Stopped returning addresses."}
+	for _, tt := range []struct {
+		tags, down     string
+		want, unwanted []string
+	}{
+		{"empty=none", ipv6, lost("IPv6"), wholeName},
+		{"empty=none", ipv4, lost("IPv4"), wholeName},
+		{"empty=none", ipv4 + " " + ipv6, wholeName, []string{"over IPv"}},
+		{"empty=none; type=AAAA", ipv6, lost("IPv6"), wholeName},
+		{"empty=10.9.0.1,fd00:9::1", ipv6, lost("IPv6"), wholeName},
+		{"empty=all", ipv6, []string{"has no live node over IPv6.", "still returns nodes"}, wholeName},
+		{failover + "empty=none", ipv6, lost("IPv6"), wholeName},
+		{failover + "empty=10.9.0.1,fd00:9::1", ipv6, lost("IPv6"), wholeName},
+		// The active step was never meant for IPv6.
+		{"policy=failover; order=10.1.0.1,b; empty=none", "fd00:2::1", nil, []string{"db.example"}},
+	} {
+		o := scene{records: dualSites + tt.tags + "\"\n", after: time.Hour, edit: func(in *Input) { failing(in, tt.down) }}.overview(t)
+		wantClaims(t, tt.tags+" without "+tt.down, deadNameIncidents(o), tt.want, tt.unwanted)
+	}
+}

@@ -27,8 +27,8 @@ func incidents(s *survey) []control.Incident {
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
-		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s), flakyNodes(s),
-		disputes(s), misaddressed(s), fleetProblems(s), failbacks(s), warnings(s))
+		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
+		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
 		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
@@ -39,7 +39,8 @@ func incidents(s *survey) []control.Incident {
 		x := &list[i]
 		table[x.Kind].complete(s, x)
 		x.Detail = strings.TrimSpace(s.since(x.Since) + x.Detail)
-		if list[0].Kind == kindIsolated && slices.Contains([]string{kindWriter, kindNameDown, kindSiteDown, kindNodesDown}, x.Kind) {
+		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
+		if list[0].Kind == kindIsolated && fromProbes {
 			x.Headline, x.Advice = fromHere+x.Headline, nil
 		}
 	}

@@ -18,6 +18,7 @@ const (
 	kindNameDown     = "name-down"
 	kindWriter       = "writer"
 	kindFailback     = "failback"
+	kindSplit        = "failover-split"
 	kindOverCapacity = "over-capacity"
 	kindUnprobed     = "unprobed"
 	kindUnchecked    = control.KindUnchecked
@@ -134,6 +135,7 @@ func kinds() map[string]kind {
 		},
 		kindWriter:       {level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}},
 		kindFailback:     {level: notice, runbook: failback},
+		kindSplit:        {level: warning, runbook: failback + "#ipv4-and-ipv6-use-different-steps", about: ofNames, causes: networkOr()},
 		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
 		kindUnprobed:     {level: warning, runbook: probing},
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},

@@ -25,6 +25,8 @@ type survey struct {
 	sites []*site
 	nodes []*node
 	names []*name
+	// splits lists the failovers that answer A and AAAA from different steps.
+	splits []split
 	// unavailable lists the zones that return SERVFAIL.
 	unavailable []string
 
@@ -135,15 +137,19 @@ type name struct {
 	unchecked       []*node // the nodes whose probes fail on this machine
 	uncheckedWhy    string
 	withoutIPv6     []steer.Member // see hostsWithoutIPv6
+	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
+	onlyDeadFamily bool
 }
 
 func (n *name) String() string { return n.Name }
 
 // zoneSet looks up the records in the zone, which only a few names need.
-func (n *name) zoneSet() (set zone.RRset) {
+func (n *name) zoneSet() zone.RRset { return n.zoneSetOf(n.census.Type) }
+
+func (n *name) zoneSetOf(t wire.Type) (set zone.RRset) {
 	records, found := n.served.Zone.Find(slices.Concat(n.rule.Owner, n.served.Apex()))
 	if found {
-		set, _ = records.Set(n.census.Type)
+		set, _ = records.Set(t)
 	}
 	return set
 }
@@ -157,7 +163,10 @@ func (n *name) dead() bool {
 	if c.Writer && c.Stage == steer.AsIfLive && !n.probed {
 		return false // without probes the writer is unknown, not down
 	}
-	return (!c.Stage.IsLive() && c.Stage != steer.OtherFamily) || c.Stranded != nil
+	if c.Stage == steer.OtherFamily {
+		return c.LostFamily && !c.Writer // a writer that works in one family is still the writer
+	}
+	return !c.Stage.IsLive() || c.Stranded != nil
 }
 
 func newSurvey(in *Input) *survey {
@@ -175,6 +184,7 @@ func newSurvey(in *Input) *survey {
 		}
 	}
 	slices.Sort(s.unavailable)
+	markOnlyDeadFamilies(s.names)
 	seen := map[control.Drain]bool{}
 	for _, d := range in.Status.Nodes.Drains {
 		key := d
@@ -229,6 +239,7 @@ func (s *survey) addNames(z *world.Served) {
 			s.Visit(zone, z, r, census)
 		}
 		owner := slices.Concat(r.Owner, z.Apex())
+		start := len(s.names)
 		for _, c := range census {
 			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
 			n.NameView = control.NameView{
@@ -248,6 +259,7 @@ func (s *survey) addNames(z *world.Served) {
 			n.Level = n.level()
 			s.names = append(s.names, n)
 		}
+		s.noteSplit(s.names[start:])
 	}
 }
 

@@ -53,6 +53,8 @@ type Census struct {
 	// policy, it covers all sites together.
 	Stage steer.Stage
 	Count
+	// LostFamily is set at steer.OtherFamily if the failover step has records of this type, but none that works.
+	LostFamily bool
 	// Writer is set if only the writable node is returned (role=writable).
 	Writer bool
 	// Unfiltered is set if all records are returned, available or not, because the zone is signed.
@@ -110,6 +112,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		} else {
 			one.Writer = r.Traits().Writer
 			one.Step = countStep(r, members, &res)
+			one.LostFamily = res.Stage == steer.OtherFamily && servingStepHas(m, r, t, c)
 		}
 		list = append(list, one)
 	}

@@ -79,6 +79,21 @@ func StandIn(m *steer.Inputs, r *steer.Rule, f steer.Family, candidates []uint16
 	return standIn
 }
 
+// servingStepHas reports whether the step that leaves the answers of a type empty has records of that type.
+func servingStepHas(m *steer.Inputs, r *steer.Rule, t wire.Type, c *steer.Chooser) bool {
+	f, _ := steer.FamilyOf(t)
+	var trace steer.Trace
+	c.Reset()
+	c.Address(m, r, f, &trace)
+	serves := func(s steer.Step) bool {
+		return slices.ContainsFunc(trace.Steps, func(x steer.TraceStep) bool {
+			sameSite := s.Site != steer.NoSite && x.Site == s.Site
+			return x.Why == steer.Serves && (sameSite || x.What == s.Name)
+		})
+	}
+	return slices.ContainsFunc(r.Steps(f), func(s steer.Step) bool { return !s.Empty && serves(s) })
+}
+
 // ActiveName returns the name of a failover's active step, or "" if there is none yet.
 func ActiveName(m *steer.Inputs, r *steer.Rule) string {
 	if i := m.ActiveIndex(r); i >= 0 {

@@ -1,0 +1,67 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"geodns/internal/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/report"
+)
+
+// split is a failover that answers A and AAAA queries from different steps, because a step has lost an address family.
+type split struct {
+	name       string
+	ipv4, ipv6 string // the steps
+	failed     []*node
+}
+
+func (x split) String() string { return x.name }
+
+// noteSplit adds a rule to survey.splits if it belongs there. names holds the rule's RRsets.
+func (s *survey) noteSplit(names []*name) {
+	dualStackFailover := len(names) == 2 && names[0].addresses() && names[0].rule.FailsOver()
+	if !dualStackFailover {
+		return
+	}
+	// At steer.Normal, different steps are what order= asks for. A dead family has its own incident.
+	if max(names[0].census.Stage, names[1].census.Stage) != steer.BelowFloor {
+		return
+	}
+	n := names[0]
+	m := &steer.Inputs{LiveProgram: n.inputs.LiveProgram, Verdicts: n.inputs.Verdicts, NoClient: true}
+	stepOf := func(f steer.Family) string {
+		return cmp.Or(report.StandInNow(m, n.rule, f, s.chooser), report.ActiveName(m, n.rule))
+	}
+	if ipv4, ipv6 := stepOf(steer.V4), stepOf(steer.V6); ipv4 != ipv6 {
+		s.splits = append(s.splits, split{name: n.Name, ipv4: ipv4, ipv6: ipv6, failed: slices.Concat(n.failed, names[1].failed)})
+	}
+}
+
+// splitFailovers reports the failovers whose clients use two steps at once.
+func splitFailovers(s *survey) []control.Incident {
+	if len(s.splits) == 0 {
+		return nil
+	}
+	splits := slices.SortedFunc(slices.Values(s.splits), func(a, b split) int { return strings.Compare(a.name, b.name) })
+	one := splits[0]
+	x := control.Incident{
+		Kind: kindSplit, Subjects: distinct(splits),
+		Headline: one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + ".",
+	}
+	if len(splits) > 1 {
+		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different steps."
+	}
+	var failed []*node
+	for _, each := range first(splits, maxNames) {
+		failed = append(failed, each.failed...)
+	}
+	x.Since, x.Detail = failures(failed)
+	b := briefing{
+		Users: users("Possibly.", "Two steps are in use at once, which matters if they do not share their data."),
+		Done:  done("It chose a step for each address family.", "Each family gets a step where it still works."),
+		Todo:  todo("Make one step work over both IPv4 and IPv6.", "To keep all clients at one step, add failback=manual to the policy."),
+	}
+	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
+}
