@@ -55,8 +55,11 @@ func (x *member) commanded(drained []uint64) bool {
 
 // untroubled reports whether all members are known to be live and undrained.
 func (r *Rule) untroubled(in *Inputs, may troubles) bool {
+	undrained := !may.drained && in.Drained == nil
+	unprobed := !may.probed || in.Slots == nil
 	// Quiet verdicts may still be unknown, which is not enough for a writer.
-	return !may.drained && in.Drained == nil && (!may.probed || in.Slots == nil || (r.needsWriter == nil && in.Verdicts.Quiet()))
+	quietSuffices := r.needsWriter == nil
+	return undrained && (unprobed || (quietSuffices && in.Verdicts.Quiet()))
 }
 
 // live returns a member's eligibility based on health alone. A host needs the families that it needs at hostStage.

@@ -5,7 +5,7 @@ import "slices"
 // This file is the specification of steering. It says what clients need from an answer, and knows nothing
 // of how the answer is chosen. spec_scene_test.go builds the zones, and spec_states_test.go runs them.
 
-// rules lists what every answer must satisfy. A rule returns whom the answer fails, or "".
+// rules lists what every answer must satisfy. A rule names the client or machine for which the answer is wrong, or returns "".
 var rules = []struct {
 	text  string
 	check func(*view) string
