@@ -182,7 +182,7 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 func (fo failover) servesElsewhere(s *step, f Family) bool {
 	weakest := pass{stage: Reached, without: bothFamilies &^ f.set()}
 	// Clients prefer IPv6. With a standby's AAAA records, most would leave a step that works as it was meant to.
-	meantForIPv4 := f == V6 && !fo.holdsFamily(s, V6)
+	meantForIPv4 := f == V6 && !fo.expectsFamily(s, V6)
 	if meantForIPv4 || fo.in.binds(fo.Rule) {
 		return fo.stepEligible(s, weakest)
 	}
@@ -259,6 +259,22 @@ func (r *Rule) familiesOf(s *step) (set familySet) {
 		}
 	}
 	return set
+}
+
+// expectsFamily reports whether a step has a record of family f that does not await its first verdict. Until then,
+// a family that was just added to the step cannot count as lost.
+func (fo failover) expectsFamily(s *step, f Family) bool {
+	fam := &fo.family[f]
+	established := func(i uint16) bool { return fo.eligible(fo.in, &fam.members[i], Normal) != Awaited }
+	if s.site != NoSite {
+		return slices.ContainsFunc(fam.bySite[s.site].members, established)
+	}
+	for i := range s.parts {
+		if fo.expectsFamily(&s.parts[i], f) {
+			return true
+		}
+	}
+	return s.record[f] >= 0 && established(uint16(s.record[f]))
 }
 
 func (r *Rule) holdsFamily(s *step, f Family) bool {

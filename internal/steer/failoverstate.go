@@ -400,15 +400,16 @@ func (fo failover) stepEligible(s *step, p pass) bool {
 	return some && (meetsFloor || !p.floors)
 }
 
-// partsSuffice reports whether a step such as a+b has a good part. A whole step needs one for each of its families.
-func (r *Rule) partsSuffice(s *step, whole bool, good func(part *step) bool) bool {
+// partsSuffice reports whether a step such as a+b has a good part. A whole step needs one for each family that it expects.
+func (fo failover) partsSuffice(s *step, whole bool, good func(part *step) bool) bool {
 	var served familySet
 	for i := range s.parts {
 		if good(&s.parts[i]) {
-			served |= r.familiesOf(&s.parts[i])
+			served |= fo.familiesOf(&s.parts[i])
 		}
 	}
-	return served != 0 && (!whole || served == r.familiesOf(s))
+	lost := func(f Family) bool { return served&f.set() == 0 && fo.expectsFamily(s, f) }
+	return served != 0 && (!whole || (!lost(V4) && !lost(V6)))
 }
 
 func (r *Rule) stepNamed(name string) int {

@@ -39,7 +39,7 @@ func (m *model) failover(f int) outcome {
 			if own == nil && (other == nil || apart || borrows) {
 				continue
 			}
-			meantForIPv4 := f == 1 && !m.stepHas(f, what)
+			meantForIPv4 := f == 1 && !m.stepExpects(f, what)
 			leftToEmpty := f == 0 && !revives && !m.writers() && m.stepHas(f, what)
 			if own == nil && (leftToEmpty || (!meantForIPv4 && works(f, asReached, steps...))) {
 				borrows = true
@@ -84,7 +84,7 @@ func (m *model) stepGives(f int, what string, p pass) (site string, found []neti
 			_, given := m.stepGives(f, part, p)
 			return given != nil && m.stepHas(1-f, part)
 		}
-		if p.floors && others == nil && m.stepHas(1-f, what) && !slices.ContainsFunc(parts, awaits) {
+		if p.floors && others == nil && m.stepExpects(1-f, what) && !slices.ContainsFunc(parts, awaits) {
 			return "", nil
 		}
 		return "", m.inZoneOrder(f, found)
@@ -97,6 +97,17 @@ func (m *model) stepGives(f int, what string, p pass) (site string, found []neti
 		return "", nil
 	}
 	return m.siteOf(own), []netip.Addr{own}
+}
+
+// stepExpects reports whether a step has a record of one family that does not await its first verdict.
+func (m *model) stepExpects(f int, what string) bool {
+	established := func(a netip.Addr) bool { return a.IsValid() && (m.eligible(a, asIs) || !m.counts(a, asIs)) }
+	return slices.ContainsFunc(steertxt.Parts(what), func(part string) bool {
+		if _, ok := m.sites[part]; ok {
+			return slices.ContainsFunc(m.at(f, part), established)
+		}
+		return established(m.recordOf(f, part))
+	})
 }
 
 // writers reports whether the policy has a check with role=writable.
