@@ -108,8 +108,9 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	case fo.Shared():
 		again = due.First(again, fo.decide(&x, at))
 	default:
+		mayWait := fo.needsProof(&x, fo.stepNamed(x.Step)) // asked before the move, since a drain concerns the old step
 		up, again = fo.decideLocally(&x, fo.upSince(before), at)
-		again = due.First(again, fo.delaySplit(&x, before.noneWholeSince, at))
+		again = due.First(again, fo.delaySplit(&x, before.splitAt, mayWait, at))
 	}
 	fo.describeActiveStep(&x)
 	x.Back = time.Time{}

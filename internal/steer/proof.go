@@ -1,7 +1,6 @@
 package steer
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -90,22 +89,57 @@ func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time
 }
 
 // delaySplit keeps both families on the active step while no step is whole, until all verdicts have had time to change.
-// In an outage of all steps, each seems for a moment to have lost a different family. since is the previous value of
-// x.noneWholeSince. The result is when the delay ends, or zero.
-func (fo failover) delaySplit(x *failoverMemory, since, at time.Time) (again time.Time) {
-	if p, _ := fo.bestPass(); !p.stage.within(BelowFloor, Reached) || !fo.in.probes() {
+// In an outage of all steps, each seems for a moment to have lost a different family. was is the previous value of
+// x.splitAt, and the delay ends at once unless mayWait is set. The result is when the delay ends, or zero.
+func (fo failover) delaySplit(x *failoverMemory, was time.Time, mayWait bool, at time.Time) (again time.Time) {
+	p, _ := fo.bestPass()
+	if !p.stage.within(BelowFloor, Reached) || !fo.in.probes() {
 		return again
 	}
-	delay := fo.detectionTime(fo.in)
-	if fo.in.Probes.Starting {
-		since = at.Add(-delay) // a restart must not change answers
+	var delay time.Duration
+	if mayWait {
+		delay = fo.settlingTime()
 	}
-	x.noneWholeSince = cmp.Or(since, at)
-	if end := x.noneWholeSince.Add(delay); at.Before(end) {
+	x.splitAt = due.First(was, at.Add(delay))
+	// selectStep decides whether to pin a step that is not up.
+	active := &fo.steps[fo.stepNamed(x.Step)]
+	if at.Before(x.splitAt) && fo.stepEligible(active, p) && fo.splits(active, p) {
 		x.pinned = true
-		return end
+		return x.splitAt
 	}
 	return again
+}
+
+// settlingTime returns how long the quickest check that has a target down needs to detect a failure, or 0 if no target
+// is down. By then, that check has found the rest of the outage, so a slower check must not prolong the wait.
+func (fo failover) settlingTime() (least time.Duration) {
+	fo.EachTarget(func(local uint32) {
+		if fo.in.stateAt(local, Normal) != health.Down {
+			return
+		}
+		c := &fo.in.Checks[fo.in.Targets[local].Check]
+		if d := time.Duration(c.Fall)*c.Every + c.Timeout; least == 0 || d < least {
+			least = d
+		}
+	})
+	return least
+}
+
+// splits reports whether a step that is up in a pass has lost a family that still works on some step. A family that
+// works nowhere is left to empty=.
+func (fo failover) splits(s *step, p pass) bool {
+	weakest := Reached
+	if !fo.in.tries(fo.Rule, ofSteps, pass{stage: Reached}) {
+		weakest = PartlyLive
+	}
+	for f := range Family(families) {
+		other := bothFamilies &^ f.set()
+		lost := fo.expectsFamily(s, f) && !fo.stepEligible(s, pass{stage: p.stage, without: other})
+		if lost && fo.firstIn(pass{stage: weakest, without: other}) >= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // firstHopeful returns the first step that is up in a pass or is joining, or -1. Queries skip a step that is

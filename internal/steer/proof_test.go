@@ -84,3 +84,56 @@ func TestFirstIPv6AddressMovesNoClient(t *testing.T) {
 		p.want(t, "with order="+order+" and a new IPv6 address", "[192.0.2.1 2001:db8::1]")
 	}
 }
+
+func TestDrainSplitsFamiliesAtOnce(t *testing.T) {
+	for drained, want := range map[string]string{"192.0.2.1": "[192.0.2.3 2001:db8::1]", "lon": "[192.0.2.3 2001:db8::2]"} {
+		p := newProbedFailover(t, "check=fast; order=lon,nyc,ams")
+		p.down("192.0.2.2", "2001:db8::3")
+		p.after(time.Minute)
+		p.moment.Drained, _ = p.program.DrainedBy(steer.IndexDrains(health.Drains{{Name: drained}}, p.now))
+		for range 2 {
+			p.after(time.Second)
+			p.want(t, "after a drain of "+drained, want)
+		}
+	}
+}
+
+func TestSplitWaitsForTheCheckThatFailed(t *testing.T) {
+	for failed, want := range map[string]string{"fast": "[192.0.2.2 2001:db8::1]", "slow": "[192.0.2.1 2001:db8::1]"} {
+		p := newProbedFailover(t, "check=fast,slow; order=lon,nyc")
+		p.judge(func(a netip.Addr, check string) health.State {
+			if check == failed && (a.String() == "192.0.2.1" || a.String() == "2001:db8::2") {
+				return health.Down
+			}
+			return health.Up
+		})
+		p.after(time.Second)
+		p.after(4 * time.Second)
+		p.want(t, "4 seconds after the "+failed+" check failed", want)
+	}
+}
+
+func TestLastResortDoesNotWaitForSplit(t *testing.T) {
+	p := newProbedFailover(t, "check=fast; order=lon,nyc; empty="+lastResorts)
+	p.down("192.0.2.1", "192.0.2.2")
+	p.after(time.Second)
+	p.want(t, "after all steps lost IPv4", "[last-resort 2001:db8::1]")
+}
+
+func TestFailbackDoesNotDelaySplitAgain(t *testing.T) {
+	p := newProbedFailover(t, "check=fast; order=lon,nyc; failback=10m")
+	p.down("192.0.2.1", "2001:db8::2")
+	p.after(time.Second)
+	p.after(time.Minute)
+	p.state = p.program.Rule(0).AfterCommand(p.state, steer.FailoverState{Step: "nyc", By: steer.ByCommand})
+	p.after(0)
+	p.want(t, "after the command", "[192.0.2.2 2001:db8::1]")
+}
+
+func TestSplitDoesNotPinJoiningStep(t *testing.T) {
+	p := newProbedFailover(t, "check=fast; order=lon,nyc,ams")
+	p.addAndFail([]string{"192.0.2.1", "2001:db8::1"}, "192.0.2.2", "2001:db8::3")
+	p.moment.Probes.Last = func(uint32) (time.Time, health.Outcome) { return time.Time{}, health.Failed }
+	p.after(time.Second)
+	p.want(t, "while the active step awaits its first verdict", "[192.0.2.3 2001:db8::2]")
+}

@@ -42,8 +42,8 @@ type failoverMemory struct {
 	// rivalSince is when another step began to pass again after failures of its own, or zero. The active
 	// step is left only if it fails after that.
 	rivalSince time.Time
-	// noneWholeSince is since when the steps have worked only in part, or zero: see failover.delaySplit.
-	noneWholeSince time.Time
+	// splitAt is when the families may use different steps. It is zero unless the steps work only in part: see failover.delaySplit.
+	splitAt time.Time
 	// drainsWhileUp is how many of the active step's records were drained when it was last up.
 	drainsWhileUp int
 	// adopted is when the active step was adopted from another server. pinned is set if the step is
@@ -235,7 +235,12 @@ func (r *Rule) AfterCommand(was *RuleState, s FailoverState) *RuleState {
 	if d := old.decision(); r.Shared() || d.Counted() {
 		s.Commands = d.Command(s.Step, s.By == ByForce).Commands
 	}
-	return &RuleState{types: r.Types(), owner: r.Owner, failoverMemory: failoverMemory{FailoverState: s, waits: was.Waits()}}
+	x := failoverMemory{FailoverState: s}
+	if was != nil {
+		x.waits = was.waits
+		x.splitAt = was.splitAt
+	}
+	return &RuleState{types: r.Types(), owner: r.Owner, failoverMemory: x}
 }
 
 // SimulateOutage updates lp as if the verdicts had changed from v to lost. Ramps are left unchanged.
