@@ -144,11 +144,13 @@ func (b aliasBuilder) addHost(host steertxt.Name, label string, node *item[steer
 	last, addrs := b.followHost([]byte(host))
 	changes := overridesOf(node, site, overrides{})
 	hasRealServers := node != nil && len(node.spec.Probes) > 0
+	sent := sentName{asked: b.steeredName()}
 	if addrs == nil || hasRealServers {
-		b.probe(&x, Target{Host: wire.NameString(last)}, node, b.checksAt(checks, b.steeredHost(), changes))
+		sent.otherwise = b.steeredHost()
+		b.probe(&x, Target{Host: wire.NameString(last)}, node, b.checksAt(checks, sent, changes))
 	} else {
 		for _, a := range addrs {
-			x.alias.addresses = append(x.alias.addresses, b.member(a, checks, &changes))
+			x.alias.addresses = append(x.alias.addresses, b.member(a, checks, sent, &changes))
 		}
 	}
 	b.rule.family[V4].add(x)

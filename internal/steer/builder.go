@@ -72,6 +72,7 @@ func (b *ruleBuilder) build() {
 			b.problem(RuleCNAMEOwner, "", "the name is a CNAME and has no addresses to steer", b.cnameRemedy(), false)
 			return
 		}
+		b.requireMailType()
 		types = []wire.Type{wire.TypeA, wire.TypeAAAA}
 	}
 	b.addresses(slices.Contains(types, wire.TypeA), slices.Contains(types, wire.TypeAAAA))
@@ -103,7 +104,7 @@ func (b *ruleBuilder) cnameRemedy() string {
 func (b *ruleBuilder) begin() *Rule {
 	b.rule = &Rule{
 		Owner: b.s.owner, Spec: b.spec, SteerName: wire.NameString(b.s.name),
-		pick: b.spec.Pick, answers: b.spec.Answers, def: NoSite,
+		pick: b.spec.Pick, answers: b.spec.AddressAnswers(), def: NoSite,
 		needsWriter: b.writerChecks(), former: b.s.former, with: b.withVersion,
 	}
 	clear(b.local)

@@ -317,9 +317,11 @@ func (r *Rule) Depends() bool {
 	return r.ranking != nil || r.pick == steertxt.PickSticky || r.spread != nil
 }
 
-// TTL returns an answer's TTL in seconds: the zone's value, unless ttl= overrides it.
+// TTL returns an answer's TTL in seconds: the zone's value, unless the policy replaces or caps it.
 func (r *Rule) TTL(zone uint32, unsteady bool) uint32 {
 	switch {
+	case r.Spec.MaxTTL > 0:
+		return min(zone, r.Spec.MaxTTL)
 	case r.Spec.TTLHigh == 0:
 		return zone
 	case unsteady:

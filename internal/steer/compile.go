@@ -124,6 +124,7 @@ func newCompiler(z *zone.Zone, o Options) *compiler {
 		specs:     map[string]*parsedPolicy{},
 		targets:   map[Target]uint32{},
 		variants:  map[variant]*item[struct{}]{},
+		builtin:   map[string]*item[steertxt.Check]{},
 		ranked:    map[string]*usedRanking{},
 		layouts:   map[string]layout{},
 		advised:   map[string]bool{},
@@ -143,9 +144,10 @@ type compiler struct {
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA
 	targets        map[Target]uint32
-	variants       map[variant]*item[struct{}] // checks that a site, node or pool changes
-	ranked         map[string]*usedRanking     // cached rankings, by site set
-	layouts        map[string]layout           // see shareLayout
+	variants       map[variant]*item[struct{}]      // checks that a site, node or pool changes
+	builtin        map[string]*item[steertxt.Check] // the built-in checks in use, by label
+	ranked         map[string]*usedRanking          // cached rankings, by site set
+	layouts        map[string]layout                // see shareLayout
 	steers         []steering
 	advised        map[string]bool // warnings already reported for this zone
 	sound          []Policy        // the rules without errors, for Options.Advise

@@ -156,8 +156,7 @@ func (in *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) 
 // detectionTime returns the longest time that the rule's checks need to detect a failure.
 func (r *Rule) detectionTime(in *Inputs) (most time.Duration) {
 	r.EachTarget(func(local uint32) {
-		c := &in.Checks[in.Targets[local].Check]
-		most = max(most, time.Duration(c.Fall)*c.Every+c.Timeout)
+		most = max(most, in.Checks[in.Targets[local].Check].Detection())
 	})
 	return most
 }

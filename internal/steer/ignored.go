@@ -100,7 +100,9 @@ func (b *ruleBuilder) usesWithZone(r *Rule) bool {
 		}
 	})
 	usesMap := b.spec.Map != "" && b.own.maps[b.spec.Map] == nil
-	usesCheck := slices.ContainsFunc(b.spec.Check, func(label string) bool { return b.own.checks[label] == nil })
+	usesCheck := slices.ContainsFunc(b.spec.Check, func(label string) bool {
+		return b.own.checks[label] == nil && b.names.check(label) != nil
+	})
 	usesSite := slices.ContainsFunc(r.sites, func(at int) bool {
 		own := b.own.sites[b.p.Sites[at].Name]
 		return own == nil || own.at != at

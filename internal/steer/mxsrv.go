@@ -209,6 +209,7 @@ func (b *ruleBuilder) buildHosts(t wire.Type) {
 	}
 	r := b.begin()
 	r.filteredType = t
+	r.answers = b.spec.Answers
 	checks := b.checkIDs()
 	for data := range wire.Records(s.Records) {
 		if b.rule.targetCount > MaxTargets {
@@ -234,8 +235,9 @@ func (b *ruleBuilder) host(target []byte, checks []int) host {
 	b.readHost(target)
 	h := host{member: member{site: NoSite, own: noUnit, unit: noUnit, siteUnit: noUnit}}
 	h.alias = &alias{name: wire.NameString(target), records: wire.AppendRecord(nil, target), id: string(target)}
+	sent := sentName{asked: steertxt.Name(wire.AppendLower(nil, target)).Hostname()}
 	for _, a := range hostNode(b.z, target).Addresses() {
-		h.alias.addresses = append(h.alias.addresses, b.member(a, checks, nil))
+		h.alias.addresses = append(h.alias.addresses, b.member(a, checks, sent, nil))
 		h.families |= familiesOf(a)
 	}
 	h.families = cmp.Or(h.families, bothFamilies)

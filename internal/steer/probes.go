@@ -1,6 +1,8 @@
 package steer
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
@@ -28,22 +30,56 @@ func overridesOf(node *item[steertxt.Node], site *item[steertxt.Site], outer ove
 	return o
 }
 
-// checksAt returns the checks with overrides applied. host, if not empty, is the default for host= and
-// sni=.
-func (b *ruleBuilder) checksAt(checks []int, host string, changes overrides) []int {
-	if changes == (overrides{}) && host == "" {
+// sentName holds the defaults for host= and sni=. Either may be empty.
+type sentName struct {
+	// asked is the name that clients ask the node for. It applies to checks with SendsName.
+	asked string
+	// otherwise applies to the other checks.
+	otherwise string
+}
+
+// steeredName returns the steered name as a hostname, or "" for a wildcard or another name that is none.
+func (b *ruleBuilder) steeredName() string {
+	return steertxt.Name(slices.Concat(b.s.owner, b.z.Apex())).Hostname()
+}
+
+// checksAt returns the checks with the default name and the overrides applied.
+func (b *ruleBuilder) checksAt(checks []int, sent sentName, changes overrides) []int {
+	sendsName := func(at int) bool { return b.p.Checks[at].SendsName }
+	if changes == (overrides{}) && sent.otherwise == "" && !slices.ContainsFunc(checks, sendsName) {
 		return checks
 	}
 	checks = slices.Clone(checks)
 	for i, at := range checks {
 		k := b.p.Checks[at]
 		b.spend(priceLook)
+		host := sent.otherwise
+		if k.SendsName {
+			host = sent.asked
+		}
 		k.Check = k.Overridden(k.Name, host, changes[:]...)
+		if k.LacksHost() {
+			b.reportNameless(&k)
+		}
+		filledIn := b.p.Checks[at].Host == "" && cmp.Or(k.Host, k.SNI) == host
+		if k.SendsName && filledIn {
+			k.For = host
+		}
 		if text := k.Check.String(); text != b.p.Checks[at].Check.String() {
 			checks[i] = b.useVariant(variant{at, text}, &k)
 		}
 	}
 	return checks
+}
+
+// reportNameless reports a check that has no name to send, because the steered name is no hostname.
+func (b *ruleBuilder) reportNameless(k *Check) {
+	tag := "sni"
+	if k.Type.Knows("host") {
+		tag = "host"
+	}
+	b.problemAtValue(steertxt.RuleMissing, "check", k.Name, "check "+k.Name+" cannot send the steered name, which is a wildcard or no hostname",
+		fmt.Sprintf(`set %[1]s= to a name that the nodes serve, as in %[2]s._check TXT "v=check2; type=%[3]s; %[1]s=www"`, tag, k.Name, k.Type), false)
 }
 
 // fileCheckOf returns the variant of a type=file check that also finds a node's state under its label.
@@ -99,7 +135,7 @@ func (b *ruleBuilder) probe(m *member, self Target, node *item[steertxt.Node], c
 			check = b.fileCheckOf(node.label, check)
 		}
 		probesAddresses := probes[0].Host == ""
-		if k := &b.p.Checks[check]; probesAddresses && k.LacksName() {
+		if k := &b.p.Checks[check]; probesAddresses && k.LacksName() && !k.LacksHost() {
 			b.problemAtValue(steertxt.RuleTogether, "check", k.Name, "check "+k.Name+
 				": verify=yes requires a hostname to verify the certificate against", "add host=NAME or sni=NAME to the check", false)
 		}

@@ -117,6 +117,8 @@ type Node struct {
 type Check struct {
 	Name string
 	Zone string
+	// For is the name that steering has filled in as the default of host= and sni=, or "".
+	For string
 	steertxt.Check
 }
 

@@ -117,8 +117,7 @@ func (fo failover) settlingTime() (least time.Duration) {
 		if fo.in.stateAt(local, Normal) != health.Down {
 			return
 		}
-		c := &fo.in.Checks[fo.in.Targets[local].Check]
-		if d := time.Duration(c.Fall)*c.Every + c.Timeout; least == 0 || d < least {
+		if d := fo.in.Checks[fo.in.Targets[local].Check].Detection(); least == 0 || d < least {
 			least = d
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/netip"
-	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -34,7 +33,7 @@ func (c *compiler) useCheck(k *item[steertxt.Check]) int {
 	c.countShared(&k.uses)
 	if k.at < 0 {
 		k.at = len(c.p.Checks)
-		c.p.Checks = append(c.p.Checks, Check{k.label, k.zone, k.spec})
+		c.p.Checks = append(c.p.Checks, Check{Name: k.label, Zone: k.zone, Check: k.spec})
 		c.checkSizes = append(c.checkSizes, len(k.data))
 	}
 	return k.at
@@ -62,19 +61,6 @@ func (c *compiler) target(t Target) uint32 {
 	return slot
 }
 
-// writerChecks reports, for each of the policy's checks, whether it has role=writable. It returns
-// nil if none does.
-func (b *ruleBuilder) writerChecks() (list []bool) {
-	for _, label := range b.spec.Check {
-		k := b.names.check(label)
-		list = append(list, k != nil && k.spec.Role == steertxt.RoleWritable)
-	}
-	if !slices.Contains(list, true) {
-		return nil
-	}
-	return list
-}
-
 // localSite returns a site's ID within the rule, adding the site if necessary.
 func (b *ruleBuilder) localSite(s *item[steertxt.Site]) SiteID {
 	at := b.useSite(s)
@@ -85,21 +71,6 @@ func (b *ruleBuilder) localSite(s *item[steertxt.Site]) SiteID {
 		b.rule.sites = append(b.rule.sites, at)
 	}
 	return id
-}
-
-// checkIDs resolves the policy's checks to indexes in Program.Checks.
-func (b *ruleBuilder) checkIDs() (ids []int) {
-	for _, label := range b.spec.Check {
-		k := b.names.check(label)
-		if k == nil {
-			b.problemAtValue(RuleCheckUnknown, "check", label, fmt.Sprintf("check %q not found", label),
-				"declare "+label+"._check, or correct the name", false)
-			continue
-		}
-		ids = append(ids, b.useCheck(k))
-		b.rule.usesService = b.rule.usesService || !k.spec.Type.ReportsState()
-	}
-	return ids
 }
 
 // placed returns a member at a node and a site; either may be nil. If local is set, the site becomes
@@ -123,7 +94,7 @@ func (b *ruleBuilder) placed(node *item[steertxt.Node], site *item[steertxt.Site
 
 // member compiles one address. host is nil, unless the address belongs to the host of a CNAME and is not
 // returned itself.
-func (b *ruleBuilder) member(a netip.Addr, checks []int, host *overrides) member {
+func (b *ruleBuilder) member(a netip.Addr, checks []int, sent sentName, host *overrides) member {
 	node := b.names.nodeOf(a)
 	if host == nil {
 		node = b.nodeOf(a)
@@ -133,7 +104,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int, host *overrides) member
 	m.addr = a
 	m.followsNode = site != nil && b.names.ownSiteOf(a, node) == nil
 	m.key = addressKey(a)
-	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", overridesOf(node, site, *cmp.Or(host, &overrides{}))))
+	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, sent, overridesOf(node, site, *cmp.Or(host, &overrides{}))))
 	return m
 }
 
@@ -228,9 +199,10 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 		return true
 	}
 	f.present = true
+	sent := sentName{asked: b.steeredName()}
 	for data := range wire.Records(s.Records) {
 		a, _ := netip.AddrFromSlice(data)
-		f.add(b.member(a, checks, nil))
+		f.add(b.member(a, checks, sent, nil))
 	}
 	return b.withinLimit(len(f.members), MaxMembers, wire.TypeString(t)+" records")
 }

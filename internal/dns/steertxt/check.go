@@ -11,22 +11,18 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// Limits and defaults for probe timing.
+// Limits for probe timing.
 const (
-	minEvery       = 200 * time.Millisecond
-	minTimeout     = 10 * time.Millisecond
-	defaultEvery   = 10 * time.Second
-	defaultTimeout = 2 * time.Second
-	defaultFall    = 3
-	defaultRise    = 2
-	maxTurns       = 100 // limit for fall= and rise=
+	minEvery   = 200 * time.Millisecond
+	minTimeout = 10 * time.Millisecond
+	maxTurns   = 100 // limit for fall= and rise=
 )
 
 // ParseCheck parses a _check record. The Check is valid only if none of the problems is an error.
 func ParseCheck(text []byte, o Origin) (Check, []Problem) {
 	p := newParser(check, text, o)
-	c := Check{Every: defaultEvery, Fall: defaultFall, Rise: defaultRise, Must: p.must, Tags: p.all}
-	blank := func() []field { return (&Check{Type: c.Type}).fields() }
+	c := Check{Version: p.version, Must: p.must, Tags: p.all}
+	blank := func() []field { return (&Check{Version: c.Version, Type: c.Type}).fields() }
 	if !p.checkType(&c) {
 		p.slips(blank)
 		return c, p.done()
@@ -37,6 +33,7 @@ func ParseCheck(text []byte, o Origin) (Check, []Problem) {
 	p.slips(blank)
 	p.checkWhole(&c)
 	c.qualify(o)
+	c.setBehaviour()
 	return c, p.done()
 }
 
@@ -76,6 +73,10 @@ func (p *parser) dropInapplicableTags(ct CheckType) {
 
 // setDefaults applies the type's defaults, except those that depend on other tags.
 func (c *Check) setDefaults(o Origin) {
+	standard := c.timing()
+	c.Every = standard.every
+	c.Fall = standard.fall
+	c.Rise = standard.rise
 	switch c.Type {
 	case CheckHTTP, CheckHTTPS:
 		c.Path = "/"
@@ -127,13 +128,14 @@ func (c *Check) fields() []field {
 	case c.Type == CheckHTTPS:
 		tls = nil // https always uses TLS
 	}
+	standard := c.timing()
 	return []field{
 		{"type", nil, func() []string { return valueIf(c.Type != "", string(c.Type)) }},
 		numberField("port", &c.Port, 1, 65535, defaultPort(c)),
-		durationField("every", &c.Every, minEvery, day, defaultEvery),
-		durationField("timeout", &c.Timeout, minTimeout, day, min(defaultTimeout, c.Every)),
-		numberField("fall", &c.Fall, 1, maxTurns, defaultFall),
-		numberField("rise", &c.Rise, 1, maxTurns, defaultRise),
+		durationField("every", &c.Every, minEvery, day, standard.every),
+		durationField("timeout", &c.Timeout, minTimeout, day, c.defaultTimeout()),
+		numberField("fall", &c.Fall, 1, maxTurns, standard.fall),
+		numberField("rise", &c.Rise, 1, maxTurns, standard.rise),
 		yesField("hold", &c.Hold),
 		{"path", func(p *parser, t *Tag) { c.Path = p.path(t) }, func() []string { return valueIf(c.Path != "" && c.Path != "/", c.Path) }},
 		hostField("host", &c.Host, ""),
@@ -148,7 +150,7 @@ func (c *Check) fields() []field {
 		wordField("tls", &c.TLS, tls...),
 		hostField("sni", &c.SNI, c.Host),
 		yesField("verify", &c.Verify),
-		numberField("cert-days", &c.CertDays, 1, 3650, 0),
+		{"cert-days", c.certDays, func() []string { return valueIf(c.CertDays > 0 || c.IgnoresExpiry, strconv.Itoa(c.CertDays)) }},
 		{"send", c.send, func() []string { return valueIf(c.Send != "", c.Send) }},
 		textField("expect", &c.Expect),
 		hostField("helo", &c.Helo, ""),
@@ -164,9 +166,29 @@ func (c *Check) fields() []field {
 		wordField("role", &c.Role, "any", "writable", "replica"),
 		durationField("lag", &c.Lag, time.Second, day, 0),
 		textField("service", &c.Service),
-		{"flaky", func(p *parser, t *Tag) { c.Flaky = p.flaky(t) }, c.Flaky.value},
+		{"flaky", func(p *parser, t *Tag) { c.Flaky = p.flaky(t) }, func() []string { return valueIf(c.Flaky != c.defaultFlaky(), c.Flaky.String()) }},
 		{"vote", func(p *parser, t *Tag) { c.NoVote = !p.yes(t) }, func() []string { return valueIf(c.NoVote, "no") }},
 	}
+}
+
+// certDays parses cert-days=. 0 is allowed where it differs from the default.
+func (c *Check) certDays(p *parser, t *Tag) {
+	least := uint64(1)
+	if c.Version.defaults().demotesExpired {
+		least = 0
+	}
+	if n, ok := p.number(t, least, 3650); ok {
+		c.CertDays = int(n)
+		c.IgnoresExpiry = n == 0
+	}
+}
+
+// ExpectsRedirect reports whether status= accepts a redirect, but no page that it could lead to.
+func (c *Check) ExpectsRedirect() bool {
+	accepts := func(low, high int) bool {
+		return slices.ContainsFunc(c.Status, func(r StatusRange) bool { return r.Low <= high && low <= r.High })
+	}
+	return accepts(300, 399) && !accepts(200, 299)
 }
 
 func (c *Check) answer(p *parser, t *Tag) {
@@ -228,11 +250,14 @@ func (c *Check) statusText() []string {
 		}
 		list = append(list, text)
 	}
-	if slices.Equal(list, []string{"200-299"}) {
+	if c.HasDefaultStatus() {
 		return nil
 	}
 	return joined(list)
 }
+
+// HasDefaultStatus reports whether the check accepts exactly the codes that it would without status=.
+func (c *Check) HasDefaultStatus() bool { return slices.Equal(c.Status, []StatusRange{{200, 299}}) }
 
 // qtypes lists the types that qtype= accepts by name.
 var qtypes = []wire.Type{

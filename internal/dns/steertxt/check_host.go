@@ -8,6 +8,16 @@ import (
 // LacksName reports whether the check has verify=yes, but no hostname to verify.
 func (c *Check) LacksName() bool { return c.Verify && c.SNI == "" }
 
+// LacksHost reports whether the check needs a name to send, and has none.
+func (c *Check) LacksHost() bool { return c.SendsName && c.Host == "" && c.SNI == "" }
+
+// Nameless returns the check's text without the names that it sends.
+func (c Check) Nameless() string {
+	c.Host = ""
+	c.SNI = ""
+	return c.String()
+}
+
 // PortOverridden reports whether check-port= has replaced the record's port.
 func (c *Check) PortOverridden() bool {
 	if i := slices.IndexFunc(c.Tags, func(t Tag) bool { return t.Key == "port" }); i >= 0 {

@@ -34,6 +34,9 @@ func (p *parser) checkWhole(c *Check) {
 		p.warn(RuleNoEffect, p.tag("flaky"), "flaky= has no effect with role=writable, because a name stays with its only writer",
 			"remove the tag")
 	}
+	if p.tag("flaky") == nil {
+		c.Flaky = c.defaultFlaky()
+	}
 	p.validateTLS(c)
 	p.validateDNS(c)
 	p.validateTiming(c)
@@ -81,9 +84,8 @@ func (p *parser) validateTiming(c *Check) {
 	t := p.tag("timeout")
 	switch {
 	case t == nil:
-		c.Timeout = min(defaultTimeout, c.Every)
-	case c.Timeout > c.Every:
-		// Probes of one node must not overlap.
+		c.Timeout = c.defaultTimeout()
+	case c.Timeout > c.Every && !c.Version.defaults().longTimeouts:
 		p.clash(t.ValueAt, t.Key, fmt.Sprintf("timeout=%s exceeds every=%s", t.Value, durationText(c.Every)),
 			"lower timeout=, or raise every=")
 	}
@@ -114,6 +116,9 @@ func (p *parser) warnLoss(c *Check) {
 	remedy := fmt.Sprintf("set fall=%d", fall)
 	patient := *c
 	patient.Timeout = c.Every
+	if c.Version.defaults().longTimeouts {
+		patient.Timeout = 2 * retransmitAfter
+	}
 	if falseAlarms(c.Every, probeFails(&patient), c.Fall) < maxFalseAlarmsPerDay {
 		remedy += ", or raise timeout= above 1s so that TCP can retransmit a lost packet"
 	}

@@ -59,10 +59,14 @@ const (
 
 // versionDoc documents v=, which every record kind has.
 func versionDoc(record string) TagDoc {
-	return TagDoc{
-		Record: record, Tag: "v", Values: record + "1", Required: true,
-		Text: "The kind of record and its version. It must be the first tag", Example: "v=" + record + "1",
+	doc := TagDoc{
+		Record: record, Tag: "v", Values: newest(record).tag(record), Required: true,
+		Text: "The kind of record and its version. It must be the first tag", Example: "v=" + newest(record).tag(record),
 	}
+	if newest(record) != Version1 {
+		doc.Values += "|" + Version1.tag(record)
+	}
+	return doc
 }
 
 var tagDocs = slices.Concat(placeDocs, checkDocs, answerDocs)

@@ -30,8 +30,8 @@ func (p *parser) read(fields []field) {
 
 // format returns the canonical form of a record, with absolute names and without default or unknown
 // tags. Parsing it yields the same value.
-func format(record string, fields []field, must []string) string {
-	text := "v=" + record + "1"
+func format(version string, fields []field, must []string) string {
+	text := "v=" + version
 	for _, f := range append(fields, field{key: "must", values: func() []string { return joined(must) }}) {
 		for _, v := range f.values() {
 			text += "; " + f.key
@@ -56,6 +56,15 @@ func joined(list []string) []string { return valueIf(len(list) > 0, strings.Join
 
 func yesField(key string, v *bool) field {
 	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v, "yes") }}
+}
+
+// switchField is like yesField for a tag whose default varies.
+func switchField(key string, v *bool, standard bool) field {
+	text := "no"
+	if *v {
+		text = "yes"
+	}
+	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v != standard, text) }}
 }
 
 // eitherField declares a tag with two values. v is set for the one that is not the default.

@@ -51,9 +51,13 @@ func (p *parser) flaky(t *Tag) Flaky {
 	return Flaky{Out: true, Own: FlakyThresholds{Failures: numbers[0], Reset: numbers[1], Recover: numbers[2]}}
 }
 
-func (f Flaky) value() []string {
-	if f.Own != (FlakyThresholds{}) {
-		return []string{fmt.Sprintf("%d/%d/%d", f.Own.Failures, f.Own.Reset, f.Own.Recover)}
+// String returns the value for flaky=.
+func (f Flaky) String() string {
+	switch {
+	case f.Own != FlakyThresholds{}:
+		return fmt.Sprintf("%d/%d/%d", f.Own.Failures, f.Own.Reset, f.Own.Recover)
+	case f.Out:
+		return "out"
 	}
-	return valueIf(f.Out, "out")
+	return "report"
 }

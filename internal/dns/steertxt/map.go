@@ -56,7 +56,7 @@ func (x *MapParser) Parse(text []byte, o Origin) (Map, []Problem) {
 }
 
 // String returns the record's text in canonical form.
-func (m Map) String() string { return format(siteMap, m.fields(), m.Must) }
+func (m Map) String() string { return format(Version1.tag(siteMap), m.fields(), m.Must) }
 
 func (m *Map) fields() []field {
 	return []field{

@@ -73,6 +73,14 @@ func (p *parser) hostname(t *Tag) (string, bool) {
 	return strings.TrimSuffix(n.String(), "."), true
 }
 
+// Hostname returns n as host= would send it, or "" if it is no valid hostname.
+func (n Name) Hostname() string {
+	if !n.isHost() {
+		return ""
+	}
+	return strings.TrimSuffix(n.String(), ".")
+}
+
 // isHost reports whether n contains only hostname characters (RFC 1123 2.1) and cannot be mistaken
 // for an address.
 func (n Name) isHost() bool {

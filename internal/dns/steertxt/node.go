@@ -9,8 +9,11 @@ import (
 // ParseNode parses a _node record. The Node is valid only if none of the problems is an error.
 func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p := newParser(node, text, o)
-	n := Node{Weight: 1, Must: p.must, Tags: p.all}
+	n := Node{Version: p.version, Weight: 1, Must: p.must, Tags: p.all}
 	p.read(n.fields())
+	if p.tag("probe-addr") == nil {
+		n.ProbeAddr = n.defaultProbeAddr()
+	}
 	n.validate(p)
 	p.need(&n, p.tag("need"))
 	if t := p.tag("probe-addr"); t != nil && !n.Tags.Has("probe") {
@@ -26,7 +29,7 @@ func (n *Node) fields() []field {
 		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return n.Target.value() }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
-		yesField("probe-addr", &n.ProbeAddr),
+		switchField("probe-addr", &n.ProbeAddr, n.defaultProbeAddr()),
 		numberField("weight", &n.Weight, 0, maxWeight, 1),
 		labelField("site", &n.Site, (*parser).label),
 		yesField("drain", &n.Drain),
@@ -34,6 +37,8 @@ func (n *Node) fields() []field {
 		numberField("fleet-capacity", &n.FleetCapacity, 1, maxCapacity, 0),
 	}, n.Overrides.fields()...)
 }
+
+func (n *Node) defaultProbeAddr() bool { return len(n.Probes) > 0 && n.Version.defaults().probeAddr }
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
 

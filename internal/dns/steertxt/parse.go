@@ -102,6 +102,8 @@ type parser struct {
 	text   string
 	origin Origin
 	record string // record kind, such as "site"
+	// version is valid once v= has been read.
+	version Version
 	// probeType is the type= of a check, if valid.
 	probeType CheckType
 	must      []string
@@ -118,7 +120,7 @@ func newParser(record string, text []byte, o Origin) *parser {
 	p := &parser{text: string(text), origin: o, record: record}
 	p.all = make(TagList, 0, 1+strings.Count(p.text, "="))
 	p.split()
-	if !p.version() {
+	if !p.readVersion() {
 		return p
 	}
 	p.readMust()
@@ -278,13 +280,16 @@ func encode(value string) string {
 	return strings.NewReplacer(";", "%3B", "%3B", "%253B", "%3b", "%253b", "%25", "%2525").Replace(value)
 }
 
-// version reports whether v= matches the expected record kind. A mismatch suppresses all other
+// readVersion reports whether v= matches the expected record kind. A mismatch suppresses all other
 // problems.
-func (p *parser) version() bool {
-	want := "v=" + p.record + "1"
-	if len(p.all) > 0 && p.all[0].Key == "v" && p.all[0].Value == p.record+"1" {
-		return true
+func (p *parser) readVersion() bool {
+	for v := range newest(p.record) + 1 {
+		if len(p.all) > 0 && p.all[0].Key == "v" && p.all[0].Value == v.tag(p.record) {
+			p.version = v
+			return true
+		}
 	}
+	want := "v=" + p.meantVersion().tag(p.record)
 	p.problems, p.errors = p.problems[:0], 0
 	i := slices.IndexFunc(p.all, func(t Tag) bool { return t.Key == "v" })
 	first, _, _ := strings.Cut(p.text, ";")
@@ -302,10 +307,19 @@ func (p *parser) version() bool {
 	return false
 }
 
+// meantVersion returns the version for the remedy of a wrong v=. A remedy must not change the defaults of
+// a record that names its version.
+func (p *parser) meantVersion() Version {
+	if strings.Contains(strings.ToLower(p.text), Version1.tag(p.record)) {
+		return Version1
+	}
+	return newest(p.record)
+}
+
 func (p *parser) wrongVersion(v *Tag, want string) {
 	bad := func(text, remedy string) { p.add(false, RuleVersion, v.ValueAt, v.Key, text, remedy) }
 	name := strings.TrimRight(v.Value, "0123456789")
-	switch rest, ok := strings.CutPrefix(v.Value, p.record+"1"); {
+	switch rest, ok := strings.CutPrefix(v.Value, strings.TrimPrefix(want, "v=")); {
 	case ok && !digit(rest[0]) && strings.ContainsAny(rest, " ="):
 		bad("missing \";\" after "+want, "separate tags with \";\"")
 	case name == p.record && name != v.Value:

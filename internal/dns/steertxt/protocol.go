@@ -57,6 +57,7 @@ type protocol struct {
 	// port= is required if the type accepts it.
 	port, securePort uint16
 	packets          int // approximate packets per successful probe, excluding TLS
+	class            class
 	traits           trait
 	tags             string // type-specific tags
 }
@@ -72,20 +73,23 @@ const (
 
 // protocols lists the check types in documentation order.
 var protocols = []protocol{
-	{CheckTCP, Prober.TCP, 0, 0, 2, 0, "port hold tls sni verify cert-days send expect use flaky vote"},
-	{CheckHTTP, Prober.HTTP, 80, 0, 4, 0, "port hold path host method status body header use flaky vote"},
-	{CheckHTTPS, Prober.HTTP, 0, 443, 4, 0, "port hold path host method status body header http2 sni verify cert-days use flaky vote"},
-	{CheckSMTP, Prober.SMTP, 25, 465, 6, startTLS, "port hold tls sni verify cert-days expect helo use flaky vote"},
-	{CheckIMAP, Prober.IMAP, 143, 993, 4, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
-	{CheckPOP3, Prober.POP3, 110, 995, 4, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
-	{CheckDNS, Prober.DNS, 53, 0, 2, datagrams, "port name qtype rcode answer transport flaky vote"},
-	{CheckICMP, Prober.ICMP, 0, 0, 2, datagrams, "flaky vote"},
-	{CheckMySQL, Prober.MySQL, 3306, 0, 6, needsEntry, "port hold use role lag flaky vote"},
-	{CheckPostgres, Prober.Postgres, 5432, 0, 6, needsEntry, "port hold use role lag flaky vote"},
-	{CheckGRPC, Prober.GRPC, 0, 0, 6, 0, "port hold host tls sni verify cert-days service use flaky vote"},
-	{CheckExec, Prober.Exec, 0, 0, 0, needsEntry, "use flaky vote"},
-	{CheckAgent, Prober.Agent, 0, 0, 4, 0, "port"},
-	{CheckFile, Prober.File, 0, 0, 0, needsEntry, "use"},
+	{CheckTCP, Prober.TCP, 0, 0, 2, portClass, 0, "port hold tls sni verify cert-days send expect use flaky vote"},
+	{CheckHTTP, Prober.HTTP, 80, 0, 4, webClass, 0, "port hold path host method status body header use flaky vote"},
+	{
+		CheckHTTPS, Prober.HTTP, 0, 443, 4, webClass, 0,
+		"port hold path host method status body header http2 sni verify cert-days use flaky vote",
+	},
+	{CheckSMTP, Prober.SMTP, 25, 465, 6, mailClass, startTLS, "port hold tls sni verify cert-days expect helo use flaky vote"},
+	{CheckIMAP, Prober.IMAP, 143, 993, 4, mailClass, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
+	{CheckPOP3, Prober.POP3, 110, 995, 4, mailClass, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
+	{CheckDNS, Prober.DNS, 53, 0, 2, datagramClass, datagrams, "port name qtype rcode answer transport flaky vote"},
+	{CheckICMP, Prober.ICMP, 0, 0, 2, datagramClass, datagrams, "flaky vote"},
+	{CheckMySQL, Prober.MySQL, 3306, 0, 6, stateClass, needsEntry, "port hold use role lag flaky vote"},
+	{CheckPostgres, Prober.Postgres, 5432, 0, 6, stateClass, needsEntry, "port hold use role lag flaky vote"},
+	{CheckGRPC, Prober.GRPC, 0, 0, 6, webClass, 0, "port hold host tls sni verify cert-days service use flaky vote"},
+	{CheckExec, Prober.Exec, 0, 0, 0, programClass, needsEntry, "use flaky vote"},
+	{CheckAgent, Prober.Agent, 0, 0, 4, stateClass, 0, "port"},
+	{CheckFile, Prober.File, 0, 0, 0, stateClass, needsEntry, "use"},
 }
 
 func (p protocol) startsTLS() bool { return p.traits&startTLS != 0 }
@@ -147,3 +151,6 @@ func typeNames() []string {
 // ReportsState reports whether the check reads what an agent or a file says about a node, instead of
 // using the node's service.
 func (t CheckType) ReportsState() bool { return t == CheckAgent || t == CheckFile }
+
+// IsMail reports whether the check speaks a mail protocol.
+func (t CheckType) IsMail() bool { return t.protocol().class == mailClass }

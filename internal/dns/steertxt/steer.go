@@ -17,14 +17,61 @@ import (
 // ParseSteer parses a _steer record. The Steer is valid only if none of the problems is an error.
 func ParseSteer(text []byte, o Origin) (Steer, []Problem) {
 	p := newParser(steer, text, o)
-	s := Steer{Must: p.must, Tags: p.all}
+	s := Steer{Version: p.version, Must: p.must, Tags: p.all}
 	p.read(s.fields())
 	p.slips(func() []field { return new(Steer).fields() })
 	if p.tag("empty") == nil {
 		s.Empty = policies[s.Policy].empty
 	}
+	s.setDefaults()
 	p.steerWhole(&s)
 	return s, p.done()
+}
+
+// setDefaults applies the defaults of the policy's version. The tags must have been read.
+func (s *Steer) setDefaults() {
+	d := s.Version.defaults()
+	s.BuiltinChecks = d.builtinChecks
+	s.MailNeedsType = d.mailNeedsType && s.Types == nil
+	s.Backup = cmp.Or(s.Backup, s.defaultBackup())
+	if s.Pick != PickRotate {
+		s.PickedAnswers = d.pickedAnswers
+	}
+	if s.TTLHigh == 0 {
+		s.MaxTTL = d.maxTTL
+	}
+}
+
+// AddressAnswers returns the maximum number of addresses in an answer, or 0 for no limit.
+func (s *Steer) AddressAnswers() int { return cmp.Or(s.Answers, s.PickedAnswers) }
+
+func (s *Steer) defaultBackup() Backup {
+	if !s.Steers(wire.TypeMX) {
+		return BackupUnknown
+	}
+	return s.Version.defaults().backup
+}
+
+// noCheck is the value of check= for a policy that is meant to probe nothing.
+const noCheck = "none"
+
+// checks parses check=.
+func (s *Steer) checks(p *parser, t *Tag) {
+	s.Check = p.labels(t, (*parser).label)
+	if !s.Version.defaults().needsCheck || !slices.Contains(s.Check, noCheck) {
+		return
+	}
+	if len(s.Check) > 1 {
+		p.clash(t.ValueAt, t.Key, "check=none cannot be combined with other checks", "remove none, or rename the check")
+	}
+	s.Check = nil
+}
+
+func (s *Steer) checksText() []string {
+	if s.Check == nil && s.Version.defaults().needsCheck {
+		return []string{noCheck}
+	}
+	return joined(s.Check)
 }
 
 func (s *Steer) fields() []field {
@@ -38,13 +85,13 @@ func (s *Steer) fields() []field {
 		labelField("map", &s.Map, (*parser).label),
 		eachField("country", &s.CountryOverrides, (*parser).countryOverride,
 			func(c CountryOverride) string { return c.Country + ":" + c.Site }),
-		labelsField("check", &s.Check, (*parser).label),
+		{"check", s.checks, s.checksText},
 		{"floor", func(p *parser, t *Tag) { s.Floor = p.floor(t) }, s.Floor.value},
 		{"empty", func(p *parser, t *Tag) { p.empty(s, t) }, s.emptyText},
 		wordField("pick", &s.Pick, pickWords[:]...),
 		eachField("weight", &s.Weights, (*parser).weight, func(w Weight) string { return strconv.Itoa(w.Weight) + "@" + w.What }),
 		numberField("answers", &s.Answers, 1, 65535, 0),
-		{"backup", func(p *parser, t *Tag) { s.Backup = p.backup(t) }, s.Backup.value},
+		{"backup", func(p *parser, t *Tag) { s.Backup = p.backup(t) }, s.backupText},
 		eachField("cname", &s.CNAMEs, (*parser).cname, func(c CNAME) string { return c.Site + ":" + c.Target.String() }),
 		labelsField("pool", &s.Pool, (*parser).label),
 		{"ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText},
@@ -101,11 +148,12 @@ func (p *parser) backup(t *Tag) Backup {
 	return Backup(max(slices.Index(backupWords[:], word), 0))
 }
 
-func (b Backup) value() []string {
-	if b == BackupUnknown || int(b) >= len(backupWords) {
+// backupText formats backup=, omitting the default. An ALIAS takes a policy without its MX type, and so without the tag.
+func (s *Steer) backupText() []string {
+	if !s.Steers(wire.TypeMX) || s.Backup == s.defaultBackup() || int(s.Backup) >= len(backupWords) {
 		return nil
 	}
-	return []string{backupWords[b]}
+	return valueIf(s.Backup != BackupUnknown, backupWords[s.Backup])
 }
 
 // pair parses a value of the form LEFT:RIGHT.

@@ -21,14 +21,28 @@ func (p *parser) steerWhole(s *Steer) {
 	p.validateFiltered(s)
 	p.validateCNAME(s)
 	p.validateBackup(s)
+	p.requireCheck(s)
+}
+
+// requireCheck reports a policy that must say whether it probes.
+func (p *parser) requireCheck(s *Steer) {
+	if !s.Version.defaults().needsCheck || s.Tags.Has("check") {
+		return
+	}
+	suggested := CheckHTTP
+	if s.Steers(wire.TypeMX) {
+		suggested = CheckSMTP
+	}
+	p.missingTag(0, "check", "the policy has no check=, so dead nodes would stay in the answers",
+		"add check="+string(suggested)+" or the name of a _check record, or check=none if nothing is to be probed")
 }
 
 // validateBackup validates backup=, which only MX records have.
 func (p *parser) validateBackup(s *Steer) {
 	t := p.tag("backup")
 	switch {
-	case t == nil || p.errors > 0:
-	case !s.Steers(wire.TypeMX):
+	case p.errors > 0:
+	case t != nil && !s.Steers(wire.TypeMX):
 		p.clash(t.At, t.Key, "backup= applies only to MX records", "set type=MX, or remove backup=")
 	case s.Backup == BackupForwards && s.Empty == EmptyNone:
 		p.clash(p.tag("empty").ValueAt, "empty", "empty=none would remove the records that backup=forwards keeps", "remove empty=none")

@@ -88,9 +88,10 @@ type Site struct {
 // Node is a _node record: several addresses of one machine, or a virtual address whose real servers
 // are probed separately, or a host name.
 type Node struct {
-	Addrs  []netip.Addr // at least one, unless Target is set
-	Target Name
-	Probes []netip.Addr // if empty, Addrs are probed
+	Version Version
+	Addrs   []netip.Addr // at least one, unless Target is set
+	Target  Name
+	Probes  []netip.Addr // if empty, Addrs are probed
 	// Need is how many of Probes must answer for the node to be up, from 1 to
 	// len(Probes); 0 if there are no Probes.
 	Need int
@@ -135,6 +136,7 @@ type StatusRange struct{ Low, High int }
 // Check is a _check record, which defines how a node is probed. Fields that do not apply to the
 // type are zero; omitted fields hold their defaults.
 type Check struct {
+	Version        Version
 	Type           CheckType
 	Port           uint16 // 0 if the type uses no port
 	Every, Timeout time.Duration
@@ -142,6 +144,11 @@ type Check struct {
 	Hold           bool // keep the connection open between probes
 	Flaky          Flaky
 	NoVote         bool // each name server of a fleet judges alone
+	// Comeback, if not 0, is the number of good probes in a row that rank a down node above a dead one.
+	Comeback int
+	// SendsName makes the steered name, or the MX or SRV host, the default of Host and SNI. Checks that differ
+	// only in that name then take turns at a node.
+	SendsName bool
 
 	// For http and https. Host and SNI have no trailing dot; if they are empty, the address is used.
 	Path   string
@@ -150,6 +157,8 @@ type Check struct {
 	Status []StatusRange
 	Body   string // required substring of the body
 	HTTP2  bool
+	// Follows is set if the probe follows redirects that stay on the node.
+	Follows bool
 	// Headers are request headers, as "Name: value".
 	Headers []string
 
@@ -158,6 +167,9 @@ type Check struct {
 	SNI      string  // defaults to Host
 	Verify   bool    // verify the certificate chain and hostname
 	CertDays int     // minimum remaining validity in days; 0 disables the test
+	// DemotesExpired is set if a node with an expired certificate ranks between a working and a dead one.
+	// IgnoresExpiry is cert-days=0, which turns that off.
+	DemotesExpired, IgnoresExpiry bool
 
 	Send   string // tcp: a line to send after connecting
 	Expect string // tcp, smtp, imap, pop3: required substring of the banner
@@ -206,7 +218,7 @@ const (
 // Backup says what the hosts of an MX set's worse priorities do with mail.
 type Backup uint8
 
-// Values of Backup. A policy without the tag is filtered like BackupDelivers.
+// Values of Backup. A policy of version 1 without the tag is filtered like BackupDelivers.
 const (
 	BackupUnknown  Backup = iota
 	BackupForwards        // they look up the MX records, and pass the mail to a better priority
@@ -258,6 +270,7 @@ type CNAME struct {
 // Steer is a _steer record: the steering policy for a name, optionally limited to certain record
 // types.
 type Steer struct {
+	Version Version
 	// Types lists the steered types: TypeA and TypeAAAA, plus TypeMX, TypeSRV, TypeHTTPS and
 	// TypeSVCB, which are only filtered by health. Nil means A and AAAA, or the CNAME if CNAMEs or
 	// Pool is set.
@@ -265,11 +278,16 @@ type Steer struct {
 	Policy Policy
 	Pick   Pick
 	Check  []string // lower-case labels; a node must pass all checks
-	// Answers is the maximum number of records in an answer, or 0 for no limit.
-	Answers int
-	Backup  Backup
-	Floor   Floor
-	Empty   Empty
+	// BuiltinChecks lets a label in Check name a probe type: see BuiltinCheck.
+	BuiltinChecks bool
+	// MailNeedsType is set if a mail check cannot steer the addresses of a name that has MX records.
+	MailNeedsType bool
+	// Answers is the maximum number of records in an answer, or 0 for no limit. PickedAnswers replaces 0
+	// for addresses: see AddressAnswers.
+	Answers, PickedAnswers int
+	Backup                 Backup
+	Floor                  Floor
+	Empty                  Empty
 	// EmptyAddrs is non-empty if Empty is EmptyAddress. EmptyHost is set if Empty is EmptyHost.
 	EmptyAddrs []netip.Addr
 	EmptyHost  Name
@@ -287,8 +305,9 @@ type Steer struct {
 	CountryOverrides []CountryOverride
 	CNAMEs           []CNAME
 	Pool             []string // lower-case labels of nodes with a Target
-	// TTLLow and TTLHigh are in seconds. If TTLHigh is 0, the zone's TTLs apply.
+	// TTLLow and TTLHigh are in seconds. If TTLHigh is 0, the zone's TTLs apply, up to MaxTTL unless that is 0.
 	TTLLow, TTLHigh uint32
+	MaxTTL          uint32
 	Ramp            time.Duration // ramp-up time for a recovered site; 0 disables it
 	With            Name          // fallback zone for sites, nodes and checks
 	Must            []string

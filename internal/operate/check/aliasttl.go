@@ -36,12 +36,12 @@ func (zs *zoneSet) aliasTTL(c *checker, owner []byte) {
 func (zs *zoneSet) advisedTTL(c *checker, owner []byte, ttl uint32) (advised uint32, why string) {
 	found, copies := aliases.Notes(c.zone, owner)
 	for _, copied := range copies {
-		if spec, _ := steertxt.ParseSteer([]byte(copied.Policy), steertxt.Origin{Lenient: true}); spec.TTLHigh == 0 {
+		if spec, _ := steertxt.ParseSteer([]byte(copied.Policy), steertxt.Origin{Lenient: true}); spec.TTLHigh+spec.MaxTTL == 0 {
 			return steer.MaxTTL, copied.From.String() + " is steered"
 		}
 	}
 	if copies != nil {
-		return 0, "" // their ttl= applies
+		return 0, "" // they set or cap the TTL
 	}
 	for _, f := range found {
 		if f.Outside && ttl > outsideTTL {

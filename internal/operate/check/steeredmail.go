@@ -81,7 +81,7 @@ func (zs *zoneSet) steeredBackup(c *checker, mx recID, rules []*steer.Rule) {
 				"remove empty= from "+r.SteerName+orDelivers)
 			return
 		}
-		hidesLiveNodes := (r.Spec.Answers > 0 || r.Spec.Policy.Sequence() == steertxt.ByPlace) && len(zs.sendersOf(host)) > 1
+		hidesLiveNodes := (r.Spec.AddressAnswers() > 0 || r.Spec.Policy.Sequence() == steertxt.ByPlace) && len(zs.sendersOf(host)) > 1
 		if isBackup && hidesLiveNodes {
 			c.at(steer.RuleBounce, mx, "the backup MX "+text(host)+
 				" answers with only some of its live nodes, which can then pass mail to each other until it bounces",

@@ -103,7 +103,7 @@ func (zs *zoneSet) steeredServers(c *checker) {
 		}
 		rules := other.addressRules(n)
 		i := slices.IndexFunc(rules, func(r *steer.Rule) bool {
-			return r.Spec.Answers > 0 || r.Spec.Policy.Sequence() != steertext.Together
+			return r.Spec.AddressAnswers() > 0 || r.Spec.Policy.Sequence() != steertext.Together
 		})
 		if i >= 0 {
 			c.at("steer-ns", r, "the name server "+text(host)+" answers with only some of its live addresses; "+

@@ -273,10 +273,10 @@ func (c *checker) dropSizeWarnings(p *steer.Program) {
 		n := c.z.find(slices.Concat(r.Owner, c.z.apex))
 		for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
 			rec := c.z.set(n, t)
-			if rec == 0 || r.Spec.Answers == 0 || !r.Spec.Steers(t) {
+			if rec == 0 || r.Spec.AddressAnswers() == 0 || !r.Spec.Steers(t) {
 				continue
 			}
-			size := headerSize + len(c.z.owner(n)) + r.Spec.Answers*(recordSize+int(c.z.rec(rec).length))
+			size := headerSize + len(c.z.owner(n)) + r.Spec.AddressAnswers()*(recordSize+int(c.z.rec(rec).length))
 			fitsUDP[c.z.pos(rec)] = size <= udpSize
 		}
 	}

@@ -58,7 +58,7 @@ const probeGrace = 100 * time.Millisecond
 
 // detectionTime returns the longest time that a check needs to mark a target down.
 func detectionTime(c *steer.Check) time.Duration {
-	return time.Duration(c.Fall)*c.Every + c.Timeout + probeGrace
+	return c.Detection() + probeGrace
 }
 
 // Fates returns the effect of the outage on each of a rule's records of one type, in RRset order.

@@ -275,8 +275,12 @@ func (ch *chain) picked() []Step {
 	}
 	candidates, taken := ch.choice.Candidates, ch.choice.Picked
 	answers := newStep("answers", "no limit: answers= is not set")
-	if n := ch.r.Spec.Answers; n > 0 {
+	n := ch.r.Traits().Answers
+	if n > 0 {
 		answers.Note = fmt.Sprintf("answers=%d", n)
+		if ch.r.Spec.Answers == 0 {
+			answers.Note += ", the default with pick=" + ch.r.PickName()
+		}
 		if ch.r.Kind() == steer.Targets {
 			answers.Note += " per priority, or more if an address family needs them"
 		}
@@ -284,7 +288,7 @@ func (ch *chain) picked() []Step {
 			answers.Note = fmt.Sprintf("answers=%d for the best priority; backups that forward must all see each other", n)
 		}
 	}
-	beyond := fmt.Sprintf("beyond answers=%d", ch.r.Spec.Answers)
+	beyond := fmt.Sprintf("beyond answers=%d", n)
 	if ch.r.Kind() == steer.Aliases {
 		answers.Note, beyond = "a CNAME points to one host", "not picked"
 	}

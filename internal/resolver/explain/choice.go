@@ -136,6 +136,8 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 	t := TTL{Sent: true, Seconds: sent.TTL}
 	spec := c.Rule.Spec
 	switch {
+	case spec.MaxTTL > 0:
+		t.Why = fmt.Sprintf("the TTL from the zone, but at most %d, since the policy has no ttl=", spec.MaxTTL)
 	case spec.TTLHigh == 0:
 		t.Why = "the TTL from the zone, since the policy does not set one"
 	case c.Result.Unsteady && spec.TTLLow != spec.TTLHigh:

@@ -15,7 +15,7 @@ func (b *policy) adviseBalancers() {
 	}
 	for _, x := range b.draft.AllMembers(b.Rule) {
 		n := x.Node
-		if n == nil || len(n.Probes) == 0 || n.Tags.Has("probe-addr") {
+		if n == nil || len(n.Probes) == 0 || n.ProbeAddr || n.Tags.Has("probe-addr") {
 			continue
 		}
 		required := slices.Contains(n.Probes, x.Addr) && n.Need == len(n.Probes)

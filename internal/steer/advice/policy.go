@@ -21,7 +21,7 @@ func (b *policy) adviseTTL() {
 		return
 	}
 	for _, t := range b.TypeList() {
-		if s := b.set(t); s.TTL > steer.MaxTTL {
+		if s := b.set(t); b.TTL(s.TTL, false) > steer.MaxTTL {
 			b.draft.Warn(steer.RuleTTL, slices.Concat(b.Owner, b.draft.Zone().Apex()), s.First(), 0,
 				fmt.Sprintf("the steered records are cached for %d seconds: %s", s.TTL, effect),
 				fmt.Sprintf("lower the TTL to %d or less, or set ttl= in %s", steer.MaxTTL, b.SteerName))
