@@ -24,10 +24,12 @@ const (
 )
 
 // Lifetime returns how long a target stays up without a new probe result.
-func (r *Rule) Lifetime() time.Duration { return staleAfter*r.Every + r.Timeout }
+func (r *Rule) Lifetime() time.Duration { return staleAfter*max(r.Every, r.Timeout) + r.Timeout }
 
-// Detection returns the longest time from a failure to the verdict.
-func (r *Rule) Detection() time.Duration { return time.Duration(r.Fall)*r.Every + r.Timeout }
+// Detection returns the longest time from a failure to the verdict. A probe waits for the previous one to end.
+func (r *Rule) Detection() time.Duration {
+	return r.Every + time.Duration(r.Fall-1)*max(r.Every, r.Timeout) + r.Timeout
+}
 
 // Target is the health state of one target. The zero Target has never been probed.
 type Target struct {
@@ -235,4 +237,6 @@ const (
 	Tied
 	// Outvoted means that some server of the fleet reaches the target, but most sites do not.
 	Outvoted
+	// Expired means that the target is down, but works apart from its expired certificate.
+	Expired
 )

@@ -83,6 +83,7 @@ func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 	return probe.Target{
 		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
 		Guard: p.uses.Settings.Guard, Reached: p.uses.Reached, Source: p.source(k.Addr), Subjects: &p.Subjects,
+		Serves: func(host string) bool { return p.hosts.Serves(host, k.Addr) },
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 	budgetHTTP   = 2 << 20  // headers, the inspected part of the body, and TLS
 )
 
-// conn is a probe's only connection. It enforces the read budget, stops libraries from extending
+// conn is a probe's only connection, unless it follows a redirect. It enforces the read budget, stops libraries from extending
 // the context's deadline, and can stay open after a library closes it.
 type conn struct {
 	tcp    *net.TCPConn

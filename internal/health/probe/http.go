@@ -24,9 +24,11 @@ const (
 	UserAgent = "geodns-probe"
 )
 
-// HTTP requests the check's path. Each probe opens a connection, as a new client would. Redirects
-// are not followed.
-func (r *attempt) HTTP() (string, error) {
+// HTTP requests the check's path. Each request opens a connection, as a new client would.
+func (r *attempt) HTTP() (string, error) { return r.followRedirects() }
+
+// exchange sends one request, and judges the response.
+func (r *attempt) exchange() (string, error) {
 	if r.c.HTTP2 {
 		return r.http2()
 	}
@@ -55,13 +57,21 @@ func (r *attempt) HTTP() (string, error) {
 		return "", err
 	}
 	r.discardBody(resp)
-	return statusOf(resp), nil
+	return r.passed(resp), nil
+}
+
+// passed returns the reason for a response that passes.
+func (r *attempt) passed(resp *http.Response) string {
+	if r.res.Unfollowed && r.c.Follows {
+		return statusOf(resp) + " leads away from the node, and was not followed"
+	}
+	return statusOf(resp)
 }
 
 // request builds the HTTP/1.1 request (RFC 9112 3).
 func (r *attempt) request() []byte {
 	b := bytes.NewBufferString(r.c.Method + " " + r.c.Path + " HTTP/1.1\r\nHost: " + r.authority() + "\r\n")
-	_ = r.t.header().Write(b) // a buffer cannot fail
+	_ = r.header().Write(b) // a buffer cannot fail
 	if !r.hold {
 		b.WriteString("Connection: close\r\n")
 	}
@@ -77,7 +87,7 @@ func (r *attempt) authority() string {
 			host = "[" + host + "]"
 		}
 	}
-	if (r.c.Type == steertxt.CheckHTTP && r.c.Port == 80) || (r.c.Type == steertxt.CheckHTTPS && r.c.Port == 443) {
+	if r.c.Port == defaultPorts[r.c.Type] {
 		return host
 	}
 	return host + ":" + strconv.Itoa(int(r.c.Port))
@@ -88,10 +98,24 @@ func statusOf(resp *http.Response) string {
 	return strings.TrimSpace(strconv.Itoa(resp.StatusCode) + " " + http.StatusText(resp.StatusCode))
 }
 
-// checkResponse compares the response with the tags status= and body=.
+// accepts reports whether status= lists a code.
+func (r *attempt) accepts(code int) bool {
+	return slices.ContainsFunc(r.c.Status, func(s steertxt.StatusRange) bool { return s.Low <= code && code <= s.High })
+}
+
+// checkResponse compares the response with the tags status= and body=. It returns a *redirect if the
+// probe must go on.
 func (r *attempt) checkResponse(resp *http.Response) error {
-	in := func(s steertxt.StatusRange) bool { return s.Low <= resp.StatusCode && resp.StatusCode <= s.High }
-	if !slices.ContainsFunc(r.c.Status, in) {
+	r.res.Status = resp.StatusCode
+	if isRedirect(resp) && r.c.Follows {
+		if next := r.redirected(resp.Header.Get("Location")); next != nil {
+			return &redirect{next}
+		}
+		r.res.Unfollowed = true
+		return r.judgeUnfollowed(resp)
+	}
+	r.res.Unfollowed = isRedirect(resp) && !r.c.ExpectsRedirect()
+	if !r.accepts(resp.StatusCode) {
 		if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
 			if strings.HasPrefix(to, "https:") && r.c.Type == steertxt.CheckHTTP {
 				return fmt.Errorf("status %s (to HTTPS): redirects are not followed", statusOf(resp))

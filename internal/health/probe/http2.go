@@ -33,7 +33,7 @@ func (r *attempt) http2() (string, error) {
 		Method: r.c.Method,
 		URL:    &url.URL{Scheme: "https", Host: r.addrPort().String()},
 		Host:   r.authority(),
-		Header: r.t.header(),
+		Header: r.header(),
 	}
 	if req.URL, err = req.URL.Parse(r.c.Path); err != nil {
 		return "", local("path= is not a valid URL path; check its percent-encoding")
@@ -49,7 +49,7 @@ func (r *attempt) http2() (string, error) {
 	}
 	r.discardBody(resp)
 	r.settle()
-	return "HTTP/2 " + statusOf(resp), nil
+	return "HTTP/2 " + r.passed(resp), nil
 }
 
 func (r *attempt) dialH2() (net.Conn, error) {

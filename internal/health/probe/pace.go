@@ -2,8 +2,10 @@ package probe
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"geodns/internal/base/due"
@@ -20,20 +22,34 @@ const (
 // maxZones limits the zones tracked for a shared task. The oldest are dropped first.
 const maxZones = 8
 
-// pace rate-limits probes for an address, a network or the whole server. Above the limit, zones are
-// served round-robin, regardless of how many probes each has queued.
+// Turns is the number of tasks of one rota that start in each interval. With an interval of a second, a node
+// gets fewer than ten requests a second, even if it redirects each probe.
+const Turns = 4
+
+// pace rate-limits probes for a rota, an address, a network or the whole server. Above the limit, zones are
+// served round-robin, regardless of how many probes each has queued. A rota serves its lanes instead.
 type pace struct {
-	at      netip.Prefix       // prefix being limited; zero for the server-wide limiter
+	at      paceKey
 	tasks   int                // reference count
 	gap     time.Duration      // interval between probes
-	next    time.Time          // earliest start of the next probe; allows a one-second burst
-	waiting map[string][]*Task // queued tasks, by zone
-	turns   []string           // zones with waiting tasks, in round-robin order
+	burst   time.Duration      // how much unused time a probe can make up for
+	next    time.Time          // earliest start of the next probe
+	waiting map[string][]*Task // queued tasks, by zone or lane
+	turns   []string           // zones or lanes with waiting tasks, in round-robin order
 	gate    due.Item           // timer that releases the next waiting task
+}
+
+// paceKey is what a pace limits. It is zero for the whole server.
+type paceKey struct {
+	prefix netip.Prefix
+	rota   string
 }
 
 // join attaches a task to its rate limiters. s.mu must be held.
 func (s *Schedule) join(t *Task) {
+	if t.Rota != "" {
+		t.paces[0] = s.pace(paceKey{rota: t.Rota}, Turns, t.Every)
+	}
 	if !t.Addr.IsValid() {
 		return
 	}
@@ -42,16 +58,21 @@ func (s *Schedule) join(t *Task) {
 		bits = 64
 	}
 	network, _ := t.Addr.Prefix(bits)
-	for i, at := range []netip.Prefix{netip.PrefixFrom(t.Addr, t.Addr.BitLen()), network, {}} {
-		p := s.paces[at]
-		if p == nil {
-			p = &pace{at: at, gap: time.Second / []time.Duration{perAddress, perNetwork, perServer}[i], waiting: map[string][]*Task{}}
-			p.gate.Value = p
-			s.paces[at] = p
-		}
-		p.tasks++
-		t.paces[i] = p
+	t.paces[1] = s.pace(paceKey{prefix: netip.PrefixFrom(t.Addr, t.Addr.BitLen())}, perAddress, time.Second)
+	t.paces[2] = s.pace(paceKey{prefix: network}, perNetwork, time.Second)
+	t.paces[3] = s.pace(paceKey{}, perServer, time.Second)
+}
+
+// pace adds a reference to the rate limiter that allows so many probes in each interval.
+func (s *Schedule) pace(at paceKey, probes int, interval time.Duration) *pace {
+	p := s.paces[at]
+	if p == nil {
+		p = &pace{at: at, gap: interval / time.Duration(probes), burst: interval, waiting: map[string][]*Task{}}
+		p.gate.Value = p
+		s.paces[at] = p
 	}
+	p.tasks++
+	return p
 }
 
 // leave detaches a task from its rate limiters and deletes those that are no longer used.
@@ -73,14 +94,11 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 		p := t.paces[t.passed]
 		switch {
 		case p == nil:
+		case p.at.rota != "" && p.tasks <= Turns: // each task has a turn in every interval
 		case len(p.turns) == 0 && !p.next.After(now):
 			p.take(now)
 		default:
-			zone := t.lightest(func(a account) int { return len(p.waiting[a.zone]) }).zone
-			if len(p.waiting[zone]) == 0 {
-				p.turns = append(p.turns, zone)
-			}
-			p.waiting[zone] = append(p.waiting[zone], t)
+			p.enqueue(t)
 			if !p.gate.Scheduled() {
 				s.queue.Set(&p.gate, p.next)
 			}
@@ -90,10 +108,32 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 	return true
 }
 
+// enqueue makes a task wait.
+func (p *pace) enqueue(t *Task) {
+	queue := strconv.Itoa(int(t.Lane.Load()))
+	if p.at.rota == "" {
+		queue = t.lightest(func(a account) int { return len(p.waiting[a.zone]) }).zone
+	}
+	list := p.waiting[queue]
+	if len(list) == 0 {
+		p.turns = append(p.turns, queue)
+	}
+	place := len(list)
+	// Names that are added together often break together. If their turns were adjacent, the machine would seem to fail.
+	if p.at.rota != "" && !t.started {
+		place = rand.IntN(len(list) + 1)
+	}
+	p.waiting[queue] = slices.Insert(list, place, t)
+	if p.at.rota != "" {
+		t.waiting.Store(true)
+	}
+}
+
 // open releases the next task waiting for rate limiter p.
 func (s *Schedule) open(p *pace, now time.Time) {
 	if t := p.turn(); t != nil {
 		p.take(now)
+		t.waiting.Store(false)
 		t.passed++
 		s.queue.Set(&t.next, now)
 	}
@@ -104,7 +144,7 @@ func (s *Schedule) open(p *pace, now time.Time) {
 
 // take charges one probe against the rate limit.
 func (p *pace) take(now time.Time) {
-	p.next = due.Later(p.next, now.Add(-time.Second)).Add(p.gap)
+	p.next = due.Later(p.next, now.Add(-p.burst)).Add(p.gap)
 }
 
 // turn dequeues the next task in round-robin zone order. It returns nil if all waiting tasks were

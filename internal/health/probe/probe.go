@@ -36,6 +36,8 @@ type Target struct {
 	Sendable []string
 	// Guard validates Addr before every connection. It is nil if Addr comes from the configuration.
 	Guard *guard.Guard
+	// Serves, if not nil, reports whether the zones served here give Addr to a host. A redirect may then lead to that host.
+	Serves func(host string) bool
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
 }
@@ -119,6 +121,12 @@ type Result struct {
 	CertDays int
 	// Certificate is the validity of the target's own certificate, or zero if it showed none.
 	Certificate Validity
+	// Expired is true if the probe failed only because that certificate has expired: see steertxt.Check.DemotesExpired.
+	Expired bool
+	// Status is the code of the last HTTP response, or 0. Unfollowed is true if that response was a redirect
+	// that the probe did not follow, although the check does not ask for one.
+	Status     int
+	Unfollowed bool
 	// Chain is what an SMTP server presented after STARTTLS, or nil.
 	Chain *Chain
 }
@@ -134,7 +142,7 @@ func Probe(ctx context.Context, t Target) Result {
 type attempt struct {
 	ctx   context.Context
 	t     Target
-	c     *steertxt.Check
+	c     *steertxt.Check // t.Check, or the request that a redirect has led to
 	start time.Time
 	hold  bool // keep the connection open afterwards
 	// anyAnswer makes a dns check pass on any response. See Reach.
@@ -145,6 +153,9 @@ type attempt struct {
 	// sentPath is set once the node may know path= and the headers, which can hold tokens. Reasons
 	// appear on the status page, so from then on they must not quote the node.
 	sentPath atomic.Bool
+
+	// withholdsSecrets is set once a redirect has led to another port or host than the operator chose.
+	withholdsSecrets bool
 
 	// noHoldReason, if set, explains why the connection cannot be kept open.
 	noHoldReason string
@@ -185,7 +196,12 @@ func (r *attempt) do() (res Result) {
 		return res
 	}
 	r.settle()
-	return r.result(reason, true)
+	res = r.result(reason, true)
+	if ends := res.Certificate.NotAfter; r.c.DemotesExpired && !ends.IsZero() && ends.Before(r.start) {
+		res = r.result("the certificate expired on "+ends.UTC().Format(time.DateOnly), false)
+		res.Expired = true
+	}
+	return res
 }
 
 func (r *attempt) result(reason string, ok bool) Result {

@@ -47,11 +47,11 @@ func (t *Target) permitted() error {
 
 // header returns the request's headers, except Host and Connection. The entry's replace the
 // record's, which replace the defaults.
-func (t *Target) header() http.Header {
+func (r *attempt) header() http.Header {
 	h := http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}}
-	lines := t.Check.Headers
-	if t.Entry != nil {
-		lines = slices.Concat(lines, t.Entry.Headers)
+	lines := r.c.Headers
+	if r.t.Entry != nil && !r.withholdsSecrets {
+		lines = slices.Concat(lines, r.t.Entry.Headers)
 	}
 	for _, line := range lines {
 		name, value, _ := strings.Cut(line, ": ")

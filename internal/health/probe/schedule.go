@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
@@ -29,17 +30,26 @@ type Task struct {
 	Zone string
 	// Addr is the probed address, used for rate limiting. If it is zero, there is no rate limit.
 	Addr netip.Addr
+	// Rota, if not empty, names the tasks with which this one takes turns: only Turns of them start in each
+	// interval. They must have the same Every. The turns go to each Lane in rotation.
+	Rota string
+	Lane atomic.Uint32
 
-	next    due.Item  // the next probe
-	zones   []account // zones that use the task; see Share
-	charged account   // account charged for the probe in flight
-	paces   [3]*pace  // rate limiters for the address, network and server
-	passed  int       // number of rate limiters passed so far
-	running bool      // a probe is in flight
-	again   bool      // probe again as soon as the current probe finishes
+	next    due.Item    // the next probe
+	zones   []account   // zones that use the task; see Share
+	charged account     // account charged for the probe in flight
+	paces   [4]*pace    // rate limiters for the rota, address, network and server
+	waiting atomic.Bool // see Waiting
+	passed  int         // number of rate limiters passed so far
+	started bool        // a probe has been sent
+	running bool        // a probe is in flight
+	again   bool        // probe again as soon as the current probe finishes
 	gone    bool
 	cancel  func() // cancels the probe in flight; nil if there is none
 }
+
+// Waiting reports whether the task is due, but waits for its turn in its rota.
+func (t *Task) Waiting() bool { return t.waiting.Load() }
 
 // Schedule starts probes when they are due. It uses one goroutine, plus one per probe in flight.
 type Schedule struct {
@@ -53,7 +63,7 @@ type Schedule struct {
 
 	mu       sync.Mutex
 	queue    due.Queue // of tasks, and of the gates of rate limiters
-	paces    map[netip.Prefix]*pace
+	paces    map[paceKey]*pace
 	inFlight map[account]int
 	loop     due.Loop
 	probing  sync.WaitGroup
@@ -74,7 +84,7 @@ const (
 // NewSchedule returns a Schedule with the given limit on probes in flight.
 func NewSchedule(most int) *Schedule {
 	return &Schedule{
-		slots: make(chan struct{}, most), loop: due.NewLoop(), paces: map[netip.Prefix]*pace{}, inFlight: map[account]int{},
+		slots: make(chan struct{}, most), loop: due.NewLoop(), paces: map[paceKey]*pace{}, inFlight: map[account]int{},
 	}
 }
 
@@ -149,7 +159,9 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		}
 		t := item.Value.(*Task)
 		if !s.pass(t, now) { // the task waits at a rate limiter, which queues it again
-			s.Reached.Add(limit.ProbeRate)
+			if !t.Waiting() { // taking turns is no overload
+				s.Reached.Add(limit.ProbeRate)
+			}
 			continue
 		}
 		if s.crowded(t) {
@@ -165,6 +177,7 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 			return restart
 		}
 		t.running = true
+		t.started = true
 		t.passed = 0
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)

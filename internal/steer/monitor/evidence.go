@@ -21,6 +21,8 @@ type evidence struct {
 	failedAt, passingSince time.Time
 	// passedAt is the start of the last probe that passed, here or for the peers that overrule this server.
 	passedAt time.Time
+	// expiredAt is the start of the last probe that failed only for an expired certificate.
+	expiredAt time.Time
 	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
 	upSince time.Time
 	// downSince is since when the target has been down in answers, or zero.
@@ -67,13 +69,18 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 		return false
 	}
 	e.downSince = cmp.Or(e.downSince, now)
-	return lastingDissent || t.onlyDamped() || t.worksInPart()
+	return lastingDissent || t.onlyDamped() || t.worksInPart() || t.onlyExpired(now)
 }
 
-// onlyDamped reports whether the target would be up here by now, were it not for flap damping.
+// onlyExpired reports whether the target works, apart from its certificate. One lost probe does not change that.
+func (t *target) onlyExpired(now time.Time) bool {
+	return now.Sub(t.evidence.expiredAt) <= t.rule.Detection() && !t.judged.Stale
+}
+
+// onlyDamped reports whether the target would be up here by now, were it not for flap damping or a long rise=.
 func (t *target) onlyDamped() bool {
 	j := &t.judged
-	wouldRise := j.Successes >= t.rule.Rise
+	wouldRise := j.Successes >= min(t.rule.Rise, cmp.Or(t.check.Comeback, t.rule.Rise))
 	wouldStay := t.evidence.reached && j.Fails < t.rule.Fall
 	return j.Dead() && !j.Stale && (wouldRise || wouldStay)
 }

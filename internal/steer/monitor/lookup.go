@@ -5,10 +5,12 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
 
@@ -65,6 +67,13 @@ func (h *Hosts) lookup(ctx context.Context, host string) (found [2][]netip.Addr,
 		return found, nil
 	}
 	return h.askResolver(ctx, external)
+}
+
+// Serves reports whether the served zones give an address to a host. It asks no resolver.
+func (h *Hosts) Serves(host string, a netip.Addr) bool {
+	name, _ := zonefile.ParseName(host+".", []byte{0})
+	found, _, _ := h.served.Load().HostAddresses(name)
+	return slices.Contains(found[steer.FamilyOfAddr(a)], a)
 }
 
 // askResolver looks up a host outside the served zones.

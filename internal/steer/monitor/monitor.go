@@ -10,7 +10,8 @@
 // each probe, and passes if any of its addresses does.
 //
 // Monitor has the API, the lock and the probes' callbacks. The state belongs to the owners that its
-// fields list. A result passes through Monitor.report, trials.excuse, judge.apply and recorder.record.
+// fields list. A result passes through Monitor.report, trials.excuse, judge.apply and recorder.record,
+// and then rotas.share may lend it to other targets.
 package monitor
 
 import (
@@ -111,6 +112,7 @@ type Monitor struct {
 	isolation *isolationGuard // down verdicts that wait while this server may be cut off
 	judge     *judge          // the step from a result to this server's own verdict
 	trials    *trials         // edited checks that no node has passed yet
+	rotas     *rotas          // the names that take turns at a node
 }
 
 // New returns a Monitor with no targets.
@@ -148,6 +150,7 @@ func New(o Options) *Monitor {
 		schedules: m.schedules, targets: m.targets, unsaved: m.unsaved,
 		byCheck: map[checkName]*trial{},
 	}
+	m.rotas = &rotas{judge: m.judge, trials: m.trials, recorder: m.recorder, byKey: map[string]*rota{}}
 	m.isolation.setAnchors(o.Anchors)
 	return m
 }

@@ -15,13 +15,14 @@ import (
 // mainly updates them.
 type target struct {
 	// Monitor.begin sets these.
-	key   Key
-	slot  uint32
-	check steertxt.Check
-	name  string      // label of the first check that used the target
-	zone  string      // zone that declares that check
-	host  *hostProbe  // nil for an address
-	task  *probe.Task // nil if the target was refused from the start
+	key      Key
+	slot     uint32
+	check    steertxt.Check
+	name     string      // label of the first check that used the target
+	zone     string      // zone that declares that check
+	sentName string      // steer.Check.For of that check
+	host     *hostProbe  // nil for an address
+	task     *probe.Task // nil if the target was refused from the start
 
 	// The probes' callbacks
 	addr       netip.Addr // the address that gave the last result
@@ -54,6 +55,7 @@ type target struct {
 	noted    health.Target // unsavedKeys: judged, when it was last noted
 	request  agentRequest  // agents
 	poll     poll          // election
+	turn     turn          // rotas
 	fallback *fallback     // trials: nil unless the check is on trial
 
 	// isolationGuard: the start time of the failed probe whose down verdict is deferred because this
@@ -64,7 +66,7 @@ type target struct {
 func newTarget(slot uint32, key Key, check *steer.Check, refused string) *target {
 	return &target{
 		key: key, addr: key.Addr, slot: slot, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
-		rule: ruleOf(&check.Check),
+		sentName: check.For, rule: ruleOf(&check.Check),
 	}
 }
 

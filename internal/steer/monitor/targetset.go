@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"net/netip"
+	"slices"
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -22,7 +23,11 @@ type nameKey struct {
 	host        string
 	check, zone string
 	refused     bool
+	sent        string // steer.Check.For, or anySent
 }
+
+// anySent stands for any name in nameKey.sent.
+const anySent = "*"
 
 func newTargetSet() *targetSet {
 	return &targetSet{registry: health.NewRegistry[Key](), named: map[nameKey]uint32{}}
@@ -81,19 +86,37 @@ func (s *targetSet) name(p *steer.Program, slots []uint32) {
 	for i, slot := range slots {
 		t := s.bySlot[slot]
 		check := &p.Checks[p.Targets[i].Check]
-		k := nameKey{addr: t.key.Addr, host: t.key.host(), check: check.Name, zone: check.Zone, refused: t.key.Refused}
-		if old, ok := s.named[k]; !ok || old != slot {
-			s.named[k] = slot
-			t.names = append(t.names, k)
+		k := nameKey{addr: t.key.Addr, host: t.key.host(), check: check.Name, zone: check.Zone, refused: t.key.Refused, sent: check.For}
+		s.index(t, k)
+		if k.sent != "" {
+			k.sent = anySent
+			s.index(t, k)
 		}
 	}
 }
 
-// predecessor returns the other target with the same node and check name, or nil.
-func (s *targetSet) predecessor(t *target) *target {
-	slot, ok := s.named[nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone}]
-	if !ok || s.bySlot[slot] == t {
-		return nil
+func (s *targetSet) index(t *target, k nameKey) {
+	if old, ok := s.named[k]; ok && old == t.slot {
+		return
 	}
-	return s.bySlot[slot]
+	s.named[k] = t.slot
+	if k.sent != anySent || !slices.Contains(t.names, k) { // names take that key from each other at every binding
+		t.names = append(t.names, k)
+	}
+}
+
+// predecessor returns the other target with the same node and check name, or nil. The targets of two steered names
+// are different targets, but an edit may add or remove host=.
+func (s *targetSet) predecessor(t *target) *target {
+	beforeEdit := ""
+	if t.sentName == "" {
+		beforeEdit = anySent
+	}
+	for _, sent := range []string{t.sentName, beforeEdit} {
+		slot, ok := s.named[nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone, sent: sent}]
+		if ok && s.bySlot[slot] != t {
+			return s.bySlot[slot]
+		}
+	}
+	return nil
 }

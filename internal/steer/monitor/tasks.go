@@ -70,6 +70,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	if !m.trials.excuse(t, &r) {
 		m.judge.apply(t, r, began, now)
 	}
+	m.rotas.share(t, r, began, now)
 }
 
 // newFallbackTask returns the task that probes a target on trial with its previous check.
