@@ -51,6 +51,7 @@ func acts() []act {
 		{"delete", edit(func(f *zoneFile, _ int) { f.deleted = true })},
 		{"return", edit(func(f *zoneFile, _ int) { f.deleted = false })},
 		{"check", edit(func(f *zoneFile, _ int) { f.unchecked = !f.unchecked })},
+		{"version", edit(func(f *zoneFile, _ int) { f.raised = !f.raised })},
 		{"many", (*stage).editMany},
 		{"twice", (*stage).editTwice},
 		{"slip", (*stage).slip},

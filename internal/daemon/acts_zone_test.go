@@ -25,6 +25,7 @@ type zoneFile struct {
 	aliases                                       int // see aliasLines
 	more                                          int // extra hosts, in batches of manyHosts
 	upper, failover, broken, deleted, unchecked   bool
+	raised                                        bool // the steering records have version 2
 	drained                                       bool // drained on the server that has the file
 	port                                          int  // the port that nodes are probed on
 }
@@ -47,6 +48,9 @@ db A 127.1.0.9
 db A 127.2.0.9
 `)
 	check := ""
+	if f.raised {
+		check = "; check=none"
+	}
 	if !f.unchecked {
 		check = "; check=up"
 		fmt.Fprintf(&b, "up._check TXT \"v=check1; type=tcp; port=%d; every=200ms; timeout=150ms; fall=2; rise=1\"\n", f.port)
@@ -85,8 +89,16 @@ db A 127.2.0.9
 	if f.broken {
 		b.WriteString("broken A 127.0.0.256\n")
 	}
+	if f.raised {
+		return toVersion2.Replace(b.String())
+	}
 	return b.String()
 }
+
+// toVersion2 leaves the policy of the aliases alone, which has no check=. A node that has flapped must not stay out as flaky.
+var toVersion2 = strings.NewReplacer(
+	`www._steer TXT "v=steer1`, `www._steer TXT "v=steer2`, `cdn._steer TXT "v=steer1`, `cdn._steer TXT "v=steer2`,
+	`db._steer TXT "v=steer1`, `db._steer TXT "v=steer2`, "v=node1", "v=node2", "v=check1", "v=check2; flaky=report")
 
 // manyHosts is chosen so that shrink-limit allows removing one batch, but not several at once.
 const manyHosts = 7

@@ -46,7 +46,7 @@ func tags() map[string][]string {
 		"v=steer1": {
 			"type=A", "type=AAAA", "type=MX", "type=SRV", "type=A,AAAA,MX,SRV", "type=HTTPS",
 			"policy=all", "policy=nearest", "policy=failover; order=a,b", "policy=failover; order=192.0.2.1,a", "policy=failover; order=m,2001:db8::1", "order=b",
-			"failback=manual", "lead=self", "default=a", "country=US:a", "country=CN:b", "check=k", "check=k,l", "floor=1", "floor=3", "floor=50%", "floor=100%",
+			"failback=manual", "lead=self", "default=a", "country=US:a", "country=CN:b", "check=k", "check=k,l", "check=http", "check=none", "floor=1", "floor=3", "floor=50%", "floor=100%",
 			"empty=all", "empty=none", "empty=hold", "empty=203.0.113.1", "empty=203.0.113.1,2001:db8::99", "empty=mx", "empty=nobody",
 			"pick=rotate", "pick=weighted", "pick=sticky", "pick=weighted; weight=3@a", "weight=0@192.0.2.1", "weight=65535@m", "answers=1", "answers=2", "answers=65535",
 			"policy=nearest; cname=a:x.test.", "cname=b:y.test.", "ttl=30-300", "ramp=5m", "with=other.", "must=floor", "nothing=1", "policy", "=", "%3B",
@@ -64,6 +64,9 @@ func drawText(t *rapid.T, head string) string {
 			of = rapid.SampledFrom([]string{"v=site1", "v=node1", "v=check1", "v=steer1"}).Draw(t, "of")
 		}
 		parts = append(parts, rapid.SampledFrom(tags()[of]).Draw(t, "tag"))
+	}
+	if own != "v=site1" && chance(t, 4) {
+		parts[0] = strings.Replace(head, "1", "2", 1)
 	}
 	return strings.Join(parts, "; ")
 }

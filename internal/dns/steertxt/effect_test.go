@@ -48,11 +48,13 @@ func TestEveryCheckTagWorksOrIsReported(t *testing.T) {
 }
 
 // checkWith parses a check, adding the tags that its type requires.
-func checkWith(ct CheckType, tags string) (Check, []Problem) {
+func checkWith(ct CheckType, tags string) (Check, []Problem) { return checkOf("check1", ct, tags) }
+
+func checkOf(version string, ct CheckType, tags string) (Check, []Problem) {
 	for key, value := range map[string]string{"port": "1", "use": "entry"} {
 		if ct.Knows(key) && (key != "use" || ct.NeedsEntry()) && !strings.HasPrefix(tags, key+"=") {
 			tags += "; " + key + "=" + value
 		}
 	}
-	return ParseCheck([]byte("v=check1; type="+string(ct)+"; "+tags), Origin{Apex: apex})
+	return ParseCheck([]byte("v="+version+"; type="+string(ct)+"; "+tags), Origin{Apex: apex})
 }

@@ -107,7 +107,7 @@ func addrs(texts ...string) (out []netip.Addr) {
 // parseAny parses a record by its v= and leaves out its Tags.
 func parseAny(text string, o Origin) (value any, problems []Problem) {
 	_, record, _ := strings.Cut(text, "=")
-	record = strings.Trim(record[:strings.IndexByte(record, '1')], blanks)
+	record = strings.Trim(record[:strings.IndexAny(record, "12")], blanks)
 	switch record {
 	case site:
 		v, p := ParseSite([]byte(text), o)

@@ -325,6 +325,8 @@ func seeds(f *testing.F, record string) {
 		"v=map1; order=a+b, c; only=yes; net=2001:db8::/48; asn=1; subdivision=US-CA; country=DE; group=eea; continent=EU",
 		"v=node1; target=a.cdn.test.; check-port=web:8443; check-port=80; check-host=web:www; check-path=/a:b,c",
 		"v=steer1; policy=failover; order=a+192.0.2.1,b; pool=a,b", "v=steer1; policy=nearest; map=world",
+		"v=steer2; type=A,MX; check=none; pick=sticky", "v=check2; type=https; cert-days=0; flaky=report; timeout=5s",
+		"v=node2; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no",
 	} {
 		if strings.HasPrefix(text, "v="+record) {
 			f.Add([]byte(text), false)

@@ -94,7 +94,8 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 		p := t.paces[t.passed]
 		switch {
 		case p == nil:
-		case p.at.rota != "" && p.tasks <= Turns: // each task has a turn in every interval
+		case p.at.rota != "" && p.tasks <= Turns:
+			p.next = now // each task has a turn in every interval, so none is saved up
 		case len(p.turns) == 0 && !p.next.After(now):
 			p.take(now)
 		default:
@@ -124,16 +125,12 @@ func (p *pace) enqueue(t *Task) {
 		place = rand.IntN(len(list) + 1)
 	}
 	p.waiting[queue] = slices.Insert(list, place, t)
-	if p.at.rota != "" {
-		t.waiting.Store(true)
-	}
 }
 
 // open releases the next task waiting for rate limiter p.
 func (s *Schedule) open(p *pace, now time.Time) {
 	if t := p.turn(); t != nil {
 		p.take(now)
-		t.waiting.Store(false)
 		t.passed++
 		s.queue.Set(&t.next, now)
 	}

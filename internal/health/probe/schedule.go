@@ -35,21 +35,17 @@ type Task struct {
 	Rota string
 	Lane atomic.Uint32
 
-	next    due.Item    // the next probe
-	zones   []account   // zones that use the task; see Share
-	charged account     // account charged for the probe in flight
-	paces   [4]*pace    // rate limiters for the rota, address, network and server
-	waiting atomic.Bool // see Waiting
-	passed  int         // number of rate limiters passed so far
-	started bool        // a probe has been sent
-	running bool        // a probe is in flight
-	again   bool        // probe again as soon as the current probe finishes
+	next    due.Item  // the next probe
+	zones   []account // zones that use the task; see Share
+	charged account   // account charged for the probe in flight
+	paces   [4]*pace  // rate limiters for the rota, address, network and server
+	passed  int       // number of rate limiters passed so far
+	started bool      // a probe has been sent
+	running bool      // a probe is in flight
+	again   bool      // probe again as soon as the current probe finishes
 	gone    bool
 	cancel  func() // cancels the probe in flight; nil if there is none
 }
-
-// Waiting reports whether the task is due, but waits for its turn in its rota.
-func (t *Task) Waiting() bool { return t.waiting.Load() }
 
 // Schedule starts probes when they are due. It uses one goroutine, plus one per probe in flight.
 type Schedule struct {
@@ -159,7 +155,7 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		}
 		t := item.Value.(*Task)
 		if !s.pass(t, now) { // the task waits at a rate limiter, which queues it again
-			if !t.Waiting() { // taking turns is no overload
+			if takesTurns := t.passed == 0; !takesTurns { // a rota is the first limiter, and no sign of overload
 				s.Reached.Add(limit.ProbeRate)
 			}
 			continue

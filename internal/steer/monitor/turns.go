@@ -29,6 +29,7 @@ type rota struct {
 	targets map[*target]bool
 	// streak counts the probes that have failed in a row, apart from those of names that were already blamed.
 	streak int
+	proven bool // some name has passed a probe of its own
 }
 
 // turn is a target's part in its rota.
@@ -37,7 +38,8 @@ type turn struct {
 	own  probe.Result // the last result of the target's own probe
 	// blamed is set if that probe failed while the machine worked. The target then borrows no success.
 	blamed bool
-	began  time.Time // the start of the last probe whose result it got, own or lent
+	proven bool      // it has passed a probe of its own
+	dueAt  time.Time // when it needs the next result
 }
 
 // The lanes of probe.Task. Each lane gets an equal share of the turns, so neither a flood of new names nor
@@ -85,16 +87,14 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 		return
 	}
 	from.turn.own = r
-	from.turn.began = began
+	from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small rota, its next turn comes before that
 	aboutMachine := ro.weigh(&from.turn, &r)
 	from.task.Lane.Store(from.lane())
 	if len(ro.targets) <= probe.Turns {
 		return // no target waits
 	}
 	for t := range ro.targets {
-		// The margin keeps a turn that comes a moment early from doubling the interval.
-		due := began.Sub(t.turn.began) >= t.check.Every-t.check.Every/8
-		if !due || !t.task.Waiting() {
+		if now.Before(t.turn.dueAt) {
 			continue
 		}
 		switch {
@@ -116,9 +116,14 @@ func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 		// A blamed name is probed more often than the others, so its successes would hide a flaky machine.
 		aboutMachine = !from.blamed || ro.streak >= machineFails
 		from.blamed = false
+		from.proven = true
+		ro.proven = true
 		ro.streak = 0
 		return aboutMachine
 	case from.blamed:
+		return false
+	case ro.proven && !from.proven: // the machine may not know the name at all
+		from.blamed = true
 		return false
 	}
 	ro.streak++
@@ -155,7 +160,7 @@ func (t *target) borrowed(r probe.Result) probe.Result {
 
 // lend lets a target judge a result that is not that of a probe of its own.
 func (rs *rotas) lend(t *target, r probe.Result, began, now time.Time) {
-	t.turn.began = began
+	t.turn.dueAt = now.Add(t.check.Every * 7 / 8) // a result that comes a moment early must not be missed
 	// Only its own probe can show that an edited check works.
 	previousDecides := t.fallback != nil && t.fallback.task != nil
 	if previousDecides || (!r.OK && rs.trials.excuse(t, &r)) {

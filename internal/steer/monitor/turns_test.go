@@ -1,0 +1,263 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/health"
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+	"geodns/tests/suite"
+)
+
+// hoster is one web server for many names, each with the default check.
+type hoster struct {
+	*bench
+	slots  []uint32
+	reply  func(name int) probe.Result // a silent result takes the whole timeout
+	starts []time.Time
+}
+
+var (
+	fine     = probe.Result{OK: true, Reason: "200 OK"}
+	gateway  = probe.Result{Reason: "status 502", Status: 502}
+	timedOut = probe.Result{Reason: "timeout", Silent: true}
+	expired  = probe.Result{Reason: "the certificate expired", Expired: true}
+)
+
+func always(r probe.Result) func(int) probe.Result { return func(int) probe.Result { return r } }
+
+// namesOf returns a program in which names from first on use a check at one address.
+func namesOf(t *testing.T, tags string, first, names int) *steer.Program {
+	check := program(t, "v=check2; type=http"+tags).Checks[0]
+	p := &steer.Program{}
+	for i := range names {
+		k := check
+		k.For = fmt.Sprintf("n%d.example", first+i)
+		k.Host = k.For
+		p.Checks = append(p.Checks, k)
+		p.Targets = append(p.Targets, steer.Target{Addr: addr(1), Own: true, Check: i})
+	}
+	return p
+}
+
+func host(t *testing.T, names int, reply func(int) probe.Result) *hoster {
+	h := &hoster{reply: reply}
+	h.bench = run(t, func(netip.Addr, bool) string { return "" }, func(_ *bench, o *options) {
+		o.Probe = h.probe
+		o.Changed = func() {}
+	})
+	h.slots = h.m.Bind(namesOf(t, "", 0, names), nil)
+	if late := h.serve(); late > 0 && reply(names-1).OK {
+		t.Fatalf("%d names have no verdict after startup, want none", late)
+	}
+	return h
+}
+
+func (h *hoster) probe(ctx context.Context, _ Key, c *steertxt.Check) probe.Result {
+	var name int
+	fmt.Sscanf(c.Host, "n%d.", &name)
+	h.mu.Lock()
+	h.starts = append(h.starts, time.Now())
+	r := h.reply(name)
+	h.mu.Unlock()
+	if c.Path == "/typo" {
+		return gateway
+	}
+	if r.Silent {
+		<-ctx.Done()
+	} else {
+		time.Sleep(10 * time.Millisecond) // the round trip, on the test's clock
+	}
+	return r
+}
+
+func (h *hoster) change(reply func(int) probe.Result) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reply = reply
+}
+
+// in returns the names that are in a state.
+func (h *hoster) in(s health.State) (names []int) {
+	v := h.m.Verdicts()
+	for name, slot := range h.slots {
+		if v.State(slot) == s {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (h *hoster) wantAll(s health.State, when string) {
+	h.t.Helper()
+	if got := len(h.in(s)); got != len(h.slots) {
+		h.t.Errorf("%s, %d names are %s, want all %d", when, got, s, len(h.slots))
+	}
+}
+
+// busiestSecond returns the most probes that began within one second.
+func (h *hoster) busiestSecond() (most int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, start := range h.starts {
+		n, _ := slices.BinarySearchFunc(h.starts[i:], start.Add(time.Second), time.Time.Compare)
+		most = max(most, n)
+	}
+	return most
+}
+
+// However many names a machine has, it gets few probes, and its death reaches all of them in time.
+func TestDeadMachineLeavesAllNames(t *testing.T) {
+	for _, names := range []int{1, 4, 5, suite.Count(t, 40, 500)} {
+		for _, fault := range []probe.Result{gateway, timedOut} {
+			t.Run(fmt.Sprint(names, " ", fault.Reason), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					h := host(t, names, always(fine))
+					sleep(20 * time.Second)
+					h.wantAll(health.Up, "while the machine works")
+					h.change(always(fault))
+					sleep(8 * time.Second)
+					h.wantAll(health.Down, "8 s after the machine failed")
+					sleep(30 * time.Second)
+					h.change(always(fine))
+					sleep(40 * time.Second)
+					h.wantAll(health.Up, "40 s after the machine came back")
+					if most := h.busiestSecond(); most > 10 {
+						t.Errorf("the machine got %d probes in one second, want at most 10", most)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Names that fail do not take the others with them, and do not delay the news of a dead machine.
+func TestBrokenNamesLeaveAlone(t *testing.T) {
+	const names = 40
+	for _, c := range []struct {
+		broken    int
+		fromOnset bool
+	}{{1, false}, {2, false}, {1, true}, {36, true}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				partly := func(name int) probe.Result {
+					if name >= names-c.broken {
+						return gateway
+					}
+					return fine
+				}
+				first := always(fine)
+				if c.fromOnset {
+					first = partly
+				}
+				h := host(t, names, first)
+				sleep(20 * time.Second)
+				h.change(partly)
+				sleep(3 * time.Minute)
+				for range 30 {
+					sleep(time.Second)
+					if up, down := h.in(health.Up), h.in(health.Down); len(down) != c.broken || len(up) != names-c.broken || down[0] != len(up) {
+						t.Fatalf("the names %v are up and %v are down, want the last %d down and the others up", up, down, c.broken)
+					}
+				}
+				if stale := h.m.Counts().Stale; stale > 0 {
+					t.Errorf("%d verdicts are stale, want none", stale)
+				}
+				h.change(always(timedOut))
+				sleep(8 * time.Second)
+				h.wantAll(health.Down, "8 s after the machine failed")
+				h.change(always(fine))
+				sleep(2 * time.Minute)
+				h.wantAll(health.Up, "after the repair")
+			})
+		})
+	}
+}
+
+// A machine that times out now and then is flaky for names that were hardly probed themselves.
+func TestFlakyMachineIsFlakyForAllNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 40, always(fine))
+		probes := 0
+		h.change(func(int) probe.Result {
+			if probes++; probes%13 < 6 {
+				return timedOut
+			}
+			return fine
+		})
+		sleep(2 * time.Minute)
+		v := h.m.Verdicts()
+		for name, slot := range h.slots {
+			if !v.Flaky(slot) && v.State(slot) != health.Down {
+				t.Fatalf("name %d is %s and not flaky, want it left out", name, v.State(slot))
+			}
+		}
+	})
+}
+
+// Another name's result neither proves nor refutes an edit, so a typo in the check of many names takes none down.
+func TestEditOfManyNamesIsOnTrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 20, always(fine))
+		old := h.slots
+		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 20), nil)
+		h.m.Unbind(old)
+		for range 30 {
+			sleep(time.Second)
+			if down := h.in(health.Down); down != nil {
+				t.Fatalf("the names %v are down, want none", down)
+			}
+		}
+		if trials := h.m.Trials(); len(trials) != 1 || !strings.Contains(trials[0].Edit, "path=") {
+			t.Errorf("the trials are %v, want one for the path", trials)
+		}
+	})
+}
+
+// A new name is not an edit of another name's check.
+func TestNewNameHasItsOwnVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, func(name int) probe.Result { return [...]probe.Result{gateway, fine}[name] })
+		added := h.m.Bind(namesOf(t, "", 1, 1), nil)
+		sleep(time.Second)
+		h.want(h.slots[0], health.Down, "the broken name")
+		h.want(added[0], health.Up, "the new name")
+	})
+}
+
+// A node that works apart from its certificate, or that works again, is down but better than a dead one.
+func TestBetterThanDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, always(fine))
+		for _, step := range []struct {
+			reply   probe.Result
+			state   health.State
+			reached bool
+		}{
+			{expired, health.Down, true},
+			{gateway, health.Down, false},
+			{fine, health.Down, true},
+			{fine, health.Down, true},
+			{fine, health.Up, false},
+		} {
+			h.change(always(step.reply))
+			sleep(11 * time.Second)
+			v, slot := h.m.Verdicts(), h.slots[0]
+			if v.State(slot) != step.state || v.Reached(slot) != step.reached {
+				t.Fatalf("after 11 s of %q, the node is %s, reached %t; want %s, %t",
+					step.reply.Reason, v.State(slot), v.Reached(slot), step.state, step.reached)
+			}
+			if _, outcome := h.m.LastProbe(slot); step.reached && outcome == health.Failed {
+				t.Errorf("after %q, the last probe counts as failed, so no failover would move to the node", step.reply.Reason)
+			}
+		}
+	})
+}
