@@ -109,12 +109,13 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 // weigh decides whether the name or the machine is to blame for a result, and reports whether the result
 // holds for the other names too.
 func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
+	machineDown := ro.streak >= machineFails
 	switch {
 	case r.Local:
 		return true
 	case r.OK:
 		// A blamed name is probed more often than the others, so its successes would hide a flaky machine.
-		aboutMachine = !from.blamed || ro.streak >= machineFails
+		aboutMachine = !from.blamed || machineDown
 		from.blamed = false
 		from.proven = true
 		ro.proven = true
@@ -122,7 +123,7 @@ func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 		return aboutMachine
 	case from.blamed:
 		return false
-	case ro.proven && !from.proven: // the machine may not know the name at all
+	case ro.proven && !from.proven && !machineDown: // the machine may not know the name at all
 		from.blamed = true
 		return false
 	}
