@@ -2,10 +2,12 @@ package publish
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
 	"geodns/internal/dns/alias"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -103,7 +105,7 @@ func (c comparison) rivals(a, b *wire.RR) bool {
 }
 
 // versionTag returns the first word of a TXT record if that names a format of which a name may have only one record,
-// as "v=spf1", "v=DMARC1" and "v=steer1" do. Otherwise it returns "".
+// as "v=spf1", "v=DMARC1" and "v=steer1" do. Otherwise it returns "". All versions of a steering record are one format.
 func versionTag(data []byte) string {
 	if len(data) == 0 {
 		return ""
@@ -115,7 +117,7 @@ func versionTag(data []byte) string {
 	if !bytes.HasPrefix(text, []byte("v=")) || string(text) == "v=map1" { // a map has a record for each line
 		return ""
 	}
-	return string(text)
+	return cmp.Or(steertxt.KindOf(text), string(text))
 }
 
 // ErrNoBaseline means that a zone's updates cannot be distinguished from its file.

@@ -76,6 +76,28 @@ func TestDriftFollowsTheZone(t *testing.T) {
 	})
 }
 
+func TestVersionsOfSteeringAreRivals(t *testing.T) {
+	z := zoneOf(t, "example.", "")
+	record := func(text string) *wire.RR {
+		return &wire.RR{Owner: z.Apex(), Type: wire.TypeTXT, Data: append([]byte{byte(len(text))}, text...)}
+	}
+	for _, tt := range []struct {
+		a, b string
+		want bool
+	}{
+		{"v=steer1; policy=all", "v=steer2; check=http", true},
+		{"v=check2; type=http", "v=check1; type=http", true},
+		{"v=node1; addr=192.0.2.1", "v=node2; addr=192.0.2.1", true},
+		{"v=steer2; check=http", "v=check2; type=http", false},
+		{"v=map1; order=a", "v=map1; order=b", false},
+		{"v=spf1 -all", "v=spf2 -all", false},
+	} {
+		if got := (comparison{served: z}).rivals(record(tt.a), record(tt.b)); got != tt.want {
+			t.Errorf("rivals(%q, %q) = %t, want %t", tt.a, tt.b, got, tt.want)
+		}
+	}
+}
+
 // updateTo sends the update that gives a zone the records of want.
 func updateTo(t *rapid.T, p *Publisher, want *zone.Zone) {
 	err := p.Edit(want.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
