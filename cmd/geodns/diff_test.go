@@ -36,6 +36,37 @@ func TestDiffOfSwappedNetworks(t *testing.T) {
 	reviewed(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move.\n$")
 }
 
+const version1Zone = `www 300 A 192.0.2.1
+www 300 A 192.0.2.2
+api 300 A 192.0.2.1
+@ MX 10 www
+@ MX 20 api
+www._steer TXT "v=steer1; pick=weighted; check=web"
+api._steer TXT "v=steer1; check=web,fixed"
+_steer TXT "v=steer1; type=MX; check=mail; ttl=60"
+web._check TXT "v=check1; type=https"
+fixed._check TXT "v=check1; type=tcp; port=22; every=10s; timeout=2s; fall=3; rise=2; flaky=report"
+mail._check TXT "v=check1; type=smtp"
+lb._node TXT "v=node1; addr=192.0.2.1; probe=192.0.2.2"
+`
+
+func TestDiffOfVersions(t *testing.T) {
+	first := harness.ZoneText(1, 5) + version1Zone
+	second := strings.NewReplacer("steer1", "steer2", "check1", "check2", "node1", "node2").Replace(first)
+	before, after := reviewDir(t, "zones/a.example.zone", first), reviewDir(t, "zones/a.example.zone", second)
+	reviewed(t, "diff "+before+" "+after, exitFailure,
+		`AFTER\n +_steer +backup= +not set +forwards\n`,
+		`\n +api._steer, www._steer +TTL +the records' own +at most 30s\n +lb._node +probe-addr= +no +yes\n`,
+		`\n +www._steer +addresses in an answer +all +1\n`,
+		`\n +mail._check, web._check +flaky= +report +out\n`,
+		`\n +mail._check +timeout= +2s +4s\n`,
+		`\n +web._check +every= +10s +1s\n`,
+		`\n +web._check +host name +the address +the steered name or host\n`,
+		`\n +web._check +redirects +not followed +followed\n`,
+		`\n +web._check +expired certificate +passes +used only if no node works\n`)
+	reviewed(t, "diff "+after+" "+before, exitFailure, `\n +web._check +every= +1s +10s\n`)
+}
+
 // Geolocation files are loaded once only if their content is the same.
 func TestDiffOfGeolocationFiles(t *testing.T) {
 	dir := func(country string) string {

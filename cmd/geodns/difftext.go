@@ -170,6 +170,21 @@ func (w *diffPrinter) zone(z *review.ZoneDiff) {
 		w.printf("```\n")
 	}
 	w.printf("\n")
+	w.defaults(z.Defaults)
+}
+
+// defaults prints the effects of changing the version of steering records.
+func (w *diffPrinter) defaults(list []review.DefaultDiff) {
+	if len(list) == 0 {
+		return
+	}
+	w.heading("the change of version has these effects")
+	rows := [][]string{{"RECORDS", "SETTING", "BEFORE", "AFTER"}}
+	for _, d := range firstOf(list, 2*w.most) { // one check alone has eight rows
+		rows = append(rows, []string{plain.List(d.Records, w.few/2), d.Setting, d.Before, d.After})
+	}
+	w.rows(rows)
+	w.omitted(len(list), len(rows)-1, "rows")
 }
 
 func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {

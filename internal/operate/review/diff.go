@@ -39,6 +39,8 @@ type ZoneDiff struct {
 	Zone    string   `json:"zone"`
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
+	// Defaults lists the effects of changing the version of steering records.
+	Defaults []DefaultDiff `json:"defaults,omitempty"`
 }
 
 // NameDiff describes the effect on one name and type.
@@ -168,11 +170,14 @@ func (d *Diff) compareRecords(before, after Version) (aliases []forecast.Questio
 		} else {
 			c = &zone.Changeset{Del: allRecords(old), Add: allRecords(now)}
 		}
+		z := cmp.Or(now, old)
 		if !c.Empty() {
-			d.Zones = append(d.Zones, ZoneDiff{name, zonefile.Lines(c.Del, math.MaxInt), zonefile.Lines(c.Add, math.MaxInt)})
+			d.Zones = append(d.Zones, ZoneDiff{
+				Zone: name, Removed: zonefile.Lines(c.Del, math.MaxInt), Added: zonefile.Lines(c.Add, math.MaxInt),
+				Defaults: compareDefaults(z, c),
+			})
 		}
 		d.Unresolved = append(d.Unresolved, outsideTargets(after, now, c.Add)...)
-		z := cmp.Or(now, old)
 		for _, rr := range slices.Concat(c.Del, c.Add) {
 			if owner, ok := alias.Declaration(z, &rr); ok {
 				aliases = append(aliases, forecast.Question{Name: string(owner) + string(z.Apex()), Type: wire.TypeA})
