@@ -15,6 +15,8 @@ const (
 	// format is the first byte of every message. A release that raises it must still speak the previous
 	// format to peers whose metadata asks for that.
 	format = 1
+	// steeringVersion is the newest version of steering records that this release reads.
+	steeringVersion = 2
 	// packetSize fits the smallest IPv6 MTU, and maxMessage leaves room for the engine's 35 bytes and a relay's 3.
 	packetSize = 1200
 	maxMessage = packetSize - 40
@@ -34,6 +36,7 @@ type message struct {
 	// The engine's metadata. Reports repeat the site, except those of older releases.
 	site, release string
 	formats       uint64 // the newest format understood
+	steering      uint64 // the sender's steeringVersion, or zero up to release 1.2.0
 
 	// The state exchange.
 	targets []byte // the roster, 8 bytes per target
@@ -76,6 +79,7 @@ func (m *message) fields() []field {
 		16: {flag: &s.Isolated}, 17: {number: &s.Down}, 18: {number: &m.lasts},
 		19: {text: &m.site}, 20: {text: &m.release}, 21: {number: &m.formats},
 		22: {bytes: &m.targets}, 23: {text: &m.topic}, 24: {list: &m.values}, 25: {flag: &m.relayed},
+		26: {number: &m.steering},
 	}
 }
 

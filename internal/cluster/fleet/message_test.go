@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/memberlist"
+
 	"geodns/internal/base/due"
 	"geodns/internal/health"
 	"geodns/tests/suite"
@@ -32,6 +34,7 @@ func golden() []goldenMessage {
 			"01 5801 6002 6803 720167 800101 880105 90010f",
 		},
 		{message{boot: 7, site: "s", release: "v", formats: 1}, "01 1007 9a010173 a2010176 a80101"},
+		{message{steering: 2}, "01 d00102"},
 		{message{name: "a", targets: encodeRoster([]health.TargetID{0x0102030405060708})}, "01 0a0161 b201080102030405060708"},
 		{message{topic: "t", values: [][]byte{{1}, {}}}, "01 ba010174 c2010101 c20100"},
 	}
@@ -51,6 +54,22 @@ func TestEncodingIsPinned(t *testing.T) {
 	// printf '\0\0\0\0\0\0\0\1' | sha256sum
 	if got := new(Fleet).intern(encodeRoster([]health.TargetID{1})).hash; got != 0xcd2662154e6d76b2 {
 		t.Errorf("roster hash = %x, want cd2662154e6d76b2, as in earlier releases", got)
+	}
+}
+
+func TestMetadataShowsOldSteering(t *testing.T) {
+	for _, tt := range []struct {
+		sender string
+		meta   []byte
+		want   bool
+	}{
+		{"release 1.2.0", (&message{release: "1.2.0", formats: 1}).encode(), true},
+		{"this build", delegate{&Fleet{o: Options{Release: "1.2.0"}}}.NodeMeta(0), false},
+		{"a release with a later format", []byte{format + 1}, false},
+	} {
+		if got := identityOf(&memberlist.Node{Meta: tt.meta}).oldSteering; got != tt.want {
+			t.Errorf("oldSteering of %s = %t, want %t", tt.sender, got, tt.want)
+		}
 	}
 }
 

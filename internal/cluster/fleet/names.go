@@ -31,11 +31,13 @@ type identity struct {
 	boot          uint64
 	site, release string
 	unreadable    bool
+	oldSteering   bool
 }
 
 func identityOf(n *memberlist.Node) identity {
 	meta, err := decode(n.Meta)
-	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil}
+	oldSteering := err == nil && meta.steering < steeringVersion
+	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil, oldSteering}
 }
 
 // conflict is a name whose addresses have not been tested yet.
@@ -85,7 +87,7 @@ func (f *Fleet) follow(p *peer, m *message) {
 		return
 	}
 	next := p.rival
-	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable}
+	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable, p.OldSteering}
 	p.duplicate = duplicate{}
 	f.identify(p, next)
 }
@@ -105,6 +107,7 @@ func (f *Fleet) identify(p *peer, id identity) {
 	p.Release = id.release
 	p.Address = id.address
 	p.Unreadable = id.unreadable
+	p.OldSteering = id.oldSteering
 	p.found = time.Now()
 	f.sortPeers()
 	f.reportNow.Wake()

@@ -44,7 +44,8 @@ func addressOf(n *memberlist.Node) netip.AddrPort {
 
 func (d delegate) NodeMeta(int) (meta []byte) {
 	d.locked(func() {
-		meta = (&message{boot: d.boot, site: d.o.Site, release: clip(d.o.Release, 64), formats: format}).encode()
+		m := message{boot: d.boot, site: d.o.Site, release: clip(d.o.Release, 64), formats: format, steering: steeringVersion}
+		meta = m.encode()
 	})
 	return meta
 }

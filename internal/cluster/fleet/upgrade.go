@@ -35,6 +35,8 @@ type savedPeer struct {
 	Roster    uint64         `json:"roster"`
 	Verdicts  []health.State `json:"verdicts"`
 	Shared    []savedValue   `json:"shared"`
+
+	OldSteering bool `json:"old_steering,omitempty"`
 }
 
 type savedValue struct {
@@ -75,6 +77,7 @@ func (f *Fleet) Snapshot() (s *Saved) {
 			x := savedPeer{
 				Name: p.Name, Site: p.Site, Release: p.Release, Address: p.Address, Boot: p.boot,
 				Heard: p.Heard, Relayed: p.Relayed, HearsUs: p.HearsUs, LastHeard: p.LastHeard, Verdicts: slices.Clone(p.verdicts),
+				OldSteering: p.OldSteering,
 			}
 			if p.roster != nil {
 				x.Roster = p.roster.hash
@@ -121,6 +124,7 @@ func (f *Fleet) restorePeer(x *savedPeer, rosters map[uint64][]byte, until time.
 	p := f.peer(x.Name)
 	p.Site = x.Site
 	p.Release = x.Release
+	p.OldSteering = x.OldSteering
 	p.Address = x.Address
 	p.boot = x.Boot
 

@@ -37,6 +37,9 @@ type Server struct {
 	HearsUs bool
 	// Unreadable is true if its release speaks no format that this one knows. It abstains.
 	Unreadable bool
+	// OldSteering is true if it was last seen with a release that cannot read version 2 of the steering records.
+	// Release does not tell, because a development build has the number of the previous release.
+	OldSteering bool
 	// Duplicate is the address of a second server that uses the same name, if there is one.
 	Duplicate netip.AddrPort
 	Summary
@@ -87,6 +90,21 @@ func (f *Fleet) Status() (s Status) {
 		s.Rejected = f.problems.rejected.Load()
 	})
 	return s
+}
+
+// OldSteering returns the peers with Server.OldSteering, also the silent ones. f may be nil.
+func (f *Fleet) OldSteering() (list []Server) {
+	if f == nil {
+		return nil
+	}
+	f.locked(func() {
+		for _, p := range f.peers {
+			if p.OldSteering {
+				list = append(list, p.Server)
+			}
+		}
+	})
+	return list
 }
 
 // Ballots returns the verdicts of the heard peers on a target, sorted by site and name.
