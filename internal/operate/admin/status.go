@@ -75,6 +75,7 @@ func (ad *Admin) status(all bool) control.Status {
 	if ad.hasSteeringSecondaries() && mayBeOlder(&s, ad.secondaries(false).Peers) {
 		s.SecondariesNeed = newerFeatures(w)
 	}
+	s.SecondariesNeed = append(s.SecondariesNeed, ad.unreadableSteering(w)...)
 	s.Unsteered = ad.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
 	for i := range s.Broken {
@@ -96,6 +97,24 @@ func newerFeatures(w *world.World) (list []string) {
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
+}
+
+// unreadableSteering is like newerFeatures for version 2. Every new zone has that version, so it is listed only
+// if the fleet shows a server that cannot read it.
+func (ad *Admin) unreadableSteering(w *world.World) []string {
+	var servers []string
+	for _, s := range ad.Fleet.OldSteering() {
+		servers = append(servers, plain.Text(s.Name))
+	}
+	if servers == nil {
+		return nil
+	}
+	for s := range w.Zones.Each {
+		if advice.UsesVersion2(s.Program()) {
+			return []string{"version 2 of the steering records (upgrade " + plain.List(servers, 3) + ")"}
+		}
+	}
+	return nil
 }
 
 // Unsteered lists the served zones whose steering does not work as written.
