@@ -51,6 +51,9 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	if refusal != nil {
 		return refusal // a generated change is refused only if it has an effect
 	}
+	if err := p.admitEditedSteering(k, d.cur, editions); err != nil {
+		return err
+	}
 	if k == KindUpdate {
 		if err := d.beginUpdates(); err != nil {
 			return err

@@ -68,7 +68,7 @@ type Secondaries interface {
 	Numbered(z *zone.Zone)
 }
 
-// standalone is the default for Rules and Secondaries.
+// standalone is the default for Rules, Secondaries and Members.
 type standalone struct{}
 
 func (standalone) ZoneSettings([]byte) ZoneSettings       { return ZoneSettings{} }
@@ -92,6 +92,7 @@ type Options struct {
 	// Rules holds the zones' settings. Without it, every zone is a static zone file.
 	Rules       Rules
 	Secondaries Secondaries
+	Members     Members
 	// Judge reviews files, updates and rollbacks.
 	Judge Judge
 	// Keyring holds the keys of the zones that are signed here.

@@ -23,6 +23,8 @@ type Judge interface {
 type RiskError struct {
 	// Harm says what the change does. Summary says it without quoting the zone.
 	Harm, Summary, Remedy string
+	// Lasts, if set, reports whether the cause of the refusal is still there.
+	Lasts func() bool
 }
 
 // FileRemedy returns the remedy of a RiskError about a file.
@@ -51,7 +53,7 @@ type Proposal struct {
 	Changed []wire.RR
 	// By has the file, the user, or the key of each update.
 	By []string
-	// Refusal is set if the zone's own settings refuse an update. The Judge reports and returns it.
+	// Refusal is set if the zone's own settings or a member's release refuse an update. The Judge reports and returns it.
 	Refusal *RiskError
 }
 

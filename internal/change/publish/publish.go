@@ -98,6 +98,7 @@ type Publisher struct {
 func New(k *conditions.WorldKeeper, o Options) *Publisher {
 	o.Rules = cmp.Or[Rules](o.Rules, standalone{})
 	o.Secondaries = cmp.Or[Secondaries](o.Secondaries, standalone{})
+	o.Members = cmp.Or[Members](o.Members, standalone{})
 	if o.Served == nil {
 		o.Served = func(*zone.Zone) {}
 	}
@@ -212,8 +213,8 @@ type Checked struct {
 	// Steering is the file's compiled steering, or nil if it has none or fails to compile.
 	Steering *steer.Program
 	Problems []steer.Problem
-	// Err is set if the version can't be published: a *SerialError if it needs a newer serial, or a
-	// *SteeringError if its steering is invalid after merging updates.
+	// Err is set if the version can't be published: a *SerialError if it needs a newer serial, a
+	// *SteeringError if its steering is invalid after merging updates, or a *RiskError if a member cannot read it.
 	Err error
 	// Conflicts lists the records that would be omitted because they conflict with updates.
 	Conflicts []error
@@ -250,6 +251,9 @@ func (p *Publisher) Check(changes []Change) []Checked {
 			}
 			c.Conflicts = d.conflicts
 			c.StandIns = d.standIns()
+		}
+		if cmp.Or(d.err, c.Err, Failure(c.Problems)) == nil {
+			c.Err = p.admitFileSteering(d)
 		}
 	}
 	if p.o.Judge != nil {

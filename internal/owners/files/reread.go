@@ -3,6 +3,7 @@ package files
 import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 // Reread loads a zone's file although it has not changed, for example once it can be signed again.
@@ -19,4 +20,17 @@ func (ld *Loader) RereadAll(apexes [][]byte) {
 	if names != nil && !ld.Paused.Load() {
 		ld.ReloadZones(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names}, collect: true})
 	}
+}
+
+// RetryUnpublished loads the valid files again whose zones could not be published.
+func (ld *Loader) RetryUnpublished() {
+	var apexes [][]byte
+	ld.Lock() // a scan in progress may be about to refuse a file
+	for _, s := range ld.Dir.States() {
+		if s.First.Rule == zonedir.RuleVersion {
+			apexes = append(apexes, []byte(zonefile.Apex(s.Zone)))
+		}
+	}
+	ld.Unlock()
+	ld.RereadAll(apexes)
 }

@@ -77,6 +77,8 @@ type Member struct {
 	ended     atomic.Pointer[endedDrains]
 	agreed    atomic.Pointer[agreement]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
+	// awaitsUpgrade is set if a file may have been refused because of a member's release.
+	awaitsUpgrade atomic.Bool
 
 	alive context.Context // done once the server stops or is upgraded
 	stop  func()
@@ -173,6 +175,7 @@ func (m *Member) followUp(ctx context.Context) {
 			claimed = now
 		}
 		m.reviewEndedDrains()
+		m.retryAfterUpgrade()
 	}
 }
 

@@ -113,7 +113,10 @@ func (j *Judge) problem(w *warning) problem.Problem {
 func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
 	apex, by := p.After.Zone.Apex(), author(p)
 	refusal := &harm{id: by, lasts: func(s *world.Served) bool { return s != nil }}
-	if e == p.Refusal { // its remedy is moot once the setting has changed
+	switch {
+	case e.Lasts != nil:
+		refusal.lasts = func(s *world.Served) bool { return s != nil && e.Lasts() }
+	case e == p.Refusal: // its remedy is moot once the setting has changed
 		refusal.lasts = func(s *world.Served) bool { return s != nil && j.Settings.ZoneSettings(s.Apex()).RefuseDrift }
 	}
 	if h.earlier != nil {
