@@ -11,7 +11,7 @@ import (
 )
 
 // This file keeps version 2 of the steering records out of a zone while a member cannot read it. A zone that has
-// version 2 already is never refused, so that neither a restart nor a takeover can take it away.
+// version 2 already is never refused, so that neither a restart nor a takeover can remove it from service.
 
 // Members describes the other servers in fleet.servers. member.Member implements it.
 type Members interface {
