@@ -81,8 +81,10 @@ func (fo failover) why(s *step) string {
 		return "without records"
 	case fo.in.avoidsFlaky(fo.Rule) && fo.stepIsWhole(s):
 		return "flaky"
-	case fo.stepUp(s):
+	case fo.stepUp(s) && fo.hasFloor():
 		return "below its minimum of live nodes (floor=), or up in only one address family"
+	case fo.stepUp(s):
+		return "up in only one address family"
 	case down:
 		return "down"
 	case drained:

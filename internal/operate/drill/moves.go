@@ -51,6 +51,8 @@ func (o *Outcome) String() string {
 		return "SERVFAIL"
 	case len(o.Sites) == 0 && o.Stage == steer.Normal.String():
 		return "the default CNAME"
+	case o.Stage == steer.BelowFloor.String(): // also without floor=
+		text += " (lacks nodes or an address family)"
 	case o.Stage != steer.Normal.String():
 		text += " (" + o.Stage + ")"
 	}
