@@ -325,7 +325,7 @@ func answerText(n *control.Name) string {
 	}
 	text += plain.Aside(strings.Join(at, ", "))
 	if n.Stage != control.StageNormal {
-		text += ", " + n.Stage
+		text += ", " + control.StageText(n.Stage)
 	}
 	return text
 }

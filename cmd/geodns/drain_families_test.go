@@ -89,6 +89,6 @@ fe._steer TXT "v=steer1; policy=failover; order=a,b; check=c"
 `, "127.0.1.1", "fd00:2::1")
 	await(t, "a is active", func() bool { return s.status().Nodes.Sides[0].Step == "a" })
 	s.has(`.*fe.d.example. A,AAAA: a is active, but A queries get b \(for .*`, "status")
-	s.previews("a --force", "fe.d.example. A: b (127.0.2.1), below-floor keeps serving\n")
-	s.previews("127.0.1.1", "fe.d.example. A: b (127.0.2.1), below-floor keeps serving\n")
+	s.previews("a --force", "fe.d.example. A: b (127.0.2.1; lacks nodes or an address family) keeps serving\n")
+	s.previews("127.0.1.1", "fe.d.example. A: b (127.0.2.1; lacks nodes or an address family) keeps serving\n")
 }

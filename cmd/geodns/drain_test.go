@@ -313,7 +313,7 @@ targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped
 ! the drains will be lost on restart: no store
 
 NAME    TYPE  POLICY   LIVE  ANSWERED FROM
-www.s.  A     nearest  1/3   lon 1/2, nyc 0/1 drained; below-floor
+www.s.  A     nearest  1/3   lon 1/2, nyc 0/1 drained; lacks nodes or an address family
 s.      MX    all      2/2   all
 
 PLACE  KIND  ZONE  LIVE RECORDS  DRAINED

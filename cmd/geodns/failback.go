@@ -83,11 +83,16 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 
 // activeStepText formats the failover step that answers, and its addresses.
 func activeStepText(s *control.FailoverState, a *control.AnswerSet) string {
-	text := cmp.Or(a.StandIn, s.Step, "no step") + plain.Aside(strings.Join(a.Addresses, ", "))
-	if a.Stage != control.StageNormal {
-		text += ", " + a.Stage
+	step := cmp.Or(a.StandIn, s.Step, "no step")
+	addresses := strings.Join(a.Addresses, ", ")
+	switch stage := control.StageText(a.Stage); {
+	case a.Stage == control.StageNormal:
+		return step + plain.Aside(addresses)
+	case stage == a.Stage:
+		return step + plain.Aside(addresses) + ", " + stage
+	default: // several words would break the sentence that follows
+		return step + plain.Aside(strings.TrimPrefix(addresses+"; "+stage, "; "))
 	}
-	return text
 }
 
 // doneText describes the action taken and what happens next.

@@ -70,7 +70,7 @@ func TestFailback(t *testing.T) {
 	}
 	do(exitOK, "undrain", "lon")
 	serves("nyc", "")
-	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); switches when nyc fails or you run geodns failback\n") {
+	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); not probed; switches when nyc is drained or you run geodns failback\n") {
 		t.Errorf("the status does not say why nyc is active, and until when:\n%s", out)
 	}
 	restart()

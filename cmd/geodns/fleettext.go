@@ -40,7 +40,25 @@ func fleetText(w *printer, f *control.Fleet, r *control.Role, now time.Time) {
 		}
 		w.more(len(s.OtherSerials)-3, "zones; -o json lists them")
 	}
-	table(w, "DISPUTED\tCHECK\tFOR\tVOTE", f.Disputes, f.DisputesAll-len(f.Disputes), "disputed targets", func(v *control.Vote) {
-		w.printf("%s\t%s\t%s\t%s\n", v.Address, v.Check, plain.Age(now.Sub(v.Since)), w.paint(yellow, v.String()))
+	disputesTable(w, f, now)
+}
+
+// disputesTable prints the disputed targets. A check has a target for each name of a node, so equal votes share a row.
+func disputesTable(w *printer, f *control.Fleet, now time.Time) {
+	keyOf := func(v *control.Vote) [3]string { return [3]string{v.Address, v.Check, v.String()} }
+	count := map[[3]string]int{}
+	var rows []control.Vote
+	for _, v := range f.Disputes {
+		if count[keyOf(&v)] == 0 {
+			rows = append(rows, v)
+		}
+		count[keyOf(&v)]++
+	}
+	table(w, "DISPUTED\tCHECK\tFOR\tVOTE", rows, f.DisputesAll-len(f.Disputes), "disputed targets", func(v *control.Vote) {
+		check := v.Check
+		if n := count[keyOf(v)]; n > 1 {
+			check += plain.Aside(plain.Count(n, "target"))
+		}
+		w.printf("%s\t%s\t%s\t%s\n", v.Address, check, plain.Age(now.Sub(v.Since)), w.paint(yellow, v.String()))
 	})
 }

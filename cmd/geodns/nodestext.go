@@ -33,6 +33,9 @@ func nodesText(w *printer, n *control.Nodes, now time.Time) {
 	if len(n.Drains) > 0 && n.Unstored != "" {
 		w.remark(yellow, "the drains will be lost on restart: "+n.Unstored)
 	}
+	for _, text := range n.Notes {
+		w.remark(yellow, text)
+	}
 	namesTable(w, n)
 	placesTable(w, n)
 	loadsText(w, n, now)
@@ -150,7 +153,7 @@ func fromText(n *control.Name) string {
 	}
 	text := strings.Join(parts, ", ")
 	if n.Stage != control.StageNormal {
-		text += "; " + n.Stage
+		text += "; " + control.StageText(n.Stage)
 	}
 	if kept := n.KeptText(); kept != "" {
 		text += "; " + kept
@@ -184,7 +187,11 @@ func placesTable(w *printer, n *control.Nodes) {
 }
 
 func targetsTable(w *printer, n *control.Nodes, now time.Time) {
-	table(w, "TARGET\tCHECK\tTOOK\tLAST\tNEXT\tVERDICT", n.Targets, n.TargetsAll-len(n.Targets), "targets", func(x *control.Target) {
+	left := n.TargetsAll
+	for i := range n.Targets {
+		left -= 1 + n.Targets[i].OtherNames
+	}
+	table(w, "TARGET\tCHECK\tTOOK\tLAST\tNEXT\tVERDICT", n.Targets, left, "targets", func(x *control.Target) {
 		took, last := "-", "never"
 		if !x.At.IsZero() {
 			took = fmt.Sprintf("%.1fms", x.Seconds*1e3)
@@ -197,8 +204,22 @@ func targetsTable(w *printer, n *control.Nodes, now time.Time) {
 		case !x.Next.IsZero():
 			next = plain.Age(x.Next.Sub(now) + time.Second/2)
 		}
-		w.printf("%s\t%s (%s)\t%s\t%s\t%s\t%s\n", x.Address, x.Check, x.Type, took, last, next, verdictText(w, x, now))
+		w.printf("%s\t%s\t%s\t%s\t%s\t%s\n", x.Address, checkText(x), took, last, next, verdictText(w, x, now))
 	})
+}
+
+// checkText names a target's check, and the names that tell it from the node's other targets.
+func checkText(t *control.Target) string {
+	text := t.Check + " (" + t.Type + ")"
+	switch {
+	case t.For != "" && t.OtherNames > 0:
+		return fmt.Sprintf("%s for %s and %d more", text, t.For, t.OtherNames)
+	case t.For != "":
+		return text + " for " + t.For
+	case t.OtherNames > 0:
+		return text + " and " + plain.Count(t.OtherNames, "more name")
+	}
+	return text
 }
 
 // verdictText formats a target's health state with its age and reason.

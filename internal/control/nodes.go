@@ -43,6 +43,8 @@ type Nodes struct {
 	RampsAll int    `json:"ramps-all"`
 	// NamesDegraded counts the names with a record that is down or drained.
 	NamesDegraded int `json:"names-troubled"`
+	// Notes describes policies and checks that probe less than the operator may expect. They are no problems.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // UnprobedText is the message printed before Unprobed.ProbeAllow.
@@ -176,6 +178,10 @@ type Target struct {
 	Zone    string `json:"zone"`  // zone that declares the check
 	Type    string `json:"type"`
 	Text    string `json:"check-text"` // the check's full definition
+	// For is the name that the probes send, if it comes from the policy. OtherNames counts the further names of this
+	// node that fare alike, and that only a full list shows. Only Nodes.Targets has them.
+	For        string `json:"for,omitempty"`
+	OtherNames int    `json:"other-names,omitempty"`
 	// Verdict is up, down, ineligible, unknown or joining. Since is the time it last changed, or
 	// zero if it has not changed since startup.
 	Verdict string    `json:"verdict"`
@@ -196,6 +202,10 @@ type Target struct {
 	Reason  string    `json:"reason"`
 	Seconds float64   `json:"seconds"`
 	At      time.Time `json:"at"`
+	// HTTPStatus is the code of the last probe's HTTP response, or 0.
+	HTTPStatus int `json:"http-status,omitempty"`
+	// Expired is set if the last probe failed only because the certificate has expired.
+	Expired bool `json:"certificate-expired,omitempty"`
 	// Next is the start of the next probe, or zero if one is in flight.
 	Next time.Time `json:"next"`
 	// Fails and Successes count consecutive results. Fall and Rise are the current thresholds.
@@ -237,6 +247,17 @@ const (
 	StageNormal      = "normal"
 	StageOtherFamily = "other-family"
 )
+
+// StageText returns a stage for people. Most keywords are clear enough, and stay as they are.
+func StageText(stage string) string {
+	switch stage {
+	case "below-floor": // also without floor=
+		return "lacks nodes or an address family"
+	case "reached":
+		return "down but responding"
+	}
+	return stage
+}
 
 // Name is the status of one steered RRset.
 type Name struct {

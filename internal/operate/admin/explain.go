@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -19,8 +20,11 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 		return nil, err
 	}
 	asked.Failure = func(slot uint32) string {
-		if last := ad.Monitor.Target(slot).Last; !last.OK {
-			return last.Reason
+		switch t := ad.Monitor.Target(slot); {
+		case !t.Last.OK:
+			return t.Last.Reason
+		case t.Judged.Dead():
+			return fmt.Sprintf("recovering, %d of %d good probes", t.Judged.Successes, t.SuccessesNeeded)
 		}
 		return ""
 	}

@@ -37,8 +37,8 @@ func (ad *Admin) nodes(all bool) control.Nodes {
 		n.Drains[i].Unmatched = !ad.matchesAny(places, &list[i])
 	}
 	list = append(list, foreign...)
-	targets, counts := ad.Monitor.Targets(limit)
-	n.Targets, n.TargetsAll = convert(targets, TargetOf), counts.Targets
+	targets, counts := ad.Monitor.Listing(limit, !all)
+	n.Targets, n.TargetsAll = convert(targets, listedTargetOf), counts.Targets
 	n.Counts = control.Counts{
 		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
 		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Flaky: counts.Flaky,
@@ -87,6 +87,13 @@ func convert[T, U any](list []T, f func(*T) U) []U {
 	return out
 }
 
+func listedTargetOf(t *monitor.Listed) control.Target {
+	out := TargetOf(&t.Target)
+	out.For = t.SentName
+	out.OtherNames = t.OtherNames
+	return out
+}
+
 // TargetOf converts the state of a probe target.
 func TargetOf(t *monitor.Target) control.Target {
 	out := control.Target{
@@ -97,6 +104,8 @@ func TargetOf(t *monitor.Target) control.Target {
 	}
 	out.Damped = t.SuccessesNeeded > t.Rule.Rise
 	out.Held = t.Held
+	out.HTTPStatus = t.Last.Status
+	out.Expired = t.Last.Expired
 	out.Flaky = (*control.Flaky)(t.Flaky)
 	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused
 	if t.Joining {

@@ -31,6 +31,7 @@ func (ad *Admin) Status(all bool) control.Status {
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)
+	s.Nodes.Notes = slices.Concat(redirectNotes(ad.Monitor.Redirects()), uncheckedNote(in.World))
 	return s
 }
 

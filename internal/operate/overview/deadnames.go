@@ -142,7 +142,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 	n := names[0]
 	x := control.Incident{
 		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
-		Headline: noneLive(names, "no live node"),
+		Headline: noneLive(names, "no live node") + deadNote(names),
 	}
 	x.Since, x.Detail = failures(failed)
 	affected, did := fallbackOfFirst(names)
@@ -170,6 +170,8 @@ func deadNames(s *survey, why loss) []control.Incident {
 		}
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
+	default:
+		fix = adviseOnDead(fix, n)
 	}
 	isLiveSibling := func(o *name) bool { return o.Name == n.Name && o.probed && !o.dead() && o.census.Stage.IsLive() }
 	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {
@@ -219,8 +221,7 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 		affected = users("Possibly.", "The nodes that they get work in part, and may be overloaded.")
 		did = done("It uses what still works.", "It ignores need=, and the other addresses of a node.")
 	case steer.Reached:
-		affected = users("Probably.", "Most probes of the nodes that they get have failed.")
-		did = done("It uses what still works.", "It returns the nodes that some name server reaches.")
+		affected, did = reachedAdvice(n)
 	case steer.LastResort:
 		affected.Long = "They get the last resort instead of your nodes."
 		did = done("Switched to the last resort.", "It is set by empty= in the policy.")

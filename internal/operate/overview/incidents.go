@@ -186,7 +186,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		nodes := where(at.nodes, (*node).down)
 		claim := at.Name + " is down."
 		x := control.Incident{
-			Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim + dampingNote(nodes),
+			Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim + dampingNote(nodes) + expiryNote(nodes),
 		}
 		x.Since, x.Detail = failures(nodes)
 		m := s.impact(nodes, at)
@@ -215,7 +215,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(dead) > 0:
 			x.Level = control.LevelCritical
 			did.Short = "It cannot move names without other live nodes."
-			fix = todo("Bring back a node.", "")
+			fix = adviseOnDead(todo("Bring back a node.", ""), dead[0])
 		case m.ongoing:
 			x.Level, did.Short = control.LevelCritical, "Moved only the names with a health check."
 			fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)
@@ -236,7 +236,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
 		}
-		b := briefing{Users: m.Advice, Done: did, Todo: adviseOnDamping(fix, nodes)}
+		b := briefing{Users: m.Advice, Done: did, Todo: adviseOnResponding(fix, nodes)}
 		list = append(list, qualify(s, x, b, claim, nodes))
 	}
 	return list
@@ -276,7 +276,7 @@ func nodesDown(s *survey) []control.Incident {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
 	}
 	claim := x.Headline
-	x.Headline += dampingNote(nodes)
+	x.Headline += dampingNote(nodes) + expiryNote(nodes)
 	m := s.impact(nodes)
 	s.expect(&m, join(nodes))
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
@@ -298,7 +298,7 @@ func nodesDown(s *survey) []control.Incident {
 	} else if m.over {
 		x.Headline += " Other nodes serve the users."
 	}
-	b := briefing{Users: m.Advice, Done: did, Todo: adviseOnDamping(fix, nodes)}
+	b := briefing{Users: m.Advice, Done: did, Todo: adviseOnResponding(fix, nodes)}
 	return []control.Incident{qualify(s, x, b, claim, nodes)}
 }
 

@@ -113,6 +113,7 @@ type node struct {
 	// failure is the probe target that failed last, preferably one that still fails, or nil if the node isn't down.
 	failure         *control.Target
 	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
+	failsOtherwise  bool            // a failed target has another fault than an expired certificate
 	probed, unknown bool
 	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
@@ -137,6 +138,8 @@ type name struct {
 	unchecked       []*node // the nodes whose probes fail on this machine
 	uncheckedWhy    string
 	withoutIPv6     []steer.Member // see hostsWithoutIPv6
+	// failures holds the probe targets of failed that are down, and reached those of them that still respond.
+	failures, reached []*control.Target
 	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
 	onlyDeadFamily bool
 }
@@ -382,6 +385,9 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			continue
 		case t.Verdict == "down" && down:
 			n.fail(of, t, drained)
+			if !drained && s.World.Verdicts.Reached(of.inputs.Slots[local]) {
+				of.reached = append(of.reached, t)
+			}
 		case t.Held, t.Joining, t.Verdict == "unknown":
 			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
 		}
@@ -406,7 +412,9 @@ func (n *node) fail(of *name, t *control.Target, drained bool) {
 	if was := n.failure; was == nil || (was.OK && !t.OK) || (was.OK == t.OK && t.Since.After(was.Since)) {
 		n.failure = t
 	}
+	n.failsOtherwise = n.failsOtherwise || !t.Expired
 	if !drained {
 		of.failed = append(of.failed, n)
+		of.failures = append(of.failures, t)
 	}
 }

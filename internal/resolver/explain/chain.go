@@ -145,7 +145,7 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 	case steer.PartlyLive:
 		alive.Note = ch.noneLive() + ", so a record is served if its own address or one of its real servers is up"
 	case steer.Reached:
-		alive.Note = ch.noneLive() + ", so a record is served if some name server reaches it"
+		alive.Note = ch.noneLive() + ", so a record is served if its node is down but still responds"
 	case steer.Held:
 		alive.Note = ch.noneLive() + ", so the last live records are still served (empty=hold)"
 	case steer.AsIfUndrained:

@@ -174,7 +174,7 @@ func (d *Diagram) result() string {
 	case "partly-live":
 		return chosen + ", which works in part, because no eligible node is live" + only
 	case "reached":
-		return chosen + ", which some name server reaches, because no eligible node is live" + only
+		return chosen + ", which is down but still responds, because no eligible node is live" + only
 	case "held", "as-if-live":
 		return chosen + ", although no eligible node is live" + only
 	case "as-if-undrained":
