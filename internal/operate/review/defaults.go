@@ -33,7 +33,7 @@ type versioned struct {
 	subject string
 	// format writes the parsed values as a record of some version, which omits that version's defaults.
 	format func(steertxt.Version) string
-	// untagged has the effects of the version that no tag shows.
+	// untagged has the effects of the version that format cannot show.
 	untagged []setting
 }
 
@@ -74,8 +74,8 @@ func compareDefaults(z *zone.Zone, c *zone.Changeset) (list []DefaultDiff) {
 
 // compareVersions returns the settings that differ between two versions of a record.
 func compareVersions(old, now versioned) (list []DefaultDiff) {
-	before := append(old.tagsThatDependOn(now.version), old.untagged...)
-	after := append(now.tagsThatDependOn(old.version), now.untagged...)
+	before := slices.Concat(old.untagged, old.tagsThatDependOn(now.version))
+	after := slices.Concat(now.untagged, now.tagsThatDependOn(old.version))
 	for _, s := range slices.Concat(after, before) {
 		d := DefaultDiff{Setting: s.name, Before: old.valueOf(s.name, before), After: now.valueOf(s.name, after)}
 		listed := slices.ContainsFunc(list, func(o DefaultDiff) bool { return o.Setting == s.name })
@@ -196,6 +196,7 @@ func versionedCheck(c steertxt.Check) versioned {
 		version: c.Version,
 		untagged: []setting{
 			{"host name", host}, {"redirects", redirects}, {"expired certificate", expired}, {"rank while recovering", recovering},
+			{"timeout=", c.Timeout.String()}, // its default depends on every=, so both versions may omit it
 		},
 		format: func(v steertxt.Version) string {
 			c.Version = v
