@@ -17,7 +17,7 @@ func TestTagTables(t *testing.T) {
 	text, err := os.ReadFile(page)
 	must(t, err)
 	intro, _, _ := strings.Cut(string(text), "## ")
-	switch want := intro + tagTables(); {
+	switch want := intro + tagTables() + timingTable() + firstVersionTable(); {
 	case suite.Writes():
 		must(t, os.WriteFile(page, []byte(want), 0o644))
 	case string(text) != want:
@@ -60,6 +60,70 @@ func tagTables() string {
 			continue // every record has them, so the introduction explains them once
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Example, cell(values(&d)), cell(without(&d)), cell(says(&d)))
+	}
+	return b.String()
+}
+
+const timingIntro = "\n## Defaults by type of check\n\n" +
+	"These types are **built in**: %s.\n" +
+	"A policy can name them without a `_check` record, as in `check=http`. If you declare a `_check` record with such a name,\n" +
+	"geodns uses your record instead.\n\n" +
+	"| `type=` | `every=` | `timeout=` | `fall=` | `rise=` |\n|---|---|---|---|---|\n"
+
+// timingTable returns the section on the defaults that depend on the type of check.
+func timingTable() string {
+	var builtin []string
+	for _, name := range checkTypes() {
+		if _, needs, _ := steertxt.BuiltinCheck(name, []byte("\x07example\x00")); needs == "" {
+			builtin = append(builtin, name)
+		}
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, timingIntro, typeNames(builtin))
+	for _, d := range steertxt.Timings(steertxt.Version2) {
+		fmt.Fprintf(&b, "| %s | %v | %v | %d | %d |\n", typeNames(d.Types), d.Every, d.Timeout, d.Fall, d.Rise)
+	}
+	b.WriteString("\nIf you shorten `every=`, the default timeout is at most one interval, or two intervals for `http`, `https` and `grpc`.\n")
+	return b.String()
+}
+
+// typeNames returns check types as text, such as "`http`, `https`".
+func typeNames[S ~string](names []S) string {
+	var list []string
+	for _, name := range names {
+		list = append(list, "`"+string(name)+"`")
+	}
+	return strings.Join(list, ", ")
+}
+
+const firstVersionIntro = "\n## Version 1\n\n" +
+	"Records with `v=steer1`, `v=check1` or `v=node1` have the same tags as version 2, but keep the defaults below. Each record\n" +
+	"has its own version, so a zone can mix versions. Before you raise a version, read [Upgrade](upgrade.md), and see what\n" +
+	"changes with `geodns diff`.\n\n" +
+	"| record | subject | in version 1 |\n|---|---|---|\n"
+
+// firstVersionTable returns the section on the defaults of version 1.
+func firstVersionTable() string {
+	first := steertxt.Timings(steertxt.Version1)[0]
+	timing := fmt.Sprintf("`every=%v; timeout=%v; fall=%d; rise=%d` for all types", first.Every, first.Timeout, first.Fall, first.Rise)
+	var b strings.Builder
+	b.WriteString(firstVersionIntro)
+	for _, row := range [][3]string{
+		{"steer1", "`check=`", "Optional. Without the tag, nothing is probed. Every check needs a `_check` record, and `none` is an ordinary name"},
+		{"steer1", "`type=`", "`A,AAAA`, even with a mail check on a name that has MX records"},
+		{"steer1", "`ttl=`", "The records' own TTL, however long"},
+		{"steer1", "`answers=`", "All records. Without `answers=`, `pick=` only orders the answer"},
+		{"steer1", "`backup=`", "Like `delivers`, but a main mail server that has lost only IPv6 stays if no other main server is live"},
+		{"node1", "`probe-addr=`", "`no`"},
+		{"check1", "timing", timing + ". `timeout=` cannot exceed `every=`"},
+		{"check1", "`flaky=`", "`report`"},
+		{"check1", "`host=`, `sni=`", "The probed address, and no TLS name. A CNAME target outside the zone gets the steered name. " +
+			"Names never take turns"},
+		{"check1", "redirects", "Not followed. A redirect fails the probe, unless `status=` lists its code"},
+		{"check1", "an expired certificate", "Passes, unless the check has `verify=yes` or `cert-days=`. `cert-days=0` is an error"},
+		{"check1", "a node that is recovering", "Counts as dead until it has passed `rise` probes in a row"},
+	} {
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", row[0], row[1], row[2])
 	}
 	return b.String()
 }

@@ -1,6 +1,35 @@
 package steertxt
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
+
+// TimingDoc documents the default timing of some check types.
+type TimingDoc struct {
+	Types          []CheckType
+	Every, Timeout time.Duration
+	Fall, Rise     int
+}
+
+// Timings returns a version's defaults for every=, timeout=, fall= and rise=. Types with the same defaults share an entry.
+func Timings(v Version) (docs []TimingDoc) {
+	index := map[timing]int{}
+	for _, p := range protocols {
+		t := v.defaults().timings[p.class]
+		i, seen := index[t]
+		if !seen {
+			i = len(docs)
+			index[t] = i
+			docs = append(docs, TimingDoc{Every: t.every, Timeout: t.timeout, Fall: t.fall, Rise: t.rise})
+		}
+		docs[i].Types = append(docs[i].Types, p.name)
+	}
+	return docs
+}
+
+// defaultByType is the default of the tags that Timings documents.
+const defaultByType = "[by type](#defaults-by-type-of-check)"
 
 // checkDocs describes the tags of a _check record.
 var checkDocs = []TagDoc{
@@ -14,20 +43,20 @@ var checkDocs = []TagDoc{
 		Text: "The probe connects to this port", Example: "port=8080",
 	},
 	{
-		Record: check, Tag: "every", Values: "DURATION from 200ms to 1d", Default: "10s",
+		Record: check, Tag: "every", Values: "DURATION from 200ms to 1d", Default: defaultByType,
 		Text: "geodns probes each node at this interval", Example: "every=5s",
 	},
 	{
-		Record: check, Tag: "timeout", Values: "DURATION from 10ms up to the probe interval (the every= tag)",
-		Default: "2s, or the probe interval if that is shorter",
-		Text:    "A probe fails if it takes longer than this", Example: "timeout=2s",
+		Record: check, Tag: "timeout", Values: "DURATION from 10ms to 1d", Default: defaultByType,
+		Text:    "A probe fails if it takes longer than this. If a probe takes longer than every=, the next probe waits for it",
+		Example: "timeout=2s",
 	},
 	{
-		Record: check, Tag: "fall", Values: "NUMBER from 1 to 100", Default: "3",
+		Record: check, Tag: "fall", Values: "NUMBER from 1 to 100", Default: defaultByType,
 		Text: "geodns marks a node down after this many failed probes in a row", Example: "fall=3",
 	},
 	{
-		Record: check, Tag: "rise", Values: "NUMBER from 1 to 100", Default: "2",
+		Record: check, Tag: "rise", Values: "NUMBER from 1 to 100", Default: defaultByType,
 		Text: "geodns marks a node up after this many good probes in a row", Example: "rise=2",
 	},
 	{
@@ -39,9 +68,9 @@ var checkDocs = []TagDoc{
 		Text: "The probe requests this path", Example: "path=/healthz",
 	},
 	{
-		Record: check, Tag: "host", Values: "NAME", Default: "the address that is probed",
+		Record: check, Tag: "host", Values: "NAME", Default: "[the steered name](health.md#the-host-name), or the MX or SRV host",
 		Text: "The probe sends this name as the HTTP Host header or gRPC authority. Without a final dot, the zone's name is " +
-			"appended",
+			"appended. Required if the steered name is a wildcard",
 		Example: "host=www",
 	},
 	{
@@ -50,7 +79,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "status", Values: "CODE|CODE-CODE[,...]", Default: "200-299",
-		Text: "The response must have one of these status codes. The probe does not follow redirects", Example: "status=200-299,404",
+		Text: "The response must have one of these status codes. The probe [follows redirects](health.md#redirects) on the same " +
+			"node, unless you list a 3xx code and no 2xx code",
+		Example: "status=200-299,404",
 	},
 	{
 		Record: check, Tag: "body", Values: "TEXT of at most 255 bytes",
@@ -72,7 +103,7 @@ var checkDocs = []TagDoc{
 		Example: "tls=yes",
 	},
 	{
-		Record: check, Tag: "sni", Values: "NAME", Default: "the value of host=",
+		Record: check, Tag: "sni", Values: "NAME", Default: "the value of host=, or else its default",
 		Text: "The probe sends this server name in the TLS handshake", Example: "sni=www",
 	},
 	{
@@ -82,8 +113,11 @@ var checkDocs = []TagDoc{
 		Example: "verify=yes",
 	},
 	{
-		Record: check, Tag: "cert-days", Values: "NUMBER from 1 to 3650",
-		Text: "The node's certificate chain must be valid for at least this many more days", Example: "cert-days=7",
+		Record: check, Tag: "cert-days", Values: "NUMBER from 0 to 3650",
+		Default: "[an expired certificate fails](health.md#certificates), except for smtp",
+		Text: "The node's certificate chain must be valid for at least this many more days. With cert-days=0, an expired " +
+			"certificate passes",
+		Example: "cert-days=7",
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
@@ -144,9 +178,9 @@ var checkDocs = []TagDoc{
 		Text: "The probe asks for the health of this gRPC service", Example: "service=app.Api",
 	},
 	{
-		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "report",
-		Text: "A node is flaky if it fails many probes, but not in a row. flaky=report only warns about the node. flaky=out also " +
-			"leaves the node out of answers. Three numbers, as in flaky=6/9/60, work like flaky=out with [your own " +
+		Record: check, Tag: "flaky", Values: "report|out|FAILURES/RESET/RECOVER", Default: "out",
+		Text: "A node is flaky if it fails many probes, but not in a row. flaky=out leaves the node out of answers. flaky=report " +
+			"only warns about the node. Three numbers, as in flaky=6/9/60, work like flaky=out with [your own " +
 			"thresholds](health.md#nodes-that-half-fail) instead of the default 8/9/30",
 		Example: "flaky=out",
 	},

@@ -138,7 +138,7 @@ var placeDocs = []TagDoc{
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
 		Text: "If addr= is a [load balancer](steering.md#nodes-that-are-load-balancers), write one probe= for each server behind " +
-			"it. geodns probes those servers instead of the balancer. Also list them under probe-allow in geodns.yaml",
+			"it. geodns probes those servers as well as the balancer. Also list them under probe-allow in geodns.yaml",
 		Example: "probe=192.0.2.201",
 	},
 	{
@@ -146,9 +146,9 @@ var placeDocs = []TagDoc{
 		Text: "The node is up if at least this many of its probe= addresses pass their checks", Example: "need=1",
 	},
 	{
-		Record: node, Tag: "probe-addr", Values: "yes|no", Default: "no",
-		Text:    "With probe-addr=yes, geodns probes the load balancer itself (addr=) as well as the servers behind it (probe=)",
-		Example: "probe-addr=yes",
+		Record: node, Tag: "probe-addr", Values: "yes|no", Default: "yes",
+		Text:    "With probe-addr=no, geodns probes only the servers behind a load balancer (probe=), and not the balancer (addr=)",
+		Example: "probe-addr=no",
 	},
 	{
 		Record: node, Tag: "weight", Values: "NUMBER from 0 to 65535", Default: "1",
@@ -226,7 +226,8 @@ var answerDocs = []TagDoc{
 	versionDoc(steer),
 	{
 		Record: steer, Tag: "type", Values: "A|AAAA|MX|SRV[,...]", Default: "A,AAAA",
-		Text: "geodns steers the name's records of these types", Example: "type=MX",
+		Text:    "geodns steers the name's records of these types. Required if the name has MX records and the policy has a mail check",
+		Example: "type=MX",
 	},
 	{
 		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
@@ -273,8 +274,10 @@ var answerDocs = []TagDoc{
 		Example: "country=CN:tarpit",
 	},
 	{
-		Record: steer, Tag: "check", Values: "CHECK[,CHECK...]",
-		Text: "geodns probes the name's nodes with these _check records. A node must pass all of them", Example: "check=web",
+		Record: steer, Tag: "check", Values: "CHECK[,CHECK...]", Default: "required",
+		Text: "geodns probes the name's nodes with these checks, and a node must pass all of them. A check is the name of a _check " +
+			"record, or a [built-in check](#defaults-by-type-of-check). With check=none, nothing is probed",
+		Example: "check=web",
 	},
 	{
 		Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER",
@@ -293,30 +296,30 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "pick", Values: "rotate|weighted|sticky", Default: "rotate",
-		Text: "If answers= limits the number of records in an answer, this tag decides [which records a client " +
-			"gets](steering.md#picks). pick=rotate takes the records in turn. pick=weighted follows their weights. " +
-			"pick=sticky keeps each client network on one node",
+		Text: "Decides [which records a client gets](steering.md#picks). pick=rotate takes the records in turn. pick=weighted " +
+			"follows their weights. pick=sticky keeps each client network on one node",
 		Example: "pick=sticky",
 	},
 	{
 		Record: steer, Tag: "weight", Values: "NUMBER@SITE, NUMBER@NODE or NUMBER@ADDRESS, where NUMBER is from 0 to 65535",
 		Repeats: true, Default: "the nodes' own weights",
 		Text: "Sets the share of a site, node or address when the policy has pick=weighted. For example, `policy=all; " +
-			"pick=weighted; answers=1; weight=3@lon; weight=1@nyc` gives the site `lon` three times as many clients as `nyc`. The " +
+			"pick=weighted; weight=3@lon; weight=1@nyc` gives the site `lon` three times as many clients as `nyc`. The " +
 			"tag overrides weight= in _node records. Weight 0 makes the site or node a last resort",
 		Example: "weight=3@lon",
 	},
 	{
-		Record: steer, Tag: "answers", Values: "NUMBER from 1 to 65535", Default: "all",
+		Record: steer, Tag: "answers", Values: "NUMBER from 1 to 65535",
+		Default: "all, but one address with pick=weighted or pick=sticky",
 		Text:    "geodns returns at most this many records in one answer. For MX and SRV, the limit applies to each priority",
 		Example: "answers=2",
 	},
 	{
-		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "delivers",
-		Text: "Write backup=forwards if your [backup mail servers](steering.md#backup-mail-servers) look up the MX records to forward " +
-			"mail to your main mail servers. geodns then keeps one main server in the MX answer, even if all main servers are down. " +
-			"Without the tag, the backups would find no main server and bounce the mail",
-		Example: "backup=forwards",
+		Record: steer, Tag: "backup", Values: "forwards|delivers", Default: "forwards",
+		Text: "With backup=forwards, geodns keeps one main mail server in the MX answer, even if all main servers are down. " +
+			"[Backup mail servers](steering.md#backup-mail-servers) need that record to forward mail. Write backup=delivers if " +
+			"your backups do not look up the MX records",
+		Example: "backup=delivers",
 	},
 	{
 		Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true,
@@ -333,7 +336,7 @@ var answerDocs = []TagDoc{
 		Example: "pool=cdn1,cdn2",
 	},
 	{
-		Record: steer, Tag: "ttl", Values: "SECONDS-SECONDS, or SECONDS", Default: "the zone's TTLs",
+		Record: steer, Tag: "ttl", Values: "SECONDS-SECONDS, or SECONDS", Default: "the records' own TTL, but at most 30",
 		Text: "With ttl=30-300, answers have a TTL of 300 seconds while all nodes are healthy, and 30 seconds [during and shortly " +
 			"after a failure](steering.md#ttls)",
 		Example: "ttl=30-300",
