@@ -35,7 +35,7 @@ checks: {db: {user: geodns, password: sample, networks: [127.0.0.0/8]}}
 transfer: {allow: [192.0.2.54], notify: ["192.0.2.54:53"]}
 `
 	needs := [][2]string{ // a pattern in the recipe, and what it then needs
-		{`check=web`, `web._check TXT "v=check1; type=https"`},
+		{`check=web`, `web._check TXT "v=check2; type=http; port=8054"`},
 		{`lon`, `lon._site TXT "v=site1; net=127.0.201.0/24; at=51.51,-0.13"`},
 		{`nyc`, `nyc._site TXT "v=site1; net=127.0.202.0/24; at=40.71,-74.01"`},
 		{`near\._steer`, `tyo._site TXT "v=site1; net=127.0.203.0/24; at=35.68,139.69"`},
