@@ -85,6 +85,12 @@ func (b *ruleBuilder) requireMailType() {
 	}
 }
 
+// Probed reports whether the rule depends on any probe.
+func (r *Rule) Probed() (probed bool) {
+	r.EachTarget(func(uint32) { probed = true })
+	return probed
+}
+
 // Detection returns the longest time from a node's failure to the check's verdict.
 func (k *Check) Detection() time.Duration {
 	rule := health.Rule{Fall: k.Fall, Every: k.Every, Timeout: k.Timeout}

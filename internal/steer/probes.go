@@ -1,7 +1,6 @@
 package steer
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -61,7 +60,7 @@ func (b *ruleBuilder) checksAt(checks []int, sent sentName, changes overrides) [
 		if k.LacksHost() {
 			b.reportNameless(&k)
 		}
-		filledIn := b.p.Checks[at].Host == "" && cmp.Or(k.Host, k.SNI) == host
+		filledIn := b.p.Checks[at].Host == "" && k.SentName() == host
 		if k.SendsName && filledIn {
 			k.For = host
 		}

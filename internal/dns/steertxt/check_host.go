@@ -1,6 +1,7 @@
 package steertxt
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 )
@@ -8,8 +9,11 @@ import (
 // LacksName reports whether the check has verify=yes, but no hostname to verify.
 func (c *Check) LacksName() bool { return c.Verify && c.SNI == "" }
 
+// SentName returns the host name that the probe sends, or "".
+func (c *Check) SentName() string { return cmp.Or(c.Host, c.SNI) }
+
 // LacksHost reports whether the check needs a name to send, and has none.
-func (c *Check) LacksHost() bool { return c.SendsName && c.Host == "" && c.SNI == "" }
+func (c *Check) LacksHost() bool { return c.SendsName && c.SentName() == "" }
 
 // Nameless returns the check's text without the names that it sends.
 func (c Check) Nameless() string {

@@ -8,7 +8,6 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/resolver/explain"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
@@ -88,7 +87,7 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost,
 	}
 	if s.Step != "" {
-		out.Why, out.Next = report.Why(&s.FailoverState), explain.SwitchCondition(s.Rule, &s.FailoverState)
+		out.Why, out.Next = report.Why(&s.FailoverState), report.SwitchCondition(s.Rule, &s.FailoverState)
 	}
 	switch {
 	case s.Ahead && s.By != "":

@@ -5,9 +5,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
-	"geodns/internal/resolver/explain"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )
@@ -26,8 +24,7 @@ func uncheckedNote(w *world.World) []string {
 			continue
 		}
 		for _, r := range s.Steering.Rules() {
-			omitsCheck := r.Spec.Version == steertxt.Version1 && len(r.Spec.Check) == 0
-			if !omitsCheck || explain.Probed(r) {
+			if r.Spec.Tags.Has("check") {
 				continue
 			}
 			name := strings.TrimSuffix(wire.NameString(slices.Concat(r.Owner, s.Apex())), ".")

@@ -57,7 +57,7 @@ func activeOf(c *resolver.Choice) *Active {
 	if s.Step == "" {
 		return nil
 	}
-	return &Active{Step: s.Step, Since: s.Since.UTC().Truncate(time.Second), Why: report.Why(&s), Next: SwitchCondition(c.Rule, &s)}
+	return &Active{Step: s.Step, Since: s.Since.UTC().Truncate(time.Second), Why: report.Why(&s), Next: report.SwitchCondition(c.Rule, &s)}
 }
 
 // rank fills in the site ranking for the client's location.

@@ -49,22 +49,32 @@ func (ts *trials) editsOf(zone string, added, used []uint32) (list []edit) {
 }
 
 // editsSince finds the edits at startup. Saved verdicts don't name their checks, so a target without
-// one takes its node's only unused verdict.
+// one takes its node's only unused verdict, or else the only one for the same host name.
 func (ts *trials) editsSince(saved map[Key]health.Target) (list []edit) {
-	unused := map[string][]Key{} // by node
+	type subject struct{ node, sent string }
+	unused := map[subject][]Key{}
 	for k := range saved {
 		near := Key{Addr: k.Addr, Check: k.Check, Near: true}
-		if ts.targets.find(k) == nil && ts.targets.find(near) == nil {
-			unused[k.Node()] = append(unused[k.Node()], k)
+		if ts.targets.find(k) != nil || ts.targets.find(near) != nil {
+			continue
+		}
+		whole := subject{k.Node(), anySent}
+		unused[whole] = append(unused[whole], k)
+		if check, ok := k.parseCheck(); ok && check.SendsName {
+			named := subject{k.Node(), check.SentName()}
+			unused[named] = append(unused[named], k)
 		}
 	}
 	for t := range ts.targets.all {
-		if t.judged.State != health.Unknown || len(unused[t.key.Node()]) != 1 {
+		keys := unused[subject{t.key.Node(), anySent}]
+		if len(keys) > 1 {
+			keys = unused[subject{t.key.Node(), t.check.SentName()}]
+		}
+		if t.judged.State != health.Unknown || len(keys) != 1 {
 			continue
 		}
-		k := unused[t.key.Node()][0]
-		if check, ok := k.parseCheck(); ok {
-			list = append(list, edit{target: t, from: fallback{key: k, check: check}, wasUp: saved[k].State == health.Up})
+		if check, ok := keys[0].parseCheck(); ok {
+			list = append(list, edit{target: t, from: fallback{key: keys[0], check: check}, wasUp: saved[keys[0]].State == health.Up})
 		}
 	}
 	return list

@@ -203,7 +203,7 @@ func (tr *trial) failure() *Trial {
 	f := tr.targets[example]
 	return &Trial{
 		Zone: example.zone, Check: example.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
-		Node: example.key.Node(), Failure: f.failure, Until: tr.since.Add(trialLasts),
+		Node: example.key.Node(), Failure: f.failure, Until: tr.since.Add(trialLasts), sentName: f.check.SentName(),
 	}
 }
 

@@ -22,6 +22,8 @@ type Trial struct {
 	Node, Failure     string // one node, and why it fails
 	Until             time.Time
 	Expired           bool // the edited check decides now
+
+	sentName string // the host name in Previous, which its record may leave to the policy
 }
 
 // Problem describes the trial for the status and the log.
@@ -50,6 +52,9 @@ func (t *Trial) IsPrevious(rr wire.RR) bool {
 	}
 	text, _ := wire.JoinText(rr.Data)
 	c, _ := steertxt.ParseCheck(text, steertxt.Origin{Apex: []byte(zonefile.Apex(t.Zone))})
+	if c.SendsName {
+		c = c.Overridden(t.Check, t.sentName)
+	}
 	return c.String() == t.Previous
 }
 

@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
@@ -258,6 +260,28 @@ func TestBetterThanDead(t *testing.T) {
 			if _, outcome := h.m.LastProbe(slot); step.reached && outcome == health.Failed {
 				t.Errorf("after %q, the last probe counts as failed, so no failover would move to the node", step.reply.Reason)
 			}
+		}
+	})
+}
+
+// Each name finds the check that it had before an edit, also after a restart.
+func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saved := host(t, 2, always(fine)).m.Export()
+		h := &hoster{reply: always(fine)}
+		h.bench = &bench{t: t}
+		h.m = options{Probe: h.probe, Options: Options{Changed: func() {}, MaxInFlight: 16, Log: slog.New(slog.DiscardHandler)}}.monitor()
+		h.m.Restore(saved)
+		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 2), nil)
+		go h.m.Run(t.Context())
+		sleep(10 * time.Second)
+		h.wantAll(health.Up, "during the trial")
+		trials := h.m.Trials()
+		before := wire.RR{
+			Owner: []byte("\x03web\x06_check\x07example\x00"), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=check2; type=http"),
+		}
+		if len(trials) != 1 || !trials[0].IsPrevious(before) {
+			t.Errorf("the trials are %+v, want one that recognises the record before the edit", trials)
 		}
 	})
 }

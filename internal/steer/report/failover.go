@@ -47,6 +47,10 @@ func SwitchCondition(r *steer.Rule, s *steer.FailoverState) string {
 
 // trigger describes when this server switches the failover step automatically.
 func trigger(r *steer.Rule, s *steer.FailoverState) string {
+	leaves := "switches when " + s.Step + " fails"
+	if !r.Probed() {
+		leaves = "not probed; switches when " + s.Step + " is drained"
+	}
 	switch {
 	case s.Role:
 		return "switches when another step is the only writable one"
@@ -57,13 +61,13 @@ func trigger(r *steer.Rule, s *steer.FailoverState) string {
 	case s.Held:
 		return "switches when another step is up, unless " + s.Step + " recovers first"
 	case r.Shared():
-		return "switches when " + s.Step + " fails or you run geodns failback"
+		return leaves + " or you run geodns failback"
 	case s.First:
-		return "switches when " + s.Step + " fails"
+		return leaves
 	case r.Spec.Failback.Mode == steertxt.FailbackAfter:
-		return "switches when " + s.Step + " fails or a preferred step has been up for " + FailbackName(r)
+		return leaves + " or a preferred step has been up for " + FailbackName(r)
 	}
-	return "switches when " + s.Step + " fails or a preferred step is up"
+	return leaves + " or a preferred step is up"
 }
 
 // Why describes who chose the active step, and why.
