@@ -105,7 +105,7 @@ func run(ctx context.Context, o Options, serve Serve) error {
 	if failure != nil {
 		cancel()
 	}
-	awaitFleet(ctx, w.dir, len(nodes()))
+	awaitFleet(ctx, w.dir, steeredNames*len(nodes()))
 	awaitKeys(ctx, w.dir)
 	if ctx.Err() == nil {
 		farm.acceptCommands()

@@ -86,7 +86,10 @@ func promoteFirst(ctx context.Context, dir string) error {
 	return nil
 }
 
-// awaitFleet waits until every name server hears the others and has that many nodes up, so that the
+// steeredNames is the number of policies in zone.tmpl. Each node is a separate probe target for each of them.
+const steeredNames = 2
+
+// awaitFleet waits until every name server hears the others and has that many targets up, so that the
 // walkthrough's answers are true when it is printed.
 func awaitFleet(ctx context.Context, dir string, up int) {
 	awaitStatus(ctx, dir, nameServers(), func(s *control.Status) bool {

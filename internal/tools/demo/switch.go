@@ -21,6 +21,9 @@ import (
 // flap damping.
 const patience = 30 * time.Second
 
+// webCheck is the label of the check in zone.tmpl.
+const webCheck = "web"
+
 // Switch starts or stops a node or site of the running demo. It returns once the name servers'
 // answers reflect the change.
 func Switch(ctx context.Context, name string, up bool, out io.Writer) error {
@@ -117,22 +120,32 @@ func request(name, server string, up bool) (list []node, dir, hidden string, err
 	return list, dir, string(text), err
 }
 
-// await waits until done accepts a name server's status of a node.
+// await waits until done accepts a name server's status of a node, which is probed for each of its names.
 func await(ctx context.Context, server *control.Client, n node, done func(*control.Status, *control.Target) bool) error {
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		s, err := server.Status(ctx, true)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(s.Nodes.Targets, func(t control.Target) bool { return t.Zone == apex && t.Address == n.Addr.String() })
-		if i < 0 {
+		targets := n.targets(&s)
+		if len(targets) == 0 {
 			break
 		}
-		if done(&s, &s.Nodes.Targets[i]) {
+		if !slices.ContainsFunc(targets, func(t control.Target) bool { return !done(&s, &t) }) {
 			return nil
 		}
 	}
 	return fmt.Errorf("check for a running drill, blinded name servers or an edit to %s", zoneFile)
+}
+
+// targets returns the probes of the node's web server. An edit to the zone may have added other checks.
+func (n node) targets(s *control.Status) (found []control.Target) {
+	for _, t := range s.Nodes.Targets {
+		if t.Zone == apex && t.Check == webCheck && t.Address == n.Addr.String() {
+			found = append(found, t)
+		}
+	}
+	return found
 }
 
 // published reports whether DNS answers reflect a node's health yet. They lag slightly behind the
