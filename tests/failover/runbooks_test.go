@@ -144,8 +144,10 @@ func newDesk(t *testing.T) *desk {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The sample's probe intervals are too long for a test.
-	faster := regexp.MustCompile(`every=\d+s(; timeout=\d+s)?`).ReplaceAllString(string(sample), either("every=200ms; timeout=150ms; fall=3", stallProof))
+	// The default timing is too slow for a test. A declared smtp check replaces the built-in one.
+	timing := either("every=200ms; timeout=150ms; fall=3; rise=2", stallProof)
+	faster := strings.Replace(string(sample), "path=/healthz", "path=/healthz; "+timing, 1) +
+		`smtp._check TXT "v=check2; type=smtp; ` + timing + "\"\n"
 	write(t, d.dir, "zones/cluster.example.zone", faster)
 	for _, text := range []string{"127.0.1.10", "127.0.2.10"} {
 		a := netip.MustParseAddr(text)

@@ -56,8 +56,8 @@ func newFarm(t *testing.T) *farm {
 	f := &farm{t: t, port: int(harness.FreePort(t).Port()), live: map[string]bool{}}
 	zone, config := sample(t, "farm.example.zone"), sample(t, "geodns.yaml")
 	// The machines run in this process, so a stall must not last for all of fall= probes.
-	zone = replace(t, zone, `type=http; path=/healthz; body=web.farm.example; every=2s; timeout=1s; fall=4`,
-		fmt.Sprintf("type=http; port=%d; path=/healthz; body=web.farm.example; every=500ms; fall=7", f.port))
+	zone = replace(t, zone, `type=http; path=/healthz; body=web.farm.example`,
+		fmt.Sprintf("type=http; port=%d; path=/healthz; body=web.farm.example; every=500ms; timeout=500ms; fall=7; rise=2", f.port))
 	for _, line := range []string{"listen: [\"127.0.0.1:@PORT@\"]", "zones: zones", "store: geodns.db", `control: ""`, `http: ""`} {
 		word, _, _ := strings.Cut(line, ":")
 		config = replace(t, config, regexp.MustCompile("(?m)^"+word+":.*$").FindString(config), line)
@@ -108,7 +108,7 @@ func (f *farm) start(addr string) *machine {
 func (m *machine) tell(comes bool) error {
 	var list []dns.RR
 	for _, name := range []string{"www", "node" + strings.ReplaceAll(m.addr, ".", "-") + ".web"} {
-		rr, err := dns.NewRR(fmt.Sprintf("%s.farm.example. 60 A %s", name, m.addr))
+		rr, err := dns.NewRR(fmt.Sprintf("%s.farm.example. 30 A %s", name, m.addr))
 		if err != nil {
 			return err
 		}
