@@ -51,7 +51,7 @@ func (r *run) siteOf(addr netip.Addr) string {
 	site := netip.PrefixFrom(addr, 24).Masked().String()
 	longest := -1
 	for _, z := range r.zones {
-		z.editTags("site1", func(label string, t *tags) {
+		z.editTags("site", func(label string, t *tags) {
 			for _, text := range t.all("net") {
 				if net := netip.MustParsePrefix(text); net.Contains(addr) && net.Bits() > longest {
 					site = label
@@ -127,12 +127,12 @@ func (r *run) drainName(h *host) string {
 	isOutside := func(target string) bool {
 		return slices.Contains(addressesOf(r.root.find(target, dns.TypeA)), h.addrs[0])
 	}
-	r.zones[0].editTags("node1", func(label string, t *tags) {
+	r.zones[0].editTags("node", func(label string, t *tags) {
 		if isOutside(t.get("target")) {
 			name = label
 		}
 	})
-	r.zones[0].editTags("steer1", func(_ string, t *tags) {
+	r.zones[0].editTags("steer", func(_ string, t *tags) {
 		for _, cname := range t.all("cname") {
 			if site, target, _ := strings.Cut(cname, ":"); isOutside(target) {
 				name = site

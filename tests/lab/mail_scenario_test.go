@@ -105,7 +105,7 @@ func (s mailScenario) complete() scenario {
 // connection, so on a busy machine a probe waits behind a batch for longer than its shortened timeout.
 func outlastMailBursts(r *run) {
 	for _, z := range r.zones {
-		z.editTags("check1", func(_ string, t *tags) { t.set("fall", "12") })
+		z.editTags("check", func(_ string, t *tags) { t.set("fall", "12") })
 	}
 }
 

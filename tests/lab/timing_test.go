@@ -2,8 +2,11 @@ package lab
 
 import (
 	"strconv"
+	"strings"
+	"testing"
 	"time"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
@@ -40,22 +43,23 @@ func probeFall() int {
 
 // shorten gives a zone the laboratory's times, and its records the given TTL.
 func (z *zone) shorten(ttl uint32) {
+	z.declareBuiltinChecks()
 	for _, rr := range z.records {
 		if !z.isInfrastructure(rr) {
 			rr.Header().Ttl = ttl
 		}
 	}
-	z.editTags("check1", func(_ string, t *tags) {
+	z.editTags("check", func(_ string, t *tags) {
 		t.set("every", probeEvery.String())
 		t.set("timeout", probeTimeout.String())
 		t.set("fall", strconv.Itoa(probeFall()))
 		t.set("rise", "1")
 		// Faults follow each other within a few probes, which must not add up to a flaky node.
-		if t.get("flaky") != "" {
+		if t.get("flaky") != "" || removesFlakyByDefault(*t) {
 			t.set("flaky", "8/1/1")
 		}
 	})
-	z.editTags("steer1", func(_ string, t *tags) {
+	z.editTags("steer", func(_ string, t *tags) {
 		t.remove("ttl")
 		for _, name := range []string{"failback", "ramp"} {
 			value := t.get(name)
@@ -64,6 +68,12 @@ func (z *zone) shorten(ttl uint32) {
 			}
 		}
 	})
+}
+
+// removesFlakyByDefault reports whether a check has flaky=out without saying so.
+func removesFlakyByDefault(check tags) bool {
+	canBeFlaky := steertxt.CheckType(check.get("type")).Knows("flaky") && check.get("role") != "writable"
+	return canBeFlaky && check.get("v") != "check1"
 }
 
 // isInfrastructure reports whether resolvers need a record to find the zone's name servers.
@@ -75,4 +85,25 @@ func (z *zone) isInfrastructure(rr dns.RR) bool {
 		return z.isNameServer(rr.Header().Name)
 	}
 	return false
+}
+
+func TestShortenEditsEveryCheck(t *testing.T) {
+	t.Parallel()
+	z := parseZone(t, "example.org", written("example.org",
+		`old._check  TXT "v=check1; type=http"`,
+		`smtp._check TXT "v=check2; type=smtp; port=26"`,
+		`load._check TXT "v=check2; type=agent; port=27"`,
+		`www._steer  TXT "v=steer2; check=http,load"`,
+		`app._steer  TXT "v=steer2; check=http"`,
+		`any._steer  TXT "v=steer2; check=none"`,
+		`_steer      TXT "v=steer2; type=MX; check=smtp"`).text(t))
+	z.shorten(shortTTL)
+	var checks []string
+	z.editTags("check", func(label string, check *tags) {
+		checks = append(checks, label+":"+check.get("every")+":"+check.get("flaky"))
+	})
+	const want = "old:400ms: smtp:400ms:8/1/1 load:400ms: http:400ms:8/1/1"
+	if got := strings.Join(checks, " "); got != want {
+		t.Errorf("the checks, with every= and flaky=, are %q, want %q", got, want)
+	}
 }

@@ -37,7 +37,7 @@ func (r *run) serveWeb(hosts ...*host) {
 	ports := map[string]bool{"80": false}
 	var bodies []string
 	for _, z := range r.zones {
-		z.editTags("check1", func(_ string, t *tags) {
+		z.editTags("check", func(_ string, t *tags) {
 			bodies = append(bodies, t.all("body")...)
 			switch t.get("type") {
 			case "http", "tcp":

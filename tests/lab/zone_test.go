@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/dns/steertxt"
+
 	"github.com/miekg/dns"
 )
 
@@ -108,11 +110,11 @@ func (t *tags) set(name, value string) {
 	t.add(name, value)
 }
 
-// editTags calls edit for each steering record of a version, such as "site1", with its first label.
-func (z *zone) editTags(version string, edit func(label string, t *tags)) {
+// editTags calls edit for each steering record of a kind, such as "site", with its first label.
+func (z *zone) editTags(kind string, edit func(label string, t *tags)) {
 	for _, rr := range z.records {
 		txt, ok := rr.(*dns.TXT)
-		if !ok || !strings.HasPrefix(txt.Txt[0], "v="+version) {
+		if !ok || !strings.HasPrefix(txt.Txt[0], "v="+kind) {
 			continue
 		}
 		var t tags
@@ -162,14 +164,14 @@ func (z *zone) addIPv6() {
 		added = append(added, &dns.AAAA{Hdr: header, AAAA: twinOf(addr).AsSlice()})
 	}
 	z.records = append(z.records, added...)
-	z.editTags("site1", func(_ string, t *tags) {
+	z.editTags("site", func(_ string, t *tags) {
 		for _, text := range t.all("net") {
 			if net := netip.MustParsePrefix(text); net.Addr().Is4() {
 				t.add("net", netip.PrefixFrom(twinOf(net.Addr()), twins.Bits()+net.Bits()).String())
 			}
 		}
 	})
-	z.editTags("node1", func(_ string, t *tags) {
+	z.editTags("node", func(_ string, t *tags) {
 		for _, text := range t.all("addr") {
 			if addr := netip.MustParseAddr(text); addr.Is4() {
 				t.add("addr", twinOf(addr).String())
@@ -183,9 +185,26 @@ func (z *zone) addIPv6() {
 	}
 	for addr := range untied {
 		name := "host-" + strings.ReplaceAll(addr.String(), ".", "-") + "._node." + z.apex
-		z.records = append(z.records, &dns.TXT{
-			Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeTXT, Class: dns.ClassINET},
-			Txt: []string{fmt.Sprintf("v=node1; addr=%s; addr=%s", addr, twinOf(addr))},
-		})
+		z.addText(name, fmt.Sprintf("v=node1; addr=%s; addr=%s", addr, twinOf(addr)))
+	}
+}
+
+func (z *zone) addText(name, text string) {
+	z.records = append(z.records, &dns.TXT{
+		Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeTXT, Class: dns.ClassINET},
+		Txt: []string{text},
+	})
+}
+
+// declareBuiltinChecks adds a record for each built-in check that a policy uses, so that its tags can be edited.
+func (z *zone) declareBuiltinChecks() {
+	var labels []string
+	z.editTags("steer2", func(_ string, t *tags) { labels = append(labels, strings.Split(t.get("check"), ",")...) })
+	for _, label := range labels {
+		name := label + "._check." + z.apex
+		_, needs, isType := steertxt.BuiltinCheck(label, []byte{0})
+		if isType && needs == "" && z.find(name, dns.TypeTXT) == nil {
+			z.addText(name, "v=check2; type="+label)
+		}
 	}
 }
