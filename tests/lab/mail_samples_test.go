@@ -23,7 +23,7 @@ func mailboxesAtBest(m *mailSystem) []*host {
 // mailboxesBesideDatabase is mailboxesEverywhere for a mail host that is a database too. The run has
 // no database, so that check only connects.
 func mailboxesBesideDatabase(m *mailSystem) []*host {
-	m.r.zones[0].editTags("check1", func(_ string, t *tags) {
+	m.r.zones[0].editTags("check", func(_ string, t *tags) {
 		if t.get("type") == "mysql" {
 			t.remove("use")
 			t.set("type", "tcp")
