@@ -44,6 +44,12 @@ func TestWhatAShortPolicyProbes(t *testing.T) {
 		{`_steer TXT "v=steer1; check=web"` + "\n" + `web._check TXT "v=check2; type=http"`, "192.0.2.1 http example"},
 		{`_steer TXT "v=steer2; check=web"` + "\n" + `web._check TXT "v=check1; type=http"`, "192.0.2.1 http "},
 		{`*._steer TXT "v=steer2; check=web"` + "\n" + `web._check TXT "v=check2; type=http; host=www"`, "192.0.2.1 http www.example"},
+		{
+			`*.w A 192.0.2.2` + "\n" + `*.w._alias._steer TXT "v=alias1; target=www.example."` + "\n" +
+				`*.w._alias._state TXT "v=found1; target=www.example.; addr=192.0.2.2"` + "\n" +
+				`*.w._alias._state TXT "v=copy1; from=www.example.; zone=example.; policy=v=steer2%3B check=http"`,
+			"192.0.2.2 http www.example",
+		},
 		{`_steer TXT "v=steer2; check=http"` + "\n" + `a._node TXT "v=node2; addr=192.0.2.1; check-host=a"`, "192.0.2.1 http a.example"},
 		{
 			`cdn._steer TXT "v=steer2; pool=in,out; check=http"` + "\n" + `in._node TXT "v=node2; target=@"` + "\n" +

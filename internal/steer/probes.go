@@ -37,9 +37,14 @@ type sentName struct {
 	otherwise string
 }
 
-// steeredName returns the steered name as a hostname, or "" for a wildcard or another name that is none.
+// steeredName returns the steered name as a hostname, or "" for a wildcard or another name that is none. A
+// wildcard ALIAS has no policy of its own to set host= in, so it takes the name of its target.
 func (b *ruleBuilder) steeredName() string {
-	return steertxt.Name(slices.Concat(b.s.owner, b.z.Apex())).Hostname()
+	name := steertxt.Name(slices.Concat(b.s.owner, b.z.Apex())).Hostname()
+	if name == "" && b.s.copy != nil {
+		return b.s.copy.From.Hostname()
+	}
+	return name
 }
 
 // checksAt returns the checks with the default name and the overrides applied.

@@ -111,7 +111,7 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 
 // enqueue makes a task wait.
 func (p *pace) enqueue(t *Task) {
-	queue := strconv.Itoa(int(t.Lane.Load()))
+	queue := t.lane()
 	if p.at.rota == "" {
 		queue = t.lightest(func(a account) int { return len(p.waiting[a.zone]) }).zone
 	}
@@ -125,6 +125,21 @@ func (p *pace) enqueue(t *Task) {
 		place = rand.IntN(len(list) + 1)
 	}
 	p.waiting[queue] = slices.Insert(list, place, t)
+	t.queued = queue
+}
+
+func (t *Task) lane() string { return strconv.Itoa(int(t.Lane.Load())) }
+
+// changeLane moves a waiting task, if its Lane has changed. p is nil if the task was never added.
+func (p *pace) changeLane(t *Task) {
+	if p == nil || t.queued == t.lane() {
+		return
+	}
+	p.waiting[t.queued] = slices.DeleteFunc(p.waiting[t.queued], func(other *Task) bool { return other == t })
+	if len(p.waiting[t.queued]) == 0 {
+		p.turns = slices.DeleteFunc(p.turns, func(lane string) bool { return lane == t.queued })
+	}
+	p.enqueue(t)
 }
 
 // open releases the next task waiting for rate limiter p.

@@ -163,3 +163,12 @@ func TestExpiredCertificate(t *testing.T) {
 		t.Errorf("%s demotes a node with an expired certificate, want it to pass", c)
 	}
 }
+
+// A browser stops at the first expired certificate, whatever follows it.
+func TestExpiredCertificateBeforeARedirect(t *testing.T) {
+	old, renewed := serveRedirects(t, -time.Hour), serveRedirects(t, time.Hour)
+	tags := fmt.Sprintf("type=https; host=www; path=/to?https://shop.example:%d/", renewed.secure.Port())
+	if res := ask(t, secondVersion(t, old.secure, tags), plenty); !res.Expired || !res.Certificate.Due(time.Now()) {
+		t.Errorf("expired %t, valid until %s (%s); want the expired certificate", res.Expired, res.Certificate.NotAfter, res.Reason)
+	}
+}

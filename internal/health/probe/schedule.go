@@ -40,6 +40,7 @@ type Task struct {
 	charged account   // account charged for the probe in flight
 	paces   [4]*pace  // rate limiters for the rota, address, network and server
 	passed  int       // number of rate limiters passed so far
+	queued  string    // the list in which it last waited at a rate limiter
 	started bool      // a probe has been sent
 	running bool      // a probe is in flight
 	again   bool      // probe again as soon as the current probe finishes
@@ -108,7 +109,8 @@ func (s *Schedule) Remove(t *Task) {
 	s.queue.Set(&t.next, time.Time{})
 }
 
-// Soon starts the next probe immediately, or as soon as the one in flight finishes.
+// Soon starts the next probe immediately, or as soon as the one in flight finishes. A task that waits in
+// its rota moves to its current Lane.
 func (s *Schedule) Soon(t *Task) {
 	s.mu.Lock()
 	if !t.gone {
@@ -116,6 +118,8 @@ func (s *Schedule) Soon(t *Task) {
 			t.again = true
 		} else if t.next.Scheduled() {
 			s.queue.Set(&t.next, time.Now())
+		} else if t.passed == 0 && t.Rota != "" {
+			t.paces[0].changeLane(t)
 		}
 	}
 	s.mu.Unlock()

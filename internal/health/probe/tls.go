@@ -89,8 +89,12 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 	}
 	left := time.Until(ends)
 	r.mu.Lock()
-	r.res.Certificate = Validity{s.PeerCertificates[0].NotBefore, s.PeerCertificates[0].NotAfter}
-	r.res.CertDays = max(int(left/(24*time.Hour)), 0)
+	leaf := s.PeerCertificates[0]
+	// Of the certificates along a chain of redirects, the first to expire counts.
+	if earlier := r.res.Certificate.NotAfter; earlier.IsZero() || leaf.NotAfter.Before(earlier) {
+		r.res.Certificate = Validity{leaf.NotBefore, leaf.NotAfter}
+		r.res.CertDays = max(int(left/(24*time.Hour)), 0)
+	}
 	if r.c.Type == steertxt.CheckSMTP && r.c.TLS == steertxt.TLSStart {
 		r.res.Chain = &Chain{s.PeerCertificates}
 	}

@@ -42,15 +42,15 @@ func (c *collector) probes(s sink) {
 	}
 	s.gauge(isolatedDesc, boolValue(i.Isolated))
 	s.gauge(heldDesc, float64(i.Held))
-	if n.Targets-n.Refused <= MaxTargets {
+	if n.Targets-n.Refused-n.FurtherNames <= MaxTargets {
 		c.targets(s)
 	}
 }
 
 func (c *collector) targets(s sink) {
 	targets, _ := c.Monitor.Targets(0)
-	// Deduplicate: the old and new versions of an edited check briefly coexist, and a duplicate
-	// series would fail the scrape. Unhealthy targets sort first, so they take precedence.
+	// Deduplicate: a check has a target for each name that it sends, the old and new versions of an edited
+	// check briefly coexist, and a duplicate series would fail the scrape. Unhealthy targets sort first, so they take precedence.
 	listed := map[[3]string]bool{}
 	for i := range targets {
 		t := admin.TargetOf(&targets[i])

@@ -25,12 +25,8 @@ func (m *Monitor) CertificateProblems(now time.Time) (list []problem.Problem) {
 			p.Code = problem.CertificateExpired
 			verb = "expired"
 		}
-		holder := t.key.Node()
-		if t.sentName != "" {
-			holder += " for " + t.sentName
-		}
 		p.Text = fmt.Sprintf("the certificate of %s (check %s in %s) %s on %s",
-			holder, t.name, t.zone, verb, ends.UTC().Format("2006-01-02 15:04 UTC"))
+			t.subject(), t.name, t.zone, verb, ends.UTC().Format("2006-01-02 15:04 UTC"))
 		if t.check.SNI == "" && t.check.Type.Knows("sni") {
 			p.Remedy += "; if clients get another certificate, give the check their server name with sni="
 		}

@@ -61,6 +61,9 @@ type Counts struct {
 	Damped int
 	// Flaky targets fail many of their probes. They are also counted in their state.
 	Flaky int
+	// FurtherNames counts the probed targets that differ from another only in the name that steering has filled in.
+	// Only Monitor.Counts sets it.
+	FurtherNames int
 }
 
 // Targets returns up to limit targets, unhealthy ones first. A limit of 0 returns all.
@@ -105,8 +108,17 @@ func (m *Monitor) Counts() (all Counts) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	named := map[nameKey]bool{}
 	for t := range m.targets.all {
 		all.add(t, now)
+		if t.sentName == "" || t.refused != "" {
+			continue
+		}
+		k := nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone}
+		if named[k] {
+			all.FurtherNames++
+		}
+		named[k] = true
 	}
 	return all
 }

@@ -40,12 +40,20 @@ func (r *recorder) settle(t *target, next health.Target, turned bool, now time.T
 	}
 }
 
+// logger returns log with the name that tells the target from the node's others, if it has one.
+func (t *target) logger(log *slog.Logger) *slog.Logger {
+	if t.sentName == "" {
+		return log
+	}
+	return log.With("host", t.sentName)
+}
+
 // logTurn counts and logs a verdict change.
 func (r *recorder) logTurn(t *target, was, reason string) {
 	if !t.judged.Demoted {
 		r.stats.turns[t.judged.State]++
 	}
-	r.log.Info("node health changed", "event", "node-health-changed", "address", t.key.Node(), "check", t.name, "zone", t.zone,
+	t.logger(r.log).Info("node health changed", "event", "node-health-changed", "address", t.key.Node(), "check", t.name, "zone", t.zone,
 		"from", was, "to", t.judged.Verdict(), "reason", reason)
 }
 
@@ -84,12 +92,12 @@ func (r *recorder) recordFlaky(t *target, now time.Time) {
 	switch {
 	case flaky && !wasFlaky:
 		f.since = now
-		r.log.Warn("node is flaky: it fails many of its probes", "event", "node-flaky",
+		t.logger(r.log).Warn("node is flaky: it fails many of its probes", "event", "node-flaky",
 			"address", t.key.Node(), "check", t.name, "zone", t.zone, "failed", f.own.Failed, "probes", f.own.Probes, "reason", f.reason)
 		r.dirty.Wake()
 	case wasFlaky && !flaky:
 		f.since = time.Time{}
-		r.log.Info("node is no longer flaky", "event", "node-flaky-ended", "address", t.key.Node(), "check", t.name, "zone", t.zone)
+		t.logger(r.log).Info("node is no longer flaky", "event", "node-flaky-ended", "address", t.key.Node(), "check", t.name, "zone", t.zone)
 		r.dirty.Wake()
 	}
 }

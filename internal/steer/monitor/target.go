@@ -74,6 +74,14 @@ func ruleOf(c *steertxt.Check) health.Rule {
 	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout, Writer: c.Role == steertxt.RoleWritable}
 }
 
+// subject returns the node for messages, with the name that tells the target from the node's others.
+func (t *target) subject() string {
+	if t.sentName == "" {
+		return t.key.Node()
+	}
+	return t.key.Node() + " for " + t.sentName
+}
+
 // probed reports whether probes are sent to the target. t may be nil.
 func (t *target) probed() bool { return t != nil && t.task != nil && t.refused == "" }
 

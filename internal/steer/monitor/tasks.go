@@ -103,6 +103,7 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 	r.Reason = "check before the edit: " + r.Reason
 	m.judge.apply(t, r, began, now)
 	m.recorder.record(t, now)
+	m.rotas.shareFallback(t, r, began, now)
 }
 
 // reportAnchor receives a result of a connectivity check.

@@ -50,8 +50,8 @@ type trial struct {
 type fallback struct {
 	key     Key
 	check   steertxt.Check
-	task    *probe.Task // nil until the target fails the edited check
-	failure string      // why it does
+	task    *probe.Task // nil until the target fails the edited check, and while it borrows the results
+	failure string      // why it fails, or ""
 }
 
 // members yields the targets of all trials.
@@ -101,17 +101,27 @@ func (ts *trials) excuse(t *target, r *probe.Result) bool {
 		return false
 	}
 	f.failure = r.Reason
-	if f.task == nil {
+	t.rule = ruleOf(&f.check)
+	// In a rota, a few names run the previous check, and lend its results to the others.
+	hasRoom := t.turn.rota == nil || t.turn.rota.fallbacks < probe.Turns
+	if f.task == nil && hasRoom {
 		ts.startFallback(t, f)
 	}
 	return true
 }
 
-// acceptEdits applies the edits that a target has passed, in all zones that share it.
+// acceptEdits applies the edits that a target has passed, in all zones that share it. If the check sends the
+// steered name, each name must pass it.
 func (ts *trials) acceptEdits(passed *target) {
 	for _, k := range passed.names {
-		if tr := ts.byCheck[checkName{k.zone, k.check}]; tr != nil && tr.texts[passed.key.Check] {
-			ts.end(tr)
+		tr := ts.byCheck[checkName{k.zone, k.check}]
+		if tr == nil || !tr.texts[passed.key.Check] {
+			continue
+		}
+		for t := range tr.targets {
+			if t.sentName == passed.sentName || t.sentName == "" || passed.sentName == "" {
+				ts.leave(t)
+			}
 		}
 	}
 }
@@ -123,9 +133,9 @@ func (ts *trials) end(tr *trial) {
 	}
 }
 
-// startFallback lets a target's previous check decide.
+// startFallback starts probing a target with its previous check.
 func (ts *trials) startFallback(t *target, f *fallback) {
-	t.rule = ruleOf(&f.check)
+	t.turn.countFallback(1)
 	f.task = ts.newTask(t, f)
 	ts.schedules.of(&f.check).Add(f.task)
 }
@@ -138,6 +148,7 @@ func (ts *trials) stopFallback(t *target) {
 	}
 	if f.task != nil {
 		ts.schedules.of(&f.check).Remove(f.task)
+		t.turn.countFallback(-1)
 	}
 	// The saved verdict moves from one key to the other; see savedKey.
 	ts.unsaved.mark(f.key)
@@ -190,7 +201,7 @@ func (ts *trials) review(now time.Time) {
 func (tr *trial) failure() *Trial {
 	var example *target // the lowest slot that passes the previous check
 	for t, f := range tr.targets {
-		if f.task == nil {
+		if f.failure == "" {
 			return nil // this target has not failed the edited check yet
 		}
 		if t.last.OK && (example == nil || t.slot < example.slot) {
@@ -203,7 +214,7 @@ func (tr *trial) failure() *Trial {
 	f := tr.targets[example]
 	return &Trial{
 		Zone: example.zone, Check: example.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
-		Node: example.key.Node(), Failure: f.failure, Until: tr.since.Add(trialLasts), sentName: f.check.SentName(),
+		Node: example.subject(), Failure: f.failure, Until: tr.since.Add(trialLasts), sentName: f.check.SentName(),
 	}
 }
 

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"iter"
 	"time"
 
 	"geodns/internal/health/probe"
@@ -10,8 +11,13 @@ import (
 // cause no more probes than four. While a target waits for its turn, it is lent the results of the others,
 // and judges them like its own. So a dead machine leaves all names as fast as it leaves one.
 
-// machineFails is the number of names that must fail in a row before the machine gets the blame.
-const machineFails = 3
+const (
+	// machineFails is the number of names that must fail in a row before their failures are lent.
+	machineFails = 3
+	// probationProbes is how many probes of its own a name must pass in a row after a failure, before it goes
+	// back to rare turns. Otherwise the successes that it borrows would hide that it is flaky.
+	probationProbes = 9
+)
 
 // rotas owns the groups of targets that take turns.
 //
@@ -27,19 +33,24 @@ type rotas struct {
 // rota is the targets of one node that take turns.
 type rota struct {
 	targets map[*target]bool
-	// streak counts the probes that have failed in a row, apart from those of names that were already blamed.
+	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	streak int
 	proven bool // some name has passed a probe of its own
+	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
+	// many names neither floods the node nor delays the results that the others borrow.
+	onProbation, asked, fallbacks int
 }
 
 // turn is a target's part in its rota.
 type turn struct {
 	rota *rota
 	own  probe.Result // the last result of the target's own probe
-	// blamed is set if that probe failed while the machine worked. The target then borrows no success.
-	blamed bool
-	proven bool      // it has passed a probe of its own
-	dueAt  time.Time // when it needs the next result
+	// blamed is set if that probe failed for a reason that may be the name's. The target then borrows no success.
+	blamed    bool
+	proven    bool      // it has passed a probe of its own
+	probation int       // the probes that it must still pass: see probationProbes
+	asked     bool      // a failover waits for a probe of its own
+	dueAt     time.Time // when it needs the next result
 }
 
 // The lanes of probe.Task. Each lane gets an equal share of the turns, so neither a flood of new names nor
@@ -72,11 +83,48 @@ func (rs *rotas) leave(t *target) {
 	if ro == nil {
 		return
 	}
+	ro.release(&t.turn)
 	delete(ro.targets, t)
 	if len(ro.targets) == 0 {
 		delete(rs.byKey, t.task.Rota)
 	}
 	t.turn.rota = nil
+}
+
+// release ends a target's probation, and the wait for its probe.
+func (ro *rota) release(tu *turn) {
+	if tu.probation > 0 {
+		tu.probation = 0
+		ro.onProbation--
+	}
+	ro.answer(tu)
+}
+
+// answer ends the wait for a target's own probe.
+func (ro *rota) answer(tu *turn) {
+	if tu.asked {
+		tu.asked = false
+		ro.asked--
+	}
+}
+
+// countFallback counts a task that probes the target with its previous check.
+func (tu *turn) countFallback(n int) {
+	if tu.rota != nil {
+		tu.rota.fallbacks += n
+	}
+}
+
+// ask makes a target prove itself with a probe of its own, because one name may be broken on all its nodes. If
+// more names are asked for at once than have a turn, a whole machine has failed, and lent results must do.
+func (rs *rotas) ask(t *target) {
+	ro := t.turn.rota
+	if ro == nil || t.turn.asked || t.fallback != nil || ro.asked >= probe.Turns {
+		return
+	}
+	ro.asked++
+	t.turn.asked = true
+	t.task.Lane.Store(suspectLane)
 }
 
 // share passes the result of a target's own probe on to the targets that wait for their turn. The target
@@ -87,61 +135,104 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 		return
 	}
 	from.turn.own = r
-	from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small rota, its next turn comes before that
+	if counted := from.fallback == nil; counted {
+		from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small rota, its next turn comes before that
+	}
+	ro.answer(&from.turn)
 	aboutMachine := ro.weigh(&from.turn, &r)
 	from.task.Lane.Store(from.lane())
-	if len(ro.targets) <= probe.Turns {
-		return // no target waits
-	}
-	for t := range ro.targets {
-		if now.Before(t.turn.dueAt) {
-			continue
-		}
+	for t := range ro.due(now) {
+		needsOwnSuccess := t.turn.blamed || t.turn.asked
 		switch {
-		case aboutMachine && !(r.OK && t.turn.blamed):
-			rs.lend(t, t.borrowed(r), began, now)
+		case aboutMachine && !(r.OK && needsOwnSuccess):
+			rs.lendOwnCheck(t, t.borrowed(r), began, now)
 		case t.turn.blamed && t.judged.Dead():
-			rs.lend(t, t.turn.own, began, now) // a verdict without results would go stale
+			rs.lendOwnCheck(t, t.turn.own, began, now) // a verdict without results would go stale
 		}
 	}
 }
 
-// weigh decides whether the name or the machine is to blame for a result, and reports whether the result
-// holds for the other names too.
+// shareFallback is like share for a result of the check before an edit. It concerns the targets that have failed
+// the edit, but are not probed with the previous check.
+func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Time) {
+	if from.turn.rota == nil {
+		return
+	}
+	for t := range from.turn.rota.due(now) {
+		if f := t.fallback; f != nil && f.failure != "" && f.task == nil {
+			rs.lend(t, t.borrowed(r), began, now)
+		}
+	}
+}
+
+// due yields the targets that need a result, because they have to wait for their turn.
+func (ro *rota) due(now time.Time) iter.Seq[*target] {
+	return func(yield func(*target) bool) {
+		if len(ro.targets) <= probe.Turns {
+			return
+		}
+		for t := range ro.targets {
+			if !now.Before(t.turn.dueAt) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// weigh decides whether the name may be to blame for a result, and reports whether the result holds for
+// the other names too.
 func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 	machineDown := ro.streak >= machineFails
+	// A suspect is probed more often than the others, so its results would give a false picture of the machine.
+	suspect := from.blamed || from.probation > 0
 	switch {
 	case r.Local:
 		return true
 	case r.OK:
-		// A blamed name is probed more often than the others, so its successes would hide a flaky machine.
-		aboutMachine = !from.blamed || machineDown
-		from.blamed = false
-		from.proven = true
-		ro.proven = true
-		ro.streak = 0
-		return aboutMachine
-	case from.blamed:
-		return false
-	case ro.proven && !from.proven && !machineDown: // the machine may not know the name at all
+		ro.passed(from)
+		return !suspect || machineDown
+	}
+	ro.release(from)
+	neverWorked := ro.proven && !from.proven && !machineDown // the machine may not know the name at all
+	if suspect || neverWorked {
 		from.blamed = true
 		return false
 	}
 	ro.streak++
-	from.blamed = ro.streak < machineFails
+	machineDown = ro.streak >= machineFails
+	// A web server that replies may still work for other names, which the blamed ones must not keep down.
+	replied := r.Status != 0 || r.Expired
+	from.blamed = replied || !machineDown
 	// A machine that is overloaded or loses packets times out for any name.
-	return !from.blamed || r.Silent
+	return machineDown || r.Silent
+}
+
+// passed records that a name has passed a probe of its own.
+func (ro *rota) passed(from *turn) {
+	switch {
+	case from.probation == 1:
+		ro.release(from)
+	case from.probation > 1:
+		from.probation--
+	case from.blamed && ro.onProbation < probe.Turns:
+		from.probation = probationProbes
+		ro.onProbation++
+	}
+	from.blamed = false
+	from.proven = true
+	ro.proven = true
+	ro.streak = 0
 }
 
 // lane returns the lane in which a target waits after a probe of its own.
 func (t *target) lane() uint32 {
 	switch {
-	case !t.turn.blamed:
-		return soundLane
-	case t.judged.Dead() || t.fallback != nil:
+	case t.turn.blamed && (t.judged.Dead() || t.fallback != nil):
 		return brokenLane
+	case t.turn.blamed || t.turn.probation > 0:
+		return suspectLane
 	}
-	return suspectLane
+	return soundLane
 }
 
 // borrowed returns another name's result as this target's. What depends on the name stays its own.
@@ -159,14 +250,19 @@ func (t *target) borrowed(r probe.Result) probe.Result {
 	return r
 }
 
-// lend lets a target judge a result that is not that of a probe of its own.
-func (rs *rotas) lend(t *target, r probe.Result, began, now time.Time) {
-	t.turn.dueAt = now.Add(t.check.Every * 7 / 8) // a result that comes a moment early must not be missed
-	// Only its own probe can show that an edited check works.
+// lendOwnCheck lends a result of the target's own check, unless a trial keeps it from counting. Only a probe
+// of its own can show that an edit works, so a lent success does not end the trial.
+func (rs *rotas) lendOwnCheck(t *target, r probe.Result, began, now time.Time) {
 	previousDecides := t.fallback != nil && t.fallback.task != nil
 	if previousDecides || (!r.OK && rs.trials.excuse(t, &r)) {
 		return
 	}
+	rs.lend(t, r, began, now)
+}
+
+// lend lets a target judge a result that is not that of a probe of its own.
+func (rs *rotas) lend(t *target, r probe.Result, began, now time.Time) {
+	t.turn.dueAt = now.Add(t.rule.Every * 7 / 8) // a result that comes a moment early must not be missed
 	rs.judge.apply(t, r, began, now)
 	rs.recorder.record(t, now)
 }

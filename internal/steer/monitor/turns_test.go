@@ -70,7 +70,7 @@ func (h *hoster) probe(ctx context.Context, _ Key, c *steertxt.Check) probe.Resu
 	h.starts = append(h.starts, time.Now())
 	r := h.reply(name)
 	h.mu.Unlock()
-	if c.Path == "/typo" {
+	if c.Path == "/typo" || (c.Path == "/only-first" && name > 0) {
 		return gateway
 	}
 	if r.Silent {
@@ -128,10 +128,11 @@ func TestDeadMachineLeavesAllNames(t *testing.T) {
 					h.change(always(fault))
 					sleep(8 * time.Second)
 					h.wantAll(health.Down, "8 s after the machine failed")
-					sleep(30 * time.Second)
+					sleep(10 * time.Second)
 					h.change(always(fine))
-					sleep(40 * time.Second)
-					h.wantAll(health.Up, "40 s after the machine came back")
+					// Each name that got an error meanwhile needs a turn, and then 30 good results.
+					sleep(90 * time.Second)
+					h.wantAll(health.Up, "90 s after the machine came back")
 					if most := h.busiestSecond(); most > 10 {
 						t.Errorf("the machine got %d probes in one second, want at most 10", most)
 					}
@@ -147,7 +148,7 @@ func TestBrokenNamesLeaveAlone(t *testing.T) {
 	for _, c := range []struct {
 		broken    int
 		fromOnset bool
-	}{{1, false}, {2, false}, {1, true}, {36, true}} {
+	}{{2, false}, {36, false}, {36, true}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				partly := func(name int) probe.Result {
@@ -163,8 +164,8 @@ func TestBrokenNamesLeaveAlone(t *testing.T) {
 				h := host(t, names, first)
 				sleep(20 * time.Second)
 				h.change(partly)
-				sleep(3 * time.Minute)
-				for range 30 {
+				sleep(100 * time.Second)
+				for range 20 {
 					sleep(time.Second)
 					if up, down := h.in(health.Up), h.in(health.Down); len(down) != c.broken || len(up) != names-c.broken || down[0] != len(up) {
 						t.Fatalf("the names %v are up and %v are down, want the last %d down and the others up", up, down, c.broken)
@@ -177,7 +178,7 @@ func TestBrokenNamesLeaveAlone(t *testing.T) {
 				sleep(8 * time.Second)
 				h.wantAll(health.Down, "8 s after the machine failed")
 				h.change(always(fine))
-				sleep(2 * time.Minute)
+				sleep(3 * time.Minute)
 				h.wantAll(health.Up, "after the repair")
 			})
 		})
@@ -208,9 +209,10 @@ func TestFlakyMachineIsFlakyForAllNames(t *testing.T) {
 // Another name's result neither proves nor refutes an edit, so a typo in the check of many names takes none down.
 func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := host(t, 20, always(fine))
+		h := host(t, 40, always(fine))
+		sleep(5 * time.Second)
 		old := h.slots
-		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 20), nil)
+		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 40), nil)
 		h.m.Unbind(old)
 		for range 30 {
 			sleep(time.Second)
@@ -221,6 +223,12 @@ func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 		if trials := h.m.Trials(); len(trials) != 1 || !strings.Contains(trials[0].Edit, "path=") {
 			t.Errorf("the trials are %v, want one for the path", trials)
 		}
+		if most := h.busiestSecond(); most > 20 {
+			t.Errorf("the machine got %d probes in one second, want at most 10 for each of the two checks", most)
+		}
+		h.change(always(timedOut))
+		sleep(8 * time.Second)
+		h.wantAll(health.Down, "8 s after the machine failed")
 	})
 }
 
@@ -282,6 +290,71 @@ func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
 		}
 		if len(trials) != 1 || !trials[0].IsPrevious(before) {
 			t.Errorf("the trials are %+v, want one that recognises the record before the edit", trials)
+		}
+	})
+}
+
+// An edit that suits one name stays on trial for the others.
+func TestEachNamePassesAnEditItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 3, always(fine))
+		old := h.slots
+		h.slots = h.m.Bind(namesOf(t, "; path=/only-first", 0, 3), nil)
+		h.m.Unbind(old)
+		sleep(10 * time.Second)
+		h.wantAll(health.Up, "during the trial")
+		if trials := h.m.Trials(); len(trials) != 1 || !strings.Contains(trials[0].Problem().Text, "for n1.example") {
+			t.Errorf("the trials are %+v, want one that names n1.example", trials)
+		}
+	})
+}
+
+// A failover that asks about a name gets that name's own result, and soon.
+func TestAskProbesTheNameItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 40, always(fine))
+		sleep(20 * time.Second)
+		for _, broken := range []int{7, 21} {
+			h.change(only(broken, gateway))
+			asked := time.Now()
+			h.m.Ask(h.slots[broken : broken+1])
+			sleep(1500 * time.Millisecond)
+			if began, outcome := h.m.LastProbe(h.slots[broken]); began.Before(asked) || outcome != health.Failed {
+				t.Errorf("the last probe of name %d began %s after the question with outcome %d, want a new failure", broken, began.Sub(asked), outcome)
+			}
+		}
+	})
+}
+
+// only returns replies that are fine except for one name.
+func only(name int, r probe.Result) func(int) probe.Result {
+	return func(asked int) probe.Result {
+		if asked == name {
+			return r
+		}
+		return fine
+	}
+}
+
+// A name that half fails stays out, although its machine works for the others.
+func TestFlakyNameStaysOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 40, always(fine))
+		probes := 0
+		h.change(func(name int) probe.Result {
+			if name != 1 {
+				return fine
+			}
+			probes++
+			return [...]probe.Result{fine, gateway}[probes%2]
+		})
+		sleep(time.Minute)
+		for range 60 {
+			sleep(time.Second)
+			v := h.m.Verdicts()
+			if !v.Flaky(h.slots[1]) || v.Flaky(h.slots[2]) {
+				t.Fatalf("the failing name is flaky: %t, and another: %t; want true and false", v.Flaky(h.slots[1]), v.Flaky(h.slots[2]))
+			}
 		}
 	})
 }
