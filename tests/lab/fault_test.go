@@ -109,6 +109,13 @@ func (r *run) slow(hosts ...*host) {
 	}
 }
 
+// dropArriving drops the packets that match an expression of nft. Their senders get no error.
+func (r *run) dropArriving(match string) {
+	r.Helper()
+	const rules = "table ip lab { chain arriving { type filter hook input priority 0; %s drop; }; }\n"
+	harness.MustRun(r, "nft", "-f", r.write("rules.nft", fmt.Sprintf(rules, match)))
+}
+
 // drain announces maintenance. Plain DNS has no such step.
 func (r *run) drain(hosts ...*host) {
 	r.Helper()
@@ -175,6 +182,15 @@ type probeTarget struct {
 	Reason  string
 }
 
+func (r *run) probeTargets() []probeTarget {
+	r.Helper()
+	var status struct {
+		Nodes struct{ Targets []probeTarget }
+	}
+	r.must(json.Unmarshal([]byte(r.geodns("status", "--all", "-o", "json")), &status))
+	return status.Nodes.Targets
+}
+
 // awaitVerdicts waits until the verdict of each probed host matches its faults.
 func (r *run) awaitVerdicts() {
 	r.Helper()
@@ -182,11 +198,7 @@ func (r *run) awaitVerdicts() {
 		return
 	}
 	r.must(harness.Retry(2*harness.Patience, probeEvery, func() error {
-		var status struct {
-			Nodes struct{ Targets []probeTarget }
-		}
-		r.must(json.Unmarshal([]byte(r.geodns("status", "--all", "-o", "json")), &status))
-		for _, got := range status.Nodes.Targets {
+		for _, got := range r.probeTargets() {
 			if want, known := r.expectedVerdict(got); known && got.Verdict != want {
 				return fmt.Errorf("the %s check of %s is %s (%s), want %s", got.Type, got.Address, got.Verdict, got.Reason, want)
 			}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,12 +29,16 @@ import (
 // This file measures the manual's recommended settings against nodes that half fail, in real time.
 
 const (
-	healthPage = "docs/health.md"
+	healthPage    = "docs/health.md"
+	errorsHeading = "Errors that only users see"
 	// envWithout lists tags to leave out of the settings, for a release that lacks them.
 	envWithout = "GEODNS_TEST_WITHOUT"
+	// usersPath is what users request. No probe does.
+	usersPath = "/shop"
 )
 
 // halfNode is an HTTPS server that can fail some of its requests, and counts them for Prometheus.
+// Its port 80 redirects to HTTPS.
 type halfNode struct {
 	r    *run
 	addr string
@@ -41,15 +46,19 @@ type halfNode struct {
 	slowShare, errorShare atomic.Int32 // percent
 	good, bad             atomic.Int64
 	certificate           atomic.Pointer[tls.Certificate]
-	listener              net.Listener
+	listeners             []net.Listener
 }
 
 func (n *halfNode) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	if request.TLS == nil {
+		http.Redirect(w, request, "https://"+request.Host+request.RequestURI, http.StatusMovedPermanently)
+		return
+	}
 	if rand.Int32N(100) < n.slowShare.Load() {
 		time.Sleep(8 * time.Second) // the slow reply is the fault
 	}
 	switch {
-	case request.URL.Path == "/healthz":
+	case request.URL.Path != usersPath:
 	case rand.Int32N(100) < n.errorShare.Load():
 		n.bad.Add(1)
 		w.WriteHeader(http.StatusInternalServerError)
@@ -65,15 +74,23 @@ func (n *halfNode) metrics(w http.ResponseWriter, _ *http.Request) {
 
 func (n *halfNode) start() {
 	config := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Load(), nil }}
-	listener, err := tls.Listen("tcp", n.addr+":443", config)
+	secure, err := tls.Listen("tcp", n.addr+":443", config)
 	n.r.must(err)
-	n.listener = listener
+	plain, err := net.Listen("tcp", n.addr+":80")
+	n.r.must(err)
+	n.listeners = []net.Listener{secure, plain}
 	server := &http.Server{Handler: n, ErrorLog: log.New(io.Discard, "", 0)}
 	server.SetKeepAlivesEnabled(false)
-	go func() { _ = server.Serve(listener) }()
+	for _, listener := range n.listeners {
+		go func() { _ = server.Serve(listener) }()
+	}
 }
 
-func (n *halfNode) stop() { _ = n.listener.Close() }
+func (n *halfNode) stop() {
+	for _, listener := range n.listeners {
+		_ = listener.Close()
+	}
+}
 
 // halfCluster has two nodes in London, two in New York, and the recipe's Prometheus.
 type halfCluster struct {
@@ -100,30 +117,33 @@ func certificateUntil(r *run, end time.Time) (*tls.Certificate, string) {
 	return &certificate, text
 }
 
-func (h *halfCluster) setUp(r *run) {
-	needs.Programs(r, "prometheus")
+func (h *halfCluster) startNodes(r *run) {
 	valid, validText := certificateUntil(r, time.Now().AddDate(0, 2, 0))
 	expired, expiredText := certificateUntil(r, time.Now().AddDate(0, 0, -1))
 	h.expired = expired
 	r.write("ca.pem", validText+expiredText)
-	var targets []string
 	for _, addr := range addressesOf(r.records("www", dns.TypeA)) {
 		n := &halfNode{r: r, addr: addr.String()}
 		n.certificate.Store(valid)
 		n.start()
+		h.all = append(h.all, n)
+	}
+	h.london = h.all[:2]
+}
+
+func (h *halfCluster) startPrometheus(r *run) {
+	needs.Programs(r, "prometheus")
+	var targets []string
+	for _, n := range h.all {
 		exporter, err := net.Listen("tcp", n.addr+":9100")
 		r.must(err)
 		go func() { _ = http.Serve(exporter, http.HandlerFunc(n.metrics)) }()
-		h.all = append(h.all, n)
 		targets = append(targets, n.addr+":9100")
 	}
-	h.london = h.all[:2]
-
-	const heading = "Errors that only users see"
-	script := strings.Replace(fenced(r, heading, "sh", 0), "prometheus.example.org", "127.0.0.1", 1)
+	script := strings.Replace(fenced(r, errorsHeading, "sh", 0), "prometheus.example.org", "127.0.0.1", 1)
 	r.must(os.Chmod(r.write("failing-requests", script), 0o755))
-	r.scenario.config = strings.Replace(fenced(r, heading, "yaml", 1), "/usr/local/bin", r.dir, 1)
-	r.write("rules.yml", fenced(r, heading, "yaml", 0))
+	r.scenario.config = strings.Replace(fenced(r, errorsHeading, "yaml", 1), "/usr/local/bin", r.dir, 1)
+	r.write("rules.yml", fenced(r, errorsHeading, "yaml", 0))
 	r.write("prometheus.yml", "global: {scrape_interval: 5s, evaluation_interval: 5s}\nrule_files: [rules.yml]\n"+
 		"scrape_configs: [{job_name: web, static_configs: [{targets: ["+strings.Join(targets, ", ")+"]}]}]\n")
 	h.prometheus = r.daemon("prometheus", nil, "prometheus", "--config.file", "prometheus.yml",
@@ -134,25 +154,47 @@ func (h *halfCluster) setUp(r *run) {
 func halfRequest(r *run) string {
 	c := r.clients[0]
 	output := c.output("curl", "--disable", "--silent", "--fail", "--noproxy", "*", "--ipv4", "--max-time", "3", "--cacert", "ca.pem",
-		"--write-out", "|%{errormsg}\n", "https://www."+r.origin+"/")
+		"--write-out", "|%{errormsg}\n", "https://www."+r.origin+usersPath)
 	return c.outcomes(output, 1)[0]
 }
 
-// browseFor starts four requests a second, however long each takes, and counts them.
+// browseFor starts four requests a second, however long each takes, and counts them. It reports when they
+// failed, because failures long after a fault may come from a busy machine.
 func browseFor(r *run, phase string, length time.Duration) {
+	const perSecond = 4
+	outcomes := make([]string, int(length.Seconds()*perSecond))
 	var requests sync.WaitGroup
-	tick := time.Tick(time.Second / 4)
-	for range int(length.Seconds() * 4) {
+	tick := time.Tick(time.Second / perSecond)
+	for i := range outcomes {
 		<-tick
-		requests.Go(func() { r.countOutcomes(phase, r.clients[0].name, []string{halfRequest(r)}) })
+		requests.Go(func() { outcomes[i] = halfRequest(r) })
 	}
 	requests.Wait()
+	r.countOutcomes(phase, r.clients[0].name, outcomes)
+
+	var failures []int
+	for part := range slices.Chunk(outcomes, 10*perSecond) {
+		failed := 0
+		for _, outcome := range part {
+			if _, ok := servedBy(outcome); !ok {
+				failed++
+			}
+		}
+		failures = append(failures, failed)
+	}
+	if r.steered {
+		r.report("%s, %s: failed requests in each 10 s: %v", r.scenario.name, phase, failures)
+	}
 }
 
-// recommended returns the manual's settings for four nodes at two sites, with the recipe for real traffic.
-func recommended() source {
-	s := recipe(healthPage, "Recommended settings").amended(healthPage, "Errors that only users see", 0).with(
-		"www 30 A 198.18.101.1", "www 30 A 198.18.101.2", "www 30 A 198.18.102.1", "www 30 A 198.18.102.2",
+// recommended returns the manual's settings for four nodes at two sites.
+func recommended(withPrometheus bool) source {
+	s := recipe(healthPage, "Recommended settings")
+	if withPrometheus {
+		s = s.amended(healthPage, errorsHeading, 0)
+	}
+	s = s.with(
+		"www A 198.18.101.1", "www A 198.18.101.2", "www A 198.18.102.1", "www A 198.18.102.2",
 		`lon._site TXT "v=site1; net=198.18.101.0/24; at=51.51,-0.13"`,
 		`nyc._site TXT "v=site1; net=198.18.102.0/24; at=40.71,-74.01"`)
 	for tag := range strings.FieldsSeq(os.Getenv(envWithout)) {
@@ -161,14 +203,60 @@ func recommended() source {
 	return s
 }
 
+// halfSettings are the parts of the manual's settings that a scenario chooses.
+type halfSettings struct {
+	// prometheus adds the recipe for real traffic.
+	prometheus bool
+	// defaultTTL leaves out ttl=5.
+	defaultTTL bool
+}
+
 // halfScenario plays a fault on a new cluster.
-func halfScenario(name string, play func(r *run, h *halfCluster)) scenario {
+func halfScenario(name string, settings halfSettings, play func(r *run, h *halfCluster)) scenario {
 	h := &halfCluster{}
+	setUp := func(r *run) {
+		r.zones[0].editTags("steer", func(_ string, t *tags) {
+			t.remove("ttl")
+			if !settings.defaultTTL {
+				t.add("ttl", "5")
+			}
+		})
+		h.startNodes(r)
+		if settings.prometheus {
+			h.startPrometheus(r)
+		}
+	}
 	return scenario{
-		name: name, zones: []source{recommended()}, realTimes: true,
+		name: name, zones: []source{recommended(settings.prometheus)}, realTimes: true,
 		resolvers: []*resolverKind{unbound}, variants: []variant{{}},
-		setUp: h.setUp,
+		setUp: setUp,
 		play:  func(r *run) { play(r, h) },
+	}
+}
+
+func (h *halfCluster) flap(*run) {
+	go func() {
+		for tick := time.Tick(20 * time.Second); ; <-tick {
+			for _, n := range h.london {
+				n.stop()
+			}
+			<-tick
+			for _, n := range h.london {
+				n.start()
+			}
+		}
+	}()
+}
+
+func (h *halfCluster) expire(*run) {
+	for _, n := range h.london {
+		n.certificate.Store(h.expired)
+	}
+}
+
+func (h *halfCluster) cutOff(r *run) {
+	for _, n := range h.london {
+		r.dropArriving("ip daddr " + n.addr)
 	}
 }
 
@@ -179,42 +267,37 @@ func TestHalfFailures(t *testing.T) {
 		t.Skip("only a measurement; make bench-half runs it")
 	}
 	t.Parallel()
-	flap := func(h *halfCluster) {
-		for tick := time.Tick(20 * time.Second); ; <-tick {
-			for _, n := range h.london {
-				n.stop()
-			}
-			<-tick
-			for _, n := range h.london {
-				n.start()
-			}
-		}
-	}
-	expire := func(h *halfCluster) {
-		for _, n := range h.london {
-			n.certificate.Store(h.expired)
-		}
-	}
-	for name, fault := range map[string]func(h *halfCluster){
-		"slow replies":        func(h *halfCluster) { h.london[0].slowShare.Store(40) },
-		"flapping site":       func(h *halfCluster) { go flap(h) },
-		"errors for users":    func(h *halfCluster) { h.london[0].errorShare.Store(50) },
-		"expired certificate": expire,
+	needs.Programs(t, "nft")
+	for _, fault := range []struct {
+		name  string
+		begin func(h *halfCluster, r *run)
+		// hidden is set if only real traffic shows the fault.
+		hidden bool
+	}{
+		{name: "dead site", begin: (*halfCluster).cutOff},
+		{name: "flapping site", begin: (*halfCluster).flap},
+		{name: "expired certificate", begin: (*halfCluster).expire},
+		{name: "slow replies", begin: func(h *halfCluster, _ *run) { h.london[0].slowShare.Store(40) }},
+		{name: "errors for users", begin: func(h *halfCluster, _ *run) { h.london[0].errorShare.Store(50) }, hidden: true},
 	} {
-		s := halfScenario(name, func(r *run, h *halfCluster) {
+		play := func(r *run, h *halfCluster) {
 			browseFor(r, "healthy", 15*time.Second)
-			fault(h)
+			fault.begin(h, r)
 			browseFor(r, "fault", length)
-		})
-		s.exceptions = []exception{{phase: "fault", why: "one site in each answer"}}
-		compare(t, s)
+		}
+		short := halfScenario(fault.name+", ttl=5", halfSettings{prometheus: fault.hidden}, play)
+		short.exceptions = []exception{{phase: "fault", why: "one site in each answer"}}
+		long := halfScenario(fault.name+", default TTL", halfSettings{prometheus: fault.hidden, defaultTTL: true}, play)
+		// The TTL does not matter to plain DNS.
+		long.steeredOnly = true
+		compare(t, short, long)
 	}
 }
 
 // Prometheus takes out a node that fails its users. A Prometheus that hangs or is down takes out none.
 func TestErrorRateRecipe(t *testing.T) {
 	t.Parallel()
-	s := halfScenario("error rate", func(r *run, h *halfCluster) {
+	s := halfScenario("error rate", halfSettings{prometheus: true}, func(r *run, h *halfCluster) {
 		answered := func(want int) func() bool {
 			return func() bool { return !r.steered || len(r.clients[0].lookup("www", dns.TypeA).Answer) == want }
 		}

@@ -38,6 +38,8 @@ type run struct {
 
 	mu     sync.Mutex // guards counts
 	counts counts
+
+	figures string
 }
 
 // perform is the body of a run's process.
@@ -146,6 +148,12 @@ func (r *run) countWithNote(phase, client string, ok, total int, note string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.counts.add(row{Phase: phase, Client: client, OK: ok, Total: total, Note: note})
+}
+
+// report adds a line to what go test -v prints about the run.
+func (r *run) report(format string, args ...any) {
+	r.figures += fmt.Sprintf(format, args...) + "\n"
+	r.write(figuresFile, r.figures)
 }
 
 // write creates a file in the run's directory.

@@ -37,6 +37,8 @@ type scenario struct {
 	realTimes bool
 	// quick scenarios run in make test.
 	quick bool
+	// steeredOnly omits the run with plain DNS, and so the comparison.
+	steeredOnly bool
 
 	// setUp starts the hosts' servers. Name servers and resolvers start after it.
 	setUp func(r *run)
@@ -86,8 +88,11 @@ const (
 	envRunSteered = "GEODNS_TEST_RUN_STEERED"
 )
 
-// countsFile is where a run leaves its counts.
-const countsFile = "counts.json"
+// A run leaves its counts and its figures in these files.
+const (
+	countsFile  = "counts.json"
+	figuresFile = "figures.txt"
+)
 
 func insideRun() bool { return os.Getenv(envRunDir) != "" }
 
@@ -152,6 +157,10 @@ func compareVariant(t *testing.T, s *scenario) {
 		z.text(t)
 	}
 
+	if s.steeredOnly {
+		summary.add(s.name, launch(t, true), nil)
+		return
+	}
 	var steered, plain counts
 	var runs sync.WaitGroup
 	runs.Go(func() { steered = launch(t, true) })
@@ -193,6 +202,9 @@ func launch(t *testing.T, steered bool) (result counts) {
 		_ = syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), 0)
 	}
 	output, runErr := cmd.CombinedOutput()
+	if figures, err := os.ReadFile(filepath.Join(dir, figuresFile)); err == nil {
+		t.Logf("measured:\n%s", figures)
+	}
 	text, err := os.ReadFile(filepath.Join(dir, countsFile))
 	if err == nil {
 		err = json.Unmarshal(text, &result)

@@ -136,11 +136,11 @@ func (s *totals) table() string {
 	fmt.Fprintln(w, "scenario\tphase\tsteered\tplain\tfirst note with steering")
 	for _, name := range slices.Sorted(maps.Keys(s.steered)) {
 		for _, got := range s.steered[name] {
-			var plain row
+			plain := "-"
 			if i := s.plain[name].index(got.Phase, ""); i >= 0 {
-				plain = s.plain[name][i]
+				plain = fmt.Sprintf("%d/%d", s.plain[name][i].OK, s.plain[name][i].Total)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d/%d\t%d/%d\t%.70s\n", name, got.Phase, got.OK, got.Total, plain.OK, plain.Total, got.Note)
+			fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%.70s\n", name, got.Phase, got.OK, got.Total, plain, got.Note)
 		}
 	}
 	_ = w.Flush()
