@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 )
 
@@ -23,6 +24,8 @@ type evidence struct {
 	passedAt time.Time
 	// expiredAt is the start of the last probe that failed only for an expired certificate.
 	expiredAt time.Time
+	// awaitsRenewal is set while the target is down, and its last failure was an expired certificate.
+	awaitsRenewal bool
 	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
 	upSince time.Time
 	// downSince is since when the target has been down in answers, or zero.
@@ -70,6 +73,21 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 	}
 	e.downSince = cmp.Or(e.downSince, now)
 	return lastingDissent || t.onlyDamped() || t.worksInPart() || t.onlyExpired(now)
+}
+
+// noteExpiry is called before a result is judged. A node whose certificate is renewed was never unreliable, so it
+// returns after a few good probes. Otherwise it would rank with the expired nodes while it waits for rise=.
+func (t *target) noteExpiry(r *probe.Result, began, now time.Time) {
+	e, j := &t.evidence, &t.judged
+	switch {
+	case r.Expired:
+		e.expiredAt = began
+		e.awaitsRenewal = true
+	case !r.OK || !j.Dead():
+		e.awaitsRenewal = false
+	case e.awaitsRenewal && j.Successes+1 >= t.check.Comeback:
+		j.Successes = max(j.Successes, j.SuccessesNeeded(t.rule, now))
+	}
 }
 
 // onlyExpired reports whether the target works, apart from its certificate. One lost probe does not change that.

@@ -44,9 +44,7 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	t.lastBegan = began
 	t.outcome = outcomeOf(r.OK, wrongRole)
 	t.evidence.note(t.outcome, began)
-	if r.Expired {
-		t.evidence.expiredAt = began
-	}
+	t.noteExpiry(&r, began, now)
 	if responded || !j.isolation.cutsOff(t) {
 		t.judgeFlaky(responded, r.Reason)
 	}

@@ -253,10 +253,10 @@ func TestBetterThanDead(t *testing.T) {
 			reached bool
 		}{
 			{expired, health.Down, true},
+			{fine, health.Up, false}, // a renewed certificate needs no rise=
+			{expired, health.Down, true},
 			{gateway, health.Down, false},
 			{fine, health.Down, true},
-			{fine, health.Down, true},
-			{fine, health.Up, false},
 		} {
 			h.change(always(step.reply))
 			sleep(11 * time.Second)
