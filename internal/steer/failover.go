@@ -264,17 +264,25 @@ func (r *Rule) familiesOf(s *step) (set familySet) {
 // expectsFamily reports whether a step has a record of family f that does not await its first verdict. Until then,
 // a family that was just added to the step cannot count as lost.
 func (fo failover) expectsFamily(s *step, f Family) bool {
-	fam := &fo.family[f]
-	established := func(i uint16) bool { return fo.eligible(fo.in, &fam.members[i], Normal) != Awaited }
 	if s.site != NoSite {
-		return slices.ContainsFunc(fam.bySite[s.site].members, established)
+		for _, i := range fo.family[f].bySite[s.site].members {
+			if fo.established(f, int(i)) {
+				return true
+			}
+		}
+		return false
 	}
 	for i := range s.parts {
 		if fo.expectsFamily(&s.parts[i], f) {
 			return true
 		}
 	}
-	return s.record[f] >= 0 && established(uint16(s.record[f]))
+	return s.record[f] >= 0 && fo.established(f, s.record[f])
+}
+
+// established reports whether a record does not await its first verdict. As a closure, it would make queries allocate.
+func (fo failover) established(f Family, record int) bool {
+	return fo.eligible(fo.in, &fo.family[f].members[record], Normal) != Awaited
 }
 
 func (r *Rule) holdsFamily(s *step, f Family) bool {

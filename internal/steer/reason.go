@@ -160,9 +160,15 @@ func (x *reason) chose(s *step) bool {
 
 // whyNot returns why a failover step was skipped.
 func (x *reason) whyNot(s *step) string {
-	switch {
-	case s.parts != nil:
+	if s.parts != nil {
 		return x.whyNotParts(s)
+	}
+	return x.whyNotSingle(s)
+}
+
+// whyNotSingle is whyNot for a site, node or address. If it were recursive, queries would allocate.
+func (x *reason) whyNotSingle(s *step) string {
+	switch {
 	case s.site != NoSite:
 		return x.whyNotSite(s.site)
 	case s.record[x.f] < 0:
@@ -190,7 +196,7 @@ func (x *reason) whyNotParts(s *step) string {
 			continue
 		}
 		inFamily := reason{in: x.in, r: x.r, f: f, res: x.res}
-		if why := inFamily.whyNot(&s.parts[first]); why != "standby" {
+		if why := inFamily.whyNotSingle(&s.parts[first]); why != "standby" {
 			return why
 		}
 	}
