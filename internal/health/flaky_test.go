@@ -10,7 +10,7 @@ import (
 	"geodns/tests/suite"
 )
 
-// starter is the check that geodns init writes.
+// starter is a check with every=1s; fall=4; flaky=out.
 var (
 	starter      = health.Rule{Fall: 4, Rise: 2, Every: time.Second, Timeout: time.Second}
 	starterFlaky = health.FlakyRule(steertxt.Flaky{}.Thresholds())

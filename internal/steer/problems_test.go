@@ -250,8 +250,8 @@ w._steer TXT "v=steer1"`,
 		},
 		{
 			pair + `a A 192.0.2.1
-a._steer TXT "v=steer2"`,
-			`error steer-version at 2: a._steer.example.: version "2" of _steer records is not supported; use v=steer1, or upgrade geodns`,
+a._steer TXT "v=steer3"`,
+			`error steer-version at 2: a._steer.example.: version "3" of _steer records is not supported; use v=steer2, or upgrade geodns`,
 		},
 	}
 	for _, tt := range tests {

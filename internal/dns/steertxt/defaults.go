@@ -66,8 +66,8 @@ var (
 				webClass: {every: time.Second, timeout: 2 * time.Second, fall: 3, rise: 30},
 				// Nothing repeats a lost datagram, so it takes one more failure.
 				datagramClass: {every: time.Second, timeout: time.Second, fall: 4, rise: 30},
-				// Mail servers log and count every connection.
-				mailClass: {every: 10 * time.Second, timeout: 4 * time.Second, fall: 2, rise: 3},
+				// Mail servers log and count every connection, and may look up the client before they greet.
+				mailClass: {every: 6 * time.Second, timeout: 6 * time.Second, fall: 3, rise: 5},
 				portClass: {every: 2 * time.Second, timeout: 2 * time.Second, fall: 3, rise: 15},
 				// These report a role or a state, which must apply soon after it returns.
 				stateClass:   {every: 2 * time.Second, timeout: 2 * time.Second, fall: 3, rise: 2},

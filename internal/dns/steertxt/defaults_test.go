@@ -26,7 +26,7 @@ func TestVersion2Defaults(t *testing.T) {
 		{"v=node2; addr=192.0.2.1", "v=node1; addr=192.0.2.1"},
 		{"v=node2; addr=192.0.2.1; probe=10.0.0.1", "v=node1; addr=192.0.2.1; probe=10.0.0.1; probe-addr=yes"},
 		{"v=node2; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no", "v=node1; addr=192.0.2.1; probe=10.0.0.1"},
-		{"v=check2; type=smtp", "v=check1; type=smtp; timeout=4s; fall=2; rise=3; flaky=out"},
+		{"v=check2; type=smtp", "v=check1; type=smtp; every=6s; timeout=6s; rise=5; flaky=out"},
 		{"v=check2; type=icmp; flaky=report", "v=check1; type=icmp; every=1s; fall=4; rise=30"},
 		{"v=check2; type=http; every=5s", "v=check1; type=http; every=5s; rise=30; flaky=out"},
 		{"v=check2; type=agent; port=1", "v=check1; type=agent; port=1; every=2s"},

@@ -298,7 +298,7 @@ func (p *parser) readVersion() bool {
 		p.add(false, RuleVersion, odd.At, "v", "the record contains "+odd.Found, odd.Remedy)
 	case i < 0:
 		p.add(false, RuleVersion, indent(p.text), "v", "the record does not begin with "+want,
-			"add "+want+" as the first tag, or move the record out of the _"+p.record+" subtree")
+			"add "+want+" as the first tag"+p.andCheck()+", or move the record out of the _"+p.record+" subtree")
 	case i > 0:
 		p.add(false, RuleVersion, p.all[i].At, "v", "v= is not the first tag", "begin the record with "+want)
 	default:
@@ -314,6 +314,14 @@ func (p *parser) meantVersion() Version {
 		return Version1
 	}
 	return newest(p.record)
+}
+
+// andCheck returns the rest of the remedy for a policy that also lacks the check= that its version needs.
+func (p *parser) andCheck() string {
+	if p.record != steer || p.all.Has("check") || !p.meantVersion().defaults().needsCheck {
+		return ""
+	}
+	return " and a check such as check=http"
 }
 
 func (p *parser) wrongVersion(v *Tag, want string) {

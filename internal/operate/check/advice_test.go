@@ -75,7 +75,7 @@ func adviceTable() []slip {
 		{"cname-dangling", nearest + "api A 192.0.2.1\napi._ster CNAME www._steer\n", `name the CNAME NAME(\S+)`, "._ster", "$1"},
 
 		{"steer-version", "www._steer TXT \u201cv=steer1\u201d\n", "straight quotes", "\u201cv=steer1\u201d", `"v=steer1"`},
-		{"steer-version", "www._steer TXT \"answers=1\"\n", `add (\S+) as the first tag`, "answers", "$1; answers"},
+		{"steer-version", "www._steer TXT \"answers=1\"\n", `add (\S+) as the first tag and a check such as ([^,]+)`, "answers", "$1; $2; answers"},
 		{"steer-version", "www._steer TXT \"v=steer1\" \"answers=1\"\n", `separate tags with "(.)"`, "steer1", "steer1$1"},
 		{"steer-typography", probed("type=http; body=\u201cok\u201d"), "only around the whole text", "\u201cok\u201d", "ok"},
 		{"steer-semicolon", probed(`type=http; path=/up" "every=5s`), `tags with "(.)"`, "/up", "/up$1"},
