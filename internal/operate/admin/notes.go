@@ -70,6 +70,15 @@ func redirectNotes(all []monitor.Redirected) (notes []string) {
 	add(failing, "fail at a redirect"+follow)
 	add(passing, "pass at a redirect, and do not reach the application"+follow)
 	add(away, "end at a redirect that leads away from the node, so the application is not probed; "+
-		"set path= or host= to a page that the node serves, or set status= to the redirect's code, such as 301, if you expect it")
+		"set path= or host= to a page that the node serves")
 	return notes
+}
+
+// oldMemberNote returns one note for the servers that serve zones whose steering records they cannot read, or nil.
+func oldMemberNote(servers []string) []string {
+	if len(servers) == 0 {
+		return nil
+	}
+	return []string{"the release on " + plain.List(servers, maxInNote) + " cannot read version 2 of the steering records, " +
+		"so it does not steer those names and answers with dead nodes too; upgrade geodns there"}
 }

@@ -31,7 +31,8 @@ func (ad *Admin) Status(all bool) control.Status {
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)
-	s.Nodes.Notes = slices.Concat(redirectNotes(ad.Monitor.Redirects()), uncheckedNote(in.World))
+	s.Nodes.Notes = slices.Concat(
+		oldMemberNote(unableToSteer(ad.oldMembers(), in.World)), redirectNotes(ad.Monitor.Redirects()), uncheckedNote(in.World))
 	return s
 }
 
@@ -103,16 +104,29 @@ func newerFeatures(w *world.World) (list []string) {
 // unreadableSteering is like newerFeatures for version 2. Every new zone has that version, so it is listed only
 // if the fleet shows a server that cannot read it.
 func (ad *Admin) unreadableSteering(w *world.World) []string {
-	var servers []string
+	servers := unableToSteer(ad.oldMembers(), w)
+	if servers == nil {
+		return nil
+	}
+	return []string{"version 2 of the steering records (upgrade " + plain.List(servers, 3) + ")"}
+}
+
+// oldMembers returns the servers of the fleet that cannot read version 2 of the steering records.
+func (ad *Admin) oldMembers() (servers []string) {
 	for _, s := range ad.Fleet.OldSteering() {
 		servers = append(servers, plain.Text(s.Name))
 	}
-	if servers == nil {
+	return servers
+}
+
+// unableToSteer returns oldMembers if a served zone has version 2, or else nil.
+func unableToSteer(oldMembers []string, w *world.World) []string {
+	if len(oldMembers) == 0 {
 		return nil
 	}
 	for s := range w.Zones.Each {
 		if advice.UsesVersion2(s.Program()) {
-			return []string{"version 2 of the steering records (upgrade " + plain.List(servers, 3) + ")"}
+			return oldMembers
 		}
 	}
 	return nil
