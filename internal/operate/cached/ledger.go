@@ -63,6 +63,8 @@ type Offer struct {
 	Late netip.AddrPort `json:"-"`
 	// ExpiresIfOff is set while only silent secondaries lag. It is what Expires would be if they answered no client.
 	ExpiresIfOff time.Time `json:"-"`
+	// Inherited is set if Expires comes from an earlier offer with a longer TTL, and no secondary was late to withdraw either.
+	Inherited bool `json:"-"`
 }
 
 // terms holds the fields of a current Offer other than its Key, in a sixth of the memory.
@@ -88,7 +90,10 @@ func (o *Offer) expiry(at time.Time) time.Time {
 }
 
 // Prolonged reports whether a secondary could make a withdrawn offer for longer than a change normally takes to reach it.
-func (o *Offer) Prolonged() bool { return o.Expires.After(o.expiry(o.Left.Add(publishDelay))) }
+func (o *Offer) Prolonged() bool { return !o.Inherited && o.Expires.After(o.timelyExpiry()) }
+
+// timelyExpiry returns when a withdrawn offer expires if the secondaries follow in the normal time.
+func (o *Offer) timelyExpiry() time.Time { return o.expiry(o.Left.Add(publishDelay)) }
 
 // Ledger tracks offers. It is safe for concurrent use.
 type Ledger struct {
@@ -307,6 +312,7 @@ func (l *Ledger) withdraw(o Offer, at time.Time) {
 		return
 	}
 	o.Expires = due.Later(old.Expires, o.expiry(at))
+	o.Inherited = old.Expires.After(o.expiry(at)) && !old.Prolonged()
 	o.Left = at
 	o.Open = true
 	if old.Open && old.expiry(at).After(o.expiry(at)) {
@@ -353,6 +359,7 @@ func (l *Ledger) follow(now time.Time) {
 			at = now
 		}
 		o.Expires = due.Later(o.Expires, o.expiry(at))
+		o.Inherited = o.Inherited && !o.expiry(at).After(o.timelyExpiry())
 		o.Late = late
 		o.Open = late.IsValid() || now.Before(published)
 		if l.keep(o); !o.Open {
