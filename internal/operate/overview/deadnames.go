@@ -139,13 +139,22 @@ func deadNames(s *survey, why loss) []control.Incident {
 	for _, n := range first(names, maxNames) {
 		failed = append(failed, n.failed...)
 	}
-	n := names[0]
 	x := control.Incident{
 		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
 		Headline: noneLive(names, "no live node") + deadNote(names),
 	}
 	x.Since, x.Detail = failures(failed)
+	// The advice is about the first name, which must not be one that is nearly well again.
+	slices.SortStableFunc(names, func(a, b *name) int { return trueFirst(!a.recovering(), !b.recovering()) })
+	n := names[0]
 	affected, did := fallbackOfFirst(names)
+	// This incident hides those of the nodes, whose headlines may only count them.
+	if others := s.brokenBesides(names); len(others) > 0 {
+		x.Detail = sentences(x.Detail, "Also down: "+join(failedNodes(others))+".")
+		if n.census.Stage == steer.Reached && n.recovering() {
+			affected = users("Possibly.", "The nodes of "+n.Name+" pass their probes again, but "+clause(others, "is", "are")+" still down.")
+		}
+	}
 	fix := todo("Bring back a node.", nodesNeeded(names))
 	switch {
 	case why == stuck:
@@ -171,7 +180,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
 	default:
-		fix = adviseOnDead(fix, n)
+		fix = adviseOnDead(s, fix, n)
 	}
 	isLiveSibling := func(o *name) bool { return o.Name == n.Name && o.probed && !o.dead() && o.census.Stage.IsLive() }
 	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {

@@ -1,11 +1,14 @@
 package overview
 
 import (
+	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 )
@@ -67,22 +70,88 @@ func renew(nodes []*node) control.Advice {
 		"Then reload the service. A node is live again once it passes its health check.")
 }
 
+func (n *node) recovering() bool { return n.failure != nil && isRecovering(n.failure) }
+
+// recovering reports whether the clients of a dead name get only nodes that pass their probes again.
+func (n *name) recovering() bool { return allAre(n.awaited(), isRecovering) }
+
+// awaited returns the failed targets of the nodes that the clients of a dead name get.
+func (n *name) awaited() []*control.Target {
+	if n.census.Stage == steer.Reached && !allAre(n.failures, isRecovering) {
+		return n.reached
+	}
+	return n.failures
+}
+
+// broken returns the nodes that are down and will not return by themselves, unless a drill simulates that.
+func (s *survey) broken() []*node {
+	return where(s.nodes, func(n *node) bool { return n.down() && !n.recovering() && !s.drilled(n.site) })
+}
+
+// brokenBesides is like broken, but leaves out the failed nodes of names.
+func (s *survey) brokenBesides(names []*name) []*node {
+	failed := map[*node]bool{}
+	for _, of := range names {
+		for _, n := range of.failed {
+			failed[n] = true
+		}
+	}
+	return where(s.broken(), func(n *node) bool { return !failed[n] })
+}
+
+// checkAside returns a space and the check that a node fails, in brackets, if its policy has several. Otherwise it is "".
+func (n *node) checkAside() string {
+	switch check := n.failedCheck; {
+	case check == nil:
+		return ""
+	case check.Port == 0:
+		return plain.Aside("check " + check.Name)
+	default:
+		return plain.Aside(fmt.Sprintf("check %s, port %d", check.Name, check.Port))
+	}
+}
+
 // adviseOnDead replaces the general remedy for a dead name, if the replies of its nodes suggest a better one.
-func adviseOnDead(fix control.Advice, n *name) control.Advice {
+// That remedy may be the only one shown, so it covers the nodes of other names too.
+func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 	switch {
 	case allAre(n.failures, isExpired):
-		return renew(n.failed)
-	case allAre(n.failures, isRecovering):
-		return waitFor(n.failures)
-	case n.census.Stage == steer.Reached && allAre(n.reached, isRecovering):
-		return waitFor(n.reached)
+		return renew(where(s.nodes, func(x *node) bool { return slices.Contains(n.failed, x) || (x.down() && x.onlyExpired()) }))
+	case n.recovering():
+		broken := s.broken()
+		if len(broken) == 0 {
+			return waitFor(n.awaited())
+		}
+		_, why := failures(broken)
+		return todo("Repair "+join(failedNodes(broken))+".", why+" The other nodes return by themselves.")
 	case allAre(n.failures, rejectsHost) && n.Records.Live == 0:
 		codes := join(lists.Map(n.failures, func(t *control.Target) string { return strconv.Itoa(t.HTTPStatus) }))
 		return todo("Check the host name and the path that the probes ask for.",
-			"All nodes of "+n.Name+" reply "+codes+". If they serve another name, as behind a CDN or a CNAME, "+
-				"set host= to that name in the check "+n.failures[0].Check+".")
+			"All nodes of "+n.Name+" reply "+codes+". "+n.hostRemedy())
 	}
 	return fix
+}
+
+// hostRemedy says how to change the host name that the failed check sends.
+func (n *name) hostRemedy() string {
+	const otherName = "If they serve another name, as behind a CDN or a CNAME, "
+	check := n.failedCheck
+	_, err := netip.ParseAddr(n.failures[0].Address)
+	sendsAddress := check.Host == "" && err == nil
+	switch {
+	case sendsAddress:
+		return "The probe sends the address as its Host. Set host= to a name that they serve in the check " + check.Name + "."
+	case n.isBuiltIn(check):
+		return otherName + fmt.Sprintf(`declare %s._check TXT "v=check2; type=%s; host=NAME".`, check.Name, check.Type)
+	}
+	return otherName + "set host= to that name in the check " + check.Name + "."
+}
+
+// isBuiltIn reports whether a check of the name's policy has no record.
+func (n *name) isBuiltIn(check *steer.Check) bool {
+	owner := slices.Concat([]byte{byte(len(check.Name))}, []byte(check.Name), []byte("\x06_check"), n.served.Apex())
+	_, declared := n.served.Zone.Find(owner)
+	return check.Zone == n.zone && !declared
 }
 
 // reachedAdvice describes what users get from a name at the stage steer.Reached, and what the server does.

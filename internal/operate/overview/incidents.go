@@ -134,8 +134,11 @@ func unchecked(all []*name) []control.Incident {
 // failures summarises nodes that are down: when the last one failed, and why.
 func failures(nodes []*node) (since time.Time, why string) {
 	var reasons []string
+	// The text has room for few nodes, and those that need a repair matter most.
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b *node) int { return trueFirst(!a.recovering(), !b.recovering()) })
 	for _, n := range nodes {
-		since, reasons = due.Later(since, n.Since), append(reasons, n.Reason)
+		since, reasons = due.Later(since, n.Since), append(reasons, n.Reason+n.checkAside())
 	}
 	if len(nodes) > 0 {
 		why = fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))
@@ -215,7 +218,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(dead) > 0:
 			x.Level = control.LevelCritical
 			did.Short = "It cannot move names without other live nodes."
-			fix = adviseOnDead(todo("Bring back a node.", ""), dead[0])
+			fix = adviseOnDead(s, todo("Bring back a node.", ""), dead[0])
 		case m.ongoing:
 			x.Level, did.Short = control.LevelCritical, "Moved only the names with a health check."
 			fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)

@@ -112,6 +112,7 @@ type node struct {
 	names     []*name
 	// failure is the probe target that failed last, preferably one that still fails, or nil if the node isn't down.
 	failure         *control.Target
+	failedCheck     *steer.Check    // the check of failure, if its policy has several
 	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
 	failsOtherwise  bool            // a failed target has another fault than an expired certificate
 	probed, unknown bool
@@ -140,6 +141,7 @@ type name struct {
 	withoutIPv6     []steer.Member // see hostsWithoutIPv6
 	// failures holds the probe targets of failed that are down, and reached those of them that still respond.
 	failures, reached []*control.Target
+	failedCheck       *steer.Check // the check of the first of failures
 	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
 	onlyDeadFamily bool
 }
@@ -384,7 +386,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			n.refused, of.refused = true, true
 			continue
 		case t.Verdict == "down" && down:
-			n.fail(of, t, drained)
+			n.fail(of, t, &of.inputs.Checks[of.inputs.Targets[local].Check], drained)
 			if !drained && s.World.Verdicts.Reached(of.inputs.Slots[local]) {
 				of.reached = append(of.reached, t)
 			}
@@ -407,14 +409,19 @@ func (s *survey) target(slot uint32) *control.Target {
 }
 
 // fail records that the node fails a check of a name.
-func (n *node) fail(of *name, t *control.Target, drained bool) {
+func (n *node) fail(of *name, t *control.Target, check *steer.Check, drained bool) {
 	// A target whose last probe failed explains more than one that is recovering. Among equals, the newest counts.
 	if was := n.failure; was == nil || (was.OK && !t.OK) || (was.OK == t.OK && t.Since.After(was.Since)) {
 		n.failure = t
+		n.failedCheck = nil
+		if len(of.rule.Spec.Check) > 1 {
+			n.failedCheck = check
+		}
 	}
 	n.failsOtherwise = n.failsOtherwise || !t.Expired
 	if !drained {
 		of.failed = append(of.failed, n)
 		of.failures = append(of.failures, t)
+		of.failedCheck = cmp.Or(of.failedCheck, check)
 	}
 }
