@@ -417,11 +417,17 @@ func find(docs []TagDoc, key string) *TagDoc {
 // suggest returns the remedy for an unknown tag.
 func suggest(key string, docs []TagDoc) string {
 	keys := lists.Map(docs, func(d TagDoc) string { return d.Tag })
-	if near := Nearest(key, keys); near != "" {
-		return "did you mean " + near + "=?"
-	}
+	near := Nearest(key, keys)
 	if doc := find(tagDocs, key); doc != nil {
-		return key + "= belongs in a _" + doc.Record + " record"
+		remedy := key + "= belongs in a _" + doc.Record + " record"
+		// answer= and answers= are both tags, and one is a likely typo for the other.
+		if near == key+"s" || near+"s" == key {
+			remedy += ", or did you mean " + near + "=?"
+		}
+		return remedy
+	}
+	if near != "" {
+		return "did you mean " + near + "=?"
 	}
 	return `remove the tag (a ";" in a value must be escaped as %3B); valid tags are ` + strings.Join(keys, ", ")
 }
