@@ -50,6 +50,7 @@ const (
 	RuleSpan        = "steer-span"
 	RuleNegative    = "steer-negative"
 	RuleMySQLPort   = "steer-check-mysql"
+	RuleCheckFit    = "steer-check-fit"
 	RuleList        = "steer-list"
 )
 

@@ -192,6 +192,7 @@ var rules = []Rule{
 	{steer.RuleNegative, warns, "steering", "`empty=none` in a zone whose negative TTL exceeds the name's TTL"},
 	{steer.RuleList, warns, "steering", "`answers=` for SRV records, which balancers read as the list of all servers"},
 	{steer.RuleMySQLPort, warns, "steering", "a TCP check of port 3306, for which MariaDB and MySQL block the prober"},
+	{steer.RuleCheckFit, warns, "steering", "in version 2, a web check of MX hosts, a mail check of web servers, or plain HTTP to port 443"},
 	{"tlsa-steered", warns, "steering", "a mail exchanger whose TLSA records also apply to a last resort or an outside `ALIAS` target"},
 	{steer.RuleBalancer, warns, "steering", "a node with `probe=` that does not say whether its own address is probed too"},
 	{ruleStranger, warns, "steering", "a name to which machines add themselves, with checks that any server passes"},

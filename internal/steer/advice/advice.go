@@ -17,7 +17,7 @@ import (
 var commonChecks = [...]func(*policy){
 	(*policy).adviseTTL, (*policy).adviseNegativeTTL, (*policy).adviseMySQLPort,
 	(*policy).adviseMX, (*policy).adviseList, (*policy).adviseSpan,
-	(*policy).adviseBalancers,
+	(*policy).adviseBalancers, (*policy).adviseMXChecks,
 }
 
 // policyChecks lists the checks of each policy for addresses or hosts.
@@ -65,6 +65,7 @@ func Check(d *steer.Draft) {
 			check(b)
 		}
 	}
+	a.advisePlainHTTP()
 	if !d.Failed {
 		a.adviseUnused()
 		a.adviseSelectors()
