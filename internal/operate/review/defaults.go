@@ -35,6 +35,8 @@ type versioned struct {
 	format func(steertxt.Version) string
 	// untagged has the effects of the version that format cannot show.
 	untagged []setting
+	// withheld has the effects that a reader expects of the version, but that one of the record's tags prevents.
+	withheld []DefaultDiff
 }
 
 // compareDefaults returns the effects of the changes of version in c. Records with the same effect share an entry.
@@ -72,7 +74,7 @@ func compareDefaults(z *zone.Zone, c *zone.Changeset) (list []DefaultDiff) {
 	return list
 }
 
-// compareVersions returns the settings that differ between two versions of a record.
+// compareVersions returns the settings that differ between two versions of a record, or that unexpectedly do not.
 func compareVersions(old, now versioned) (list []DefaultDiff) {
 	before := slices.Concat(old.untagged, old.tagsThatDependOn(now.version))
 	after := slices.Concat(now.untagged, now.tagsThatDependOn(old.version))
@@ -83,7 +85,7 @@ func compareVersions(old, now versioned) (list []DefaultDiff) {
 			list = append(list, d)
 		}
 	}
-	return list
+	return append(list, now.withheld...)
 }
 
 // tagsThatDependOn returns the tags that the record must have in only one of two versions, its own and other, to mean the
@@ -181,6 +183,10 @@ func versionedCheck(c steertxt.Check) versioned {
 	if c.Follows {
 		redirects = "followed"
 	}
+	var withheld []DefaultDiff
+	if c.Version != steertxt.Version1 && c.ExpectsRedirect() {
+		withheld = []DefaultDiff{{Setting: "redirects", Before: redirects, After: "still not followed because of status="}}
+	}
 	expired := "passes"
 	switch {
 	case c.Verify || c.CertDays > 0:
@@ -193,9 +199,13 @@ func versionedCheck(c steertxt.Check) versioned {
 		recovering = fmt.Sprintf("above a dead node after %d probes", c.Comeback)
 	}
 	return versioned{
-		version: c.Version,
+		version:  c.Version,
+		withheld: withheld,
 		untagged: []setting{
-			{"host name", host}, {"redirects", redirects}, {"expired certificate", expired}, {"rank while recovering", recovering},
+			{"host name", host},
+			{"redirects", redirects},
+			{"expired certificate", expired},
+			{"rank while recovering", recovering},
 			{"timeout=", c.Timeout.String()}, // its default depends on every=, so both versions may omit it
 		},
 		format: func(v steertxt.Version) string {
