@@ -25,14 +25,7 @@ func (m *Monitor) Listing(limit int, fold bool) (list []Listed, all Counts) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	order := make([]*target, 0, len(m.targets.bySlot))
-	for t := range m.targets.all {
-		order = append(order, t)
-		all.add(t, now)
-	}
-	slices.SortFunc(order, func(a, b *target) int {
-		return cmp.Or(cmp.Compare(a.rank(now), b.rank(now)), a.key.Addr.Compare(b.key.Addr), cmp.Compare(a.key.Check, b.key.Check))
-	})
+	order, all := m.byUrgency(now)
 	type group struct {
 		rota   *rota
 		rank   int

@@ -71,14 +71,7 @@ func (m *Monitor) Targets(limit int) (list []Target, all Counts) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	order := make([]*target, 0, len(m.targets.bySlot))
-	for t := range m.targets.all {
-		order = append(order, t)
-		all.add(t, now)
-	}
-	slices.SortFunc(order, func(a, b *target) int {
-		return cmp.Or(cmp.Compare(a.rank(now), b.rank(now)), a.key.Addr.Compare(b.key.Addr), cmp.Compare(a.key.Check, b.key.Check))
-	})
+	order, all := m.byUrgency(now)
 	if limit > 0 {
 		order = order[:min(limit, len(order))]
 	}
@@ -87,6 +80,19 @@ func (m *Monitor) Targets(limit int) (list []Target, all Counts) {
 		list[i] = t.snapshot(m.schedules, now)
 	}
 	return list, all
+}
+
+// byUrgency returns all targets, unhealthy ones first, and their counts. m.mu must be held.
+func (m *Monitor) byUrgency(now time.Time) (order []*target, all Counts) {
+	order = make([]*target, 0, len(m.targets.bySlot))
+	for t := range m.targets.all {
+		order = append(order, t)
+		all.add(t, now)
+	}
+	slices.SortFunc(order, func(a, b *target) int {
+		return cmp.Or(cmp.Compare(a.rank(now), b.rank(now)), a.key.Addr.Compare(b.key.Addr), cmp.Compare(a.key.Check, b.key.Check))
+	})
+	return order, all
 }
 
 // Unprobed returns the node addresses that are not probed because they are private or belong to
