@@ -11,7 +11,7 @@ func TestRedirectsOfRaisedCheck(t *testing.T) {
 	parse := func(text string) versioned {
 		c, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{Apex: []byte(apex)})
 		if steertxt.Failed(problems) {
-			t.Fatalf("%s: %v", text, problems)
+			t.Fatalf("parsing %s gives %v, want no errors", text, problems)
 		}
 		return versionedCheck(c)
 	}
