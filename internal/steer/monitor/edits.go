@@ -14,7 +14,6 @@ import (
 type edit struct {
 	target *target
 	from   fallback
-	wasUp  bool // the target passed that check
 }
 
 // exempt reports whether an edit applies without a trial.
@@ -43,7 +42,8 @@ func (ts *trials) editsOf(zone string, added, used []uint32) (list []edit) {
 		if f := old.fallback; f != nil { // after a second edit, the check that worked still decides
 			from = fallback{key: f.key, check: f.check}
 		}
-		list = append(list, edit{target: t, from: from, wasUp: old.voted() == health.Up})
+		from.wasUp = old.voted() == health.Up
+		list = append(list, edit{target: t, from: from})
 	}
 	return list
 }
@@ -73,8 +73,10 @@ func (ts *trials) editsSince(saved map[Key]health.Target) (list []edit) {
 		if t.judged.State != health.Unknown || len(keys) != 1 {
 			continue
 		}
-		if check, ok := keys[0].parseCheck(); ok {
-			list = append(list, edit{target: t, from: fallback{key: keys[0], check: check}, wasUp: saved[keys[0]].State == health.Up})
+		check, ok := keys[0].parseCheck()
+		ofAnotherName := check.SendsName && t.sentName != "" && check.SentName() != t.sentName
+		if ok && !ofAnotherName {
+			list = append(list, edit{target: t, from: fallback{key: keys[0], check: check, wasUp: saved[keys[0]].State == health.Up}})
 		}
 	}
 	return list

@@ -114,9 +114,28 @@ func (s *targetSet) predecessor(t *target) *target {
 	}
 	for _, sent := range []string{t.sentName, beforeEdit} {
 		slot, ok := s.named[nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone, sent: sent}]
-		if ok && s.bySlot[slot] != t {
+		switch {
+		case !ok || s.bySlot[slot] == t:
+		case sent == anySent:
+			return s.bySlot[slot].workingSibling()
+		default:
 			return s.bySlot[slot]
 		}
 	}
 	return nil
+}
+
+// workingSibling returns a target that is up and has the same node and check name as t, or else t.
+func (t *target) workingSibling() *target {
+	best := t
+	if t.turn.rota == nil {
+		return best
+	}
+	for other := range t.turn.rota.targets {
+		works := other.checkName() == t.checkName() && other.voted() == health.Up
+		if works && (best.voted() != health.Up || other.slot < best.slot) {
+			best = other
+		}
+	}
+	return best
 }

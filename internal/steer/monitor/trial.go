@@ -50,6 +50,7 @@ type trial struct {
 type fallback struct {
 	key     Key
 	check   steertxt.Check
+	wasUp   bool        // the target passed that check
 	task    *probe.Task // nil until the target fails the edited check, and while it borrows the results
 	failure string      // why it fails, or ""
 }
@@ -69,7 +70,7 @@ func (ts *trials) members(yield func(*target) bool) {
 func (ts *trials) begin(edits []edit) {
 	edits = slices.DeleteFunc(edits, edit.exempt)
 	for _, e := range edits {
-		if name := e.target.checkName(); e.wasUp && ts.byCheck[name] == nil {
+		if name := e.target.checkName(); e.from.wasUp && ts.byCheck[name] == nil {
 			ts.byCheck[name] = &trial{targets: map[*target]*fallback{}, texts: map[string]bool{}}
 		}
 	}
@@ -78,7 +79,7 @@ func (ts *trials) begin(edits []edit) {
 		if tr == nil {
 			continue
 		}
-		if tr.expired() && !e.wasUp {
+		if tr.expired() && !e.from.wasUp {
 			continue // the previous check is the edit that failed, so it is no use as a fallback
 		}
 		tr.since = time.Now()
@@ -102,9 +103,7 @@ func (ts *trials) excuse(t *target, r *probe.Result) bool {
 	}
 	f.failure = r.Reason
 	t.rule = ruleOf(&f.check)
-	// In a rota, a few names run the previous check, and lend its results to the others.
-	hasRoom := t.turn.rota == nil || t.turn.rota.fallbacks < probe.Turns
-	if f.task == nil && hasRoom {
+	if f.task == nil && t.mayRunFallback() {
 		ts.startFallback(t, f)
 	}
 	return true

@@ -17,6 +17,8 @@ const (
 	// probationProbes is how many probes of its own a name must pass in a row after a failure, before it goes
 	// back to rare turns. Otherwise the successes that it borrows would hide that it is flaky.
 	probationProbes = 9
+	// fewNames is the size of a rota up to which every name on trial runs its previous check itself.
+	fewNames = 16
 )
 
 // rotas owns the groups of targets that take turns.
@@ -34,8 +36,9 @@ type rotas struct {
 type rota struct {
 	targets map[*target]bool
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
-	streak int
-	proven bool // some name has passed a probe of its own
+	// fallbackStreak is the same for the checks before an edit.
+	streak, fallbackStreak int
+	proven                 bool // some name has passed a probe of its own
 	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int
@@ -43,8 +46,9 @@ type rota struct {
 
 // turn is a target's part in its rota.
 type turn struct {
-	rota *rota
-	own  probe.Result // the last result of the target's own probe
+	rota   *rota
+	own    probe.Result // the last result of the target's own probe
+	probed bool         // there has been such a probe
 	// blamed is set if that probe failed for a reason that may be the name's. The target then borrows no success.
 	blamed    bool
 	proven    bool      // it has passed a probe of its own
@@ -73,7 +77,7 @@ func (rs *rotas) join(t *target) {
 	}
 	t.task.Rota = key
 	t.turn = turn{rota: rs.byKey[key], blamed: t.judged.Dead()}
-	t.turn.own = probe.Result{Reason: "down, and waiting for its turn to be probed", Weight: -1, CertDays: -1}
+	t.turn.own.CertDays = -1
 	t.turn.rota.targets[t] = true
 }
 
@@ -135,6 +139,7 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 		return
 	}
 	from.turn.own = r
+	from.turn.probed = true
 	if counted := from.fallback == nil; counted {
 		from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small rota, its next turn comes before that
 	}
@@ -146,7 +151,7 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 		switch {
 		case aboutMachine && !(r.OK && needsOwnSuccess):
 			rs.lendOwnCheck(t, t.borrowed(r), began, now)
-		case t.turn.blamed && t.judged.Dead():
+		case t.turn.blamed && t.turn.probed && t.judged.Dead():
 			rs.lendOwnCheck(t, t.turn.own, began, now) // a verdict without results would go stale
 		}
 	}
@@ -155,14 +160,29 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 // shareFallback is like share for a result of the check before an edit. It concerns the targets that have failed
 // the edit, but are not probed with the previous check.
 func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Time) {
-	if from.turn.rota == nil {
+	ro := from.turn.rota
+	if ro == nil {
 		return
 	}
-	for t := range from.turn.rota.due(now) {
-		if f := t.fallback; f != nil && f.failure != "" && f.task == nil {
+	ro.fallbackStreak++
+	if r.OK {
+		ro.fallbackStreak = 0
+	}
+	aboutMachine := r.OK || r.Local || r.Silent || ro.fallbackStreak >= machineFails
+	for t := range ro.due(now) {
+		f := t.fallback
+		borrows := f != nil && f.failure != "" && f.task == nil
+		if aboutMachine && borrows && (f.wasUp || !r.OK) {
 			rs.lend(t, t.borrowed(r), began, now)
 		}
 	}
+}
+
+// mayRunFallback reports whether a target on trial is probed with its previous check. In a large rota, only a few
+// names that worked are, and they lend the results to the others.
+func (t *target) mayRunFallback() bool {
+	ro := t.turn.rota
+	return ro == nil || len(ro.targets) <= fewNames || (t.fallback.wasUp && ro.fallbacks < probe.Turns)
 }
 
 // due yields the targets that need a result, because they have to wait for their turn.

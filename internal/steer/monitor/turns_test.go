@@ -3,7 +3,6 @@ package monitor
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -57,7 +56,12 @@ func host(t *testing.T, names int, reply func(int) probe.Result) *hoster {
 		o.Changed = func() {}
 	})
 	h.slots = h.m.Bind(namesOf(t, "", 0, names), nil)
-	if late := h.serve(); late > 0 && reply(names-1).OK {
+	late := h.serve()
+	allWork := true
+	for name := range names {
+		allWork = allWork && reply(name).OK
+	}
+	if late > 0 && allWork {
 		t.Fatalf("%d names have no verdict after startup, want none", late)
 	}
 	return h
@@ -211,9 +215,7 @@ func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 40, always(fine))
 		sleep(5 * time.Second)
-		old := h.slots
-		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 40), nil)
-		h.m.Unbind(old)
+		h.edit(namesOf(t, "; path=/typo", 0, 40))
 		for range 30 {
 			sleep(time.Second)
 			if down := h.in(health.Down); down != nil {
@@ -235,7 +237,7 @@ func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 // A new name is not an edit of another name's check.
 func TestNewNameHasItsOwnVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := host(t, 1, func(name int) probe.Result { return [...]probe.Result{gateway, fine}[name] })
+		h := host(t, 1, only(0, gateway))
 		added := h.m.Bind(namesOf(t, "", 1, 1), nil)
 		sleep(time.Second)
 		h.want(h.slots[0], health.Down, "the broken name")
@@ -276,12 +278,7 @@ func TestBetterThanDead(t *testing.T) {
 func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved := host(t, 2, always(fine)).m.Export()
-		h := &hoster{reply: always(fine)}
-		h.bench = &bench{t: t}
-		h.m = options{Probe: h.probe, Options: Options{Changed: func() {}, MaxInFlight: 16, Log: slog.New(slog.DiscardHandler)}}.monitor()
-		h.m.Restore(saved)
-		h.slots = h.m.Bind(namesOf(t, "; path=/typo", 0, 2), nil)
-		go h.m.Run(t.Context())
+		h := restarted(t, saved, namesOf(t, "; path=/typo", 0, 2), always(fine))
 		sleep(10 * time.Second)
 		h.wantAll(health.Up, "during the trial")
 		trials := h.m.Trials()
@@ -298,9 +295,7 @@ func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
 func TestEachNamePassesAnEditItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 3, always(fine))
-		old := h.slots
-		h.slots = h.m.Bind(namesOf(t, "; path=/only-first", 0, 3), nil)
-		h.m.Unbind(old)
+		h.edit(namesOf(t, "; path=/only-first", 0, 3))
 		sleep(10 * time.Second)
 		h.wantAll(health.Up, "during the trial")
 		if trials := h.m.Trials(); len(trials) != 1 || !strings.Contains(trials[0].Problem().Text, "for n1.example") {

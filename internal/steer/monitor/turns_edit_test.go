@@ -1,0 +1,101 @@
+package monitor
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/health"
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+)
+
+// This file edits and restarts the checks of names that take turns.
+
+func (h *hoster) edit(p *steer.Program) {
+	old := h.slots
+	h.slots = h.m.Bind(p, nil)
+	h.m.Unbind(old)
+}
+
+// restarted returns a new process that has saved verdicts.
+func restarted(t *testing.T, saved []SavedVerdict, p *steer.Program, reply func(int) probe.Result) *hoster {
+	h := &hoster{bench: &bench{t: t}, reply: reply}
+	h.m = options{Probe: h.probe, Options: Options{Changed: func() {}, MaxInFlight: 64, Log: slog.New(slog.DiscardHandler)}}.monitor()
+	h.m.Restore(saved)
+	h.slots = h.m.Bind(p, nil)
+	go h.m.Run(t.Context())
+	return h
+}
+
+// During a trial, a broken name stays down, and takes no other name with it.
+func TestTrialBesideABrokenName(t *testing.T) {
+	for _, names := range []int{6, 20} {
+		t.Run(fmt.Sprint(names), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := host(t, names, only(2, gateway))
+				sleep(20 * time.Second)
+				h.edit(namesOf(t, "; path=/typo", 0, names))
+				for range 45 {
+					sleep(time.Second)
+					if down, v := h.in(health.Down), h.m.Verdicts(); !slices.Equal(down, []int{2}) || v.AnyFlaky() {
+						t.Fatalf("the names %v are down, and one is flaky: %t; want only name 2 down", down, v.AnyFlaky())
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestNameThatBreaksDuringATrialLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 10, always(fine))
+		h.edit(namesOf(t, "; path=/typo", 0, 10))
+		sleep(10 * time.Second)
+		h.change(func(name int) probe.Result { return [...]probe.Result{gateway, fine}[name%2] })
+		sleep(10 * time.Second)
+		if down := h.in(health.Down); !slices.Equal(down, []int{0, 2, 4, 6, 8}) {
+			t.Errorf("the names %v are down, want the even ones", down)
+		}
+	})
+}
+
+// A restart does not undo the good probes of names that are recovering.
+func TestRecoveryContinuesAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 10, always(timedOut))
+		sleep(10 * time.Second)
+		h.change(always(fine))
+		sleep(20 * time.Second)
+		saved := h.m.Export()
+		sleep(25 * time.Second)
+		h = restarted(t, saved, namesOf(t, "", 0, 10), always(fine))
+		sleep(5 * time.Second)
+		h.wantAll(health.Up, "5 s after the restart")
+	})
+}
+
+// host= replaces several names by one, which takes the verdict of a name that works.
+func TestAddedHostInheritsTheBestVerdict(t *testing.T) {
+	for broken := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			h := host(t, 3, only(broken, gateway))
+			sleep(5 * time.Second)
+			h.edit(program(t, "v=check2; type=http; host=n7", addr(1)))
+			sleep(time.Second)
+			h.wantAll(health.Up, fmt.Sprint("after the edit, when name ", broken, " was down"))
+		})
+	}
+}
+
+func TestNameAddedWhileStoppedIsNoEdit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saved := host(t, 1, always(fine)).m.Export()
+		h := restarted(t, saved, namesOf(t, "", 1, 1), only(1, gateway))
+		sleep(5 * time.Second)
+		h.wantAll(health.Down, "although the removed name worked")
+	})
+}
