@@ -59,7 +59,7 @@ func TestDiffOfVersions(t *testing.T) {
 		`\n +api._steer, www._steer +TTL +the records' own +at most 30s\n +lb._node +probe-addr= +no +yes\n`,
 		`\n +www._steer +addresses in an answer +all +1\n`,
 		`\n +mail._check, web._check +flaky= +report +out\n`,
-		`\n +mail._check +timeout= +2s +4s\n`,
+		`\n +mail._check +timeout= +2s +6s\n`,
 		`\n +web._check +every= +10s +1s\n`,
 		`\n +web._check +host name +the address +the steered name or host\n`,
 		`\n +web._check +redirects +not followed +followed\n +web._check +rise= +2 +30\n +www._steer `,
