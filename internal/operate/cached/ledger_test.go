@@ -174,9 +174,12 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				for key, o := range was.offers {
 					n, ok := is.offers[key]
 					// An unsteered name that becomes a host, or no longer leads to one, is answered as before.
-					if ever[key] = true; (!ok || n.TTL < o.TTL || !n.Until.Equal(o.Until)) && (!key.Plain || gone(s.keeper.World(), key)) {
+					if (!ok || n.TTL < o.TTL || !n.Until.Equal(o.Until)) && (!key.Plain || gone(s.keeper.World(), key)) {
 						want = append(want, left{o.offer(key), time.Now()})
 					}
+				}
+				for key := range is.offers {
+					ever[key] = true
 				}
 				was = is
 			}
