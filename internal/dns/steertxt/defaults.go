@@ -46,7 +46,7 @@ type timing struct {
 var (
 	firstTiming = timing{every: 10 * time.Second, timeout: 2 * time.Second, fall: 3, rise: 2}
 
-	// versions is the table of defaults. docs/performance.md has the measurements behind the timings.
+	// versions is the table of defaults. docs/performance.md has the measurements for http, smtp and icmp.
 	versions = [...]defaults{
 		Version1: {
 			timings: [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},
@@ -129,11 +129,13 @@ func (c *Check) defaultFlaky() Flaky {
 // setBehaviour applies the defaults that no tag changes directly. The other tags must have been read.
 func (c *Check) setBehaviour() {
 	d := c.Version.defaults()
-	web := c.Type.protocol().class == webClass
 	c.SendsName = d.sendsName && (c.Type.Knows("host") || c.TLS != TLSNone)
 	c.Follows = d.follows && c.Type.Knows("status") && !c.ExpectsRedirect()
-	// Most senders deliver mail whatever the certificate is. A web check may be redirected to HTTPS.
-	c.DemotesExpired = d.demotesExpired && c.Type != CheckSMTP && (web || c.TLS != TLSNone) && !c.IgnoresExpiry
+	mayRedirectToTLS := c.Type.protocol().class == webClass
+	seesCertificate := c.TLS != TLSNone || mayRedirectToTLS
+	clientsVerify := c.Type != CheckSMTP // most senders deliver mail whatever the certificate is
+	expiryMatters := seesCertificate && clientsVerify && !c.IgnoresExpiry
+	c.DemotesExpired = d.demotesExpired && expiryMatters
 	c.Comeback = d.comeback
 }
 
