@@ -132,7 +132,9 @@ func (t *target) workingSibling() *target {
 		return best
 	}
 	for other := range t.turn.rota.targets {
-		works := other.checkName() == t.checkName() && other.voted() == health.Up
+		// The target of the added host= is in the rota too, but has no sentName.
+		isSibling := other.checkName() == t.checkName() && other.sentName != ""
+		works := isSibling && other.voted() == health.Up
 		if works && (best.voted() != health.Up || other.slot < best.slot) {
 			best = other
 		}

@@ -172,17 +172,34 @@ func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Tim
 	for t := range ro.due(now) {
 		f := t.fallback
 		borrows := f != nil && f.failure != "" && f.task == nil
-		if aboutMachine && borrows && (f.wasUp || !r.OK) {
+		if !aboutMachine || !borrows {
+			continue
+		}
+		brokenAlone := from.fallback.wasUp && !f.wasUp
+		if !r.OK || !brokenAlone {
 			rs.lend(t, t.borrowed(r), began, now)
 		}
 	}
 }
 
 // mayRunFallback reports whether a target on trial is probed with its previous check. In a large rota, only a few
-// names that worked are, and they lend the results to the others.
+// names are, and they lend the results to the others. They are names that worked, unless the whole machine was down.
 func (t *target) mayRunFallback() bool {
 	ro := t.turn.rota
-	return ro == nil || len(ro.targets) <= fewNames || (t.fallback.wasUp && ro.fallbacks < probe.Turns)
+	if ro == nil || len(ro.targets) <= fewNames {
+		return true
+	}
+	return ro.fallbacks < probe.Turns && (t.fallback.wasUp || !ro.workedBeforeEdit())
+}
+
+// workedBeforeEdit reports whether some target on trial passed its previous check.
+func (ro *rota) workedBeforeEdit() bool {
+	for t := range ro.targets {
+		if t.fallback != nil && t.fallback.wasUp {
+			return true
+		}
+	}
+	return false
 }
 
 // due yields the targets that need a result, because they have to wait for their turn.

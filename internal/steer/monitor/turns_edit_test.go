@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,9 @@ func restarted(t *testing.T, saved []SavedVerdict, p *steer.Program, reply func(
 	h.m = options{Probe: h.probe, Options: Options{Changed: func() {}, MaxInFlight: 64, Log: slog.New(slog.DiscardHandler)}}.monitor()
 	h.m.Restore(saved)
 	h.slots = h.m.Bind(p, nil)
-	go h.m.Run(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { h.m.Run(t.Context()) })
+	t.Cleanup(running.Wait) // the clock stops when the test ends, which would strand a probe in flight
 	return h
 }
 
@@ -97,5 +100,36 @@ func TestNameAddedWhileStoppedIsNoEdit(t *testing.T) {
 		h := restarted(t, saved, namesOf(t, "", 1, 1), only(1, gateway))
 		sleep(5 * time.Second)
 		h.wantAll(health.Down, "although the removed name worked")
+	})
+}
+
+// An earlier edit frees the low slots, so the new target comes before the ones that it replaces.
+func TestAddedHostIsOnTrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, only(7, gateway))
+		h.edit(namesOf(t, "; path=/ready", 0, 1))
+		sleep(2 * time.Second)
+		h.edit(program(t, "v=check2; type=http; path=/ready; host=n7", addr(1)))
+		sleep(10 * time.Second)
+		h.wantAll(health.Up, "during the trial")
+	})
+}
+
+// A machine that was down at the edit returns during the trial, also if it has many names.
+func TestMachineReturnsDuringATrial(t *testing.T) {
+	const names = fewNames + 1
+	// A second node passed the check before, so the edit goes on trial.
+	withSecondNode := func(tags string) *steer.Program {
+		p := namesOf(t, tags, 0, names+1)
+		p.Targets[names].Addr = addr(2)
+		return p
+	}
+	synctest.Test(t, func(t *testing.T) {
+		h := restarted(t, nil, withSecondNode(""), func(name int) probe.Result { return [...]probe.Result{timedOut, fine}[name/names] })
+		sleep(15 * time.Second)
+		h.edit(withSecondNode("; path=/typo"))
+		h.change(always(fine))
+		sleep(time.Minute)
+		h.wantAll(health.Up, "a minute after the machine came back")
 	})
 }
