@@ -473,8 +473,9 @@ fleet:
   #
   # name: The name server's name may contain letters, digits, hyphens and dots.
   #
-  # address: The name server answers queries at this IP address. You may add a port. The default
-  # port is 53.
+  # address: Clients and the other name servers reach the name server at this IP address. Behind
+  # NAT, give the public address. You may add a port. The default port is 53. For a server with
+  # IPv4 and IPv6, write [192.0.2.53, "2001:db8::53"]. See networks.md.
   #
   # site: The name server runs in this data centre. Use a name from your _site records.
   #

@@ -11,6 +11,7 @@ func TestInitServers(t *testing.T) {
 	for _, server := range []string{
 		"ns2", "ns2=192.0.2.54", "ns2=host.example@dub", "'n s=192.0.2.54@dub'", "ns2=0.0.0.0@dub", "ns2=192.0.2.53@dub", "ns2=2001:db8::1@dub",
 		"NS1.example.org=192.0.2.54@dub", "www=192.0.2.54@dub", "ns2=192.0.2.54@dub --listen 127.0.0.1:53",
+		"ns2=192.0.2.54,192.0.2.55@dub", "ns2=192.0.2.54,@dub", "ns2=2001:db8::2,192.0.2.53@dub",
 	} {
 		term.refuses(initA+"--server "+server, "valid")
 	}
@@ -21,6 +22,8 @@ func TestInitServers(t *testing.T) {
 		"test $(wc -l < a/geodns.yaml) -le 15 && stat -c %a a/fleet.key && grep ' NS \\|^ns' a/zones/* && rm -r a",
 		"600\n@ NS ns1\n@ NS ns2\n@ NS ns.example.net.\nns1 A 192.0.2.53\nns2 A 198.51.100.53")
 	term.expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
+	term.expect("bin/geodns init --dir a --server a=192.0.2.53,2001:db8::1@x --server b=2001:db8::2@y"+check+"grep '^[ab] ' a/zones/* && rm -r a",
+		"a A 192.0.2.53\na AAAA 2001:db8::1\nb AAAA 2001:db8::2")
 	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem etcd.pem cert.pem && rm -rf a",
 		"fleet.key\nxfer.key\nxfer.secret\nkey.pem\netcd.pem")
 	term.expect(initA+"> /dev/null && ls -A a/zones | LC_ALL=C sort && rm -r a", ".gitkeep\nexample.org.zone")

@@ -41,6 +41,11 @@ func newCheck() *cobra.Command {
 references between zones. With no arguments, it checks the configuration and all its
 zones.
 
+On the server, it also reports what would stop a start, such as a listen address that the
+machine lacks, or a port that another program holds. It takes the machine for the server
+if you give --user, if fleet.servers lists the machine, or if the default configuration's
+store exists. Elsewhere these are only notes, and --no-secrets omits them.
+
 The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
 invalid.`,
 		RunE: f.run,
@@ -82,7 +87,7 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	if f.revision != "" {
 		report, err = offline.CheckRevision(f.revision, options)
 	} else if len(files) == 0 {
-		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd}.Check(options)
+		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}.Check(options)
 	} else {
 		report, err = offline.Check("", files, options)
 	}
@@ -101,6 +106,19 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	}
 	failedStrictly := f.strict && report.Warnings() > 0
 	return failedIf(report.Errors() > 0 || len(report.Gaps) > 0 || failedStrictly, err)
+}
+
+// machine returns what the flags show about this machine.
+func (f *checkFlags) machine(cmd *cobra.Command) offline.Machine {
+	switch {
+	case f.noSecrets:
+		return offline.Elsewhere
+	case cmd.Flags().Changed("user"):
+		return offline.TheServer
+	case f.config == defaultConfig:
+		return offline.Installed
+	}
+	return offline.Possible
 }
 
 // options validates the flags and converts them to check.Options.

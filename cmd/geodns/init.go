@@ -63,7 +63,7 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 		"make the name server listen on this `ADDRESS:PORT`")
 	flags.StringArrayVar(&servers, "server", nil,
 		"add a name server. Write `SERVER` as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
-			"in a location that you call fra. Repeat the flag for each name server")
+			"in a location that you call fra. A server with IPv4 and IPv6 is ns1=192.0.2.53,2001:db8::53@fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80,
 		"the `PORT` for the health check of your web servers. List the web servers after the zone, as in: geodns init "+
@@ -160,7 +160,7 @@ func serversSteps(w *printer, s *starter.Setup) {
 		step("use the new file", "mv -b "+s.NewConfigFile()+" "+s.ConfigFile())
 	}
 	if len(s.Servers) > 1 {
-		step("between the servers", fmt.Sprintf("open ports %d and %d for UDP and TCP", first.At.Port(), first.Fleet().Port()))
+		step("between the servers", fmt.Sprintf("open ports %d and %d for UDP and TCP", first.Address.Port(), first.Fleet.Port()))
 		step("copy to the others", "rsync -a "+s.Dir+"/ HOST:"+s.Dir+"/")
 	}
 	if s.Configured {
@@ -169,7 +169,7 @@ func serversSteps(w *printer, s *starter.Setup) {
 		step("start each server", command("serve")+" --name NAME")
 	}
 	step("on one of them", command("promote"))
-	step("query it", fmt.Sprintf("dig @%s -p %d www.%s", first.At.Addr(), first.At.Port(), s.Zone))
+	step("query it", fmt.Sprintf("dig @%s -p %d www.%s", first.Address.Addr(), first.Address.Port(), s.Zone))
 	if s.Sign {
 		step("for the registrar", command("dnssec", "status"))
 	}

@@ -43,7 +43,8 @@ func newServe() *cobra.Command {
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "the configuration `FILE`")
 	cmd.Flags().StringVar(&o.Name, "name", "",
 		"run as the server with this `NAME` in the configuration's fleet.servers list. By default, geodns searches the list "+
-			"for the value of identity.id-server, then for the host name, and then for an address of this machine")
+			"for the value of identity.id-server, then for the host name, and then for an address of this machine. "+
+			"If none is listed, it asks the other servers, and remembers the result")
 	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this `ADDRESS:PORT` instead of the configured addresses; may be repeated")
 	cmd.Flags().StringVar(&http, "http", "",
 		"serve the HTTP endpoints, such as /metrics and /readyz, on this `ADDRESS:PORT` instead of the configured address")

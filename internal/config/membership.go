@@ -6,11 +6,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"strings"
 
 	"geodns/internal/base/lists"
 )
@@ -21,7 +18,7 @@ import (
 // MembersCatalog is the catalog of the members' zones, unless catalog.produce names one.
 const MembersCatalog = "catalog.geodns.invalid."
 
-// Membership is what Join and As derive, beside the ordinary settings.
+// Membership is what Join, Place and As derive, beside the ordinary settings.
 type Membership struct {
 	// Self is this server's name in Servers, or "" without the list.
 	Self string
@@ -32,6 +29,10 @@ type Membership struct {
 	// Primary and Leads are the arguments of As.
 	Primary string
 	Leads   bool
+
+	// Placement is set by Place. Awaited lists the listen addresses that this machine does not have, but may get.
+	Placement Placement
+	Awaited   []netip.AddrPort
 
 	// OwnListen is true if the file sets "listen".
 	OwnListen bool
@@ -49,8 +50,7 @@ func (m *Membership) IsInternal(zone string) bool { return zone == MembersCatalo
 // IsMemberKey reports whether a TSIG key is one that members use among themselves.
 func (m *Membership) IsMemberKey(name string) bool { return slices.Contains(m.MemberKeys, name) }
 
-// Join makes c the configuration of one server in fleet.servers. An empty name selects the entry by
-// identity.id-server, the host name, or an address of this machine.
+// Join makes c the configuration of one server in fleet.servers. name is as for OwnEntry.
 func (c *Config) Join(name string) error {
 	f := &c.Fleet
 	if !f.Listed() {
@@ -59,13 +59,13 @@ func (c *Config) Join(name string) error {
 		}
 		return nil
 	}
-	self, err := c.ownEntry(name)
+	self, err := c.OwnEntry(name)
 	if err != nil {
 		return err
 	}
 	f.Self, c.Site = self.Name, self.Site
 	if !f.OwnListen {
-		c.Listen = []netip.AddrPort{self.Address}
+		c.Listen = self.Addresses()
 	}
 	if f.Listen = cmp.Or(f.Listen, self.Fleet); f.Listen != self.Fleet {
 		f.Advertise = self.Fleet
@@ -140,43 +140,4 @@ func (c *Config) As(primary string, leads bool) *Config {
 	own := Secondary{Zone: f.Catalog, Primaries: []Primary{{Addr: from.Address, Key: f.MemberKeys[0], TLS: TLSOff}}}
 	c.Catalog = Catalog{Consume: append([]Secondary{own}, f.OutsideConsume...)}
 	return c
-}
-
-// ownEntry finds this server in fleet.servers.
-func (c *Config) ownEntry(name string) (*Member, error) {
-	f := &c.Fleet
-	names := lists.Map(f.Servers, func(m Member) string { return m.Name })
-	host, _ := os.Hostname()
-	short, _, _ := strings.Cut(host, ".")
-	tries := []string{name}
-	if name == "" {
-		tries = []string{strings.TrimSpace(c.Identity.IDServer), host, short}
-	}
-	for _, try := range tries {
-		if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, try) }); i >= 0 {
-			return &f.Servers[i], nil
-		}
-	}
-	listed := strings.Join(names, ", ")
-	if name != "" {
-		return nil, fmt.Errorf("fleet.servers has no entry named %q; it lists %s", name, listed)
-	}
-	local := LocalAddresses() // without them, the error asks for --name
-	own := slices.DeleteFunc(slices.Clone(f.Servers), func(m Member) bool { return !slices.Contains(local, m.Address.Addr()) })
-	if len(own) != 1 {
-		return nil, fmt.Errorf("cannot tell which entry of fleet.servers is this server: none is named %q, and %d have an address of "+
-			"this machine; run geodns serve --name with one of %s", host, len(own), listed)
-	}
-	return f.Member(own[0].Name), nil
-}
-
-// LocalAddresses returns the addresses of this machine's interfaces, or nil if they cannot be listed.
-func LocalAddresses() (list []netip.Addr) {
-	all, _ := net.InterfaceAddrs()
-	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			list = append(list, p.Addr().Unmap())
-		}
-	}
-	return list
 }

@@ -23,12 +23,7 @@ func (d *instance) configure() (*config.Config, error) {
 	if d.o.Prepare != nil {
 		d.o.Prepare(cfg)
 	}
-	if d.Settings == nil {
-		err = cfg.Join(d.o.Name)
-	} else {
-		err = cfg.Rejoin(d.Settings.Config())
-	}
-	if err != nil {
+	if err := d.join(cfg); err != nil {
 		return nil, fmt.Errorf("%s: %w", d.o.Config, err)
 	}
 	if d.o.HTTP.IsValid() {

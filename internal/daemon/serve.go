@@ -413,6 +413,7 @@ func (d *instance) bind() error {
 	var err error
 	d.server, err = server.Listen(server.Config{
 		Listen:    cfg.Listen,
+		Awaited:   cfg.Fleet.Awaited,
 		Workers:   cfg.Workers,
 		XDP:       cfg.XDP,
 		Inherited: d.inherited,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"geodns/internal/base/machine"
 	"geodns/internal/base/plain"
 )
 
@@ -45,8 +46,11 @@ func explainMissing(where string, errno syscall.Errno, at netip.AddrPort, six bo
 		return fmt.Errorf("%s: %w; this machine has no IPv6 address: remove the address from \"listen\", or use --listen 127.0.0.1:%d",
 			where, errno, at.Port())
 	}
-	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from \"listen\"",
-		where, errno)
+	remedy := `assign it to an interface, or remove the address from "listen"`
+	if inside := machine.Locate(at.Addr()).Inside; len(inside) > 0 {
+		remedy += fmt.Sprintf("; behind NAT, listen on %s instead", netip.AddrPortFrom(inside[0], at.Port()))
+	}
+	return fmt.Errorf("%s: %w; this machine does not have that address: %s", where, errno, remedy)
 }
 
 // hasIPv6 reports whether any interface has an IPv6 address.

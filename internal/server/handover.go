@@ -34,6 +34,9 @@ func (s *Server) bindAll() error {
 	}
 	for _, at := range s.cfg.Listen {
 		b, err := s.bind(at, sets*s.cfg.Workers)
+		if err != nil && slices.Contains(s.cfg.Awaited, at) && len(s.cfg.Listen) > len(s.cfg.Awaited) {
+			continue // for example, the kernel has no IPv6
+		}
 		if err != nil {
 			return err
 		}

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"geodns/internal/base/handover"
@@ -97,6 +99,7 @@ func (s *Server) bindOnce(at netip.AddrPort, workers int) (_ *binding, err error
 		}
 	}()
 	lc := net.ListenConfig{KeepAlive: -1} // idle connections close long before a keepalive is due
+	lc.Control = func(_, _ string, c syscall.RawConn) error { return s.allowAwaited(c, at) }
 	lc.SetMultipathTCP(false)
 	l, err := s.cfg.Inherited.Listener(handover.Name("tcp", at), func() (net.Listener, error) {
 		return lc.Listen(context.Background(), network("tcp", at), at.String())
@@ -108,7 +111,7 @@ func (s *Server) bindOnce(at netip.AddrPort, workers int) (_ *binding, err error
 	reportUnread(b.tcp)
 	b.addr = netip.AddrPortFrom(at.Addr(), uint16(b.tcp.Addr().(*net.TCPAddr).Port))
 	lc = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return controlUDP(c, at.Addr(), s.log)
+		return cmp.Or(s.allowAwaited(c, at), controlUDP(c, at.Addr(), s.log))
 	}}
 	if workers > 0 {
 		b.inherit(s.cfg.Inherited, workers)
@@ -131,6 +134,14 @@ func (s *Server) bindOnce(at netip.AddrPort, workers int) (_ *binding, err error
 		}
 	}
 	return b, nil
+}
+
+// allowAwaited lets a socket bind an address in Config.Awaited. The option covers IPv6 too.
+func (s *Server) allowAwaited(c syscall.RawConn, at netip.AddrPort) error {
+	if !slices.Contains(s.cfg.Awaited, at) {
+		return nil
+	}
+	return osfile.Control(c, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1) })
 }
 
 // inherit takes up to n UDP sockets from the previous process. During an upgrade it takes all of

@@ -22,19 +22,7 @@ func WhoHolds(proto string, addr netip.AddrPort) string {
 }
 
 func holdersIn(procfs, proto string, addr netip.AddrPort) string {
-	sockets := map[string]socket{} // keyed by the symlink target in /proc/PID/fd
-	for _, table := range []string{proto, proto + "6"} {
-		f, err := os.Open(filepath.Join(procfs, "self", "net", table))
-		if err != nil {
-			continue // IPv6 may be disabled
-		}
-		for _, s := range readSockets(f, proto == "tcp") {
-			if s.holds(addr) {
-				sockets["socket:["+s.inode+"]"] = s
-			}
-		}
-		f.Close()
-	}
+	sockets := socketsOn(procfs, proto, addr)
 	if len(sockets) == 0 {
 		return ""
 	}
@@ -48,6 +36,24 @@ func holdersIn(procfs, proto string, addr netip.AddrPort) string {
 	}
 	slices.Sort(users)
 	return "a process owned by user " + strings.Join(slices.Compact(users), ", ") + " (run as root to identify the process)"
+}
+
+// socketsOn returns the sockets that prevent binding addr, keyed by the symlink target in /proc/PID/fd.
+func socketsOn(procfs, proto string, addr netip.AddrPort) map[string]socket {
+	sockets := map[string]socket{}
+	for _, table := range []string{proto, proto + "6"} {
+		f, err := os.Open(filepath.Join(procfs, "self", "net", table))
+		if err != nil {
+			continue // IPv6 may be disabled
+		}
+		for _, s := range readSockets(f, proto == "tcp") {
+			if s.holds(addr) {
+				sockets["socket:["+s.inode+"]"] = s
+			}
+		}
+		f.Close()
+	}
+	return sockets
 }
 
 // socket is a line of /proc/net/{udp,udp6,tcp,tcp6} (proc_pid_net(5)).

@@ -32,6 +32,8 @@ type Config struct {
 	// Listen holds the addresses for UDP and TCP. Port 0 picks a port that is free for both; see
 	// Server.Addrs.
 	Listen []netip.AddrPort
+	// Awaited lists the addresses in Listen that the machine does not have. They are bound in case it gets them.
+	Awaited []netip.AddrPort
 	// ListenTLS holds the addresses for queries (RFC 7858) and transfers (RFC 9103) over TLS; see
 	// Server.TLSAddrs. Certificate is used until SetCertificate replaces it.
 	ListenTLS   []netip.AddrPort

@@ -36,7 +36,7 @@ var mayImport = map[string][]string{
 	"internal/steer/tables":     {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer"},
 	"internal/steer/world":      {"dns/wire", "dns/zone", "steer", "health"},
 	"internal/resolver":         {"geo/place", "dns/wire", "dns/zone", "steer/world", "steer", "dns/steertxt", "dns/dnssec", "dns/catalog", "steer/report"},
-	"internal/server":           {"base/lists", "base/osfile", "base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/dnstap", "server/rrl", "server/verified", "server/xdp", "base/handover", "base/plain", "base/problem"},
+	"internal/server":           {"base/machine", "base/lists", "base/osfile", "base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/dnstap", "server/rrl", "server/verified", "server/xdp", "base/handover", "base/plain", "base/problem"},
 	"internal/base/handover":    {"base/osfile"},
 	"internal/server/dnstap":    {"base/due", "base/osfile", "config", "dns/wire"},
 	"internal/server/cookie":    nil,
@@ -81,7 +81,7 @@ var mayImport = map[string][]string{
 	"internal/operate/review":   {"base/lists", "dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias", "base/mistake", "dns/steertxt"},
 	"internal/operate/drill":    {"base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
-	"internal/cluster/fleet":    {"base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
+	"internal/cluster/fleet":    {"cluster/rollcall", "base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
 	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire"},
 	"internal/operate/check":    {"base/lists", "base/osfile", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias", "base/mistake"},
 	"internal/resolver/explain": {"control", "base/lists", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias", "dns/dnsclient"},
@@ -119,7 +119,7 @@ var mayImport = map[string][]string{
 	"internal/base/due":             nil,
 	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/problem", "control", "transfer", "transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "cluster/fleet", "steer/monitor", "steer/world", "steer/report"},
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "control", "steer/world"},
-	"internal/config":               {"base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
+	"internal/config":               {"base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
 
 	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
@@ -129,6 +129,8 @@ var mayImport = map[string][]string{
 
 	// The owners in a running server. Each calls only those that the package comment of owners lists before it.
 	"internal/owners":                    {"owners/aliases", "base/limit", "change/publish", "owners/settings", "change/zonedir", "steer/conditions", "steer/world"},
+	"internal/base/machine":              {},
+	"internal/cluster/rollcall":          {"base/lists", "config"},
 	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control"},
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},
 	"internal/owners/member":             {"owners/risk", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},
@@ -137,7 +139,7 @@ var mayImport = map[string][]string{
 	"internal/owners/persist":            {"base/due", "base/plain", "base/problem", "owners", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
 	"internal/owners/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer", "transfer/converge", "transfer/fetch", "transfer/notify", "transfer/report", "transfer/send", "change/update", "owners/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer", "steer/world", "zonestore", "dns/dnssec"},
 	"internal/owners/secondary":          {"base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer/fetch", "transfer/refresh", "transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "cluster/role", "dns/lineage"},
-	"internal/owners/settings":           {"base/guard", "change/publish", "transfer", "transfer/fetch", "transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "cluster/role"},
+	"internal/owners/settings":           {"base/machine", "base/guard", "change/publish", "transfer", "transfer/fetch", "transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "cluster/role"},
 	"internal/owners/versions":           {"owners/risk", "base/atomicfile", "base/plain", "owners/files", "owners/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "dns/dnssec", "owners/settings", "steer/world", "dns/alias", "dns/steertxt"},
 	"internal/daemon/probing":            {"base/problem", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
 	"internal/daemon/process":            {"base/due", "config", "server"},
@@ -145,7 +147,7 @@ var mayImport = map[string][]string{
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet"},
 	"internal/tools/backup":              {"base/atomicfile", "config", "control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},
-	"internal/operate/offline":           {"change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake"},
+	"internal/operate/offline":           {"base/machine", "cluster/rollcall", "server", "change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake"},
 	"internal/server/certs":              {"base/bulk", "config", "server", "control", "base/problem"},
 	"internal/owners/risk":               {"base/plain", "base/problem", "owners", "change/publish", "owners/settings", "change/zonedir", "config", "dns/alias", "dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer", "steer/world", "base/mistake"},
 	"internal/operate/inspect":           {"owners", "change/publish", "owners/risk", "change/zonedir", "dns/alias", "dns/steertxt", "dns/zone", "dns/wire", "operate/check", "operate/forecast", "operate/offline", "operate/review", "steer", "steer/world", "base/lists", "base/mistake"},
@@ -169,7 +171,7 @@ var mayImport = map[string][]string{
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},
-	"internal/tools/starter": {"base/atomicfile", "config"},
+	"internal/tools/starter": {"base/lists", "base/machine", "base/atomicfile", "config"},
 
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.

@@ -122,6 +122,7 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 		return nil, fmt.Errorf("cannot use fleet.key-file: %w", err)
 	}
 	f.transport = openTransport(o.Config.Listen, o.Config.Address(), inherited, &f.problems)
+	f.transport.members.Store(&o.Config)
 	return f, nil
 }
 
@@ -225,6 +226,7 @@ func (f *Fleet) Reconfigure(c config.Fleet, site string) {
 	if f == nil || f.setKeys(c.Keys) != nil {
 		return
 	}
+	f.transport.members.Store(&c)
 	moved := false
 	f.locked(func() {
 		f.setJoin(c.Join)

@@ -16,6 +16,8 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
+	"geodns/internal/cluster/rollcall"
+	"geodns/internal/config"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -59,6 +61,7 @@ type transport struct {
 	tcp               net.Listener
 	bound             atomic.Bool // udp and tcp are set
 	dialer            dialer
+	members           atomic.Pointer[config.Fleet] // for roll calls
 	problems          *problems
 	packets           chan *memberlist.Packet
 	streams           chan net.Conn
@@ -77,6 +80,7 @@ func openTransport(listen, advertise netip.AddrPort, inherited *handover.Sockets
 	t := &transport{listen: listen, advertise: advertise, problems: p, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	t.dialer = &net.Dialer{LocalAddr: &net.TCPAddr{IP: listen.Addr().AsSlice()}} // the address that peers' firewalls allow
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.members.Store(&config.Fleet{})
 	t.bind(inherited)
 	return t
 }
@@ -137,6 +141,12 @@ func (t *transport) readPackets() {
 			continue
 		}
 		t.received.Add(uint64(n))
+		if rollcall.IsCall(buf[:n]) {
+			if !rollcall.Repeat(t.members.Load(), buf[:n], t.udp.WriteToUDPAddrPort) {
+				t.problems.reject(wrongKey, from.String())
+			}
+			continue
+		}
 		if buf[0] != encryptionVersion {
 			t.problems.reject(junk, from.String())
 			continue

@@ -11,7 +11,8 @@ import (
 // Member is an entry of fleet.servers.
 type Member struct {
 	Name string
-	Addr netip.Addr
+	// Second is zero unless the member has both families.
+	Addr, Second netip.Addr
 }
 
 // namesHost reports whether a host, given as text, is named after the member.
@@ -25,7 +26,7 @@ func (c *checker) fleetAddresses(servers []recID) {
 	var strangers []recID
 	for _, r := range servers {
 		addrs := c.z.addressesOf(c.z.data(r))
-		answersThere := func(m Member) bool { return slices.Contains(addrs, m.Addr) }
+		answersThere := func(m Member) bool { return slices.Contains(addrs, m.Addr) || slices.Contains(addrs, m.Second) }
 		unused = slices.DeleteFunc(unused, answersThere)
 		if !slices.ContainsFunc(c.o.Fleet, answersThere) {
 			strangers = append(strangers, r)

@@ -67,6 +67,10 @@ func (s Source) Check(o check.Options) (check.Report, error) {
 			return check.Report{}, err
 		}
 	}
+	if s.Machine != Elsewhere {
+		_, noStore := os.Stat(cfg.Store)
+		c.start(cfg, s.Machine == TheServer || (s.Machine == Installed && noStore == nil))
+	}
 	report, err := c.run(cfg, o)
 	report.Gaps = emptySubmodules(cfg)
 	return report, err
@@ -197,7 +201,7 @@ func JudgeBy(cfg *config.Config, o *check.Options) {
 	o.Signing = cfg
 	o.Policy = cfg.Mistakes()
 	for _, m := range cfg.Fleet.Servers {
-		o.Fleet = append(o.Fleet, check.Member{Name: m.Name, Addr: m.Address.Addr().Unmap()})
+		o.Fleet = append(o.Fleet, check.Member{Name: m.Name, Addr: m.Address.Addr().Unmap(), Second: m.Second.Addr().Unmap()})
 	}
 }
 

@@ -38,6 +38,20 @@ type Files struct {
 	rankings *steer.Rankings
 }
 
+// Machine is what the caller knows of the machine that it runs on.
+type Machine int
+
+const (
+	// Elsewhere is not the server.
+	Elsewhere Machine = iota
+	// Possible is the server if fleet.servers lists it.
+	Possible
+	// Installed has the configuration at the server's path. It is also the server if the store exists.
+	Installed
+	// TheServer is the server.
+	TheServer
+)
+
 // Source is a configuration file.
 type Source struct {
 	Path string
@@ -45,6 +59,8 @@ type Source struct {
 	NoSecrets bool
 	// Etcd lets Check contact the servers in fleet.etcd.
 	Etcd bool
+	// Machine decides whether Check looks for what would stop a start here.
+	Machine Machine
 	// Like, if not nil, supplies the geolocation data if its files have the same content.
 	Like *Files
 

@@ -329,6 +329,9 @@ func (ob *observer) address(apex []byte, a netip.Addr, check func(netip.AddrPort
 	if ob.settings.OwnAddresses()(a) {
 		return verdict{is: yes}
 	}
+	if m := ob.settings.Config().Fleet.MemberWith(a); m != nil {
+		a = m.Address.Addr() // this server may lack the member's other family
+	}
 	to, _ := ob.portOf(apex, a)
 	return check(to)
 }

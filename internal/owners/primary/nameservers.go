@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"geodns/internal/base/guard"
-	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/notify"
@@ -146,7 +145,7 @@ func (s *selector) addresses(host string) lookup {
 // fleet.servers, whose primary notifies the others.
 func (s *selector) covered(z *zone.Zone, a netip.Addr) bool {
 	listed := s.pr.Settings.Zones().Zone(z.Apex()).Notify
-	member := slices.ContainsFunc(s.pr.Settings.Config().Fleet.Servers, func(m config.Member) bool { return m.Address.Addr() == a })
+	member := s.pr.Settings.Config().Fleet.MemberWith(a) != nil
 	return member || s.isOwn(a) || slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a })
 }
 

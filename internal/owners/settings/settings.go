@@ -5,11 +5,13 @@ package settings
 import (
 	"cmp"
 	"crypto/tls"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/base/machine"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
 	"geodns/internal/cluster/role"
@@ -153,11 +155,7 @@ func (c *Current) SourceFor(to netip.Addr) netip.Addr {
 	if a := c.Config().Transfer.Source.For(to); a.IsValid() {
 		return a
 	}
-	listen := make(config.Sources, 0, 8)
-	for _, at := range c.Start.Listen {
-		listen = append(listen, at.Addr().Unmap())
-	}
-	return listen.For(to)
+	return c.Start.ListenSources(c.Config().Fleet.MemberWith(to) != nil).For(to)
 }
 
 // OwnAddresses returns a function that reports whether an address belongs to this server.
@@ -169,8 +167,9 @@ func (c *Current) OwnAddresses() func(netip.Addr) bool {
 		everywhere = everywhere || at.Addr().IsUnspecified()
 	}
 	if everywhere {
-		own = append(own, config.LocalAddresses()...)
+		own = append(own, machine.Addresses()...)
 	}
+	own = slices.AppendSeq(own, maps.Keys(c.Start.Fleet.Placement)) // these may be behind NAT
 	return func(a netip.Addr) bool { return slices.Contains(own, a) }
 }
 

@@ -165,11 +165,11 @@ func (a *archive) addTree(path string) error {
 	return err
 }
 
-// omits reports whether a path is the query log, or a record of what was answered, sent or taken out of routing,
-// which a restore would make false.
+// omits reports whether a path is the query log, the machine's name, or a record of what was answered, sent or
+// taken out of routing, which a restore would make false.
 func (a *archive) omits(path string) bool {
 	c := a.config
-	omitted := []string{c.Dnstap.File, c.Store + ".answers", c.Store + ".notified", cmp.Or(c.Store, c.Control) + ".withdrawn"}
+	omitted := []string{c.Dnstap.File, c.NameFile(), c.Store + ".answers", c.Store + ".notified", cmp.Or(c.Store, c.Control) + ".withdrawn"}
 	return slices.Contains(omitted, path)
 }
 

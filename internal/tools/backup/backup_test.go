@@ -14,7 +14,7 @@ import (
 func TestStateOfThisMachineIsOmitted(t *testing.T) {
 	dir := resolved(t.TempDir())
 	store := filepath.Join(dir, "geodns.db")
-	for suffix, want := range map[string]bool{".answers": false, ".notified": false, ".withdrawn": false, ".notes": true} {
+	for suffix, want := range map[string]bool{".answers": false, ".name": false, ".notified": false, ".withdrawn": false, ".notes": true} {
 		if err := os.WriteFile(store+suffix, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -5,43 +5,85 @@ import (
 	"net/netip"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/config"
 )
 
 // Server is an entry of fleet.servers.
-type Server struct {
-	Name, Site string
-	At         netip.AddrPort
-}
+type Server = config.Member
 
-// AddServer adds an entry that is written as NAME=ADDRESS[:PORT]@SITE. Zone must be set.
+// AddServer adds an entry that is written as NAME=ADDRESS[,ADDRESS]@SITE. An address may have a port. Zone must be set.
 func (s *Setup) AddServer(text string) error {
 	const label = `[a-z]([a-z0-9-]{0,61}[a-z0-9])?`
 	name, rest, _ := strings.Cut(strings.ToLower(text), "=")
-	address, site, _ := strings.Cut(rest, "@")
-	x := Server{Name: strings.TrimSuffix(name, "."), Site: site}
-	if a, err := netip.ParseAddr(address); err == nil {
-		x.At = netip.AddrPortFrom(a, 53)
-	} else {
-		x.At, _ = netip.ParseAddrPort(address) // checked below
-	}
-	if !regexp.MustCompile(`^`+label+`(\.[a-z0-9-]+)*@`+label+`$`).MatchString(x.Name+"@"+site) || len(x.Name) > 50 ||
-		!IsHost(x.At.Addr()) || x.At.Port() == 0 {
+	addresses, site, _ := strings.Cut(rest, "@")
+	first, second, hasSecond := strings.Cut(addresses, ",")
+	x := Server{Name: strings.TrimSuffix(name, "."), Site: site, Address: serverAddress(first), Second: serverAddress(second)}
+	validNames := len(x.Name) <= 50 && regexp.MustCompile(`^`+label+`(\.[a-z0-9-]+)*@`+label+`$`).MatchString(x.Name+"@"+site)
+	if !validNames || !x.Address.IsValid() {
 		return fmt.Errorf("--server %q is invalid: expected NAME=ADDRESS@SITE with an IP address, such as ns1=192.0.2.53@fra", text)
 	}
+	if hasSecond && (!x.Second.IsValid() || x.Second.Addr().Is4() == x.Address.Addr().Is4()) {
+		return fmt.Errorf("--server %q is invalid: expected one IPv4 and one IPv6 address, such as ns1=192.0.2.53,2001:db8::53@fra", text)
+	}
 	for _, other := range s.Servers {
-		switch {
-		case s.Host(other) == s.Host(x), other.At == x.At, other.Fleet() == x.Fleet():
+		if s.Host(other) == s.Host(x) || collide(x, other) {
 			return fmt.Errorf("--server %q is invalid: %s has the same name or address; give each server its own", text, other.Name)
-		case other.At.Addr().Is4() != x.At.Addr().Is4():
-			return fmt.Errorf("--server %q is invalid: use either IPv4 or IPv6 for all servers", text)
 		}
 	}
 	if s.Host(x) == "www" {
 		return fmt.Errorf("--server %q is invalid: www is the name of the web servers; choose another, such as ns1", text)
 	}
 	s.Servers = append(s.Servers, x)
+	shared := slices.Clone(s.Servers) // the file keeps the order in which the addresses were given
+	if !config.ShareFamily(shared) {
+		return fmt.Errorf("--server %q is invalid: all servers must share either IPv4 or IPv6; "+
+			"a server can have both, as in ns1=192.0.2.53,2001:db8::53@fra", text)
+	}
+	for i, m := range shared {
+		s.Servers[i].Fleet = fleetAddress(m.Address)
+	}
 	return nil
+}
+
+// serverAddress parses a host's address with an optional port. The result is zero if the text is invalid.
+func serverAddress(text string) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(text) // checked below
+	if a, err := netip.ParseAddr(text); err == nil {
+		at = netip.AddrPortFrom(a, 53)
+	}
+	if !IsHost(at.Addr()) || at.Port() == 0 {
+		return netip.AddrPort{}
+	}
+	return at
+}
+
+// collide reports whether two servers would need the same port at the same address.
+func collide(a, b Server) bool {
+	return slices.ContainsFunc(a.Addresses(), func(x netip.AddrPort) bool {
+		return slices.ContainsFunc(b.Addresses(), func(y netip.AddrPort) bool { return fleetAddress(x) == fleetAddress(y) })
+	})
+}
+
+// AddressText returns the value of "address" in a server's entry.
+func (s *Setup) AddressText(x Server) string {
+	texts := lists.Map(x.Addresses(), func(at netip.AddrPort) string {
+		switch {
+		case at.Port() != 53:
+			return strconv.Quote(at.String())
+		case at.Addr().Is6():
+			return strconv.Quote(at.Addr().String())
+		}
+		return at.Addr().String()
+	})
+	if len(texts) == 1 {
+		return texts[0]
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
 }
 
 // IsHost reports whether an address is suitable for an address record.
@@ -63,9 +105,9 @@ func (s *Setup) Host(x Server) string {
 // HasRecord reports whether a server's address belongs into the zone.
 func (s *Setup) HasRecord(x Server) bool { return !strings.HasSuffix(s.Host(x), ".") }
 
-// Fleet returns where the server meets the others. Servers on different high ports can share an address.
-func (x Server) Fleet() netip.AddrPort {
-	return netip.AddrPortFrom(x.At.Addr(), derivedPort(x.At.Port(), 2701, 7946))
+// fleetAddress returns where a server meets the others. Servers on different high ports can share an address.
+func fleetAddress(dns netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(dns.Addr(), derivedPort(dns.Port(), 2701, 7946))
 }
 
 // derivedPort returns a high DNS port plus an offset, or else the usual port.

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"text/template"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/machine"
 	"geodns/internal/config"
 )
 
@@ -77,7 +77,7 @@ func (s *Setup) HTTP() string {
 func (s *Setup) Write() error {
 	switch {
 	case len(s.Servers) > 0:
-		s.Listen = s.Servers[0].At
+		s.Listen = s.Servers[0].Address
 	case s.Listen.IsValid():
 	case s.System:
 		// 0.0.0.0:53 would clash with a local resolver, such as systemd-resolved.
@@ -156,10 +156,7 @@ func machineAddress(six bool) netip.Addr {
 	if six {
 		best = netip.IPv6Loopback()
 	}
-	list, _ := net.InterfaceAddrs() // loopback will do
-	for _, entry := range list {
-		p, _ := netip.ParsePrefix(entry.String())
-		a := p.Addr()
+	for _, a := range machine.Addresses() {
 		usable := a.IsGlobalUnicast() && a.Is6() == six
 		better := best.IsLoopback() || (best.IsPrivate() && !a.IsPrivate())
 		if usable && better {

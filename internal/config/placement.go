@@ -1,0 +1,109 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/machine"
+	"geodns/internal/base/plain"
+)
+
+// An entry of fleet.servers says where others reach a server. This file derives where it listens and sends from.
+
+// Placement holds the location of each address of this server's entry.
+type Placement map[netip.Addr]machine.Location
+
+// Place adapts the listen addresses that Join has derived to this machine. A reload passes the running
+// server's placement as known, so that a change of the interfaces does not ask for a restart.
+func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location) {
+	f := &c.Fleet
+	self := f.Member(f.Self)
+	if self == nil {
+		return
+	}
+	f.Placement = Placement{}
+	for _, at := range self.Addresses() {
+		where, ok := known[at.Addr()]
+		if !ok {
+			where = locate(at.Addr())
+		}
+		f.Placement[at.Addr()] = where
+		if where.Absent && !f.OwnListen {
+			c.listenInside(at, where.Inside, at == self.Second)
+		}
+	}
+	behindNAT := len(f.Placement[self.Fleet.Addr()].Inside) > 0
+	if behindNAT && f.Listen == self.Fleet {
+		f.Listen = f.AnyAddress(self.Fleet.Port())
+		f.Advertise = self.Fleet
+	}
+}
+
+// listenInside adds the addresses at which traffic for an absent address arrives. The absent one stays in the
+// list, because it may be assigned later.
+func (c *Config) listenInside(absent netip.AddrPort, inside []netip.Addr, second bool) {
+	if len(inside) == 0 && !second {
+		return // the network is not up, so the start fails and is repeated
+	}
+	c.Fleet.Awaited = append(c.Fleet.Awaited, absent)
+	for _, a := range inside {
+		c.Listen = lists.AppendNew(c.Listen, netip.AddrPortFrom(a, absent.Port()))
+	}
+}
+
+// AnyAddress returns the wildcard address of the family that the members use.
+func (f *Fleet) AnyAddress(port uint16) netip.AddrPort {
+	if f.Servers[0].Fleet.Addr().Is4() {
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), port)
+	}
+	return netip.AddrPortFrom(netip.IPv6Unspecified(), port)
+}
+
+// PlacementNotes explains each address of this server's entry that the machine does not have.
+func (f *Fleet) PlacementNotes() (notes []string) {
+	for _, at := range f.Awaited {
+		note := fmt.Sprintf("%s, the address of %s, is not on this machine", at.Addr(), f.Self)
+		if inside := f.Placement[at.Addr()].Inside; len(inside) > 0 {
+			note += ", so the server expects NAT, and also listens on " + plain.Join(lists.Strings(inside), "and")
+		} else {
+			note += ", which has no route for it either; the server answers there once the address is assigned"
+		}
+		notes = append(notes, note)
+	}
+	return notes
+}
+
+// ListenSources returns the listen addresses that can be the source of traffic to a server, the best one
+// first. Traffic to a member leaves from this server's own address, whatever comes first in "listen".
+func (c *Config) ListenSources(toMember bool) Sources {
+	var own, others Sources
+	for a, where := range c.Fleet.Placement {
+		if toMember && !where.Absent {
+			own = append(own, a)
+		}
+	}
+	for _, at := range c.Listen {
+		switch a := at.Addr().Unmap(); {
+		case slices.Contains(c.Fleet.Awaited, at):
+		case toMember && c.Fleet.Placement.isInside(a):
+			own = append(own, a)
+		default:
+			others = append(others, a)
+		}
+	}
+	if len(own) > 0 {
+		return own
+	}
+	return others
+}
+
+func (p Placement) isInside(a netip.Addr) bool {
+	for _, where := range p {
+		if slices.Contains(where.Inside, a) {
+			return true
+		}
+	}
+	return false
+}

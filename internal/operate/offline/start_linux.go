@@ -1,0 +1,80 @@
+package offline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/base/machine"
+	"geodns/internal/cluster/rollcall"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server"
+)
+
+// rollCallWait is how long a check asks the other members for this server's name.
+const rollCallWait = 2 * time.Second
+
+// start reports what would keep the server from starting on this machine. Each obstacle is an error if the
+// machine is known to be the server, and otherwise a note, because a laptop or a CI job may check the same file.
+func (c *configCheck) start(loaded *config.Config, isServer bool) {
+	cfg := new(*loaded) // Join would change what the other checks see
+	key := "listen"
+	if f := &cfg.Fleet; f.Listed() {
+		name, ok := c.ownName(cfg, isServer)
+		if !ok || cfg.Join(name) != nil {
+			return
+		}
+		cfg.Place(nil, machine.Locate)
+		c.notes = append(c.notes, f.PlacementNotes()...)
+		// Every machine has the loopback addresses of a fleet for experiments.
+		isServer = isServer || !f.Member(name).Address.Addr().IsLoopback()
+		if !f.OwnListen {
+			key = "fleet.servers"
+		}
+	}
+	report := func(key string, obstacle error) {
+		switch {
+		case obstacle == nil:
+		case isServer:
+			c.fail(key, "the server would not start: "+obstacle.Error())
+		default:
+			c.notes = append(c.notes, "the server would not start on this machine: "+obstacle.Error())
+		}
+	}
+	awaited := func(at netip.AddrPort) bool { return slices.Contains(cfg.Fleet.Awaited, at) }
+	for _, at := range slices.DeleteFunc(slices.Clone(cfg.Listen), awaited) {
+		report(key, cmp.Or(server.Obstacle("tcp", at), server.Obstacle("udp", at)))
+	}
+	for _, at := range cfg.TLS.Listen {
+		report("tls.listen", server.Obstacle("tcp", at))
+	}
+}
+
+// ownName finds this machine's entry as the server would. Only a server asks the other members.
+func (c *configCheck) ownName(cfg *config.Config, isServer bool) (name string, ok bool) {
+	self, unknown := cfg.OwnEntry("")
+	if unknown == nil {
+		return self.Name, true
+	}
+	if !isServer || !errors.Is(unknown, config.ErrUnknownEntry) {
+		return "", false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), rollCallWait)
+	defer cancel()
+	name, err := rollcall.Ask(ctx, &cfg.Fleet)
+	if errors.Is(err, rollcall.ErrNoAnswer) { // otherwise the port is in use, probably by the running server
+		c.fail("fleet.servers", fmt.Sprintf("the server would not start: %v, and %v; %s", unknown, err, cfg.NameRemedy()))
+	}
+	return name, err == nil
+}
+
+// fail adds an error at a key of the configuration file.
+func (c *configCheck) fail(key, text string) {
+	line, column := config.Position(c.config, key)
+	c.found = append(c.found, fileFinding(c.config, line, column, zonefile.Error, "configuration", text))
+}

@@ -1,0 +1,112 @@
+package takeover
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+// newRented returns one machine with only private addresses, and the public address that it lacks.
+func newRented(t *testing.T) (m *machine, public string) {
+	if target.Kind != harness.Geodns {
+		t.Skip("only geodns has fleet.servers")
+	}
+	harness.NeedsNamespaces(t)
+	c := &cluster{TB: t, id: int(networks.Add(1)%250 + 1)}
+	var err error
+	c.binary, err = filepath.Abs(target.Binary)
+	c.must(err)
+	c.dir, err = os.MkdirTemp("", "rented")
+	c.must(err)
+	t.Cleanup(func() { _ = os.RemoveAll(c.dir) })
+	m = c.newMachine(1)
+	harness.WriteTinyDatabase(t, m.path("etc/geodns/world.mmdb"))
+	m.write("etc/geodns/fleet.key", secret+"\n")
+	m.write("etc/geodns/zones/shop.example.zone", zoneText)
+	return m, c.address(9)
+}
+
+func (m *machine) configureRented(more string) {
+	m.write(configFile, fmt.Sprintf("http: ''\nworkers: 1\nstore: %s/geodns.db\ncontrol: %s\ngeo: {database: world.mmdb}\n%s\n",
+		m.path(storeDir), m.path("socket"), more))
+}
+
+// oneMember returns the settings of a fleet with one member. known lets the server find its entry by itself.
+func oneMember(address string, known bool) string {
+	text := fmt.Sprintf("fleet: {key-file: fleet.key, servers: [{name: rented, address: %s, site: fra}]}", address)
+	if known {
+		text += "\nidentity: {id-server: rented}"
+	}
+	return text
+}
+
+// geodns check fails on the server exactly if the start would.
+func TestCheckFindsWhatStopsTheStart(t *testing.T) {
+	t.Parallel()
+	m, public := newRented(t)
+	var resolver *os.File
+	m.site.Within(func() error {
+		l, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 53), Port: 53})
+		if err == nil {
+			resolver, err = l.File()
+			_ = l.Close()
+		}
+		return err
+	})
+	defer resolver.Close()
+	for _, tt := range []struct{ settings, want string }{
+		{fmt.Sprintf(`listen: ["%s:53"]`, public), "behind NAT, listen on " + m.addr + ":53"},
+		{`listen: ["0.0.0.0:53"]`, "address already in use"},
+		{`listen: ["[2001:db8::53]:53"]`, "cannot listen on [2001:db8::53]:53"},
+		{oneMember("192.0.2.53", true), "does not have that address"}, // the machine has no route there
+		{oneMember("192.0.2.53", false), "write this server's name into"},
+	} {
+		m.configureRented(tt.settings)
+		out, err := m.geodns("check", "--user", "root")
+		if err == nil || !strings.Contains(out, tt.want) {
+			t.Errorf("%s: check gives %v and prints %q, want it to fail with %q", tt.settings, err, out, tt.want)
+		}
+		if out, err := m.geodns("serve"); err == nil || !strings.Contains(out, tt.want) {
+			t.Errorf("%s: serve gives %v, want it to fail with %q", tt.settings, err, tt.want)
+		}
+		if _, err := m.geodns("check", "--no-secrets"); err != nil {
+			t.Errorf("%s: got %v, want a check on another machine to pass", tt.settings, err)
+		}
+	}
+}
+
+// A member answers at its private addresses, and at its public address once the machine gets that.
+func TestAddressArrivesLate(t *testing.T) {
+	t.Parallel()
+	m, public := newRented(t)
+	m.configureRented(oneMember(public, true))
+	m.startServer()
+	answersAt := func(address string) {
+		t.Helper()
+		for _, network := range []string{"udp", "tcp"} {
+			m.c.await("the server answers at "+address+" over "+network, func() error {
+				_, _, err := (&dns.Client{Net: network}).Exchange(new(dns.Msg).SetQuestion(origin, dns.TypeSOA), address+":53")
+				return err
+			})
+		}
+	}
+	answersAt(m.addr)
+	answersAt(strings.TrimSuffix(m.addr, "0") + "5")
+	if out, err := m.geodns("check", "--user", "root"); err != nil || !strings.Contains(out, "expects NAT") {
+		t.Errorf("beside the running server, check gives %v and prints %q; want only a note about NAT", err, out)
+	}
+
+	m.site.IP("address add " + public + "/32 dev uplink")
+	harness.MustRun(t, "ip", "route", "add", public, "via", m.addr)
+	answersAt(public)
+	if out, err := m.geodns("reload"); err != nil || strings.Contains(out, "restart") {
+		t.Errorf("reload gives %v and prints %q, want no request for a restart", err, out)
+	}
+}
