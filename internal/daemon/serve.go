@@ -8,9 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"net/netip"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
-	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/standby"
@@ -26,14 +23,11 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/daemon/probing"
 	"geodns/internal/daemon/process"
-	"geodns/internal/dns/zone"
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/api"
-	"geodns/internal/operate/inspect"
 	"geodns/internal/operate/overview"
 	"geodns/internal/operate/web"
 	"geodns/internal/owners"
-	"geodns/internal/owners/aliases"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/geography"
 	"geodns/internal/owners/keys"
@@ -44,11 +38,8 @@ import (
 	"geodns/internal/owners/secondary"
 	"geodns/internal/owners/settings"
 	"geodns/internal/server"
-	"geodns/internal/steer"
-	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
-	"geodns/internal/transfer/send"
 )
 
 // Options configures a server.
@@ -172,73 +163,6 @@ func (d *instance) prepare() (err error) {
 	d.geography.Config = d.Settings.Config
 	d.shared.geography = d.geography.TableKeeper
 	return d.fatalDuringUpgrade(err)
-}
-
-// connect creates the owners that need the store.
-func (d *instance) connect() {
-	cfg := d.Settings.Start
-	d.primary = primary.New(&d.Parts, d.store)
-	d.secondary = secondary.New(&d.Parts, d.store)
-	configuration := files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}
-	d.files = files.New(&d.Parts, configuration, &d.shared.reloads, d.store, d.primary, d.secondary)
-	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
-	d.files.Removed = d.judge.Removed
-	d.Conditions = conditions.New(d.World, conditions.Options{
-		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
-		Probes: d.probes.Results(cfg.StartWait),
-		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
-	})
-	d.Conditions.ShareLoads(d.probes.Fleet)
-	d.keys = keys.New(keys.Uses{Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused}, d.store.DB != nil)
-	d.keys.Reread = d.files.RereadAll
-	d.keys.Notify = d.primary.Notify
-	d.keys.NewStore = d.store.New
-	d.Dir.HasDS = d.keys.HasDS
-	d.Publisher = publish.New(d.Conditions, publish.Options{
-		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(), Judge: d.judge,
-		Rules: d.Settings, Secondaries: d.primary, Keyring: d.keys, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
-		Members: d.member,
-	})
-	d.keys.Publisher = d.Publisher
-	if m := d.member; m != nil {
-		m.Owners = member.Owners{
-			Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
-			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
-		}
-		d.primary.Members = m
-		d.secondary.Members = m
-		d.keys.Signers = m
-		d.files.GaveUp = m.GaveUp
-		d.keys.TrustMirrors(m.Mirrors)
-	}
-	d.Aliases = aliases.New(aliases.Options{
-		Zones: d.Publisher.Aliases, World: d.World, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,
-	})
-	var changes send.Journal
-	if d.store.DB != nil {
-		changes = gatedJournal{d.primary, d.gate}
-	}
-	if r := d.upgrade.carried.Replays; r != nil {
-		r.Reached = d.Reached
-	}
-	d.exchanger = transfer.New(transfer.Options{
-		Conditions: d.Conditions, Rules: d.Settings, Zones: d.primary, Members: d.member,
-		Replays: d.upgrade.carried.Replays, Sender: send.New(changes, steer.Hidden),
-		Notified: d.secondary.Refresher().Notified, MaxTransfers: cfg.Limits.TransfersOut, Reached: d.Reached, Log: d.Log,
-		Keys: d.keys, Relay: d.primary, CatchUp: d.secondary.Refresher().CatchUp,
-	})
-}
-
-// served implements publish.Options.Served. It runs after each attempt to store a served version.
-func (d *instance) served(z *zone.Zone) {
-	d.journal.ZoneChanged(z.Apex())
-	d.store.Served(z.Apex())
-	d.files.Served(z.Apex())
-	d.primary.Served(z)
-	if d.Settings.Secondary(z.Apex()) {
-		d.secondary.Served(z)
-		d.primary.CopyServed(z)
-	}
 }
 
 // serve starts the components in dependency order and stops them in reverse. It returns when all
@@ -454,48 +378,6 @@ func (d *instance) announceServing() {
 	}
 }
 
-// announceShutdown notifies systemd and the components that shutdown has begun.
-func (d *instance) announceShutdown() {
-	if d.upgrade.successor != nil {
-		return // the service continues
-	}
-	d.Stopping.Store(true)
-	d.storeSockets()
-	if d.store.DB != nil && !d.Paused.Load() {
-		d.store.DB.BeginShutdown()
-	}
-	d.manager().Stopping()
-	d.admin.Drills.Close("the server is shutting down")
-}
-
 func addresses(list []netip.AddrPort) string {
 	return strings.Join(lists.Strings(list), " ")
-}
-
-// shutdownHooks stops components in reverse order of registration.
-type shutdownHooks struct {
-	mu    sync.Mutex
-	parts []func(context.Context) error
-}
-
-func (e *shutdownHooks) register(f func()) {
-	e.registerContext(func(context.Context) error {
-		f()
-		return nil
-	})
-}
-
-// registerContext registers a slow shutdown step, which must stop when its context is done.
-func (e *shutdownHooks) registerContext(f func(context.Context) error) { e.parts = append(e.parts, f) }
-
-// runAll stops every component. Concurrent callers block until shutdown is complete.
-func (e *shutdownHooks) runAll(ctx context.Context) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	var errs []error
-	for _, f := range slices.Backward(e.parts) {
-		errs = append(errs, f(ctx))
-	}
-	e.parts = nil
-	return errors.Join(errs...)
 }

@@ -1,0 +1,85 @@
+package daemon
+
+import (
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/zone"
+	"geodns/internal/operate/inspect"
+	"geodns/internal/owners/aliases"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/keys"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/risk"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/transfer"
+	"geodns/internal/transfer/send"
+)
+
+// connect creates the owners that need the store.
+func (d *instance) connect() {
+	cfg := d.Settings.Start
+	d.primary = primary.New(&d.Parts, d.store)
+	d.secondary = secondary.New(&d.Parts, d.store)
+	configuration := files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}
+	d.files = files.New(&d.Parts, configuration, &d.shared.reloads, d.store, d.primary, d.secondary)
+	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
+	d.files.Removed = d.judge.Removed
+	d.Conditions = conditions.New(d.World, conditions.Options{
+		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
+		Probes: d.probes.Results(cfg.StartWait),
+		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
+	})
+	d.Conditions.ShareLoads(d.probes.Fleet)
+	d.keys = keys.New(keys.Uses{Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused}, d.store.DB != nil)
+	d.keys.Reread = d.files.RereadAll
+	d.keys.Notify = d.primary.Notify
+	d.keys.NewStore = d.store.New
+	d.Dir.HasDS = d.keys.HasDS
+	d.Publisher = publish.New(d.Conditions, publish.Options{
+		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(), Judge: d.judge,
+		Rules: d.Settings, Secondaries: d.primary, Keyring: d.keys, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
+		Members: d.member,
+	})
+	d.keys.Publisher = d.Publisher
+	if m := d.member; m != nil {
+		m.Owners = member.Owners{
+			Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
+			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
+		}
+		d.primary.Members = m
+		d.secondary.Members = m
+		d.keys.Signers = m
+		d.files.GaveUp = m.GaveUp
+		d.keys.TrustMirrors(m.Mirrors)
+	}
+	d.Aliases = aliases.New(aliases.Options{
+		Zones: d.Publisher.Aliases, World: d.World, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,
+	})
+	var changes send.Journal
+	if d.store.DB != nil {
+		changes = gatedJournal{d.primary, d.gate}
+	}
+	if r := d.upgrade.carried.Replays; r != nil {
+		r.Reached = d.Reached
+	}
+	d.exchanger = transfer.New(transfer.Options{
+		Conditions: d.Conditions, Rules: d.Settings, Zones: d.primary, Members: d.member,
+		Replays: d.upgrade.carried.Replays, Sender: send.New(changes, steer.Hidden),
+		Notified: d.secondary.Refresher().Notified, MaxTransfers: cfg.Limits.TransfersOut, Reached: d.Reached, Log: d.Log,
+		Keys: d.keys, Relay: d.primary, CatchUp: d.secondary.Refresher().CatchUp,
+	})
+}
+
+// served implements publish.Options.Served. It runs after each attempt to store a served version.
+func (d *instance) served(z *zone.Zone) {
+	d.journal.ZoneChanged(z.Apex())
+	d.store.Served(z.Apex())
+	d.files.Served(z.Apex())
+	d.primary.Served(z)
+	if d.Settings.Secondary(z.Apex()) {
+		d.secondary.Served(z)
+		d.primary.CopyServed(z)
+	}
+}
