@@ -3,8 +3,11 @@ package control
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"geodns/internal/base/handover"
@@ -76,12 +79,17 @@ func socketName(path string) string { return handover.Name("control", path) }
 
 // Export adds the socket to a list for the next process.
 func (s *Server) Export(to *handover.Sockets) {
-	to.AddListener(socketName(s.socket.path), s.socket.Listener)
+	if s != nil {
+		to.AddListener(socketName(s.socket.path), s.socket.Listener)
+	}
 }
 
 // Detach stops accepting commands, and waits for those in flight until ctx is done. New ones queue
 // in the exported socket. Unlike http.Server.Shutdown, it handles requests that are still arriving.
 func (s *Server) Detach(ctx context.Context) {
+	if s == nil {
+		return
+	}
 	s.socket.detached.Store(true)
 	_ = s.socket.Close()
 	s.serving.Wait()
@@ -99,4 +107,14 @@ func (s *Server) Reattach(exported *handover.Sockets) error {
 		s.Serve()
 	}
 	return err
+}
+
+// InUse reports whether a program listens on the socket at path.
+func InUse(path string) bool {
+	conn, err := net.Dial("unix", path)
+	if err != nil {
+		return errors.Is(err, syscall.EAGAIN) // its queue is full
+	}
+	_ = conn.Close()
+	return true
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,11 +26,12 @@ import (
 // actor is a server under test that runs from a directory.
 type actor interface {
 	start() error
-	stop()          // like SIGTERM
-	kill()          // like kill -9
-	upgrade() error // hands over to a new instance
-	settle()        // publishes and stores pending commands now, if possible
-	geography()     // reloads the geolocation data now, if possible
+	stop()             // like SIGTERM
+	kill()             // like kill -9
+	awaitStore() error // waits until a server that found the store locked has opened it
+	upgrade() error    // hands over to a new instance
+	settle()           // publishes and stores pending commands now, if possible
+	geography()        // reloads the geolocation data now, if possible
 	// full starts or stops simulating a full disk. A restart also stops it.
 	full(on bool) error
 	said() string // returns the log
@@ -37,10 +39,11 @@ type actor interface {
 
 // inProcess runs a server in this process.
 type inProcess struct {
-	dir string
-	d   *instance
-	log *harness.Output
-	end func() error
+	dir    string
+	listen netip.AddrPort // overrides the configuration, if set
+	d      *instance
+	log    *harness.Output
+	end    func() error
 	// replaced tracks the file descriptors that full has redirected.
 	replaced map[int]int
 }
@@ -52,6 +55,9 @@ func (p *inProcess) start() error {
 	log := &harness.Output{}
 	p.log = log
 	d := &instance{o: Options{Config: filepath.Join(p.dir, "geodns.yaml"), Stderr: log, Embedded: true}}
+	if p.listen.IsValid() {
+		d.o.Listen = []netip.AddrPort{p.listen}
+	}
 	p.d = d
 	result := make(chan error, 1)
 	go func() { result <- d.run(ctx) }()
@@ -116,6 +122,19 @@ func (p *inProcess) upgrade() error {
 }
 
 const startLimit = 2 * time.Minute
+
+func (p *inProcess) awaitStore() error {
+	err := awaitSecondStart(p.log)
+	p.d = p.d.shared.current.Load()
+	return err
+}
+
+func awaitSecondStart(log *harness.Output) error {
+	if !harness.Within(harness.Patience, 20*time.Millisecond, func() bool { return strings.Count(log.String(), `"serving"`) > 1 }) {
+		return fmt.Errorf("it has not opened the store; its log:\n%s", log)
+	}
+	return nil
+}
 
 func (p *inProcess) settle() {
 	if p.d.Publisher != nil {
@@ -200,6 +219,8 @@ func (b *built) upgrade() error {
 	}
 	return json.Unmarshal(out, &struct{ PID *int }{&b.pid})
 }
+
+func (b *built) awaitStore() error { return awaitSecondStart(b.log) }
 
 func (b *built) stop() { b.end(syscall.SIGTERM) }
 func (b *built) kill() { b.end(syscall.SIGKILL) }

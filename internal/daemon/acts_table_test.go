@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/control"
+	"geodns/internal/zonestore"
 	"geodns/tests/harness"
 )
 
@@ -62,6 +64,7 @@ func acts() []act {
 		{"restart", func(x *stage, _ *actedZone, _ int) { x.server.stop(); x.start() }},
 		{"upgrade", func(x *stage, _ *actedZone, _ int) { x.started(x.server.upgrade()) }},
 		{"kill", func(x *stage, _ *actedZone, _ int) { x.server.kill(); x.start() }},
+		{"locked", (*stage).startLocked},
 		{"geography", (*stage).geography},
 		{"resolver", (*stage).switchResolver},
 		{"mount", (*stage).mountLate},
@@ -129,6 +132,27 @@ func (x *stage) reload() {
 		x.fail("reload: %v", err)
 	}
 	x.hasRead()
+}
+
+// startLocked restarts the server while another process has the store, and then frees the store.
+func (x *stage) startLocked(*actedZone, int) {
+	x.server.stop()
+	unlock := x.lockStore()
+	err := x.server.start()
+	unlock()
+	if err == nil {
+		err = x.server.awaitStore()
+	}
+	x.started(err)
+}
+
+// lockStore opens the store as a running server does.
+func (x *stage) lockStore() (unlock func()) {
+	store, err := zonestore.Open(filepath.Join(x.dir, "store/geodns.db"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	return func() { _ = store.Close() }
 }
 
 // geography changes the clients' locations.

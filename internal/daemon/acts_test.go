@@ -76,6 +76,8 @@ func failedOnce() []string {
 		"list@plain.0; update@seeded.1; drain@seeded.1; restart@plain.0; list@plain.0", // the stamp vanished under the same serial
 		"ttl@seeded.5; rollback@seeded.1; list@copied.0",                               // the promoted server did not warn that the file differs
 		"list@copied.3; promote@copied.6",                                              // the first stamp lacked the file, so a restart raised the serial
+		// A member that found its store locked must get its role, updates and drains back.
+		"list@plain.0; dnssec@seeded.0; update@seeded.1; drain@seeded.1; locked@plain.0; update@seeded.0",
 		// Aliases.
 		"alias@seeded.3; resolver@plain.1; dnssec@seeded.0; resolver@plain.2; kill@plain.0; rollback@seeded.2",
 		"alias@seeded.2; steering@plain.2; delete@plain.0; restart@plain.0; return@plain.0; export@seeded.0",

@@ -32,7 +32,9 @@ func (d *instance) connect() {
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
 	d.Conditions.ShareLoads(d.probes.Fleet)
-	d.keys = keys.New(keys.Uses{Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused}, d.store.DB != nil)
+	d.keys = keys.New(keys.Uses{
+		Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused, StoreLocked: d.store.Locked(),
+	}, d.store.DB != nil)
 	d.keys.Reread = d.files.RereadAll
 	d.keys.Notify = d.primary.Notify
 	d.keys.NewStore = d.store.New

@@ -17,4 +17,7 @@
 //   - release stops reading, and relays the requests that waited at the gate.
 //   - If the new process fails, resume hands over in the same way to a new instance in the old
 //     process. No component needs to support being restarted.
+//
+// A server that finds its store locked uses the same handover within its process once the store is
+// free. See locked.go.
 package daemon

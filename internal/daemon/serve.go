@@ -114,6 +114,7 @@ type inheritance struct {
 	predecessor *handover.Predecessor // nil unless an upgrade started this instance
 	resumed     *config.Config        // the predecessor's configuration, if it is in this process
 	inherited   *handover.Sockets
+	interim     *interim // set if the predecessor is in this process, and found the store locked
 }
 
 func (d *instance) manager() process.Manager { return process.Manager{Log: d.Log} }
@@ -182,7 +183,7 @@ func (d *instance) serve(ctx context.Context) error {
 			d.Conditions.Pending.Save.Wake()
 		},
 	})
-	d.store = &persist.Store{Parts: &d.Parts}
+	d.store = &persist.Store{Parts: &d.Parts, Interim: d.interim.ownSerials()}
 	defer d.probes.Close()
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.store.Close()
@@ -253,6 +254,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.files.Run(alive) })
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
+	d.awaitOtherServer(alive)
 	d.announceServing()
 	if !d.o.Embedded {
 		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.LedgerStarted()) })
@@ -276,6 +278,7 @@ func (d *instance) watchNodes(ctx, alive context.Context) error {
 	d.work.Go(func() { d.store.Run(alive) })
 	announced := d.primary.Start(alive, &d.work.WaitGroup, d.files)
 	d.secondary.Start(alive, &d.work.WaitGroup, d.files)
+	d.refreshInterimCopies()
 	d.work.Go(func() { d.Publisher.State.Run(alive) })
 	d.work.Go(func() { d.Publisher.Signer.Run(alive, d.files.Reread) })
 	d.work.Go(func() { d.keys.Run(alive) })
@@ -287,7 +290,8 @@ func (d *instance) watchNodes(ctx, alive context.Context) error {
 		})
 	}
 	begin, gathered := time.Now(), make(chan func(), 1)
-	go func() { gathered <- d.primary.Gather(ctx, d.probes.Stopped(), d.predecessor != nil) }()
+	upgraded := d.predecessor != nil && d.interim == nil
+	go func() { gathered <- d.primary.Gather(ctx, d.probes.Stopped(), upgraded) }()
 	d.Aliases.AwaitFirst(ctx, d.Settings.Start.StartWait)
 	late := d.probes.AwaitFirstResults(ctx, d.Settings.Start.StartWait)
 	catchUp := <-gathered

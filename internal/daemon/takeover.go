@@ -25,7 +25,7 @@ import (
 )
 
 // shared holds what the instances in one process share. There is a second instance only after a
-// failed upgrade.
+// failed upgrade, or once a locked store is free.
 type shared struct {
 	ctx       context.Context
 	instances sync.WaitGroup
@@ -113,6 +113,10 @@ func (d *instance) takeStore() error {
 	}
 	d.store.Open()
 	if old.Force || d.store.DB == nil || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
+		d.upgrade.carried.InSync = nil
+	}
+	if d.interim != nil { // the stored role counts, as after a restart
+		d.upgrade.carried.Writing = false
 		d.upgrade.carried.InSync = nil
 	}
 	d.probes.RestoreAgents(d.upgrade.carried.Agents)

@@ -285,6 +285,9 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 		return err
 	}
 	fresh := &instance{o: d.o, inheritance: inheritance{predecessor: predecessor, resumed: d.Settings.Config()}}
+	if d.store.Locked() {
+		fresh.interim = d.servedInterim()
+	}
 	d.shared.start(fresh)
 	// An instance can't be killed, so there is no timeout.
 	err = next.Load(context.Background(), sockets, d.upgrade.terms)

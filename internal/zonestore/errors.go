@@ -22,6 +22,8 @@ var (
 	// ErrJournalFull means that a zone's journal has reached its limit. It wraps ErrFull. To
 	// recover, store a full snapshot of the zone.
 	ErrJournalFull = fmt.Errorf("%w in the zone's journal", ErrFull)
+	// ErrInUse means that another process has locked the file.
+	ErrInUse = errors.New("the file is in use")
 	// ErrCorrupt means that stored data is corrupt.
 	ErrCorrupt = errors.New("the store is corrupt")
 )

@@ -46,9 +46,28 @@ func lock(f *os.File, shared bool, wait time.Duration) error {
 		case !errors.Is(err, syscall.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
 		case time.Since(began) >= wait, time.Since(began) >= killWait && isRunning(f):
-			return fmt.Errorf("the file is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
+			return fmt.Errorf("%w by %s", ErrInUse, holder(f))
 		}
 	}
+}
+
+// InUse reports whether another process holds a lock that would keep Open out. It takes the lock for an
+// instant, which only makes a concurrent Open try again.
+func InUse(path string) bool {
+	f, err := openFile(path, os.O_RDWR)
+	readOnly := isUnwritable(err)
+	if readOnly {
+		f, err = openFile(path, os.O_RDONLY)
+	}
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if err := osfile.TryLock(f, readOnly); err != nil {
+		return errors.Is(err, syscall.EWOULDBLOCK)
+	}
+	_ = osfile.Unlock(f) // a child that is being forked would keep the lock after Close
+	return false
 }
 
 // sameFile returns errReopen if path no longer refers to f.

@@ -1,6 +1,12 @@
 package remedies
 
-import "geodns/internal/base/problem"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"geodns/internal/base/problem"
+)
 
 // unprivileged starts a program for which the modes of files count, although it runs as root.
 var unprivileged = []string{"setpriv", "--bounding-set=-dac_override,-dac_read_search"}
@@ -12,6 +18,22 @@ var storeCases = []remedy{
 		s.sh("mkdir state; touch state/geodns.db; chmod 0 state/geodns.db")
 		s.start().reports().says(`set "store" to another path, then restart the server`)
 		s.restart("store: state/other.db")
+	}},
+	// TestRollingUpdate in internal/daemon stays in make test.
+	{code: problem.StoreOpenFailed, variant: "locked", play: func(l *lab) {
+		s := l.server(acceptsUpdates)
+		s.start().stop()
+		s.startLocked()
+	}},
+	{code: problem.StoreOpenFailed, variant: "locked primary", play: func(l *lab) {
+		ns1, ns2, _ := l.members(acceptsUpdates)
+		l.begin()
+		l.await("an update is accepted", func() error { return ns1.add("before 60 A 192.0.2.1") })
+		ns1.stop()
+		ns1.startLocked()
+		l.await("an update is accepted again", func() error { return ns1.add("after 60 A 192.0.2.2") })
+		ns2.awaitName("after")
+		ns2.awaitName("before")
 	}},
 	{code: problem.StoreReadOnly, play: func(l *lab) {
 		s := l.server()
@@ -73,4 +95,13 @@ func (s *server) damageUpdate() {
 	s.lab.Helper()
 	s.stop()
 	s.sh("LC_ALL=C sed -i s/damaged/damageD/g state/geodns.db")
+}
+
+// startLocked starts the server while another process has its store, and follows the remedy.
+func (s *server) startLocked() {
+	other, err := os.Open(s.path("state/geodns.db"))
+	s.lab.must(err)
+	s.lab.must(unix.Flock(int(other.Fd()), unix.LOCK_EX))
+	s.start().reports().says("stop the other process, and this server opens the store by itself")
+	s.lab.must(other.Close())
 }

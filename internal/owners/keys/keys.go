@@ -43,6 +43,8 @@ type Uses struct {
 	Settings *settings.Current
 	World    *world.Current
 	Paused   *atomic.Bool // see owners.Parts
+	// StoreLocked is true if another server has the store, and therefore owns the key directory.
+	StoreLocked bool
 	// Publisher is set after New and before the first version, because it needs the KeyKeeper as its keyring.
 	Publisher *publish.Publisher
 	// Reread loads the files of zones that waited for their keys, and Notify announces a version whose
@@ -209,7 +211,7 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 		return slices.ContainsFunc(s.Keys, func(k key) bool { return k.public == p && k.signs() })
 	}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return !signs(p.public) })
-	if err := k.files.dir.write(&s, pairs...); err != nil {
+	if err := k.save(&s, pairs); err != nil {
 		return err
 	}
 	e.unsaved = nil
@@ -218,18 +220,32 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 		e.private = append(slices.DeleteFunc(e.private, func(old *pair) bool { return old.public == p.public }), p)
 		k.files.revision++
 	}
-	if !slices.Equal(s.Keys, e.state.Keys) {
+	if !slices.Equal(s.Keys, e.state.Keys) && !k.StoreLocked {
 		k.files.dir.retire(&s)
 	}
 	changed := s.Phase != e.state.Phase
 	k.set(e, s)
-	if changed && s.Phase == control.KeysSecure {
+	if changed && s.Phase == control.KeysSecure && !k.StoreLocked {
 		e.retireReplaced(&k.files)
 	}
 	if changed {
 		waits, todo := s.describe(&e.seen)
 		k.Log.Info("DNSSEC state changed", "event", "dnssec-state-changed", "zone", s.Zone,
 			"state", s.Phase, "waits-for", waits, "todo", todo)
+	}
+	return nil
+}
+
+var errStoreLocked = errors.New("another process has the store and its keys; stop that process")
+
+// save writes a state and its keys. While another server owns the directory, the state stays in memory, so that
+// the zone is still signed. A key that has no file is then refused, because it would be lost.
+func (k *KeyKeeper) save(s *state, pairs []*pair) error {
+	if !k.StoreLocked {
+		return k.files.dir.write(s, pairs...)
+	}
+	if slices.ContainsFunc(pairs, func(p *pair) bool { return !k.files.has(s.Zone, p.public) }) {
+		return errStoreLocked
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -40,7 +41,8 @@ const (
 )
 
 const (
-	openRemedy     = `make the file readable and writable, or set "store" to another path, then restart the server`
+	unusableRemedy = `make the file readable and writable, or set "store" to another path, then restart the server`
+	lockedRemedy   = `stop the other process, and this server opens the store by itself; if both must run, set "store" to another path and restart`
 	readOnlyRemedy = "make the store file writable and restart the server"
 )
 
@@ -52,6 +54,9 @@ type Store struct {
 	Err error
 	// New is true if there was no store at startup, so earlier serials are unknown.
 	New bool
+	// Interim holds the serials, by apex, that this process gave its own zones while the store was locked. Set it
+	// before Open.
+	Interim map[string]uint32
 
 	errors atomic.Uint64 // failed store operations
 	// healthUnstored is set while the last write of node health and steering state has failed.
@@ -83,8 +88,9 @@ func (st *Store) Open() {
 	}
 	if st.DB, err = zonestore.Open(st.Settings.Start.Store, st.Log); err != nil {
 		st.CountError()
+		inUse := errors.Is(err, zonestore.ErrInUse) // by a process that is creating it, if it does not exist
 		takesUpdates := slices.ContainsFunc(st.Settings.Start.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
-		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {
+		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates && !inUse {
 			st.Log.Warn("running without a store: drains, node health and zone history will be lost on restart",
 				"event", "store-create-failed", "error", err,
 				"remedy", `set "store" to a writable path, or to "" to disable it`)
@@ -93,7 +99,7 @@ func (st *Store) Open() {
 		st.Err = err
 		st.Log.Error("cannot open the store: zones that accept updates return SERVFAIL; drains and changes will be lost on restart",
 			"event", "store-open-failed", "error", err,
-			"remedy", openRemedy)
+			"remedy", st.openRemedy())
 		return
 	}
 	if st.DB.Rebuilt() {
@@ -106,6 +112,14 @@ func (st *Store) Open() {
 			"remedy", readOnlyRemedy)
 	}
 	st.SetLimits(st.Settings.Start)
+	st.retireInterim()
+}
+
+func (st *Store) openRemedy() string {
+	if st.Locked() {
+		return lockedRemedy
+	}
+	return unusableRemedy
 }
 
 // CountError records a failed store operation.
@@ -143,6 +157,7 @@ func (st *Store) Serials() map[string]uint32 {
 		st.Log.Error("cannot read the previous serials: using the serials from the zone files",
 			"event", "serials-read-failed", "error", err)
 	}
+	maps.Copy(serials, st.interimBeyond(serials))
 	return serials
 }
 
@@ -174,7 +189,7 @@ func (st *Store) Problems() (list []problem.Problem) {
 		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
 	}
 	if st.Err != nil {
-		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", openRemedy)
+		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", st.openRemedy())
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
@@ -205,6 +220,9 @@ func (st *Store) Problems() (list []problem.Problem) {
 
 // Writable returns an error unless the store is open and writable.
 func (st *Store) Writable() error {
+	if st.Locked() {
+		return fmt.Errorf("%w; %s", st.Err, lockedRemedy)
+	}
 	if st.Err != nil {
 		return fmt.Errorf("at startup: %w; once that is corrected, restart the server", st.Err)
 	}

@@ -87,6 +87,9 @@ func (ct *Catalog) Produce(force bool) {
 		serial = uint32(time.Now().Unix())
 	}
 	z, changes, err := catalog.Make(old, apex, serial, list)
+	if err == nil && served == nil {
+		z, changes, err = ct.passUnstored(z, changes)
+	}
 	if err == nil && z != old && old != nil && !force {
 		was, _ := catalog.Members(old)
 		is, _ := catalog.Members(z)
@@ -114,6 +117,20 @@ func (ct *Catalog) Produce(force bool) {
 		}
 		ct.install(z, steps)
 	}
+}
+
+// passUnstored raises the serial of the first catalog after a start, if a later one was served but never stored.
+// The changes then no longer lead to the result, so it returns none.
+func (ct *Catalog) passUnstored(z *zone.Zone, changes *zone.Changeset) (*zone.Zone, *zone.Changeset, error) {
+	if ct.store.DB == nil {
+		return z, changes, nil
+	}
+	unstored, ok := ct.store.DB.Unstored(z.Apex())
+	if !ok || wire.NewerSerial(z.Serial(), unstored) {
+		return z, changes, nil
+	}
+	raised, _, err := publish.WithSerial(z, unstored+1)
+	return raised, nil, err
 }
 
 // extend adds new zones to the produced catalog without visiting the others. It returns false
