@@ -167,7 +167,11 @@ func disputes(s *survey) []control.Incident {
 		Users: users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
 		Done:  done("It follows the majority of sites.", ""),
 		Todo: todo("If this lasts, check the path from the servers that report down.",
-			"Look for a firewall or a missing route. "+nodes[0]+" is "+oldest.String()+"."),
+			"Look for a firewall, a missing route or NAT. "+nodes[0]+" is "+oldest.String()+"."),
+	}
+	if s.downOnlyAtHome(oldest) {
+		b.Todo = s.adviseOnNAT(oldest)
+		x.Runbook = natRecipe
 	}
 	if !slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
 		b.Users = users("Not by the dispute itself.", "All name servers treat a node as down if most sites cannot reach it.")
@@ -199,10 +203,15 @@ func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*
 		return x
 	}
 	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
-		if slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
-			return inDoubt("Other name servers disagree.",
-				todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+"."))
+		if !slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
+			continue
 		}
+		fix := todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+".")
+		if s.downOnlyAtHome(v) {
+			fix = s.adviseOnNAT(v)
+			x.Runbook = natRecipe
+		}
+		return inDoubt("Other name servers disagree.", fix)
 	}
 	if home, alone := cutOff(s.Status); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
 		return inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
@@ -214,10 +223,18 @@ func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*
 
 // nodeName returns the label of the node with an address or host, or else the address.
 func (s *survey) nodeName(address string) string {
-	if i := slices.IndexFunc(s.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
-		return s.nodes[i].Name
+	if n := s.nodeAt(address); n != nil {
+		return n.Name
 	}
 	return address
+}
+
+// nodeAt returns the node with an address or host, or nil.
+func (s *survey) nodeAt(address string) *node {
+	if i := slices.IndexFunc(s.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
+		return s.nodes[i]
+	}
+	return nil
 }
 
 // placedFleet returns the fleet with each server at the location of its site.

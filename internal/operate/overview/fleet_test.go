@@ -75,6 +75,12 @@ func fleetScenes(ns2 string, secondary func(*Input)) []scene {
 		{name: "fleet, site down only from here", down: "10.0.1.", after: time.Hour, edit: disputed(control.Vote{
 			Verdict: "down", Own: "down", Reason: "timeout", Sites: []control.SiteVote{{Site: "lon", Here: true, Verdict: "down"}, {Site: "nyc", Verdict: "up"}},
 		})},
+		{name: "fleet, down only from its own site", after: time.Hour, edit: disputed(control.Vote{
+			Verdict: "up", Own: "up", Sites: []control.SiteVote{{Site: "lon", Verdict: "down"}, {Site: "nyc", Here: true, Verdict: "up"}},
+		})},
+		{name: "fleet, another site down only from here", down: "10.0.1.", after: time.Hour, edit: disputed(control.Vote{
+			Verdict: "down", Own: "down", Reason: "timeout", Sites: []control.SiteVote{{Site: "lon", Verdict: "up"}, {Site: "nyc", Here: true, Verdict: "down"}},
+		})},
 		drained("confirmed", inFleet(nil, well)),
 		drained("confirmed, on a secondary", inFleet(secondary, well)),
 		drained("not confirmed", inFleet(nil, func(_ *server, r *DrainReport) { *r = DrainReport{} })),
