@@ -3,6 +3,9 @@ package health
 // A flaky target fails many of its probes, but rarely enough in a row for Judge to notice. Its failures are
 // counted until it passes several probes in a row, as in gdnsd (ok_thresh in gdnsd.config(5)).
 
+// FlakyPatience is the number of failures in a row after which a flaky target that is down counts as dead.
+const FlakyPatience = 8
+
 // FlakyRule holds the thresholds for flaky targets. All are at least 1.
 type FlakyRule struct {
 	// Failures is the count at which a target is flaky.

@@ -51,6 +51,28 @@ func expiryNote(nodes []*node) string {
 
 func (n *node) onlyExpired() bool { return n.failure != nil && !n.failsOtherwise }
 
+// forNames returns a space and a phrase such as "for shop.example" if each node still serves other names, or else "".
+func forNames(nodes []*node) string {
+	var shared []string
+	alike := true
+	for i, n := range nodes {
+		failed := distinct(where(n.names, func(of *name) bool { return slices.Contains(of.failed, n) }))
+		slices.Sort(failed)
+		servesAnother := slices.ContainsFunc(n.serving, func(of *name) bool { return of.probed && !slices.Contains(failed, of.Name) })
+		if !servesAnother {
+			return ""
+		}
+		if i == 0 {
+			shared = failed
+		}
+		alike = alike && slices.Equal(failed, shared)
+	}
+	if !alike {
+		return " for some names"
+	}
+	return " for " + join(shared)
+}
+
 // deadNote returns a space and a sentence for the headline if all nodes of dead names still respond, or else "".
 func deadNote(names []*name) string {
 	switch failures := failuresOf(names); {

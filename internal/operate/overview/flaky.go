@@ -4,7 +4,11 @@ import (
 	"slices"
 
 	"geodns/internal/control"
+	"geodns/internal/health"
 )
+
+// isDead reports whether a target that is down has stopped passing any probes. It stays marked as flaky for longer.
+func isDead(t *control.Target) bool { return t.Verdict == "down" && t.Fails >= health.FlakyPatience }
 
 // flakyNodes reports the nodes that fail many of their probes, unless they are drained.
 func flakyNodes(s *survey) []control.Incident {

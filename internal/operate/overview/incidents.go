@@ -273,11 +273,12 @@ func nodesDown(s *survey) []control.Incident {
 	since, why := failures(nodes)
 	x := control.Incident{
 		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes),
-		Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down.",
+		Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down",
 	}
 	if len(nodes) > 2 {
-		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
+		x.Headline = fmt.Sprintf("%d of %d nodes are down", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
 	}
+	x.Headline += forNames(nodes) + "."
 	claim := x.Headline
 	x.Headline += dampingNote(nodes) + expiryNote(nodes)
 	m := s.impact(nodes)

@@ -377,7 +377,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
 		}
-		if t != nil && t.Flaky != nil && !drained {
+		if t != nil && t.Flaky != nil && !isDead(t) && !drained {
 			n.flaky = t
 		}
 		switch {

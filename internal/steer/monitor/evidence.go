@@ -12,9 +12,6 @@ import (
 // reportAge is how long a report of the fleet counts.
 const reportAge = 3 * time.Second
 
-// flakyPatience is the number of failures in a row after which a flaky target that is down counts as dead.
-const flakyPatience = 8
-
 // evidence is what the monitor knows of a target besides its verdict.
 type evidence struct {
 	// failedAt is the start of the last failed probe, and passingSince that of the first probe that passed
@@ -90,6 +87,15 @@ func (t *target) noteExpiry(r *probe.Result, began, now time.Time) {
 	}
 }
 
+// successesNeeded returns the number of good probes in a row that bring the target back. See noteExpiry.
+func (t *target) successesNeeded(now time.Time) int {
+	usual := t.judged.SuccessesNeeded(t.rule, now)
+	if t.evidence.awaitsRenewal {
+		return min(usual, t.check.Comeback)
+	}
+	return usual
+}
+
 // onlyExpired reports whether the target works, apart from its certificate. One lost probe does not change that.
 func (t *target) onlyExpired(now time.Time) bool {
 	return now.Sub(t.evidence.expiredAt) <= t.rule.Detection() && !t.judged.Stale
@@ -106,7 +112,7 @@ func (t *target) onlyDamped() bool {
 // worksInPart reports whether a target that is down in answers is flaky, and still passes some probes. It may
 // never pass enough in a row to come up. A name does not go to such a writer: see upForSome.
 func (t *target) worksInPart() bool {
-	stillPasses := t.evidence.passedAt.After(t.evidence.downSince) && t.judged.Fails < flakyPatience && !t.judged.Stale
+	stillPasses := t.evidence.passedAt.After(t.evidence.downSince) && t.judged.Fails < health.FlakyPatience && !t.judged.Stale
 	return t.flaky.own.Flaky() && stillPasses && !t.rule.Writer
 }
 

@@ -83,7 +83,7 @@ func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
 		for i := range 16 {
 			probeOnce(i%2 == 0)
 		}
-		for range flakyPatience - 1 {
+		for range health.FlakyPatience - 1 {
 			probeOnce(true)
 			b.wantReached(slot, true, "while it is flaky")
 		}

@@ -148,7 +148,7 @@ func (c *Counts) add(t *target, now time.Time) {
 	if t.judged.Stale {
 		c.Stale++
 	}
-	if t.judged.SuccessesNeeded(t.rule, now) > t.rule.Rise {
+	if t.successesNeeded(now) > t.rule.Rise {
 		c.Damped++
 	}
 	if t.isFlaky() {
@@ -179,7 +179,7 @@ func (t *target) rank(now time.Time) int {
 func (t *target) snapshot(s schedules, now time.Time) Target {
 	out := Target{
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
-		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.judged.SuccessesNeeded(t.rule, now),
+		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
 	}

@@ -274,6 +274,27 @@ func TestBetterThanDead(t *testing.T) {
 	})
 }
 
+// Regression: after a renewal, the status counted towards rise=, although three good probes bring the node back.
+func TestProbesNeededAfterRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, always(fine))
+		for _, step := range []struct {
+			reply probe.Result
+			want  int
+		}{{expired, 3}, {gateway, 30}} {
+			h.change(always(step.reply))
+			sleep(11 * time.Second)
+			h.change(always(fine))
+			sleep(1500 * time.Millisecond)
+			if got := h.m.Target(h.slots[0]); !got.Judged.Dead() || got.SuccessesNeeded != step.want {
+				t.Errorf("after %q, the node is %s and needs %d good probes, want down and %d",
+					step.reply.Reason, got.Judged.State, got.SuccessesNeeded, step.want)
+			}
+			sleep(health.DampingWindow + time.Minute)
+		}
+	})
+}
+
 // Each name finds the check that it had before an edit, also after a restart.
 func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
