@@ -28,6 +28,9 @@ type Overview struct {
 	Zones    []ZoneView `json:"zones"`
 	ZonesAll int        `json:"zones-all"`
 
+	// Notes is the same as Nodes.Notes.
+	Notes []string `json:"notes,omitempty"`
+
 	Regions []Region `json:"regions"`
 	Flows   []Flow   `json:"flows"` // over the last minute, busiest first
 	Traffic Traffic  `json:"traffic"`

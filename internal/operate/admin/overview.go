@@ -26,7 +26,10 @@ const versionsShown = 3
 
 // Overview returns the data for the status page.
 func (ad *Admin) Overview() control.Overview {
-	return overview.Build(ad.overviewInput(new(ad.status(false))))
+	in := ad.overviewInput(new(ad.status(false)))
+	o := overview.Build(in)
+	o.Notes = ad.probeNotes(in.World)
+	return o
 }
 
 func (ad *Admin) overviewInput(s *control.Status) *overview.Input {

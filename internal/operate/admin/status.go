@@ -31,9 +31,13 @@ func (ad *Admin) Status(all bool) control.Status {
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)
-	s.Nodes.Notes = slices.Concat(
-		oldMemberNote(unableToSteer(ad.oldMembers(), in.World)), redirectNotes(ad.Monitor.Redirects()), uncheckedNote(in.World))
+	s.Nodes.Notes = ad.probeNotes(in.World)
 	return s
+}
+
+// probeNotes returns control.Nodes.Notes.
+func (ad *Admin) probeNotes(w *world.World) []string {
+	return slices.Concat(oldMemberNote(unableToSteer(ad.oldMembers(), w)), redirectNotes(ad.Monitor.Redirects()), uncheckedNote(w))
 }
 
 // status returns the server status without its incidents and steered names.

@@ -172,6 +172,16 @@ func TestHostileText(t *testing.T) {
 	}
 }
 
+// Regression: only geodns status said that a check probes less than expected.
+func TestNotes(t *testing.T) {
+	const note = "probes of check web in example.org pass at a redirect"
+	f := newFixture(0)
+	f.overview.Notes = []string{note}
+	if body := f.get("/").Body.String(); !strings.Contains(body, note) {
+		t.Errorf("the page is %s, want it to contain %q", body, note)
+	}
+}
+
 func TestUnprobedSitesStayOffTheMap(t *testing.T) {
 	o := newFixture(0).overview
 	for _, health := range []control.Health{control.HealthUnprobed, control.HealthUp} {
