@@ -1,5 +1,5 @@
 // Package takeover owns the drills of fleet.etcd: real servers and etcd members in network namespaces, set up by the
-// commands in docs/servers.md.
+// commands in docs/servers.md. TestLayouts runs a fleet without etcd behind NAT, with only IPv6, and with anycast.
 //
 // Invariant: only the measuring run enforces a time limit. Any other waits for effects.
 package takeover
