@@ -194,7 +194,7 @@ type Target struct {
 	// Held is set if marking the target down is deferred because this server is isolated.
 	Held    bool   `json:"held"`
 	Refused string `json:"refused"` // reason for not probing, if any
-	// Local is set if the last probe failed on this machine, and so says nothing about the target.
+	// Local is set if the last probe failed on this machine, and no other server checks the target in its place.
 	Local bool `json:"local,omitempty"`
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
 	// none.

@@ -78,6 +78,15 @@ func (t Tally) Tied(own State) bool { return t.Disputed(own) && t.majority(own) 
 
 func (t Tally) majority(own State) State { return t.Sites.With(t.Here.With(own).Majority()).Majority() }
 
+// Borrow returns the state to answer by for a server that cannot probe a target, given that some peer can.
+// On a tie, some site reaches the target.
+func Borrow(t Tally) State {
+	if t.majority(Unknown) == Down {
+		return Down
+	}
+	return Up
+}
+
 // Vote returns the state to answer by. Each site has one vote, which is the majority of its servers,
 // and the majority of sites decides. The server's own verdict stands on a tie, or if it is neither Up
 // nor Down.

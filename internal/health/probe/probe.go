@@ -105,6 +105,8 @@ type Result struct {
 	// Local is true if this machine caused the failure (no free sockets, no IPv6, no ICMP
 	// permission, a missing entry), so the target's health is unknown.
 	Local bool
+	// NoRoute is true if the cause of Local is that this machine lacks the target's address family.
+	NoRoute bool
 	// Silent is true if the probe timed out. Only timeouts can be blamed on a local stall: a reply
 	// counts however late it is read.
 	Silent bool
@@ -175,6 +177,8 @@ func begin(ctx context.Context, t Target, hold bool) *attempt {
 // errLocal marks a failure caused by this machine.
 var errLocal = errors.New("on this machine")
 
+var errNoRoute = local("no route")
+
 func local(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errLocal, fmt.Sprintf(format, args...))
 }
@@ -192,6 +196,7 @@ func (r *attempt) do() (res Result) {
 		res = r.result(err.Error(), false)
 		res.Refused = errors.As(err, new(*guard.Refusal))
 		res.Local = res.Refused || isLocal(err)
+		res.NoRoute = errors.Is(err, errNoRoute)
 		res.Silent = timedOut(err)
 		return res
 	}

@@ -85,7 +85,7 @@ func (r *attempt) failed(doing string, err error) error {
 		text = "no route to host"
 	// A server without IPv6 must not conclude that IPv6 nodes are down.
 	case errors.Is(err, syscall.ENETUNREACH) && !r.routed(r.addrPort()) && !r.routed(internet(r.t.Addr)):
-		return local("no route for %s", family(r.t.Addr))
+		return fmt.Errorf("%w for %s", errNoRoute, family(r.t.Addr))
 	case errors.Is(err, syscall.ENETUNREACH):
 		text = "network is unreachable"
 	// Linux reports the ICMPv6 codes "administratively prohibited", "failed policy" and "reject

@@ -111,7 +111,11 @@ func TargetOf(t *monitor.Target) control.Target {
 	if t.Joining {
 		out.Verdict = health.Joining.String()
 	}
-	if t.ID != 0 && t.Voted != t.Judged.State {
+	if t.FromPeers {
+		out.Verdict = t.Voted.String()
+		out.Local = false
+		out.Reason = "as the other name servers report; " + out.Reason
+	} else if t.ID != 0 && t.Voted != t.Judged.State {
 		out.Own = out.Verdict
 		out.Verdict = t.Voted.String()
 		out.Since = t.Disputed

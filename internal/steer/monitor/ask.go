@@ -46,6 +46,8 @@ func (t *target) lastProbe(now time.Time) (began time.Time, outcome health.Outco
 	switch {
 	case writerOnLoan && !passes: // this server cannot reach the writer, so the peers' last confirmation counts
 		return t.poll.loan.confirmed.Add(-t.ballotAge()), health.Passed
+	case t.leftToPeers():
+		return peersBegan, t.peersOutcome()
 	case t.cannotProbe():
 		return now, health.Passed
 

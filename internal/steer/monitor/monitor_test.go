@@ -67,7 +67,7 @@ func (b *bench) probe(ctx context.Context, k Key, _ *steertxt.Check) probe.Resul
 		<-ctx.Done()
 		return probe.Result{Reason: "timeout"}
 	case local:
-		return probe.Result{Reason: "no socket", Local: true}
+		return probe.Result{Reason: "no socket", Local: true, NoRoute: k.Addr.Is6()}
 	case dead:
 		return probe.Result{Reason: "refused"}
 	}

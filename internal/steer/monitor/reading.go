@@ -42,6 +42,8 @@ type Target struct {
 	ID health.TargetID
 	// Voted is the state that answers use. It differs from Judged.State if the fleet overrules this server.
 	Voted health.State
+	// FromPeers is true if this machine has no route to the target, so that Voted is the peers' verdict.
+	FromPeers bool
 	// Disputed is when the servers of the fleet began to disagree, or zero if they agree.
 	Disputed time.Time
 	// Flaky is nil unless the target fails many of its probes.
@@ -161,6 +163,8 @@ func (t *target) rank(now time.Time) int {
 	switch {
 	case t.judged.Demoted:
 		return 3
+	case t.leftToPeers() && t.voted() == health.Up:
+		return 4
 	case t.judged.State == health.Down || t.poll.overruled:
 		return 0
 	case t.isFlaky():
@@ -182,6 +186,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
+		FromPeers: t.leftToPeers(),
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)

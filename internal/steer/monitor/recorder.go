@@ -65,6 +65,9 @@ func (r *recorder) record(t *target, now time.Time) {
 		own = health.Joining
 	}
 	voted := r.election.vote(t, own, now)
+	if t.leftToPeers() {
+		r.startup.endWait(t)
+	}
 	r.recordFlaky(t, now)
 	recentlyVotedDown := !t.poll.calmAt.IsZero()
 	troubled := t.judged.Troubled(now) || recentlyVotedDown || t.isFlaky()

@@ -60,7 +60,9 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	if failed && (t.portClosed || m.portClosed(t)) { // closed when the probe began, or closed now
 		return
 	}
-	m.stats.probed(t.check.Type, &r, now.Sub(began))
+	if harmless := r.NoRoute && t.leftToPeers(); !harmless {
+		m.stats.probed(t.check.Type, &r, now.Sub(began))
+	}
 	if !r.OK && !r.Local && t.check.PortOverridden() {
 		r.Reason = fmt.Sprintf("port %d (check-port=): %s", t.check.Port, r.Reason)
 	}

@@ -71,6 +71,11 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 	voted := health.Vote(own, tally)
 	if t.rule.Writer {
 		voted = t.voteOnWriter(own, tally, now)
+	} else if t.needsPeers(tally) {
+		voted = health.Borrow(tally)
+	}
+	if t.last.NoRoute && voted != p.result {
+		e.dirty.Wake() // no verdict of this server turns with it
 	}
 
 	// These two steps compare this vote with the previous one, which p still holds.
@@ -172,6 +177,9 @@ func (e *election) noteOverruling(t *target, own health.State) {
 		return
 	}
 	p.overruled = overruled
+	if t.last.NoRoute && t.cannotProbe() {
+		return // this server has no opinion to overrule
+	}
 	text, event := "this server is no longer overruled on a node's health", "vote-agreed"
 	if overruled {
 		text, event = "the fleet overrules this server on a node's health", "vote-overruled"

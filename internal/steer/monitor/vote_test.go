@@ -80,6 +80,31 @@ func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 	})
 }
 
+func TestServerWithoutAFamilyTakesThePeersVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, node := run(t, nil), netip.MustParseAddr("2600::1")
+		b.m.EnableVoting(&drill{}, false)
+		b.local[node] = true
+		slot := b.m.Bind(program(t, webCheck, node), nil)[0]
+		b.serve()
+		for _, step := range []struct {
+			peers   health.State
+			outcome health.Outcome
+		}{{health.Up, health.Passed}, {health.Down, health.Failed}, {health.Up, health.Passed}, {health.Unknown, health.Passed}} {
+			b.tell(slot, step.peers)
+			b.wantVote(slot, step.peers, health.Unknown, "the peers report "+step.peers.String())
+			before := b.m.Stats().Types[0].Local
+			time.Sleep(5 * time.Second)
+			if _, got := b.m.LastProbe(slot); got != step.outcome {
+				t.Errorf("the peers report %v: a failover gets the outcome %v, want %v", step.peers, got, step.outcome)
+			}
+			if counted, want := b.m.Stats().Types[0].Local > before, step.peers == health.Unknown; counted != want {
+				t.Errorf("the peers report %v: the probes count for the alert: %t, want %t", step.peers, counted, want)
+			}
+		}
+	})
+}
+
 func TestTieIsNoProofOfFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
