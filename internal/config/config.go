@@ -49,6 +49,7 @@ func load(r *reader) (*Config, error) {
 		readFleetKeys(r, &c.Fleet)
 		readEtcdFiles(r, &c.Fleet.Etcd)
 		readReceivers(r, c.Notifications.Receivers)
+		c.Reread = r.reread
 	}
 	return r.finish(c)
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/goccy/go-yaml/ast"
 )
@@ -27,6 +28,22 @@ func reread(f field) field {
 func RereadFiles(name string, data []byte) []string {
 	_, r := parse(name, data)
 	return r.reread
+}
+
+// InputFiles returns the files that a loaded configuration makes the server read, apart from zone files.
+func (c *Config) InputFiles() []string {
+	files := slices.Concat(c.Reread, c.Geo.Databases)
+	files = append(files, c.Geo.Networks, c.Geo.Whois, c.Fleet.Etcd.CertFile, c.Fleet.Etcd.KeyFile)
+	for _, feed := range c.Geo.Feeds {
+		files = append(files, feed.File)
+	}
+	for _, check := range c.Checks {
+		files = append(files, check.File)
+		if len(check.Command) > 0 {
+			files = append(files, check.Command[0])
+		}
+	}
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" })
 }
 
 // Reconcile prepares c to replace the running configuration: keys that are only read at startup keep

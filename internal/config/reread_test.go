@@ -100,6 +100,22 @@ func TestReplacedFilesTakeEffect(t *testing.T) {
 	}
 }
 
+func TestInputFiles(t *testing.T) {
+	c := loadEveryFile(t)
+	c.Geo = Geo{Databases: []string{"database"}, Networks: "networks", Feeds: []Feed{{File: "feed"}}}
+	c.Checks = append(c.Checks, Check{File: "states"}, Check{Command: []string{"/script", "argument"}})
+	want := []string{"database", "networks", "feed", "states", "/script"}
+	for _, f := range namedFiles(t, 1) {
+		want = append(want, f.name)
+	}
+	got := c.InputFiles()
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("InputFiles = %q, want %q", got, want)
+	}
+}
+
 func TestEtcdKeepsItsCAs(t *testing.T) {
 	running := loadEveryFile(t)
 	keeps := func(what string, next *Config) {

@@ -114,6 +114,8 @@ type Config struct {
 	Warnings Errors
 	// Skipped lists what LoadWithoutSecrets did not check, in file order.
 	Skipped Errors
+	// Reread lists the same files as RereadFiles, once Load has read them.
+	Reread []string
 }
 
 // Journal holds the "journal" section, which limits the zone changes stored for IXFR and history.

@@ -62,6 +62,10 @@ func (d *instance) reload(force bool) control.Reload {
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
+	for _, p := range d.admin.MountProblems() {
+		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
+		r.Warnings = append(r.Warnings, p.String())
+	}
 	if force {
 		d.member.ForgetLoss()
 	}

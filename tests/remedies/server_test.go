@@ -109,6 +109,34 @@ var serverCases = []remedy{
 		free()
 		r.run("geodns reload")
 	}},
+	{code: problem.MountReplaced, quick: true, play: func(l *lab) {
+		s := l.server("geo: {database: world.mmdb, networks: networks.csv}", "cookies: {secret-file: link}").zone("$INCLUDE hosts.inc")
+		s.write("zones/hosts.inc", "www A 192.0.2.1\n")
+		s.write("networks.csv", "10.1.0.0/16,DE,,,\n")
+		s.write("cookie", strings.Repeat("0123", 8))
+		s.sh("ln -s cookie link; touch zones/unused")
+		used := []string{"zones/shop.example.zone", "zones/hosts.inc", "geodns.yaml", "networks.csv", "cookie"}
+		s.startWithMounts(append(used, "zones/unused")...)
+		l.awaitNoProblems()
+
+		s.sh("for f in host/*; do cp -p $f new; mv new $f; done")
+		s.reports().says("mount the directory")
+		said := s.sh("geodns reload")
+		for _, file := range used {
+			if strings.Count(said, file+" is mounted") != 1 || strings.Contains(said, "unused") {
+				l.Errorf("geodns reload says %q, want one warning about %s, and none about the unused file", said, file)
+			}
+		}
+		s.launcher = nil
+		s.restart()
+	}},
+	{code: problem.MountReplaced, variant: "directory", play: func(l *lab) {
+		s := l.server().startWithMounts("zones")
+		s.sh("rm -r host/zones; cp -rp zones host")
+		s.reports().says("mount its parent directory")
+		s.launcher = nil
+		s.restart()
+	}},
 	{code: problem.SecretExposed, quick: true, play: func(l *lab) {
 		l.workBelow("/tmp") // a private TMPDIR would hide the file from other users
 		s := l.server()
@@ -134,6 +162,18 @@ var serverCases = []remedy{
 		s.sh("geodns route out --force")
 		s.reports().run("geodns route in")
 	}},
+}
+
+// startWithMounts starts the server as in a container: each file is mounted from a copy in the directory "host".
+func (s *server) startWithMounts(files ...string) *server {
+	s.lab.Helper()
+	if out, err := s.try("unshare --mount mount --bind zones zones"); err != nil {
+		s.lab.Skipf("cannot mount in a namespace: %v: %s", err, out)
+	}
+	list := strings.Join(files, " ")
+	s.sh("mkdir host; cp -rp " + list + " host")
+	s.launcher = []string{"unshare", "--mount", "sh", "-ec", "for f in " + list + `; do mount --bind host/${f##*/} $f; done; exec "$@"`, "sh"}
+	return s.start()
 }
 
 // unready is like reports, for a state in which the control socket does not respond. It reads /readyz.

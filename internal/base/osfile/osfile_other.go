@@ -24,3 +24,4 @@ func RenameNew(from, to string) error           { return errors.ErrUnsupported }
 func Writing(*os.File) (open, known bool)       { return false, false }
 func Virtual(*os.File) (bool, error)            { return false, nil }
 func Unreliable(string) string                  { return "" }
+func DeletedMounts() []string                   { return nil }

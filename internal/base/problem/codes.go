@@ -18,6 +18,9 @@ var (
 	TLSReloadFailed    = OfServer.add("tls-reload-failed", "The new TLS certificate or key cannot be loaded.")
 	TLSInvalid         = OfServer.add("tls-certificate-invalid", "This server's TLS certificate has expired, or is not valid yet.")
 	APIListenFailed    = OfServer.add("api-listen-failed", "The address in `api.listen` cannot be opened.")
+	MountReplaced      = OfServer.add("mount-replaced",
+		"A file or directory is mounted into the container, and was replaced on the host. geodns [cannot see the new "+
+			"version](zones.md#files-in-a-container).")
 	SecretExposed      = OfServer.add("secret-exposed", "Other users can access a file that holds a secret.")
 	NotificationFailed = OfServer.add("notification-failed", "The last notification to a webhook or command was not delivered.")
 	RouteWithdrawn     = OfServer.add("route-withdrawn",

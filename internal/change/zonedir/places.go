@@ -106,6 +106,23 @@ func (p *places) drop(at, name string) {
 	}
 }
 
+// Reads reports whether the last scan depended on a file or directory. path must be absolute and free of
+// symbolic links. Reads is safe for concurrent use.
+func (d *Dir) Reads(path string) bool {
+	p := &d.places
+	p.mu.Lock()
+	root := p.root
+	tracked := len(p.uses[path]) > 0 || p.dirs[path] > 0 || p.folders[path] != ""
+	p.mu.Unlock()
+	if tracked || path == root {
+		return true
+	}
+	name, err := filepath.Rel(root, path)
+	d.states.mu.RLock()
+	defer d.states.mu.RUnlock()
+	return err == nil && d.states.byFile[name] != nil
+}
+
 // scanned notifies the Watcher that paths may have changed.
 func (p *places) scanned(took time.Duration) {
 	p.mu.Lock()

@@ -37,8 +37,8 @@ const (
 	DefaultMaxSize     = 1 << 30
 )
 
-// Dir is a directory of zone files. It is not safe for concurrent use, except for States, Counts
-// and Stale.
+// Dir is a directory of zone files. It is not safe for concurrent use, except for States, Counts,
+// Reads and Stale.
 type Dir struct {
 	// ShrinkLimit is the maximum percentage of records that a new version may remove from a zone
 	// with at least mistake.ShrinkFrom records. It also limits the percentage of zones removed at once.

@@ -54,6 +54,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 	s.DNSSEC, signing = ad.Keys.Summary()
 	w := ad.World.Load()
 	list := slices.Concat(
+		ad.MountProblems(),
 		ad.Judge.Problems(),
 		ad.Member.Problems(),
 		signing,
