@@ -273,6 +273,7 @@ func (r *Resolver) Sample() steer.Sample {
 		a = &r.reply.Answer[len(r.reply.Answer)-2]
 	}
 	s := steer.Sample{Program: r.steering.Program, Rule: r.rule, Client: r.client(), Family: familyOf(r.q.Type), First: a.First}
+	s.HasSubnet = r.byECS()
 	if r.byResolver {
 		s.Client = r.in.Source
 	}

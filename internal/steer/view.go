@@ -53,6 +53,17 @@ type Sample struct {
 	Client  Client
 	Family  Family
 	First   int // the index of the answer's first record
+	// HasSubnet is set if the query had a client subnet. Otherwise Client is the query's source.
+	HasSubnet bool
+}
+
+// Places reports whether a rule ranks its sites by something that it knows about a client: a location, or a map's net=.
+func (c *Chooser) Places(r *Rule, client *Client) bool {
+	if r.ranking == nil {
+		return false
+	}
+	order, how, _ := r.ranking.Load().Order(client, &c.scratch)
+	return order != nil && !how.Unplaced
 }
 
 // SiteAt returns the index of the site with the longest prefix that contains a, or -1.

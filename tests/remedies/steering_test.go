@@ -48,6 +48,16 @@ var steeringCases = []remedy{
 		s.reports().says("add its networks to geo.networks")
 		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
 	}},
+	{code: problem.ClientsHidden, play: func(l *lab) {
+		s := l.remoteServer("geo: {database: world.mmdb, networks: networks.csv}")
+		s.write("networks.csv", "192.168.0.0/16,DE,,,\n")
+		s.zone(twoNodes, site1, site2, `www._steer TXT "v=steer1; policy=nearest"`).start()
+		for range 1000 { // the server samples them, so leave a margin
+			s.awaitName("www")
+		}
+		source := s.reports().find(`private address ([\d.]+),.* add them to geo.networks`)
+		s.write("networks.csv", "192.168.0.0/16,DE,,,\n"+source+",DE,,,\n")
+	}},
 	{code: problem.TagIgnored, quick: true, play: func(l *lab) {
 		const limited = `site2._site TXT "v=site1; net=192.0.2.128/25; capacity=100"`
 		s := l.server().zone(twoNodes, site1, limited, failover).start()

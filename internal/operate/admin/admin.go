@@ -79,8 +79,9 @@ type Admin struct {
 	// Notifications is run by daemon, once the server answers.
 	Notifications *notification.Sender
 
-	meter  overview.Meter
-	alarms overview.Alarms
+	meter   overview.Meter
+	clients clientTally
+	alarms  overview.Alarms
 	// geography identifies the geolocation data to the fleet.
 	geography atomic.Pointer[string]
 

@@ -110,7 +110,7 @@ func (ad *Admin) sampleTraffic(logged *sync.Once) {
 	for i, n := range tcp {
 		r.Durations[i] += n // add the TCP counts to the UDP counts
 	}
-	ad.meter.Record(r, ad.Server.Samples)
+	ad.meter.Record(r, ad.clients.observe(r.At, ad.Server.Samples, ad.isKnownSource))
 }
 
 // ledgerFile returns the path of the ledger's file, which is next to the store, or "" without a store.

@@ -64,6 +64,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.routeProblems(),
 		ad.Monitor.TLSAProblems(w),
 		ad.Monitor.CertificateProblems(time.Now()),
+		ad.clients.problems(time.Now(), ad.isKnownSource),
 		unmatchedTags(w),
 		ignoredTags(w),
 		vacantPolicies(w),
