@@ -24,8 +24,6 @@ const (
 	bufferGap = 128
 	// lastBatches limits the batches answered during shutdown.
 	lastBatches = 64
-	// receiveRetry is the delay after recvmmsg runs out of memory.
-	receiveRetry = 10 * time.Millisecond
 	// sendWait limits one wait for send buffer space, in milliseconds. A batch is abandoned after
 	// sendTimeouts timeouts or sendWaits waits.
 	sendWait     = 10
@@ -81,6 +79,7 @@ type udpSocket struct {
 
 	poll    [1]unix.PollFd
 	backlog backlog
+	reads   reads
 
 	// late counts the responses to exchanges, which must not touch w.
 	lateMu sync.Mutex
@@ -92,6 +91,7 @@ func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
 		w: newDatagramWorker(s), stop: &s.stopUDP, fd: fd, exchanges: s.cfg.Exchanges,
 		exchanging: s.exchanging, stopped: make(chan struct{}),
 		v4: b.v4(), wildcard: b.addr.Addr().IsUnspecified(), flow: UDP6Queries,
+		reads: reads{at: b.addr, log: s.log},
 	}
 	if u.v4 {
 		u.flow = UDP4Queries
@@ -208,11 +208,15 @@ func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 		}
 		n, errno := u.receive(fd, limit == 0)
 		if errno != 0 {
-			if errno == unix.EAGAIN {
+			// Retries would only delay a shutdown.
+			if errno == unix.EAGAIN || limit > 0 {
 				return endEmpty
 			}
 			u.receiveFailed(errno)
 			continue
+		}
+		if u.reads.failures > 0 {
+			u.reads.recovered()
 		}
 		u.began = time.Now()
 		w.beginBatch(u.began)
@@ -220,16 +224,6 @@ func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 		w.add(u.flow+offQueries, uint64(n))
 		u.got, u.at = n, 0
 	}
-}
-
-// receiveFailed counts an error other than EAGAIN and backs off. On an unconnected socket without
-// ICMP error reporting, such an error means the kernel is out of memory.
-func (u *udpSocket) receiveFailed(errno syscall.Errno) {
-	if errno == unix.EINTR {
-		return
-	}
-	u.w.count(ReceiveErrors)
-	time.Sleep(receiveRetry)
 }
 
 // process answers the rest of the batch and puts the replies in tx.
@@ -385,21 +379,6 @@ func (u *udpSocket) waitWritable(fd uintptr) bool {
 	u.poll[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT}
 	n, err := unix.Poll(u.poll[:], sendWait)
 	return n > 0 || err == unix.EINTR
-}
-
-// receive reads the queued datagrams. If wait is set, it blocks until there is at least one.
-//
-// A busy socket makes its system calls without telling the scheduler. Otherwise sysmon takes the
-// thread's P every 10 ms, and then wakes up 50 times in quick succession.
-func (u *udpSocket) receive(fd uintptr, wait bool) (int, syscall.Errno) {
-	if !wait || u.got >= busyBatch {
-		n, _, errno := syscall.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&u.rx)), batchSize, unix.MSG_DONTWAIT, 0, 0)
-		if !wait || errno != unix.EAGAIN {
-			return int(n), errno
-		}
-	}
-	n, _, errno := syscall.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&u.rx)), batchSize, unix.MSG_WAITFORONE, 0, 0)
-	return int(n), errno
 }
 
 // sendmmsg sends n messages starting at m. It never blocks; see udpSocket.receive.

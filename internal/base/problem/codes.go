@@ -2,7 +2,7 @@ package problem
 
 // The process, its sockets and its network.
 var (
-	NotServing    = OfServer.add("not-serving", "A listener has stopped, or the server is shutting down.")
+	NotServing    = OfServer.add("not-serving", "A listener has stopped, a UDP socket cannot be read, or the server is shutting down.")
 	UpgradeFailed = OfServer.add("upgrade-failed", "The last upgrade failed, and the old process still serves.")
 	ResumeFailed  = OfServer.add("resume-failed",
 		"An upgrade failed. The old process still answers queries, but accepts no updates or commands.")

@@ -122,5 +122,5 @@ func (ad *Admin) Health() error {
 	if running, started := ad.Server.Loops(); running < started && !ad.Paused.Load() {
 		return fmt.Errorf("%d of %d socket read loops have stopped", started-running, started)
 	}
-	return nil
+	return ad.Server.ReadErr()
 }
