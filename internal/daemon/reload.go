@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/trust"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/operate/overview"
@@ -60,7 +61,10 @@ func (d *instance) Reload(force bool) control.Reload {
 func (d *instance) reload(force bool) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
+	// The CAs come first, because the reload retries failed transfers.
+	caWarnings := d.reloadCAs()
 	r := d.files.Reload(force)
+	r.Warnings = append(r.Warnings, caWarnings...)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
 	for _, p := range d.admin.MountProblems() {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
@@ -76,6 +80,20 @@ func (d *instance) reload(force bool) control.Reload {
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r
+}
+
+// reloadCAs rereads the system's CA certificates.
+func (d *instance) reloadCAs() (warnings []string) {
+	changed, err := trust.Reload()
+	if changed {
+		d.Log.Info("the system's CA certificates changed", "event", "system-cas-changed")
+	}
+	if err == nil {
+		return nil
+	}
+	const text = "cannot read the system's CA certificates; keeping the previous certificates"
+	d.Log.Warn(text, "event", "system-cas-unreadable", "error", err)
+	return []string{fmt.Sprintf("%s: %v", text, err)}
 }
 
 // reloadConfig rereads and applies the configuration, except for keys that are only read at

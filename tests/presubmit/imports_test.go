@@ -77,7 +77,7 @@ var mayImport = map[string][]string{
 	"internal/tools/learn":      {"base/lists", "base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
 	"internal/base/bulk":        nil,
 	"internal/operate/querylog": {"base/due", "base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
-	"internal/health/probe":     {"base/osfile", "base/bulk", "base/plain", "base/problem", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient"},
+	"internal/health/probe":     {"base/osfile", "base/bulk", "base/plain", "base/problem", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient", "base/trust"},
 	"internal/operate/review":   {"base/lists", "dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias", "base/mistake", "dns/steertxt"},
 	"internal/operate/drill":    {"base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
@@ -94,7 +94,7 @@ var mayImport = map[string][]string{
 	// What goes to secondaries, and what comes from primaries.
 	"internal/transfer/send":     {"dns/tsig", "dns/wire", "dns/zone", "dns/steertxt", "dns/dnssec", "dns/message"},
 	"internal/transfer/notify":   {"base/due", "dns/tsig", "dns/wire", "base/guard", "config", "control"},
-	"internal/transfer/fetch":    {"base/guard", "base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone", "dns/dnssec"},
+	"internal/transfer/fetch":    {"base/guard", "base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone", "dns/dnssec", "base/trust"},
 	"internal/dns/message":       {"dns/wire"},
 	"internal/transfer/report":   {"health", "base/plain", "steer", "transfer/fetch", "dns/tsig", "dns/wire", "dns/zone"},
 	"internal/transfer/refresh":  {"base/lists", "base/limit", "steer/decision", "base/due", "transfer/fetch", "dns/wire", "dns/zone", "zonestore"},
@@ -126,12 +126,13 @@ var mayImport = map[string][]string{
 
 	"internal/base/atomicfile": {"base/osfile"},
 	"internal/base/background": nil,
+	"internal/base/trust":      nil,
 
 	// The owners in a running server. Each calls only those that the package comment of owners lists before it.
 	"internal/owners":                    {"owners/aliases", "base/limit", "change/publish", "owners/settings", "change/zonedir", "steer/conditions", "steer/world"},
 	"internal/base/machine":              {},
 	"internal/cluster/rollcall":          {"base/lists", "config"},
-	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control"},
+	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control", "base/trust"},
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},
 	"internal/owners/member":             {"owners/risk", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},
 	"internal/owners/files":              {"dns/alias", "change/gitdir", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "owners/primary", "change/publish", "owners/secondary", "owners/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd", "base/mistake"},
@@ -144,7 +145,7 @@ var mayImport = map[string][]string{
 	"internal/daemon/probing":            {"base/problem", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
 	"internal/daemon/process":            {"base/due", "config", "server"},
 	"internal/operate/admin":             {"base/due", "base/osfile", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/cached", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
-	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet"},
+	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet", "base/trust"},
 	"internal/tools/backup":              {"base/atomicfile", "config", "control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},
 	"internal/operate/offline":           {"base/machine", "cluster/rollcall", "server", "change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake"},

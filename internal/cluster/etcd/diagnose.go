@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/trust"
 )
 
 // Diagnosis is what is wrong with etcd, as this server sees it.
@@ -174,6 +175,8 @@ func explain(server *clientv3.Client, err error) problem.Problem {
 		remedy = "etcd is full; delete what is not needed, then run etcdctl compaction, etcdctl defrag --cluster and etcdctl alarm disarm"
 	case has("etcdserver:"):
 		remedy = "see etcd's log; this server must be allowed to read and write below fleet.etcd.prefix"
+	case has(trust.UnknownCA):
+		remedy = "add etcd's CA to fleet.etcd.ca-file, or install the CA on this machine if that key is not set; then run geodns reload"
 	case has("x509:"):
 		remedy = "etcd's certificate must be valid, name this address, and come from the CA in fleet.etcd.ca-file"
 	case has("not look like a TLS handshake"), closed && has("handshake failed"):

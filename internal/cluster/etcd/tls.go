@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+
+	"geodns/internal/base/trust"
 )
 
 // tlsFor returns the TLS settings for a server's URL. Each connection uses the certificates in force, so that
@@ -26,6 +28,9 @@ func (c *Client) tlsFor(server string) *tls.Config {
 // verify checks the chain that a server has sent. crypto/tls has refused an empty one.
 func (c *Client) verify(host string, chain []*x509.Certificate) error {
 	o := x509.VerifyOptions{DNSName: host, Roots: c.fleet().Etcd.Roots(), Intermediates: x509.NewCertPool()}
+	if o.Roots == nil {
+		o.Roots = trust.Roots()
+	}
 	for _, cert := range chain[1:] {
 		o.Intermediates.AddCert(cert)
 	}

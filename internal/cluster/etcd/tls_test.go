@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	system "geodns/internal/base/trust"
 	"geodns/internal/config"
 	"geodns/tests/needs"
 )
@@ -57,4 +58,25 @@ func TestReplacedCA(t *testing.T) {
 
 	trust(strings.Replace(url, "127.0.0.1", "localhost", 1), newCA)
 	wantDiagnosis(t, dial(), "wanted to match localhost")
+
+	// Without ca-file, a reload of the system's CAs has the same effect.
+	bundle := filepath.Join(t.TempDir(), "bundle.pem")
+	t.Setenv("SSL_CERT_FILE", bundle)
+	install := func(ca string) {
+		if err := os.WriteFile(bundle, []byte(ca), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := system.Reload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install(oldCA)
+	inForce.Store(&config.Fleet{Etcd: config.Etcd{Servers: []string{url}}})
+	c = dial()
+	wantDiagnosis(t, c, "install the CA on this machine")
+	install(newCA)
+	eventually(t, "reading with the system's new CA", func() error {
+		_, err := c.Read(t.Context())
+		return err
+	})
 }

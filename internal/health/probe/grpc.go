@@ -2,8 +2,10 @@ package probe
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -12,6 +14,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"geodns/internal/base/trust"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -86,6 +89,10 @@ func (r *attempt) grpcFailed(err error) error {
 		return fmt.Errorf("the server has no health service (grpc.health.v1): %s", s.Message())
 	case codes.NotFound:
 		return fmt.Errorf("the health service does not recognise service=%q", r.c.Service)
+	}
+	// gRPC passes on only the text of a handshake's error.
+	if s.Code() == codes.Unavailable && strings.Contains(s.Message(), trust.UnknownCA) {
+		return r.failed(doing, x509.UnknownAuthorityError{})
 	}
 	if c := r.connection(); c != nil && c.broken() != nil {
 		return r.libraryError(doing, c.broken())

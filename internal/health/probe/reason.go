@@ -19,6 +19,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/trust"
 )
 
 // maxReason is the maximum length of Result.Reason, in bytes.
@@ -73,6 +74,8 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.As(err, &tooLarge):
 		r.t.Reached.Add(limit.ProbeData)
 		return fmt.Errorf("%w while %s", tooLarge, doing)
+	case trust.IsUnknownCA(err):
+		text = trust.UnknownCA + "; " + r.t.unknownCARemedy()
 	case errors.As(err, &invalid):
 		text = fmt.Sprintf("the certificate is not valid: %v", invalid.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):

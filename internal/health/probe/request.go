@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/trust"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -15,6 +16,22 @@ func (t *Target) roots() *x509.CertPool {
 		return e.Roots
 	}
 	return t.Roots
+}
+
+// trusted returns the CAs that verify a certificate. The first call may read the system's.
+func (t *Target) trusted() *x509.CertPool {
+	if own := t.roots(); own != nil {
+		return own
+	}
+	return trust.Roots()
+}
+
+// unknownCARemedy says how to make the check trust another CA.
+func (t *Target) unknownCARemedy() string {
+	if t.roots() != nil {
+		return "add the CA to the entry's ca-file, then run geodns reload"
+	}
+	return trust.Remedy
 }
 
 // permitted returns an error if the configuration does not provide or allow what the check would

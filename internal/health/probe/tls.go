@@ -39,7 +39,6 @@ func (r *attempt) tlsConfig(protos ...string) *tls.Config {
 	c := &tls.Config{
 		ServerName:         r.c.SNI,
 		InsecureSkipVerify: !r.verifies(),
-		RootCAs:            r.t.roots(),
 		NextProtos:         protos,
 		VerifyConnection:   r.certificate,
 		CipherSuites:       cipherSuites,
@@ -47,7 +46,10 @@ func (r *attempt) tlsConfig(protos ...string) *tls.Config {
 	}
 	if c.InsecureSkipVerify {
 		c.MinVersion = tls.VersionTLS10
-	} else if c.ServerName == "" {
+		return c
+	}
+	c.RootCAs = r.t.trusted()
+	if c.ServerName == "" {
 		c.ServerName = r.t.Addr.WithZone("").String()
 	}
 	return c
@@ -145,7 +147,7 @@ func (r *attempt) chains(s tls.ConnectionState) [][]*x509.Certificate {
 	chain := slices.Clone(s.PeerCertificates[:1])
 	rest := slices.Clone(s.PeerCertificates[1:])
 	if r.c.CertDays > 0 { // only cert-days= needs to know which chains a client would trust
-		opts := x509.VerifyOptions{Roots: r.t.roots(), Intermediates: x509.NewCertPool()}
+		opts := x509.VerifyOptions{Roots: r.t.trusted(), Intermediates: x509.NewCertPool()}
 		for _, c := range rest {
 			opts.Intermediates.AddCert(c)
 		}

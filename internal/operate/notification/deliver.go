@@ -3,6 +3,7 @@ package notification
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/trust"
 	"geodns/internal/config"
 )
 
@@ -56,6 +58,9 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 		req.SetBasicAuth(req.URL.User.Username(), password)
 	}
 	t := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: timeout}
+	if usesTLS(req) {
+		t.TLSClientConfig = &tls.Config{RootCAs: trust.Roots()}
+	}
 	t.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil {
@@ -71,7 +76,11 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 		return err
 	} else if err != nil {
 		unquoted, _, _ := strings.Cut(err.Error(), ` "`)
-		return errors.New(strings.ReplaceAll(unquoted, req.URL.Hostname(), "HOST"))
+		text := strings.ReplaceAll(unquoted, req.URL.Hostname(), "HOST")
+		if trust.IsUnknownCA(err) {
+			text = trust.UnknownCA + "; " + trust.Remedy
+		}
+		return errors.New(text)
 	}
 	defer res.Body.Close()
 	if res.StatusCode/100 == 2 {
@@ -82,6 +91,12 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 		return &busyError{err, pause}
 	}
 	return err
+}
+
+// usesTLS reports whether a request goes to its host, or to a proxy, over TLS.
+func usesTLS(req *http.Request) bool {
+	proxy, _ := http.ProxyFromEnvironment(req) // RoundTrip reports the error
+	return req.URL.Scheme == "https" || (proxy != nil && proxy.Scheme == "https")
 }
 
 // busyError is the refusal of a webhook that has said when to try again.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/base/trust"
 	"geodns/internal/dns/wire"
 )
 
@@ -28,6 +30,8 @@ type stream struct {
 	buf    []byte // current message
 	stop   func() bool
 	expiry *time.Timer // idle timer; runs while the connection is in a Pool
+	// systemRoots are the system's CAs at the handshake, if they verified the primary.
+	systemRoots *x509.CertPool
 }
 
 // meter wraps a connection to count received octets and enforce a minimum transfer rate.
@@ -144,13 +148,20 @@ func (s *stream) secure(ctx context.Context, p *Primary) error {
 	if c.ServerName == "" {
 		c.ServerName = p.Addr.Addr().WithZone("").String()
 	}
+	usesSystemRoots := c.RootCAs == nil && !c.InsecureSkipVerify
+	if usesSystemRoots {
+		s.systemRoots = trust.Roots()
+		c.RootCAs = s.systemRoots
+	}
 	t := tls.Client(s.meter, c)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
-		return withCause(err,
-			fault(Unreachable, "check that the primary offers transfers over TLS on this port and presents the expected certificate",
-				"TLS handshake failed: %v", err))
+		remedy := "check that the primary offers transfers over TLS on this port and presents the expected certificate"
+		if usesSystemRoots && trust.IsUnknownCA(err) {
+			remedy = trust.Remedy
+		}
+		return withCause(err, fault(Unreachable, remedy, "TLS handshake failed: %v", err))
 	}
 	if got := t.ConnectionState().NegotiatedProtocol; got != "dot" {
 		return fault(Unreachable, "check that the configured port is the primary's DNS over TLS port (usually 853)",
@@ -159,6 +170,9 @@ func (s *stream) secure(ctx context.Context, p *Primary) error {
 	s.conn = t
 	return nil
 }
+
+// rootsChanged reports whether the system's CAs have changed since they verified the primary.
+func (s *stream) rootsChanged() bool { return s.systemRoots != nil && s.systemRoots != trust.Roots() }
 
 func (s *stream) close() {
 	s.stop()

@@ -105,7 +105,7 @@ func (p *Primary) release(s *stream, complete bool) {
 func (p *Primary) request(ctx context.Context, o *Options, msg []byte) (*stream, error) {
 	if s := p.Pool.take(p.route()); s != nil {
 		s.begin(ctx, o)
-		if s.send(ctx, msg) == nil && s.respondsTo(msg) {
+		if !s.rootsChanged() && s.send(ctx, msg) == nil && s.respondsTo(msg) {
 			return s, nil
 		}
 		s.close()

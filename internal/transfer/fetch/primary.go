@@ -19,7 +19,7 @@ type Primary struct {
 	// requests.
 	Key string
 	// TLS, if not nil, enables TLS for transfers and SOA queries (RFC 9103). It is not modified.
-	// Its ServerName, RootCAs or VerifyConnection authenticate the primary.
+	// Its ServerName, RootCAs or VerifyConnection authenticate the primary. Without RootCAs, the system's CAs do.
 	TLS *tls.Config
 	// Source is the local address. If zero, the system chooses one.
 	Source netip.Addr
