@@ -33,6 +33,7 @@ type Membership struct {
 	// Placement is set by Place. Awaited lists the listen addresses that this machine does not have, but may get.
 	Placement Placement
 	Awaited   []netip.AddrPort
+	unplaced  sockets
 
 	// OwnListen is true if the file sets "listen".
 	OwnListen bool

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -15,6 +16,37 @@ import (
 // Placement holds the location of each address of this server's entry.
 type Placement map[netip.Addr]machine.Location
 
+// sockets holds the settings that Place changes.
+type sockets struct {
+	dns              []netip.AddrPort
+	fleet, advertise netip.AddrPort
+}
+
+// Relocated returns a copy of c that is placed anew, if an address in Awaited has arrived, or has another route by now.
+// Otherwise it returns nil. A lost route changes nothing, because the server can only wait for it.
+func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
+	known, moved := maps.Clone(c.Fleet.Placement), false
+	for _, at := range c.Fleet.Awaited {
+		was, now := known[at.Addr()], locate(at.Addr())
+		rerouted := len(now.Inside) > 0 && !slices.Contains(was.Inside, now.Inside[0])
+		if !now.Absent || rerouted {
+			known[at.Addr()] = now
+			moved = true
+		}
+	}
+	if !moved {
+		return nil
+	}
+	c = new(*c)
+	f := &c.Fleet
+	c.Listen = slices.Clone(f.unplaced.dns)
+	f.Listen = f.unplaced.fleet
+	f.Advertise = f.unplaced.advertise
+	f.Awaited = nil
+	c.Place(known, locate)
+	return c
+}
+
 // Place adapts the listen addresses that Join has derived to this machine. A reload passes the running
 // server's placement as known, so that a change of the interfaces does not ask for a restart.
 func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location) {
@@ -23,6 +55,7 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 	if self == nil {
 		return
 	}
+	f.unplaced = sockets{dns: slices.Clone(c.Listen), fleet: f.Listen, advertise: f.Advertise}
 	f.Placement = Placement{}
 	for _, at := range self.Addresses() {
 		where, ok := known[at.Addr()]
@@ -66,9 +99,10 @@ func (f *Fleet) PlacementNotes() (notes []string) {
 	for _, at := range f.Awaited {
 		note := fmt.Sprintf("%s, the address of %s, is not on this machine", at.Addr(), f.Self)
 		if inside := f.Placement[at.Addr()].Inside; len(inside) > 0 {
-			note += ", so the server expects NAT, and also listens on " + plain.Join(lists.Strings(inside), "and")
+			note += ", so the server expects NAT, and also listens on " +
+				plain.Join(lists.Strings(inside), "and") + "; without NAT, correct the address"
 		} else {
-			note += ", which has no route for it either; the server answers there once the address is assigned"
+			note += ", which has no route for it either; the server waits for the address or a route"
 		}
 		notes = append(notes, note)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/handover"
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
 	"geodns/internal/dns/wire"
@@ -110,10 +109,7 @@ func awaitFree(ctx context.Context, inUse func() bool) bool {
 // reopenStore hands over to a new instance. If the store is locked again by then, that instance waits in turn.
 func (d *instance) reopenStore(ctx context.Context) (pid int) {
 	d.Log.Info("the store is free: opening it and loading the zones again", "event", "store-free", "file", d.Settings.Start.Store)
-	sockets := &handover.Sockets{}
-	_ = d.hold(sockets, true) // it cannot fail when forced
-	d.pause(sockets, true)
-	return d.resume(ctx, sockets, func(error) {})
+	return d.startOver(ctx)
 }
 
 // reopenControl opens the control socket of a server that has no store. A new instance would lose its state.

@@ -24,6 +24,7 @@ func (d *instance) configure() (*config.Config, error) {
 	if d.o.Prepare != nil {
 		d.o.Prepare(cfg)
 	}
+	cfg.Fleet.OwnListen = cfg.Fleet.OwnListen || len(d.o.Listen) > 0
 	if err := d.join(cfg); err != nil {
 		return nil, fmt.Errorf("%s: %w", d.o.Config, err)
 	}

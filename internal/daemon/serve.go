@@ -255,6 +255,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.awaitOtherServer(alive)
+	d.followAddresses(alive)
 	d.announceServing()
 	if !d.o.Embedded {
 		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.LedgerStarted()) })

@@ -254,6 +254,14 @@ func (d *instance) release(next *handover.Successor, sockets *handover.Sockets) 
 	d.work.cancelHealth()
 }
 
+// startOver replaces the server with a new instance in this process. See process.Upgrade for the result.
+func (d *instance) startOver(ctx context.Context) (pid int) {
+	sockets := &handover.Sockets{}
+	_ = d.hold(sockets, true) // it cannot fail when forced
+	d.pause(sockets, true)
+	return d.resume(ctx, sockets, func(error) {})
+}
+
 // resume replaces a paused server with a new instance in this process. The failed process may have
 // written to the store, so only a fresh start is correct. resume retries until ctx is done, and
 // reports the outcome of the first attempt. See process.Upgrade for the result.
@@ -264,7 +272,7 @@ func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report
 			report(nil)
 			return os.Getpid()
 		}
-		const text = "cannot resume after the failed upgrade: answering from memory, without updates or commands; retrying"
+		const text = "cannot resume: answering from memory, without updates or commands; retrying"
 		d.Log.Error(text, "event", "resume-failed", "error", err)
 		d.upgrade.stuck.Store(true)
 		report(fmt.Errorf("%s: %w", text, err))
@@ -284,7 +292,8 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 	if err != nil {
 		return err
 	}
-	fresh := &instance{o: d.o, inheritance: inheritance{predecessor: predecessor, resumed: d.Settings.Config()}}
+	cfg := cmp.Or(d.relocated(), d.Settings.Config())
+	fresh := &instance{o: d.o, inheritance: inheritance{predecessor: predecessor, resumed: cfg}}
 	if d.store.Locked() {
 		fresh.interim = d.servedInterim()
 	}

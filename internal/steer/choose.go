@@ -312,6 +312,9 @@ func (r *Rule) up(in *Inputs, s SiteID, asked Family, stage Stage, t *Trace) boo
 
 func (r *Rule) hasFloor() bool { return r.Spec.Floor != steertxt.Floor{} }
 
+// Locates reports whether the answer depends on where the client is.
+func (r *Rule) Locates() bool { return r.ranking != nil }
+
 // Depends reports whether the answer depends on the client.
 func (r *Rule) Depends() bool {
 	return r.ranking != nil || r.pick == steertxt.PickSticky || r.spread != nil

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -76,8 +77,8 @@ func TestCheckFindsWhatStopsTheStart(t *testing.T) {
 		if out, err := m.geodns("serve"); err == nil || !strings.Contains(out, tt.want) {
 			t.Errorf("%s: serve gives %v, want it to fail with %q", tt.settings, err, tt.want)
 		}
-		if _, err := m.geodns("check", "--no-secrets"); err != nil {
-			t.Errorf("%s: got %v, want a check on another machine to pass", tt.settings, err)
+		if _, err := m.geodns("check", "--strict", "--ignore", "ns-single"); err != nil {
+			t.Errorf("%s: got %v, want a check to pass where nothing shows that the machine is the server", tt.settings, err)
 		}
 	}
 }
@@ -103,9 +104,28 @@ func TestAddressArrivesLate(t *testing.T) {
 		t.Errorf("beside the running server, check gives %v and prints %q; want only a note about NAT", err, out)
 	}
 
+	// DHCP gives the machine another address.
+	leased := strings.TrimSuffix(m.addr, "10") + "77"
+	m.site.IP("address add "+leased+"/24 dev uplink", "route replace 10.0.0.0/8 via "+strings.TrimSuffix(m.addr, "0")+" src "+leased)
+	answersAt(leased)
+
 	m.site.IP("address add " + public + "/32 dev uplink")
 	harness.MustRun(t, "ip", "route", "add", public, "via", m.addr)
 	answersAt(public)
+	m.c.await("the server no longer expects NAT", func() error {
+		if conn, err := net.Dial("tcp", m.addr+":53"); err == nil {
+			return errors.Join(errors.New("it still listens on "+m.addr), conn.Close())
+		}
+		return nil
+	})
+	answersAt(public)
+	m.c.await("the fleet's port is open at the public address", func() error {
+		conn, err := net.Dial("tcp", public+":7946")
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
 	if out, err := m.geodns("reload"); err != nil || strings.Contains(out, "restart") {
 		t.Errorf("reload gives %v and prints %q, want no request for a restart", err, out)
 	}

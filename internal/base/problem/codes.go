@@ -130,7 +130,7 @@ var (
 	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
 	TLSAMismatch        = OfSteering.add("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
 	ClientsHidden       = OfSteering.add("clients-hidden",
-		"Nearly all queries for names that are steered by client come from a few private addresses. A proxy or a container's "+
+		"Nearly all queries for names that are steered by place come from a few private addresses. A proxy or a container's "+
 			"network probably [hides the clients' addresses](geo.md#when-all-clients-have-one-address).")
 	GeographyLoadFailed = OfSteering.add("geography-load-failed", "The configured geolocation data cannot be loaded.")
 	GeographyWarning    = OfSteering.add("geography-warning", "The geolocation data is in use, but is old or has flaws.")

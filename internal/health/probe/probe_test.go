@@ -238,6 +238,8 @@ func TestUnreachable(t *testing.T) {
 	}{
 		{syscall.ENETUNREACH, true, false, "network is unreachable"},
 		{syscall.ENETUNREACH, false, true, "no route for IPv4"},
+		{syscall.EADDRNOTAVAIL, false, true, "no route for IPv4"},
+		{syscall.EAFNOSUPPORT, false, true, "no route for IPv4"},
 		{syscall.EHOSTUNREACH, true, false, "no route to host"},
 		{syscall.EMFILE, true, true, "too many open files on this machine"},
 		{syscall.EADDRNOTAVAIL, true, true, "on this machine"},

@@ -87,7 +87,7 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		text = "no route to host"
 	// A server without IPv6 must not conclude that IPv6 nodes are down.
-	case errors.Is(err, syscall.ENETUNREACH) && !r.routed(r.addrPort()) && !r.routed(internet(r.t.Addr)):
+	case mayLackFamily(err) && !r.routed(r.addrPort()) && !r.routed(internet(r.t.Addr)):
 		return fmt.Errorf("%w for %s", errNoRoute, family(r.t.Addr))
 	case errors.Is(err, syscall.ENETUNREACH):
 		text = "network is unreachable"
@@ -154,6 +154,11 @@ func bare(err error) error {
 		return op.Err
 	}
 	return err
+}
+
+// mayLackFamily reports whether err is what a machine gives without a route, without an address, or without IPv6 in its kernel.
+func mayLackFamily(err error) bool {
+	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
 }
 
 func isLocal(err error) bool { return errors.Is(err, errLocal) }

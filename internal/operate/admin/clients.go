@@ -35,7 +35,7 @@ const (
 // sharedSpace is the range for carrier-grade NAT (RFC 6598), which container networks use too.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// clientTally counts where the queries come from whose answers depend on the client. It reads the samples that
+// clientTally counts where the queries come from whose answers depend on the client's place. It reads the samples that
 // the workers take anyway. A suspect is a private source address about which steering knows nothing.
 type clientTally struct {
 	chooser *steer.Chooser // used only by observe
@@ -68,7 +68,7 @@ func (ad *Admin) isKnownSource(a netip.Addr) bool {
 func (t *clientTally) observe(now time.Time, samples iter.Seq2[steer.Sample, int], known func(netip.Addr) bool) iter.Seq2[steer.Sample, int] {
 	return func(yield func(steer.Sample, int) bool) {
 		for s, weight := range samples {
-			if s.Rule.Depends() {
+			if s.Rule.Locates() {
 				t.count(now, &s, weight, known)
 			}
 			if !yield(s, weight) {
@@ -177,7 +177,7 @@ func (t *clientTally) problems(now time.Time, known func(netip.Addr) bool) []pro
 	}
 	return []problem.Problem{{
 		Code: problem.ClientsHidden,
-		Text: "most queries for names that are steered by client come from " + from + ", so geodns cannot locate clients, " +
+		Text: "most queries for names that are steered by place come from " + from + ", so geodns cannot locate clients, " +
 			"and sticky answers and rate limits cannot tell clients apart",
 		Remedy: "preserve the clients' addresses with --network host (container), externalTrafficPolicy: Local (Kubernetes), " +
 			"or the PROXY protocol and proxy-allow (load balancer); if these are your own resolvers, add them to geo.networks",

@@ -82,7 +82,7 @@ func TestHiddenClients(t *testing.T) {
 	}{
 		{"a published port", "", 1, []flow{nat}, named},
 		{"a quiet site", "", 10, []flow{{"10.0.2.100", 1, 30, false}}, named},
-		{"sticky answers", "pick=sticky", 1, []flow{nat}, named},
+		{"sticky answers for an internal resolver", "pick=sticky", 1, []flow{nat}, ""},
 		{"a map's default", "policy=nearest; map=world", 1, []flow{nat}, named},
 		{"two nodes", "", 1, []flow{{"100.64.0.1", 1, 100, false}, {"fd00::1", 1, 200, false}}, "2 private addresses (fd00::1, 100.64.0.1)"},
 		{"a cluster", "", 1, []flow{{"10.0.0.1", 32, 20, false}}, "32 private addresses, such as 10.0.0.1, 10.0.0.2, 10.0.0.3,"},

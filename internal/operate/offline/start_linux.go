@@ -31,8 +31,7 @@ func (c *configCheck) start(loaded *config.Config, isServer bool) {
 		}
 		cfg.Place(nil, machine.Locate)
 		c.notes = append(c.notes, f.PlacementNotes()...)
-		// Every machine has the loopback addresses of a fleet for experiments.
-		isServer = isServer || !f.Member(name).Address.Addr().IsLoopback()
+		isServer = isServer || isMachineOf(loaded, name)
 		if !f.OwnListen {
 			key = "fleet.servers"
 		}
@@ -53,6 +52,15 @@ func (c *configCheck) start(loaded *config.Config, isServer bool) {
 	for _, at := range cfg.TLS.Listen {
 		report("tls.listen", server.Obstacle("tcp", at))
 	}
+}
+
+// isMachineOf reports whether this machine itself shows that it is the named member. identity.id-server is the same
+// wherever the file is checked, and every machine has the loopback addresses of a fleet for experiments.
+func isMachineOf(loaded *config.Config, name string) bool {
+	cfg := *loaded
+	cfg.Identity.IDServer = ""
+	self, err := cfg.OwnEntry("")
+	return err == nil && self.Name == name && !self.Address.Addr().IsLoopback()
 }
 
 // ownName finds this machine's entry as the server would. Only a server asks the other members.
