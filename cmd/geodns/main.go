@@ -2,8 +2,13 @@
 
 package main
 
-import "os"
+import (
+	"os"
+
+	"geodns/internal/base/child"
+)
 
 func main() {
+	child.ReapOrphans()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/base/child"
 	"geodns/internal/base/limit"
 )
 
@@ -65,7 +66,7 @@ func (r *attempt) Exec() (string, error) {
 		Stdout: in, Stderr: in,
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}
-	err = cmd.Start()
+	err = child.Start(cmd)
 	in.Close()
 	if err != nil {
 		out.Close()
@@ -108,7 +109,7 @@ func (r *attempt) reap(cmd *exec.Cmd, out *os.File) (string, error) {
 	// A process that left the group may still hold the pipe open. The output has arrived by now, so
 	// don't wait for EOF.
 	out.SetReadDeadline(time.Now().Add(closeGrace))
-	err := cmd.Wait()
+	err := child.Wait(cmd)
 	return nagios(<-said, err, late)
 }
 

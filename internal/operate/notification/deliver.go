@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/base/child"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
@@ -140,7 +141,7 @@ func run(ctx context.Context, command []string, body []byte, lines []string) err
 	cmd.WaitDelay = time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err := cmd.Run()
+	err := child.Run(cmd)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		exit.Stderr = output
 	} else if errors.Is(err, exec.ErrWaitDelay) { // it succeeded, and left a child to finish the job

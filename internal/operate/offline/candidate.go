@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"geodns/internal/base/child"
 	"geodns/internal/config"
 )
 
@@ -56,8 +57,11 @@ func (n Candidate) adopt(root *os.Root, name, zones string) error {
 		return root.Symlink(from, name)
 	}
 	// $INCLUDE follows no link out of the zones directory.
-	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot copy the untracked %s (%w): %s", from, err, out)
+	var stderr strings.Builder
+	cmd := exec.Command("cp", "-a", from, to)
+	cmd.Stderr = &stderr
+	if err := child.Run(cmd); err != nil {
+		return fmt.Errorf("cannot copy the untracked %s (%w): %s", from, err, stderr.String())
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/child"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -36,14 +37,15 @@ type Git func(env []string, args ...string) (string, error)
 
 // git runs git in the current directory, and returns its output or its message.
 func git(env []string, args ...string) (string, error) {
-	var stderr bytes.Buffer
+	var stdout, stderr bytes.Buffer
 	cmd := exec.Command("git", args...)
-	cmd.Env, cmd.Stderr = append(cmd.Environ(), env...), &stderr
-	out, err := cmd.Output()
-	if err != nil {
+	cmd.Env = append(cmd.Environ(), env...)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	if err := child.Run(cmd); err != nil {
 		return "", fmt.Errorf("git: %s", plain.Text(cmp.Or(strings.TrimSpace(stderr.String()), err.Error())))
 	}
-	return strings.TrimRight(string(out), "\r\n"), nil
+	return strings.TrimRight(stdout.String(), "\r\n"), nil
 }
 
 // checkOut copies the revision in REVISION or REVISION:PATH, and returns the copy of the path. As in

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/base/child"
 	"geodns/internal/base/plain"
 )
 
@@ -55,10 +56,11 @@ func (r repository) gitWith(ctx context.Context, env []string, args ...string) (
 func (r repository) run(ctx context.Context, env []string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, timeoutError(r.timeout))
 	defer cancel()
-	var stderr strings.Builder
+	var stdout, stderr strings.Builder
 	// By default git syncs neither references nor loose objects, so a power cut can leave them empty.
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "core.fsync=all"}, args...)...)
 	cmd.Dir = r.top
+	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	cmd.Env = append(cmd.Environ(), "GIT_DIR="+r.dir, "GIT_WORK_TREE="+r.top, "GIT_TERMINAL_PROMPT=0")
 	cmd.Env = append(cmd.Env, env...)
@@ -66,11 +68,11 @@ func (r repository) run(ctx context.Context, env []string, args ...string) (stri
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 5 * time.Second
-	out, err := cmd.Output()
+	err := child.Run(cmd)
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // a shared ssh connection may outlive git
 		return "", cmp.Or(context.Cause(ctx), errors.New(cmp.Or(stderr.String(), err.Error())))
 	}
-	return string(out), nil
+	return stdout.String(), nil
 }
 
 // remoteAddress matches whole URLs and logins, because any part of them may be a password or a token.
