@@ -5,7 +5,9 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 func newPull() *cobra.Command {
 	var job pull.Job
 	var user string
+	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "pull",
 		Short: "Fetch, check and apply the newest git commit",
@@ -24,7 +27,10 @@ commit must pass geodns check, and geodns test if it has expectations. Local edi
 never discarded. After a failure, geodns status says why. See docs/servers.md#zones-from-git.
 
 Checking the files and reloading the server may each take up to 30 minutes. If you give
---timeout, your value replaces the 30 minutes.`,
+--timeout, your value replaces the 30 minutes.
+
+With --every, the command keeps pulling until SIGTERM or SIGINT, also after a failure. It
+prints only what differs from the previous pull. Use it where there is no systemd timer.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if job.GitTimeout <= 0 {
@@ -44,12 +50,16 @@ Checking the files and reloading the server may each take up to 30 minutes. If y
 			} else if os.Geteuid() == 0 && job.Config == defaultConfig {
 				job.User, _ = userIDs("geodns") // only the packages create it
 			}
+			if cmd.Flags().Changed("every") {
+				return pullEvery(cmd, every)
+			}
 			job.Note = func(text string) { notef(cmd.OutOrStdout(), "%s\n", text) }
 			return job.Run(cmd.Context())
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
+	flags.DurationVar(&every, "every", 0, "keep running, and pull again this `DURATION` after each pull, such as 1m (from 1s to 24h)")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
 		"set three time limits to this `DURATION`: the limit for the file check (default: 30m), "+
 			"for the server reload (default: 30m), and for each git command")
@@ -57,4 +67,25 @@ Checking the files and reloading the server may each take up to 30 minutes. If y
 		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
 			"and \"root\" for any other configuration")
 	return cmd
+}
+
+func pullEvery(cmd *cobra.Command, pause time.Duration) error {
+	if pause < pull.MinPause || pause > pull.MaxPause {
+		return usagef("--every must be between 1s and 24h, such as 1m")
+	}
+	once := []string{binaryPath(), "pull"}
+	for _, name := range []string{"config", "timeout", "user"} {
+		if flag := cmd.Flag(name); flag.Changed {
+			once = append(once, "--"+name+"="+flag.Value.String())
+		}
+	}
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	pull.Loop{
+		Pause:   pause,
+		Command: once,
+		Note:    func(text string) { notef(cmd.OutOrStdout(), "%s\n", text) },
+		Warn:    func(text string) { notef(cmd.ErrOrStderr(), "%s\n", text) },
+	}.Run(ctx)
+	return nil
 }

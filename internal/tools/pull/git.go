@@ -38,13 +38,13 @@ func (r repository) lock(ctx context.Context, timeout time.Duration) (*os.File, 
 			return nil, err
 		}
 		if uid, _, _ := osfile.Owner(info); uid != os.Geteuid() {
-			return nil, fmt.Errorf("%s belongs to user %d; pull as that user (User= in geodns-pull.service), or change the owner",
+			return nil, fmt.Errorf("%s belongs to user %d; pull as that user (User= in geodns-pull.service, or the container's user), or change the owner",
 				path, uid)
 		}
 	}
 	f, err := os.OpenFile(filepath.Join(r.dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("%w; the checkout must be writable (ReadWritePaths= in geodns-pull.service)", err)
+		return nil, fmt.Errorf("%w; the checkout must be writable (ReadWritePaths= in geodns-pull.service, or a mount without :ro)", err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutError(timeout))
 	defer cancel()
