@@ -1,4 +1,4 @@
-# A fleet of three name servers with zones from a ConfigMap; see docs/install.md. To start it:
+# A fleet of three name servers with zones from a ConfigMap; see docs/containers.md. To start it:
 #   geodns fleet keygen | kubectl create secret generic geodns-fleet --from-file=fleet.key=/dev/stdin
 #   kubectl apply -f kubernetes.yaml
 #   kubectl exec geodns-0 -- geodns promote   # once, when the pods are running
@@ -68,6 +68,8 @@ spec:
           image: localhost/geodns # replace with the image in your registry
           imagePullPolicy: IfNotPresent
           args: [serve]
+          env:
+            - {name: TZ, value: UTC} # for times such as geodns drain --at 02:00
           ports:
             - {name: dns-udp, containerPort: 5353, protocol: UDP}
             - {name: dns-tcp, containerPort: 5353}
@@ -97,11 +99,15 @@ spec:
             - {name: config, mountPath: /etc/geodns, readOnly: true}
             - {name: zones, mountPath: /zones, readOnly: true}
             - {name: fleet, mountPath: /run/secrets/geodns, readOnly: true}
+            - {name: ca, mountPath: /usr/local/share/ca-certificates, readOnly: true}
             - {name: state, mountPath: /var/lib/geodns}
+            - {name: tmp, mountPath: /tmp} # for geodns backup -
       volumes:
         - {name: config, configMap: {name: geodns-config}}
         - {name: zones, configMap: {name: geodns-zones}}
         - {name: fleet, secret: {secretName: geodns-fleet, defaultMode: 288}} # 0440
+        - {name: ca, configMap: {name: geodns-ca, optional: true}} # your company's CAs
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: state}
       spec:

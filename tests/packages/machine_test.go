@@ -116,8 +116,10 @@ ask() { dig @127.0.0.1 +short +tries=1 "$@"; }
 fails() { ! "$@"; }
 `
 
-func (m *machine) try(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+func (m *machine) try(script string) (string, error) { return m.tryFor(3*time.Minute, script) }
+
+func (m *machine) tryFor(limit time.Duration, script string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "-a", "-t", m.pid, "bash", "-ec", prelude+script)
 	cmd.Env, cmd.WaitDelay = []string{"PATH=/usr/sbin:/usr/bin", "HOME=/root", "LANG=C.UTF-8"}, time.Second
