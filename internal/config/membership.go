@@ -33,7 +33,8 @@ type Membership struct {
 	// Placement is set by Place. Awaited lists the listen addresses that this machine does not have, but may get.
 	Placement Placement
 	Awaited   []netip.AddrPort
-	unplaced  sockets
+	// Unplaced holds the addresses before Place.
+	Unplaced Sockets
 
 	// OwnListen is true if the file sets "listen".
 	OwnListen bool

@@ -16,10 +16,10 @@ import (
 // Placement holds the location of each address of this server's entry.
 type Placement map[netip.Addr]machine.Location
 
-// sockets holds the settings that Place changes.
-type sockets struct {
-	dns              []netip.AddrPort
-	fleet, advertise netip.AddrPort
+// Sockets holds the settings that Place changes.
+type Sockets struct {
+	DNS              []netip.AddrPort
+	Fleet, Advertise netip.AddrPort
 }
 
 // Relocated returns a copy of c that is placed anew, if an address in Awaited has arrived, or has another route by now.
@@ -39,9 +39,9 @@ func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
 	}
 	c = new(*c)
 	f := &c.Fleet
-	c.Listen = slices.Clone(f.unplaced.dns)
-	f.Listen = f.unplaced.fleet
-	f.Advertise = f.unplaced.advertise
+	c.Listen = slices.Clone(f.Unplaced.DNS)
+	f.Listen = f.Unplaced.Fleet
+	f.Advertise = f.Unplaced.Advertise
 	f.Awaited = nil
 	c.Place(known, locate)
 	return c
@@ -55,7 +55,7 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 	if self == nil {
 		return
 	}
-	f.unplaced = sockets{dns: slices.Clone(c.Listen), fleet: f.Listen, advertise: f.Advertise}
+	f.Unplaced = Sockets{DNS: slices.Clone(c.Listen), Fleet: f.Listen, Advertise: f.Advertise}
 	f.Placement = Placement{}
 	for _, at := range self.Addresses() {
 		where, ok := known[at.Addr()]
