@@ -22,7 +22,7 @@ type Sockets struct {
 	Fleet, Advertise netip.AddrPort
 }
 
-// Relocated returns a copy of c that is placed anew, if an address in Awaited has arrived, or has another route by now.
+// Relocated returns a copy of c that is placed again, if an address in Awaited has arrived, or has another route by now.
 // Otherwise it returns nil. A lost route changes nothing, because the server can only wait for it.
 func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
 	known, moved := maps.Clone(c.Fleet.Placement), false

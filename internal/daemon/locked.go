@@ -6,8 +6,8 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/control"
-	"geodns/internal/daemon/process"
 	"geodns/internal/dns/wire"
+	"geodns/internal/owners"
 )
 
 // A rolling update starts this server while the old one still has the store. Once the store is free, a new
@@ -34,8 +34,8 @@ func (i *interim) ownSerials() map[string]uint32 {
 	return i.own
 }
 
-// servedInterim returns the serials in service. The instance must be paused.
-func (d *instance) servedInterim() *interim {
+// interimOf returns the serials in service. The instance must be paused.
+func interimOf(d *owners.Parts) *interim {
 	i := &interim{own: map[string]uint32{}, copies: map[string]uint32{}}
 	for s := range d.World.Load().Zones.Each {
 		if s.Zone == nil {
@@ -66,29 +66,17 @@ func (d *instance) refreshInterimCopies() {
 func (d *instance) awaitOtherServer(alive context.Context) {
 	switch {
 	case d.store.Locked():
-		d.work.Go(func() { d.whenFree(alive, d.store.InUse, d.reopenStore) })
+		d.runWhen(func() bool { return awaitFree(alive, d.store.InUse) }, d.reopenStore)
 	case d.control == nil && d.awaitsControl():
-		d.work.Go(func() { d.whenFree(alive, d.controlInUse, func(context.Context) int { return d.reopenControl(alive) }) })
+		inUse := func() bool { return control.InUse(d.Settings.Start.Control) }
+		d.runWhen(func() bool { return awaitFree(alive, inUse) }, func(context.Context) int { return d.reopenControl(alive) })
 	}
 }
 
 // awaitsControl reports whether the server that has the control socket may be the one that this server replaces. A server
 // with another store is a different one, whose commands must not come here.
 func (d *instance) awaitsControl() bool {
-	return (d.store.Locked() || d.Settings.Start.Store == "") && d.controlInUse()
-}
-
-func (d *instance) controlInUse() bool { return control.InUse(d.Settings.Start.Control) }
-
-// whenFree waits until something is no longer in use. It then runs take in the signal loop, so that take
-// overlaps no upgrade or shutdown.
-func (d *instance) whenFree(ctx context.Context, inUse func() bool, take process.Upgrade) {
-	for awaitFree(ctx, inUse) {
-		if !d.upgrade.running.Swap(true) {
-			d.upgrade.requests <- take
-			return
-		}
-	}
+	return (d.store.Locked() || d.Settings.Start.Store == "") && control.InUse(d.Settings.Start.Control)
 }
 
 // awaitFree waits until inUse has been false for freeFor. It returns false if ctx is done first.

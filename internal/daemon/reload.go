@@ -10,6 +10,8 @@ import (
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/daemon/placing"
+	"geodns/internal/daemon/process"
 	"geodns/internal/operate/overview"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/settings"
@@ -25,7 +27,13 @@ func (d *instance) configure() (*config.Config, error) {
 		d.o.Prepare(cfg)
 	}
 	cfg.Fleet.OwnListen = cfg.Fleet.OwnListen || len(d.o.Listen) > 0
-	if err := d.join(cfg); err != nil {
+	if d.Settings == nil {
+		log := process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level) // d.Log needs the finished configuration
+		err = placing.Join(d.shared.ctx, cfg, d.o.Name, log)
+	} else {
+		err = placing.Rejoin(cfg, d.Settings.Config())
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.o.Config, err)
 	}
 	if d.o.HTTP.IsValid() {

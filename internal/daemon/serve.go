@@ -21,6 +21,7 @@ import (
 	"geodns/internal/cluster/standby"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/probing"
 	"geodns/internal/daemon/process"
 	"geodns/internal/operate/admin"
@@ -255,7 +256,10 @@ func (d *instance) serve(ctx context.Context) error {
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.awaitOtherServer(alive)
-	d.followAddresses(alive)
+	d.runWhen(func() bool { return placing.AwaitMove(alive, d.Settings.Config) }, func(ctx context.Context) int {
+		d.Log.Info("this machine's addresses have changed: opening the sockets again", "event", "addresses-changed")
+		return d.startOver(ctx)
+	})
 	d.announceServing()
 	if !d.o.Embedded {
 		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.LedgerStarted()) })

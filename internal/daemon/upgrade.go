@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/control"
+	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/process"
 	"geodns/internal/server"
 )
@@ -262,6 +263,18 @@ func (d *instance) startOver(ctx context.Context) (pid int) {
 	return d.resume(ctx, sockets, func(error) {})
 }
 
+// runWhen runs act in the signal loop once await returns true, so that act overlaps no upgrade or shutdown.
+func (d *instance) runWhen(await func() bool, act process.Upgrade) {
+	d.work.Go(func() {
+		for await() {
+			if !d.upgrade.running.Swap(true) {
+				d.upgrade.requests <- act
+				return
+			}
+		}
+	})
+}
+
 // resume replaces a paused server with a new instance in this process. The failed process may have
 // written to the store, so only a fresh start is correct. resume retries until ctx is done, and
 // reports the outcome of the first attempt. See process.Upgrade for the result.
@@ -292,10 +305,15 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 	if err != nil {
 		return err
 	}
-	cfg := cmp.Or(d.relocated(), d.Settings.Config())
+	cfg := placing.Relocated(d.Settings.Config())
+	if cfg == nil {
+		cfg = d.Settings.Config()
+	} else if d.o.Adjust != nil {
+		d.o.Adjust(cfg)
+	}
 	fresh := &instance{o: d.o, inheritance: inheritance{predecessor: predecessor, resumed: cfg}}
 	if d.store.Locked() {
-		fresh.interim = d.servedInterim()
+		fresh.interim = interimOf(&d.Parts)
 	}
 	d.shared.start(fresh)
 	// An instance can't be killed, so there is no timeout.

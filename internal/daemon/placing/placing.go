@@ -1,4 +1,5 @@
-package daemon
+// Package placing finds out which entry of fleet.servers this machine is, and where the server can listen for it.
+package placing
 
 import (
 	"context"
@@ -13,24 +14,23 @@ import (
 	"geodns/internal/base/machine"
 	"geodns/internal/cluster/rollcall"
 	"geodns/internal/config"
-	"geodns/internal/daemon/process"
 )
 
 // rollCallWait is how long a starting server asks for its name. After that it exits, and is started again.
 const rollCallWait = 10 * time.Second
 
-// join makes cfg the configuration of this server on this machine.
-func (d *instance) join(cfg *config.Config) error {
-	if d.Settings != nil {
-		running := d.Settings.Config()
-		if err := cfg.Rejoin(running); err != nil {
-			return err
-		}
-		cfg.Place(running.Fleet.Placement, machine.Locate)
-		return nil
+// Rejoin is like Join for a reload. The server stays where it is in running.
+func Rejoin(cfg, running *config.Config) error {
+	if err := cfg.Rejoin(running); err != nil {
+		return err
 	}
-	log := process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level) // d.Log needs the finished configuration
-	name, err := d.ownName(cfg, log)
+	cfg.Place(running.Fleet.Placement, machine.Locate)
+	return nil
+}
+
+// Join makes cfg the configuration of a server that starts on this machine. given is its name, or "".
+func Join(ctx context.Context, cfg *config.Config, given string, log *slog.Logger) error {
+	name, err := ownName(ctx, cfg, given, log)
 	if err != nil {
 		return err
 	}
@@ -46,18 +46,17 @@ func (d *instance) join(cfg *config.Config) error {
 
 // ownName returns the argument for Config.Join. A name that the machine does not show is saved, so that the
 // next start needs no other member, and geodns check knows it too.
-func (d *instance) ownName(cfg *config.Config, log *slog.Logger) (string, error) {
+func ownName(ctx context.Context, cfg *config.Config, name string, log *slog.Logger) (string, error) {
 	if !cfg.Fleet.Listed() {
-		return d.o.Name, nil
+		return name, nil
 	}
 	_, unknown := cfg.OwnEntry("")
 	if !errors.Is(unknown, config.ErrUnknownEntry) {
-		return d.o.Name, nil
+		return name, nil
 	}
-	name := d.o.Name
 	if name == "" {
 		log.Info("asking the other members which entry of fleet.servers is this server", "event", "roll-call-started")
-		ctx, cancel := context.WithTimeout(d.shared.ctx, rollCallWait)
+		ctx, cancel := context.WithTimeout(ctx, rollCallWait)
 		defer cancel()
 		var err error
 		if name, err = rollcall.Ask(ctx, &cfg.Fleet); err != nil {
