@@ -14,7 +14,13 @@ import (
 // An entry of fleet.servers says where others reach a server. This file derives where it listens and sends from.
 
 // Placement holds the location of each address of this server's entry.
-type Placement map[netip.Addr]machine.Location
+type Placement map[netip.Addr]Place
+
+// Place is where an address was at the start. Arrived is true while the machine has an address that was absent then.
+type Place struct {
+	machine.Location
+	Arrived bool
+}
 
 // Sockets holds the settings that Place changes.
 type Sockets struct {
@@ -22,17 +28,21 @@ type Sockets struct {
 	Fleet, Advertise netip.AddrPort
 }
 
-// Relocated returns a copy of c that is placed again, if an address in Awaited has arrived, or has another route by now.
-// Otherwise it returns nil. A lost route changes nothing, because the server can only wait for it.
+// Relocated returns a copy of c that is placed again, if an address in Awaited has come or gone, or may now be delivered
+// to another address. Otherwise it returns nil.
 func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
 	known, moved := maps.Clone(c.Fleet.Placement), false
 	for _, at := range c.Fleet.Awaited {
 		was, now := known[at.Addr()], locate(at.Addr())
-		rerouted := len(now.Inside) > 0 && !slices.Contains(was.Inside, now.Inside[0])
-		if !now.Absent || rerouted {
-			known[at.Addr()] = now
-			moved = true
+		gained := slices.DeleteFunc(now.Inside, func(a netip.Addr) bool { return slices.Contains(was.Inside, a) })
+		arrived := !now.Absent
+		if len(gained) == 0 && arrived == was.Arrived {
+			continue
 		}
+		// A new route, such as a tunnel's, does not show that the NAT has stopped delivering to the old addresses.
+		kept := slices.DeleteFunc(slices.Clone(was.Inside), func(a netip.Addr) bool { return locate(a).Absent })
+		known[at.Addr()] = Place{machine.Location{Absent: true, Inside: append(kept, gained...)}, arrived}
+		moved = true
 	}
 	if !moved {
 		return nil
@@ -60,11 +70,11 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 	for _, at := range self.Addresses() {
 		where, ok := known[at.Addr()]
 		if !ok {
-			where = locate(at.Addr())
+			where.Location = locate(at.Addr())
 		}
 		f.Placement[at.Addr()] = where
 		if where.Absent && !f.OwnListen {
-			c.listenInside(at, where.Inside, at == self.Second)
+			c.listenInside(at, where.Inside, at == self.Second || where.Arrived)
 		}
 	}
 	behindNAT := len(f.Placement[self.Fleet.Addr()].Inside) > 0
@@ -76,8 +86,8 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 
 // listenInside adds the addresses at which traffic for an absent address arrives. The absent one stays in the
 // list, because it may be assigned later.
-func (c *Config) listenInside(absent netip.AddrPort, inside []netip.Addr, second bool) {
-	if len(inside) == 0 && !second {
+func (c *Config) listenInside(absent netip.AddrPort, inside []netip.Addr, optional bool) {
+	if len(inside) == 0 && !optional {
 		return // the network is not up, so the start fails and is repeated
 	}
 	c.Fleet.Awaited = append(c.Fleet.Awaited, absent)
@@ -114,7 +124,7 @@ func (f *Fleet) PlacementNotes() (notes []string) {
 func (c *Config) ListenSources(toMember bool) Sources {
 	var own, others Sources
 	for a, where := range c.Fleet.Placement {
-		if toMember && !where.Absent {
+		if where.Arrived || (toMember && !where.Absent) {
 			own = append(own, a)
 		}
 	}
@@ -127,10 +137,10 @@ func (c *Config) ListenSources(toMember bool) Sources {
 			others = append(others, a)
 		}
 	}
-	if len(own) > 0 {
-		return own
+	if toMember && len(own) > 0 {
+		return own // Sources.For would prefer a public anycast address to a private one
 	}
-	return others
+	return append(own, others...)
 }
 
 func (p Placement) isInside(a netip.Addr) bool {

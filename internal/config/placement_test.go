@@ -110,6 +110,35 @@ func TestPlace(t *testing.T) {
 	}
 }
 
+func TestRelocated(t *testing.T) {
+	const public = "192.0.2.53"
+	c := joined(t, entry1+", "+only4, "")
+	c.Place(nil, absent(map[string]string{public: "10.1.0.5"}))
+	for _, step := range []struct {
+		what  string
+		lacks map[string]string
+		want  string // the listen addresses and the source for members, or "" if the server goes on
+	}{
+		{"nothing", map[string]string{public: "10.1.0.5"}, ""},
+		{"the route is lost", map[string]string{public: ""}, ""},
+		{"a tunnel gets the route", map[string]string{public: "10.8.0.2"}, "[192.0.2.53:53 10.1.0.5:53 10.8.0.2:53] 10.1.0.5"},
+		{"a second address", map[string]string{public: "10.1.0.5 10.1.0.6", "10.8.0.2": ""}, "[192.0.2.53:53 10.1.0.5:53 10.1.0.6:53] 10.1.0.5"},
+		{"the address arrives", map[string]string{"10.1.0.6": ""}, "[192.0.2.53:53 10.1.0.5:53] 192.0.2.53"},
+		{"it stays", nil, ""},
+		{"it leaves", map[string]string{public: "10.1.0.5"}, "[192.0.2.53:53 10.1.0.5:53] 10.1.0.5"},
+		{"a new lease", map[string]string{public: "10.1.0.9", "10.1.0.5": ""}, "[192.0.2.53:53 10.1.0.9:53] 10.1.0.9"},
+	} {
+		got := ""
+		if next := c.Relocated(absent(step.lacks)); next != nil {
+			c = next
+			got = fmt.Sprint(c.Listen, c.ListenSources(true).For(netip.MustParseAddr("198.51.100.53")))
+		}
+		if got != step.want || !c.Fleet.Listen.Addr().IsUnspecified() {
+			t.Errorf("%s: got %q with the fleet at %s, want %q with the fleet on all addresses", step.what, got, c.Fleet.Listen, step.want)
+		}
+	}
+}
+
 func TestNameFile(t *testing.T) {
 	c, err := listed(t, "{name: first, address: 192.0.2.53, site: a}, {name: second, address: 198.51.100.53, site: b}", "")
 	if err != nil {

@@ -21,11 +21,11 @@ import (
 const relocateEvery = 2 * time.Second
 
 // AwaitMove waits until Relocated has a result for the running configuration. It returns false if ctx is done first,
-// or if the machine has all its addresses.
-func AwaitMove(ctx context.Context, running func() *config.Config) bool {
+// or if the machine has all its addresses. It also waits until save succeeds, because starting over loses what is only in memory.
+func AwaitMove(ctx context.Context, running func() *config.Config, save func(verify bool) error) bool {
 	for seen := false; len(running().Fleet.Awaited) > 0 && due.Sleep(ctx, relocateEvery); {
 		moved := Relocated(running()) != nil
-		if seen && moved {
+		if seen && moved && save(false) == nil {
 			return true
 		}
 		seen = moved
