@@ -156,6 +156,13 @@ func TestRoundTrip(t *testing.T) {
 				list = append(list, geo.Range{First: ends[i].Addr(four), Last: ends[i+1].Addr(four), Country: code})
 			}
 		}
+		allOfIPv6 := func(r geo.Range) bool { return r.First == netip.IPv6Unspecified() && !r.Last.Next().IsValid() }
+		if slices.ContainsFunc(list, allOfIPv6) { // a stated limit of the format
+			if err := Encode(&bytes.Buffer{}, testInfo(), slices.Values(list)); err == nil {
+				t.Fatalf("%v is encoded, want an error", list)
+			}
+			return
+		}
 		w, err := decode(encoded(t, list))
 		if err != nil {
 			t.Fatal(err)
