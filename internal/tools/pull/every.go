@@ -5,6 +5,7 @@ package pull
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -24,7 +25,8 @@ const (
 type Loop struct {
 	Pause time.Duration // from the end of one pull to the start of the next
 	// Command runs one pull. Each pull needs its own process, because checks that have timed out end only with
-	// their process. A crash, such as for lack of memory, then also ends only that pull.
+	// their process. The loop also survives a pull that crashes. For lack of memory, however, Kubernetes kills every
+	// process in the container.
 	Command []string
 	// Note prints a line of news, and Warn a line of a failure.
 	Note, Warn func(text string)
@@ -73,6 +75,13 @@ func (l Loop) pull(ctx context.Context) outcome {
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	removeAbandoned()
+	// Without a scratch directory the pull still runs, so that it can record its failure for the status.
+	if scratch, err := newScratch(); err == nil {
+		defer removeScratch(scratch)
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+scratch.Name())
+		cmd.ExtraFiles = []*os.File{scratch} // keeps the lock if only the loop is killed
+	}
 	err := child.Run(cmd)
 	result := outcome{notes: stdout.String()}
 	if err == nil {

@@ -5,8 +5,12 @@ package pull
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,5 +62,48 @@ func TestLoopReportsAPullThatDies(t *testing.T) {
 		if got := (Loop{Command: command}).pull(t.Context()); !strings.Contains(got.failure, want) {
 			t.Errorf("%q: got the failure %q, want %q", command, got.failure, want)
 		}
+	}
+}
+
+func TestLoopRemovesTheFilesOfAKilledPull(t *testing.T) {
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	// The checks may run as the server's user, who must be able to enter the directory.
+	const script = `mkdir "$TMPDIR/copy" && stat -c %a "$TMPDIR"; kill -9 $$`
+	got := Loop{Command: []string{"sh", "-c", script}}.pull(t.Context())
+	if left, _ := os.ReadDir(temp); len(left) > 0 || got.notes != "755\n" {
+		t.Errorf("the pull prints %+v and leaves %v, want the mode 755 and no files", got, left)
+	}
+}
+
+func TestLoopRemovesOnlyAbandonedFiles(t *testing.T) {
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	for _, dir := range []string{"geodns-1/copy", "geodns-pull-tmp-dead/copy", "geodns-pull-tmp-live/copy", "geodns-pull-tmp-new"} {
+		if err := os.MkdirAll(filepath.Join(temp, dir), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	live, err := os.Open(filepath.Join(temp, "geodns-pull-tmp-live"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer live.Close()
+	if err := syscall.Flock(int(live.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	Loop{Command: []string{"true"}}.pull(t.Context())
+	got, _ := fs.Glob(os.DirFS(temp), "*")
+	if want := []string{"geodns-1", "geodns-pull-tmp-live", "geodns-pull-tmp-new"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The pull itself reports a missing directory, so that geodns status shows the failure.
+func TestLoopPullsWithoutATemporaryDirectory(t *testing.T) {
+	t.Setenv("TMPDIR", "/nonexistent")
+	got := Loop{Command: []string{"printenv", "TMPDIR"}}.pull(t.Context())
+	if want := (outcome{notes: "/nonexistent\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

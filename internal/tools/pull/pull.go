@@ -125,7 +125,7 @@ func (j *Job) withCopy(ctx context.Context, commit string, checks func(offline.C
 	if errors.As(err, new(gitError)) {
 		return failure{
 			fmt.Sprintf("cannot copy commit %.8s for the checks (%v)", commit, err),
-			"check the free space in " + os.TempDir() + ", and any filter such as Git LFS; after a timeout, " + raiseTimeout,
+			"check the free space in " + lastingTempDir() + ", and any filter such as Git LFS; after a timeout, " + raiseTimeout,
 		}
 	}
 	if err == nil && j.User != nil {
