@@ -15,13 +15,13 @@ services:
   # The server cannot change the checkout, and never sees the deploy key.
   geodns:
     <<: *common
-    command: [serve, --listen, "0.0.0.0:53", --http, "0.0.0.0:8053"]
+    command: [serve, --listen, "0.0.0.0:53", --http, "0.0.0.0:8053"] # IPv4 only
     ports:
       - "${ADDRESS:?set ADDRESS in .env}:53:53/udp"
       - "${ADDRESS}:53:53/tcp"
       - "${ADDRESS}:7946:7946/udp" # between the servers of a fleet
       - "${ADDRESS}:7946:7946/tcp"
-      - "127.0.0.1:8053:8053/tcp" # metrics and the status page
+      - "127.0.0.1:8053:8053/tcp" # metrics, and the status page if page-allow lists the gateway
     sysctls:
       net.ipv4.ip_unprivileged_port_start: "53"
       net.ipv4.ping_group_range: "65532 65532" # for ICMP probes
@@ -29,6 +29,7 @@ services:
       - ./config:/etc/geodns:ro
       - ./ca:/usr/local/share/ca-certificates:ro
       - state:/var/lib/geodns
+      - log:/var/log/geodns
       - control:/run/geodns
 
   pull:
@@ -43,4 +44,5 @@ services:
 
 volumes:
   state:
+  log:
   control:

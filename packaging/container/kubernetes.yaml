@@ -101,12 +101,14 @@ spec:
             - {name: fleet, mountPath: /run/secrets/geodns, readOnly: true}
             - {name: ca, mountPath: /usr/local/share/ca-certificates, readOnly: true}
             - {name: state, mountPath: /var/lib/geodns}
+            - {name: log, mountPath: /var/log/geodns} # for the query log
             - {name: tmp, mountPath: /tmp} # for geodns backup -
       volumes:
         - {name: config, configMap: {name: geodns-config}}
         - {name: zones, configMap: {name: geodns-zones}}
         - {name: fleet, secret: {secretName: geodns-fleet, defaultMode: 288}} # 0440
         - {name: ca, configMap: {name: geodns-ca, optional: true}} # your company's CAs
+        - {name: log, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: state}

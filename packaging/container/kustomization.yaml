@@ -43,7 +43,7 @@ patches:
                 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
                 resources:
                   requests: {cpu: 10m, memory: 64Mi}
-                  limits: {memory: 1Gi}
+                  limits: {memory: 1Gi} # a pull that needs more makes every pod unready
                 volumeMounts:
                   - {name: checkout, subPath: zones, mountPath: /zones}
                   - {name: git, mountPath: /run/secrets/git, readOnly: true}

@@ -2,6 +2,11 @@
 
 package packages
 
+import (
+	"os"
+	"strings"
+)
+
 // companySetup starts a git server, and an HTTPS server with a company's CA. The HTTPS server serves /srv/www, and appends
 // each webhook to /root/webhooks.
 const companySetup = `ip address add 192.0.2.80 dev lo; echo 192.0.2.80 git.example.org >>/etc/hosts
@@ -31,6 +36,7 @@ ssh-keygen -qt ed25519 -N '' -f /srv/geodns/deploy.key; install -Dm600 /srv/geod
 git init -q --bare -b main /srv/dns.git; git clone -q /srv/dns.git author; cd author; mkdir zones
 cat >geodns.yaml <<END
 probe-allow: [192.0.2.0/24]
+dnstap: {file: /var/log/geodns/dnstap}
 checks: {hang: {command: [/etc/geodns/hang]}}
 notifications: {receivers: [{name: chat, url-file: chat.secret}]}
 END
@@ -55,7 +61,7 @@ git add .; git commit -qm first; git push -q origin HEAD:main`
 // inCompose makes docker compose run Debian's Compose against Podman. Without Docker's client, that Compose mixes standard
 // error into the output of exec, so the function server uses Podman.
 const inCompose = `cd /srv/geodns; export DOCKER_HOST=unix:///run/podman/podman.sock REPO=root@git.example.org:/srv/dns.git
-docker() { shift; COMPOSE_INTERACTIVE_NO_CLI=1 docker-compose "$@"; }
+docker() { if [ $1 = compose ]; then shift; COMPOSE_INTERACTIVE_NO_CLI=1 docker-compose "$@"; else podman "$@"; fi; }
 server() { podman exec geodns_geodns_1 "$@"; }
 ask() { dig @192.0.2.53 +short +tries=1 "$@"; }
 `
@@ -82,10 +88,26 @@ func runsWithCompose(m *machine) {
 	m.await(inCompose+"podman logs geodns_pull_1; ask new.example.org", `(?s)checked out commit.*changed: notifications.*192.0.2.7\z`)
 	m.expect(inCompose+"server geodns notifications test; cat ~/webhooks", `"event": *"test"`)
 
-	m.expect(inCompose+"server geodns backup - | tar -t", `(?s)var/lib/geodns/geodns.db\n.*etc/geodns/chat.secret`)
+	m.expect(inCompose+"server geodns backup - >geodns-backup.tar; tar -tf geodns-backup.tar", `(?s)var/lib/geodns/geodns.db\n.*etc/geodns/chat.secret`)
+	m.await(inCompose+"server geodns log", `new\.example\.org`)
 	m.expect(inCompose+"server geodns drain 192.0.2.53 --at 02:00 --for 1h", "02:00:00 JST")
 
 	m.await(inCompose+"server wc -l /tmp/probes", `^([2-9]\d|\d{3,}) `)
 	m.await("ps -u 65532 -o stat= | fails grep Z", "")
 	m.expect(inCompose+"docker compose stop; podman wait geodns_geodns_1 geodns_pull_1", `^0\n0\z`)
+	restoresWithCompose(m)
+}
+
+// restoresWithCompose restores the backup, and repairs the checkout. The containers must be stopped.
+func restoresWithCompose(m *machine) {
+	// bash -e ignores failures before &&.
+	steps := func(page, heading string) string {
+		return strings.ReplaceAll(documentedIn(m.t, page, heading), " &&\n", "\n")
+	}
+	m.run(inCompose + steps("containers.md", "Restore a backup"))
+	m.must(os.WriteFile(m.path("/root/repair"), []byte(steps("servers.md", "Repair a damaged checkout")), 0o644))
+	m.run(inCompose + `docker compose run --rm -e TMPDIR=/tmp -e REPO="$REPO" --entrypoint sh pull -ec "$(cat /root/repair)"`)
+	m.run(inCompose + "docker compose run --rm pull pull; docker compose up -d")
+	m.await(inCompose+"ask new.example.org", `\A192.0.2.7\z`)
+	m.expect(inCompose+"server stat -c %u:%g /var/lib/geodns/geodns.db /etc/geodns/chat.secret", `\A65532:65532\n0:65532\z`)
 }

@@ -86,6 +86,7 @@ func runsAlone(m *machine) {
 	m.expect("cat /proc/$(pgrep -x geodns)/status", `(?s)Uid:\t65532.*CapEff:\t0+$`)
 	m.expect("podman exec geodns geodns version", `\Ageodns 1\.0\.0$`)
 	m.await("podman exec geodns geodns zone history example.org", "file")
+	m.expect("stat -c %u /proc/$(pgrep -x geodns)/root/var/log/geodns", "^65532$")
 	m.expect("podman stop geodns; podman wait geodns; podman rm geodns", "^0$")
 }
 
