@@ -22,6 +22,8 @@ type Place struct {
 	Arrived bool
 }
 
+func (p Place) reachable() bool { return !p.Absent || p.Arrived || len(p.Inside) > 0 }
+
 // Sockets holds the settings that Place changes.
 type Sockets struct {
 	DNS              []netip.AddrPort
@@ -73,8 +75,11 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 			where.Location = locate(at.Addr())
 		}
 		f.Placement[at.Addr()] = where
-		if where.Absent && !f.OwnListen {
-			c.listenInside(at, where.Inside, at == self.Second || where.Arrived)
+	}
+	// If no address can be reached, the network is not up. The start then fails, and is repeated.
+	if !f.OwnListen && slices.ContainsFunc(slices.Collect(maps.Values(f.Placement)), Place.reachable) {
+		for _, at := range self.Addresses() {
+			c.listenInside(at, f.Placement[at.Addr()])
 		}
 	}
 	behindNAT := len(f.Placement[self.Fleet.Addr()].Inside) > 0
@@ -86,12 +91,12 @@ func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location
 
 // listenInside adds the addresses at which traffic for an absent address arrives. The absent one stays in the
 // list, because it may be assigned later.
-func (c *Config) listenInside(absent netip.AddrPort, inside []netip.Addr, optional bool) {
-	if len(inside) == 0 && !optional {
-		return // the network is not up, so the start fails and is repeated
+func (c *Config) listenInside(absent netip.AddrPort, where Place) {
+	if !where.Absent {
+		return
 	}
 	c.Fleet.Awaited = append(c.Fleet.Awaited, absent)
-	for _, a := range inside {
+	for _, a := range where.Inside {
 		c.Listen = lists.AppendNew(c.Listen, netip.AddrPortFrom(a, absent.Port()))
 	}
 }

@@ -58,7 +58,7 @@ func heldByStranger(procfs, proto string, at netip.AddrPort) bool {
 // owned describes the sockets of all geodns processes.
 type owned struct {
 	links []string // as in /proc/PID/fd
-	users []string // those who run a geodns process whose descriptors cannot be read
+	users []string // those who run a geodns server whose descriptors cannot be read
 }
 
 func (o owned) include(link string, s socket) bool {
@@ -76,13 +76,14 @@ func ownSockets(procfs string) (o owned) {
 			continue
 		}
 		fds, err := os.ReadDir(filepath.Join(dir, "fd"))
-		hidden := os.IsPermission(err)
+		hidden := err != nil
 		for _, fd := range fds {
 			link, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
 			hidden = hidden || os.IsPermission(err)
 			o.links = append(o.links, link)
 		}
-		if hidden {
+		arguments, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
+		if hidden && slices.Contains(strings.Split(string(arguments), "\x00"), "serve") { // not a command, such as root's pull
 			o.users = append(o.users, statusField(dir, "Uid"))
 		}
 	}

@@ -105,7 +105,7 @@ func TestRules(t *testing.T) {
 				o.Registers = func(_ *zone.Zone, name []byte) bool { return !strings.HasPrefix(string(name), "\x05fixed") }
 			}
 			if tt.name == "ns-fleet" {
-				o.Fleet = []Member{{"ns1", netip.MustParseAddr("192.0.2.53")}, {"hidden", netip.MustParseAddr("192.0.2.54")}, {"NS2", netip.MustParseAddr("198.51.100.53")}}
+				o.Fleet = []Member{{Name: "ns1", Addr: netip.MustParseAddr("192.0.2.53")}, {Name: "hidden", Addr: netip.MustParseAddr("192.0.2.54")}, {Name: "NS2", Addr: netip.MustParseAddr("198.51.100.53")}}
 			}
 			o.Secondaries.Steers = tt.name == "steer-upgrade"
 			report := Files(tt.files, o)
