@@ -180,10 +180,12 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 // servesElsewhere reports whether clients of family f can get working records, although a pass has none for them in
 // the step that serves the other family.
 func (fo failover) servesElsewhere(s *step, f Family) bool {
-	weakest := pass{stage: Reached, without: bothFamilies &^ f.set()}
 	// Clients prefer IPv6. With a standby's AAAA records, most would leave a step that works as it was meant to.
-	meantForIPv4 := f == V6 && !fo.expectsFamily(s, V6)
-	if meantForIPv4 || fo.in.binds(fo.Rule) {
+	if meantForIPv4 := f == V6 && !fo.expectsFamily(s, V6); meantForIPv4 {
+		return false
+	}
+	weakest := pass{stage: Reached, without: bothFamilies &^ f.set()}
+	if fo.in.binds(fo.Rule) {
 		return fo.stepEligible(s, weakest)
 	}
 	return fo.firstIn(weakest) >= 0

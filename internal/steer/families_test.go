@@ -1,6 +1,7 @@
 package steer_test
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
@@ -257,6 +258,38 @@ func TestFamiliesSplitOnlyAfterVerdictsSettle(t *testing.T) {
 		v.query(1)
 		if got := v.answered(onlyIPv4)[0].name(); got != want {
 			t.Errorf("at %s, A queries get %s, want %s", at.Format(time.TimeOnly), got, want)
+		}
+	}
+}
+
+// Regression: a new IPv6 balancer with only one of its servers confirmed sent the clients that prefer IPv6 to the standby.
+func TestNewIPv6NodeKeepsClientsAtActiveStep(t *testing.T) {
+	const zone = `www A 192.0.2.1
+www AAAA 2001:db8::1
+www A 192.0.2.2
+new._node TXT "v=node1; addr=2001:db8::1; probe=172.16.0.1; probe=172.16.0.2; need=2"
+web._check TXT "v=check1; type=tcp; port=80"
+www._steer TXT "v=steer1; policy=failover; order=192.0.2.1+new,standby; check=web; empty=%s"
+`
+	const (
+		ipv4Standby = `standby._node TXT "v=node1; addr=192.0.2.2"`
+		dualStandby = "www AAAA 2001:db8::2\n" + `standby._node TXT "v=node1; addr=192.0.2.2; addr=2001:db8::2"`
+	)
+	for _, tt := range []struct{ standby, empty, want string }{
+		{ipv4Standby, "hold", "as-if-live [2001:db8::1]"},
+		{dualStandby, "hold", "as-if-live [2001:db8::1]"},
+		{dualStandby, "none", "other-family []"},
+	} {
+		c := serve(t, top+fmt.Sprintf(zone, tt.empty)+tt.standby, noWorld(t))
+		// The first server's verdict must not change the answer, because the node needs both.
+		for _, first := range []health.State{health.Joining, health.Up} {
+			verdicts := map[string]health.State{"172.16.0.1": first, "172.16.0.2": health.Joining}
+			c.judge(func(a netip.Addr, _ string) health.State { return cmp.Or(verdicts[a.String()], health.Up) })
+			c.ask(netip.Addr{}, 0)
+			res := c.chooser.Address(&c.moment, c.rule(t, "www", wire.TypeAAAA), steer.V6, nil)
+			if got := fmt.Sprint(res.Stage, picked(c.addrs(t, "www", steer.V6), res)); got != tt.want {
+				t.Errorf("with empty=%s and the first server %s, AAAA queries got %s, want %s\n%s", tt.empty, first, got, tt.want, tt.standby)
+			}
 		}
 	}
 }
