@@ -49,7 +49,9 @@ type draft struct {
 	unsealed bool
 	// rebased is true if signing replaced the file's records, so that its steering must be compiled again.
 	rebased bool
-	sign    signPlan
+	// reissued is true if numbering replaced the file's records by those of cur, under a new serial.
+	reissued bool
+	sign     signPlan
 	// aliases is set if the version's aliases were expanded. sameAddresses is true if they had no need to be.
 	aliases       *expansion
 	sameAddresses bool

@@ -127,6 +127,7 @@ func (p *Publisher) number(d *draft) (err error) {
 	}
 	// Secondaries may have other records under the retired serial, so even an unchanged zone gets a new version.
 	d.fresh = true
+	d.reissued = d.zone == d.cur
 	if d.cur == nil {
 		d.cur = p.Storage.loadNewest(d.apex) // keep the history continuous
 	}

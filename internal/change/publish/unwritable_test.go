@@ -27,3 +27,37 @@ func TestStoredCopyEndsAWriteFailure(t *testing.T) {
 		t.Errorf("LastWriteFailure() = %+v after a copy was stored, want nil", got)
 	}
 }
+
+// Regression: the steering of the file was served with the stored records, where it matched no name.
+func TestSteeringSurvivesAnUnstoredSerial(t *testing.T) {
+	store, err := zonestore.Open(filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = store.Close() }()
+	const apex, www = "\x01a\x07example\x00", "\x03www"
+	start := func(fileHash uint64) *world.Served {
+		live := world.NewCurrent()
+		p := New(conditions.New(live, conditions.Options{}), Options{Store: store})
+		defer p.Storage.Close()
+		z := zoneOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"\n")
+		program, problems := p.Programs.Compile(z, nil)
+		if err := Failure(problems); err != nil {
+			t.Fatal(err)
+		}
+		p.Publish([]Change{{Apex: z.Apex(), Zone: z, Steering: program, FileHash: fileHash}})
+		p.Storage.Flush()
+		return live.Load().Zones.Get(z.Apex())
+	}
+	start(1)
+	if err := store.NoteUnstored([]byte(apex), 5); err != nil {
+		t.Fatal(err)
+	}
+	s := start(2) // only a comment has changed
+	if got := s.Zone.Serial(); got != 6 {
+		t.Errorf("the serial is %d, want 6", got)
+	}
+	if !s.Steering.Steers(s.Zone.Hash([]byte(www)), []byte(www)) {
+		t.Error("www has no policy, want the one from the file")
+	}
+}
