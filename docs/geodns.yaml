@@ -487,7 +487,10 @@ fleet:
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See servers.md.
   etcd:
-    # List the client URLs of etcd, such as "https://192.0.2.53:2379".
+    # If true, the name servers run etcd themselves, and need no other setting here. They must be at
+    # three sites or more. A reload turns this on, but turning it off needs a restart.
+    built-in: false
+    # To use your own etcd instead, list its client URLs, such as "https://192.0.2.53:2379".
     servers: []
     # geodns stores its data in etcd under this prefix. Fleets that share an etcd need different
     # prefixes.

@@ -9,7 +9,7 @@ import (
 )
 
 func newFleet() *cobra.Command {
-	return newGroup("fleet", "Set up name servers that vote on node health", &cobra.Command{
+	group := newGroup("fleet", "Set up name servers that vote on node health", &cobra.Command{
 		Use:   "keygen",
 		Short: "Print a new key for fleet.key-file",
 		Long: `Print a new key for fleet.key-file. All servers of a fleet need the same key.
@@ -23,4 +23,6 @@ as the second line, move it to the first line, then remove the old key.`,
 			return err
 		},
 	})
+	addEtcdServer(group)
+	return group
 }

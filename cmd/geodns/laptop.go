@@ -16,7 +16,8 @@ func newPull() *cobra.Command {
 	return linuxOnly("pull", "Fetch, check and apply the newest git commit")
 }
 
-func addUserFlag(*cobra.Command) {}
+func addUserFlag(*cobra.Command)   {}
+func addEtcdServer(*cobra.Command) {}
 
 func linuxOnly(name, short string) *cobra.Command {
 	return &cobra.Command{

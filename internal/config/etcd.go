@@ -24,6 +24,7 @@ const (
 
 // Etcd holds fleet.etcd: the cluster through which the members replace a lost primary.
 type Etcd struct {
+	BuiltIn bool     // the members run etcd themselves (built-in: false)
 	Servers []string // client URLs (servers: [])
 	Prefix  string   // of this fleet's keys (prefix: /geodns/)
 	// CAFile verifies the servers, and CertFile and KeyFile identify this one (ca-file: "", cert-file: "", key-file: "").
@@ -32,7 +33,7 @@ type Etcd struct {
 }
 
 // Enabled reports whether the configuration has fleet.etcd.
-func (e *Etcd) Enabled() bool { return len(e.Servers) > 0 }
+func (e *Etcd) Enabled() bool { return e.BuiltIn || len(e.Servers) > 0 }
 
 // Roots returns the CAs in ca-file, or nil for those of the system. With an unusable file, none is trusted.
 func (e *Etcd) Roots() *x509.CertPool {
@@ -53,6 +54,7 @@ func (e *Etcd) reconcileCA(running *Etcd) (replaced bool) {
 
 func etcdSection(e *Etcd) field {
 	return section("etcd",
+		boolean("built-in", &e.BuiltIn),
 		atStart(listOf("servers", &e.Servers, "["+etcdExample+"]", parsed(etcdServer))),
 		atStart(text("prefix", &e.Prefix, 255)),
 		atStart(reread(path("ca-file", &e.CAFile, true))),
@@ -83,6 +85,8 @@ func checkEtcd(r *reader, f *Fleet) {
 	switch {
 	case len(r.errs) > 0:
 		return // entries with errors are missing from the lists
+	case e.BuiltIn:
+		checkBuiltIn(r, f)
 	case !e.Enabled() && (hasFiles || e.Prefix != defaultEtcdPrefix):
 		r.failKey(key, "servers is missing; list the etcd servers, as in servers: [%s]", etcdExample)
 	case e.Enabled() && !f.Listed():

@@ -53,6 +53,9 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 	if f.Etcd.Enabled() {
 		sections["fleet"] += canonical(f.Etcd.Prefix)
 	}
+	if f.Etcd.BuiltIn {
+		sections["fleet"] += "built-in"
+	}
 	credentials := map[string]string{}
 	for _, t := range c.API.Tokens {
 		if len(c.API.Listen) > 0 {

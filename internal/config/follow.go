@@ -53,6 +53,11 @@ func (c *Config) Reconcile(running *Config) (changed, restart []string) {
 	if c.Fleet.Etcd.reconcileCA(&running.Fleet.Etcd) {
 		changed = append(changed, "fleet.etcd.ca-file")
 	}
+	// A reload can turn the built-in etcd on, but cannot end the use of an etcd.
+	if e := &c.Fleet.Etcd; e.BuiltIn != running.Fleet.Etcd.BuiltIn && running.Fleet.Etcd.Enabled() {
+		e.BuiltIn = running.Fleet.Etcd.BuiltIn
+		restart = append(restart, "fleet.etcd.built-in")
+	}
 	was := leaves("", schema(running))
 	for i, f := range leaves("", schema(c)) {
 		switch {

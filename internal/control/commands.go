@@ -121,7 +121,7 @@ func (h *Handlers) routes() map[string]route {
 		pathStore:             {http.MethodGet, h.copyStore},
 
 		pathPromote: post(h, "promote", Commands.Promote, `{"force": false, "dry-run": false}, or empty`, func(o *PromoteRequest) []any {
-			return []any{"force", o.Force, "dry-run", o.DryRun}
+			return []any{"force", o.Force, "dry-run", o.DryRun, "new-etcd", o.NewEtcd}
 		}),
 		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},

@@ -103,6 +103,8 @@ const (
 type PromoteRequest struct {
 	Force  bool `json:"force"`
 	DryRun bool `json:"dry-run"`
+	// NewEtcd also replaces the built-in etcd.
+	NewEtcd bool `json:"new-etcd,omitempty"`
 }
 
 // Promotion is the result of geodns promote, or what it would be.

@@ -7,6 +7,8 @@ type Takeover struct {
 	// Etcd is true if etcd answers. Set is the in-sync set as last read, with the primary that wrote it first.
 	Etcd bool     `json:"etcd"`
 	Set  []string `json:"set"`
+	// BuiltIn is true if the servers run etcd themselves.
+	BuiltIn bool `json:"built-in,omitempty"`
 	// EtcdRefuses is true if etcd answers reads, but takes no write from this server.
 	EtcdRefuses bool `json:"etcd-refuses"`
 	// Protected is true if any one server or site can be lost. Otherwise WhyNot has the reason.

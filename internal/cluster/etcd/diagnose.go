@@ -15,6 +15,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/trust"
+	"geodns/internal/config"
 )
 
 // Diagnosis is what is wrong with etcd, as this server sees it.
@@ -31,37 +32,45 @@ type Diagnosis struct {
 func (c *Client) Diagnose(ctx context.Context) Diagnosis {
 	var voters int
 	var counting sync.WaitGroup
-	counting.Go(func() { voters = c.countVoters(ctx) })
-	problems, working := c.probeAll(ctx)
+	servers := c.link.Load().servers
+	counting.Go(func() { voters = cmp.Or(c.countVoters(ctx), len(servers)) })
+	problems, working := c.probeAll(ctx, servers)
 	d := Diagnosis{Problems: problems, Answers: len(working) > 0}
 	if d.Answers {
-		if _, err := patiently(ctx, working[0], c.tryWrite); err != nil {
-			p := explain(working[0], err)
+		if _, err := c.patiently(ctx, working[0], c.tryWrite); err != nil {
+			p := c.explain(working[0], err)
 			d.Problems = append(d.Problems, p)
 			d.Refusal = errors.New(p.Text)
 		}
 	}
 	counting.Wait()
 	answering := len(working)
-	if len(c.servers) < voters {
+	builtIn := c.fleet().Etcd.BuiltIn
+	if builtIn {
+		voters = max(voters, config.MinVoters) // a new cluster begins with one
+	} else if len(servers) < voters {
 		d.Problems = append(d.Problems, problem.Problem{
 			Code:   problem.EtcdUnusable,
-			Text:   fmt.Sprintf("fleet.etcd.servers lists %d of etcd's %d members", len(c.servers), voters),
+			Text:   fmt.Sprintf("fleet.etcd.servers lists %d of etcd's %d members", len(servers), voters),
 			Remedy: "add the client URLs that etcdctl member list shows, and restart",
 		})
 	}
 	majorityAfterOneLoss := answering-1 > voters/2
 	if answering < voters && !majorityAfterOneLoss {
 		d.Fragile = fmt.Errorf("this server reaches only %d of etcd's %d members", answering, voters)
+		if builtIn {
+			d.Fragile = fmt.Errorf("only %d of the %d servers that decide on a takeover are ready", answering, voters)
+		}
 	}
 	return d
 }
 
-// countVoters returns the last known size of the cluster, or else the number of URLs.
+// Unreachable returns the URLs that did not answer the last Diagnose.
+func (c *Client) Unreachable() []string { return *cmp.Or(c.unreachable.Load(), new([]string)) }
+
+// countVoters returns the last known size of the cluster, or 0.
 func (c *Client) countVoters(ctx context.Context) int {
-	list, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberListResponse, error) {
-		return server.MemberList(ctx)
-	})
+	list, err := call(ctx, c, memberList)
 	if err == nil {
 		var voters int32
 		for _, m := range list.Members {
@@ -71,25 +80,28 @@ func (c *Client) countVoters(ctx context.Context) int {
 		}
 		c.voters.Store(voters)
 	}
-	return cmp.Or(int(c.voters.Load()), len(c.servers))
+	return int(c.voters.Load())
 }
 
 // probeAll lists the problems of the servers, and one server for each distinct member that answers. It asks them
 // side by side, so that a lost server does not delay the result.
-func (c *Client) probeAll(ctx context.Context) (list []problem.Problem, working []*clientv3.Client) {
-	replies := make([]*clientv3.TxnResponse, len(c.servers))
-	failures := make([]error, len(c.servers))
+func (c *Client) probeAll(ctx context.Context, servers []*clientv3.Client) (list []problem.Problem, working []*clientv3.Client) {
+	replies := make([]*clientv3.TxnResponse, len(servers))
+	failures := make([]error, len(servers))
 	var probes sync.WaitGroup
-	for i, server := range c.servers {
-		probes.Go(func() { replies[i], failures[i] = patiently(ctx, server, c.get) })
+	for i, server := range servers {
+		probes.Go(func() { replies[i], failures[i] = c.patiently(ctx, server, c.get) })
 	}
 	probes.Wait()
 
+	var unreachable []string
+	defer func() { c.unreachable.Store(&unreachable) }()
 	clusters := map[uint64]bool{}
 	members := map[uint64]bool{}
-	for i, server := range c.servers {
+	for i, server := range servers {
 		if failures[i] != nil {
-			list = append(list, explain(server, failures[i]))
+			list = append(list, c.explain(server, failures[i]))
+			unreachable = append(unreachable, server.Endpoints()[0])
 			continue
 		}
 		keys := replies[i]
@@ -119,15 +131,12 @@ func (c *Client) probeAll(ctx context.Context) (list []problem.Problem, working 
 	return list, working
 }
 
-// transaction is one request to one server.
-type transaction func(context.Context, *clientv3.Client) (*clientv3.TxnResponse, error)
-
 // patiently repeats a request that times out, because the first one also has to connect.
-func patiently(ctx context.Context, server *clientv3.Client, request transaction) (reply *clientv3.TxnResponse, err error) {
+func (c *Client) patiently(ctx context.Context, server *clientv3.Client, do request[*clientv3.TxnResponse]) (
+	reply *clientv3.TxnResponse, err error,
+) {
 	for range 3 {
-		attempt, cancel := limited(ctx)
-		reply, err = request(attempt, server)
-		cancel()
+		reply, err = timed(ctx, c, server, do)
 		if !errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
@@ -155,7 +164,7 @@ func innermostCause(err error) string {
 }
 
 // explain adds the remedy to an error. gRPC passes on only the text of a connection's error.
-func explain(server *clientv3.Client, err error) problem.Problem {
+func (c *Client) explain(server *clientv3.Client, err error) problem.Problem {
 	url := server.Endpoints()[0]
 	cause := innermostCause(err)
 	has := func(parts ...string) bool {
@@ -168,7 +177,7 @@ func explain(server *clientv3.Client, err error) problem.Problem {
 	case strings.HasSuffix(url, ":2380"):
 		remedy = "2380 is etcd's port for its own members; clients use 2379"
 	case errors.Is(err, context.DeadlineExceeded), has("deadline exceeded", "i/o timeout"):
-		cause = "no response within " + callTimeout.String()
+		cause = "no response within " + c.timeout().String()
 	case has("no leader"):
 		remedy = "start or reconnect a majority of etcd's members"
 	case has("database space exceeded"):

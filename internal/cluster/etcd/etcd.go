@@ -4,9 +4,11 @@ package etcd
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -21,7 +23,11 @@ import (
 	"geodns/internal/config"
 )
 
-const callTimeout = time.Second
+// A request may take between minTimeout and maxTimeout. Between continents, it needs up to three round trips of 300 ms.
+const (
+	minTimeout = time.Second
+	maxTimeout = 2500 * time.Millisecond
+)
 
 // errPrefixTaken means that "state" was not written by this fleet.
 var errPrefixTaken = errors.New("the prefix in etcd is taken")
@@ -30,10 +36,18 @@ var errPrefixTaken = errors.New("the prefix in etcd is taken")
 type Client struct {
 	fleet        func() *config.Fleet
 	state, alive string
+	link         atomic.Pointer[link]
+	turn         atomic.Uint32 // selects the server in use
+	voters       atomic.Int32  // see countVoters
+	slowest      atomic.Int64  // about the longest time that a recent request took
+	unreachable  atomic.Pointer[[]string]
+}
+
+// link holds the connections.
+type link struct {
 	// servers has one client for each URL, because a shared one keeps sending requests to a member in a minority.
 	servers []*clientv3.Client
-	turn    atomic.Uint32 // selects the server in use
-	voters  atomic.Int32  // see countVoters
+	missing error // why servers is empty
 }
 
 // state is the value of "state". Different releases exchange it as JSON.
@@ -43,26 +57,53 @@ type state struct {
 	Fleet []netip.AddrPort `json:"fleet"`
 }
 
-// New returns a Client, which connects on demand. fleet returns the section in force.
+// New returns a Client, which connects on demand. fleet returns the section in force. With the built-in etcd, the
+// Client has no servers before Connect.
 func New(fleet func() *config.Fleet) (*Client, error) {
 	cfg := fleet().Etcd
 	c := &Client{fleet: fleet, state: cfg.Prefix + "state", alive: cfg.Prefix + "alive"}
-	// With gRPC's default of two minutes, the lease would end after an outage of etcd.
-	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 3 * time.Second}
-	reconnect.Backoff.MaxDelay = time.Second
+	l := &link{missing: errors.New("this server cannot use its store")}
+	c.link.Store(l)
 	for _, url := range cfg.Servers {
-		server, err := clientv3.New(clientv3.Config{
-			Endpoints: []string{url}, TLS: c.tlsFor(url), Logger: zap.NewNop(), MaxUnaryRetries: 1,
-			DialKeepAliveTime: role.LeaseFor, DialKeepAliveTimeout: reconnect.MinConnectTimeout,
-			DialOptions: []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(failFast)},
-		})
+		server, err := dial(url, c.tlsFor(url))
 		if err != nil {
 			c.Close()
 			return nil, fmt.Errorf("fleet.etcd.servers: %s: %w", url, err)
 		}
-		c.servers = append(c.servers, server)
+		l.servers = append(l.servers, server)
 	}
 	return c, nil
+}
+
+// Connect replaces the servers by those of the built-in etcd. The first one is tried first. source is the address to connect from.
+func (c *Client) Connect(urls []string, secure *tls.Config, source netip.Addr) {
+	dialer := &net.Dialer{}
+	if !source.IsUnspecified() {
+		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))
+	}
+	from := grpc.WithContextDialer(func(ctx context.Context, at string) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", at) })
+	l := &link{missing: errors.New("etcd has no voters")}
+	for _, url := range urls {
+		if server, err := dial(url, secure, from); err == nil { // the URLs are valid, and nothing is sent yet
+			l.servers = append(l.servers, server)
+		}
+	}
+	c.turn.Store(0)
+	c.link.Swap(l).close()
+}
+
+// Disconnect makes all requests fail for a reason, until Connect.
+func (c *Client) Disconnect(why error) { c.link.Swap(&link{missing: why}).close() }
+
+func dial(url string, secure *tls.Config, more ...grpc.DialOption) (*clientv3.Client, error) {
+	// With gRPC's default of two minutes, the lease would end after an outage of etcd.
+	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 3 * time.Second}
+	reconnect.Backoff.MaxDelay = time.Second
+	return clientv3.New(clientv3.Config{
+		Endpoints: []string{url}, TLS: secure, Logger: zap.NewNop(), MaxUnaryRetries: 1,
+		DialKeepAliveTime: role.LeaseFor, DialKeepAliveTimeout: reconnect.MinConnectTimeout,
+		DialOptions: append(more, grpc.WithConnectParams(reconnect), grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(failFast)),
+	})
 }
 
 // failFast makes a call return the reason why there is no connection. By default it would only time out.
@@ -71,39 +112,64 @@ func failFast(ctx context.Context, method string, in, out any, cc *grpc.ClientCo
 }
 
 // Close ends the connections.
-func (c *Client) Close() {
-	for _, server := range c.servers {
+func (c *Client) Close() { c.link.Load().close() }
+
+func (l *link) close() {
+	for _, server := range l.servers {
 		_ = server.Close()
 	}
 }
 
-func limited(ctx context.Context) (context.Context, func()) {
-	return context.WithTimeout(clientv3.WithRequireLeader(ctx), callTimeout)
+// timeout follows the recent requests, so that a lost server nearby costs little, and a distant one still answers in time.
+func (c *Client) timeout() time.Duration {
+	return min(max(3*time.Duration(c.slowest.Load()), minTimeout), maxTimeout).Round(100 * time.Millisecond)
 }
 
-// call makes one request, and moves to the next server after any error.
-func call[T any](ctx context.Context, c *Client, request func(context.Context, *clientv3.Client) (T, error)) (T, error) {
-	ctx, cancel := limited(ctx)
+// timed makes one request to one server.
+func timed[T any](ctx context.Context, c *Client, server *clientv3.Client, do request[T]) (T, error) {
+	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), c.timeout())
 	defer cancel()
-	turn := c.turn.Load()
-	server := c.servers[int(turn)%len(c.servers)]
-	result, err := request(ctx, server)
-	if err != nil {
+	began := time.Now()
+	result, err := do(ctx, server)
+	if err == nil {
+		c.slowest.Store(max(int64(time.Since(began)), c.slowest.Load()/32*31))
+	}
+	return result, err
+}
+
+type request[T any] func(context.Context, *clientv3.Client) (T, error)
+
+// call makes one request, and moves to the next server after any error.
+func call[T any](ctx context.Context, c *Client, do request[T]) (result T, err error) {
+	l, turn := c.link.Load(), c.turn.Load()
+	if len(l.servers) == 0 {
+		return result, l.missing
+	}
+	server := l.servers[int(turn)%len(l.servers)]
+	if result, err = timed(ctx, c, server, do); err != nil {
 		c.turn.CompareAndSwap(turn, turn+1)
-		return result, errors.New(explain(server, err).Text)
+		return result, errors.New(c.explain(server, err).Text)
 	}
 	return result, nil
 }
 
-// Read implements role.Etcd. It tries each server once.
-func (c *Client) Read(ctx context.Context) (r role.Reading, err error) {
-	for range c.servers {
-		var keys *clientv3.TxnResponse
-		if keys, err = call(ctx, c, c.get); err == nil {
-			return c.decode(keys)
+// callAny is like call, but tries each server once.
+func callAny[T any](ctx context.Context, c *Client, do request[T]) (result T, err error) {
+	for range max(len(c.link.Load().servers), 1) {
+		if result, err = call(ctx, c, do); err == nil {
+			break
 		}
 	}
-	return r, err
+	return result, err
+}
+
+// Read implements role.Etcd. It tries each server once.
+func (c *Client) Read(ctx context.Context) (role.Reading, error) {
+	keys, err := callAny(ctx, c, c.get)
+	if err != nil {
+		return role.Reading{}, err
+	}
+	return c.decode(keys)
 }
 
 func (c *Client) get(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {

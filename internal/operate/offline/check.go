@@ -239,6 +239,10 @@ func (c *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 
 // etcd reports what would keep this machine from using fleet.etcd, or notes that etcd works.
 func (c *configCheck) etcd(fleet *config.Fleet) error {
+	if fleet.Etcd.BuiltIn {
+		c.notes = append(c.notes, "the servers run etcd themselves; geodns status shows whether it works")
+		return nil
+	}
 	if !fleet.Etcd.Enabled() {
 		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/servers.md#set-up-etcd")
 	}

@@ -79,6 +79,7 @@ type Member struct {
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
 	// awaitsUpgrade is set if a file may have been refused because of a member's release.
 	awaitsUpgrade atomic.Bool
+	started       atomic.Bool
 
 	alive context.Context // done once the server stops or is upgraded
 	stop  func()
@@ -112,6 +113,9 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 		o.Replica = replica{m}
 		o.Carried = carried
 	}
+	if v := m.newVoter(cfg); v != nil {
+		m.takeover.voter = v
+	}
 	m.keeper = role.New(o)
 	if m.takeover != nil {
 		m.takeover.auto = m.keeper.Auto
@@ -128,6 +132,9 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	u.Settings.Start = cfg
 	u.Settings.Set(cfg, zones)
 	u.Settings.SetRole(s)
+	if m.takeover != nil && m.takeover.voter != nil {
+		m.takeover.voter.Start(votersRole{m})
+	}
 	return m, nil
 }
 
@@ -153,6 +160,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	if loss, ok := m.storedLoss(); ok && m.takeover != nil {
 		m.takeover.auto.RestoreLoss(loss)
 	}
+	m.started.Store(true)
 	work.Go(func() { m.keeper.Run(ctx) })
 	work.Go(func() { m.watchCheckout(ctx) })
 	work.Go(func() { m.baselines.run(ctx) })
@@ -160,7 +168,10 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.copyKeys(ctx) })
 	work.Go(func() { m.compareDigests(ctx) })
 	if m.takeover != nil {
-		work.Go(func() { m.takeover.run(ctx) })
+		work.Go(func() {
+			m.takeover.run(ctx)
+			m.takeover.voter.Close() // an upgrade needs its ports
+		})
 		work.Go(func() { m.takeover.store.run(ctx, m.Store.DB) })
 	}
 	work.Go(func() { m.Standby.Run(ctx) })

@@ -32,7 +32,7 @@ func (m *Member) Promote(o control.PromoteRequest) (control.Promotion, error) {
 	m.describeFiles(&out)
 	before := m.Role()
 	out.FormerKeyless = before.Primary != before.Self && before.PrimaryLacksKeys()
-	p, err := m.keeper.Promote(m.alive, o.Force, o.DryRun)
+	p, err := m.promote(o)
 	out.Kind = string(p.Kind)
 	out.Primary = p.To.Primary
 	out.Term = p.To.Term

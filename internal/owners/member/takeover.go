@@ -16,6 +16,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/role"
+	"geodns/internal/cluster/voter"
 	"geodns/internal/control"
 )
 
@@ -31,6 +32,7 @@ const (
 type takeover struct {
 	auto      *role.Auto
 	client    *etcd.Client
+	voter     *voter.Voter // nil unless etcd is built in
 	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
 	store     storeProof
@@ -53,6 +55,10 @@ func (t *takeover) lastDiagnosis() *etcd.Diagnosis {
 func (t *takeover) protection() role.Protection {
 	p := t.auto.Protection()
 	switch d := t.lastDiagnosis(); {
+	case t.voter != nil && len(t.voter.Awaited()) > 0:
+		p.WhyNot = notSetUp(t.voter.Awaited())
+	case t.voter != nil && !p.EtcdAnswers:
+		p.WhyNot = errors.New("this server reaches no majority of the servers that decide on a takeover")
 	case p.WhyNot == nil:
 		p.WhyNot = d.Fragile
 	case p.EtcdAnswers:
@@ -93,6 +99,7 @@ func (t *takeover) markUnable(r *control.Role) {
 func (m *Member) Close() {
 	if m != nil && m.takeover != nil {
 		m.takeover.auto.Close()
+		m.takeover.voter.Close()
 		m.takeover.client.Close()
 	}
 }
@@ -129,7 +136,7 @@ func (t *takeover) status() *control.Takeover {
 	}
 	p := t.protection()
 	s := &control.Takeover{
-		Etcd: p.EtcdAnswers, Set: p.Set, Protected: p.WhyNot == nil, Alone: !p.AloneSince.IsZero(),
+		BuiltIn: t.voter != nil, Etcd: p.EtcdAnswers, Set: p.Set, Protected: p.WhyNot == nil, Alone: !p.AloneSince.IsZero(),
 		Awaited: append([]string{}, p.Awaited...), Takeovers: p.Takeovers, EtcdRefuses: t.lastDiagnosis().Refusal != nil,
 	}
 	if p.WhyNot != nil {
@@ -146,9 +153,14 @@ func (t *takeover) problems(r *control.Role, ofRole []problem.Problem) []problem
 	p := t.protection()
 	for i := range ofRole {
 		explainWait(&ofRole[i], p.Obstacle, time.Since(r.LastHeard))
+		t.explainFounding(&ofRole[i])
 	}
 	unprotected := time.Since(*cmp.Or(t.protected.Load(), new(time.Now())))
-	return slices.Concat(ofRole, t.lastDiagnosis().Problems, protectionProblems(p, unprotected))
+	ofEtcd := t.lastDiagnosis().Problems
+	if t.voter != nil {
+		ofEtcd = t.voter.Problems()
+	}
+	return slices.Concat(ofRole, ofEtcd, protectionProblems(p, unprotected))
 }
 
 // explainWait says why no server has taken over.

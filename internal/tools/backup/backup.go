@@ -119,6 +119,8 @@ func sources(configFile string) (c *config.Config, paths []string, err error) {
 	}
 	if c.Store != "" {
 		paths = append(paths, filepath.Join(filepath.Dir(c.Store), "exported"))
+		// Without the token, restored servers would found a new etcd unasked. etcd's data must never be restored.
+		paths = append(paths, filepath.Join(c.EtcdDirectory(), config.EtcdTokenFile))
 	}
 	return c, slices.Insert(paths, 0, c.KeyDirectory()), nil
 }

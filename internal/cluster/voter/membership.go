@@ -1,0 +1,110 @@
+package voter
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	"geodns/internal/cluster/etcd"
+	"geodns/internal/config"
+)
+
+// This file is the primary's part: it makes the cluster's members equal to the voters in fleet.servers.
+
+type action string
+
+const (
+	add     action = "added"
+	promote action = "promoted"
+	remove  action = "removed"
+)
+
+// change is one request to etcd. id is 0 for add.
+type change struct {
+	action action
+	id     uint64
+	at     netip.AddrPort // the member's fleet address
+}
+
+// plan returns the changes that are safe now, the most urgent first. reports includes this server's.
+//
+// A new voter first learns the data, and gets its vote before a working one loses it. Checkouts lag, so the set of voters
+// changes only while all heard members have the same list. Otherwise a new primary could undo its predecessor's change.
+func plan(members []etcd.Member, f *config.Fleet, reports map[string]report, token string) (changes []change) {
+	wanted := f.Voters()
+	agreed := true
+	var discarded []uint64
+	for _, r := range reports {
+		agreed = agreed && r.List == digest(f)
+		if r.Token == token {
+			discarded = append(discarded, r.Discards)
+		}
+	}
+	var voting, present []netip.AddrPort
+	for _, m := range members {
+		present = append(present, fleetAddressOf(m))
+		if !m.Learner && !slices.Contains(discarded, m.ID) {
+			voting = append(voting, fleetAddressOf(m))
+		}
+	}
+	ready := func(w config.Member) bool { return reports[w.Name].Token == token }
+	complete := !slices.ContainsFunc(wanted, func(w config.Member) bool { return !ready(w) || !slices.Contains(voting, w.Fleet) })
+
+	for _, m := range members {
+		at := fleetAddressOf(m)
+		isWanted := slices.ContainsFunc(wanted, func(w config.Member) bool { return w.Fleet == at })
+		switch {
+		case slices.Contains(discarded, m.ID):
+			changes = slices.Insert(changes, 0, change{remove, m.ID, at})
+		case isWanted && m.Learner && m.Started:
+			changes = append(changes, change{promote, m.ID, at})
+		case !isWanted && agreed && (m.Learner || complete):
+			changes = append(changes, change{remove, m.ID, at})
+		}
+	}
+	for _, w := range wanted {
+		if ready(w) && !slices.Contains(present, w.Fleet) && (agreed || len(members) < config.MinVoters) {
+			changes = append(changes, change{add, 0, w.Fleet})
+		}
+	}
+	return changes
+}
+
+// change makes the first change that etcd accepts. It refuses to promote a learner that has not caught up.
+func (v *Voter) change(ctx context.Context, changes []change) {
+	for _, c := range changes {
+		var err error
+		switch c.action {
+		case add:
+			err = v.o.Client.AddLearner(ctx, peerURL(c.at))
+		case promote:
+			err = v.o.Client.Promote(ctx, c.id)
+		case remove:
+			err = v.o.Client.Remove(ctx, c.id)
+		}
+		if err == nil {
+			v.o.Log.Info("the voters for automatic takeover have changed", "event", "voters-changed", "server", c.at, "change", string(c.action))
+			v.wake.Wake()
+			return
+		}
+		v.o.Log.Debug("cannot change the voters yet", "event", "voters-unchanged", "server", c.at, "change", string(c.action), "error", err)
+	}
+}
+
+func peerURL(fleet netip.AddrPort) string   { return urlAt(fleet, config.EtcdPeerOffset).String() }
+func clientURL(fleet netip.AddrPort) string { return urlAt(fleet, config.EtcdClientOffset).String() }
+
+func urlAt(fleet netip.AddrPort, offset uint16) *url.URL {
+	return &url.URL{Scheme: "https", Host: netip.AddrPortFrom(fleet.Addr(), fleet.Port()+offset).String()}
+}
+
+// fleetAddressOf undoes peerURL. The result is invalid for a member that geodns has not added.
+func fleetAddressOf(m etcd.Member) netip.AddrPort {
+	u, err := url.Parse(m.PeerURL)
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	at, _ := netip.ParseAddrPort(u.Host)
+	return netip.AddrPortFrom(at.Addr(), at.Port()-config.EtcdPeerOffset)
+}

@@ -1,0 +1,102 @@
+package voter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/cluster/etcd"
+	"geodns/internal/cluster/role"
+	"geodns/internal/config"
+)
+
+// troubleAfter is how long a fault must last to need a person. An election, a restart or a new voter takes less.
+const troubleAfter = 30 * time.Second
+
+// standing is the result of one step, for the status.
+type standing struct {
+	// awaited lists the members without which no cluster can be founded.
+	awaited []string
+	faults  []fault
+}
+
+// fault is something that only a person can repair, if it lasts.
+type fault struct {
+	key   string
+	since time.Time
+	problem.Problem
+}
+
+// Awaited returns the members that must start with the setting before there is a cluster.
+func (v *Voter) Awaited() []string { return v.standing.Load().awaited }
+
+// Problems lists the faults that have lasted. A member that is silent is not among them, because the fleet reports it.
+func (v *Voter) Problems() (list []problem.Problem) {
+	for _, f := range v.standing.Load().faults {
+		if time.Since(f.since) >= troubleAfter {
+			list = append(list, f.Problem)
+		}
+	}
+	return list
+}
+
+// assess describes what is wrong now. reports includes this server's.
+func (v *Voter) assess(view role.View, reports map[string]report) *standing {
+	f, s := v.o.Fleet(), &standing{}
+	note := func(key, text, remedy string) {
+		x := fault{key, time.Now(), problem.Problem{Code: problem.EtcdUnusable, Text: text, Remedy: remedy}}
+		before := v.standing.Load().faults
+		if i := slices.IndexFunc(before, func(b fault) bool { return b.key == key }); i >= 0 {
+			x.since = before[i].since
+		}
+		s.faults = append(s.faults, x)
+	}
+	if v.token == "" {
+		if s.awaited = v.unheard(reports); len(s.awaited) == 0 && view.Term == 0 {
+			note("lists", "automatic takeover cannot be set up, because the servers have different lists in fleet.servers",
+				"give all servers the same geodns.yaml")
+		}
+		return s
+	}
+	if v.process.failure != nil {
+		note("process", "etcd, which decides on a takeover, keeps failing on this server: "+v.process.failure.Error(),
+			fmt.Sprintf("check the disk of %s, and that %s are free", v.o.Dir, portsAfter(v.o.Listen.Port())))
+	}
+	if time.Since(v.listedAt) > listLasts {
+		note("majority", "no server can take over, because this server reaches no majority of the servers that run etcd",
+			v.majorityRemedy(view, reports))
+		return s
+	}
+	unreachable := v.o.Client.Unreachable()
+	for _, w := range f.Voters() {
+		votes := slices.ContainsFunc(v.members, func(m etcd.Member) bool { return fleetAddressOf(m) == w.Fleet && !m.Learner })
+		r, heard := reports[w.Name]
+		works := votes && !slices.Contains(unreachable, clientURL(w.Fleet))
+		if heard && !works && w.Name != f.Self && r.List == digest(f) {
+			note("voter "+w.Name, w.Name+" is running, but its etcd, which decides on a takeover, cannot be used",
+				fmt.Sprintf("see geodns status on %s, and open %s between the servers", w.Name, portsAfter(w.Fleet.Port())))
+		}
+	}
+	return s
+}
+
+func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string {
+	where := cmp.Or(view.Primary, v.o.Fleet().Self)
+	if _, heard := reports[where]; !heard {
+		where = "one server"
+	}
+	repair := "open " + portsAfter(v.o.Address.Port()) + " between the servers; if most servers have lost their disks"
+	command := "geodns promote --new-etcd"
+	if silent := v.unheard(reports); len(silent) > 0 {
+		repair = "start or reconnect " + plain.Join(silent, "and") + "; only if they are lost for good"
+		command += " --force"
+	}
+	return fmt.Sprintf("%s, run %s on %s", repair, command, where)
+}
+
+func portsAfter(fleet uint16) string {
+	return fmt.Sprintf("the TCP ports %d and %d", fleet+config.EtcdPeerOffset, fleet+config.EtcdClientOffset)
+}
