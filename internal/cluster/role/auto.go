@@ -68,7 +68,8 @@ type Auto struct {
 	// RoleKeeper.acting guards these.
 	vacantSince  time.Time
 	retryAt      time.Time
-	startedEmpty bool // until noteOwnLoss has read etcd
+	startedEmpty bool   // until noteOwnLoss has read etcd
+	invitedBy    uint64 // the Boot of the last primary whose invitation was accepted
 }
 
 // Carried is what an upgrade passes on. Different releases exchange it as JSON.

@@ -94,7 +94,7 @@ func (t *term) keepSet() {
 	}
 }
 
-// checkStandby has the catalog confirmed, and gives up on a standby that is late or cannot store.
+// checkStandby has the catalog confirmed, and gives up on a standby that is stopping, is late or cannot store.
 func (t *term) checkStandby() {
 	s := t.chosen
 	if s == nil {
@@ -102,6 +102,9 @@ func (t *term) checkStandby() {
 	}
 	var err error
 	switch report := t.k.heard()[s.Name]; {
+	case report.Stopping && report.Process == s.ID: // its next process may be the standby at once
+		t.k.o.Log.Info("the standby is stopping: replacing it", "event", "standby-stopping", "standby", s.Name)
+		t.chosen = nil
 	case s.late.Load():
 		err = errors.New("it did not confirm an update in time")
 	case report.Flaw == FlawStore && report.Fitness < Stores: // it can still confirm what it stored earlier
@@ -143,10 +146,10 @@ func (t *term) improve(hurry bool) {
 	}
 }
 
-// bestStandby returns the member to try first, among those whose store works and that have not been late recently.
+// bestStandby returns the member to try first, among those that stay, can store and have not been late recently.
 func (t *term) bestStandby(heard map[string]Report) (name string, found bool) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(heard)), func(name string) bool {
-		return heard[name].Fitness < Stores || time.Since(t.out[name]) < outFor
+		return heard[name].Stopping || heard[name].Fitness < Stores || time.Since(t.out[name]) < outFor
 	})
 	if len(names) == 0 {
 		return "", false
@@ -208,7 +211,9 @@ func (t *term) written(r Reading) bool {
 func (t *term) writeSet() {
 	r, _ := t.register.last()
 	replaced := r.Role.Compare(t.role) > 0
-	if t.written(r) || replaced {
+	// No member could take over from a set that has only a stopped primary.
+	strands := t.chosen == nil && t.k.stopping()
+	if t.written(r) || replaced || strands {
 		return
 	}
 	var err error

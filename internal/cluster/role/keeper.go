@@ -241,6 +241,7 @@ func (k *RoleKeeper) step(ctx context.Context) {
 	heard := direct(k.learn())
 	if k.Auto != nil {
 		k.Auto.step(ctx)
+		k.Auto.answerDepartures(ctx, heard)
 	}
 	switch k.State().Phase {
 	case Following:

@@ -83,6 +83,10 @@ type Report struct {
 	// InSync is true if it is the primary and its standby confirms.
 	InSync bool `json:"in-sync,omitempty"`
 	Flaw   Flaw `json:"flaw,omitempty"`
+	// Stopping is true once the sender has begun to stop, and Invites is the Process.ID of the member that it wants
+	// as its successor. Both are sent only with fleet.etcd, and release 1.2 ignores them.
+	Stopping bool   `json:"stopping,omitempty"`
+	Invites  uint64 `json:"invites,omitempty"`
 	// Relayed is set by the receiver if the report came by way of a third server.
 	Relayed bool `json:"-"`
 }

@@ -19,7 +19,7 @@ import (
 // beginHandOver stops writing if a member asks for a switchover, and reports whether it did.
 func (k *RoleKeeper) beginHandOver(heard map[string]Report) bool {
 	for _, name := range slices.Sorted(maps.Keys(heard)) {
-		if r := heard[name]; r.Asks != 0 && r.Asks != k.refused && r.Role == k.State().Role {
+		if r := heard[name]; r.Asks != 0 && r.Asks != k.refused && !r.Stopping && r.Role == k.State().Role {
 			k.enterPhase(HandingOver)
 			k.tell(func(own *Report) { own.HandsTo = r.Asks })
 			return true
@@ -39,6 +39,8 @@ func (k *RoleKeeper) handOver(ctx context.Context, heard map[string]Report) {
 			continue // only one member, the candidate, has made this request
 		}
 		switch {
+		case r.Stopping:
+			why = fmt.Errorf("%s is stopping", name)
 		case r.Ready && s.Auto && r.usesEtcd():
 			// Every member, this one too, learns the term from etcd.
 			why = k.Auto.begin(ctx, s.Role, Process{name, r.Process})
@@ -89,6 +91,8 @@ func (k *RoleKeeper) switchOver(ctx context.Context) error {
 		switch {
 		case k.State().Role != from:
 			return nil
+		case k.stopping():
+			return errStopping
 		case !heard:
 			return errSilent
 		case catchingUp && !stoppedWriting: // the primary has cancelled the switchover

@@ -78,8 +78,9 @@ func (a *Auto) leadsAlready(r Reading, role lineage.Role) bool {
 func (a *Auto) reportCandidacy(s State, heard map[string]Report) (r Reading, own Report) {
 	r, obstacle := a.basis(s.Role, heard)
 	own = Report{Fitness: a.fitness(), Flaw: a.rehearse(r, heard)}
-	possible := obstacle == nil && s.Term != 0 // only an operator names the first primary
-	if possible && !a.resting() && a.fit(own.Fitness, s.Role) {
+	possible := obstacle == nil && s.Term != 0       // only an operator names the first primary
+	leaves := a.k.stopping() && a.term.Load() == nil // a primary stays a Candidate for as long as it works
+	if possible && !leaves && !a.resting() && a.fit(own.Fitness, s.Role) {
 		own.Candidate = own.Fitness >= Complete || s.Primary == a.k.o.Name
 		own.LastResort = !own.Candidate
 	}

@@ -99,6 +99,7 @@ func (f *fleet) playFaults(random *rand.Rand, snapshot Reading) {
 			{"crashes", s.crash},
 			{"starts", s.start},
 			{"restarts", s.restart},
+			{"is stopped", func() { s.shutDown() }},
 			{"is upgraded", s.upgrade},
 			{"is cut off", s.cutOff},
 			{"is reconnected to the members", func() { s.isolate(false) }},

@@ -18,12 +18,12 @@ func TestRoleOnTheWire(t *testing.T) {
 	report := role.Report{
 		Writer: lineage.Writer{Role: lineage.Role{Term: 2, Primary: "ns1"}, Run: 3}, Phase: role.Writing, Boot: 4, HearsPrimary: true,
 		Asks: 5, Ready: true, HandsTo: 6, Process: 7, Fitness: role.Matches, Candidate: true, LastResort: true, InSync: true,
-		Flaw: role.FlawQuorum,
+		Flaw: role.FlawQuorum, Stopping: true, Invites: 8,
 	}
 	send := func() { network{p.Sender}.Announce(report) }
 	p.ExpectBytes("role", send, map[string]string{
 		"role": `{"term":2,"primary":"ns1","run":3,"phase":"writing","boot":4,"hears-primary":true,"asks":5,"ready":true,"hands-to":6,` +
-			`"process":7,"fitness":3,"candidate":true,"last-resort":true,"in-sync":true,"flaw":"quorum"}`,
+			`"process":7,"fitness":3,"candidate":true,"last-resort":true,"in-sync":true,"flaw":"quorum","stopping":true,"invites":8}`,
 	})
 	fleettest.ExpectRead(t, send, network{p.Receiver}.Heard, map[string]role.Report{"ns1": report})
 }
