@@ -268,7 +268,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{
 		Signals: d.shared.signals, Upgrades: d.upgrade.requests, Grace: process.Grace, Log: d.Log,
-		Reload: d.hangup, Interrupt: d.Dir.End, Shutdown: d.ending.runAll, Retire: d.retire,
+		Reload: d.hangup, Leave: d.member.Leave, Interrupt: d.Dir.End, Shutdown: d.ending.runAll, Retire: d.retire,
 	}
 	return loop.Run(ctx)
 }

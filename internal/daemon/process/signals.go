@@ -42,12 +42,13 @@ func NotifyShutdown(ctx context.Context) (context.Context, func()) {
 type Upgrade func(context.Context) (pid int)
 
 // Loop handles signals until the server stops. SIGHUP calls reload, which must keep the
-// old state on failure; the error is logged. SIGTERM and SIGINT call shutdown with a 5 s timeout,
-// and a second one returns immediately. Cancelling ctx also shuts down, and returns the cause.
+// old state on failure; the error is logged. SIGTERM and SIGINT call Leave, and then shutdown with a 5 s
+// timeout. A second one returns immediately. Cancelling ctx also shuts down, and returns the cause.
 // reload and shutdown never run concurrently; interrupt aborts a running reload.
 type Loop struct {
 	Signals   <-chan os.Signal
 	Reload    func() error
+	Leave     func(context.Context) // optional; runs while the server still works, and limits its own time
 	Interrupt func()
 	Shutdown  func(context.Context) error
 	Upgrades  <-chan Upgrade
@@ -139,8 +140,34 @@ func (l *Loop) startReload() {
 	}()
 }
 
-// end waits for any running reload and shuts down within the grace period.
+// leave calls Leave, and reports whether a second signal has cut it short.
+func (l *Loop) leave(ctx context.Context) (interrupted bool) {
+	if l.Leave == nil {
+		return false
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		l.Leave(ctx)
+	}()
+	for {
+		select {
+		case <-done:
+			return interrupted
+		case s := <-l.Signals:
+			if s != syscall.SIGHUP {
+				interrupted = true
+				cancel()
+			}
+		}
+	}
+}
+
+// end calls Leave. It then waits for any running reload and shuts down within the grace period.
 func (l *Loop) end(ctx context.Context) error {
+	interrupted := l.leave(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.Grace)
 	defer cancel()
 	done := make(chan error, 1)
@@ -152,6 +179,9 @@ func (l *Loop) end(ctx context.Context) error {
 		}
 		done <- l.Shutdown(ctx)
 	}()
+	if interrupted {
+		return errSecondSignal
+	}
 	for {
 		select {
 		case err := <-done:
