@@ -24,7 +24,9 @@ var (
 func (c *cluster) section(title string) string {
 	page, err := os.ReadFile("../../docs/servers.md")
 	c.must(err)
-	_, text, _ := strings.Cut(string(page), "# "+title+"\n")
+	ownEtcd, err := os.ReadFile("../../docs/etcd.md")
+	c.must(err)
+	_, text, _ := strings.Cut(string(ownEtcd)+"\n#"+string(page), "# "+title+"\n")
 	text, _, _ = strings.Cut(text, "\n##")
 	return strings.NewReplacer(
 		"192.0.2.53", c.address(1), "198.51.100.53", c.address(2), "203.0.113.53", c.address(3), "192.0.2.54", c.address(4),

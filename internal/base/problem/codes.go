@@ -233,7 +233,7 @@ var (
 
 // The servers with fleet.etcd. Metrics export each of these codes.
 var (
-	EtcdUnusable    = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers` cannot be used.")
+	EtcdUnusable    = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers`, or a part of the built-in etcd, cannot be used.")
 	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
 	Unprotected = OfTakeover.add("unprotected",

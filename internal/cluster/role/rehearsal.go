@@ -42,7 +42,7 @@ func (f Flaw) describe() string {
 	case FlawWitness:
 		return "does not reach the standby"
 	case FlawQuorum:
-		return "reaches too few of etcd's members"
+		return "reaches too few of the servers that decide on a takeover"
 	}
 	return "fails its rehearsal; see geodns status there" // a later release has more steps
 }

@@ -244,7 +244,7 @@ func (c *configCheck) etcd(fleet *config.Fleet) error {
 		return nil
 	}
 	if !fleet.Etcd.Enabled() {
-		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/servers.md#set-up-etcd")
+		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/etcd.md")
 	}
 	client, err := etcd.New(func() *config.Fleet { return fleet })
 	if err != nil {

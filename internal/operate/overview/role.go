@@ -35,6 +35,10 @@ func noPrimary(s *survey) []control.Incident {
 				"If another server is the primary already, repair the link to it. Otherwise run this on one server:",
 				s.CLI.Command("promote")),
 		}
+		if r.Takeover != nil && r.Takeover.BuiltIn {
+			x.Headline = "There is no primary yet. This fleet waits until all its servers hear each other."
+			x.Advice[1] = todo(sentence(p.Remedy), "")
+		}
 	case problem.PrimaryWaiting:
 		x.Headline, x.Since = "Changes on this primary are waiting.", r.Since
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}

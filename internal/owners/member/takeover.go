@@ -160,7 +160,7 @@ func (t *takeover) problems(r *control.Role, ofRole []problem.Problem) []problem
 	if t.voter != nil {
 		ofEtcd = t.voter.Problems()
 	}
-	return slices.Concat(ofRole, ofEtcd, protectionProblems(p, unprotected))
+	return slices.Concat(ofRole, ofEtcd, protectionProblems(p, unprotected, t.voter != nil))
 }
 
 // explainWait says why no server has taken over.
@@ -179,12 +179,16 @@ func explainWait(p *problem.Problem, obstacle error, silence time.Duration) {
 }
 
 // protectionProblems lists the risks that have lasted long enough to need a person.
-func protectionProblems(p role.Protection, unprotected time.Duration) (list []problem.Problem) {
+func protectionProblems(p role.Protection, unprotected time.Duration, builtIn bool) (list []problem.Problem) {
+	diagnose := "geodns check --etcd"
+	if builtIn {
+		diagnose = "geodns status on each server"
+	}
 	if p.Stalled && p.WhyNot != nil {
 		list = append(list, problem.Problem{
 			Code:   problem.PrimaryWaiting,
 			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
-			Remedy: "run geodns check --etcd; to go on without etcd and a standby, restart this server and run geodns promote --force",
+			Remedy: "run " + diagnose + "; to go on without etcd and a standby, restart this server and run geodns promote --force",
 		})
 	}
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
@@ -198,7 +202,7 @@ func protectionProblems(p role.Protection, unprotected time.Duration) (list []pr
 		list = append(list, problem.Problem{
 			Code:   problem.Unprotected,
 			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
-			Remedy: "another fault can stop changes; see geodns status --peers and geodns check --etcd",
+			Remedy: "another fault can stop changes; see geodns status --peers and " + diagnose,
 		})
 	}
 	if p.Loss != nil {
