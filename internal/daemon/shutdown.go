@@ -13,6 +13,7 @@ func (d *instance) announceShutdown() {
 		return // the service continues
 	}
 	d.Stopping.Store(true)
+	d.probes.Fleet.AnnounceStop()
 	d.storeSockets()
 	if d.store.DB != nil && !d.Paused.Load() {
 		d.store.DB.BeginShutdown()

@@ -102,6 +102,7 @@ type Fleet struct {
 	dirty          map[*roster][]bool // the targets to recount
 	page           []health.State     // scratch space
 	outbox         []message          // shared values that are not sent yet
+	stops          map[string]Stop    // the last one of each server
 	joins
 	duplicate duplicate // of this server's name
 }
@@ -115,7 +116,7 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	f := &Fleet{
 		o: o, problems: problems{log: o.Log}, keyring: &memberlist.Keyring{}, stop: func() {}, lookUpHost: net.DefaultResolver.LookupNetIP,
 		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), letters: make(chan Letter, maxLetters),
-		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{},
+		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
 		joins: joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
 	}
 	if err := f.setKeys(o.Config.Keys); err != nil {
@@ -244,7 +245,7 @@ func (f *Fleet) Reconfigure(c config.Fleet, site string) {
 }
 
 // Close stops the engine and closes the sockets. It does not tell the peers, so they report this server
-// as silent.
+// as silent, unless AnnounceStop came first.
 func (f *Fleet) Close() {
 	if f == nil {
 		return

@@ -140,6 +140,8 @@ func (f *Fleet) receive(m *message, packet []byte) []parcel {
 	case m.topic == topicLetter:
 		f.receiveLetter(p, m)
 		return nil
+	case m.topic == topicStopped:
+		f.receiveStop(p, m)
 	case m.topic != "":
 		p.receiveShared(m)
 	default:

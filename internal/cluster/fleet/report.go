@@ -91,6 +91,9 @@ func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
 	}
 	shared := f.outbox
 	f.outbox = nil
+	for _, s := range f.currentStops() {
+		shared = append(shared, s.message())
+	}
 	f.mu.Unlock()
 
 	send := func(m *message, nodes []*memberlist.Node) {

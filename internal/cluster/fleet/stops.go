@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// This file tells a server that was stopped on purpose from one that has failed. The server announces its stop, and
+// the others repeat it with their reports, for those that missed it or have restarted since.
+
+const (
+	// StopLasts is how long a stop explains a server's silence.
+	StopLasts = 10 * time.Minute
+
+	// topicStopped marks a message with two values: a server's name, and the boot of its process followed by the
+	// milliseconds since its stop (8 octets each). Releases up to 1.2.0 take it for a shared value, which nothing reads.
+	topicStopped = "stopped"
+)
+
+// Stop says when a server was stopped on purpose, by this server's clock.
+type Stop struct {
+	Name string
+	At   time.Time
+	boot uint64
+}
+
+// AnnounceStop tells the peers that this server is stopping on purpose.
+func (f *Fleet) AnnounceStop() {
+	var packet []byte
+	var nodes []*memberlist.Node
+	f.locked(func() {
+		m := Stop{f.o.Name, time.Now(), f.boot}.message()
+		m.name = f.o.Name
+		m.boot = f.boot
+		m.sequence = f.sequence
+		packet = m.encode()
+		for _, p := range f.peers {
+			nodes = append(nodes, nodeAt(p.Name, p.Address))
+		}
+	})
+	for range 3 { // no later report repairs a loss
+		for _, n := range nodes {
+			_ = f.engine.SendBestEffort(n, packet) // if all are lost, the stop is reported as a failure
+		}
+	}
+}
+
+// Stops returns the servers that were stopped within StopLasts and have not started again, sorted by name.
+// Their names come from the network.
+func (f *Fleet) Stops() (list []Stop) {
+	f.locked(func() { list = f.currentStops() })
+	return list
+}
+
+// currentStops is Stops while f.mu is held.
+func (f *Fleet) currentStops() (list []Stop) {
+	for _, name := range slices.Sorted(maps.Keys(f.stops)) {
+		s := f.stops[name]
+		p := f.named[name]
+		startedAgain := p != nil && p.boot != s.boot && p.LastHeard.After(s.At)
+		if !startedAgain && time.Since(s.At) < StopLasts {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (s Stop) message() message {
+	value := binary.BigEndian.AppendUint64(nil, s.boot)
+	value = binary.BigEndian.AppendUint64(value, uint64(time.Since(s.At).Milliseconds()))
+	return message{topic: topicStopped, values: [][]byte{[]byte(s.Name), value}}
+}
+
+// receiveStop notes a stop, unless it is known or a later one is. f.mu is held.
+func (f *Fleet) receiveStop(from *peer, m *message) {
+	if len(m.values) != 2 || len(m.values[1]) < 16 || from.replays(m) {
+		return
+	}
+	name := string(m.values[0])
+	boot := binary.BigEndian.Uint64(m.values[1])
+	millis := binary.BigEndian.Uint64(m.values[1][8:])
+	if name == f.o.Name || millis >= uint64(StopLasts.Milliseconds()) {
+		return
+	}
+	at := time.Now().Add(-time.Duration(millis) * time.Millisecond)
+	old, known := f.stops[name]
+	// A repetition seems later by its time in transit, and must not prolong the stop.
+	isNew := !known || (boot != old.boot && at.After(old.At))
+	hasRoom := known || len(f.stops) < maxServers
+	if isNew && hasRoom {
+		f.stops[name] = Stop{name, at, boot}
+	}
+}
