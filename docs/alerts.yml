@@ -130,8 +130,10 @@ groups:
           runbook: runbooks/isolated-name-server.md
       - alert: GeodnsGone
         # Not within an hour of a page for its site or, if it was the primary, for that. A server that outlived its site's nodes is a new loss.
+        # Nor while the others report that it was stopped on purpose.
         expr: >-
           up{job="geodns"} == 0
+          unless on (job, instance) (last_over_time(geodns_fleet_own_name[1h]) and on (job, peer) geodns_fleet_peer_stopped)
           unless on (job, instance) (last_over_time(geodns_fleet_own_site[1d])
             and on (job, site) last_over_time(ALERTS{alertname="GeodnsSiteDown", alertstate="firing"}[1h])
             unless on (job, instance) last_over_time((geodns_fleet_own_site and on (job, site) ALERTS{alertname="GeodnsSiteDown"} offset 3m)[1d:5m]))
@@ -286,7 +288,9 @@ groups:
           summary: '{{ $labels.instance }}: the store is failing, so updates are refused, or drains and verdicts may be lost on restart; see geodns status and the log'
           runbook: runbooks/damaged-store.md
       - alert: GeodnsSecondaryBehind
-        expr: geodns_peer_lag_seconds > 60
+        expr: >-
+          geodns_peer_lag_seconds > 60
+          unless on (job, instance, peer) label_replace(geodns_fleet_peer_stopped, "peer", "$1", "address", "(.*)")
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -300,7 +304,9 @@ groups:
           summary: 'A secondary has the right serial but other records (copies: {{ $value }}); run geodns status --peers on {{ $labels.instance }} for the repair'
           runbook: runbooks/README.md#a-secondary-is-behind
       - alert: GeodnsSecondarySilent
-        expr: geodns_peers{state="silent"} > 0
+        expr: >-
+          geodns_peers{state="silent"} > 0
+          unless geodns_peers{state="silent"} <= on (job, instance) group_left count by (job, instance) (geodns_fleet_peer_stopped)
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -363,14 +369,16 @@ groups:
   - name: geodns-fleet
     rules:
       - alert: GeodnsFleetPeerSilent
-        expr: geodns_fleet_peer_problem{problem=~"silent|unreadable"}
+        expr: geodns_fleet_peer_problem{problem=~"silent|unreadable"} unless on (job, instance, peer) geodns_fleet_peer_stopped
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: '{{ $labels.instance }}: the name server {{ $labels.peer }} is {{ $labels.problem }}, so its site may have no vote'
           runbook: runbooks/fleet.md#a-server-has-a-problem
       - alert: GeodnsFleetUnreached
-        expr: geodns_fleet_servers{state="unreached"} > 0
+        expr: >-
+          geodns_fleet_servers{state="unreached"} > 0
+          unless on (job, instance) sum by (job, instance) (geodns_fleet_servers{state!="heard"}) <= count by (job, instance) (geodns_fleet_peer_stopped)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -434,7 +442,10 @@ groups:
           summary: 'The primary holds updates, zone files and new keys; geodns status there says why'
           runbook: runbooks/fleet.md#the-primary-is-waiting
       - alert: GeodnsPrimaryAlone
-        expr: max by (job) (geodns_role_problems{problem="primary-alone"} > 0)
+        # Not if all other servers were stopped on purpose. One that returns needs a moment to become the standby.
+        expr: >-
+          max by (job) (geodns_role_problems{problem="primary-alone"} > 0
+            unless on (job, instance) sum by (job, instance) (geodns_fleet_servers) - 1 <= count by (job, instance) (last_over_time(geodns_fleet_peer_stopped[2m])))
         for: 0m
         labels: {severity: page}
         annotations:
@@ -455,7 +466,9 @@ groups:
           summary: 'A primary without a standby has lost acknowledged updates; repeat them, then run geodns reload --force'
           runbook: runbooks/fleet.md#acknowledged-updates-are-lost
       - alert: GeodnsEtcdUnusable
-        expr: max by (job) (geodns_role_problems{problem=~"etcd-unusable|etcd-prefix-taken"} > 0)
+        expr: >-
+          max by (job) (geodns_role_problems{problem=~"etcd-unusable|etcd-prefix-taken"} > 0
+            unless geodns_role_problems{problem="etcd-unusable"} <= on (job, instance) group_left count by (job, instance) (geodns_fleet_peer_stopped))
         for: 10m
         labels: {severity: ticket}
         annotations:

@@ -20,9 +20,20 @@ type Fleet struct {
 	PerSecond float64 `json:"queries-per-second"`
 	// Unreached lists the entries of fleet.join at which no server is known.
 	Unreached []string `json:"unreached"`
+	// Stopped lists the servers of fleet.servers that were stopped on purpose in the last ten minutes, and are not back.
+	Stopped []FleetStop `json:"stopped,omitempty"`
 	// Disputes lists the targets that some servers find up and others down, oldest first.
 	Disputes    []Vote `json:"disputes"`
 	DisputesAll int    `json:"disputes-all"`
+}
+
+// FleetStop is a server that got SIGTERM or SIGINT.
+type FleetStop struct {
+	Name    string    `json:"name"`
+	Address string    `json:"address"` // for DNS
+	At      time.Time `json:"at"`
+	// QuietUntil is when its silence becomes a warning. It is zero while the server is still the primary.
+	QuietUntil time.Time `json:"quiet-until,omitzero"`
 }
 
 // Summary counts the servers, as in "4 of 5 servers heard, 3 sites".

@@ -81,6 +81,10 @@ type RoleServer struct {
 	Fleet   string `json:"fleet"`
 	Signer  bool   `json:"signer"`
 	Heard   bool   `json:"heard"`
+	// Phase is as in Role. It is empty unless the server is heard, and agrees on the primary and the term.
+	Phase string `json:"phase,omitempty"`
+	// InSync is true if it has the primary's serials, or trails them by under 2 s. It is only set in a Status.
+	InSync bool `json:"in-sync,omitempty"`
 	// Keys is "all" if the server is known to have every signing key, "some" if it lacks one, "none" if it
 	// gets none, and "unknown" if it is not heard. It is empty if no zone is signed.
 	Keys    string `json:"keys"`

@@ -21,6 +21,7 @@ func (ad *Admin) FleetStatus(limit int) *control.Fleet {
 	}
 	status := ad.Fleet.Status()
 	f := fleetOf(&status)
+	f.Stopped = ad.stoppedMembers()
 	ad.addSerials(f, status.Servers)
 	disputes, all := ad.Monitor.Disputes(limit)
 	f.Disputes, f.DisputesAll = convert(disputes, ad.voteOn), all

@@ -153,7 +153,7 @@ func serialsByZone(zones *world.Table) map[string]*uint32 {
 	return all
 }
 
-// shareSerials sends each zone's serial, but only while another server's digest differs.
+// shareSerials sends each zone's serial and which members keep up, but only while another server's digest differs.
 func (ad *Admin) shareSerials() {
 	zones := ad.World.Load().Zones
 	digest := ad.sumSerials(zones).digest
@@ -161,6 +161,7 @@ func (ad *Admin) shareSerials() {
 		return
 	}
 	ad.sendSerials(digest, serialsByZone(zones))
+	ad.shareInSync()
 }
 
 func (ad *Admin) sendSerials(digest uint64, byZone map[string]*uint32) {

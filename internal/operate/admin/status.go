@@ -27,6 +27,7 @@ const (
 // Status returns the server status.
 func (ad *Admin) Status(all bool) control.Status {
 	s := ad.status(all)
+	ad.markInSync(s.Role)
 	in, list := ad.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)

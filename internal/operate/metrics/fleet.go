@@ -18,6 +18,10 @@ var (
 		"Servers of the fleet with a problem: silent, relayed, does-not-hear-us, duplicate-name, unreadable, other-geography.", "problem")
 	fleetProblemDesc = desc("fleet_peer_problem", "1 for each current problem of a server of the fleet; omitted if there are too many.",
 		"peer", "problem")
+	fleetOwnNameDesc = desc("fleet_own_name", "Always 1; the label is the name of this server in the fleet.", "peer")
+	fleetStoppedDesc = desc("fleet_peer_stopped",
+		"1 for up to ten minutes while a server other than the primary is stopped on purpose; address is its DNS address.",
+		"peer", "address")
 	fleetDisputedDesc = desc("fleet_disputed_targets", "Targets that some servers find up and others down.")
 	fleetDisputeDesc  = desc("fleet_dispute_seconds", "Age of the oldest dispute; 0 if there is none.")
 	fleetBytesDesc    = desc("fleet_bytes_total", "Bytes exchanged with the fleet, by direction: sent, received.", "direction")
@@ -40,6 +44,12 @@ func fleetMetrics(s sink, f *control.Fleet, traffic fleet.Status) {
 	s.gauge(fleetSitesDesc, float64(f.Sites))
 	if i := slices.IndexFunc(f.Servers, func(x control.FleetServer) bool { return x.Self }); i >= 0 {
 		s.gauge(fleetOwnSiteDesc, 1, f.Servers[i].Site)
+		s.gauge(fleetOwnNameDesc, 1, f.Servers[i].Name)
+	}
+	for _, x := range f.Stopped {
+		if !x.QuietUntil.IsZero() {
+			s.gauge(fleetStoppedDesc, 1, x.Name, x.Address)
+		}
 	}
 	for _, p := range control.FleetProblems() {
 		var peers []string

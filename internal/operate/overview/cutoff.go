@@ -66,7 +66,7 @@ func cutOffServer(s *survey) []control.Incident {
 		return nil
 	}
 	unexpected := func(x control.FleetServer) bool {
-		return !x.Heard && !x.Self && !s.underMaintenance(strings.ToLower(x.Site))
+		return !x.Heard && !x.Self && !s.wasStopped(x.Name) && !s.underMaintenance(strings.ToLower(x.Site))
 	}
 	if !slices.ContainsFunc(allServers(s.Status), unexpected) {
 		return nil

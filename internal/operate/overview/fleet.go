@@ -21,11 +21,13 @@ func fleetProblems(s *survey) (list []control.Incident) {
 		return nil
 	}
 	for _, p := range control.FleetProblems() {
-		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) })
+		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) && !s.wasStopped(x.Name) })
 		names := lists.Map(servers, func(x control.FleetServer) string { return x.Name })
 		if p == control.FleetSilent {
 			for _, address := range where(f.Unreached, func(address string) bool { return s.heardElsewhere(address) == nil }) {
-				names = append(names, cmp.Or(s.Status.Role.NameAt(address), address))
+				if name := cmp.Or(s.Status.Role.NameAt(address), address); !s.wasStopped(name) {
+					names = append(names, name)
+				}
 			}
 		}
 		if len(names) > 0 {

@@ -28,7 +28,7 @@ func incidents(s *survey) []control.Incident {
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
-		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), failbacks(s), warnings(s))
+		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
 		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
@@ -44,14 +44,17 @@ func incidents(s *survey) []control.Incident {
 			x.Headline, x.Advice = fromHere+x.Headline, nil
 		}
 	}
-	// Isolation comes first, because it puts every probe result in doubt.
-	slices.SortStableFunc(list, func(a, b control.Incident) int {
-		return cmp.Or(trueFirst(a.Kind == kindIsolated, b.Kind == kindIsolated), control.WorstFirst(a.Level, b.Level))
-	})
+	slices.SortStableFunc(list, worstFirst)
 	list = first(list, maxIncidents)
 	link(s, table, list)
+	calmStops(list)
 	mentionTakeover(s, list)
 	return list
+}
+
+// worstFirst orders incidents by level. Isolation comes first, because it puts every probe result in doubt.
+func worstFirst(a, b control.Incident) int {
+	return cmp.Or(trueFirst(a.Kind == kindIsolated, b.Kind == kindIsolated), control.WorstFirst(a.Level, b.Level))
 }
 
 func healthy(s *survey) control.Incident {

@@ -49,6 +49,7 @@ const (
 	kindDrifted    = "drifted"
 	kindPull       = "pull"
 	kindDispute    = "fleet-dispute"
+	kindStopped    = "fleet-stopped"
 	kindSilent     = "fleet-" + string(control.FleetSilent)
 	kindRelayed    = "fleet-" + string(control.FleetRelayed)
 	kindDeaf       = "fleet-" + string(control.FleetDeaf)
@@ -179,7 +180,7 @@ func kinds() map[string]kind {
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
-			causes: networkOr(kindSilent, kindAddress, kindRelayed, kindDeaf),
+			causes: networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf),
 		},
 		kindRefresh: {
 			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,
@@ -189,6 +190,10 @@ func kinds() map[string]kind {
 		kindSilent: {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
 			explains: []problem.Code{problem.Unprotected, problem.FleetCapacityPartial},
+		},
+		kindStopped: {
+			level: planned, runbook: "control.md#restart-the-servers-in-turn", about: ofServers, causes: []string{kindSiteDown, kindDrain},
+			explains: []problem.Code{problem.FleetCapacityPartial},
 		},
 		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.PrimaryCutOff}},
 		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
@@ -201,17 +206,18 @@ func kinds() map[string]kind {
 		},
 		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
 		kindEtcdMember: {
-			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed, kindDrain),
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped, kindRelayed, kindDrain),
 			explains: etcd, servers: etcdHosts,
 		},
 		kindNoStandby: {
-			level: warning, runbook: unprotected, causes: networkOr(kindSilent),
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped),
 			explains: []problem.Code{problem.PrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindAtRisk: {
 			level: warning, runbook: unprotected, explains: []problem.Code{problem.Unprotected},
-			causes:   networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore),
+			causes: networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore,
+				kindStopped),
 			headline: "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
 		},
 		kindLost: {
@@ -246,7 +252,7 @@ func kinds() map[string]kind {
 		kindDNSSECFailing: {level: warning, runbook: signatures},
 		kindDNSSECWaiting: {
 			level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers,
-			causes: networkOr(kindSilent, kindRelayed, kindSecondary),
+			causes: networkOr(kindSilent, kindStopped, kindRelayed, kindSecondary),
 		},
 		kindZoneDiffers: {
 			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky},

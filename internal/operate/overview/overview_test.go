@@ -280,7 +280,7 @@ func scenes(t *testing.T) []scene {
 		{name: "two writers", edit: func(in *Input) {
 			in.Status.Nodes.Sides = []control.FailoverState{{Name: "db.example.", Alarm: onset(), Writers: []string{"a", "b"}}}
 		}},
-	}, fleetScenes(ns2, secondary)...)
+	}, append(fleetScenes(ns2, secondary), stopScenes()...)...)
 }
 
 func TestIncidents(t *testing.T) {

@@ -41,7 +41,7 @@ func (m *Member) Role() *control.Role {
 		}
 		r.Servers = append(r.Servers, control.RoleServer{
 			Name: s.Name, Site: s.Site, Address: s.Address.String(), Fleet: s.Fleet.String(),
-			Signer: s.Signer, Heard: heard, Keys: keys[s.Name],
+			Signer: s.Signer, Heard: heard, Keys: keys[s.Name], Phase: string(phaseOf(v, s.Name, f.Self)),
 		})
 	}
 	if r.Heard {
@@ -50,6 +50,17 @@ func (m *Member) Role() *control.Role {
 	m.Standby.Describe(r)
 	m.takeover.markUnable(r)
 	return r
+}
+
+// phaseOf returns a member's phase, or "" unless it is known to have the same role as this server.
+func phaseOf(v role.View, name, self string) role.Phase {
+	if name == self {
+		return v.Phase
+	}
+	if report, heard := v.Heard[name]; heard && report.Role == v.Role {
+		return report.Phase
+	}
+	return ""
 }
 
 // HearsPrimary reports whether this server is the primary or hears it.

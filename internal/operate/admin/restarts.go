@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/config"
+	"geodns/internal/control"
+)
+
+// This file adds to the status what a rolling restart needs: which members were stopped, and which are in sync.
+
+// topicInSync has the members' names as its keys. Only the primary sends it, and only while serials differ.
+var topicInSync = fleet.Topic[bool]{Name: "in-sync", Lasts: 2 * shareEvery}
+
+// inSyncLag is how far a member may trail a primary that keeps changing, and still count as in sync.
+const inSyncLag = 2 * time.Second
+
+// stoppedMembers returns control.Fleet.Stopped.
+func (ad *Admin) stoppedMembers() (list []control.FleetStop) {
+	members := ad.Settings.Config().Fleet.Servers
+	for _, s := range ad.Fleet.Stops() {
+		i := slices.IndexFunc(members, func(m config.Member) bool { return m.Name == s.Name })
+		if i < 0 {
+			continue
+		}
+		stop := control.FleetStop{Name: plain.Text(s.Name), Address: members[i].Address.String(), At: s.At}
+		if s.Name != ad.Settings.Role().Primary { // without a primary, zones cannot be changed
+			stop.QuietUntil = s.At.Add(fleet.StopLasts)
+		}
+		list = append(list, stop)
+	}
+	return list
+}
+
+// shareInSync says which members keep up with this primary. They cannot tell by themselves, because under a stream
+// of updates the serials that the servers report never agree.
+func (ad *Admin) shareInSync() {
+	f := &ad.Settings.Config().Fleet
+	if len(f.Servers) > 0 && ad.Settings.Role().Primary == f.Self {
+		topicInSync.SetEach(ad.Fleet, ad.keepingUp())
+	}
+}
+
+// keepingUp reports for each member whether this primary has just found it in sync.
+func (ad *Admin) keepingUp() map[string]bool {
+	all := map[string]bool{}
+	for _, p := range ad.secondaries(false).Peers {
+		if p.Name == "" {
+			continue
+		}
+		justAnswered := p.Silent.IsZero() && time.Since(p.Answered) < inSyncLag
+		onlyTrails := p.Ahead+p.Differs+p.Unknown == 0 && p.LagSeconds < inSyncLag.Seconds()
+		all[p.Name] = justAnswered && onlyTrails
+	}
+	return all
+}
+
+// markInSync sets RoleServer.InSync. r may be nil.
+func (ad *Admin) markInSync(r *control.Role) {
+	if r == nil {
+		return
+	}
+	keepsUp := map[string]bool{}
+	for _, h := range topicInSync.Heard(ad.Fleet) {
+		if h.Server == r.Primary {
+			keepsUp[h.Key] = h.Value
+		}
+	}
+	if r.Primary == r.Self {
+		keepsUp = ad.keepingUp()
+	}
+	digests := map[string]uint64{}
+	for _, s := range ad.Fleet.Status().Servers {
+		if s.Heard && s.Geography != "" { // a starting server has no summary yet
+			digests[s.Name] = s.Serials
+		}
+	}
+	ofPrimary, primaryHeard := digests[r.Primary]
+	for i := range r.Servers {
+		s := &r.Servers[i]
+		digest, heard := digests[s.Name]
+		s.InSync = primaryHeard && heard && (digest == ofPrimary || keepsUp[s.Name])
+	}
+}
