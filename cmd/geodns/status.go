@@ -22,6 +22,7 @@ import (
 func newStatus() *cobra.Command {
 	var r remote
 	var all, watch, peers, short, long bool
+	var waitSafe string
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show server and node status",
@@ -32,9 +33,15 @@ it also lists the server's state, its fleet, probed nodes, sites, drains and ste
 With --watch it updates every second until interrupted. If the output is not a terminal,
 it prints one summary line per update.
 
-` + peersHelp,
+` + waitSafeHelp + "\n\n" + peersHelp,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("wait-safe") {
+				if all || watch || peers || short || long {
+					return usagef("--wait-safe cannot be combined with --all, --long, --peers, --short or --watch")
+				}
+				return r.waitSafe(cmd, waitSafe)
+			}
 			if peers && watch {
 				return usagef("--peers and --watch cannot be combined; use watch -n 1 geodns status --peers")
 			}
@@ -61,6 +68,8 @@ it prints one summary line per update.
 	cmd.Flags().BoolVar(&short, "short", false, "fit one screen (default on a terminal)")
 	cmd.Flags().BoolVar(&peers, "peers", false, "show the sync status of the secondaries")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "update every second")
+	cmd.Flags().StringVar(&waitSafe, "wait-safe", "", "wait up to `DURATION` until it is safe to stop a server, as in --wait-safe=5m")
+	cmd.Flags().Lookup("wait-safe").NoOptDefVal = "10m"
 	return cmd
 }
 

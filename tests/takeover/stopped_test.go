@@ -1,0 +1,41 @@
+package takeover
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"geodns/tests/harness"
+	"geodns/tests/suite"
+)
+
+// The standby's machine reboots, with its member of etcd. No message is sent, and status --wait-safe waits for protection.
+func TestRebootOfTheStandbyIsQuiet(t *testing.T) {
+	suite.Outages.Only(t)
+	t.Parallel()
+	e := newEstate(t, true)
+	standby := e.named(e.awaitProtected().Takeover.Set[1])
+	standby.signal(syscall.SIGTERM)
+	e.must(harness.AwaitGroup(standby.server))
+	standby.kill()
+	time.Sleep(calmLasts) // a message would be due after noticeWait
+	for _, s := range without(e.servers, standby) {
+		e.await("only the stop is reported", func() error { return s.reportsOnly("fleet-stopped:" + standby.name) })
+		if out, err := s.geodns("status", "--wait-safe=1s"); err == nil {
+			t.Errorf("%s printed %q, want a failure", s.name, out)
+		}
+	}
+
+	standby.start()
+	e.await("it is safe to stop a server", func() error {
+		_, err := standby.geodns("status", "--wait-safe=10s")
+		return err
+	})
+	status, err := standby.status()
+	e.must(err)
+	if got := status.Role.Takeover; !got.Protected {
+		t.Errorf("after the wait, the fleet is %s; want protected", got.Summary())
+	}
+	time.Sleep(calmLasts) // as above
+	e.wantMessages()
+}
