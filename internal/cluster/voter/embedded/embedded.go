@@ -101,7 +101,7 @@ func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
 	wal.SegmentSizeBytes = 4 << 20
 	c.MaxWalFiles, c.MaxSnapFiles = 2, 2
 	c.SnapshotCount, c.SnapshotCatchUpEntries = 1000, 500
-	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModeRevision, "100"
+	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModePeriodic, "10s"
 	c.QuotaBackendBytes = 256 << 20
 
 	// The server reports what is wrong with the cluster, so only the cause of an exit is logged.
