@@ -36,7 +36,12 @@ it has. If other servers hear the primary but this one does not, --force is requ
 				}
 			}
 			res, err := r.server.Promote(cmd.Context(), o)
-			return failedIf(res.Refused != "", r.show(cmd, res, err, func(w *printer) { promotionText(w, cmd.ErrOrStderr(), &res) }))
+			return failedIf(res.Refused != "", r.show(cmd, res, err, func(w *printer) {
+				promotionText(w, cmd.ErrOrStderr(), &res)
+				if o.NewEtcd && !o.DryRun && res.Refused == "" {
+					w.printf("a new etcd is starting; geodns status shows when automatic takeover is ready again\n")
+				}
+			}))
 		},
 	}
 	r.flags(cmd, reloadTimeout)

@@ -31,6 +31,12 @@ func (f *Fleet) Voters() (voters []Member) {
 	return voters
 }
 
+// EtcdListen returns where this server's built-in etcd listens.
+func (f *Fleet) EtcdListen() []netip.AddrPort {
+	a, port := f.Listen.Addr(), f.Listen.Port()
+	return []netip.AddrPort{netip.AddrPortFrom(a, port+EtcdPeerOffset), netip.AddrPortFrom(a, port+EtcdClientOffset)}
+}
+
 // checkBuiltIn reports what keeps the built-in etcd from working.
 func checkBuiltIn(r *reader, f *Fleet) {
 	const key = "fleet.etcd.built-in"

@@ -67,16 +67,16 @@ func (k *RoleKeeper) Promote(ctx context.Context, force, dryRun bool) (Promotion
 	if err := ctx.Err(); err != nil {
 		return p, err
 	}
-	err := k.becomePrimary(ctx, &p, force, force)
+	err := k.becomePrimary(ctx, &p, force)
 	return p, err
 }
 
-// becomePrimary carries out a promotion that may go ahead, and adds the outcome to p. unchecked is as in RoleKeeper.
-func (k *RoleKeeper) becomePrimary(ctx context.Context, p *Promotion, force, unchecked bool) error {
+// becomePrimary carries out a promotion that may go ahead, and adds the outcome to p.
+func (k *RoleKeeper) becomePrimary(ctx context.Context, p *Promotion, force bool) error {
 	// In a switchover the former primary has begun the term. A Release without fleet.etcd keeps its term.
 	needsTerm := p.Kind != Switchover && p.To != p.From
 	if needsTerm {
-		k.unchecked = unchecked
+		k.unchecked = force
 		if err := k.raise(ctx, p.To); err != nil {
 			k.unchecked = false
 			return err

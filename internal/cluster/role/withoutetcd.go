@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"geodns/internal/dns/lineage"
 )
 
-// PromoteWithoutEtcd begins a new term that no etcd records, also on a primary that is writing. It is for an etcd
-// that is lost for good: the new term outranks the record in any remains of it. Without force it needs all members,
-// because they then have every acknowledged update, and none can be in another term.
-func (k *RoleKeeper) PromoteWithoutEtcd(ctx context.Context, force, dryRun bool) (Promotion, error) {
+// PromoteWithoutEtcd is like Promote with force, but also begins a new term on a primary that is writing. It is for an
+// etcd that is lost for good: the new term outranks the record in any remains of it.
+func (k *RoleKeeper) PromoteWithoutEtcd(ctx context.Context, dryRun bool) (Promotion, error) {
 	if !k.act(ctx) {
 		return Promotion{}, errors.New("the server is busy or stopping; try again")
 	}
@@ -26,16 +24,12 @@ func (k *RoleKeeper) PromoteWithoutEtcd(ctx context.Context, force, dryRun bool)
 	}
 	p.To = lineage.Role{Term: p.From.Term + 1, Primary: k.o.Name}
 	p.Refused = ""
-	if len(p.Unheard) > 0 && !force {
-		p.Refused = "not heard: " + strings.Join(p.Unheard, ", ") + "; if they are only cut off, there can be two primaries, " +
-			"and going ahead can lose updates"
-	}
-	if dryRun || p.Refused != "" {
+	if dryRun {
 		return p, nil
 	}
 	if k.State().Phase.Leads() {
 		k.enterPhase(Starting) // so that it keeps its zones and drains
 	}
-	err := k.becomePrimary(ctx, &p, force, true)
+	err := k.becomePrimary(ctx, &p, true)
 	return p, err
 }

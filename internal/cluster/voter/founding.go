@@ -1,51 +1,78 @@
 package voter
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 )
 
-// This file decides which cluster a server uses. Each founding has a random token, which is part of the certificates,
-// so two clusters never mix. If two meet, the members follow the one of the primary that keeps the role.
+// This file decides which cluster a server uses. Each founding has a token, which is part of the certificates, so two
+// clusters never mix. A token is a number and a random part, as in "7-jeymtg4l". All members follow the highest token
+// that they hear of, so a restored disk cannot bring an old cluster back.
+
+var tokenForm = regexp.MustCompile(`^([0-9]{1,19})-[a-z2-7]{1,40}$`)
+
+// validToken reports whether a token can be part of a file name and of a host name.
+func validToken(token string) bool { return tokenForm.MatchString(token) }
+
+// numberOf returns the number in a token, or 0 for "".
+func numberOf(token string) uint64 {
+	digits, _, _ := strings.Cut(token, "-")
+	n, _ := strconv.ParseUint(digits, 10, 64)
+	return n
+}
+
+// newest returns the highest of a token and those in the reports.
+func newest(token string, reports map[string]report) string {
+	for _, r := range reports {
+		if validToken(r.Token) && cmp.Or(cmp.Compare(numberOf(r.Token), numberOf(token)), cmp.Compare(r.Token, token)) > 0 {
+			token = r.Token
+		}
+	}
+	return token
+}
 
 // chooseCluster adopts or founds a cluster.
 func (v *Voter) chooseCluster(view role.View, reports map[string]report) {
-	isPrimary := view.Primary == v.o.Fleet().Self
-	if v.refound.Swap(false) && isPrimary {
-		v.found()
-		return
-	}
-	if primary := reports[view.Primary]; primary.Role == view.Role && validToken(primary.Token) {
-		v.adopt(primary.Token)
-	}
-	if v.token != "" {
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(reports)) {
-		if token := reports[name].Token; validToken(token) {
-			v.adopt(token) // the primary may be lost, or may be this server without its disk
-			return
-		}
-	}
+	v.adopt(newest(v.token, reports))
 	firstOfNewFleet := view.Term == 0 && v.isFirst() && v.allNew(view, reports)
-	if firstOfNewFleet || (isPrimary && len(v.unheard(reports)) == 0) {
-		v.found()
+	primaryHearsAll := view.Primary == v.o.Fleet().Self && len(v.unheard(reports)) == 0
+	if v.refound.Swap(false) || (v.token == "" && (firstOfNewFleet || primaryHearsAll)) {
+		v.found(view.Term)
 	}
 }
 
-func (v *Voter) found() {
-	v.use(strings.ToLower(rand.Text()))
+// found begins a cluster. The term outranks the tokens that all members have forgotten, as backups may still hold them.
+func (v *Voter) found(term uint64) {
+	v.use(fmt.Sprintf("%d-%s", max(term, numberOf(v.token))+1, strings.ToLower(rand.Text())))
 	v.founding = true
 	v.o.Log.Info("setting up automatic takeover with a new etcd cluster", "event", "etcd-founded", "token", v.token)
 }
+
+// WhoReaches returns the other members that reach a majority of the cluster.
+func (v *Voter) WhoReaches() (names []string) {
+	for name, r := range v.heard(v.role.View()) {
+		if r.Reaches {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Users returns the servers that are heard to run with the built-in etcd.
+func Users(c fleet.Carrier) []string { return slices.Collect(maps.Keys(topic.ByServer(c))) }
 
 func (v *Voter) adopt(token string) {
 	if token == v.token {
@@ -64,11 +91,6 @@ func (v *Voter) use(token string) {
 	v.founding = false
 	v.members, v.listedAt = nil, time.Time{}
 	v.discards = 0
-}
-
-// validToken reports whether a token can be part of a file name and of a host name.
-func validToken(token string) bool {
-	return token != "" && len(token) < 64 && strings.Trim(token, "abcdefghijklmnopqrstuvwxyz234567") == ""
 }
 
 func (v *Voter) isFirst() bool { return v.o.Fleet().Servers[0].Name == v.o.Fleet().Self }

@@ -42,13 +42,23 @@ func plan(members []etcd.Member, f *config.Fleet, reports map[string]report, tok
 		}
 	}
 	var voting, present []netip.AddrPort
+	voters := 0
 	for _, m := range members {
 		present = append(present, fleetAddressOf(m))
+		if !m.Learner {
+			voters++
+		}
 		if !m.Learner && !slices.Contains(discarded, m.ID) {
 			voting = append(voting, fleetAddressOf(m))
 		}
 	}
 	ready := func(w config.Member) bool { return reports[w.Name].Token == token }
+	working := 0
+	for _, s := range f.Servers {
+		if ready(s) && slices.Contains(voting, s.Fleet) {
+			working++
+		}
+	}
 	complete := !slices.ContainsFunc(wanted, func(w config.Member) bool { return !ready(w) || !slices.Contains(voting, w.Fleet) })
 
 	for _, m := range members {
@@ -56,7 +66,9 @@ func plan(members []etcd.Member, f *config.Fleet, reports map[string]report, tok
 		isWanted := slices.ContainsFunc(wanted, func(w config.Member) bool { return w.Fleet == at })
 		switch {
 		case slices.Contains(discarded, m.ID):
-			changes = slices.Insert(changes, 0, change{remove, m.ID, at})
+			if m.Learner || 2*working > voters-1 { // its process may have recovered, and be part of the majority
+				changes = slices.Insert(changes, 0, change{remove, m.ID, at})
+			}
 		case isWanted && m.Learner && m.Started:
 			changes = append(changes, change{promote, m.ID, at})
 		case !isWanted && agreed && (m.Learner || complete):

@@ -6,7 +6,7 @@
 //
 //   - A server without data never starts under an identity that has run before, because it would vote without
 //     remembering its votes. It asks the primary to remove that identity, and joins again as a learner.
-//   - Data is deleted only once the cluster has gone on without it, or the primary has another cluster.
+//   - Data is deleted only once the cluster has gone on without it, or a newer cluster has been founded.
 //   - A cluster is founded only if no member knows of one, or by a person.
 package voter
 
@@ -25,7 +25,6 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
-	"geodns/internal/dns/lineage"
 )
 
 const (
@@ -42,9 +41,10 @@ const (
 
 // report is what a member with the built-in etcd tells the others. Different releases exchange it as JSON.
 type report struct {
-	Role lineage.Role `json:"role"`
 	// Token identifies the cluster that the sender uses, or is "" if it knows of none.
 	Token string `json:"token"`
+	// Reaches is true if the sender reaches a majority of that cluster.
+	Reaches bool `json:"reaches"`
 	// List is a digest of the sender's voters and first member.
 	List uint64 `json:"list"`
 	// Discards is the sender's ID in etcd, if it has no usable data for that ID.
@@ -141,7 +141,8 @@ func (v *Voter) Close() {
 	}
 }
 
-// FoundAgain gives up the cluster for a new one. This server must have begun a new term without etcd.
+// FoundAgain gives up the cluster for a new one. Unless all members are heard, this server must have begun a
+// new term without etcd.
 func (v *Voter) FoundAgain() {
 	v.refound.Store(true)
 	v.wake.Wake()
@@ -190,7 +191,7 @@ func (v *Voter) heard(view role.View) map[string]report {
 
 // tell updates this server's report. A cluster is announced only once a restart would find it again.
 func (v *Voter) tell() {
-	r := report{Role: v.role.View().Role, List: digest(v.o.Fleet()), Discards: v.discards}
+	r := report{Reaches: time.Since(v.listedAt) <= listLasts, List: digest(v.o.Fleet()), Discards: v.discards}
 	if !v.founding {
 		r.Token = v.token
 	}
@@ -294,6 +295,9 @@ func (v *Voter) runProcess(listed bool) {
 	case v.members[own].ID == v.discards: // the primary has yet to remove it
 		if !hasData {
 			return
+		}
+		if v.process.failure == nil { // the data has proved to work after all
+			v.discards = 0
 		}
 	case v.process.failures() >= discardAfter && time.Since(v.discardedAt) > discardEvery && hasData,
 		v.members[own].Started && !hasData:

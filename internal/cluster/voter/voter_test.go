@@ -13,7 +13,6 @@ import (
 
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
-	"geodns/internal/dns/lineage"
 )
 
 func at(server byte) netip.AddrPort {
@@ -44,6 +43,7 @@ func TestPlan(t *testing.T) {
 		{"a silent server is not added", "1", "123", "13", "", "", "added 3"},
 		{"learners", "1 2l 3n", "123", "123", "", "", "promoted 2"},
 		{"a lost disk comes first", "1 2l 3", "123", "123", "", "3", "removed 3, promoted 2"},
+		{"not while the majority may need it", "1 2 3", "123", "23", "", "3", ""},
 		{"a lost disk while a pull fails", "1 2", "123", "123", "2", "", "added 3"},
 		{"a move begins with the new server", "1 2 3", "124", "124", "", "", "added 4"},
 		{"the old server keeps its vote", "1 2 3 4l", "124", "124", "", "", "promoted 4"},
@@ -122,12 +122,12 @@ func TestCredentials(t *testing.T) {
 // Other releases depend on all of these.
 func TestFormats(t *testing.T) {
 	ca, _ := authority(keys(t, "MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=")[0])
-	r, _ := json.Marshal(report{Role: lineage.Role{Term: 2, Primary: "1"}, Token: "abc", List: digest(listOf("123")), Discards: 7})
+	r, _ := json.Marshal(report{Token: "abc", Reaches: true, List: digest(listOf("123")), Discards: 7})
 	d := disk{dir: "/d"}
 	got := strings.Join([]string{ca.Subject.CommonName, ServerName("abc"), string(r), d.dataDir("abc", at('1')), peerURL(at('1')), clientURL(at('1'))}, "\n")
 	const want = `geodns fleet ed0e1c6827d2dd97
 abc.etcd.geodns.invalid
-{"role":{"term":2,"primary":"1"},"token":"abc","list":17401998818480421781,"discards":7}
+{"token":"abc","reaches":true,"list":17401998818480421781,"discards":7}
 /d/data-abc-192.0.2.1:7946
 https://192.0.2.1:7947
 https://192.0.2.1:7948`
@@ -136,8 +136,25 @@ https://192.0.2.1:7948`
 	}
 }
 
+// A restored disk has an old token, whichever role its server has.
+func TestNewestClusterWins(t *testing.T) {
+	for _, tt := range []struct{ own, heard, want string }{
+		{"", "1-b", "1-b"},
+		{"10-a", "9-z", "10-a"},
+		{"9-z", "10-a", "10-a"},
+		{"3-a", "3-b", "3-b"},
+		{"3-b", "3-a", "3-b"},
+		{"3-a", "", "3-a"},
+		{"3-a", "4-../x", "3-a"},
+	} {
+		if got := newest(tt.own, map[string]report{"ns1": {Token: tt.heard}}); got != tt.want {
+			t.Errorf("%q hears of %q and takes %q, want %q", tt.own, tt.heard, got, tt.want)
+		}
+	}
+}
+
 func TestTokenIsSafeInAPath(t *testing.T) {
-	for token, want := range map[string]bool{"jeymtg4l7r5mn4disqff62dv5i": true, "": false, "a/../b": false, "a.b": false, "a b": false} {
+	for token, want := range map[string]bool{"7-jeymtg4l7r5mn4disqff62dv5i": true, "": false, "1-a/../b": false, "1-a.b": false, "a": false} {
 		if got := validToken(token); got != want {
 			t.Errorf("validToken(%q) = %t, want %t", token, got, want)
 		}

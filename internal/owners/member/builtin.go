@@ -1,9 +1,13 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/due"
@@ -13,17 +17,24 @@ import (
 	"geodns/internal/cluster/voter"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/server"
 )
 
 // This file connects the built-in etcd to the role.
 
-// newVoter returns nil without the built-in etcd. It then deletes the data, which would be outdated if the setting returned.
+// startsWithEtcd reports whether a server in a role uses fleet.etcd from its start. A primary that has never used the
+// built-in etcd could not accept changes until all members do, so it waits in AwaitBuiltIn, which creates the directory.
+func startsWithEtcd(cfg *config.Config, stored lineage.Role) bool {
+	_, err := os.Stat(cfg.EtcdDirectory())
+	waits := cfg.Fleet.Etcd.BuiltIn && stored.Primary == cfg.Fleet.Self && err != nil
+	return cfg.Fleet.Etcd.Enabled() && !waits
+}
+
+// newVoter returns nil unless this server uses the built-in etcd.
 func (m *Member) newVoter(cfg *config.Config) *voter.Voter {
-	if m.Store.DB == nil {
-		return nil // another server may have the directory too, and this one could not store a term
-	}
-	if !cfg.Fleet.Etcd.BuiltIn {
-		_ = os.RemoveAll(cfg.EtcdDirectory())
+	// Without the store, another server may have the directory too, and this one could not store a term.
+	if !cfg.Fleet.Etcd.BuiltIn || m.takeover == nil || m.Store.DB == nil {
 		return nil
 	}
 	return voter.New(voter.Options{
@@ -52,38 +63,53 @@ func (r votersRole) BecomeFirstPrimary() error {
 // returns false if ctx is done first, or if the server has an etcd already.
 func (m *Member) AwaitBuiltIn(ctx context.Context) bool {
 	for m != nil && m.takeover == nil && due.Sleep(ctx, time.Second) {
+		cfg := m.Settings.Config()
+		if !cfg.Fleet.Etcd.BuiltIn || m.builtInObstacle() != nil {
+			continue
+		}
 		// Starting over loses what is only in memory.
-		if m.fleet().Etcd.BuiltIn && len(m.awaitedForBuiltIn()) == 0 && m.Store.SaveAll(false) == nil {
+		if m.Store.SaveAll(false) == nil && os.MkdirAll(cfg.EtcdDirectory(), 0o700) == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// awaitedForBuiltIn returns the members that must use etcd before this server does. The primary goes last, because
-// its first term with etcd needs all members as witnesses, and it accepts no change until then.
-func (m *Member) awaitedForBuiltIn() (names []string) {
-	v := m.keeper.View()
-	for _, other := range m.fleet().Others() {
-		if v.Primary == m.fleet().Self && (!hearsDirectly(v, other.Name) || v.Heard[other.Name].Process == 0) {
-			names = append(names, other.Name)
+// builtInObstacle returns why the primary cannot use the built-in etcd yet. It goes last, because its first term with
+// etcd needs a cluster, and all members as witnesses. It would accept no change until then.
+func (m *Member) builtInObstacle() error {
+	v, f := m.keeper.View(), m.fleet()
+	if v.Primary != f.Self {
+		return nil
+	}
+	var awaited []string
+	users := voter.Users(m.Fleet)
+	for _, other := range f.Others() {
+		if !hearsDirectly(v, other.Name) || !slices.Contains(users, other.Name) {
+			awaited = append(awaited, other.Name)
 		}
 	}
-	return names
+	if awaited != nil {
+		return notSetUp(awaited)
+	}
+	for _, at := range f.EtcdListen() {
+		if err := server.Obstacle("tcp", at); err != nil {
+			return fmt.Errorf("automatic takeover cannot be set up: %w", plain.WithoutRemedy(err))
+		}
+	}
+	return nil
 }
 
 // takeoverStatus is takeover.status, which also covers a primary that waits to use the built-in etcd.
 func (m *Member) takeoverStatus() *control.Takeover {
 	if m.takeover == nil && m.fleet().Etcd.BuiltIn {
-		return &control.Takeover{BuiltIn: true, Set: []string{}, Awaited: []string{}, WhyNot: notSetUp(m.awaitedForBuiltIn()).Error()}
+		why := cmp.Or(m.builtInObstacle(), errors.New("automatic takeover is being set up, which needs a store that works"))
+		return &control.Takeover{BuiltIn: true, Set: []string{}, Awaited: []string{}, WhyNot: why.Error()}
 	}
 	return m.takeover.status()
 }
 
 func notSetUp(awaited []string) error {
-	if len(awaited) == 0 {
-		return errors.New("automatic takeover is being set up")
-	}
 	return errors.New("automatic takeover waits for " + plain.Join(awaited, "and") + " to run with fleet.etcd.built-in")
 }
 
@@ -108,11 +134,38 @@ func (m *Member) promote(o control.PromoteRequest) (role.Promotion, error) {
 	case m.takeover.lastDiagnosis().Answers && m.takeover.lastDiagnosis().Refusal == nil:
 		return role.Promotion{}, errors.New("etcd works, so --new-etcd is not needed; see geodns status")
 	}
+	if !o.Force {
+		return m.foundWithAll(o.DryRun)
+	}
 	before := m.keeper.State().Term
-	p, err := m.keeper.PromoteWithoutEtcd(m.alive, o.Force, o.DryRun)
+	p, err := m.keeper.PromoteWithoutEtcd(m.alive, o.DryRun)
 	// The term may have begun although it accepts no changes yet.
-	if s := m.keeper.State(); !o.DryRun && p.Refused == "" && s.Term > before && s.Primary == m.fleet().Self {
+	if s := m.keeper.State(); !o.DryRun && s.Term > before && s.Primary == m.fleet().Self {
 		m.takeover.voter.FoundAgain()
 	}
 	return p, err
+}
+
+// foundWithAll replaces the built-in etcd if all members agree that it is lost. That needs no new term: the role's
+// rules treat the new etcd like one that was emptied.
+func (m *Member) foundWithAll(dryRun bool) (role.Promotion, error) {
+	v, f := m.keeper.View(), m.fleet()
+	p := role.Promotion{Kind: role.None, From: v.Role, To: v.Role}
+	for _, other := range f.Others() {
+		if !hearsDirectly(v, other.Name) {
+			p.Unheard = append(p.Unheard, other.Name)
+		}
+	}
+	switch reaching := m.takeover.voter.WhoReaches(); {
+	case reaching != nil:
+		p.Refused = "etcd still works for " + plain.Join(reaching, "and") + ", so repair this server's connection to it"
+	case p.Unheard != nil:
+		p.Refused = "not heard: " + strings.Join(p.Unheard, ", ") + "; if they are only cut off, there can be two primaries, " +
+			"and going ahead can lose updates"
+	case v.Term != 0 && v.Primary != f.Self:
+		return p, fmt.Errorf("%s is the primary; run this command there", v.Primary)
+	case !dryRun:
+		m.takeover.voter.FoundAgain()
+	}
+	return p, nil
 }

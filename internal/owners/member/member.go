@@ -103,7 +103,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	o := role.Options{
 		Name: cfg.Fleet.Self, Host: host{m}, Network: network{u.Fleet}, Log: u.Log, Role: storedRole(u.Store), Writing: writing,
 	}
-	if cfg.Fleet.Etcd.Enabled() {
+	if startsWithEtcd(cfg, o.Role) {
 		client, err := etcd.New(m.fleet)
 		if err != nil {
 			return nil, err
