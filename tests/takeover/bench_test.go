@@ -12,7 +12,7 @@ import (
 // BenchmarkUpdates adds names to a signed zone on three sites. The clients are beside the server that they use.
 func BenchmarkUpdates(b *testing.B) {
 	for _, roundTrip := range []time.Duration{0, 80 * time.Millisecond} {
-		for _, setup := range []string{"baseline", "plain", "etcd"} {
+		for _, setup := range []string{"baseline", "plain", "etcd", "built-in"} {
 			b.Run(fmt.Sprintf("%dms/%s", roundTrip.Milliseconds(), setup), func(b *testing.B) {
 				c := benchCluster(b, setup, roundTrip)
 				b.ReportMetric(0, "ns/op")
@@ -26,7 +26,11 @@ func BenchmarkUpdates(b *testing.B) {
 
 // benchCluster starts a fleet with etcd or without it. "baseline" is the binary in GEODNS_BENCH_BASELINE.
 func benchCluster(b *testing.B, setup string, roundTrip time.Duration) *cluster {
-	c := newCluster(b, threeSites)
+	layout := threeSites
+	if setup == "built-in" {
+		layout = builtIn
+	}
+	c := newCluster(b, layout)
 	if setup == "baseline" {
 		if c.binary = os.Getenv("GEODNS_BENCH_BASELINE"); c.binary == "" {
 			b.Skip("GEODNS_BENCH_BASELINE is not set")
@@ -35,7 +39,7 @@ func benchCluster(b *testing.B, setup string, roundTrip time.Duration) *cluster 
 	if roundTrip > 0 {
 		c.delay(roundTrip)
 	}
-	if setup == "etcd" {
+	if setup == "etcd" || c.builtIn {
 		c.begin()
 		return c
 	}

@@ -11,16 +11,24 @@ import (
 // Neither the loss of all of etcd nor an upgrade changes an answer, loses an update or begins a term.
 func TestNoTakeover(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, threeSites)
+	withEachEtcd(t, threeSites, keepPrimary)
+}
+
+func keepPrimary(t *testing.T, layout int) {
+	c := newCluster(t, layout)
 	first := c.begin()
-	c.machines[0].backUpEtcd()
+	if !c.builtIn {
+		c.machines[0].backUpEtcd()
+	}
 	c.promote(c.named(first.Takeover.Set[1])) // so the backup names another primary, in an earlier term
 	load, longestStall := c.startClients(), harness.Stalls(t)
 	for attempt := 1; ; attempt++ {
 		before, began := c.awaitProtected(), time.Now()
 		c.etcdOutage(load, func(*machine) {})
-		c.etcdOutage(load, (*machine).wipeEtcd)
-		c.etcdOutage(load, (*machine).restoreEtcd)
+		if !c.builtIn { // the loss of all its data takes a command and a new term, as in TestLostMajority
+			c.etcdOutage(load, (*machine).wipeEtcd)
+			c.etcdOutage(load, (*machine).restoreEtcd)
+		}
 		for _, s := range c.servers {
 			_, err := s.geodns("upgrade")
 			c.must(err)
@@ -54,11 +62,19 @@ func (c *cluster) etcdOutage(load *clients, change func(*machine)) {
 		change(m)
 	}
 	c.startEtcd()
+	if c.builtIn {
+		c.awaitSettled(time.Now())
+	} else {
+		c.awaitCurrentRecord()
+	}
+	load.awaitAny(time.Now().Add(lasts), c.servers...)
+}
+
+func (c *cluster) awaitCurrentRecord() {
 	c.await("the primary has written its record", func() error {
 		if want, got := c.awaitProtected().Term, c.machines[0].awaitRecord().Term; got != want {
 			return fmt.Errorf("etcd has term %d, want %d", got, want)
 		}
 		return nil
 	})
-	load.awaitAny(time.Now().Add(lasts), c.servers...)
 }

@@ -72,6 +72,7 @@ type ack struct {
 // clients updates and queries all servers, and remembers what was acknowledged.
 type clients struct {
 	c                 *cluster
+	key               *dns.DNSKEY
 	stop              func()
 	queries, failures atomic.Int64
 	paused            atomic.Bool // no updates are sent
@@ -89,7 +90,14 @@ func (c *cluster) startClients() *clients {
 	if err != nil || len(r.Answer) == 0 {
 		c.Fatalf("the query for DNSKEY returned %v, %v; want a key", r, err)
 	}
-	l, key := &clients{c: c, latest: map[string]ack{}}, r.Answer[0].(*dns.DNSKEY)
+	l := &clients{c: c, key: r.Answer[0].(*dns.DNSKEY), latest: map[string]ack{}}
+	l.start()
+	return l
+}
+
+// start sends updates and queries until stop. The cluster's list of servers must not change meanwhile.
+func (l *clients) start() {
+	c := l.c
 	var inFlight sync.WaitGroup
 	inTurn := func(every time.Duration, do func(*machine)) (stop func()) {
 		return harness.Repeat(c, every/time.Duration(len(c.servers)), func(i int) {
@@ -101,14 +109,13 @@ func (c *cluster) startClients() *clients {
 			_ = l.update(s) // only an acknowledgement is a promise
 		}
 	})
-	stopQueries := inTurn(queryEvery, func(s *machine) { l.query(s, key) })
+	stopQueries := inTurn(queryEvery, func(s *machine) { l.query(s, l.key) })
 	l.stop = func() {
 		stopUpdates()
 		stopQueries()
 		inFlight.Wait()
 	}
 	c.Cleanup(l.stop)
-	return l
 }
 
 func (l *clients) query(s *machine, key *dns.DNSKEY) {

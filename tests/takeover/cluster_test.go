@@ -1,5 +1,6 @@
 // Package takeover owns the drills of fleet.etcd: real servers and etcd members in network namespaces, set up by the
-// commands in docs/servers.md. TestLayouts runs a fleet without etcd behind NAT, with only IPv6, and with anycast.
+// commands in docs/servers.md, and the same drills with the built-in etcd. TestLayouts runs a fleet without etcd
+// behind NAT, with only IPv6, and with anycast.
 //
 // Invariant: only the measuring run enforces a time limit. Any other waits for effects.
 package takeover
@@ -35,22 +36,25 @@ www A 192.0.2.1
 `
 )
 
-// A layout is the number of name servers. etcd always has three members.
+// A layout is the number of name servers beside an outside etcd, which always has three members.
 const (
 	threeSites  = 3
 	withWitness = 2
+	// builtIn is three name servers that run etcd themselves.
+	builtIn = 0
 )
 
 var (
-	target    harness.Target
-	measuring = suite.Timings.Chosen()
-	networks  atomic.Int32
-	secret    = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 1))
+	target        harness.Target
+	measuring     = suite.Timings.Chosen()
+	playsRandomly = measuring || suite.Random.Chosen()
+	networks      atomic.Int32
+	secret        = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 1))
 )
 
 func TestMain(m *testing.M) {
 	var mounts uintptr
-	if measuring {
+	if playsRandomly {
 		mounts = unix.CLONE_NEWNS // for the disks that fill up
 	}
 	if code, done := harness.Isolate(mounts); done {
@@ -71,6 +75,7 @@ type cluster struct {
 	id       int
 	dir      string
 	binary   string
+	builtIn  bool
 	recipe   recipe
 	machines []*machine
 	servers  []*machine   // those that run geodns
@@ -83,14 +88,14 @@ func newCluster(t testing.TB, layout int) *cluster {
 		t.Skip("only geodns has fleet.etcd")
 	}
 	harness.NeedsNamespaces(t)
-	c := &cluster{TB: t, id: int(networks.Add(1)%250 + 1)}
+	c := &cluster{TB: t, id: int(networks.Add(1)%250 + 1), builtIn: layout == builtIn}
 	var err error
 	c.binary, err = filepath.Abs(target.Binary)
 	c.must(cmp.Or(err, harness.NoteSources("../..")))
 	c.dir, err = os.MkdirTemp("", "takeover") // Unix socket paths must be short
 	c.must(err)
 	t.Cleanup(func() {
-		if t.Failed() && measuring {
+		if t.Failed() && playsRandomly {
 			t.Logf("the logs and stores are in %s", c.dir)
 			return
 		}
@@ -99,15 +104,29 @@ func newCluster(t testing.TB, layout int) *cluster {
 	for number := 1; number <= 3; number++ {
 		c.machines = append(c.machines, c.newMachine(number))
 	}
-	c.servers = c.machines[:layout]
-	c.followRecipe()
+	if c.builtIn {
+		c.servers = slices.Clone(c.machines)
+		c.recipe.fleet = withBuiltIn
+	} else {
+		c.servers = c.machines[:layout]
+		c.followRecipe()
+	}
 	for _, s := range c.servers {
-		harness.WriteTinyDatabase(t, s.path("etc/geodns/world.mmdb")) // the built-in data would dominate the startup time
-		s.write("etc/geodns/fleet.key", secret+"\n")
-		s.write("etc/geodns/zones/shop.example.zone", zoneText)
-		s.configure(c.recipe.fleet)
+		s.writeFiles(secret + "\n")
 	}
 	return c
+}
+
+// withEachEtcd runs a drill with an outside etcd in the given layout, and with the built-in etcd. make test runs
+// only the first, because TestNewFleet and TestWipedVoter cover the second.
+func withEachEtcd(t *testing.T, outside int, drill func(t *testing.T, layout int)) {
+	for name, layout := range map[string]int{"outside": outside, "built-in": builtIn} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, layout != builtIn || measuring)
+			t.Parallel()
+			drill(t, layout)
+		})
+	}
 }
 
 func (c *cluster) must(err error) {
@@ -127,8 +146,12 @@ func (c *cluster) await(what string, try func() error) {
 // begin starts everything, and waits until the fleet is protected.
 func (c *cluster) begin() *control.Role {
 	c.Helper()
-	c.startEtcd()
-	c.startServers()
+	if c.builtIn {
+		c.startWithoutPromote()
+	} else {
+		c.startEtcd()
+		c.startServers()
+	}
 	return c.awaitProtected()
 }
 
@@ -141,8 +164,12 @@ func (c *cluster) startEtcd() {
 	c.awaitEtcd()
 }
 
+// awaitEtcd waits for an outside etcd. Only the status shows the state of the built-in one.
 func (c *cluster) awaitEtcd() {
 	c.Helper()
+	if c.builtIn {
+		return
+	}
 	for _, m := range c.machines {
 		m.awaitRecord()
 	}
@@ -172,22 +199,30 @@ func (c *cluster) promote(s *machine) {
 // awaitProtected waits until all servers report protection, with the same term and in-sync set.
 func (c *cluster) awaitProtected() (role *control.Role) {
 	c.Helper()
-	c.await("the fleet is protected", func() error {
-		role = nil
-		for _, s := range c.servers {
-			status, err := s.status()
-			if err != nil {
-				return err
-			}
-			r := status.Role
-			role = cmp.Or(role, r)
-			if !r.Takeover.Protected || r.Term != role.Term || !slices.Equal(r.Takeover.Set, role.Takeover.Set) {
-				return fmt.Errorf("%s reports %+v with %+v; ns1 has term %d", s.name, r, r.Takeover, role.Term)
-			}
-		}
-		return nil
+	c.await("the fleet is protected", func() (err error) {
+		role, err = c.protectedRole()
+		return err
 	})
 	return role
+}
+
+// protectedRole is one attempt of awaitProtected.
+func (c *cluster) protectedRole() (role *control.Role, err error) {
+	for _, s := range c.servers {
+		status, err := s.status()
+		if err != nil {
+			return nil, err
+		}
+		r := status.Role
+		if r == nil || r.Takeover == nil {
+			return nil, fmt.Errorf("%s reports the role %+v, without takeover", s.name, r)
+		}
+		role = cmp.Or(role, r)
+		if !r.Takeover.Protected || r.Term != role.Term || !slices.Equal(r.Takeover.Set, role.Takeover.Set) {
+			return nil, fmt.Errorf("%s reports %+v with %+v; %s has term %d", s.name, r, r.Takeover, role.Self, role.Term)
+		}
+	}
+	return role, nil
 }
 
 func (c *cluster) named(name string) *machine {

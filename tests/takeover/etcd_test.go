@@ -8,18 +8,28 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"time"
 
 	"geodns/tests/harness"
 )
 
-// startEtcd starts the member with its environment file, as Debian's unit does.
+// startEtcd starts the member with its environment file, as Debian's unit does. For the built-in etcd, it ends killEtcd.
 func (m *machine) startEtcd() {
+	if m.c.builtIn {
+		m.releaseChild(syscall.SIGKILL)
+		return
+	}
 	words := append([]string{"env", "GOMAXPROCS=1"}, strings.Fields(m.read("etc/default/etcd"))...) // idle threads cost CPU
 	m.etcd = m.launch("etcd.log", append(words, "etcd")...)
 }
 
+// killEtcd stops the member until startEtcd. A server would restart its built-in etcd at once, so that is kept frozen.
 func (m *machine) killEtcd() {
+	if m.c.builtIn {
+		m.freezeChild()
+		return
+	}
 	harness.KillGroup(m.c, m.etcd)
 	m.etcd = 0
 }

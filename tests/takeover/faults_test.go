@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -75,11 +76,13 @@ func TestFaults(t *testing.T) {
 	}{
 		{"three-sites", threeSites, []fault{{kind: wipe}, {kind: freeze, victim: 1}}},
 		{"witness", withWitness, []fault{{kind: restore, brief: true}, {kind: cut}}},
+		{"built-in", builtIn, nil}, // in make test, TestNewFleet and TestWipedVoter stand for it
 	} {
 		t.Run(layout.name, func(t *testing.T) {
+			suite.Random.Case(t, layout.short != nil || measuring)
 			t.Parallel()
 			plans, all := [][]fault{layout.short}, &pauses{}
-			if measuring || suite.Random.Chosen() {
+			if playsRandomly {
 				plans = randomPlans(t, layout.servers)
 			}
 			t.Cleanup(func() { all.print(t) })
@@ -107,16 +110,21 @@ func divide[T fault | round](steps []T) [][]T {
 func (c *cluster) play(plan []fault, all *pauses) {
 	c.begin()
 	for _, s := range c.servers {
-		s.signal(syscall.SIGSTOP)
-		s.copyDir(storeDir, "backup")
-		s.signal(syscall.SIGCONT)
-		s.awaitAnswers()
+		s.backUp()
 	}
 	load := c.startClients()
 	for _, f := range plan {
 		c.await("a fault meets a protected fleet", func() error { return c.endure(f, load, all) })
 	}
 	load.finish()
+}
+
+// backUp copies the store of a running server, as a snapshot of its disk would.
+func (m *machine) backUp() {
+	m.signal(syscall.SIGSTOP)
+	m.copyDir(storeDir, "backup")
+	m.signal(syscall.SIGCONT)
+	m.awaitAnswers()
 }
 
 func (m *machine) copyDir(from, to string) {
@@ -159,12 +167,15 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	c.awaitEtcd()
 	load.awaitChanges(time.Now(), c.servers)
 	after := c.awaitProtected()
+	repaired := time.Since(healed)
 	load.verify()
 
 	pause := max(load.awaitChanges(began, spared), load.longestPause(began))
 	all.add(f.victim, pause)
+	all.addKind(f.kind, pause, repaired)
+	c.limitRepair(what, repaired)
 	c.Logf("%s for %.1f s: changes paused for %.1f s; protected %.1f s after its end, under %s in term %d",
-		what, healed.Sub(began).Seconds(), pause.Seconds(), time.Since(healed).Seconds(), after.Primary, after.Term)
+		what, healed.Sub(began).Seconds(), pause.Seconds(), repaired.Seconds(), after.Primary, after.Term)
 	if measuring && pause > backWithin {
 		c.Errorf("%s %s: changes paused for %v, want at most %v", clock(began), what, pause, backWithin)
 	}
@@ -217,6 +228,9 @@ func (m *machine) replaceStore(k kind) {
 
 // wasAlone reports whether a machine that has just been lost is the whole in-sync set.
 func (m *machine) wasAlone() bool {
+	if m.c.builtIn {
+		return m.loggedBeingAlone()
+	}
 	set := without(m.c.machines, m)[0].awaitRecord().Set
 	return len(set) == 1 && set[0].Name == m.name
 }
@@ -225,6 +239,23 @@ func (m *machine) wasAlone() bool {
 type pauses struct {
 	mu     sync.Mutex
 	byRank [3][]time.Duration
+	byKind map[kind]kindTimes
+}
+
+// kindTimes has the number of faults of one kind, their longest pause, and their longest time from repair to protection.
+type kindTimes struct {
+	count           int
+	pause, repaired time.Duration
+}
+
+func (p *pauses) addKind(k kind, pause, repaired time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byKind == nil {
+		p.byKind = map[kind]kindTimes{}
+	}
+	old := p.byKind[k]
+	p.byKind[k] = kindTimes{old.count + 1, max(old.pause, pause), max(old.repaired, repaired)}
 }
 
 func (p *pauses) add(rank int, pause time.Duration) {
@@ -238,6 +269,10 @@ func (p *pauses) print(t *testing.T) {
 		if len(list) > 0 {
 			t.Logf("%d faults of the %s: median pause %.1f s, longest %.1f s", len(list), ranks[rank], median(list).Seconds(), slices.Max(list).Seconds())
 		}
+	}
+	for _, k := range slices.Sorted(maps.Keys(p.byKind)) {
+		times := p.byKind[k]
+		t.Logf("%3d of %-12s longest pause %4.1f s, protected at most %4.1f s after the repair", times.count, k, times.pause.Seconds(), times.repaired.Seconds())
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 const (
 	configFile = "etc/geodns/geodns.yaml"
 	storeDir   = "var/lib/geodns"
+	builtInDir = storeDir + "/geodns.db.etcd"
+	keyFile    = "etc/geodns/fleet.key"
 	etcdDir    = "var/lib/etcd/geodns"
 )
 
@@ -25,9 +27,12 @@ const (
 type machine struct {
 	c            *cluster
 	name, addr   string
+	listedSite   string // its site in fleet.servers
 	site         *harness.Site
 	control      *control.Client
 	server, etcd int // process groups, or 0
+	// stopFreezing is set while the built-in etcd is kept frozen.
+	stopFreezing func()
 	// liveSince is nil from a kill or freeze until the server has answered again.
 	liveSince atomic.Pointer[time.Time]
 }
@@ -36,6 +41,7 @@ func (c *cluster) address(number int) string { return fmt.Sprintf("10.%d.%d.10",
 
 func (c *cluster) newMachine(number int) *machine {
 	m := &machine{c: c, name: fmt.Sprint("ns", number), addr: c.address(number)}
+	m.listedSite = "at-" + m.name
 	m.site, m.control = harness.NewRoutedSite(c, c.id, number), control.NewClient(m.path("socket"))
 	m.control.Timeout = patience
 	m.install()
@@ -54,6 +60,14 @@ func (m *machine) install() {
 	for _, dir := range []string{"etc/default", "etc/geodns/zones"} {
 		m.c.must(os.MkdirAll(m.path(dir), 0o700))
 	}
+}
+
+// writeFiles gives a name server everything that it needs to start.
+func (m *machine) writeFiles(fleetKeys string) {
+	harness.WriteTinyDatabase(m.c.TB, m.path("etc/geodns/world.mmdb")) // the built-in data would dominate the startup time
+	m.write(keyFile, fleetKeys)
+	m.write("etc/geodns/zones/shop.example.zone", zoneText)
+	m.configure(m.c.recipe.fleet)
 }
 
 // tail returns the last lines of a log, without those that each update causes.
@@ -97,7 +111,7 @@ zone: {%s: {dnssec: on, updates: [{key: %[3]s}]}}
 `, m.path(storeDir), m.path("socket"), keyName, secret, origin)
 	text += fleet + "  key-file: fleet.key\n  servers:\n"
 	for _, s := range m.c.servers {
-		text += fmt.Sprintf("    - {name: %s, address: %s, site: at-%[1]s, signer: true}\n", s.name, s.addr)
+		text += fmt.Sprintf("    - {name: %s, address: %s, site: %s, signer: true}\n", s.name, s.addr, s.listedSite)
 	}
 	m.write(configFile, text)
 }
@@ -134,7 +148,9 @@ func (m *machine) signal(sig syscall.Signal) {
 func (m *machine) kill() {
 	m.signal(syscall.SIGKILL)
 	m.killServer()
-	m.killEtcd()
+	if !m.c.builtIn {
+		m.killEtcd()
+	}
 }
 
 func (m *machine) killServer() {

@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -11,11 +10,15 @@ import (
 // A drained site is switched off and on again. Its name server and its member of etcd go first, and return last.
 // No message is sent.
 func TestMaintenanceIsQuiet(t *testing.T) {
-	for _, withEtcd := range []bool{false, true} {
-		t.Run(fmt.Sprint("etcd ", withEtcd), func(t *testing.T) {
+	for _, fleet := range []struct {
+		name     string
+		layout   int
+		withEtcd bool
+	}{{"etcd false", threeSites, false}, {"etcd true", threeSites, true}, {"built-in", builtIn, true}} {
+		t.Run(fleet.name, func(t *testing.T) {
 			suite.Outages.Only(t)
 			t.Parallel()
-			e := newEstate(t, withEtcd)
+			e := newEstateOn(newCluster(t, fleet.layout), fleet.withEtcd)
 			primary := e.servers[0]
 			command := func(verb, site string) {
 				_, err := primary.run(e.binary, verb, site, "--socket", primary.path("socket"))
@@ -25,7 +28,7 @@ func TestMaintenanceIsQuiet(t *testing.T) {
 			time.Sleep(35 * time.Second) // the TTL
 			m := e.servers[2]
 			start := m.startServer
-			if withEtcd {
+			if fleet.withEtcd {
 				start = m.start
 			}
 			m.kill()

@@ -58,7 +58,11 @@ func TestMistakesAreExplained(t *testing.T) {
 // The status must not promise more than holds: with a key that was revoked, or with etcd's bare majority.
 func TestRisksAreNamed(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, withWitness)
+	withEachEtcd(t, withWitness, nameRisks)
+}
+
+func nameRisks(t *testing.T, layout int) {
+	c := newCluster(t, layout)
 	stale := c.servers[1]
 	stale.write(configFile, strings.Replace(stale.read(configFile), "keys: [", "keys: [{name: old., algorithm: hmac-sha256, secret: "+secret+"}, ", 1))
 	c.begin()
@@ -74,6 +78,12 @@ func TestRisksAreNamed(t *testing.T) {
 	c.must(err)
 	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, string(problem.TakeoverConfig)) {
 		t.Errorf("the status without the key is %s, want no %s", out, string(problem.TakeoverConfig))
+	}
+	if c.builtIn {
+		c.awaitProtected()
+		c.machines[2].killEtcd()
+		stale.awaitOutput("status", "not protected", c.machines[2].name)
+		return
 	}
 	c.machines[2].killEtcd()
 	stale.awaitOutput("status --output json", "only 2 of etcd's 3 members")

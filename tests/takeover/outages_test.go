@@ -28,6 +28,8 @@ const (
 	calmLasts   = 2 * noticeWait
 )
 
+const checkEtcd = "etcd runs there"
+
 var siteNames = []string{"lon", "nyc", "tyo"}
 
 // outage is a fault of a fleet whose primary is ns1 in lon.
@@ -59,13 +61,13 @@ func outages() []outage {
 		{"link", false, link, "fleet-relayed:ns1,ns2", []int{2, 1}, "Repair the link"},
 		{"node", false, node, "nodes-down", all, "Repair nyc1"},
 		{"full disk", false, (*estate).fillDisk, "store:ns1", []int{1}, "full disk"},
-		{"etcd", true, etcd(0), "etcd", all, "etcd runs there"},
+		{"etcd", true, etcd(0), "etcd", all, checkEtcd},
 		{"primary", false, server(0), "fleet-silent:ns1", []int{2, 3}, "geodns promote"},
 		{"site with the primary and etcd", true, site(0), "site-down:lon", []int{2, 3}, "drain lon"},
 		{"zone file", false, (*estate).breakFile, "zone-file:shop.example", []int{1}, "Correct the file"},
 		{"secondary", false, server(2), "fleet-silent:ns3", []int{1, 2}, "geodns runs there"},
 		{"every node", false, everyNode, "name-down", all, "Bring back a node"},
-		{"member of etcd", true, etcd(2), "etcd-member", all, "etcd runs there"},
+		{"member of etcd", true, etcd(2), "etcd-member", all, checkEtcd},
 	}
 }
 
@@ -76,6 +78,18 @@ func TestOutages(t *testing.T) {
 			suite.Outages.Only(t)
 			t.Parallel()
 			newEstate(t, o.etcd).suffer(o)
+		})
+		if !o.etcd {
+			continue
+		}
+		t.Run(o.name+" built in", func(t *testing.T) {
+			suite.Outages.Only(t)
+			t.Parallel()
+			own := o
+			if own.advice == checkEtcd {
+				own.advice = "" // the operator does not run this etcd
+			}
+			newEstateOn(newCluster(t, builtIn), true).suffer(own)
 		})
 	}
 }
@@ -136,7 +150,11 @@ func nodesOf(machines ...*machine) (list []webNode) {
 }
 
 func newEstate(t *testing.T, withEtcd bool) *estate {
-	e := &estate{cluster: newCluster(t, threeSites), nodes: map[webNode]*http.Server{}}
+	return newEstateOn(newCluster(t, threeSites), withEtcd)
+}
+
+func newEstateOn(c *cluster, withEtcd bool) *estate {
+	e := &estate{cluster: c, nodes: map[webNode]*http.Server{}}
 	hook, err := net.Listen("tcp", fmt.Sprintf("10.%d.1.1:0", e.id))
 	e.must(err)
 	e.serve(hook, e.receive)

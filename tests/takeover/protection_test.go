@@ -42,23 +42,32 @@ type tally struct {
 // While the status says "protected", any one server can be lost. After each repair, it says so again.
 func TestProtection(t *testing.T) {
 	t.Parallel()
-	newCluster(t, threeSites).rehearseBriefly()
+	withEachEtcd(t, threeSites, func(t *testing.T, layout int) { newCluster(t, layout).rehearseBriefly() })
 }
 
 // TestRandomProtection is like TestProtection, with random troubles. It relies on noticedWithin, which is a time limit.
 func TestRandomProtection(t *testing.T) {
 	suite.Timings.Only(t)
 	t.Parallel()
+	for name, layout := range map[string]int{"outside": threeSites, "built-in": builtIn} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			playRandomRounds(t, layout)
+		})
+	}
+}
+
+func playRandomRounds(t *testing.T, layout int) {
 	all := &tally{}
 	t.Cleanup(func() {
 		t.Logf("%d rounds were protected and lost a server, and %d were not protected", all.claimed.Load(), all.denied.Load())
 		all.pauses.print(t)
 	})
-	rounds := randomRounds(suite.Rand(t, 0), suite.Size(t, 3))
+	rounds := randomRounds(suite.Rand(t, 0), troublesOf(layout), suite.Size(t, 3))
 	for i, plan := range divide(rounds) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, threeSites)
+			c := newCluster(t, layout)
 			for _, s := range c.servers {
 				s.mountSmallDisk()
 			}
@@ -73,33 +82,34 @@ func TestRandomProtection(t *testing.T) {
 }
 
 // randomRounds returns rounds with up to three troubles of different kinds. Half of the victims are the primary.
-func randomRounds(r *rand.Rand, n int) (list []round) {
+func randomRounds(r *rand.Rand, possible []*troubleKind, n int) (list []round) {
 	victims := []int{0, 0, 0, 1, 1, 2}
 	for range n {
 		next := round{idle: r.IntN(2) == 0, victim: victims[r.IntN(len(victims))], deaf: r.IntN(4) == 0}
-		chosen := r.Perm(len(troubleKinds))[:1+r.IntN(3)]
+		chosen := r.Perm(len(possible))[:1+r.IntN(3)]
 		slices.Sort(chosen)
 		for _, i := range chosen {
 			pair := r.Perm(len(ranks))
-			next.troubles = append(next.troubles, trouble{troubleKinds[i], pair[0], pair[1]})
+			next.troubles = append(next.troubles, trouble{possible[i], pair[0], pair[1]})
 		}
 		list = append(list, next)
 	}
 	return list
 }
 
-// beginRounds starts a fleet that signs and updates every zone, and whose etcd is soon full.
+// beginRounds starts a fleet that signs and updates every zone, and whose outside etcd is soon full.
 func (c *cluster) beginRounds() {
 	for _, s := range c.servers {
 		s.replaceIn(configFile, "zone: {"+origin, `zone: {"*"`)
-		s.write("etc/default/etcd", s.read("etc/default/etcd")+fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d\n", etcdQuota))
+		if !c.builtIn {
+			s.write("etc/default/etcd", s.read("etc/default/etcd")+fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d\n", etcdQuota))
+		}
 	}
 	c.begin()
 }
 
-// rehearseBriefly plays two fixed rounds. It waits for what the status must say, and enforces no time limit.
-func (c *cluster) rehearseBriefly() {
-	c.beginRounds()
+// rehearseFullEtcd fills an outside etcd, and repairs it when every status blames it.
+func (c *cluster) rehearseFullEtcd() {
 	repair := c.fillEtcd()
 	for _, s := range c.servers {
 		c.await(s.name+" blames the full etcd", func() error {
@@ -112,7 +122,14 @@ func (c *cluster) rehearseBriefly() {
 	}
 	c.servers[0].awaitOutput("check --etcd", "database space exceeded", "alarm disarm")
 	repair()
+}
 
+// rehearseBriefly plays fixed rounds. It waits for what the status must say, and enforces no time limit.
+func (c *cluster) rehearseBriefly() {
+	c.beginRounds()
+	if !c.builtIn {
+		c.rehearseFullEtcd()
+	}
 	load := c.startClients()
 	c.await("a round meets a protected fleet", func() error {
 		ranked := c.ranked(c.awaitProtected())
@@ -136,7 +153,8 @@ func (c *cluster) rehearseBriefly() {
 // ranked returns the machines in the order of ranks.
 func (c *cluster) ranked(r *control.Role) []*machine {
 	set := []*machine{c.named(r.Takeover.Set[0]), c.named(r.Takeover.Set[1])}
-	return append(set, without(c.machines, set...)...)
+	witnesses := without(c.machines, c.servers...)
+	return slices.Concat(set, without(c.servers, set...), witnesses)
 }
 
 func (c *cluster) playRound(r round, load *clients, all *tally) {

@@ -20,7 +20,19 @@ func TestReplaceANameServer(t *testing.T) {
 	suite.Waits(t, time.Minute)
 	suite.Extra.Only(t)
 	t.Parallel()
-	c := newCluster(t, threeSites)
+	replaceTwice(t, threeSites)
+}
+
+// The same steps move a voter of the built-in etcd to another machine at its site, by changes of the list alone.
+func TestReplaceAVoter(t *testing.T) {
+	suite.Waits(t, time.Minute)
+	suite.Extra.Only(t)
+	t.Parallel()
+	replaceTwice(t, builtIn)
+}
+
+func replaceTwice(t *testing.T, layout int) {
+	c := newCluster(t, layout)
 	ns1, ns2 := c.servers[0], c.servers[1]
 	c.begin()
 	keys, err := ns1.ask(origin, dns.TypeDNSKEY)
@@ -34,7 +46,9 @@ func TestReplaceANameServer(t *testing.T) {
 
 	ns4 := c.addServer(ns2)
 	second := c.startClients()
-	c.moveEtcd(ns1, ns4, ns2)
+	if !c.builtIn {
+		c.moveEtcd(ns1, ns4, ns2)
+	}
 	c.promote(ns4)
 	c.awaitProtected()
 	second.finish()
@@ -46,6 +60,9 @@ func TestReplaceANameServer(t *testing.T) {
 		last.awaitServed(slices.Collect(maps.Values(load.latest)))
 	}
 	c.must(ns4.signedAnswer(keys.Answer[0].(*dns.DNSKEY)))
+	if c.builtIn {
+		c.loseVoter(c.startClients(), ns2) // only ns4's vote leaves a majority
+	}
 }
 
 // rebuild destroys the primary, and follows "Replace a name server" for a machine with the same name and address.
@@ -61,10 +78,12 @@ func (c *cluster) rebuild(lost, other *machine) {
 		return err
 	})
 	lost.install()
-	c.changeEtcdMembers(other, c.recipe.replace)
-	lost.setUp("existing")
-	lost.startEtcd()
-	lost.awaitRecord()
+	if !c.builtIn {
+		c.changeEtcdMembers(other, c.recipe.replace)
+		lost.setUp("existing")
+		lost.startEtcd()
+		lost.awaitRecord()
+	}
 	lost.joinWithFilesOf(other)
 }
 
@@ -91,8 +110,12 @@ func (m *machine) joinWithFilesOf(member *machine) {
 func (c *cluster) addServer(member *machine) *machine {
 	added := c.newMachine(4)
 	c.machines = append(c.machines, added)
-	for _, commands := range c.blocks("A certificate for etcd", 2) {
-		c.must(added.shell("-ec", commands))
+	if c.builtIn {
+		added.listedSite = c.servers[0].listedSite
+	} else {
+		for _, commands := range c.blocks("A certificate for etcd", 2) {
+			c.must(added.shell("-ec", commands))
+		}
 	}
 	running := c.servers
 	c.servers = append(slices.Clone(running), added)
@@ -148,7 +171,7 @@ func (c *cluster) moveEtcd(from, to, other *machine) {
 	c.awaitProtected()
 }
 
-// retire follows "Retire a server", for a secondary without etcd.
+// retire follows "Retire a server", for a secondary without an outside etcd.
 func (c *cluster) retire(old *machine) {
 	old.killServer()
 	c.servers = without(c.servers, old)

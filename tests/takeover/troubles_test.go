@@ -25,6 +25,8 @@ type troubleKind struct {
 	cause func(s *scene, at, peer *machine) (repair func())
 	// harmless is true if the fleet must stay protected.
 	harmless bool
+	// outsideOnly is true for a mistake in the administration of an outside etcd.
+	outsideOnly bool
 }
 
 // trouble is a kind with its place. at and peer are indexes of ranks.
@@ -49,9 +51,9 @@ var troubleKinds = []*troubleKind{
 		s.newZone = s.addSignedZone(s.ranked[0])
 		return repair
 	}},
-	{name: "read-only credentials", cause: func(_ *scene, at, _ *machine) func() { return at.forbidWrites() }},
-	{name: "expired certificate", cause: func(_ *scene, at, _ *machine) func() { return at.expireCertificate() }},
-	{name: "full etcd", cause: func(s *scene, _, _ *machine) func() { return s.fillEtcd() }},
+	{name: "read-only credentials", outsideOnly: true, cause: func(_ *scene, at, _ *machine) func() { return at.forbidWrites() }},
+	{name: "expired certificate", outsideOnly: true, cause: func(_ *scene, at, _ *machine) func() { return at.expireCertificate() }},
+	{name: "full etcd", outsideOnly: true, cause: func(s *scene, _, _ *machine) func() { return s.fillEtcd() }},
 	{name: "unwritable store", cause: func(_ *scene, at, _ *machine) func() { return at.failWrites() }},
 	{name: "full disk", cause: func(s *scene, at, _ *machine) func() {
 		filler := at.path(storeDir + "/filler")
@@ -65,6 +67,18 @@ var troubleKinds = []*troubleKind{
 	{name: "cut gossip", cause: func(s *scene, at, peer *machine) func() {
 		return s.drop("from", at.addr, "to", peer.addr, "ipproto", "udp", "dport", "7946")
 	}},
+}
+
+// troublesOf returns the kinds that a layout can have.
+func troublesOf(layout int) []*troubleKind {
+	if layout != builtIn {
+		return troubleKinds
+	}
+	frozen := &troubleKind{name: "frozen child", cause: func(_ *scene, at, _ *machine) func() {
+		at.freezeChild()
+		return func() { at.releaseChild(unix.SIGCONT) }
+	}}
+	return append(slices.DeleteFunc(slices.Clone(troubleKinds), func(k *troubleKind) bool { return k.outsideOnly }), frozen)
 }
 
 // drop discards the packets between the machines that match a selector of ip rule. Clients still reach all of them.
@@ -133,8 +147,12 @@ func (m *machine) failWrites() (repair func()) {
 
 // mountSmallDisk gives the store a file system that can be filled.
 func (m *machine) mountSmallDisk() {
-	dir := m.path(storeDir)
+	dir, size := m.path(storeDir), "32m"
+	if m.c.builtIn {
+		// etcd preallocates two logs of 64 MB. The mount is above the store, so that a fault can remove that.
+		dir, size = m.path("var"), "256m"
+	}
 	m.c.must(os.MkdirAll(dir, 0o700))
-	m.c.must(unix.Mount("none", dir, "tmpfs", 0, "size=32m,mode=700"))
+	m.c.must(unix.Mount("none", dir, "tmpfs", 0, "mode=700,size="+size))
 	m.c.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 }
