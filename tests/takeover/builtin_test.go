@@ -118,7 +118,7 @@ func TestLostMajority(t *testing.T) {
 		// stayOff keeps the wiped servers off until the command has run, so that it needs --force.
 		stayOff bool
 	}{
-		{name: "all data of etcd", wiped: []int{0, 1, 2}, dir: builtInDir},
+		{name: "two copies of etcd", wiped: []int{1, 2}, dir: builtInDir},
 		{name: "both secondaries", wiped: []int{1, 2}, dir: storeDir},
 		{name: "both secondaries stay off", wiped: []int{1, 2}, dir: storeDir, stayOff: true},
 		{name: "the primary and the third stay off", wiped: []int{0, 2}, survivor: 1, dir: storeDir, stayOff: true},
@@ -153,6 +153,23 @@ func TestLostMajority(t *testing.T) {
 			c.loseVoter(load, survivor)
 		})
 	}
+}
+
+// A fleet that has lost every copy of etcd's data knows of no cluster, so it founds one without a command.
+func TestLostEtcd(t *testing.T) {
+	suite.Waits(t, time.Minute)
+	suite.Extra.Only(t)
+	t.Parallel()
+	c := newCluster(t, builtIn)
+	c.begin()
+	load := c.startClients()
+	primary, all := c.killMajority(load, 0, []int{0, 1, 2})
+	for _, m := range all {
+		m.remove(builtInDir)
+		m.start()
+		m.awaitAnswers()
+	}
+	c.loseVoter(load, primary)
 }
 
 // killMajority kills servers of a protected fleet at once. They and the survivor are given as indexes of ranks.

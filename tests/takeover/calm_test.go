@@ -25,7 +25,7 @@ func keepPrimary(t *testing.T, layout int) {
 	for attempt := 1; ; attempt++ {
 		before, began := c.awaitProtected(), time.Now()
 		c.etcdOutage(load, func(*machine) {})
-		if !c.builtIn { // the loss of all its data takes a command and a new term, as in TestLostMajority
+		if !c.builtIn { // its data goes only with a restart of the servers, as in TestLostEtcd
 			c.etcdOutage(load, (*machine).wipeEtcd)
 			c.etcdOutage(load, (*machine).restoreEtcd)
 		}

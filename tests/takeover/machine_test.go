@@ -74,7 +74,7 @@ func (m *machine) writeFiles(fleetKeys string) {
 func tail(log string, n int) string {
 	var lines []string
 	for line := range strings.Lines(log) {
-		if !strings.Contains(line, "zone transferred") {
+		if !strings.Contains(line, "zone transferred") && !strings.Contains(line, `"event":"update-`) {
 			lines = append(lines, line)
 		}
 	}
