@@ -37,8 +37,14 @@ it has. If other servers hear the primary but this one does not, --force is requ
 			}
 			res, err := r.server.Promote(cmd.Context(), o)
 			return failedIf(res.Refused != "", r.show(cmd, res, err, func(w *printer) {
-				promotionText(w, cmd.ErrOrStderr(), &res)
-				if o.NewEtcd && !o.DryRun && res.Refused == "" {
+				founds := o.NewEtcd && res.Refused == ""
+				if !founds || res.Kind != "none" {
+					promotionText(w, cmd.ErrOrStderr(), &res)
+				}
+				switch {
+				case founds && o.DryRun:
+					w.printf("a new etcd would replace the lost one\n")
+				case founds:
 					w.printf("a new etcd is starting; geodns status shows when automatic takeover is ready again\n")
 				}
 			}))

@@ -31,8 +31,11 @@ func (f *Fleet) Voters() (voters []Member) {
 	return voters
 }
 
-// EtcdListen returns where this server's built-in etcd listens.
+// EtcdListen returns where this server's built-in etcd listens, or nil if this server is no voter.
 func (f *Fleet) EtcdListen() []netip.AddrPort {
+	if !f.Etcd.BuiltIn || !slices.ContainsFunc(f.Voters(), func(m Member) bool { return m.Name == f.Self }) {
+		return nil
+	}
 	a, port := f.Listen.Addr(), f.Listen.Port()
 	return []netip.AddrPort{netip.AddrPortFrom(a, port+EtcdPeerOffset), netip.AddrPortFrom(a, port+EtcdClientOffset)}
 }

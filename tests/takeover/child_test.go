@@ -34,8 +34,16 @@ func (c *cluster) startWithoutPromote() {
 
 // signalChildren signals the built-in etcd in a server's process group, and reports whether one runs.
 func signalChildren(group int, sig syscall.Signal) (found bool) {
+	for _, pid := range childrenOf(group) {
+		found = syscall.Kill(pid, sig) == nil || found
+	}
+	return found
+}
+
+// childrenOf returns the processes of the built-in etcd in a server's process group.
+func childrenOf(group int) (pids []int) {
 	if group == 0 {
-		return false
+		return nil
 	}
 	processes, _ := os.ReadDir("/proc")
 	for _, p := range processes {
@@ -47,11 +55,11 @@ func signalChildren(group int, sig syscall.Signal) (found bool) {
 			continue
 		}
 		words, _ := os.ReadFile("/proc/" + p.Name() + "/cmdline")
-		if bytes.Contains(words, []byte("\x00etcd-server\x00")) && syscall.Kill(pid, sig) == nil {
-			found = true
+		if bytes.Contains(words, []byte("\x00etcd-server\x00")) {
+			pids = append(pids, pid)
 		}
 	}
-	return found
+	return pids
 }
 
 // signalChild waits until the server runs its built-in etcd, and signals that.

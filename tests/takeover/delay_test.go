@@ -5,12 +5,35 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
+
+// Across continents, a fleet stays protected, and survives the loss of its primary. Only the measuring run has a
+// machine that is idle enough.
+func TestFarApart(t *testing.T) {
+	suite.Timings.Only(t)
+	t.Parallel()
+	withEachEtcd(t, threeSites, func(t *testing.T, layout int) {
+		c := newCluster(t, layout)
+		c.delay(280 * time.Millisecond)
+		c.begin()
+		load := c.startClients()
+		first, _ := c.awaitSettled(time.Now())
+		lasts := suite.Duration(t, 30*time.Second)
+		for began := time.Now(); time.Since(began) < lasts; time.Sleep(200 * time.Millisecond) { // the pace of the watch
+			if role, err := c.protectedRole(); err != nil || role.Term != first.Term {
+				t.Fatalf("%v after the start: got %+v, %v; want protection in term %d", time.Since(began), role, err, first.Term)
+			}
+		}
+		c.loseVoter(load, c.named(first.Primary))
+	})
+}
 
 // delay adds a round-trip time between the sites. Packets take a detour through a TUN device, because some kernels lack netem.
 func (c *cluster) delay(roundTrip time.Duration) {

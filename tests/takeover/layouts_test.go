@@ -61,6 +61,42 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
+// Members behind NAT get automatic takeover with one line.
+func TestTakeoverBehindNAT(t *testing.T) {
+	suite.Extra.Only(t)
+	t.Parallel()
+	for name, uplinks := range map[string][3]uplink{
+		"nat":       {behindNAT, behindNAT, behindNAT},
+		"ipv6-only": {dualStack, dualStack, onlyIPv6},
+		"anycast":   {withAnycast, withAnycast, withAnycast},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newRentedFleet(t, uplinks)
+			f.install()
+			for _, m := range f.members {
+				m.write("geodns.yaml", strings.Replace(m.read("geodns.yaml"), "\nfleet:\n", "\n"+withBuiltIn, 1))
+			}
+			f.checkAndStart()
+			f.awaitAll("is protected", (*member).isProtected)
+			f.update(f.members[2], "udp", "first")
+			f.awaitAll("is protected", (*member).isProtected)
+
+			f.members[0].kill()
+			f.members = f.members[1:]
+			f.update(f.members[1], "udp", "second")
+		})
+	}
+}
+
+func (m *member) isProtected() error {
+	s, err := m.status()
+	if err == nil && (s.Role.Takeover == nil || !s.Role.Takeover.Protected) {
+		return fmt.Errorf("the takeover is %+v, want it protected", s.Role.Takeover)
+	}
+	return err
+}
+
 // checkAndStart starts the members together, because a member behind NAT asks the others for its name.
 func (f *rentedFleet) checkAndStart() {
 	f.Helper()

@@ -16,7 +16,11 @@ const rebootPause = 3 * time.Second
 // stopping all three at once.
 func TestReboots(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, threeSites)
+	withEachEtcd(t, threeSites, rebootInTurn)
+}
+
+func rebootInTurn(t *testing.T, layout int) {
+	c := newCluster(t, layout)
 	c.begin()
 	load := c.startClients()
 	stopExtra := load.addUpdates(time.Second / 7) // the clients send three a second themselves

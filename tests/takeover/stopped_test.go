@@ -39,3 +39,25 @@ func TestRebootOfTheStandbyIsQuiet(t *testing.T) {
 	time.Sleep(calmLasts) // as above
 	e.wantMessages()
 }
+
+// Each machine reboots as the runbook says, under ten updates a second. No update is lost, and no message is sent.
+func TestRollingRebootIsQuiet(t *testing.T) {
+	suite.Outages.Only(t)
+	t.Parallel()
+	e := newEstateOn(newCluster(t, builtIn), true)
+	load := e.startClients()
+	stopExtra := load.addUpdates(time.Second / 7) // the clients send three a second themselves
+	for _, s := range e.servers {
+		began := time.Now()
+		e.stopServers(s)
+		time.Sleep(calmLasts + noticeWait) // the machine boots for longer than a message takes
+		s.start()
+		s.awaitAnswers()
+		s.awaitSuccess("status", "--wait-safe=10s")
+		t.Logf("the reboot of %s paused updates for at most %.2f s", s, load.longestPause(began).Seconds())
+	}
+	stopExtra()
+	time.Sleep(calmLasts) // a message would be due after noticeWait
+	e.wantMessages()
+	load.finish()
+}

@@ -42,7 +42,7 @@ func (f Flaw) describe() string {
 	case FlawWitness:
 		return "does not reach the standby"
 	case FlawQuorum:
-		return "reaches too few of the servers that decide on a takeover"
+		return "could not take over after the loss of another server"
 	}
 	return "fails its rehearsal; see geodns status there" // a later release has more steps
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
@@ -89,7 +90,11 @@ func (v *Voter) change(ctx context.Context, changes []change) {
 		var err error
 		switch c.action {
 		case add:
+			if v.awaitsLearner() {
+				continue
+			}
 			err = v.o.Client.AddLearner(ctx, peerURL(c.at))
+			v.addedAt = time.Now()
 		case promote:
 			err = v.o.Client.Promote(ctx, c.id)
 		case remove:
@@ -102,6 +107,13 @@ func (v *Voter) change(ctx context.Context, changes []change) {
 		}
 		v.o.Log.Debug("cannot change the voters yet", "event", "voters-unchanged", "server", c.at, "change", string(c.action), "error", err)
 	}
+}
+
+// awaitsLearner reports whether the last learner is still starting. A starting etcd asks each member for its version
+// before it answers that question itself, so two that start together wait for each other for 8 s or more.
+func (v *Voter) awaitsLearner() bool {
+	starting := slices.ContainsFunc(v.members, func(m etcd.Member) bool { return !m.Started })
+	return starting && time.Since(v.addedAt) < joinWithin
 }
 
 func peerURL(fleet netip.AddrPort) string   { return urlAt(fleet, config.EtcdPeerOffset).String() }

@@ -37,6 +37,8 @@ const (
 	discardAfter = 3
 	// discardEvery keeps a failure with another cause, such as a port in use, from changing the cluster all the time.
 	discardEvery = 20 * time.Second
+	// joinWithin is how long a learner that does not start keeps the next one waiting.
+	joinWithin = 10 * time.Second
 )
 
 // report is what a member with the built-in etcd tells the others. Different releases exchange it as JSON.
@@ -95,6 +97,7 @@ type Voter struct {
 	listedAt    time.Time
 	discards    uint64
 	discardedAt time.Time
+	addedAt     time.Time // of the last learner
 }
 
 // New reads the saved token, and connects the client to that cluster.

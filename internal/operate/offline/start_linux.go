@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/machine"
+	"geodns/internal/base/plain"
 	"geodns/internal/cluster/rollcall"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
@@ -51,6 +52,11 @@ func (c *configCheck) start(loaded *config.Config, isServer bool) {
 	}
 	for _, at := range cfg.TLS.Listen {
 		report("tls.listen", server.Obstacle("tcp", at))
+	}
+	for _, at := range cfg.Fleet.EtcdListen() {
+		if err := server.Obstacle("tcp", at); err != nil { // the server would still answer
+			c.notes = append(c.notes, "automatic takeover would not work on this machine: "+plain.WithoutRemedy(err).Error())
+		}
 	}
 }
 
