@@ -46,8 +46,9 @@ func (c *cluster) loseVoter(load *clients, victim *machine) {
 	load.start()
 	pause := load.awaitAny(killed, c.servers...)
 	c.Logf("changes were back %.1f s after the loss of %s", pause.Seconds(), victim.name)
-	if measuring && pause > backWithin {
-		c.Errorf("changes paused for %v, want at most %v", pause, backWithin)
+	// The election, the takeover and the first update take about twenty round trips.
+	if limit := backWithin + 20*c.roundTrip; measuring && pause > limit {
+		c.Errorf("changes paused for %v, want at most %v", pause, limit)
 	}
 	load.finish()
 }

@@ -72,14 +72,15 @@ func TestMain(m *testing.M) {
 // cluster is three machines at three sites.
 type cluster struct {
 	testing.TB
-	id       int
-	dir      string
-	binary   string
-	builtIn  bool
-	recipe   recipe
-	machines []*machine
-	servers  []*machine   // those that run geodns
-	names    atomic.Int64 // counts the names that updates have used
+	id        int
+	dir       string
+	binary    string
+	builtIn   bool
+	recipe    recipe
+	roundTrip time.Duration // between the sites
+	machines  []*machine
+	servers   []*machine   // those that run geodns
+	names     atomic.Int64 // counts the names that updates have used
 }
 
 // newCluster prepares the machines, and starts nothing.

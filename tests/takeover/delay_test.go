@@ -37,6 +37,7 @@ func TestFarApart(t *testing.T) {
 
 // delay adds a round-trip time between the sites. Packets take a detour through a TUN device, because some kernels lack netem.
 func (c *cluster) delay(roundTrip time.Duration) {
+	c.roundTrip = roundTrip
 	name, table := fmt.Sprint("delay", c.id), strconv.Itoa(1000+c.id)
 	device := c.openTUN(name)
 	harness.MustRun(c, "ip", "link", "set", name, "up", "txqueuelen", "10000")

@@ -108,7 +108,9 @@ func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message"})
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapcore.NewCore(encoder, zapcore.AddSync(stderr), zap.PanicLevel)))
 	c.LogLevel = "panic"
-	if s.Listen.Addr() == s.Address.Addr() { // the address that the other members' firewalls allow
+	// The other members' firewalls allow the listed address. With an IPv6 source, etcd 3.7 exits, because
+	// transport.NewTransport omits the brackets.
+	if own := s.Address.Addr(); own == s.Listen.Addr() && own.Is4() {
 		err = c.ServerFeatureGate.(interface{ Set(string) error }).Set("SetMemberLocalAddr=true")
 	}
 	return c, err
