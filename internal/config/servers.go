@@ -119,7 +119,7 @@ func (r *reader) completeFleetAddresses(key string, all []Member) {
 			switch {
 			case other.Fleet == m.Fleet:
 				r.failKey(item(key, i), "%s and %s both report at %s; give one of them another port, as in fleet: \"%s\"",
-					other.Name, m.Name, m.Fleet, netip.AddrPortFrom(m.Fleet.Addr(), m.Fleet.Port()+1))
+					other.Name, m.Name, m.Fleet, netip.AddrPortFrom(m.Fleet.Addr(), m.Fleet.Port()+10)) // the built-in etcd takes the next two
 			case other.Fleet.Addr().Is4() != m.Fleet.Addr().Is4():
 				r.failKey(item(key, i), "%s cannot be in a fleet with %s; all servers must share either IPv4 or IPv6, "+
 					"so add the missing addresses, as in address: %s", m.Fleet, other.Fleet, bothFamilies)

@@ -34,7 +34,7 @@ func TestServersErrors(t *testing.T) {
 		{"{name: ns1, address: 0.0.0.0, site: a}", "", "cannot reach 0.0.0.0"},
 		{entry1 + ", {name: NS1, address: 192.0.2.54, site: a}", "", "listed twice"},
 		{entry1 + ", {name: ns2, address: 192.0.2.53, site: a}", "", "same address as ns1"},
-		{entry1 + `, {name: ns2, address: "192.0.2.53:54", site: a}`, "", `fleet: "192.0.2.53:7947"`},
+		{entry1 + `, {name: ns2, address: "192.0.2.53:54", site: a}`, "", `fleet: "192.0.2.53:7956"`},
 		{entry1 + `, {name: ns2, address: "2001:db8::53", site: a}`, "", "either IPv4 or IPv6"},
 		{dual1 + ", " + only4 + ", " + only6, "", "either IPv4 or IPv6"},
 		{dual1 + `, {name: ns2, address: [192.0.2.54, "2001:db8:1::53"], site: a}`, "", "same address as ns1"},

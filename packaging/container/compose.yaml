@@ -21,8 +21,7 @@ services:
       - "${ADDRESS}:53:53/tcp"
       - "${ADDRESS}:7946:7946/udp" # between the servers of a fleet
       - "${ADDRESS}:7946:7946/tcp"
-      - "${ADDRESS}:7947:7947/tcp" # for automatic takeover
-      - "${ADDRESS}:7948:7948/tcp"
+      # - "${ADDRESS}:7947-7948:7947-7948/tcp" # for automatic takeover
       - "127.0.0.1:8053:8053/tcp" # metrics, and the status page if page-allow lists the gateway
     sysctls:
       net.ipv4.ip_unprivileged_port_start: "53"

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -86,4 +87,27 @@ func (c *cluster) stopServers(servers ...*machine) (took time.Duration) {
 		s.server = 0
 	}
 	return time.Since(began)
+}
+
+// Turning DNSSEC off takes days. A successor keeps signing the zone, and accepts updates.
+func TestRebootWhileDNSSECEnds(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, builtIn)
+	primary := c.named(c.begin().Primary)
+	c.promote(without(c.servers, primary)[0]) // a new primary assumes that the parent may have a DS
+	primary = c.named(c.awaitProtected().Primary)
+	for _, s := range c.servers {
+		s.write(configFile, strings.Replace(s.read(configFile), "dnssec: on", "dnssec: off", 1))
+		s.awaitSuccess("reload")
+	}
+	primary.awaitSuccess("dnssec", "off", origin)
+	load := c.startClients()
+	c.awaitProtected()
+
+	c.stopServers(primary)
+	load.awaitChanges(time.Now(), without(c.servers, primary))
+	primary.start()
+	primary.awaitAnswers()
+	c.named(c.awaitProtected().Primary).awaitOutput("dnssec status "+origin, "to turn DNSSEC off safely, run")
+	load.finish()
 }

@@ -92,13 +92,13 @@ func (d departure) invite(r Reading, staying map[string]Report) (waits bool) {
 		case expired, !report.Candidate:
 		case s.Phase != Writing, report.Role != s.Role, report.Flaw == FlawWitness: // this term's next set may end that
 			waits = true
-		case report.Succeeds():
+		case report.Succeeds() && report.Fitness == Matches: // a mere restart must not put older files or settings in force
 			successors = append(successors, Process{name, report.Process})
 		}
 	}
 	var best Process
 	if len(successors) > 0 {
-		best = d.bestSuccessor(successors, r.Set, staying)
+		best = d.bestSuccessor(successors, r.Set)
 		d.noteInvitation(best)
 	}
 	d.k.tell(func(own *Report) { own.Invites = best.ID })
@@ -106,12 +106,11 @@ func (d departure) invite(r Reading, staying map[string]Report) (waits bool) {
 }
 
 // bestSuccessor keeps to a member that is invited already, and otherwise prefers the one that a takeover would.
-func (d departure) bestSuccessor(successors, set []Process, reports map[string]Report) Process {
+func (d departure) bestSuccessor(successors, set []Process) Process {
 	invited := d.k.ownReport().Invites
 	return slices.MaxFunc(successors, func(a, b Process) int {
 		return cmp.Or(
 			count(a.ID == invited)-count(b.ID == invited),
-			int(reports[a.Name].Fitness-reports[b.Name].Fitness),
 			count(slices.Contains(set, a))-count(slices.Contains(set, b)),
 			cmp.Compare(b.Name, a.Name),
 		)

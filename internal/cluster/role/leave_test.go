@@ -83,6 +83,19 @@ func TestLeave(t *testing.T) {
 	}
 }
 
+// A restart must not put older files or settings in force.
+func TestLeaveInvitesNoStaleMember(t *testing.T) {
+	withCast(t, "both are stale", 0, func(t *testing.T, f cast) {
+		f.locked(func() { f.standby.staleFile, f.third.staleFile = true, true })
+		f.play(time.Second)
+		f.primary.shutDown()
+		f.primary.start()
+		f.play(5 * time.Second)
+		f.wantWriting(2, "ns1", "ns2")
+		f.wantNoLoss()
+	})
+}
+
 func TestLeaveTogether(t *testing.T) {
 	withCast(t, "all three", 0, func(t *testing.T, f cast) {
 		if took, _ := f.stopAll(f.servers...); took > time.Second/2 {

@@ -93,7 +93,13 @@ func (v *Voter) use(token string) {
 	v.discards = 0
 }
 
-func (v *Voter) isFirst() bool { return v.o.Fleet().Servers[0].Name == v.o.Fleet().Self }
+func (v *Voter) isFirst() bool { return firstPrimary(v.o.Fleet()) == v.o.Fleet().Self }
+
+// firstPrimary returns the first signer, because only a signer makes keys, or else the first member.
+func firstPrimary(f *config.Fleet) string {
+	signer := slices.IndexFunc(f.Servers, func(m config.Member) bool { return m.Signer })
+	return f.Servers[max(signer, 0)].Name
+}
 
 // unheard returns the other members that are silent, or do not use the built-in etcd yet.
 func (v *Voter) unheard(reports map[string]report) (names []string) {
@@ -118,7 +124,8 @@ func (v *Voter) allNew(view role.View, reports map[string]report) bool {
 // digest returns report.List. Different releases compare it, so its form must not change.
 func digest(f *config.Fleet) uint64 {
 	h := fnv.New64a()
-	for _, m := range f.Voters() { // the first voter is the first member
+	fmt.Fprintln(h, firstPrimary(f))
+	for _, m := range f.Voters() {
 		fmt.Fprintf(h, "%s %s\n", m.Name, m.Fleet)
 	}
 	return h.Sum64()

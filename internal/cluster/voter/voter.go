@@ -47,7 +47,7 @@ type report struct {
 	Token string `json:"token"`
 	// Reaches is true if the sender reaches a majority of that cluster.
 	Reaches bool `json:"reaches"`
-	// List is a digest of the sender's voters and first member.
+	// List is a digest of the sender's voters and first primary.
 	List uint64 `json:"list"`
 	// Discards is the sender's ID in etcd, if it has no usable data for that ID.
 	Discards uint64 `json:"discards,omitempty"`

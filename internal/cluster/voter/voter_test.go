@@ -127,12 +127,24 @@ func TestFormats(t *testing.T) {
 	got := strings.Join([]string{ca.Subject.CommonName, ServerName("abc"), string(r), d.dataDir("abc", at('1')), peerURL(at('1')), clientURL(at('1'))}, "\n")
 	const want = `geodns fleet ed0e1c6827d2dd97
 abc.etcd.geodns.invalid
-{"token":"abc","reaches":true,"list":17401998818480421781,"discards":7}
+{"token":"abc","reaches":true,"list":4068956334649443016,"discards":7}
 /d/data-abc-192.0.2.1:7946
 https://192.0.2.1:7947
 https://192.0.2.1:7948`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// Only a signer makes a zone's first key.
+func TestFirstPrimary(t *testing.T) {
+	f := listOf("123")
+	if got := firstPrimary(f); got != "1" {
+		t.Errorf("without signers, got %s, want 1", got)
+	}
+	f.Servers[1].Signer, f.Servers[2].Signer = true, true
+	if got := firstPrimary(f); got != "2" {
+		t.Errorf("with the signers 2 and 3, got %s, want 2", got)
 	}
 }
 

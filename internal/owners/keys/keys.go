@@ -185,7 +185,7 @@ func (k *KeyKeeper) prepare(e *entry, setting config.Signing, last *zone.Zone) e
 		return k.commit(e, s.end(now))
 	case s.Phase == control.KeysMoveDS && setting.On:
 		return errMoving
-	case setting.On, s.active():
+	case setting.On, s.active(), k.inherits(s, last):
 		return k.pass(e, setting, last)
 	}
 	k.resetGate(e)
@@ -200,6 +200,14 @@ func (k *KeyKeeper) prepare(e *entry, setting config.Signing, last *zone.Zone) e
 			s.command("off", "--force"))
 	}
 	return nil
+}
+
+// inherits reports whether this member has become the primary of a zone that its predecessor still signed, and has
+// the keys. It then keeps signing without "dnssec: on", as the predecessor did, because the parent may have a DS.
+func (k *KeyKeeper) inherits(s state, last *zone.Zone) bool {
+	before := s.foreign(last)
+	hasKey := func(p public) bool { return k.files.has(s.Zone, p) }
+	return dnssec.Managed(before) && k.Settings.FromMembers(apexOf(s.Zone)) && slices.ContainsFunc(keysOf(before), hasKey)
 }
 
 // commit stores a new state, with those of the given keys that sign in it, and then puts it in force.

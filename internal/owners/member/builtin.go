@@ -52,6 +52,9 @@ func (r votersRole) BecomeFirstPrimary() error {
 	if !r.started.Load() {
 		return errors.New("the zones are not loaded")
 	}
+	if p, _ := r.Promote(control.PromoteRequest{DryRun: true}); len(p.Keyless) > 0 { // the promotion reports any error
+		return errors.New("another server has the signing keys")
+	}
 	p, err := r.Promote(control.PromoteRequest{})
 	if err == nil && p.Refused != "" {
 		err = errors.New(p.Refused)
@@ -67,8 +70,11 @@ func (m *Member) AwaitBuiltIn(ctx context.Context) bool {
 		if !cfg.Fleet.Etcd.BuiltIn || m.builtInObstacle() != nil {
 			continue
 		}
-		// Starting over loses what is only in memory.
-		if m.Store.SaveAll(false) == nil && os.MkdirAll(cfg.EtcdDirectory(), 0o700) == nil {
+		if m.Store.SaveAll(false) != nil { // starting over loses what is only in memory
+			continue
+		}
+		// A secondary gets the directory with the cluster, so that it still waits if it becomes the primary first.
+		if m.keeper.View().Primary != cfg.Fleet.Self || os.MkdirAll(cfg.EtcdDirectory(), 0o700) == nil {
 			return true
 		}
 	}
@@ -118,9 +124,10 @@ func (t *takeover) explainFounding(p *problem.Problem) {
 	if t.voter == nil || p.Code != problem.NoPrimary {
 		return
 	}
-	p.Remedy = "wait a few seconds for the first server in fleet.servers to become the primary"
+	p.Remedy = "wait a few seconds for a server to become the primary; if your zones were signed before, " +
+		"run geodns promote on the server that has their keys"
 	if awaited := t.voter.Awaited(); len(awaited) > 0 {
-		p.Remedy = "start or reconnect " + plain.Join(awaited, "and") + "; the first server in fleet.servers then becomes the primary"
+		p.Remedy = "start or reconnect " + plain.Join(awaited, "and") + "; one server then becomes the primary by itself"
 	}
 }
 
