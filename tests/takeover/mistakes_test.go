@@ -80,6 +80,10 @@ func nameRisks(t *testing.T, layout int) {
 		t.Errorf("the status without the key is %s, want no %s", out, string(problem.TakeoverConfig))
 	}
 	if c.builtIn {
+		third := c.ranked(c.awaitProtected())[2]
+		repair := third.failWrites() // its etcd keeps working until it needs more room
+		stale.awaitOutput("status", "not protected", "the disk of "+third.name)
+		repair()
 		c.awaitProtected()
 		c.machines[2].killEtcd()
 		stale.awaitOutput("status", "not protected", c.machines[2].name)

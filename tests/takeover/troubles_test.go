@@ -149,8 +149,7 @@ func (m *machine) failWrites() (repair func()) {
 func (m *machine) mountSmallDisk() {
 	dir, size := m.path(storeDir), "32m"
 	if m.c.builtIn {
-		// etcd preallocates two logs of 64 MB. The mount is above the store, so that a fault can remove that.
-		dir, size = m.path("var"), "256m"
+		dir, size = m.path("var"), "64m" // above the store, so that a fault can remove that
 	}
 	m.c.must(os.MkdirAll(dir, 0o700))
 	m.c.must(unix.Mount("none", dir, "tmpfs", 0, "mode=700,size="+size))

@@ -115,6 +115,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	}
 	if v := m.newVoter(cfg); v != nil {
 		m.takeover.voter = v
+		m.takeover.failingVoter = m.failingVoter
 	}
 	m.keeper = role.New(o)
 	if m.takeover != nil {

@@ -36,6 +36,8 @@ type takeover struct {
 	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
 	store     storeProof
+	// failingVoter is set with voter.
+	failingVoter func() error
 }
 
 func (t *takeover) run(ctx context.Context) {
@@ -59,6 +61,8 @@ func (t *takeover) protection() role.Protection {
 		p.WhyNot = notSetUp(t.voter.Awaited())
 	case t.voter != nil && !p.EtcdAnswers:
 		p.WhyNot = errors.New("this server reaches no majority of the servers that decide on a takeover")
+	case p.WhyNot == nil && t.voter != nil:
+		p.WhyNot = cmp.Or(d.Fragile, t.failingVoter())
 	case p.WhyNot == nil:
 		p.WhyNot = d.Fragile
 	case p.EtcdAnswers:
