@@ -31,9 +31,14 @@ func (f *Fleet) Voters() (voters []Member) {
 	return voters
 }
 
+// Votes reports whether this server should run the built-in etcd.
+func (f *Fleet) Votes() bool {
+	return f.Etcd.BuiltIn && slices.ContainsFunc(f.Voters(), func(m Member) bool { return m.Name == f.Self })
+}
+
 // EtcdListen returns where this server's built-in etcd listens, or nil if this server is no voter.
 func (f *Fleet) EtcdListen() []netip.AddrPort {
-	if !f.Etcd.BuiltIn || !slices.ContainsFunc(f.Voters(), func(m Member) bool { return m.Name == f.Self }) {
+	if !f.Votes() {
 		return nil
 	}
 	a, port := f.Listen.Addr(), f.Listen.Port()

@@ -36,21 +36,21 @@ func BenchmarkIdleMemory(b *testing.B) {
 	}
 }
 
-var memoryLine = regexp.MustCompile(`(?m)^(RssAnon|RssFile):\s+(\d+) kB`)
+var memoryLine = regexp.MustCompile(`(?m)^Rss(Anon|File):\s+(\d+) kB`)
 
-// memory returns the resident MiB of a server and its etcd. Both run the same file, whose pages count in full for
-// each, so the result errs on the high side.
-func (m *machine) memory() (mib float64) {
+// memory returns the resident MiB of a server and its etcd. Both share the pages of one program, which therefore count
+// with at most its size.
+func (m *machine) memory() float64 {
+	mib := map[string]float64{}
 	for _, pid := range append(childrenOf(m.server), m.server) {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		m.c.must(err)
 		for _, line := range memoryLine.FindAllStringSubmatch(string(status), -1) {
 			kib, _ := strconv.Atoi(line[2])
-			mib += float64(kib) / 1024
-			m.c.Logf("%s: %s of process %d is %d KiB", m, line[1], pid, kib)
+			mib[line[1]] += float64(kib) / 1024
 		}
 	}
-	return mib
+	return mib["Anon"] + min(mib["File"], sizeOf(m.c.binary))
 }
 
 // BenchmarkEtcdDisk writes to the built-in etcd 100,000 times, and reports the largest directory in each fifth.
@@ -102,7 +102,7 @@ func (m *machine) etcdClient() *clientv3.Client {
 	return client
 }
 
-// sizeOf returns the MiB in a directory. A file may vanish meanwhile.
+// sizeOf returns the MiB in a file or directory. A file may vanish meanwhile.
 func sizeOf(dir string) (mib float64) {
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		if info, err := os.Stat(path); err == nil {

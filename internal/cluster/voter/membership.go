@@ -34,10 +34,9 @@ type change struct {
 // changes only while all heard members have the same list. Otherwise a new primary could undo its predecessor's change.
 func plan(members []etcd.Member, f *config.Fleet, reports map[string]report, token string) (changes []change) {
 	wanted := f.Voters()
-	agreed := true
+	agreed := agree(f, reports)
 	var discarded []uint64
 	for _, r := range reports {
-		agreed = agreed && r.List == digest(f)
 		if r.Token == token {
 			discarded = append(discarded, r.Discards)
 		}
@@ -82,6 +81,16 @@ func plan(members []etcd.Member, f *config.Fleet, reports map[string]report, tok
 		}
 	}
 	return changes
+}
+
+// agree reports whether all reports have this server's list.
+func agree(f *config.Fleet, reports map[string]report) bool {
+	for _, r := range reports {
+		if r.List != digest(f) {
+			return false
+		}
+	}
+	return true
 }
 
 // change makes the first change that etcd accepts. It refuses to promote a learner that has not caught up.

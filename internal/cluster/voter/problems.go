@@ -3,6 +3,7 @@ package voter
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -61,26 +62,41 @@ func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 		}
 		return s
 	}
-	if v.process.failure != nil {
-		note("process", "etcd, which decides on a takeover, keeps failing on this server: "+v.process.failure.Error(),
-			fmt.Sprintf("check the disk of %s, and that %s are free", v.o.Dir, portsAfter(v.o.Listen.Port())))
+	listed := time.Since(v.listedAt) <= listLasts
+	// Each replacement of this voter forgets the failure, but the fault goes on until the voter works.
+	if v.process.failure != nil || (listed && v.shouldVote(reports) && !v.works(v.o.Address)) {
+		text := "etcd, which decides on a takeover, does not work on this server"
+		if v.process.failure != nil {
+			text += ": " + v.process.failure.Error()
+		}
+		note("process", text, fmt.Sprintf("check the disk of %s, and that %s are free, and open to the other servers",
+			v.o.Dir, portsAfter(v.o.Listen.Port())))
 	}
-	if time.Since(v.listedAt) > listLasts {
+	if !listed {
 		note("majority", "no server can take over, because this server reaches no majority of the servers that run etcd",
 			v.majorityRemedy(view, reports))
 		return s
 	}
-	unreachable := v.o.Client.Unreachable()
 	for _, w := range f.Voters() {
-		votes := slices.ContainsFunc(v.members, func(m etcd.Member) bool { return fleetAddressOf(m) == w.Fleet && !m.Learner })
 		r, heard := reports[w.Name]
-		works := votes && !slices.Contains(unreachable, clientURL(w.Fleet))
-		if heard && !works && w.Name != f.Self && r.List == digest(f) {
+		if heard && !v.works(w.Fleet) && w.Name != f.Self && r.List == digest(f) {
 			note("voter "+w.Name, w.Name+" is running, but its etcd, which decides on a takeover, cannot be used",
 				fmt.Sprintf("see geodns status on %s, and open %s between the servers", w.Name, portsAfter(w.Fleet.Port())))
 		}
 	}
 	return s
+}
+
+// shouldVote reports whether all heard servers, including this one, list this server as a voter.
+func (v *Voter) shouldVote(reports map[string]report) bool {
+	f := v.o.Fleet()
+	return f.Votes() && agree(f, reports)
+}
+
+// works reports whether the member at a fleet address votes, and answers this server.
+func (v *Voter) works(at netip.AddrPort) bool {
+	votes := slices.ContainsFunc(v.members, func(m etcd.Member) bool { return fleetAddressOf(m) == at && !m.Learner })
+	return votes && !slices.Contains(v.o.Client.Unreachable(), v.clientURLs([]netip.AddrPort{at})[0])
 }
 
 func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string {
