@@ -55,7 +55,7 @@ it has. If other servers hear the primary but this one does not, --force is requ
 		"skip the safety checks, at the risk of losing dynamic updates. "+
 			"For example, --force promotes this server even if the old primary is still running but unreachable from here")
 	cmd.Flags().BoolVar(&o.NewEtcd, "new-etcd", false,
-		"also replace the built-in etcd by a new one. Use it only if most of the servers that run etcd are lost for good, "+
+		"also replace the built-in etcd by a new one. Use it only if most of the servers that run etcd are permanently lost, "+
 			"or have lost their disks. Run it on the primary, if there is one")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would happen")
 	return cmd

@@ -88,7 +88,7 @@ func TestWipedVoter(t *testing.T) {
 	c.loseVoter(c.startClients(), ranked[0])
 }
 
-// A fleet of four sites loses a voter for good, and retires it by a change of the list. It can then lose another.
+// A fleet of four sites loses a voter permanently, and retires it by a change of the list. It can then lose another.
 func TestRetireAVoter(t *testing.T) {
 	suite.Waits(t, time.Minute)
 	suite.Extra.Only(t)
@@ -108,7 +108,7 @@ func TestRetireAVoter(t *testing.T) {
 	c.loseVoter(c.startClients(), primary) // two of four voters would be no majority
 }
 
-// A majority that is lost for good takes one command, which the status prints.
+// A majority that is permanently lost takes one command, which the status prints.
 func TestLostMajority(t *testing.T) {
 	for _, loss := range []struct {
 		name string

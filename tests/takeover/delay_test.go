@@ -25,11 +25,12 @@ func TestFarApart(t *testing.T) {
 		c.begin()
 		load := c.startClients()
 		first, _ := c.awaitSettled(time.Now())
-		lasts := suite.Duration(t, 30*time.Second)
-		for began := time.Now(); time.Since(began) < lasts; time.Sleep(200 * time.Millisecond) { // the pace of the watch
+		const every = 200 * time.Millisecond
+		for sample := range suite.Duration(t, 30*time.Second) / every {
 			if role, err := c.protectedRole(); err != nil || role.Term != first.Term {
-				t.Fatalf("%v after the start: got %+v, %v; want protection in term %d", time.Since(began), role, err, first.Term)
+				t.Fatalf("after %v: got %+v, %v; want protection in term %d", sample*every, role, err, first.Term)
 			}
+			time.Sleep(every) // paces the samples
 		}
 		c.loseVoter(load, c.named(first.Primary))
 	})

@@ -48,7 +48,7 @@ func (c *Client) Promote(ctx context.Context, id uint64) error {
 	return err
 }
 
-// Remove removes a member for good.
+// Remove removes a member permanently.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
 	_, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberRemoveResponse, error) {
 		return server.MemberRemove(ctx, id)

@@ -9,7 +9,7 @@ import (
 )
 
 // PromoteWithoutEtcd is like Promote with force, but also begins a new term on a primary that is writing. It is for an
-// etcd that is lost for good: the new term outranks the record in any remains of it.
+// etcd that is permanently lost: the new term outranks the record in any remains of it.
 func (k *RoleKeeper) PromoteWithoutEtcd(ctx context.Context, dryRun bool) (Promotion, error) {
 	if !k.act(ctx) {
 		return Promotion{}, errors.New("the server is busy or stopping; try again")

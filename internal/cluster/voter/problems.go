@@ -107,7 +107,7 @@ func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string
 	repair := "open " + portsAfter(v.o.Address.Port()) + " between the servers; if most servers have lost their disks"
 	command := "geodns promote --new-etcd"
 	if silent := v.unheard(reports); len(silent) > 0 {
-		repair = "start or reconnect " + plain.Join(silent, "and") + "; only if they are lost for good"
+		repair = "start or reconnect " + plain.Join(silent, "and") + "; only if they are permanently lost"
 		command += " --force"
 	}
 	return fmt.Sprintf("%s, run %s on %s", repair, command, where)
