@@ -484,6 +484,9 @@ fleet:
   # fleet: Your name servers send each other messages, such as probe results. This name server
   # receives those messages on this IP:PORT. The default is the server's own address, with port 7946.
   servers: []
+  # If true, commands such as geodns drain work on every name server, because a secondary passes
+  # them to the primary. See control.md.
+  relay-commands: false
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See servers.md.
   etcd:

@@ -39,6 +39,8 @@ type Fleet struct {
 	// Servers lists all name servers, if they share this file (servers: []).
 	Servers []Member
 	Etcd    Etcd
+	// RelayCommands lets a secondary pass commands such as geodns drain to the primary (relay-commands: false).
+	RelayCommands bool
 	Membership
 }
 
@@ -57,6 +59,7 @@ func fleetSection(f *Fleet) field {
 		listOf("join", &f.Join, `["198.51.100.53:7946", "ns3.example.org:7946"]`, fleetPeer),
 		keys,
 		members("servers", &f.Servers),
+		boolean("relay-commands", &f.RelayCommands),
 		etcdSection(&f.Etcd),
 	)
 }

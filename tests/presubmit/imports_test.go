@@ -45,6 +45,7 @@ var mayImport = map[string][]string{
 	"internal/server/verified":  {"base/prefetch"},
 	"internal/base/prefetch":    nil,
 	"internal/base/child":       nil,
+	"internal/base/fleetkey":    nil,
 	"internal/dns/tsig":         {"dns/wire"},
 	"internal/dns/dnsclient":    {"dns/wire"},
 
@@ -133,7 +134,7 @@ var mayImport = map[string][]string{
 	"internal/owners":                    {"owners/aliases", "base/limit", "change/publish", "owners/settings", "change/zonedir", "steer/conditions", "steer/world"},
 	"internal/base/machine":              {},
 	"internal/cluster/rollcall":          {"base/lists", "config"},
-	"internal/cluster/voter":             {"base/atomicfile", "base/child", "base/due", "base/plain", "base/problem", "cluster/etcd", "cluster/fleet", "cluster/role", "config"},
+	"internal/cluster/voter":             {"base/fleetkey", "base/atomicfile", "base/child", "base/due", "base/plain", "base/problem", "cluster/etcd", "cluster/fleet", "cluster/role", "config"},
 	"internal/cluster/voter/embedded":    {"cluster/voter", "config"},
 	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control", "base/trust"},
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},

@@ -2,9 +2,7 @@ package voter
 
 import (
 	"crypto/ed25519"
-	"crypto/hkdf"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -14,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/fleetkey"
 	"geodns/internal/config"
 )
 
@@ -59,8 +58,7 @@ func (c *credentials) madeFor(keys []config.Secret, token string) bool {
 
 // authority derives the CA of a fleet key. Different releases must derive the same one.
 func authority(fleetKey config.Secret) (*x509.Certificate, ed25519.PrivateKey) {
-	seed, _ := hkdf.Key(sha256.New, fleetKey.Reveal(), nil, "geodns etcd CA", ed25519.SeedSize) // the length is valid
-	key := ed25519.NewKeyFromSeed(seed)
+	key := fleetkey.Etcd(fleetKey.Reveal())
 	public := key.Public().(ed25519.PublicKey)
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: fmt.Sprintf("geodns fleet %x", public[:8])},
