@@ -32,11 +32,46 @@ func threeServers(t *testing.T) (all []*machine) {
 	return all
 }
 
-// TestGit follows docs/servers.md. Only the packaged timer pulls, at its own pace.
+// These are the steps of the manual of release 1.2.0, which must keep working.
+const (
+	byHandOnFirst = `cd /etc/geodns; umask 022
+		geodns init example.org 192.0.2.10 --dnssec \
+			--server ns1=192.0.2.53@fra --server ns2=198.51.100.53@dub --server ns3=203.0.113.53@iad
+		mv geodns.yaml.new geodns.yaml
+		git init -b main; git remote add origin ns1:/srv/dns.git
+		git add .; git commit -m 'Serve example.org'; git push -u origin main
+		for host in ns2 ns3; do ssh $host install -m 640 -g geodns /dev/stdin /etc/geodns/fleet.key <fleet.key; done`
+	byHandOnOthers = `cd /etc/geodns; umask 022
+		git init -b main; git remote add origin ns1:/srv/dns.git
+		git fetch; git checkout -f main`
+	byHandOnAll = "systemctl restart geodns; systemctl enable --now geodns-pull.timer"
+)
+
+// adopt follows "Adopt this in an older fleet" in the clone on ns1.
+func adopt(t *testing.T, all []*machine) {
+	ns1 := all[0]
+	ns1.run(`sed -i 's/^ns? /ns?,192.0.2.53 /' .ssh/known_hosts; cd author
+		` + documentedIn(t, "servers.md", "Adopt this in an older fleet") + `
+		geodns tsig keygen deploy deploy.key; geodns seal deploy.key
+		echo 'keys: [{file: deploy.key.age}]' >>geodns.yaml
+		sed -i 's/^fleet:/&\n  relay-commands: true\n  etcd: {built-in: true}/' geodns.yaml
+		geodns init shop.example
+		git add .; git commit -qm adopt; git push -q`)
+	for _, m := range all {
+		m.run("geodns pull")
+	}
+	for _, m := range all {
+		m.await("geodns status || true", "^takeover +protected")
+		m.await("dig @self +short NS shop.example | wc -l", "^3$")
+		m.expect("geodns dnssec status example.org", "example.org")
+		m.expect("geodns join ns1:/srv/dns.git -o json </etc/geodns/fleet.key", `"changed": *false`)
+	}
+}
+
+// TestGit uses a fleet that was set up by hand. Only the packaged timer pulls, at its own pace.
 func TestGit(t *testing.T) {
 	all := threeServers(t)
 	ns1 := all[0]
-	recipe := func(heading string) string { return "REPO=ns1:/srv/dns.git\n" + documentedIn(t, "servers.md", heading) }
 	everywhere := func(what, script, pattern string) {
 		t.Helper()
 		start := time.Now()
@@ -52,12 +87,12 @@ func TestGit(t *testing.T) {
 		m.run(documented(t, "Install") + "fails systemctl is-enabled geodns-pull.timer; fails systemctl is-active geodns-pull.timer")
 	}
 	ns1.run("git init --bare -b main /srv/dns.git; git config --global user.name author; git config --global user.email author@example.org")
-	ns1.run(recipe("On ns1"))
+	ns1.run(byHandOnFirst)
 	for _, m := range all[1:] {
-		m.run(recipe("On ns2 and ns3"))
+		m.run(byHandOnOthers)
 	}
 	for _, m := range all {
-		m.run(recipe("On all three"))
+		m.run(byHandOnAll)
 	}
 	ns1.await("geodns promote", "ns1 is the primary now")
 	ns1.expect("git clone -q /srv/dns.git author; git -C author ls-files | xargs",
@@ -81,6 +116,8 @@ func TestGit(t *testing.T) {
 
 	good = push("sed -i /^bad/d zones/example.org.zone")
 	everywhere("its correction is served", state+"; geodns status -o json | fails grep 'has been failing'", `\A`+good+`\n192.0.2.2\z`)
+
+	adopt(t, all)
 
 	ns1.run("systemctl stop geodns-pull.timer geodns-pull geodns; chmod 600 /etc/geodns/fleet.key")
 	good = push("echo >>geodns.yaml")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -51,6 +52,8 @@ func buildAndRun(m *testing.M) int {
 type machine struct {
 	t   testing.TB
 	pid string
+	// halt switches the machine off. It can be called repeatedly.
+	halt func()
 }
 
 func boot(t testing.TB, address string) *machine {
@@ -58,12 +61,13 @@ func boot(t testing.TB, address string) *machine {
 	cmd := exec.Command("./machine", "boot", dir)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	m.must(cmd.Start())
+	m.halt = sync.OnceFunc(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := m.try("journalctl -n 40 -o cat -u 'geodns*'")
 			t.Log(log)
 		}
-		_, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()
+		m.halt()
 	})
 	m.eventually(func() error {
 		pid, _ := os.ReadFile(filepath.Join(dir, "pid"))
@@ -87,12 +91,17 @@ func serving(t testing.TB) *machine {
 func documented(t testing.TB, heading string) string { return documentedIn(t, "install.md", heading) }
 
 func documentedIn(t testing.TB, page, heading string) string {
+	return strings.ReplaceAll(blockIn(t, page, heading, "sh"), " && ", "\n") // bash -e ignores failures before &&
+}
+
+// blockIn returns the first block of a language below a heading.
+func blockIn(t testing.TB, page, heading, language string) string {
 	text, err := os.ReadFile("../../docs/" + page)
-	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindSubmatch(text)
+	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```" + language + "\n(.*?)```").FindSubmatch(text)
 	if block == nil {
-		t.Fatalf("no commands below %q: %v", heading, err)
+		t.Fatalf("no block of %s below %q: %v", language, heading, err)
 	}
-	return strings.ReplaceAll(string(block[1]), " && ", "\n") // bash -e ignores failures before &&
+	return string(block[1])
 }
 
 func (m *machine) must(err error) {
