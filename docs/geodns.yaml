@@ -2,6 +2,7 @@
 # that you change. The server reads /etc/geodns/geodns.yaml, or the file that --config names.
 #
 # A relative path starts at the directory of the configuration file. An unknown key is an error.
+# A file that holds a secret may be sealed with "geodns seal", except fleet.key-file. See secrets.md.
 # A key without a value keeps its default.
 
 # geodns answers over UDP and TCP on these addresses, each written as "IPv4:port" or "[IPv6]:port".

@@ -81,7 +81,7 @@ func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 func downloads(cfg *config.Config, stderr io.Writer) (jobs []*download.Job, err error) {
 	o := geography.Options(cfg)
 	u := &cfg.Geo.Update
-	key, err := licenceKey(u, stderr)
+	key, err := licenceKey(cfg, stderr)
 	for i, file := range o.Databases {
 		if source := databaseSource(u, i, key); err == nil && len(source.URLs) > 0 {
 			jobs = append(jobs, &download.Job{Source: source, File: file, Limit: download.MaxDatabase, Check: o.CheckDatabase})
@@ -99,11 +99,12 @@ func downloads(cfg *config.Config, stderr io.Writer) (jobs []*download.Job, err 
 }
 
 // licenceKey returns the MaxMind licence key, or "" if none is needed.
-func licenceKey(u *config.GeoUpdate, stderr io.Writer) (string, error) {
+func licenceKey(cfg *config.Config, stderr io.Writer) (string, error) {
+	u := &cfg.Geo.Update
 	if u.MaxMind == nil {
 		return "", nil
 	}
-	key, warnings, err := u.Key()
+	key, warnings, err := u.Key(cfg.Fleet)
 	for _, w := range warnings {
 		notef(stderr, "warning: %s\n", w.Message)
 	}

@@ -364,7 +364,7 @@ func (r *reader) checkDirectory(e *checkEntry) {
 
 func (r *reader) readPassword(e *checkEntry) {
 	key, file := join(e.prefix, "password-file"), e.passwordFile
-	if skips(r, key, file) {
+	if skipsSecret(r, key, file) {
 		e.Password = newSecret([]byte(hiddenSecret)) // an entry without networks is still reported
 		return
 	}

@@ -36,6 +36,7 @@ func load(r *reader) (*Config, error) {
 	}
 	c := parseWith(r, data)
 	if !r.unreadable {
+		readFleetKeys(r, &c.Fleet) // first, because they open the sealed files
 		r.checkFiles(c)
 		r.checkAddresses(c)
 		r.checkSources(c)
@@ -46,8 +47,8 @@ func load(r *reader) (*Config, error) {
 		r.resolveChecks(c, true)
 		r.readCookieSecrets(&c.Cookies)
 		checkFleet(r, c)
-		readFleetKeys(r, &c.Fleet)
 		readEtcdFiles(r, &c.Fleet.Etcd)
+		checkUnreadSecrets(r, c)
 		readReceivers(r, c.Notifications.Receivers)
 		c.Reread = r.reread
 	}
@@ -116,6 +117,7 @@ func parse(name string, data []byte) (*Config, *reader) {
 func parseWith(r *reader, data []byte) *Config {
 	r.places, r.failed = map[string]place{}, map[string]bool{}
 	c := Default()
+	r.fleet = &c.Fleet
 	c.Zones = r.resolvePath(c.Zones)
 	body := r.document(data)
 	r.unreadable = len(r.errs) > 0
@@ -179,7 +181,7 @@ func (r *reader) checkFile(key, file, remedy string) {
 	info, err := os.Stat(file)
 	switch {
 	case key == "tls.key" && isMissing(err): // see readSecret
-		r.failKey(key, "file not found; %s", remedy)
+		r.failKey(key, "file not found; %s", secretRemedy(r, file, remedy))
 	case err != nil:
 		r.failKey(key, "%s: %v", file, fileError(err, "file not found; "+remedy))
 	case !info.Mode().IsRegular():

@@ -118,7 +118,7 @@ func readEtcdFiles(r *reader, e *Etcd) {
 		return
 	}
 	r.warnSkippedCertificates(key, e.CertFile)
-	switch pair, err := e.Certificate(); {
+	switch pair, err := r.fleet.EtcdCertificate(); {
 	case err != nil:
 		r.failKey(key, "%s: %v; %s", e.CertFile, err, remedy)
 	case time.Now().After(pair.Leaf.NotAfter):
@@ -126,12 +126,17 @@ func readEtcdFiles(r *reader, e *Etcd) {
 	}
 }
 
-// Certificate reads the client certificate and its key.
-func (e *Etcd) Certificate() (tls.Certificate, error) {
+// EtcdCertificate reads the client certificate and its key.
+func (f *Fleet) EtcdCertificate() (tls.Certificate, error) {
+	e := &f.Etcd
 	chain, chainErr := os.ReadFile(e.CertFile)
 	key, keyErr := os.ReadFile(e.KeyFile)
 	if err := cmp.Or(chainErr, keyErr); err != nil {
 		return tls.Certificate{}, err
+	}
+	key, err := f.Unseal(key)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("%s %w", e.KeyFile, err)
 	}
 	return tls.X509KeyPair(bulk.Decode(chain), bulk.Decode(key))
 }

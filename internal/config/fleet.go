@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/base64"
+	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
+
+	"geodns/internal/base/bulk"
 )
 
 const (
@@ -146,23 +149,48 @@ func NewFleetKey() string {
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// readFleetKeys reads the key file, which has one key per line.
+// fleetKeyRemedy never suggests a new key, with which a member would be cut off from the others.
+const fleetKeyRemedy = "copy the key file from another member of the fleet, or install it with geodns join"
+
 func readFleetKeys(r *reader, f *Fleet) {
-	const key, remedy = "fleet.key-file", `generate a key with "geodns fleet keygen"`
-	data, ok := r.secretFile(key, f.KeyFile, remedy)
+	const key = "fleet.key-file"
+	if isSealedFile(f.KeyFile) {
+		r.failKey(key, "%s is sealed, but the key that opens sealed files must be plain; %s", f.KeyFile, fleetKeyRemedy)
+		return
+	}
+	data, ok := r.secretFile(key, f.KeyFile, fleetKeyRemedy)
+	if !ok {
+		return
+	}
+	var err error
+	if f.Keys, err = parseFleetKeys(f.KeyFile, data); err != nil {
+		r.failKey(key, "%v", err)
+	}
+}
+
+// ReadFleetKeys reads a fleet's key file without a configuration.
+func ReadFleetKeys(file string) ([]Secret, error) {
+	data, err := readSmallFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, fileError(err, "file not found; "+fleetKeyRemedy))
+	}
+	return parseFleetKeys(file, bulk.Decode(data))
+}
+
+// parseFleetKeys parses a key file, which has one key per line.
+func parseFleetKeys(file string, data []byte) (keys []Secret, err error) {
 	for number, line := range contentLines(data) {
 		secret, err := base64.StdEncoding.DecodeString(line)
 		switch {
 		case strings.Contains(line, "\x00"):
-			r.failKey(key, "%s is binary, or mixes UTF-16 with other text; save it as UTF-8", f.KeyFile)
-			return
+			return nil, fmt.Errorf("%s is binary, or mixes UTF-16 with other text; save it as UTF-8", file)
 		case err != nil || len(secret) != FleetKeySize:
-			r.failKey(key, "%s:%d: expected %d bytes in base64; %s", f.KeyFile, number, FleetKeySize, remedy)
-			return
+			return nil, fmt.Errorf("%s:%d: expected %d bytes in base64; %s", file, number, FleetKeySize, fleetKeyRemedy)
 		}
-		f.Keys = append(f.Keys, newSecret(secret))
+		keys = append(keys, newSecret(secret))
 	}
-	if n := len(f.Keys); ok && (n < 1 || n > maxFleetKeys) {
-		r.failKey(key, "%s has %d keys; expected one, or up to %d during a rotation; %s", f.KeyFile, n, maxFleetKeys, remedy)
+	if n := len(keys); n < 1 || n > maxFleetKeys {
+		return nil, fmt.Errorf("%s has %d keys; expected one, or up to %d during a rotation; %s", file, n, maxFleetKeys, fleetKeyRemedy)
 	}
+	return keys, nil
 }

@@ -20,7 +20,7 @@ func TestFleet(t *testing.T) {
 		{valid, "\ufeff# new\r\n" + key + "\r\n\r\n", ""},
 		{valid, "", "has 0 keys"},
 		{valid, strings.Repeat(key+"\n", 5), "has 5 keys"},
-		{valid, key + "\n" + key[4:], `k:2: expected 32 bytes in base64; generate a key with "geodns fleet keygen"`},
+		{valid, key + "\n" + key[4:], `k:2: expected 32 bytes in base64; copy the key file from another member of the fleet`},
 		{valid, key + "\n\xff\xfeY\x00W\x00", "UTF-16"},
 		{strings.TrimPrefix(valid, "site: lon\n"), key, "needs a site"},
 		{"site: lon\nfleet: {key-file: k}", key, "listen is missing"},

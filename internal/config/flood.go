@@ -60,7 +60,7 @@ func (r *reader) readCookieSecrets(c *Cookies) {
 	for number, line := range contentLines(data) {
 		secret, err := hex.DecodeString(line)
 		if err != nil || len(secret) != 16 {
-			r.failKey(key, "%s:%d: expected 32 hexadecimal digits; %s", c.SecretFile, number, remedy)
+			r.failKey(key, "%s:%d: expected 32 hexadecimal digits; %s", c.SecretFile, number, secretRemedy(r, c.SecretFile, remedy))
 		}
 		c.Secrets = append(c.Secrets, newSecret(secret))
 	}

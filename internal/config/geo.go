@@ -65,11 +65,21 @@ func (g *Geo) HasFiles() bool {
 	return len(g.Databases) > 0 || g.Networks != "" || g.Whois != "" || len(g.Feeds) > 0
 }
 
-// Key reads the licence key from KeyFile. Load skips that file, so the server does not need access
-// to it.
-func (u *GeoUpdate) Key() (_ Secret, warnings Errors, err error) {
-	r := reader{name: u.KeyFile}
-	data, err := r.readSecret("geo.update.key-file", u.KeyFile, "save your MaxMind licence key in this file")
+const (
+	licenceSetting = "geo.update.key-file"
+	licenceRemedy  = "save your MaxMind licence key in this file"
+)
+
+// Key reads the licence key from KeyFile. Load does not need that file, so the server does not need access
+// to it. The fleet's key is read only if the file is sealed.
+func (u *GeoUpdate) Key(fleet Fleet) (_ Secret, warnings Errors, err error) {
+	if fleet.KeyFile != "" && isSealedFile(u.KeyFile) {
+		if fleet.Keys, err = ReadFleetKeys(fleet.KeyFile); err != nil {
+			return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s is sealed, and needs %w", u.KeyFile, err)
+		}
+	}
+	r := reader{name: u.KeyFile, fleet: &fleet}
+	data, err := r.readSecret(licenceSetting, u.KeyFile, licenceRemedy)
 	if err != nil {
 		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %w", err)
 	}

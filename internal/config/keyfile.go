@@ -20,8 +20,8 @@ const maxKeyFile = 64 << 10
 
 const missingKeyHint = "generate one with geodns tsig keygen and make it readable only by the server"
 
-// secretFile reads a file that holds secrets. remedy is shown if the file is missing. It returns false
-// without an error if no file is set.
+// secretFile reads a file that holds secrets, and may be sealed. remedy is shown if a single server lacks the file.
+// It returns false without an error if no file is set.
 func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 	if file == "" {
 		return nil, false
@@ -35,15 +35,19 @@ func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 
 // readSecret does not name a missing file, because the name may be a secret pasted in by mistake.
 func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
-	if skips(r, key, file) {
+	if skipsSecret(r, key, file) {
 		return nil, errSkipped
 	}
 	data, err := readSmallFile(file)
 	switch {
 	case isMissing(err):
-		return nil, errors.New("file not found; " + remedy)
+		return nil, errors.New("file not found; " + secretRemedy(r, file, remedy))
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, fileError(err, ""))
+	}
+	data, err = r.fleet.Unseal(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	r.checkSecretFile(key, file)
 	return bulk.Decode(data), nil
@@ -95,7 +99,7 @@ func (r *reader) keysOfFile(all []keyAt, e *keyEntry) []keyAt {
 		return all
 	}
 	if len(found) == 0 {
-		r.failKey(key, "%s: contains no key; generate one with geodns tsig keygen", file)
+		r.failKey(key, "%s: contains no key; %s", file, secretRemedy(r, file, "generate one with geodns tsig keygen"))
 	}
 	for _, k := range found {
 		name, err := keyName(k.name)

@@ -153,7 +153,7 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 		switch {
 		case e.file == "":
 			all = r.inlineKey(all, e, withFiles)
-		case withFiles && !skips(r, e.prefix+".file", e.file):
+		case withFiles && !skipsSecret(r, e.prefix+".file", e.file):
 			all = r.keysOfFile(all, e)
 		default:
 			known = false
@@ -217,7 +217,9 @@ func keyName(s string) (string, error) {
 // secret decodes a base64 secret. key and file, which may be empty, are used only in error
 // messages.
 func (r *reader) secret(key, file, s string) Secret {
+	remedy := "generate a 32-byte secret with geodns tsig keygen"
 	if file != "" {
+		remedy = secretRemedy(r, file, remedy)
 		file += ": "
 	}
 	b, err := base64.StdEncoding.DecodeString(s)
@@ -228,7 +230,7 @@ func (r *reader) secret(key, file, s string) Secret {
 			"%snot valid base64: invalid character at position %d (value not shown); copy the whole value from the key file",
 			file, int64(corrupt)+1)
 	case len(b) < minSecret:
-		r.failKey(key, "%ssecret is too short (%d bytes); generate a 32-byte secret with geodns tsig keygen", file, len(b))
+		r.failKey(key, "%ssecret is too short (%d bytes); %s", file, len(b), remedy)
 	case len(b) < goodSecret:
 		r.warnKey(key, "%ssecret is weak (%d bytes); generate a 32-byte secret with geodns tsig keygen", file, len(b))
 	}

@@ -25,6 +25,8 @@ func skips(r *reader, key, file string) bool {
 		}
 	}
 	switch {
+	case isMissing(err) && comesSealed(r, file):
+		return false // it belongs in git, so the servers would lack it too
 	case isMissing(err):
 		skip(r, key, "not found on this machine")
 	case errors.Is(err, fs.ErrPermission):
@@ -33,6 +35,11 @@ func skips(r *reader, key, file string) bool {
 		return false
 	}
 	return true
+}
+
+// skipsSecret is like skips for a file that may be sealed.
+func skipsSecret(r *reader, key, file string) bool {
+	return skips(r, key, file) || skipsSealed(r, key, file)
 }
 
 func skip(r *reader, key, why string) {

@@ -38,7 +38,7 @@ func TestMaxMindKey(t *testing.T) {
 		if err := os.WriteFile("key", []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		key, _, err := (&GeoUpdate{KeyFile: "key"}).Key()
+		key, _, err := (&GeoUpdate{KeyFile: "key"}).Key(Fleet{})
 		if (err == nil) != valid || (valid && string(key.Reveal()) != "Ab_01_mmk") {
 			t.Errorf("%q gives the key %q and the error %v; want it to be valid: %t", text, key.Reveal(), err, valid)
 		}

@@ -46,6 +46,9 @@ func confidential(secret string) bool {
 }
 
 func (r *reader) checkSecretFile(key, file string) {
+	if isSealedFile(file) {
+		return
+	}
 	r.checkMode(key, file, "%s is accessible to all local users; run \"chmod o= %[1]s\" and chgrp it to the server's group", file)
 }
 

@@ -37,6 +37,8 @@ type reader struct {
 	checks []checkEntry
 	// reread lists the files whose contents take effect at a reload.
 	reread []string
+	// fleet is the section whose keys open sealed files.
+	fleet *Fleet
 	// noSecrets is set if the files that only the server needs may be absent. skipped lists those that are.
 	noSecrets bool
 	skipped   Errors

@@ -156,7 +156,7 @@ func (d *instance) prepare() (err error) {
 		d.geography = &geography.Data{TableKeeper: d.shared.geography, Files: cfg.Geo, Log: d.Log, Config: d.Settings.Config}
 		return nil
 	}
-	if err := d.shared.certificates.Open(cfg.TLS, d.Log); err != nil {
+	if err := d.shared.certificates.Open(cfg, d.Log); err != nil {
 		return err
 	}
 	if d.geography, err = geography.Open(cfg, d.Log); err != nil && d.fatalDuringUpgrade(err) == nil {

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role"},
+	"cmd/geodns":      {"cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -46,6 +46,7 @@ var mayImport = map[string][]string{
 	"internal/base/prefetch":    nil,
 	"internal/base/child":       nil,
 	"internal/base/fleetkey":    nil,
+	"internal/base/sealed":      {"base/bulk", "base/fleetkey"},
 	"internal/dns/tsig":         {"dns/wire"},
 	"internal/dns/dnsclient":    {"dns/wire"},
 
@@ -121,7 +122,7 @@ var mayImport = map[string][]string{
 	"internal/base/due":             nil,
 	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/problem", "control", "transfer", "transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "cluster/fleet", "steer/monitor", "steer/world", "steer/report"},
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "control", "steer/world"},
-	"internal/config":               {"base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
+	"internal/config":               {"base/fleetkey", "base/sealed", "base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
 
 	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
@@ -151,6 +152,7 @@ var mayImport = map[string][]string{
 	"internal/daemon/process":            {"base/due", "config", "server"},
 	"internal/operate/admin":             {"base/due", "base/osfile", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/cached", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet", "base/trust", "base/child"},
+	"internal/tools/seal":                {"base/atomicfile", "base/bulk", "base/child", "base/fleetkey", "base/lists", "base/osfile", "base/sealed", "config"},
 	"internal/tools/backup":              {"base/atomicfile", "config", "control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},
 	"internal/operate/offline":           {"base/machine", "cluster/rollcall", "server", "change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake", "base/child"},

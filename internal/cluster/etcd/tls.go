@@ -43,7 +43,7 @@ func (c *Client) verify(host string, chain []*x509.Certificate) error {
 // certificate reads the client certificate. Its errors omit the original text, which may quote a key that was
 // pasted in place of its path.
 func (c *Client) certificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	pair, err := c.fleet().Etcd.Certificate()
+	pair, err := c.fleet().EtcdCertificate()
 	if unread, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, fmt.Errorf("the server's user cannot read cert-file or key-file: %w", unread.Err)
 	} else if err != nil {

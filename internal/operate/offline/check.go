@@ -268,7 +268,7 @@ func (c *configCheck) certificate(cfg *config.Config) {
 	if slices.ContainsFunc(cfg.Skipped, func(e config.Error) bool { return strings.HasPrefix(e.Key, "tls.") }) {
 		return
 	}
-	cert, err := certs.Load(cfg.TLS)
+	cert, err := certs.Load(cfg)
 	wrong, _ := errors.AsType[config.Errors](err)
 	for _, e := range wrong {
 		c.found = append(c.found, fileFinding(e.File, e.Line, e.Column, zonefile.Error, rule, e.Message))

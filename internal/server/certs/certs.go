@@ -35,15 +35,17 @@ type Current struct {
 
 // Load reads the configured certificate and key. It returns nil if no listener
 // uses them. Errors have type config.Errors.
-func Load(c config.TLS) (*tls.Certificate, error) {
+func Load(cfg *config.Config) (*tls.Certificate, error) {
+	c := &cfg.TLS
 	if !c.InUse() {
 		return nil, nil
 	}
-	chain, err := readPEM(c.Certificate, "CERTIFICATE", "the server's certificate in PEM format, followed by any intermediate certificates")
+	chain, err := readPEM(nil, c.Certificate, "CERTIFICATE",
+		"the server's certificate in PEM format, followed by any intermediate certificates")
 	if err != nil {
 		return nil, err
 	}
-	key, err := readPEM(c.Key, "PRIVATE KEY", "an unencrypted private key in PEM format")
+	key, err := readPEM(&cfg.Fleet, c.Key, "PRIVATE KEY", "an unencrypted private key in PEM format")
 	if err != nil {
 		return nil, err
 	}
@@ -65,8 +67,8 @@ func fileError(file, format string, args ...any) error {
 }
 
 // readPEM returns a file's PEM blocks of the given kind. The last argument describes the expected
-// contents in errors.
-func readPEM(file, kind, what string) ([]byte, error) {
+// contents in errors. fleet opens a sealed file, and is nil for a public one.
+func readPEM(fleet *config.Fleet, file, kind, what string) ([]byte, error) {
 	fail := func(format string, args ...any) ([]byte, error) {
 		return nil, fileError(file, "%s; it must contain %s", fmt.Sprintf(format, args...), what)
 	}
@@ -81,6 +83,11 @@ func readPEM(file, kind, what string) ([]byte, error) {
 		return fail("cannot read file: %v", err)
 	case len(rest) > maxPEM:
 		return fail("file exceeds %d bytes", maxPEM)
+	}
+	if fleet != nil {
+		if rest, err = fleet.Unseal(rest); err != nil {
+			return nil, fileError(file, "the file %v", err)
+		}
 	}
 	var out []byte
 	seen := ""
@@ -128,13 +135,13 @@ func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
 }
 
 // Open loads the certificate at startup.
-func (c *Current) Open(cfg config.TLS, log *slog.Logger) error {
+func (c *Current) Open(cfg *config.Config, log *slog.Logger) error {
 	cert, err := Load(cfg)
 	if err != nil {
 		return err
 	}
-	logValidity(log, cfg, cert)
-	c.uses.Store(&cfg)
+	logValidity(log, cfg.TLS, cert)
+	c.uses.Store(new(cfg.TLS))
 	c.current.Store(cert)
 	return nil
 }

@@ -18,7 +18,7 @@ func (c *Current) Reload(s *server.Server, log *slog.Logger, r *control.Reload, 
 		r.Warnings = append(r.Warnings, text+": "+err.Error())
 	}
 	old := c.current.Load()
-	cert, err := Load(cfg.TLS)
+	cert, err := Load(cfg)
 	switch {
 	case err == nil:
 		c.refused.Store(nil)

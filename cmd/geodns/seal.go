@@ -1,0 +1,102 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/fleetkey"
+	"geodns/internal/tools/seal"
+)
+
+func newSeal() *cobra.Command {
+	return &cobra.Command{
+		Use:   "seal FILE...",
+		Short: "Encrypt secret files for the servers, so that they can go into git",
+		Long: `Seal writes FILE.age, which only the fleet's key opens. Commit that file, and name
+it in geodns.yaml in place of FILE. An older FILE.age is replaced.
+
+Sealing needs no secret. It reads the public keys from fleet.recipients, in the
+directory of FILE or above it.`,
+		Example: "  geodns seal chat.secret",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("specify the files to seal")
+			}
+			return nil
+		},
+		RunE: runSeal,
+	}
+}
+
+func runSeal(cmd *cobra.Command, files []string) (result error) {
+	w := newPrinter(cmd.OutOrStdout())
+	for _, file := range files {
+		written, warnings, err := seal.File(file)
+		if err != nil {
+			result = printFileError(cmd.ErrOrStderr(), fmt.Errorf("%s: %w", cmd.CommandPath(), err))
+			continue
+		}
+		w.printf("wrote %s; commit it, and name it in geodns.yaml\n", written)
+		for _, text := range warnings {
+			notef(cmd.ErrOrStderr(), "warning: %s\n", text)
+		}
+	}
+	return failedIf(result != nil, w.err)
+}
+
+func newFleetPublic() *cobra.Command {
+	return &cobra.Command{
+		Use:   "public",
+		Short: "Write fleet.recipients from fleet.key, and print the deploy keys",
+		Long: `Run this in your clone, beside geodns.yaml and fleet.key, and commit the result.
+
+It writes fleet.recipients, and seals the .age files again for the keys that are
+now in fleet.key. It needs no plain file for that. It prints one deploy key for
+each key, and all other text on standard error.`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := seal.Publish()
+			if err != nil {
+				return err
+			}
+			stderr := cmd.ErrOrStderr()
+			notef(stderr, "wrote %s; commit it\n", fleetkey.RecipientsFile)
+			for _, file := range p.Resealed {
+				notef(stderr, "sealed %s again; commit it\n", file)
+			}
+			notef(stderr, "Give each of these deploy keys read-only access to the repository:\n")
+			w := newPrinter(cmd.OutOrStdout())
+			for _, key := range p.DeployKeys {
+				w.printf("%s\n", key)
+			}
+			adviseRotation(stderr, p)
+			for _, err := range p.Unopened {
+				notef(stderr, "warning: %s\n", err.Error())
+			}
+			return w.err
+		},
+	}
+}
+
+// adviseRotation says what an old key still gives access to.
+func adviseRotation(stderr io.Writer, p seal.Publication) {
+	when := "now"
+	switch {
+	case len(p.DeployKeys) > 1:
+		when = "after you have removed that key" // until then, it would open the new secrets too
+		notef(stderr, "They are in the order of fleet.key. When you remove the old key, run this again, and revoke its deploy key.\n")
+	case p.Retired:
+		notef(stderr, "A key was removed. Revoke its deploy key: any geodns-deploy key of the repository but the one above.\n")
+	default:
+		return
+	}
+	if len(p.Sealed) == 0 {
+		return
+	}
+	notef(stderr, "The old key still opens these files in git's history. If it was stolen, replace their secrets %s:\n", when)
+	for _, file := range p.Sealed {
+		notef(stderr, "  %s\n", file)
+	}
+}

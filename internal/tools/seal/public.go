@@ -1,0 +1,88 @@
+package seal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/sealed"
+	"geodns/internal/config"
+)
+
+// Publication is the result of Publish.
+type Publication struct {
+	DeployKeys []string // in the order of the key file
+	// Retired is set if a key has left the recipients.
+	Retired bool
+	// Sealed lists all sealed files, and Resealed those that were written again.
+	Sealed, Resealed []string
+	// Unopened has an error for each file that none of the keys opens.
+	Unopened []error
+}
+
+// Publish makes the recipients and the sealed files in and below the current directory follow the key file there.
+func Publish() (Publication, error) {
+	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
+		return Publication{}, errors.New("found no " + keyFile + " here; run this beside geodns.yaml in your clone, " +
+			"and copy the key there from a member of the fleet")
+	}
+	secrets, err := config.ReadFleetKeys(keyFile)
+	if err != nil {
+		return Publication{}, err
+	}
+	keys := lists.Map(secrets, config.Secret.Reveal)
+	before, _ := sealed.ReadRecipients(fleetkey.RecipientsFile) // this command repairs a lost or damaged file
+	p := Publication{
+		DeployKeys: lists.Map(keys, fleetkey.DeployLine),
+		Retired:    !sealed.RecipientsOf(keys).Includes(before),
+	}
+	err = filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != "." && isForeign(path):
+			return fs.SkipDir
+		case entry.Type().IsRegular() && strings.HasSuffix(path, sealed.Suffix):
+			return p.reseal(path, keys)
+		}
+		return nil
+	})
+	if err != nil {
+		return Publication{}, err
+	}
+	// This comes last, so that a run after a failure still sees which key has left.
+	return p, replace(fleetkey.RecipientsFile, []byte(fleetkey.Recipients(keys...)))
+}
+
+// isForeign reports whether a directory belongs to git, or to another fleet.
+func isForeign(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, fleetkey.RecipientsFile))
+	return err == nil || filepath.Base(dir) == ".git"
+}
+
+// reseal seals a file for exactly these keys. It leaves alone a file that is, because each sealing gives other bytes.
+func (p *Publication) reseal(path string, keys [][]byte) error {
+	file, err := os.ReadFile(path)
+	if err != nil || !sealed.Is(file) {
+		return err
+	}
+	p.Sealed = append(p.Sealed, path)
+	to := sealed.RecipientsOf(keys)
+	secret, err := sealed.Open(file, keys)
+	switch {
+	case errors.Is(err, sealed.ErrForeign):
+		p.Unopened = append(p.Unopened, fmt.Errorf("%s is sealed for a key that is not in %s; "+
+			"add that key and run this again, or seal the plain file with geodns seal", path, keyFile))
+	case err != nil:
+		p.Unopened = append(p.Unopened, fmt.Errorf("%s %w", path, err))
+	case !to.Match(file):
+		p.Resealed = append(p.Resealed, path)
+		return write(path, secret, to)
+	}
+	return nil
+}
