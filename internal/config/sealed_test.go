@@ -52,7 +52,8 @@ func TestEverySecretSettingIsKnown(t *testing.T) {
 	others := strings.Fields(`fleet.key-file
 		checks.ca-file checks.file checks.server-key checks.password fleet.etcd.ca-file fleet.etcd.cert-file
 		dnstap.file geo.feeds.file limits.zone-file zone.file keys.secret
-		catalog.consume.key catalog.consume.primaries.key secondary.key secondary.primaries.key transfer.notify.key zone.updates.key`)
+		catalog.consume.key catalog.consume.primaries.key secondary.key secondary.primaries.key
+		transfer.notify.key zone.transfer.notify.key zone.updates.key`)
 	want := slices.Concat(others, slices.Collect(maps.Keys(secretSettings)))
 	suspect := regexp.MustCompile(`(file|key|secret|password|token|credentials)$`)
 	for _, name := range settingNames("", aMapping(schema(Default()))) {

@@ -32,7 +32,7 @@ func TestSecretSavedOnWindows(t *testing.T) {
 		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := new(reader).readSecret("password-file", file, ""); string(got) != "pw\n" {
+		if got, err := (&reader{fleet: &Fleet{}}).readSecret("password-file", file, ""); string(got) != "pw\n" {
 			t.Errorf("%q was read as %q, %v, want pw", saved, got, err)
 		}
 	}
