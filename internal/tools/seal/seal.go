@@ -39,7 +39,8 @@ func File(path string) (written string, warnings []string, err error) {
 		return "", nil, err
 	}
 	if filepath.Base(path) == keyFile || hasFleetKey(secret, to) {
-		return "", nil, fmt.Errorf("%s holds the fleet's key, which opens sealed files; keep it out of git, and install it with geodns join", path)
+		return "", nil, fmt.Errorf("%s holds the fleet's key, which opens sealed files; "+
+			"keep it out of git, and install it with geodns join", path)
 	}
 	written = path + sealed.Suffix
 	if err := write(written, secret, to); err != nil {
