@@ -245,3 +245,16 @@ func TestPullJudgesTheChange(t *testing.T) {
 	term.expect(`git pull -q && push 'sed -i "2a new A 192.0.2.7" $zone' && pull && current`, "...")
 	term.rejects(`push 'echo "new MX 1 gone" >> $zone'`, "is rejected.*example.org.zone:8:")
 }
+
+func TestPullStrictAndJSON(t *testing.T) {
+	term := newPullTerminal(t)
+	term.refuses("pull --strict", "no server is running that could accept it")
+	term.serve()
+	term.expect(`push 'sed -i s/2.1$/2.2/ $zone'; pull --strict -o json`, `"changed": true,`+"\n"+`"broken-all": 0,`+"\n...")
+	term.expect("pull -o json", `"changed": false,`+"\n"+`"reloaded": false,`+"\n...")
+	// The refusal counts even if an earlier pull has brought the commit.
+	term.accepts(`push 'git rm -q $zone; mkdir zones; touch zones/.gitkeep'`)
+	term.refuses("pull --strict", "refuses the change or removal of .*example.org.zone")
+	term.expect("pull -o json", `"broken-all": 1,`+"\n...")
+	term.expect("geodns reload --force --config $config && pull --strict", "...")
+}

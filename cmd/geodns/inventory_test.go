@@ -28,6 +28,8 @@ import (
 	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/review"
 	"geodns/internal/resolver/explain"
+	"geodns/internal/tools/join"
+	"geodns/internal/tools/pull"
 	"geodns/tests/suite"
 )
 
@@ -207,7 +209,7 @@ func jsonFields() []string {
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
 		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": backupResult{},
-		"test": testReport{}, "diff": review.Diff{},
+		"test": testReport{}, "diff": review.Diff{}, "join": join.Result{}, "pull": pull.Result{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)
 	}

@@ -17,7 +17,8 @@ import (
 
 func newPull() *cobra.Command {
 	var job pull.Job
-	var user string
+	var user, output string
+	var strict bool
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "pull",
@@ -29,10 +30,17 @@ never discarded. After a failure, geodns status says why. See docs/servers.md#zo
 Checking the files and reloading the server may each take up to 30 minutes. If you give
 --timeout, your value replaces the 30 minutes.
 
+A pull succeeds even if the server then refuses a zone file, for example because it deletes
+too many records. With --strict, the exit code is 1 for as long as the server refuses one, or
+is not running. In a fleet, only the primary loads zone files.
+
 With --every, the command keeps pulling until SIGTERM or SIGINT, also after a failure. It
 prints only what differs from the previous pull. Use it where there is no systemd timer.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := checkOutput(output); err != nil {
+				return err
+			}
 			if job.GitTimeout <= 0 {
 				return usagef("--timeout must be positive")
 			}
@@ -51,14 +59,18 @@ prints only what differs from the previous pull. Use it where there is no system
 				job.User, _ = userIDs("geodns") // only the packages create it
 			}
 			if cmd.Flags().Changed("every") {
+				if strict || output == "json" {
+					return usagef("--every cannot be combined with --strict or -o json")
+				}
 				return pullEvery(cmd, every)
 			}
-			job.Note = func(text string) { notef(cmd.OutOrStdout(), "%s\n", text) }
-			return job.Run(cmd.Context())
+			return pullOnce(cmd, &job, output == "json", strict)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
+	addOutputFlag(cmd, &output)
+	flags.BoolVar(&strict, "strict", false, "also fail if the server refuses a zone file, or is not running")
 	flags.DurationVar(&every, "every", 0, "keep running, and pull again this `DURATION` after each pull, such as 1m (from 1s to 24h)")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
 		"set three time limits to this `DURATION`: the limit for the file check (default: 30m), "+
@@ -67,6 +79,27 @@ prints only what differs from the previous pull. Use it where there is no system
 		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
 			"and \"root\" for any other configuration")
 	return cmd
+}
+
+func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {
+	notes := []string{}
+	job.Note = func(text string) { notef(cmd.OutOrStdout(), "%s\n", text) }
+	if asJSON {
+		job.Note = func(text string) { notes = append(notes, text) }
+	}
+	err := job.Run(cmd.Context())
+	if needsResult := asJSON || strict; err != nil || !needsResult {
+		return err
+	}
+	result, err := job.Result(cmd.Context())
+	if err == nil && asJSON {
+		result.Notes = notes
+		err = encode(cmd.OutOrStdout(), result)
+	}
+	if err == nil && strict {
+		return result.Refusal()
+	}
+	return err
 }
 
 func pullEvery(cmd *cobra.Command, pause time.Duration) error {

@@ -49,7 +49,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.SuggestionsMinimumDistance = 2
 	addSection(root, "start", "Set up and run a server:",
-		newDemo(), newInit(), newImport(), newServe(), newUpgrade(), newBackup())
+		newDemo(), newInit(), newJoin(), newImport(), newServe(), newUpgrade(), newBackup())
 	addSection(root, "change", "Check and apply changes:",
 		newCheck(), newTest(), newDiff(), newReload(), newPull(), newZone())
 	addSection(root, "inspect", "Find out what is happening:",

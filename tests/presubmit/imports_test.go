@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role"},
+	"cmd/geodns": {"cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -175,7 +175,8 @@ var mayImport = map[string][]string{
 	"tests/moving":                       nil,
 	"internal/tools/migrate/route53":     {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "tools/migrate"},
 
-	"internal/tools/pull": {"base/child", "change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "base/problem", "change/gitdir", "config", "operate/offline", "control"},
+	"internal/tools/join": {"base/atomicfile", "base/bulk", "base/child", "base/due", "base/fleetkey", "base/lists", "base/osfile", "base/plain", "cluster/rollcall", "config", "control", "operate/offline", "tools/pull"},
+	"internal/tools/pull": {"base/bulk", "base/fleetkey", "base/lists", "base/child", "change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "base/problem", "change/gitdir", "config", "operate/offline", "control"},
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},

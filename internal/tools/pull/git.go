@@ -72,7 +72,11 @@ func (r repository) fetch(ctx context.Context) (string, error) {
 	_ = os.Remove(filepath.Join(r.dir, "refs", "worktree", "geodns-reloaded"))
 	// systemd would kill a garbage collection in the background.
 	if _, err := r.git(ctx, "-c", "gc.autoDetach=false", "fetch", "--quiet", "--prune", "--no-tags"); err != nil {
-		return "", failure{fmt.Sprintf("cannot fetch (%v)", err), "check the remote and the credentials with git fetch in " + r.top}
+		remedy := "check the remote and the credentials with git fetch in " + r.top
+		if r.joined() {
+			remedy += "; if the git server has a new host key, run geodns join again with --host-key"
+		}
+		return "", failure{fmt.Sprintf("cannot fetch (%v)", err), remedy}
 	}
 	commit, err := r.git(ctx, "rev-parse", "--verify", "@{upstream}")
 	if failed, ok := errors.AsType[gitError](err); ok && !failed.timedOut {

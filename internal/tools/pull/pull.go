@@ -39,6 +39,8 @@ type Job struct {
 	zones string
 	// warnings are those of the reload. They are printed last, because acceptHeld may remove their cause.
 	warnings []string
+	// changed and reloaded are for Result.
+	changed, reloaded bool
 }
 
 // Run pulls, and records the result for the status. It waits for any other run to end.
@@ -90,6 +92,9 @@ func (j *Job) settings() (*config.Config, error) {
 
 // update fetches, checks and fast-forwards.
 func (j *Job) update(ctx context.Context) error {
+	if err := j.followFleetKey(); err != nil {
+		return err
+	}
 	commit, err := j.fetch(ctx)
 	if err != nil {
 		return err
@@ -109,6 +114,7 @@ func (j *Job) update(ctx context.Context) error {
 	if err := j.fastForward(context.WithoutCancel(ctx), commit, local); err != nil {
 		return err
 	}
+	j.changed = true
 	j.Note(fmt.Sprintf("checked out commit %.8s", commit))
 	return j.recordAccepted(commit)
 }

@@ -79,6 +79,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	if len(res.Keys) > 0 {
 		j.Note("configuration changed: " + strings.Join(res.Keys, ", "))
 	}
+	j.reloaded = true
 	j.warnings = res.Warnings
 	return atomicfile.Replace(record, nil, atomicfile.Bytes([]byte(inputs)))
 }

@@ -1,0 +1,121 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"geodns/internal/tools/join"
+)
+
+// maxKeyInput is far more than fleet.key needs, and ends an input that never would.
+const maxKeyInput = 64 << 10
+
+func newJoin() *cobra.Command {
+	job := join.Job{Config: defaultConfig}
+	var output, hostKey string
+	cmd := &cobra.Command{
+		Use:   "join URL",
+		Short: "Make this machine a member of a fleet",
+		Long: `Join sets up a freshly installed server from the git repository at URL, and the fleet's key
+on standard input. It clones the repository into /etc/geodns, checks the files, starts the
+server and the pull timer, and says what the fleet is waiting for. Run it as root on every
+server, in any order. See docs/servers.md.
+
+A second run changes nothing. If the input shares a key with the installed fleet.key, join
+installs it and reloads the server, which is one step of a key rotation. Join never
+overwrites files of your own, and a failure leaves the machine as it was.
+
+Over SSH, join uses root's own keys and a deploy key that it derives from the fleet's key.
+That deploy key must be read-only. Join verifies the git server with --host-key, or else
+with root's known_hosts. Otherwise it prints the host key that it has accepted. Later pulls
+accept no other host key.`,
+		Example: "  geodns join git@git.example:dns.git < fleet.key",
+		Args:    exactly(1, "expected the URL of the git repository"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			job.URL = args[0]
+			if err := checkOutput(output); err != nil {
+				return err
+			}
+			if err := join.CheckURL(job.URL); err != nil {
+				return usageError{err}
+			}
+			if job.HostKey, err = join.ParseHostKey(hostKey); err != nil {
+				return usagef("--host-key is invalid: %w", err)
+			}
+			if job.KeyFile, err = readKeyInput(cmd.InOrStdin()); err != nil {
+				return err
+			}
+			if os.Geteuid() != 0 {
+				return errors.New("only root can set up the server; run the command as root")
+			}
+			if job.User, err = userIDs("geodns"); err != nil {
+				return fmt.Errorf("%w; install the geodns package, which creates the user and the service", err)
+			}
+			// SIGHUP comes when the SSH session is lost.
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+			defer stop()
+			result, err := job.Run(ctx)
+			if err != nil {
+				return err
+			}
+			if output == "json" {
+				return encode(cmd.OutOrStdout(), result)
+			}
+			return printJoined(newPrinter(cmd.OutOrStdout()), result)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&job.Name, "name", "",
+		"this server's `NAME` in fleet.servers. Only needed if the machine has neither the name nor the address of its entry, "+
+			"and no other member is running yet")
+	flags.StringVar(&hostKey, "host-key", "",
+		"accept only this SSH host `KEY` of the git server: a fingerprint such as SHA256:..., or a public key such as 'ssh-ed25519 AAAA...'")
+	addOutputFlag(cmd, &output)
+	return cmd
+}
+
+func readKeyInput(in io.Reader) ([]byte, error) {
+	const usage = "pass the fleet's key on standard input, as in geodns join URL < fleet.key"
+	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return nil, usagef("standard input is a terminal; %s, and use ssh without -t", usage)
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxKeyInput+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w; %s", err, usage)
+	case len(data) == 0:
+		return nil, usagef("standard input is empty; %s", usage)
+	case len(data) > maxKeyInput:
+		return nil, usagef("standard input is too long for a key file; %s", usage)
+	}
+	return data, nil
+}
+
+func printJoined(w *printer, r join.Result) error {
+	for _, note := range r.Notes {
+		w.printf("%s\n", note)
+	}
+	if r.Changed {
+		w.printf("This is %s, at commit %.8s.\n", r.Name, r.Commit)
+	} else {
+		w.printf("This is %s, at commit %.8s. Nothing has changed.\n", r.Name, r.Commit)
+	}
+	switch {
+	case r.Waiting != "":
+		w.printf("Waiting for %s.\n", r.Waiting)
+	case r.TakeoverReady:
+		w.printf("All members are running. Automatic takeover: ready.\n")
+	default:
+		w.printf("All members are running.\n")
+	}
+	return w.err
+}

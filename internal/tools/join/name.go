@@ -1,0 +1,76 @@
+//go:build linux
+
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"geodns/internal/cluster/rollcall"
+	"geodns/internal/config"
+	"geodns/internal/operate/offline"
+	"geodns/internal/tools/pull"
+)
+
+// rollCallWait is how long join asks the other members for this server's name.
+const rollCallWait = 5 * time.Second
+
+// checkClone runs the checks of geodns check --user geodns, as if the clone were installed.
+func (j *Job) checkClone(ctx context.Context, clone pull.Checkout, cfg *config.Config) error {
+	c := j.checkout()
+	c.GitDir = clone.GitDir
+	return c.WithCopy(ctx, j.result.Commit, cfg.Zones, func(files offline.Candidate) error {
+		return files.CheckMember(j.Config, func(loaded *config.Config) (name string, err error) {
+			j.result.Name, err = j.identify(ctx, loaded)
+			return j.result.Name, err
+		})
+	})
+}
+
+// identify returns the name of this machine's entry, as the server will find it.
+func (j *Job) identify(ctx context.Context, cfg *config.Config) (string, error) {
+	self, unknown := cfg.OwnEntry("")
+	if unknown != nil && !errors.Is(unknown, config.ErrUnknownEntry) {
+		return "", unknown
+	}
+	if j.Name != "" {
+		named, err := cfg.OwnEntry(j.Name)
+		if err != nil {
+			return "", fmt.Errorf("--name is invalid: %w; correct the name, or add the server and push", err)
+		}
+		if unknown == nil && self.Name != named.Name {
+			return "", fmt.Errorf("--name is %s, but this machine is %s by its host name, its address or %s; correct one of them",
+				named.Name, self.Name, cfg.NameFile())
+		}
+		return named.Name, nil
+	}
+	if unknown == nil {
+		return self.Name, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rollCallWait)
+	defer cancel()
+	name, err := rollcall.Ask(ctx, &cfg.Fleet)
+	if err != nil {
+		return "", fmt.Errorf("%w, and %w; add this machine to fleet.servers and push, or if it is listed behind NAT, pass --name",
+			unknown, err)
+	}
+	return name, nil
+}
+
+// saveName writes the name where the server looks for it, unless the machine shows it.
+func (j *Job) saveName(cfg *config.Config) error {
+	if _, unknown := cfg.OwnEntry(""); unknown == nil {
+		return nil
+	}
+	if dir := filepath.Dir(cfg.NameFile()); !exists(dir) { // the server has never run
+		j.onFailure(func() error { return os.RemoveAll(dir) })
+		if err := errors.Join(os.Mkdir(dir, 0o750), os.Chown(dir, j.User[0], j.User[1])); err != nil {
+			return err
+		}
+	}
+	return j.write(cfg.NameFile(), j.User[0], 0o600, []byte(j.result.Name+"\n"))
+}

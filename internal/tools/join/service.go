@@ -1,0 +1,133 @@
+//go:build linux
+
+package join
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"geodns/internal/base/child"
+	"geodns/internal/config"
+	"geodns/internal/control"
+)
+
+const (
+	serverUnit = "geodns.service"
+	timerUnit  = "geodns-pull.timer"
+	pullUnit   = "geodns-pull.service"
+	// stateDir is the StateDirectory of serverUnit.
+	stateDir = "/var/lib/geodns"
+)
+
+// run returns the output of a program, also after an error.
+func run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a second Ctrl-C must not end a step that undoes a change
+	cmd.WaitDelay = time.Second
+	if err := child.Run(cmd); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return stdout.Bytes(), errors.New(cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error()))
+	}
+	return stdout.Bytes(), nil
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	if _, err := run(ctx, nil, "systemctl", args...); err != nil {
+		return fmt.Errorf("systemctl %s failed (%w)", strings.Join(args, " "), err)
+	}
+	return nil
+}
+
+// switchUnit runs a command of systemctl, and the opposite one if the run fails.
+func (j *Job) switchUnit(ctx context.Context, unit, command string, opposite ...string) error {
+	j.onFailure(func() error { return systemctl(context.WithoutCancel(ctx), append(opposite, unit)...) })
+	return systemctl(ctx, command, unit)
+}
+
+// stopServer stops the package's server, which would otherwise load the zones as its own. It also saves the server's
+// state, because a start that fails may have stored zones.
+func (j *Job) stopServer(ctx context.Context) error {
+	var err error
+	if systemctl(ctx, "is-active", "--quiet", serverUnit) == nil {
+		err = j.switchUnit(ctx, serverUnit, "stop", "start")
+	} else {
+		err = systemctl(ctx, "stop", serverUnit) // it may be retrying
+	}
+	if err != nil {
+		return err
+	}
+	if !exists(stateDir) {
+		j.onFailure(func() error { return os.RemoveAll(stateDir) })
+		return nil
+	}
+	saved := filepath.Join(j.scratch, "state")
+	if _, err := run(ctx, nil, "cp", "-a", stateDir+"/.", saved); err != nil {
+		return fmt.Errorf("cannot save a copy of %s: %w", stateDir, err)
+	}
+	j.onFailure(func() error {
+		entries, err := os.ReadDir(stateDir) // the directory itself may be a mount point
+		for _, e := range entries {
+			err = cmp.Or(err, os.RemoveAll(filepath.Join(stateDir, e.Name())))
+		}
+		_, copyErr := run(context.WithoutCancel(ctx), nil, "cp", "-a", saved+"/.", stateDir)
+		return cmp.Or(err, copyErr)
+	})
+	return nil
+}
+
+// activate makes the server and the pull timer run, now and after a reboot. If reload is true, a server that is
+// running already reads its files again.
+func (j *Job) activate(ctx context.Context, cfg *config.Config, reload bool) error {
+	if err := j.saveName(cfg); err != nil {
+		return err
+	}
+	for _, unit := range []string{serverUnit, timerUnit} {
+		if systemctl(ctx, "is-enabled", "--quiet", unit) == nil {
+			continue
+		}
+		if err := j.switchUnit(ctx, unit, "enable", "disable"); err != nil {
+			return err
+		}
+	}
+	if j.started = systemctl(ctx, "is-active", "--quiet", serverUnit) != nil; j.started {
+		if err := j.switchUnit(ctx, serverUnit, "start", "stop"); err != nil {
+			return fmt.Errorf("the server did not start: %w; journalctl -u geodns shows why", err)
+		}
+		j.note("Started the server.")
+	}
+	if systemctl(ctx, "is-active", "--quiet", timerUnit) != nil {
+		if err := j.switchUnit(ctx, timerUnit, "start", "stop", pullUnit); err != nil {
+			return err
+		}
+		j.note("Started the pull timer.")
+	}
+	if !reload || j.started {
+		return nil
+	}
+	// The reload comes last, and is not interrupted, because it cannot be undone. One that fails changes nothing.
+	server := control.NewClient(cfg.Control)
+	server.Timeout = stepTimeout
+	res, err := server.Reload(context.WithoutCancel(ctx), false)
+	if err != nil {
+		return fmt.Errorf("the reload failed: %w", err)
+	} else if res.Error != "" {
+		return errors.New("the reload failed: " + res.Error)
+	}
+	j.note("Reloaded the server.")
+	if len(res.Restart) > 0 {
+		j.note("Run geodns upgrade, or restart the server: " + res.RestartWarning() + ".")
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+//go:build linux
+
+package pull
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/bulk"
+	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/osfile"
+	"geodns/internal/config"
+)
+
+// SSHDir, in the git directory, holds the deploy keys and the git server's host key. Only geodns join creates it, and only
+// its owner can enter it. core.sshCommand names the files, so git also works by hand.
+const SSHDir = "geodns-ssh"
+
+// maxKeys is how many keys the server accepts in fleet.key.
+const maxKeys = 4
+
+// ParseFleetKeys returns the keys in the contents of fleet.key. Its errors quote nothing.
+func ParseFleetKeys(data []byte) (keys [][]byte, err error) {
+	for i, line := range strings.Split(string(bulk.Decode(data)), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		key, err := base64.StdEncoding.DecodeString(line)
+		if err != nil || len(key) != config.FleetKeySize {
+			return nil, fmt.Errorf("line %d is not a fleet key, which has %d bytes in base64", i+1, config.FleetKeySize)
+		}
+		keys = append(keys, key)
+	}
+	if len(keys) < 1 || len(keys) > maxKeys {
+		return nil, fmt.Errorf("found %d keys; expected one, or up to %d during a rotation", len(keys), maxKeys)
+	}
+	return keys, nil
+}
+
+// DeployKeyFiles returns a path in dir for each key that fleet.key can have. ssh skips those that do not exist.
+func DeployKeyFiles(dir string) (files []string) {
+	for i := range maxKeys {
+		files = append(files, filepath.Join(dir, fmt.Sprintf("deploy-key-%d", i+1)))
+	}
+	return files
+}
+
+// WriteDeployKeys makes dir hold the deploy keys of exactly these fleet keys.
+func WriteDeployKeys(dir string, fleetKeys [][]byte) error {
+	for i, file := range DeployKeyFiles(dir) {
+		var err error
+		if i < len(fleetKeys) {
+			err = writeDeployKey(file, fleetKeys[i])
+		} else {
+			err = os.RemoveAll(file)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot update the deploy keys: %w", err)
+		}
+	}
+	return nil
+}
+
+func writeDeployKey(file string, fleetKey []byte) error {
+	key := fleetkey.Deploy(fleetKey)
+	public, _ := ssh.NewPublicKey(key.Public()) // it knows Ed25519
+	// The format has random bytes, so only the keys can be compared.
+	old, _ := os.ReadFile(file)
+	if signer, err := ssh.ParsePrivateKey(old); err == nil && bytes.Equal(signer.PublicKey().Marshal(), public.Marshal()) {
+		return nil
+	}
+	block, err := ssh.MarshalPrivateKey(key, "geodns-deploy")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Secret(file, atomicfile.Bytes(pem.EncodeToMemory(block)))
+}
+
+// joined reports whether geodns join has set up SSH for the checkout.
+func (r repository) joined() bool { return osfile.IsDir(filepath.Join(r.dir, SSHDir)) }
+
+// followFleetKey derives the deploy keys again, so that they follow a rotation. If the fleet's keys cannot be read, the
+// old deploy keys stay: the next commit may mend the cause, and the reload reports it.
+func (j *Job) followFleetKey() error {
+	if !j.joined() {
+		return nil
+	}
+	cfg, err := j.settings()
+	if err != nil {
+		return nil
+	}
+	data, _ := os.ReadFile(cfg.Fleet.KeyFile)
+	keys, err := ParseFleetKeys(data)
+	if err != nil {
+		return nil
+	}
+	return WriteDeployKeys(filepath.Join(j.dir, SSHDir), keys)
+}

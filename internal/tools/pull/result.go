@@ -1,0 +1,57 @@
+//go:build linux
+
+package pull
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/control"
+)
+
+// Result is the output of geodns pull -o json.
+type Result struct {
+	Changed  bool   `json:"changed"` // whether this pull has checked out a commit
+	Commit   string `json:"commit"`
+	Reloaded bool   `json:"reloaded"`
+	Running  bool   `json:"running"` // whether a server is running
+	// Broken lists the first zone files that the server refuses now, as in the status.
+	Broken    []control.Zone `json:"broken"`
+	BrokenAll int            `json:"broken-all"`
+	Notes     []string       `json:"notes"` // the lines of the text output
+}
+
+// Result describes a successful Run. It asks the server, because an earlier pull may have brought the refused file.
+func (j *Job) Result(ctx context.Context) (Result, error) {
+	r := Result{Changed: j.changed, Commit: j.resolve(ctx, "HEAD"), Reloaded: j.reloaded, Broken: []control.Zone{}}
+	cfg, err := j.settings()
+	if err != nil {
+		return r, err
+	}
+	status, err := j.connect(cfg.Control).Status(ctx, false)
+	if errors.As(err, new(control.StoppedError)) {
+		return r, nil
+	} else if err != nil {
+		return r, fmt.Errorf("commit %.8s is checked out, but the server's status is unknown: %w", r.Commit, err)
+	}
+	r.Running = true
+	r.Broken = append(r.Broken, status.Broken...)
+	r.BrokenAll = status.BrokenAll
+	return r, nil
+}
+
+// Refusal returns an error unless a server is running, and accepts all zone files.
+func (r Result) Refusal() error {
+	switch {
+	case !r.Running:
+		return fmt.Errorf("commit %.8s is checked out, but no server is running that could accept it; start the server", r.Commit)
+	case r.BrokenAll > 0:
+		files := lists.Map(r.Broken, func(z control.Zone) string { return z.File })
+		return fmt.Errorf("commit %.8s is checked out, but the server refuses the change or removal of %s; see geodns status",
+			r.Commit, plain.List(files, 3))
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package tests
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"geodns/tests/harness"
+	"geodns/tests/needs"
+	"geodns/tests/suite"
+)
+
+// Two keys, with the public keys that every release must derive from them.
+const joinKeys = `old=AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE= new=AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI=
+oldDeploy='ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIxOfw1JSKKb0kBdXIKUtpbqa345OjVwMu1Lt6moEJUI geodns-deploy'
+newDeploy='ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKdTx6LaS89jhrb18OoROiTmc8ihhNmLiLZA9E6asRnu geodns-deploy'
+oldRecipient='ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHI3dQJq+SkvWYI/az3C//doBdVDw0YawTaM8oOusws8 geodns-seal'
+newRecipient='ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIjOIsZZG/fmIdh+q6F62OFeKbJDzr644NxY5bkFUsU+ geodns-seal'
+echo $old > $home/fleet.key; echo "$oldRecipient" > fleet.recipients`
+
+// joinTerminal is a root shell on a freshly installed machine: see testdata/join-machine.sh.
+type joinTerminal struct{ *terminal }
+
+func newJoinTerminal(t *testing.T) joinTerminal {
+	needs.Root(t)
+	needs.Programs(t, "git", "ssh", "/usr/sbin/sshd", "ip", "dig")
+	term := joinTerminal{withBinary(t)()}
+	if _, code := term.start("unshare -mnup --fork --mount-proc true", exitMark); code != "0" {
+		needs.Unmet(t, "namespaces for mounts, the network and processes")
+	}
+	source, err := filepath.Abs("..")
+	must(t, err)
+	_, err = os.ReadFile("testdata/join-machine.sh") // so that go test notices a change
+	must(t, err)
+	database := filepath.Join(t.TempDir(), "geo.mmdb")
+	harness.WriteTinyDatabase(t, database)
+	term.expect("cp "+database+" .; exec unshare -mnup --fork --kill-child --mount-proc bash", "")
+	term.expect("set -e; . "+source+"/tests/testdata/join-machine.sh "+source+"; set +e", "")
+	term.expect(joinKeys, "")
+	return term
+}
+
+// fails runs a command that must fail, and neither change the machine nor touch its services.
+func (term joinTerminal) fails(command, pattern string) {
+	term.t.Helper()
+	term.expect("before=$(state; cat /run/systemctl.log)", "")
+	term.refuses(command, pattern)
+	term.expect(`diff <(echo "$before") <(state; cat /run/systemctl.log)`, "")
+}
+
+// says runs a command that must succeed.
+func (term joinTerminal) says(command, pattern string) {
+	term.t.Helper()
+	if got, code := term.start(command, exitMark); code != "0" || !regexp.MustCompile(pattern).MatchString(got) {
+		term.t.Fatalf("$ %s\nexits with %s and prints\n%s\nbut should succeed with %q", command, code, got, pattern)
+	}
+}
+
+func (term joinTerminal) changesNothing(command string) {
+	term.t.Helper()
+	term.expect("before=$(state; cat /run/systemctl.log)", "")
+	term.says(command+" -o json", `"changed": false,\s+"name": "ns1",\s+"commit": "[0-9a-f]{40}"`)
+	term.expect(`diff <(echo "$before") <(state; cat /run/systemctl.log)`, "")
+}
+
+func TestJoinOverSSH(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.expect("push", "")
+	term.fails("join ssh://git@127.0.0.1:23/dns.git", "cannot reach the git server.*Connection refused")
+	term.fails("join $url", `refuses the key.*\n.*ssh-ed25519 \S+ geodns-deploy`)
+	term.expect(`echo "$oldDeploy" > /run/authorized_keys; repository() { find /run/git -type f | sort | xargs cksum; }; was=$(repository)`, "")
+	term.fails("join $url", "the deploy key can push")
+	term.expect(`diff <(echo "$was") <(repository); echo "$readonly $oldDeploy" > /run/authorized_keys`, "")
+	term.fails(`join $url --host-key "$newDeploy"`, "does not match --host-key: it shows SHA256:")
+	term.expect(`echo "127.0.0.1 $newDeploy" > ~/.ssh/known_hosts`, "")
+	term.fails("join $url", "does not match root's known_hosts")
+
+	// The server is running when the start fails, so it has stored what it could.
+	term.expect(`rm ~/.ssh/known_hosts; before=$(state)`, "")
+	for hook, pattern := range map[string]string{"exit 1": "the server did not start", "kill -INT $PPID; exec sleep 60": "interrupted"} {
+		term.refuses("echo '"+hook+"' > /run/on-start; join $url", pattern)
+		term.expect(`diff <(echo "$before") <(state)`, "")
+	}
+
+	term.says(`(umask 077; join $url) | sed "s|$(fingerprint ed25519)|KEY|"`, `(?s)Accepted the git server's host key KEY.*This is ns1`)
+	term.expect("stat -c '%a %U:%G' /etc/geodns/{fleet.key,.git/geodns-ssh/deploy-key-1}; ls /run/units | wc -l", "640 root:geodns\n600 root:root\n4")
+	term.changesNothing("join $url")
+	term.fails("join git@127.0.0.1:other.git", "checkout of another URL")
+	// The timer's service can write only to the checkout and to its temporary directory, and has few capabilities.
+	term.expect(`sandboxed() {
+		unshare -m sh -ec 'for dir in /etc/geodns /run/tmp; do mount --bind $dir $dir; done
+			for dir in / /etc /run /var/lib; do mount -o remount,bind,ro $dir; done
+			exec setpriv --no-new-privs --bounding-set -all,+setuid,+setgid,+chown,+fowner,+dac_override "$@"' sh "$@"; }`, "")
+	term.says("geodns promote && echo 'new A 192.0.2.2' >> zones/*.zone && push && git -C /etc/geodns fetch -q && sandboxed geodns pull",
+		"checked out")
+	term.expect("dig @127.0.0.11 +short new.example.org; git -C /etc/geodns status --short", "192.0.2.2\n?? fleet.key")
+
+	// Pulls insist on the host key, until join gets another.
+	term.refuses(`echo "127.0.0.1 $newDeploy" > /etc/geodns/.git/geodns-ssh/known_hosts; geodns pull`, "cannot fetch.*--host-key")
+	term.says("join $url --host-key $(fingerprint ecdsa) && geodns pull", "matches --host-key")
+	term.changesNothing("join $url --host-key $(fingerprint ecdsa)")
+
+	// A rotation.
+	term.fails("echo $new | geodns join $url", "shares no key")
+	term.expect(`printf '%s\r\n' $old $new > $home/fleet.key; echo "$newDeploy" >> /run/authorized_keys`, "")
+	term.fails("join $url", "the deploy key can push")
+	term.says(`echo "$readonly $newDeploy" > /run/authorized_keys; join $url && geodns pull`, "(?s)with 2 keys.*Reloaded")
+	term.fails("echo $new | geodns join $url", "not this fleet's")
+	term.expect("echo $new > /etc/geodns/fleet.key; sandboxed geodns pull > /dev/null && ls /etc/geodns/.git/geodns-ssh",
+		"deploy-key-1\nknown_hosts")
+}
+
+// Root's own key may push. The deploy key belongs to an account that cannot write to the directory.
+func TestJoinWithRootsSettings(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.expect(`push; ssh-keygen -q -N '' -t ed25519 -f ~/.ssh/id_ed25519; cp ~/.ssh/id_ed25519.pub /run/authorized_keys
+		printf 'Host forge\nHostName 127.0.0.1\nPort 2222\nUser git\nIdentityFile ~/.ssh/id_ed25519\n' > ~/.ssh/config
+		echo "[127.0.0.1]:2222 $(cat /run/host-ecdsa.pub)" > ~/.ssh/known_hosts; ssh-keygen -qH 2> /dev/null >&2`, "")
+	term.says("join forge:dns.git && geodns pull", "matches root's known_hosts")
+
+	// A repair needs no restart.
+	term.expect(`rm -r /etc/geodns/.git; echo "$oldDeploy" >> /run/authorized_keys`, "")
+	term.expect(`cp ~/.ssh/config ~/direct; echo "127.0.0.1 $(cat /run/host-ed25519.pub)" >> ~/.ssh/known_hosts
+		printf 'ProxyJump gate\nHost gate\nHostName 127.0.0.1\nUser git\n' >> ~/.ssh/config`, "")
+	term.fails("join forge:dns.git", "the deploy key can push")
+	term.expect("mv ~/direct ~/.ssh/config", "")
+	term.says("chmod -R a-w /run/git; : > /run/systemctl.log; join forge:dns.git && test ! -s /run/systemctl.log", "Cloned")
+	term.says("rm -r /etc/geodns/.git ~/.ssh/config; cp ~/.ssh/id_ed25519.pub /run/authorized_keys; join $url", "Cloned")
+}
+
+func TestJoinNamesTheCause(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.expect("url=/run/git/dns.git", "")
+	term.fails("geodns join $url < /dev/null", "standard input is empty")
+	term.fails("geodns join $url < geodns.yaml", "line 1 is not a fleet key")
+	term.fails("join -- --upload-pack=true", "the URL is invalid")
+	term.fails(`join '/run/$(touch /run/tmp/ran)'`, "cannot read the repository")
+	term.fails("join $url", "the repository is empty")
+	term.fails("push; echo $new | geodns join $url", "not this fleet's")
+	term.fails("join $url --name ns9", `no entry named "ns9"`)
+	term.fails("echo 'bad A nonsense' >> zones/*.zone; push; join $url", `fail the check:\n/etc/geodns/zones/example.org.zone:6`)
+	term.expect("sed -i /^bad/d zones/*.zone; echo 'keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]' >> geodns.yaml; push", "")
+	term.expect("install -m 600 $home/fleet.key /etc/geodns/a.secret", "")
+	term.fails("join $url", "permission denied")
+	term.expect("chown root:geodns /etc/geodns/a.secret; chmod 640 /etc/geodns/a.secret; echo '# mine' >> /etc/geodns/geodns.yaml", "")
+	term.fails("join $url", "files of its own.*/etc/geodns/geodns.yaml")
+	term.expect("cp /usr/share/geodns/geodns.yaml /etc/geodns; touch /etc/geodns/zones/mine.inc", "")
+	term.fails("join $url", "files of its own.*mine.inc")
+
+	// The first member, behind NAT.
+	term.expect(`rm /etc/geodns/zones/mine.inc; hostname cloud-7
+		ip link add out type veth peer name in; ip link set out up; ip link set in up; ip address add 10.0.0.2/24 dev out
+		ip route add default via 10.0.0.1
+		sed -i 's/127.0.0.11.*/192.0.2.53, site: fra}\n    - {name: ns2, address: 192.0.2.54, site: dub}/' geodns.yaml; push`, "")
+	term.fails("join $url", `none of ns1, ns2 is named "cloud-7".*--name`)
+	term.says("join $url --name ns1", "This is ns1.*\nWaiting for ns2")
+	term.changesNothing("join $url")
+}
+
+// TestJoinNamesTheCause has the wait for a missing member.
+func TestJoinAsTheLastMember(t *testing.T) {
+	suite.Extra.Only(t)
+	term := newJoinTerminal(t)
+	term.expect(`printf '    - {name: ns%s, address: 127.0.0.1%s, site: %s}\n' 2 2 dub 3 3 iad >> geodns.yaml
+		echo '  etcd: {built-in: true}' >> geodns.yaml; push
+		for name in ns2 ns3; do
+			cp -r . /run/$name; install -m 600 $home/fleet.key /run/$name
+			printf 'store: geodns.db\ncontrol: control.sock\nhttp: ""\n' >> /run/$name/geodns.yaml
+			geodns serve --config /run/$name/geodns.yaml --name $name 2> /run/$name/log &
+		done`, "")
+	term.says("join /run/git/dns.git", "Automatic takeover: ready")
+}
+
+func TestJoinAfterTheManualOfRelease120(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.expect(`rm fleet.recipients; push; url=/run/git/dns.git; systemctl stop geodns.service; cd /etc/geodns
+		install -m 640 -g geodns $home/fleet.key .; git init -qb main; git remote add origin $url; git fetch -q; git checkout -qf main
+		systemctl start geodns.service; systemctl enable geodns-pull.timer; systemctl start geodns-pull.timer`, "")
+	term.changesNothing("join $url")
+}
