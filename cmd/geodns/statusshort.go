@@ -87,9 +87,21 @@ func outageLines(w *printer, o *control.Outage, limit int) []styled {
 		}
 	}
 	if o.Runbook != "" {
-		lines = append(lines, wrap(w, "", adviceLabel("Runbook"), "docs/"+o.Runbook, 1)...)
+		lines = append(lines, wrap(w, "", adviceLabel("Runbook"), runbookText(o.Runbook), min(limit, 2))...)
 	}
 	return lines
+}
+
+// installedManual is where the packages put docs/.
+const installedManual = "/usr/share/doc/geodns/docs/"
+
+// runbookText names the section apart from the file, so that the path can be given to a pager.
+func runbookText(link string) string {
+	page, anchor, found := strings.Cut(link, "#")
+	if !found {
+		return installedManual + page
+	}
+	return fmt.Sprintf("%s%s under %q", installedManual, page, strings.ReplaceAll(anchor, "-", " "))
 }
 
 // unexplained returns the remarks of the long status, without the problems that an incident explains.

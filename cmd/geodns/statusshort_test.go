@@ -16,7 +16,8 @@ func TestShortStatus(t *testing.T) {
 		return control.Advice{Question: control.TodoQuestion, Short: "Run this:", Commands: []string{command}}
 	}
 	site := control.Incident{
-		ID: "site", Headline: "lon is down.", Advice: []control.Advice{step("geodns drain lon")}, Next: new(step("geodns promote")), Runbook: "a.md",
+		ID: "site", Headline: "lon is down.", Advice: []control.Advice{step("geodns drain lon")}, Next: new(step("geodns promote")),
+		Runbook: "a.md#b-c",
 	}
 	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []problem.Code{"silent"}}
 	drain := control.Incident{Headline: "nyc is drained.", Advice: []control.Advice{{Question: control.SwitchOffQuestion, Short: "No."}}}
@@ -30,7 +31,10 @@ func TestShortStatus(t *testing.T) {
 	}{
 		"one outage": {
 			control.Status{Incidents: []control.Incident{primary, site, drain}, Problems: []problem.Problem{{Code: "silent", Text: "explained"}, {Text: "other"}}},
-			[]string{"lon is down.\n  - The primary is lost.\n", "geodns promote\n", "docs/a.md", "Also: nyc is drained. Can I switch it off? No.", "! other"},
+			[]string{
+				"lon is down.\n  - The primary is lost.\n", "geodns promote\n", ` /usr/share/doc/geodns/docs/a.md under "b c"`,
+				"Also: nyc is drained. Can I switch it off? No.", "! other",
+			},
 			[]string{"geodns drain", "explained", "did not fit"},
 		},
 		"remarks without an incident": {
