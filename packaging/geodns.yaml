@@ -11,20 +11,22 @@ listen: ["127.0.0.1:53"]
 # "geodns init example.org" writes a first one.
 zones: zones
 
+# A change that looks like a mistake, such as emptying a zone, needs --force.
+risky-changes: strict
+
 # The status page and metrics. They have no login, so keep this address private.
 http: 127.0.0.1:8053
 
 # Nodes at private addresses or on this machine are probed only if they are listed here.
 probe-allow: []
 
-# Several name servers can share this file, without "listen". They vote on which nodes are down, and
-# "geodns promote" chooses the primary. /usr/share/doc/geodns/docs/servers.md has the steps.
-#fleet:
-#  key-file: fleet.key
-#  servers:
-#    - {name: ns1, address: 192.0.2.53, site: lon, signer: true}
-#    - {name: ns2, address: 198.51.100.53, site: nyc, signer: true}
+# For several name servers, follow /usr/share/doc/geodns/docs/servers.md, which replaces this file.
 
 log:
   # For journalctl. Log collectors may prefer json.
   format: text
+
+# Every zone has the settings of "*", and those of its own entry, such as example.org: {dnssec: on}.
+zone:
+  # If you allow dynamic updates, they cannot delete the records of a zone file.
+  "*": {drift: refuse}

@@ -18,8 +18,11 @@ description: |-
 contents:
   - {src: "${STAGE}/geodns", dst: /usr/bin/geodns, expand: true}
   - {dst: /etc/geodns, type: dir}
-  - {src: geodns.yaml, dst: /etc/geodns/geodns.yaml, type: config|noreplace, file_info: &data {mode: 0o644}}
+  # Never change conffile.yaml: dpkg would ask about each edited copy, and an unedited one would get new settings.
+  # On a first installation, setup replaces it with geodns.yaml.
+  - {src: conffile.yaml, dst: /etc/geodns/geodns.yaml, type: config|noreplace, file_info: &data {mode: 0o644}}
   - {dst: /usr/share/geodns, type: dir}
+  - {src: geodns.yaml, dst: /usr/share/geodns/geodns.yaml, file_info: *data}
   - {src: ../internal/tools/starter/geodns.schema.json, dst: /usr/share/geodns/, file_info: *data}
   - {src: systemd/geodns*, dst: /lib/systemd/system/, packager: deb, file_info: *data}
   - {src: systemd/geodns*, dst: /usr/lib/systemd/system/, packager: rpm, file_info: *data}

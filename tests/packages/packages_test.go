@@ -14,6 +14,7 @@ func TestContents(t *testing.T) {
 	m.expect("man geodns", `(?s)geodns zone rollback.*--dry-run`)
 	m.expect("man geodns.yaml", `limits.udp-payload: 1232\s+Largest UDP answer`)
 	m.run(`geodns schema | cmp - "$(sed -n '1s/^# yaml-language-server: $schema=//p' /etc/geodns/geodns.yaml)"`)
+	m.run("cmp /usr/share/geodns/geodns.yaml /etc/geodns/geodns.yaml")
 	m.expect("man 8 geodns", `--listen`)
 	m.expect(`fish -c 'complete -C "geodns zone rollb"'`, "^rollback")
 	m.expect(`zsh -c 'autoload compinit; compinit; autoload +X $_comps[geodns]; which _geodns'`, "__complete")
@@ -60,6 +61,16 @@ func TestInstallOffline(t *testing.T) {
 	m.await("geodns status", "1.0.1")
 }
 
+// An upgrade asks nothing, and leaves the configuration as it is, edited or not.
+func TestUpgradeKeepsConfiguration(t *testing.T) {
+	m := boot(t, "192.0.2.53")
+	m.run(documented(t, "Install"))
+	m.run("dpkg-deb -x geodns_*.deb shipped; cp shipped/etc/geodns/geodns.yaml /etc/geodns/") // as release 1.2.0 left it
+	const upgrade = "cp /etc/geodns/geodns.yaml before; dpkg -i /dist/$version/*.deb </dev/null; cmp before /etc/geodns/geodns.yaml"
+	m.run("version=1.0.1; " + upgrade)
+	m.run("echo '# mine' >>/etc/geodns/geodns.yaml; version=1.0.2; " + upgrade)
+}
+
 func TestFailedUpgrade(t *testing.T) {
 	m := serving(t)
 	m.expect("echo 'obsolete: 1' >>/etc/geodns/geodns.yaml; dpkg -i /dist/1.0.1/*.deb", "(?s)obsolete.*OLD VERSION IS STILL SERVING")
@@ -78,7 +89,7 @@ func TestRPM(t *testing.T) {
 	m.expect("rpm -qp --requires *.rpm", "^systemd$")
 	m.expect("rpm -qp --configfiles *.rpm", "^/etc/geodns/geodns.yaml$")
 	m.run("test -z \"$(rpm -qpl *.rpm | grep -v geodns)\"") // it must not own the system's directories
-	m.run(rpm + documented(t, "With rpm") + "rpm -V geodns")
+	m.run(rpm + documented(t, "With rpm") + "rpm -V --noconfig geodns; cmp /usr/share/geodns/geodns.yaml /etc/geodns/geodns.yaml")
 	m.expect("fails systemctl is-enabled geodns-pull.timer", "^disabled$")
 	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
 	m.expect(rpm+"rpm -U /dist/1.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")

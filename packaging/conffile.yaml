@@ -1,0 +1,30 @@
+# yaml-language-server: $schema=/usr/share/geodns/geodns.schema.json
+# "man geodns.yaml" lists every key. Paths are relative to this file.
+# After a change, run "geodns check --user geodns" and "systemctl reload geodns".
+
+# Where to answer queries. Add this machine's public addresses, such as "192.0.2.53:53" and
+# "[2001:db8::53]:53", then run "systemctl restart geodns". "0.0.0.0:53" works only if no local
+# resolver, such as systemd-resolved, uses port 53.
+listen: ["127.0.0.1:53"]
+
+# Every NAME.zone file in this directory is served, and reread when it changes.
+# "geodns init example.org" writes a first one.
+zones: zones
+
+# The status page and metrics. They have no login, so keep this address private.
+http: 127.0.0.1:8053
+
+# Nodes at private addresses or on this machine are probed only if they are listed here.
+probe-allow: []
+
+# Several name servers can share this file, without "listen". They vote on which nodes are down, and
+# "geodns promote" chooses the primary. /usr/share/doc/geodns/docs/servers.md has the steps.
+#fleet:
+#  key-file: fleet.key
+#  servers:
+#    - {name: ns1, address: 192.0.2.53, site: lon, signer: true}
+#    - {name: ns2, address: 198.51.100.53, site: nyc, signer: true}
+
+log:
+  # For journalctl. Log collectors may prefer json.
+  format: text
