@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/fleetkey"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/tools/starter"
@@ -36,11 +38,31 @@ package's, it only adds the zone. With --dir or as another user, all files go in
 directory, and the server listens on 127.0.0.1:5301.
 
 With --server, it writes one configuration for all name servers, their key, and their NS
-and address records. If /etc/geodns has a configuration, the new one is geodns.yaml.new.`,
-		Example: "  geodns init example.org 192.0.2.10 --dnssec --server ns1=192.0.2.53@fra --server ns2=198.51.100.53@dub",
+and address records. If /etc/geodns has a configuration, the new one is geodns.yaml.new.
+
+With --git and --server, it writes into your git clone: the current directory, or --dir.
+The files are for servers that have the package, and this repository as /etc/geodns. It
+prints their deploy key and the next steps. See docs/servers.md.
+
+If the directory already has a configuration with fleet.servers, geodns init ZONE adds a
+domain to that fleet. The zone gets the name servers of the first zone, and without
+addresses also its web servers. To sign the zone, init may add an entry to the
+configuration. See docs/domains.md.`,
+		Example: "  geodns init example.org 192.0.2.10 --dnssec --git --server ns1=192.0.2.53@fra --server ns2=198.51.100.53@dub\n" +
+			"  geodns init shop.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseSetup(&s, args, servers, listen); err != nil {
 				return usageError{err}
+			}
+			if len(args) > 0 && len(servers) == 0 && listen == "" {
+				if fleet, err := findFleet(&s); err != nil {
+					return err
+				} else if fleet != nil {
+					return addDomain(cmd.OutOrStdout(), &s, fleet)
+				}
+			}
+			if s.Git {
+				return initClone(cmd.OutOrStdout(), &s)
 			}
 			if s.System = s.Dir == "" && os.Geteuid() == 0; s.System {
 				s.Dir = filepath.Dir(defaultConfig)
@@ -58,7 +80,8 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or /etc/geodns if run as root")
+	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or /etc/geodns if run as root, or the current directory with --git")
+	flags.BoolVar(&s.Git, "git", false, "write into your git clone, for servers that pull from it; see docs/servers.md")
 	flags.StringVar(&listen, "listen", "",
 		"make the name server listen on this `ADDRESS:PORT`")
 	flags.StringArrayVar(&servers, "server", nil,
@@ -69,6 +92,57 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 		"the `PORT` for the health check of your web servers. List the web servers after the zone, as in: geodns init "+
 			"example.org 192.0.2.10 --web-port 8080")
 	return cmd
+}
+
+func initClone(out io.Writer, s *starter.Setup) error {
+	if len(s.Servers) == 0 {
+		return usagef("--git needs a --server for each name server, such as --server ns1=192.0.2.53@fra; " +
+			"to add a domain instead, run geodns init ZONE in a clone whose geodns.yaml has fleet.servers")
+	}
+	s.Dir = cmp.Or(s.Dir, ".")
+	deployKey, err := s.WriteClone()
+	if err != nil {
+		return err
+	}
+	return printCloneSteps(out, s, deployKey)
+}
+
+func addDomain(out io.Writer, s *starter.Setup, fleet *config.Config) error {
+	s.Git = !s.System && s.InClone()
+	domain, err := s.AddDomain(fleet)
+	if err != nil {
+		return err
+	}
+	return printDomainSteps(out, s, domain)
+}
+
+// findFleet returns the configuration of the fleet that a new zone is for, or nil. It points s to that fleet's directory.
+func findFleet(s *starter.Setup) (*config.Config, error) {
+	system := filepath.Dir(defaultConfig)
+	dirs := []string{cmp.Or(s.Dir, ".")}
+	if s.Dir == "" && !s.Git && os.Geteuid() == 0 {
+		dirs = append(dirs, system)
+	}
+	for _, dir := range dirs {
+		file := filepath.Join(dir, "geodns.yaml")
+		data, err := os.ReadFile(file)
+		if err != nil {
+			continue
+		}
+		c, err := config.Parse(file, data)
+		if err == nil && len(c.Fleet.Servers) > 0 {
+			absolute, _ := filepath.Abs(dir) // only compared
+			s.System = absolute == system
+			s.Dir = dir
+			return c, nil
+		}
+		// A mistake in a fleet's configuration must not lead to a new single server.
+		_, noRecipients := os.Stat(filepath.Join(dir, fleetkey.RecipientsFile))
+		if err != nil && (s.Git || noRecipients == nil) {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
 // servesDirectory reports whether file is a valid configuration whose zones are in dir.
@@ -132,7 +206,7 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 		w.printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
 		w.printf("in that file, add your public addresses to \"listen\", and any private web servers to \"probe-allow\"\n")
 		if s.Sign {
-			w.printf("to sign the zone, also add: zone: {%s: {dnssec: on}}\n", s.Zone)
+			w.printf("to sign the zone, also add this entry under \"zone\": %s\n", s.SigningEntry())
 		}
 		w.printf("then run: geodns check --user geodns && systemctl restart geodns && geodns status\n")
 		return w.err

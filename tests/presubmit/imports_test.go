@@ -180,11 +180,11 @@ var mayImport = map[string][]string{
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},
-	"internal/tools/starter": {"base/lists", "base/machine", "base/atomicfile", "config"},
+	"internal/tools/starter": {"base/child", "base/fleetkey", "base/plain", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "base/lists", "base/machine", "base/atomicfile", "config"},
 
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.
-	"tests":             {"tests/harness"},
+	"tests":             {"base/fleetkey", "tests/harness"},
 	"tests/harness":     {"tests/needs", "tests/suite"},
 	"tests/suite":       nil,
 	"tests/conformance": {"tests/harness", "tests/needs", "tests/suite"},

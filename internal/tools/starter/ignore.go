@@ -15,16 +15,25 @@ import (
 
 // Ignore adds the patterns of keys and state that .gitignore lacks. Only a fleet gets a new file.
 func (s *Setup) Ignore() error {
+	_, err := s.ignore()
+	return err
+}
+
+// ignore is Ignore, and also returns a function that undoes it.
+func (s *Setup) ignore() (restore func() error, err error) {
+	restore = func() error { return nil }
 	path := filepath.Join(s.Dir, ".gitignore")
 	patterns := []string{"*.key", "*.private", "*.secret", "key.pem", "etcd.pem"} // each server has its own etcd.pem
-	if !s.System {
+	if s.Git {
+		patterns = append(patterns, "!*.age") // a global pattern such as *.secret* would hide sealed files
+	} else if !s.System {
 		patterns = append(patterns, "/state/", "/control.sock")
 	}
 	var old []byte
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && len(s.Servers) == 0:
-		return nil
+		return restore, nil
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil
 	case err == nil && info.Mode().IsRegular():
@@ -37,9 +46,18 @@ func (s *Setup) Ignore() error {
 	if err == nil && len(patterns) > 0 {
 		// The last match wins, so the user's exceptions stay below.
 		err = atomicfile.Replace(path, info, atomicfile.Bytes(append([]byte(strings.Join(patterns, "\n")+"\n"), old...)))
+		restore = func() error {
+			if info == nil {
+				return os.Remove(path)
+			}
+			return atomicfile.Replace(path, info, atomicfile.Bytes(old))
+		}
+	}
+	if err != nil && s.Git {
+		return nil, fmt.Errorf("cannot update %s: %w; nothing was written, because git would not ignore fleet.key", path, err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot update %s: %w; keep these out of git yourself: %s", path, err, strings.Join(patterns, " "))
+		return nil, fmt.Errorf("cannot update %s: %w; keep these out of git yourself: %s", path, err, strings.Join(patterns, " "))
 	}
-	return nil
+	return restore, nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/config"
 )
 
 const (
@@ -54,6 +55,13 @@ func WriteTSIGKey(path, name string, forService bool) error {
 		err = temporary.Err // the temporary file's name means nothing to the user
 	}
 	return fmt.Errorf("cannot write %s: %w; choose a directory that exists and that you can write to", path, err)
+}
+
+// newFleetKey returns a new key as its file has it, and as the servers use it.
+func newFleetKey() (text string, key []byte) {
+	text = config.NewFleetKey()
+	key, _ = base64.StdEncoding.DecodeString(text) // it is valid
+	return text, key
 }
 
 // secretFile returns a function that fills a file with a secret.

@@ -1,20 +1,25 @@
 // Package starter owns the first configuration and zone that geodns init writes, and new key files.
 //
-// It writes all its files or none, and never replaces a file. It only adds lines to .gitignore.
+// It writes all its files or none, and never replaces a file. It only adds lines to .gitignore, and the entry that
+// signs a further zone to geodns.yaml.
 package starter
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"text/template"
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/machine"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 )
 
@@ -41,7 +46,17 @@ type Setup struct {
 	// Servers, if any, replace Listen.
 	Servers []Server
 	Sign    bool
+	// Git is true if Dir is the operator's clone, which the servers have as /etc/geodns.
+	Git bool
+	// Aliases, if any, replace Web.
+	Aliases  []Alias
+	Expected []Expectation
+
+	zones string // the directory of the zone files, if it is not the default
 }
+
+// Expectation requires that a name has records of a type.
+type Expectation struct{ Name, Type string }
 
 // ConfigFile returns the path of the configuration.
 func (s *Setup) ConfigFile() string { return filepath.Join(s.Dir, "geodns.yaml") }
@@ -58,7 +73,14 @@ func (s *Setup) NewConfigFile() string {
 }
 
 // ZoneFile returns the path of the zone.
-func (s *Setup) ZoneFile() string { return filepath.Join(s.Dir, "zones", s.Zone+".zone") }
+func (s *Setup) ZoneFile() string { return filepath.Join(s.zonesDirectory(), s.Zone+zonedir.Suffix) }
+
+// ExpectFile returns the path of the zone's expectations.
+func (s *Setup) ExpectFile() string {
+	return filepath.Join(s.zonesDirectory(), s.Zone+zonedir.ExpectSuffix)
+}
+
+func (s *Setup) zonesDirectory() string { return cmp.Or(s.zones, filepath.Join(s.Dir, "zones")) }
 
 // Address returns an address at which the name server can be queried.
 func (s *Setup) Address() netip.Addr {
@@ -73,10 +95,9 @@ func (s *Setup) HTTP() string {
 	return fmt.Sprint("127.0.0.1:", derivedPort(s.Listen.Port(), 2700, 8053))
 }
 
-// Write fills in the defaults and creates the files.
-func (s *Setup) Write() error {
+func (s *Setup) setDefaults() {
 	switch {
-	case len(s.Servers) > 0:
+	case len(s.Servers) > 0 && s.Servers[0].Address.IsValid():
 		s.Listen = s.Servers[0].Address
 	case s.Listen.IsValid():
 	case s.System:
@@ -88,6 +109,21 @@ func (s *Setup) Write() error {
 	if len(s.Web) == 0 {
 		s.Web = []netip.Addr{s.Address()}
 	}
+}
+
+// expectWeb expects www to keep each address family that it has.
+func (s *Setup) expectWeb() {
+	if slices.ContainsFunc(s.Web, netip.Addr.Is4) {
+		s.Expected = append(s.Expected, Expectation{"www", "A"})
+	}
+	if slices.ContainsFunc(s.Web, netip.Addr.Is6) {
+		s.Expected = append(s.Expected, Expectation{"www", "AAAA"})
+	}
+}
+
+// Write fills in the defaults and creates the files.
+func (s *Setup) Write() error {
+	s.setDefaults()
 	files := []file{{s.NewConfigFile(), 0o644, s.render("config.tmpl")}, {s.ZoneFile(), 0o644, s.render("zone.tmpl")}}
 	if len(s.Servers) > 0 {
 		files[0].fill = s.render("servers.tmpl")
@@ -95,6 +131,11 @@ func (s *Setup) Write() error {
 	} else if s.Configured {
 		files = files[1:]
 	}
+	return createAll(append(files, s.companions()...))
+}
+
+// companions returns the files that go with a new configuration, unless they exist.
+func (s *Setup) companions() (files []file) {
 	schema := filepath.Join(s.Dir, "geodns.schema.json") // the first line of each configuration names it
 	if _, err := os.Lstat(schema); err != nil && s.NewConfigFile() != "" {
 		files = append(files, file{schema, 0o644, writeSchema})
@@ -104,6 +145,11 @@ func (s *Setup) Write() error {
 	if _, err := os.Lstat(placeholder); err != nil && len(s.Servers) > 0 {
 		files = append(files, file{placeholder, 0o644, func(*os.File) error { return nil }})
 	}
+	return files
+}
+
+// createAll creates all files or none.
+func createAll(files []file) error {
 	for i, f := range files {
 		if err := f.create(); err != nil {
 			for _, written := range files[:i] {
@@ -122,7 +168,11 @@ type file struct {
 }
 
 func (s *Setup) render(name string) func(*os.File) error {
-	return func(f *os.File) error { return template.Must(template.ParseFS(templates, name)).Execute(f, s) }
+	return func(f *os.File) error { return s.execute(f, name) }
+}
+
+func (s *Setup) execute(w io.Writer, name string) error {
+	return template.Must(template.ParseFS(templates, "*.tmpl")).ExecuteTemplate(w, name, s)
 }
 
 func writeSchema(f *os.File) error {

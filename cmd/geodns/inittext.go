@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"net/netip"
+	"path/filepath"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/config"
+	"geodns/internal/tools/starter"
+)
+
+// printCloneSteps prints the way from the new files in a clone to a running fleet, as docs/servers.md has it.
+func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
+	w := newPrinter(out)
+	w.printf("wrote %s, %s, %s, fleet.recipients, fleet.key and .gitignore\n", s.ConfigFile(), s.ZoneFile(), s.ExpectFile())
+	number := 0
+	step := func(what string, lines ...string) {
+		number++
+		w.printf("\n%d. %s\n", number, what)
+		for _, line := range lines {
+			w.printf("     %s\n", line)
+		}
+	}
+	step("Add this deploy key to the repository. It must be read-only, because anyone who can push controls the servers.", deployKey)
+
+	first := s.Servers[0]
+	step("Open these ports.")
+	w.printf("     for everyone:         %d for UDP and TCP\n", first.Address.Port())
+	if port := first.Fleet.Port(); s.TakesOver() {
+		w.printf("     between the servers:  %d for UDP and TCP, and %d and %d for TCP\n",
+			port, port+config.EtcdPeerOffset, port+config.EtcdClientOffset)
+	} else if len(s.Servers) > 1 {
+		w.printf("     between the servers:  %d for UDP and TCP\n", port)
+	}
+
+	step("Push the files"+inDirectory(s)+".", pushCommand(s))
+	step("Copy the package to each server, and install it there.", "apt-get install -y git ./geodns_*.deb")
+
+	remote, ssh := s.Remote()
+	login := func(x starter.Server) string { return "ssh root@" + x.Address.Addr().String() + " " }
+	join := "Make each server a member."
+	if remote == "" {
+		join += " Replace URL with the repository's SSH address."
+	} else if !ssh {
+		join += " The deploy key works only with SSH, so use the repository's SSH address if it has one."
+	}
+	step(join, lists.Map(s.Servers, func(x starter.Server) string {
+		return login(x) + "geodns join " + cmp.Or(remote, "URL") + " < fleet.key"
+	})...)
+	if !s.TakesOver() {
+		step("Choose the primary. Automatic takeover would need servers at three sites.", login(first)+"geodns promote")
+	}
+	step("Keep fleet.key in a password manager. It controls all zones, it is not in git, and you need it to rebuild a server.")
+	return w.err
+}
+
+// printDomainSteps prints what a further zone of a fleet got, and the way to serve it, as docs/domains.md has it.
+func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
+	w := newPrinter(out)
+	step := func(what, how string) { w.printf("%-22s %s\n", what+":", how) }
+	w.printf("wrote %s and %s\n", s.ZoneFile(), s.ExpectFile())
+	if d.Edited {
+		w.printf("added %q to %s\n", s.SigningEntry(), s.ConfigFile())
+	}
+	if len(s.Aliases) > 0 {
+		step("web servers", "those of "+d.First)
+	} else {
+		step("web servers", strings.Join(lists.Map(s.Web, netip.Addr.String), ", ")+`; add any private ones to "probe-allow"`)
+	}
+	if d.Unsigned {
+		step("to sign the zone", `under "zone" in `+s.ConfigFile()+", add "+s.SigningEntry())
+	}
+	if s.InClone() {
+		step("serve it"+inDirectory(s), pushCommand(s))
+	} else {
+		step("serve it", "copy the changes to the other servers, and run geodns reload on each")
+	}
+	step("for the registrar", strings.Join(d.NameServers, ", "))
+	if d.Signed || d.Unsigned {
+		step("for the DS record", "geodns dnssec status "+s.Zone+", on a server")
+	}
+	return w.err
+}
+
+func pushCommand(s *starter.Setup) string {
+	return "git add . && git commit -m 'Serve " + s.Zone + "' && git push"
+}
+
+// inDirectory says where to run git, unless that is the current directory.
+func inDirectory(s *starter.Setup) string {
+	if filepath.Clean(s.Dir) == "." {
+		return ""
+	}
+	return ", in " + s.Dir
+}

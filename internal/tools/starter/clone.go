@@ -1,0 +1,148 @@
+package starter
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/child"
+	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/plain"
+	"geodns/internal/config"
+)
+
+// TakesOver reports whether the servers are at enough sites for automatic takeover.
+func (s *Setup) TakesOver() bool {
+	return len((&config.Fleet{Servers: s.Servers}).Voters()) >= config.MinVoters
+}
+
+// WriteClone creates a fleet's files in the operator's git clone, and returns the deploy key.
+func (s *Setup) WriteClone() (deployKey string, err error) {
+	if err := s.checkClone(); err != nil {
+		return "", err
+	}
+	s.setDefaults()
+	s.expectWeb()
+	var settings bytes.Buffer
+	if err := s.execute(&settings, "clone.tmpl"); err != nil {
+		return "", err
+	}
+	if _, err := config.Parse(s.ConfigFile(), settings.Bytes()); err != nil {
+		return "", fmt.Errorf("these servers would give an invalid configuration, so nothing was written: %w", err)
+	}
+	keyText, key := newFleetKey()
+	files := append([]file{
+		{s.ConfigFile(), 0o644, atomicfile.Bytes(settings.Bytes())},
+		{s.ZoneFile(), 0o644, s.render("zone.tmpl")},
+		{s.ExpectFile(), 0o644, s.render("expect.tmpl")},
+		{filepath.Join(s.Dir, fleetkey.RecipientsFile), 0o644, atomicfile.Bytes([]byte(fleetkey.Recipients(key)))},
+		{s.KeyFile(), 0o600, secretFile(keyText+"\n", false)},
+	}, s.companions()...)
+	for _, f := range files {
+		if _, err := os.Lstat(f.path); err == nil {
+			return "", fmt.Errorf("%s already exists, so nothing was written; to add a domain to a fleet, omit --server", f.path)
+		}
+	}
+
+	// The key is written only once git is known to ignore it.
+	restore, err := s.ignore()
+	if err != nil {
+		return "", err
+	}
+	if err = s.checkIgnored(); err == nil {
+		err = createAll(files)
+	}
+	if err != nil {
+		return "", errors.Join(err, restore())
+	}
+	return fleetkey.DeployLine(key), nil
+}
+
+// checkClone requires Dir to be the top of a work tree, because the servers clone the repository as /etc/geodns.
+func (s *Setup) checkClone() error {
+	const remedy = "clone your repository, and run the command at the top of that clone"
+	out, err := s.git("rev-parse", "--is-inside-work-tree", "--show-prefix")
+	switch {
+	case errors.Is(err, exec.ErrNotFound):
+		return errors.New("git is not installed; install it, and " + remedy)
+	case err != nil:
+		return fmt.Errorf("--git needs a git work tree (%w); %s", err, remedy)
+	case out != "true":
+		return errors.New("--git needs the top directory of a git work tree; " + remedy)
+	}
+	return nil
+}
+
+// checkIgnored asks git, because the operator's own patterns override those that ignore has added.
+func (s *Setup) checkIgnored() error {
+	// check-ignore also fails if it ignores none of the files.
+	if out, _ := s.git("check-ignore", "fleet.key"); out == "" {
+		return errors.New("git would not ignore fleet.key, so nothing was written; " +
+			"remove the exception for it from .gitignore, or run git rm --cached fleet.key if git tracks it")
+	}
+	zone := "zones/" + s.Zone
+	hidden, _ := s.git("check-ignore", "geodns.yaml", fleetkey.RecipientsFile, zone+".zone", zone+".expect", "chat.secret.age", "deploy.key.age")
+	if hidden != "" {
+		name := strings.Fields(hidden)[0]
+		return fmt.Errorf("git would ignore %s, which the servers need, so nothing was written; "+
+			"remove the pattern that git check-ignore -v %[1]s shows", name)
+	}
+	return nil
+}
+
+// needsNoQuotes matches an address that passes unchanged through the operator's shell and the server's.
+var needsNoQuotes = regexp.MustCompile(`^[\w/][\w/.:@~%+-]*$`)
+
+// Remote returns the address of the clone's origin without credentials, or "" if none can be shown.
+// ssh reports whether git reaches the address through SSH, which a deploy key requires.
+func (s *Setup) Remote() (address string, ssh bool) {
+	address, _ = s.git("remote", "get-url", "origin") // a clone may lack it
+	if strings.Contains(address, "://") {
+		u, err := url.Parse(address)
+		if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // a password may have such characters
+			return "", false
+		}
+		ssh = strings.Contains(u.Scheme, "ssh")
+		public := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}
+		if ssh && u.User != nil { // elsewhere, the user's name may be a token
+			public.User = url.User(u.User.Username())
+		}
+		address = public.String()
+	} else {
+		host, path, found := strings.Cut(address, ":")
+		if strings.Contains(path, "@") { // USER:PASSWORD@HOST
+			return "", false
+		}
+		ssh = found && !strings.Contains(host, "/")
+	}
+	if !needsNoQuotes.MatchString(address) {
+		return "", false
+	}
+	return address, ssh
+}
+
+// git runs git in Dir, and returns its output or its message.
+func (s *Setup) git(args ...string) (string, error) {
+	var stdout, stderr strings.Builder
+	cmd := exec.Command("git", append([]string{"-C", s.Dir}, args...)...)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	err := child.Run(cmd)
+	if message := strings.TrimSpace(stderr.String()); err != nil && message != "" {
+		err = errors.New("git: " + plain.Text(message))
+	}
+	return strings.TrimSpace(stdout.String()), err
+}
+
+// InClone reports whether Dir is in a git work tree.
+func (s *Setup) InClone() bool {
+	out, _ := s.git("rev-parse", "--is-inside-work-tree") // it fails elsewhere
+	return out == "true"
+}

@@ -1,0 +1,176 @@
+package starter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+)
+
+// Domain is a further zone of a fleet.
+type Domain struct {
+	// First is the zone that supplied the name servers, or "" if the fleet had no zone.
+	First string
+	// NameServers have no final dot.
+	NameServers []string
+	// Signed is true if the configuration now signs the zone.
+	Signed bool
+	// Edited is true if that took a new entry in the configuration, and Unsigned if the operator must add the entry.
+	Edited, Unsigned bool
+}
+
+// Alias gives a name of the new zone the nodes of Target.
+type Alias struct{ Name, Target string }
+
+// AddDomain creates the files of a further zone for the fleet that c describes.
+func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
+	s.zones = c.Zones
+	served, err := s.readZones(c)
+	if err != nil {
+		return d, err
+	}
+	s.Servers = c.Fleet.Servers
+	if len(served) > 0 {
+		first := slices.MinFunc(served, func(a, b *zone.Zone) int { return cmp.Compare(borrowed(a), borrowed(b)) })
+		d.First = hostName(first.Apex())
+		s.Servers = nameServers(first, c.Fleet.Servers)
+		if len(s.Web) == 0 {
+			s.share(first)
+		}
+	}
+	if len(s.Aliases) == 0 {
+		if len(s.Web) == 0 && !s.System { // only a server can stand in for the web servers
+			return d, fmt.Errorf("found no web servers to share, so nothing was written; list them, as in: geodns init %s 192.0.2.10", s.Zone)
+		}
+		s.setDefaults()
+		s.expectWeb()
+	}
+	for _, x := range s.Servers {
+		d.NameServers = append(d.NameServers, s.fullName(x))
+	}
+	files := []file{{s.ZoneFile(), 0o644, s.render("zone.tmpl")}, {s.ExpectFile(), 0o644, s.render("expect.tmpl")}}
+	if err := createAll(files); err != nil {
+		return d, err
+	}
+
+	someUnsigned := slices.ContainsFunc(served, func(z *zone.Zone) bool { return !c.Signs(wire.NameString(z.Apex())) })
+	wanted := s.Sign || (len(served) > 0 && !someUnsigned)
+	d.Signed = c.Signs(s.Zone + ".")
+	if wanted && !d.Signed {
+		// On a server, an edit would make the file differ from that of the other members, and from git's.
+		d.Edited = !s.System && s.addSigning()
+		d.Signed = d.Edited
+		d.Unsigned = !d.Edited
+	}
+	return d, nil
+}
+
+// readZones returns the fleet's zones in the order of their files. It refuses a zone that the fleet already has.
+func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, err error) {
+	dir := zonedir.New(c.Zones)
+	dir.SetLayout(zonedir.Layout{Names: c.FileNames(), Detect: c.DetectZones})
+	results, err := dir.Scan(zonedir.ScanOptions{All: true})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, r := range results {
+		switch {
+		case string(r.Apex) == zonefile.Apex(s.Zone+"."):
+			return nil, fmt.Errorf("%s already exists and has the zone %s, so nothing was written; edit that file", r.File, s.Zone)
+		case r.Zone != nil && has(r.Zone, r.Zone.Apex(), wire.TypeNS):
+			served = append(served, r.Zone)
+		case !s.System: // the broken file may be the first zone
+			return nil, fmt.Errorf("%s has errors, so nothing was written; to see them, run geodns check --no-secrets --config %s",
+				r.File, s.ConfigFile())
+		}
+	}
+	return served, nil
+}
+
+// borrowed ranks a zone by what it takes from others. Files have no order, so the first zone is the one that takes least.
+func borrowed(z *zone.Zone) (rank int) {
+	if !slices.ContainsFunc(nsHosts(z), z.Contains) {
+		rank += 2
+	}
+	if len(addressTypes(z, nameIn(z, "www"))) == 0 {
+		rank++
+	}
+	return rank
+}
+
+func nsHosts(z *zone.Zone) (hosts [][]byte) {
+	for _, rr := range z.Set(z.Apex(), wire.TypeNS).AppendTo(nil, z.Apex()) {
+		hosts = append(hosts, wire.AppendLower(nil, rr.Data))
+	}
+	return hosts
+}
+
+// nameServers returns the hosts of a zone's NS records. Not every member has one: a witness only votes.
+// A member keeps its addresses, which the new zone needs if the member's name is inside that zone.
+func nameServers(z *zone.Zone, members []Server) (list []Server) {
+	for _, host := range nsHosts(z) {
+		x := Server{Name: hostName(host)}
+		if i := slices.IndexFunc(members, func(m Server) bool { return m.Name == x.Name }); i >= 0 {
+			x = members[i]
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// share points the apex and www at those of the first zone. An ALIAS inherits their policy, and is allowed at the apex.
+func (s *Setup) share(first *zone.Zone) {
+	for _, name := range []string{"@", "www"} {
+		owner := nameIn(first, name)
+		types := addressTypes(first, owner)
+		isAlias := has(first, nameIn(first, strings.TrimPrefix(name+"._alias._steer", "@.")), wire.TypeTXT)
+		isCNAME := has(first, owner, wire.TypeCNAME)
+		if len(types) > 0 || isAlias || isCNAME {
+			s.Aliases = append(s.Aliases, Alias{name, wire.NameString(owner)})
+		}
+		for _, t := range types {
+			s.Expected = append(s.Expected, Expectation{name, t})
+		}
+	}
+}
+
+func has(z *zone.Zone, owner []byte, t wire.Type) bool {
+	set := z.Set(owner, t)
+	return set.Count() > 0
+}
+
+func addressTypes(z *zone.Zone, owner []byte) (types []string) {
+	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
+		if has(z, owner, t) {
+			types = append(types, wire.TypeString(t))
+		}
+	}
+	return types
+}
+
+// nameIn completes a relative name. It returns the apex's parent, which has no records here, if the result is too long.
+func nameIn(z *zone.Zone, relative string) []byte {
+	name, err := zonefile.ParseNameLower(relative, z.Apex())
+	if err != nil {
+		return wire.Parent(z.Apex())
+	}
+	return name
+}
+
+func hostName(name []byte) string { return strings.TrimSuffix(wire.NameString(name), ".") }
+
+// fullName returns the name that a server's NS record points to.
+func (s *Setup) fullName(x Server) string {
+	if strings.Contains(x.Name, ".") {
+		return x.Name
+	}
+	return x.Name + "." + s.Zone
+}
