@@ -59,11 +59,14 @@ func (n *network) overNetwork(cmd *cobra.Command) (*control.Client, error) {
 	flags := cmd.Flags()
 	local, named := flags.Changed("socket") || flags.Changed("config"), flags.Changed("server")
 	list := strings.Join(n.servers, ",")
-	if !named && !local && flags.Lookup("server") != nil {
+	thisServer, _ := flags.GetBool("local") // not every command has it
+	if !named && !local && !thisServer && flags.Lookup("server") != nil {
 		list = os.Getenv("GEODNS_SERVER")
 	}
 	servers := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	switch {
+	case named && thisServer:
+		return nil, usagef("--server cannot be combined with --local")
 	case named && local:
 		return nil, usagef("--server cannot be combined with --socket or --config")
 	case len(servers) == 0 && (named || n.tokenFile != "" || n.caFile != ""):

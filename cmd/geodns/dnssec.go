@@ -68,6 +68,9 @@ func newKeyCommand(name, short, long, force string) *cobra.Command {
 		},
 	}
 	r.flags(cmd, reloadTimeout)
+	if name == "ds" {
+		r.followPrimary(cmd)
+	}
 	if force != "" {
 		cmd.Flags().BoolVar(&forced, "force", false, force)
 	}
@@ -112,6 +115,7 @@ name, the server first asks their name servers and parent again.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
+	r.followPrimary(cmd)
 	return cmd
 }
 

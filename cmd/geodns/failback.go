@@ -33,11 +33,16 @@ as writable.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			res, err := r.server.Failback(cmd.Context(), o)
+			if r.primary != "" && !res.Refused && slices.ContainsFunc(res.Failovers, isDecidedByEach) {
+				notef(cmd.ErrOrStderr(), "note: without failback=manual, each name server chooses the site itself; "+
+					"repeat the command with --local on each secondary\n")
+			}
 			return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { failbackText(w, cmd.ErrOrStderr(), &res) }))
 		},
 	}
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
+	r.followPrimary(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.Zone, "zone", "", "look for NAME only in this `ZONE`; NAME may then be relative, such as www")
 	flags.StringVar(&o.To, "to", "",
@@ -48,6 +53,9 @@ as writable.`,
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
+
+// isDecidedByEach reports whether secondaries ignore the primary's choice for a failover.
+func isDecidedByEach(x control.Failback) bool { return x.Policy != "manual" && !x.After.Role }
 
 // failbackText prints the changes to the answers, then the action taken.
 func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {

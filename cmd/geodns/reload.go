@@ -24,18 +24,43 @@ waits for the reload to finish and prints the result. If a zone file has errors,
 good version of the zone stays in service.
 
 The exit code is 1 if the configuration is invalid, a zone file is broken, or a changed
-configuration key needs a restart.`,
+configuration key needs a restart.
+
+With fleet.relay-commands, --force on a secondary first reloads the primary, which must have
+the same commit checked out, and then this server.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !force { // each server reads its own files
+				r.server = r.server.Local()
+			}
 			res, err := r.server.Reload(cmd.Context(), force)
 			res.Forced = force // an older server omits it
-			return r.showReload(cmd, &res, err)
+			primaryReloaded := r.primary != "" && err == nil && res.Error == ""
+			err = r.showReload(cmd, &res, err)
+			if primaryReloaded {
+				return cmp.Or(r.forceOwnReload(cmd), err)
+			}
+			return err
 		},
 	}
 	r.flags(cmd, reloadTimeout)
+	r.followPrimary(cmd)
 	cmd.Flags().BoolVar(&force, "force", false,
 		"accept changes that geodns refused as likely mistakes, such as a zone file or catalog that lost most of its records")
 	return cmd
+}
+
+// forceOwnReload follows the primary's reload, because a secondary accepts a refused configuration only for itself.
+func (r *remote) forceOwnReload(cmd *cobra.Command) error {
+	res, err := r.server.Local().Reload(cmd.Context(), true)
+	if err != nil {
+		return fmt.Errorf("the primary has reloaded, but this server has not: %w", err)
+	}
+	res.Forced = true
+	stderr := cmd.ErrOrStderr() // standard output has the primary's result
+	notef(stderr, "on this server:\n")
+	reloadText(newPrinter(stderr), stderr, &res)
+	return failedIf(!res.OK() || len(res.Restart) > 0, nil)
 }
 
 // showReload prints the result and fails if anything is broken or needs a restart.

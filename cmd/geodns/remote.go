@@ -34,6 +34,8 @@ type remote struct {
 	output    string
 	noSecrets bool
 	named     bool            // --config was given
+	local     bool            // --local was given
+	primary   string          // the server to which the last request was passed, if any
 	server    *control.Client // set just before the command runs
 }
 

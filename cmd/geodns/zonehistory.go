@@ -50,6 +50,7 @@ With --diff it prints the changes made in one version.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
+	r.followPrimary(cmd)
 	cmd.Flags().IntVarP(&n, "number", "n", 20, "maximum number of versions to list")
 	cmd.Flags().StringVar(&diff, "diff", "", "print the changes in the version with this `SERIAL`")
 	return cmd

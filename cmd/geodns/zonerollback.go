@@ -30,6 +30,7 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 		},
 	}
 	r.flags(cmd, reloadTimeout)
+	r.followPrimary(cmd)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "roll back even if that looks like a mistake, such as deleting most records")
 	return cmd

@@ -29,6 +29,8 @@ type Client struct {
 
 	path string
 	http http.Client
+	// answered is nil unless requests may be passed to the primary.
+	answered func(primary string, refused bool)
 }
 
 // NewClient returns a client for the socket at path. It does not connect until a request is made.
@@ -79,17 +81,23 @@ func (c *Client) roundTrip(ctx context.Context, method, path string, body any, r
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if c.answered != nil {
+		req.Header.Set(relayHeader, "primary")
+	}
 	res, err := c.http.Do(req)
 	if err != nil {
 		return c.explain(err)
 	}
 	defer res.Body.Close()
+	if primary := res.Header.Get(relayHeader); primary != "" && c.answered != nil {
+		c.answered(primary, res.StatusCode != http.StatusOK)
+	}
 	if res.StatusCode != http.StatusOK {
 		f := &Refusal{Status: res.StatusCode}
 		if err := json.NewDecoder(io.LimitReader(res.Body, maxResponse)).Decode(f); err != nil || f.Text == "" {
 			return fmt.Errorf("the program listening on %s is not geodns: it returned %s", c.path, res.Status)
 		}
-		return f
+		return c.refusalOrRelayError(f)
 	}
 	return read(res)
 }

@@ -99,7 +99,7 @@ func (h *Handlers) routes() map[string]route {
 				Name: v.Get("name"), Type: v.Get("type"), Client: v.Get("client"), ECS: v.Get("ecs"), Draw: v.Get("draw"),
 			})
 		}),
-		"/v1/reload": post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil },
+		pathReload: post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil },
 			exampleReload, (*options).logAttrs),
 		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}
@@ -203,7 +203,7 @@ func (c *Client) Explain(ctx context.Context, q Question, report any) error {
 
 // Reload reloads the configuration and the zones, and waits for the result.
 func (c *Client) Reload(ctx context.Context, force bool) (r Reload, err error) {
-	return r, c.do(ctx, http.MethodPost, "/v1/reload", options{force}, &r)
+	return r, c.do(ctx, http.MethodPost, pathReload, options{force}, &r)
 }
 
 // ReloadZone reloads one zone file and waits for the result.

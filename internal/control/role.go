@@ -31,6 +31,8 @@ type Role struct {
 	Replaced time.Time `json:"-"`
 	// Servers lists fleet.servers.
 	Servers []RoleServer `json:"servers"`
+	// RelayCommands is fleet.relay-commands. Only the remedies use it.
+	RelayCommands bool `json:"-"`
 	// Takeover is nil without fleet.etcd.
 	Takeover *Takeover `json:"takeover,omitempty"`
 }
@@ -46,6 +48,14 @@ func (r *Role) Summary() string {
 		return fmt.Sprintf("%s (term %d), not heard", r.Primary, r.Term)
 	}
 	return fmt.Sprintf("%s (term %d)", r.Primary, r.Term)
+}
+
+// LocalFlags returns what a command needs so that a secondary does not pass it to the primary. r may be nil.
+func (r *Role) LocalFlags() []string {
+	if r != nil && r.RelayCommands {
+		return []string{"--local"}
+	}
+	return nil
 }
 
 // HearsNoOther reports whether there are other servers, and this one hears none of them. r may be nil.

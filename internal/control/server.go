@@ -33,6 +33,7 @@ type Handlers struct {
 	Commands
 	Keys  KeyCommands
 	Local LocalCommands
+	Relay Relay // nil without fleet.servers
 	Log   *slog.Logger
 	// Caller, if not nil, identifies a remote client in the log, in place of its user and process.
 	Caller []any
@@ -64,7 +65,7 @@ func (s *Server) listen(path string, inherited *handover.Sockets) error {
 	}
 	s.socket = socket
 	s.http = &http.Server{
-		Handler:        s.handlers.Handler(),
+		Handler:        s.handlers.relaying(s.handlers.Handler()),
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
@@ -167,7 +168,11 @@ func postZone[Order, Result any](
 		}
 		h.logCommand(r, what, attrs...)
 		who, _ := r.Context().Value(peerKey{}).(peer)
-		res, err := do(h.Commands, zone, o, fmt.Sprintf("uid %d", who.UID))
+		by := fmt.Sprintf("uid %d", who.UID)
+		if from, relayed := r.Context().Value(relayedKey{}).(string); relayed {
+			by += " on " + from
+		}
+		res, err := do(h.Commands, zone, o, by)
 		respond(w, res, err)
 	}}
 }
@@ -195,6 +200,9 @@ func (h *Handlers) logCommand(r *http.Request, what string, attrs ...any) {
 	caller := h.Caller
 	if caller == nil {
 		caller = []any{"uid", who.UID, "pid", who.PID}
+	}
+	if from, relayed := r.Context().Value(relayedKey{}).(string); relayed {
+		attrs = append(attrs, "via", from)
 	}
 	h.Log.With("event", "command-received").Info("control command", slices.Concat([]any{"command", what}, attrs, caller)...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
 	"geodns/internal/operate/admin"
@@ -36,6 +37,7 @@ func (d *instance) startServices(ctx context.Context) error {
 		return suggestForce(err)
 	}
 	d.ending.registerContext(d.http.Shutdown)
+	d.startRelay(ctx)
 	if err := d.openControl(); err != nil && strict {
 		return suggestForce(err)
 	}
@@ -63,11 +65,24 @@ func (d *instance) commands() api.Backend {
 	}{d.admin, fallback{d.admin.Versions}}
 }
 
+// startRelay lets commands travel between the members of fleet.servers.
+func (d *instance) startRelay(ctx context.Context) {
+	if d.member == nil {
+		return
+	}
+	relay := commandrelay.New(commandrelay.Options{
+		Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet,
+		Handlers: &control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log},
+	})
+	d.relay = relay
+	d.work.Go(func() { relay.Run(ctx) })
+}
+
 func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil
 	}
-	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Log: d.Log}
+	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Relay: d.relay, Log: d.Log}
 	s, err := control.Listen(d.Settings.Start.Control, handlers, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`

@@ -159,6 +159,7 @@ var mayImport = map[string][]string{
 	"internal/server/certs":              {"base/bulk", "config", "server", "control", "base/problem"},
 	"internal/owners/risk":               {"base/plain", "base/problem", "owners", "change/publish", "owners/settings", "change/zonedir", "config", "dns/alias", "dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone", "steer", "steer/world", "base/mistake"},
 	"internal/operate/inspect":           {"owners", "change/publish", "owners/risk", "change/zonedir", "dns/alias", "dns/steertxt", "dns/zone", "dns/wire", "operate/check", "operate/forecast", "operate/offline", "operate/review", "steer", "steer/world", "base/lists", "base/mistake"},
+	"internal/cluster/commandrelay":      {"base/plain", "change/gitdir", "cluster/fleet", "cluster/role", "config", "control"},
 	"internal/cluster/standby":           {"base/due", "base/plain", "base/problem", "change/gitdir", "cluster/role", "config", "dns/lineage", "control", "cluster/fleet"},
 	"internal/base/osfile":               nil,
 	"internal/owners/keys":               {"base/lists", "base/osfile", "dns/dnsclient", "base/bulk", "owners", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer/world", "change/publish"},

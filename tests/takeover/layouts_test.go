@@ -89,6 +89,40 @@ func TestTakeoverBehindNAT(t *testing.T) {
 	}
 }
 
+// Commands reach the primary through NAT, also after the built-in etcd has chosen another.
+func TestRelayedCommandsBehindNAT(t *testing.T) {
+	suite.Extra.Only(t)
+	t.Parallel()
+	f := newRentedFleet(t, [3]uplink{behindNAT, behindNAT, behindNAT})
+	f.install()
+	for _, m := range f.members {
+		m.write("geodns.yaml", strings.Replace(m.read("geodns.yaml"), "\nfleet:\n", "\n"+withBuiltIn+"  relay-commands: true\n", 1))
+	}
+	f.checkAndStart()
+	f.awaitAll("is protected", (*member).isProtected)
+	f.awaitAll("passes a command to the primary", (*member).relaysCommand)
+
+	s, err := f.members[0].status()
+	f.must(err)
+	i := slices.IndexFunc(f.members, func(m *member) bool { return m.name == s.Role.Primary })
+	f.members[i].kill()
+	f.members = slices.Delete(f.members, i, i+1)
+	f.awaitAll("passes a command to the new primary", (*member).relaysCommand)
+}
+
+// relaysCommand returns an error unless a command works, and names the primary if that is another server.
+func (m *member) relaysCommand() error {
+	s, err := m.status()
+	if err != nil {
+		return err
+	}
+	out, err := m.geodns("zone", "history", "example.org")
+	if want := "passed to the primary, " + s.Role.Primary; err == nil && s.Role.Primary != m.name && !strings.Contains(out, want) {
+		return fmt.Errorf("got %q, want %q", out, want)
+	}
+	return err
+}
+
 func (m *member) isProtected() error {
 	s, err := m.status()
 	if err == nil && (s.Role.Takeover == nil || !s.Role.Takeover.Protected) {

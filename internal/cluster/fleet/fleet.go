@@ -88,6 +88,7 @@ type Fleet struct {
 	countNow  due.Signal
 	joinNow   due.Signal
 	letters   chan Letter
+	commands  chan Letter
 	counting  sync.Mutex // keeps tallies in order on their way to the Voter
 
 	// mu is taken in the engine's callbacks, so the engine must not be called while it is held.
@@ -116,7 +117,8 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	f := &Fleet{
 		o: o, problems: problems{log: o.Log}, keyring: &memberlist.Keyring{}, stop: func() {}, lookUpHost: net.DefaultResolver.LookupNetIP,
 		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), letters: make(chan Letter, maxLetters),
-		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
+		commands: make(chan Letter, maxCommandLetters),
+		boot:     rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
 		joins: joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
 	}
 	if err := f.setKeys(o.Config.Keys); err != nil {

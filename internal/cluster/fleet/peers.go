@@ -138,7 +138,10 @@ func (f *Fleet) receive(m *message, packet []byte) []parcel {
 		f.receiveAbout(p, m)
 		return nil
 	case m.topic == topicLetter:
-		f.receiveLetter(p, m)
+		p.receiveLetter(m, f.letters)
+		return nil
+	case m.topic == topicCommand:
+		p.receiveLetter(m, f.commands)
 		return nil
 	case m.topic == topicStopped:
 		f.receiveStop(p, m)

@@ -135,8 +135,10 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 	}
 	r := ad.drainResult(&out, o.DryRun)
 	r.Withheld = append(r.Withheld, ad.roleWarnings("the cancellation")...)
-	if on := overview.LocalDrains(ad.Member.Role(), ad.drainReports())[name]; len(on) > 0 {
-		text := fmt.Sprintf("%s has a local drain on %s; run geodns undrain %[1]s there", name, strings.Join(on, ", "))
+	role := ad.Member.Role()
+	if on := overview.LocalDrains(role, ad.drainReports())[name]; len(on) > 0 {
+		undrain := strings.Join(append([]string{"geodns undrain", name}, role.LocalFlags()...), " ")
+		text := fmt.Sprintf("%s has a local drain on %s; run %s there", name, strings.Join(on, ", "), undrain)
 		if r.Withheld = append(r.Withheld, text); err != nil {
 			err = fmt.Errorf("%w; %s", err, text)
 		}

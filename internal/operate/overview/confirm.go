@@ -117,7 +117,7 @@ func localDrains(s *survey) (list []control.Incident) {
 			Advice: []control.Advice{
 				users("Possibly.", "The name servers can give different answers."),
 				todo("Cancel it there, unless it is intended.", "An undrain on the primary does not end it. Run this on "+on+":",
-					command(control.OnPrimary(), "undrain", name, "")),
+					command(control.OnPrimary(), "undrain", name, "", s.Status.Role.LocalFlags()...)),
 			},
 		})
 	}

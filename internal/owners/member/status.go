@@ -31,6 +31,7 @@ func (m *Member) Role() *control.Role {
 	r := &control.Role{
 		Self: f.Self, Primary: v.Primary, Term: v.Term, Phase: string(v.Phase), Since: v.Since, Former: v.Former, Replaced: v.Replaced,
 		HeardBy: append([]string{}, v.HeardBy...), LastHeard: v.PrimaryHeard, Takeover: m.takeoverStatus(),
+		RelayCommands: f.RelayCommands,
 	}
 	keys := m.keysOfMembers()
 	for _, s := range f.Servers {

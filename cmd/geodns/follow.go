@@ -1,0 +1,63 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"geodns/internal/control"
+)
+
+// followPrimary makes cmd act on the primary if the server has fleet.relay-commands, and adds --local. Call it
+// once cmd has its RunE.
+func (r *remote) followPrimary(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.local, "local", false, "act on this server only, even if fleet.relay-commands would pass the command to the primary")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if r.local {
+			return run(cmd, args)
+		}
+		r.server.FollowPrimary(func(primary string, refused bool) {
+			errorIsJSON := refused && r.output == "json" // scripts parse all of standard error then
+			if primary != r.primary && !errorIsJSON {
+				notef(cmd.ErrOrStderr(), "passed to the primary, %s\n", primary)
+			}
+			r.primary = primary
+		})
+		err := run(cmd, args)
+		if failure, ok := errors.AsType[*control.RelayError](err); ok && !failure.MayBeDone {
+			return fmt.Errorf("%w\nNothing was changed. To act on this server only, run: %s", err, localForm(cmd, args))
+		}
+		return err
+	}
+}
+
+// localForm returns the command line that was given, with --local.
+func localForm(cmd *cobra.Command, args []string) string {
+	var flags []string
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			switch {
+			case f.Value.Type() != "bool":
+				flags = append(flags, "--"+f.Name, value)
+			case value == "true":
+				flags = append(flags, "--"+f.Name)
+			}
+		}
+	})
+	flags = append(flags, "--local")
+	path := strings.Fields(cmd.CommandPath())
+	words := slices.Concat(path[1:], args, flags)
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		words = slices.Concat(path[1:], flags, []string{"--"}, args)
+	}
+	return control.CLI{Program: path[0]}.Command(words...)
+}

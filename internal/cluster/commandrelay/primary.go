@@ -1,0 +1,110 @@
+package commandrelay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/cluster/role"
+)
+
+// ticket admits one command.
+type ticket struct {
+	number uint64
+	issued time.Time
+	used   bool
+}
+
+func (t ticket) expired() bool { return time.Since(t.issued) > patience }
+
+// refusal returns why this server takes no command from another now, or nil.
+func (r *Relay) refusal() error {
+	switch phase := r.o.Settings.Role().Phase; {
+	case !r.fleet().RelayCommands:
+		return errors.New(`its configuration lacks "relay-commands: true" under "fleet"; update and reload it, or run the command there`)
+	case phase != role.Writing:
+		return fmt.Errorf("it accepts no changes now (%s); try again, or see geodns status", phase)
+	}
+	return nil
+}
+
+// offerTicket answers a request for a ticket. The secondary asks again if the answer is lost.
+func (r *Relay) offerTicket(x exchange) {
+	if err := r.refusal(); err != nil {
+		_ = r.send(x, letter{Kind: kindRefused, Why: err.Error()})
+		return
+	}
+	_ = r.send(x, letter{Kind: kindTicket, Ticket: r.issue(x)})
+}
+
+func (r *Relay) issue(x exchange) (number uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.tickets, func(_ exchange, t ticket) bool { return t.expired() })
+	if _, issued := r.tickets[x]; !issued {
+		r.tickets[x] = ticket{number: role.NewID(), issued: time.Now()}
+	}
+	return r.tickets[x].number
+}
+
+// redeem uses up a ticket, and reports whether it was valid.
+func (r *Relay) redeem(x exchange, number uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.tickets[x]
+	if t.number != number || t.used || t.expired() {
+		return false
+	}
+	t.used = true
+	r.tickets[x] = t
+	return true
+}
+
+// serve carries out a command, and sends signs of life until it can send the result.
+func (r *Relay) serve(ctx context.Context, x exchange, command letter) {
+	if !r.redeem(x, command.Ticket) {
+		return // a refusal would say that nothing was done, but this may be a copy of a command that was
+	}
+	done := make(chan letter, 1)
+	go func() { done <- r.carryOut(ctx, x.server, command) }()
+	for tick := time.Tick(repeatEvery); ; {
+		select {
+		case <-tick:
+			_ = r.send(x, letter{Kind: kindWorking, Ticket: command.Ticket}) // the next one repairs a loss
+		case result := <-done:
+			result.Ticket = command.Ticket
+			if errors.Is(r.send(x, result), fleet.ErrLetterTooLarge) { // after another error, the secondary reports the silence
+				_ = r.send(x, letter{Kind: kindTooLarge, Ticket: command.Ticket})
+			}
+			return
+		}
+	}
+}
+
+func (r *Relay) carryOut(ctx context.Context, from string, command letter) letter {
+	result := letter{Kind: kindResult}
+	err := r.refusal()
+	if err == nil {
+		result.Response, err = r.o.Handlers.ServeRelayed(ctx, from, command.Request, r.otherFiles(from, command.Commit))
+	}
+	if err != nil {
+		return letter{Kind: kindRefused, Why: err.Error()}
+	}
+	return result
+}
+
+// otherFiles returns an error unless this server has checked out the commit that the operator sees on a secondary.
+func (r *Relay) otherFiles(secondary, theirs string) error {
+	self := r.fleet().Self
+	switch own := r.commit(); {
+	case own == "" || theirs == "":
+		return fmt.Errorf("%s or %s has no git checkout, so their files may differ; run the command on %[1]s", self, secondary)
+	case own != theirs:
+		return fmt.Errorf("%s has commit %.12s, but %s has %.12s; run geodns pull on both, and then repeat the command",
+			self, own, secondary, theirs)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package commandrelay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/cluster/role"
+	"geodns/internal/control"
+)
+
+var (
+	errSilent   = errors.New("it does not respond")
+	errStopping = errors.New("this server is stopping")
+)
+
+// Passes implements control.Relay.
+func (r *Relay) Passes() bool { return r.fleet().RelayCommands && !r.o.Settings.Role().Phase.Leads() }
+
+// Pass implements control.Relay.
+func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary string, res control.RelayedResponse, err error) {
+	select {
+	case r.slots <- struct{}{}:
+		defer func() { <-r.slots }()
+	case <-ctx.Done():
+		return "", res, notDone("too many commands are waiting for the primary")
+	}
+	to, err := reachablePrimary(r.o.Member.Role())
+	if err != nil {
+		return to.Name, res, err
+	}
+	x := exchange{to.Name, role.NewID()}
+	replies, forget := r.expect(x)
+	defer forget()
+
+	reply, err := r.askForTicket(ctx, x, replies)
+	if err != nil {
+		return to.Name, res, notDone("cannot pass the command to the primary, %s%s: %v; "+
+			"it needs a release after 1.2.0, and TCP must reach the fleet's port in both directions",
+			to.Name, plain.Aside(to.Release), err)
+	}
+	if reply.Kind == kindTicket {
+		err = r.send(x, letter{Kind: kindCommand, Ticket: reply.Ticket, Request: req, Commit: r.commit()})
+		if err == nil {
+			reply, err = r.awaitResult(ctx, replies)
+		}
+	}
+	onlyReads := req.Method == http.MethodGet
+	switch {
+	case err != nil && onlyReads:
+		err = notDone("there is no result from the primary, %s: %v", to.Name, err)
+	case err != nil:
+		err = mayBeDone("the primary, %s, may have carried out the command, but there is no result: %v; "+
+			"check with geodns status before you repeat it", to.Name, err)
+	case reply.Kind == kindTooLarge:
+		err = mayBeDone("the primary, %s, has carried out the command, but the result is too large to pass on; "+
+			"run such commands on %[1]s", to.Name)
+	case reply.Kind != kindResult:
+		err = notDone("the primary, %s, refused the command: %s", to.Name, plain.Text(reply.Why))
+	}
+	return to.Name, reply.Response, err
+}
+
+func notDone(format string, args ...any) error {
+	return &control.RelayError{Text: fmt.Sprintf(format, args...)}
+}
+
+func mayBeDone(format string, args ...any) error {
+	return &control.RelayError{Text: fmt.Sprintf(format, args...), MayBeDone: true}
+}
+
+// reachablePrimary returns the server to send a command to, or why there is none.
+func reachablePrimary(r *control.Role) (control.RoleServer, error) {
+	i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Primary })
+	switch {
+	case i < 0:
+		return control.RoleServer{}, notDone("there is no primary; see geodns status")
+	case r.Primary == r.Self:
+		return r.Servers[i], notDone("this server is becoming the primary, and accepts no changes yet; see geodns status")
+	case !r.Heard:
+		return r.Servers[i], notDone("this server does not hear the primary, %s; see geodns status", r.Primary)
+	}
+	return r.Servers[i], nil
+}
+
+// expect returns the primary's letters about a command, until forget is called.
+func (r *Relay) expect(x exchange) (replies chan letter, forget func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	replies = make(chan letter, 2*patience/repeatEvery) // room for all that arrives while a letter is being sent
+	r.waiting[x] = replies
+	return replies, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.waiting, x)
+	}
+}
+
+func (r *Relay) deliver(x exchange, l letter) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	select {
+	case r.waiting[x] <- l:
+	default: // nobody waits for it any more
+	}
+}
+
+// askForTicket returns a ticket or a refusal. It asks again, because a primary drops the letters of a process that it
+// has not heard yet.
+func (r *Relay) askForTicket(ctx context.Context, x exchange, replies <-chan letter) (reply letter, err error) {
+	for range patience / repeatEvery {
+		if err = r.send(x, letter{Kind: kindAsk}); err != nil {
+			break
+		}
+		if reply, err = r.next(ctx, replies, repeatEvery); !errors.Is(err, errSilent) {
+			break
+		}
+	}
+	return reply, err
+}
+
+// awaitResult waits for as long as the primary shows that it is working.
+func (r *Relay) awaitResult(ctx context.Context, replies <-chan letter) (letter, error) {
+	for {
+		reply, err := r.next(ctx, replies, patience)
+		// A late reply to a repeated request for a ticket says nothing about the command.
+		aboutCommand := reply.Ticket != 0 && reply.Kind != kindTicket
+		if err != nil || (aboutCommand && reply.Kind != kindWorking) {
+			return reply, err
+		}
+	}
+}
+
+func (r *Relay) next(ctx context.Context, replies <-chan letter, limit time.Duration) (letter, error) {
+	select {
+	case reply := <-replies:
+		return reply, nil
+	case <-time.After(limit):
+		return letter{}, errSilent
+	case <-r.stopped:
+		return letter{}, errStopping
+	case <-ctx.Done():
+		return letter{}, ctx.Err()
+	}
+}
