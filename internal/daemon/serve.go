@@ -99,7 +99,6 @@ type instance struct {
 	http      web.Endpoint
 	api       api.Server
 	control   *control.Server // nil if disabled
-	relay     control.Relay   // nil without fleet.servers
 
 	// Upgrades and restarts.
 	inheritance

@@ -37,7 +37,14 @@ func (d *instance) startServices(ctx context.Context) error {
 		return suggestForce(err)
 	}
 	d.ending.registerContext(d.http.Shutdown)
-	d.startRelay(ctx)
+	if d.member != nil {
+		relay := commandrelay.New(commandrelay.Options{
+			Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet,
+			Handlers: &control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log},
+		})
+		d.admin.Relay = relay
+		d.work.Go(func() { relay.Run(ctx) })
+	}
 	if err := d.openControl(); err != nil && strict {
 		return suggestForce(err)
 	}
@@ -65,24 +72,11 @@ func (d *instance) commands() api.Backend {
 	}{d.admin, fallback{d.admin.Versions}}
 }
 
-// startRelay lets commands travel between the members of fleet.servers.
-func (d *instance) startRelay(ctx context.Context) {
-	if d.member == nil {
-		return
-	}
-	relay := commandrelay.New(commandrelay.Options{
-		Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet,
-		Handlers: &control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log},
-	})
-	d.relay = relay
-	d.work.Go(func() { relay.Run(ctx) })
-}
-
 func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil
 	}
-	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Relay: d.relay, Log: d.Log}
+	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Relay: d.admin.Relay, Log: d.Log}
 	s, err := control.Listen(d.Settings.Start.Control, handlers, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`

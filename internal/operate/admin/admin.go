@@ -78,6 +78,8 @@ type Admin struct {
 	Drills   *drill.Runner
 	// Notifications is run by daemon, once the server answers.
 	Notifications *notification.Sender
+	// Relay is set and run by daemon. It is nil without fleet.servers.
+	Relay control.Relay
 
 	meter   overview.Meter
 	clients clientTally
