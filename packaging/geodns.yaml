@@ -26,7 +26,7 @@ log:
   # For journalctl. Log collectors may prefer json.
   format: text
 
-# Every zone has the settings of "*", and those of its own entry, such as example.org: {dnssec: on}.
-zone:
-  # If you allow dynamic updates, they cannot delete the records of a zone file.
-  "*": {drift: refuse}
+# Every zone has the settings of "*", and those of its own entry. If you allow dynamic updates,
+# "drift: refuse" keeps them from deleting the records of a zone file.
+#zone:
+#  "*": {drift: refuse}

@@ -19,8 +19,8 @@ import (
 const (
 	// FleetKeySize is the size of a fleet key in bytes.
 	FleetKeySize = 32
-	// maxFleetKeys is enough for a rotation. Every junk packet costs one decryption per key.
-	maxFleetKeys = 4
+	// MaxFleetKeys is enough for a rotation. Every junk packet costs one decryption per key.
+	MaxFleetKeys = 4
 	// maxFleetName keeps a server's name from crowding the verdicts out of a packet.
 	maxFleetName = 128
 	fleetPort    = 7946
@@ -150,7 +150,7 @@ func NewFleetKey() string {
 }
 
 // fleetKeyRemedy never suggests a new key, with which a member would be cut off from the others.
-const fleetKeyRemedy = "copy the key file from another member of the fleet, or install it with geodns join"
+const fleetKeyRemedy = "use the fleet.key that geodns init has written, or copy that file from another member of the fleet"
 
 func readFleetKeys(r *reader, f *Fleet) {
 	const key = "fleet.key-file"
@@ -163,7 +163,7 @@ func readFleetKeys(r *reader, f *Fleet) {
 		return
 	}
 	var err error
-	if f.Keys, err = parseFleetKeys(f.KeyFile, data); err != nil {
+	if f.Keys, err = ParseFleetKeys(f.KeyFile, data); err != nil {
 		r.failKey(key, "%v", err)
 	}
 }
@@ -174,11 +174,11 @@ func ReadFleetKeys(file string) ([]Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, fileError(err, "file not found; "+fleetKeyRemedy))
 	}
-	return parseFleetKeys(file, bulk.Decode(data))
+	return ParseFleetKeys(file, bulk.Decode(data))
 }
 
-// parseFleetKeys parses a key file, which has one key per line.
-func parseFleetKeys(file string, data []byte) (keys []Secret, err error) {
+// ParseFleetKeys parses a key file in UTF-8, which has one key per line. Its errors quote nothing.
+func ParseFleetKeys(file string, data []byte) (keys []Secret, err error) {
 	for number, line := range contentLines(data) {
 		secret, err := base64.StdEncoding.DecodeString(line)
 		switch {
@@ -189,8 +189,8 @@ func parseFleetKeys(file string, data []byte) (keys []Secret, err error) {
 		}
 		keys = append(keys, newSecret(secret))
 	}
-	if n := len(keys); n < 1 || n > maxFleetKeys {
-		return nil, fmt.Errorf("%s has %d keys; expected one, or up to %d during a rotation; %s", file, n, maxFleetKeys, fleetKeyRemedy)
+	if n := len(keys); n < 1 || n > MaxFleetKeys {
+		return nil, fmt.Errorf("%s has %d keys; expected one, or up to %d during a rotation; %s", file, n, MaxFleetKeys, fleetKeyRemedy)
 	}
 	return keys, nil
 }

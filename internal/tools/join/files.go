@@ -112,7 +112,7 @@ func (j *Job) installKey(file string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		installed, _ := pull.ParseFleetKeys(data) // an invalid file shares no key
+		installed, _ := pull.ParseFleetKeys(file, data) // an invalid file shares no key
 		isInstalled := func(key []byte) bool {
 			return slices.ContainsFunc(installed, func(old []byte) bool { return bytes.Equal(old, key) })
 		}

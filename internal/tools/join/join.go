@@ -56,8 +56,8 @@ type Result struct {
 
 // Run joins the fleet. Once the server and the timer are running, the end of ctx only ends the wait for other members.
 func (j *Job) Run(ctx context.Context) (_ Result, err error) {
-	if j.keys, err = pull.ParseFleetKeys(j.KeyFile); err != nil {
-		return Result{}, fmt.Errorf("standard input: %w; pass the file fleet.key that geodns init has written", err)
+	if j.keys, err = pull.ParseFleetKeys("standard input", j.KeyFile); err != nil {
+		return Result{}, err
 	}
 	j.top = filepath.Dir(j.Config)
 	j.result.Notes = []string{}

@@ -75,13 +75,13 @@ func FuzzParseRefs(f *testing.F) {
 func FuzzParseFleetKeys(f *testing.F) {
 	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
 	for text, want := range map[string]int{key: 1, "\ufeff# old\r\n" + key + " \r\n\r\n" + key: 2, key[1:]: 0, strings.Repeat(key+"\n", 5): 0} {
-		if keys, err := pull.ParseFleetKeys([]byte(text)); len(keys) != want {
+		if keys, err := pull.ParseFleetKeys("f", []byte(text)); len(keys) != want {
 			f.Errorf("ParseFleetKeys(%q) gave %d keys and %v, want %d", text, len(keys), err, want)
 		}
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if keys, err := pull.ParseFleetKeys(data); (err == nil) != (len(keys) > 0) {
+		if keys, err := pull.ParseFleetKeys("f", data); (err == nil) != (len(keys) > 0) {
 			t.Errorf("ParseFleetKeys(%q) gave %d keys and %v, want either keys or an error", data, len(keys), err)
 		}
 	})

@@ -4,18 +4,17 @@ package pull
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
 	"geodns/internal/config"
 )
@@ -24,30 +23,15 @@ import (
 // its owner can enter it. core.sshCommand names the files, so git also works by hand.
 const SSHDir = "geodns-ssh"
 
-// maxKeys is how many keys the server accepts in fleet.key.
-const maxKeys = 4
-
-// ParseFleetKeys returns the keys in the contents of fleet.key. Its errors quote nothing.
-func ParseFleetKeys(data []byte) (keys [][]byte, err error) {
-	for i, line := range strings.Split(string(bulk.Decode(data)), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		key, err := base64.StdEncoding.DecodeString(line)
-		if err != nil || len(key) != config.FleetKeySize {
-			return nil, fmt.Errorf("line %d is not a fleet key, which has %d bytes in base64", i+1, config.FleetKeySize)
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) < 1 || len(keys) > maxKeys {
-		return nil, fmt.Errorf("found %d keys; expected one, or up to %d during a rotation", len(keys), maxKeys)
-	}
-	return keys, nil
+// ParseFleetKeys returns the keys in the contents of a key file, whose name is for errors.
+func ParseFleetKeys(name string, data []byte) ([][]byte, error) {
+	keys, err := config.ParseFleetKeys(name, bulk.Decode(data))
+	return lists.Map(keys, config.Secret.Reveal), err
 }
 
 // DeployKeyFiles returns a path in dir for each key that fleet.key can have. ssh skips those that do not exist.
 func DeployKeyFiles(dir string) (files []string) {
-	for i := range maxKeys {
+	for i := range config.MaxFleetKeys {
 		files = append(files, filepath.Join(dir, fmt.Sprintf("deploy-key-%d", i+1)))
 	}
 	return files
@@ -98,7 +82,7 @@ func (j *Job) followFleetKey() error {
 		return nil
 	}
 	data, _ := os.ReadFile(cfg.Fleet.KeyFile)
-	keys, err := ParseFleetKeys(data)
+	keys, err := ParseFleetKeys("fleet.key", data)
 	if err != nil {
 		return nil
 	}
