@@ -71,7 +71,7 @@ func newCompany(t *testing.T) *company {
 
 func (c *company) inOfficeNetwork(words ...string) {
 	if out, err := exec.Command("nsenter", append([]string{"-n", "-t", c.office.pid}, words...)...).CombinedOutput(); err != nil {
-		c.t.Fatalf("%q: %v: %s", words, err, out)
+		c.t.Fatalf("%q failed with %v: %s", words, err, out)
 	}
 }
 
