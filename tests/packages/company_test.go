@@ -75,7 +75,8 @@ func (c *company) inOfficeNetwork(words ...string) {
 	}
 }
 
-// rent boots a new machine for a server, in place of any old one. It has only the package's file, and the operator's key.
+// rent boots a new machine for a server, in place of any old one. It has only the package's file and the operator's key,
+// and no mirror.
 func (c *company) rent(i int) {
 	if old := c.servers[i]; old != nil {
 		old.halt()
@@ -90,7 +91,8 @@ func (c *company) rent(i int) {
 	port := fmt.Sprint("port", c.links)
 	c.inOfficeNetwork("ip", "link", "add", port, "up", "type", "veth", "peer", "lan", "netns", m.pid)
 	m.run(`ip link set lan up; ip route add default via 192.0.2.1 dev lan onlink src ` + address + `
-		echo 192.0.2.1 git.example >>/etc/hosts; mkdir -p .ssh`)
+		echo 192.0.2.1 git.example >>/etc/hosts; mkdir -p .ssh
+		: >/etc/apt/sources.list`)
 	m.copy(c.office.path("/home/me/.ssh/id_ed25519.pub"), "/root/.ssh/authorized_keys")
 	for _, to := range []string{address, publicAddresses[i]} {
 		c.office.run("ip route replace " + to + " dev " + port + " src 192.0.2.1")
