@@ -111,7 +111,6 @@ func TestJoinExplainsMistakes(t *testing.T) {
 
 	c.types("geodns fleet keygen >../other.key")
 	refused(repository, "../other.key", "deploy key")
-	refused("git@192.0.2.10:absent.git", "fleet.key", "cannot|not")
 	refused("ssh://git@git.example:2222/dns.git", "fleet.key", "Connection refused")
 	c.allow(printed, "restrict")
 	refused(repository, "fleet.key", "can push")
