@@ -34,6 +34,7 @@ func TestInitClone(t *testing.T) {
 	term.expect("echo '*.secret*' > ../global; git config core.excludesFile ../global; git remote set-url origin git@git.example:dns.git", "")
 	term.expect(initClone+thirdSite+"--dnssec > ../steps; "+passesReview, "")
 	term.expect("grep -o 'ssh root.*' ../steps | head -1", "ssh root@192.0.2.53 geodns join git@git.example:dns.git < fleet.key")
+	term.expect("grep -o 'apt-get.*' ../steps", "apt-get update && apt-get install -y git ./geodns_*.deb")
 	term.expect("touch chat.secret{,.age} deploy.key{,.age}; git add .; git ls-files | xargs; stat -c %a fleet.key",
 		".gitignore chat.secret.age deploy.key.age fleet.recipients geodns.schema.json geodns.yaml "+
 			"zones/.gitkeep zones/example.org.expect zones/example.org.zone\n600")
@@ -45,7 +46,8 @@ func TestInitClone(t *testing.T) {
 	must(t, err)
 	term.expect("grep -o 'ssh-ed25519.*' ../steps; tail -1 fleet.recipients", fleetkey.DeployLine(key)+"\n"+fleetkey.Recipient(key))
 
-	term.expect("rm chat.secret* deploy.key*", "")
+	term.expect(`rm chat.secret* deploy.key*; echo https://chat.example/hook > chat.secret
+		{ geodns tsig keygen deploy deploy.key && geodns seal chat.secret deploy.key; } > ../log 2>&1 || cat ../log`, "")
 	for _, line := range []string{"notifications", "keys", "  example.org"} {
 		term.expect("sed -i 's/^#\\("+line+"\\)/\\1/' geodns.yaml; "+
 			"geodns check --strict --no-secrets --config geodns.yaml 2> /dev/null | grep -o ', signed,\\|warning\\|error'", ", signed,")
@@ -89,6 +91,13 @@ func TestInitDomain(t *testing.T) {
 		"@ NS ns1.example.org.\n@ NS ns2.example.org.\n@ 30 ALIAS example.org.\nwww 30 ALIAS www.example.org.")
 	const signed = "geodns check --config geodns.yaml 2> /dev/null | grep ', signed,' | cut -d: -f1"
 	term.expect(passesReview+"; "+signed, "zones/shop.example.zone")
+	term.expect("geodns init eu.shop.example --dnssec > ../steps; grep -c registrar ../steps; grep -A3 ^delegate ../steps", `0
+		delegate it: add these lines to zones/shop.example.zone, before you serve it
+		eu.shop.example. NS ns1.example.org.
+		eu.shop.example. NS ns2.example.org.
+		serve it: git add . && git commit -m 'Serve eu.shop.example' && git push`)
+	term.expect("grep ' NS ' ../steps | sed 's/^ *//' >> zones/shop.example.zone; "+passesReview+"; grep DS ../steps",
+		"for the DS record: nothing to do, because geodns adds it to shop.example")
 	term.refuses("geodns init shop.example", "already exists")
 	term.refuses("echo 'nonsense: 1' >> geodns.yaml; geodns init b.example", "nonsense")
 
@@ -115,6 +124,9 @@ func TestDomains(t *testing.T) {
 	const ns1, ns2 = " --config ../ns1/geodns.yaml", " --config ../ns2/geodns.yaml"
 	run("geodns status"+ns1+` -o json | grep -A1 '"signer":' | grep -c '"heard": true'`, "2")
 	run("geodns promote"+ns1, "...")
+	run("geodns status"+ns2+` -o json | grep -c -m1 '"primary": "ns1"'`, "1")
+	const note = " | grep -c 'only the primary, ns1, judges'"
+	run("geodns pull --strict"+ns2+note+"; geodns pull --strict -o json"+ns2+note+"; geodns pull --strict"+ns1+note, "1\n1\n0")
 
 	var steps []string
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(document(t, "docs/domains.md", ports), -1) {

@@ -71,6 +71,10 @@ func TestJoinOverSSH(t *testing.T) {
 	term.fails("join $url", `refuses the key.*\n.*ssh-ed25519 \S+ geodns-deploy`)
 	term.expect(`echo "$oldDeploy" > /run/authorized_keys; repository() { find /run/git -type f | sort | xargs cksum; }; was=$(repository)`, "")
 	term.fails("join $url", "the deploy key can push")
+	// Only the test for a push loses its connection.
+	term.expect(`printf '#!/bin/sh\n[ $1 = -F ] && set -- -p 23 "$@"\nexec %s "$@"\n' $(command -v ssh) > /run/bin/ssh; chmod +x /run/bin/ssh`, "")
+	term.fails("join $url", "cannot tell whether the deploy key can push.*Connection refused")
+	term.expect("rm /run/bin/ssh; hash -r", "")
 	term.expect(`diff <(echo "$was") <(repository); echo "$readonly $oldDeploy" > /run/authorized_keys`, "")
 	term.fails(`join $url --host-key "$newDeploy"`, "does not match --host-key: it shows SHA256:")
 	term.expect(`echo "127.0.0.1 $newDeploy" > ~/.ssh/known_hosts`, "")
@@ -108,7 +112,53 @@ func TestJoinOverSSH(t *testing.T) {
 	term.says(`echo "$readonly $newDeploy" > /run/authorized_keys; join $url && geodns pull`, "(?s)with 2 keys.*Reloaded")
 	term.fails("echo $new | geodns join $url", "not this fleet's")
 	term.expect("echo $new > /etc/geodns/fleet.key; sandboxed geodns pull > /dev/null && ls /etc/geodns/.git/geodns-ssh",
-		"deploy-key-1\nknown_hosts")
+		"deploy-key-1\nknown_hosts\nurl")
+}
+
+func TestJoinAfterTheRepositoryHasMoved(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.says(`push; echo "$readonly $oldDeploy" | tee /run/authorized_keys > /run/read-only; join $url`, "Cloned")
+	term.expect(`move() { url=$1; git -C /etc/geodns remote set-url origin $url; }
+		move ssh://git@127.0.0.1:2222/run/git/dns.git; echo "$oldDeploy" > /run/authorized_keys`, "")
+	term.fails("join $url --host-key $(fingerprint ed25519)", "the deploy key can push")
+	term.says("cp /run/read-only /run/authorized_keys; join $url && geodns pull", "Accepted the git server's host key")
+	term.changesNothing("join $url")
+	term.says("move ssh://git@127.0.0.1:2222/other.git; join $url", "matches the key that geodns join has accepted before")
+}
+
+func TestJoinDownloadsGeolocationData(t *testing.T) {
+	needs.Programs(t, "perl")
+	term := newJoinTerminal(t)
+	term.expect(`url=/run/git/dns.git; sed -i /^geo:/d geodns.yaml
+		echo 'geo: {database: /var/lib/geodns/geo/city.mmdb, update: {url: "http://127.0.0.1:81/city.mmdb"}, networks: /run/own.csv}' >> geodns.yaml
+		push`, "")
+	term.fails("join $url", "cannot download /var/lib/geodns/geo/city.mmdb")
+	term.expect(`perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(LocalAddr => "127.0.0.1:81", Listen => 5) or die; exit if fork;
+		while ($c = $s->accept) { while (<$c>) { last if /^\r$/ } print $c "HTTP/1.0 200 OK\r\n\r\n", qx(cat /run/geo.mmdb); close $c }'`, "")
+	term.fails("join $url", "(?s)own.csv: file not found.*copy it from another member, and join again")
+	term.says("echo 192.0.2.0/24,DE > /run/own.csv; join $url", "(?s)Downloaded /var/lib/geodns/geo/city.mmdb.*This is ns1")
+	term.expect("stat -c %U /var/lib/geodns/geo{,/city.mmdb}", "geodns\ngeodns")
+	term.changesNothing("join $url")
+}
+
+func TestJoinProtectsAMember(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.expect(`url=/run/git/dns.git; echo http://127.0.0.1:9/ > chat.secret; geodns seal chat.secret > /dev/null 2>&1; rm -f chat.secret
+		echo 'notifications: {receivers: [{name: chat, url-file: chat.secret.age}]}' >> geodns.yaml
+		echo 'probe-source: [192.0.2.99]' >> geodns.yaml; echo "$newRecipient" >> fleet.recipients; push`, "")
+	term.says("join $url", "Started the server")
+	term.fails("(cd /; geodns init shop.example 192.0.2.1)", "run this in your own clone")
+	term.fails("(cd /; geodns init)", "run this in your own clone")
+
+	// A rotation in which a file was not sealed again.
+	term.says(`printf '%s\n' $old $new > $home/fleet.key; join $url`, "(?s)Reloaded.*192.0.2.99 is not an address of this machine")
+	term.fails("echo $new | geodns join $url", "chat.secret.age is sealed for another fleet, or for a key that has been replaced")
+
+	// Repairs in which geodns.yaml was moved away.
+	term.says("rm -r /etc/geodns/{.git,geodns.yaml}; : > /run/systemctl.log; join $url && test ! -s /run/systemctl.log", "Cloned")
+	term.expect("systemctl stop geodns.service; rm -r /etc/geodns/{.git,geodns.yaml}; echo 'touch /var/lib/geodns/vote; exit 1' > /run/on-start", "")
+	term.refuses("join $url", "the server did not start")
+	term.expect("ls /var/lib/geodns/vote", "/var/lib/geodns/vote")
 }
 
 // Root's own key may push. The deploy key belongs to an account that cannot write to the directory.
@@ -133,7 +183,7 @@ func TestJoinNamesTheCause(t *testing.T) {
 	term := newJoinTerminal(t)
 	term.expect("url=/run/git/dns.git", "")
 	term.fails("geodns join $url < /dev/null", "standard input is empty")
-	term.fails("geodns join $url < geodns.yaml", "line 1 is not a fleet key")
+	term.fails("geodns join $url < geodns.yaml", "standard input:1: expected 32 bytes")
 	term.fails("join -- --upload-pack=true", "the URL is invalid")
 	term.fails(`join '/run/$(touch /run/tmp/ran)'`, "cannot read the repository")
 	term.fails("join $url", "the repository is empty")
@@ -178,4 +228,5 @@ func TestJoinAfterTheManualOfRelease120(t *testing.T) {
 		install -m 640 -g geodns $home/fleet.key .; git init -qb main; git remote add origin $url; git fetch -q; git checkout -qf main
 		systemctl start geodns.service; systemctl enable geodns-pull.timer; systemctl start geodns-pull.timer`, "")
 	term.changesNothing("join $url")
+	term.says("cd /; geodns init shop.example 192.0.2.1", "wrote /etc/geodns/zones/shop.example.zone")
 }

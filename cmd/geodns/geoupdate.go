@@ -20,6 +20,8 @@ import (
 	georemote "geodns/internal/tools/geo/remote"
 )
 
+const downloadTimeout = 10 * time.Minute
+
 type geoUpdate struct {
 	config  string
 	force   bool
@@ -43,7 +45,7 @@ is kept, the remaining downloads continue, and the exit code is 1.`,
 	flags.StringVar(&u.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.BoolVar(&u.force, "force", false,
 		"download even unchanged files, and accept files that are older or much smaller than yours")
-	flags.DurationVar(&u.timeout, "timeout", 10*time.Minute, "time limit for each download")
+	flags.DurationVar(&u.timeout, "timeout", downloadTimeout, "time limit for each download")
 	addUserFlag(cmd)
 	return cmd
 }

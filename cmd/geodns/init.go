@@ -66,6 +66,9 @@ configuration. See docs/domains.md.`,
 			}
 			if s.System = s.Dir == "" && os.Geteuid() == 0; s.System {
 				s.Dir = filepath.Dir(defaultConfig)
+				if err := starter.RefuseJoined(s.Dir); err != nil {
+					return err
+				}
 				s.Configured = servesDirectory(defaultConfig, filepath.Dir(s.ZoneFile()))
 			} else if s.Dir == "" {
 				s.Dir = "ns1"

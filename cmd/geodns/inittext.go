@@ -37,7 +37,7 @@ func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
 	}
 
 	step("Push the files"+inDirectory(s)+".", pushCommand(s))
-	step("Copy the package to each server, and install it there.", "apt-get install -y git ./geodns_*.deb")
+	step("Copy the package to each server, and install it there.", "apt-get update && apt-get install -y git ./geodns_*.deb")
 
 	remote, ssh := s.Remote()
 	login := func(x starter.Server) string { return "ssh root@" + x.Address.Addr().String() + " " }
@@ -73,14 +73,28 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	if d.Unsigned {
 		step("to sign the zone", `under "zone" in `+s.ConfigFile()+", add "+s.SigningEntry())
 	}
+	if d.Parent != nil {
+		step("delegate it", "add these lines to "+d.Parent.File+", before you serve it")
+		for _, record := range d.Parent.Records {
+			w.printf("%s\n", record) // not indented, because that has a meaning in a zone file
+		}
+	}
 	if s.InClone() {
 		step("serve it"+inDirectory(s), pushCommand(s))
 	} else {
 		step("serve it", "copy the changes to the other servers, and run geodns reload on each")
 	}
-	step("for the registrar", strings.Join(d.NameServers, ", "))
-	if d.Signed || d.Unsigned {
+	if d.Parent == nil {
+		step("for the registrar", strings.Join(d.NameServers, ", "))
+	}
+	switch {
+	case !d.Signed && !d.Unsigned:
+	case d.Parent == nil:
 		step("for the DS record", "geodns dnssec status "+s.Zone+", on a server")
+	case d.Parent.Signed:
+		step("for the DS record", "nothing to do, because geodns adds it to "+d.Parent.Name)
+	default:
+		step("for the DS record", "sign "+d.Parent.Name+" too; until then, resolvers cannot validate "+s.Zone)
 	}
 	return w.err
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/config"
+	"geodns/internal/tools/geo/download"
 	"geodns/internal/tools/join"
 )
 
@@ -20,15 +24,15 @@ import (
 const maxKeyInput = 64 << 10
 
 func newJoin() *cobra.Command {
-	job := join.Job{Config: defaultConfig}
+	job := join.Job{Config: defaultConfig, Downloads: joinDownloads}
 	var output, hostKey string
 	cmd := &cobra.Command{
 		Use:   "join URL",
 		Short: "Make this machine a member of a fleet",
 		Long: `Join sets up a freshly installed server from the git repository at URL, and the fleet's key
-on standard input. It clones the repository into /etc/geodns, checks the files, starts the
-server and the pull timer, and says what the fleet is waiting for. Run it as root on every
-server, in any order. See docs/servers.md.
+on standard input. It clones the repository into /etc/geodns, downloads any missing
+geolocation data, checks the files, starts the server and the pull timer, and says what the
+fleet is waiting for. Run it as root on every server, in any order. See docs/servers.md.
 
 A second run changes nothing. If the input shares a key with the installed fleet.key, join
 installs it and reloads the server, which is one step of a key rotation. Join never
@@ -81,6 +85,15 @@ accept no other host key.`,
 		"accept only this SSH host `KEY` of the git server: a fingerprint such as SHA256:..., or a public key such as 'ssh-ed25519 AAAA...'")
 	addOutputFlag(cmd, &output)
 	return cmd
+}
+
+// joinDownloads returns the downloads of geodns geo update. It prints nothing, because join has its own output.
+func joinDownloads(cfg *config.Config) ([]join.Download, error) {
+	jobs, err := downloads(cfg, io.Discard)
+	update := geoUpdate{timeout: downloadTimeout}
+	return lists.Map(jobs, func(job *download.Job) join.Download {
+		return join.Download{File: job.File, Run: func(ctx context.Context) error { return update.renew(ctx, job, io.Discard) }}
+	}), err
 }
 
 func readKeyInput(in io.Reader) ([]byte, error) {

@@ -92,6 +92,9 @@ func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {
 		return err
 	}
 	result, err := job.Result(cmd.Context())
+	if caveat := result.Caveat(); strict && caveat != "" {
+		job.Note(caveat)
+	}
 	if err == nil && asJSON {
 		result.Notes = notes
 		err = encode(cmd.OutOrStdout(), result)

@@ -176,12 +176,12 @@ var mayImport = map[string][]string{
 	"tests/moving":                       nil,
 	"internal/tools/migrate/route53":     {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "tools/migrate"},
 
-	"internal/tools/join": {"base/atomicfile", "base/bulk", "base/child", "base/due", "base/fleetkey", "base/lists", "base/osfile", "base/plain", "cluster/rollcall", "config", "control", "operate/offline", "tools/pull"},
+	"internal/tools/join": {"base/atomicfile", "base/bulk", "base/child", "base/due", "base/fleetkey", "base/lists", "base/osfile", "base/plain", "change/gitdir", "cluster/rollcall", "config", "control", "operate/offline", "tools/pull"},
 	"internal/tools/pull": {"base/bulk", "base/fleetkey", "base/lists", "base/child", "change/zonedir", "dns/wire", "base/atomicfile", "base/due", "base/osfile", "base/plain", "base/problem", "change/gitdir", "config", "operate/offline", "control"},
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},
-	"internal/tools/starter": {"base/child", "base/fleetkey", "base/plain", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "base/lists", "base/machine", "base/atomicfile", "config"},
+	"internal/tools/starter": {"base/child", "base/fleetkey", "base/plain", "change/gitdir", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "base/lists", "base/machine", "base/atomicfile", "config"},
 
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.

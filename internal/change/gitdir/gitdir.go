@@ -37,6 +37,18 @@ func Locate(path string) (top, dir string) {
 	return Find(path)
 }
 
+// joinedFile is an empty file in the git directory of a checkout that geodns join has made.
+const joinedFile = "geodns-joined"
+
+// RecordJoin marks a git directory as made by geodns join.
+func RecordJoin(dir string) error { return os.WriteFile(filepath.Join(dir, joinedFile), nil, 0o644) }
+
+// MadeByJoin reports whether a git directory has the mark of RecordJoin.
+func MadeByJoin(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, joinedFile))
+	return err == nil
+}
+
 // head returns the commit that is checked out, or "" if it is unknown.
 func head(dir string) string {
 	common := resolve(dir, text(filepath.Join(dir, "commondir")))

@@ -35,7 +35,7 @@ func Stage(git Git, top, gitDir, commit, zones, temp string) (Candidate, error) 
 	defer root.Close()
 	untracked, err := git(nil, "-C", top, "--git-dir", gitDir, "ls-files", "--others", "--directory", "-z")
 	for name := range strings.FieldsFuncSeq(untracked, func(r rune) bool { return r == 0 }) {
-		err = cmp.Or(err, n.adopt(root, filepath.Clean(name), n.locate(zones)))
+		err = cmp.Or(err, n.adopt(root, filepath.Clean(name), n.Locate(zones)))
 	}
 	return n, cmp.Or(err, c.ownIncludes(c.tree))
 }
@@ -66,11 +66,11 @@ func (n Candidate) adopt(root *os.Root, name, zones string) error {
 	return nil
 }
 
-// locate returns the copy of an absolute path that leads into the checkout, and any other path unchanged.
-func (n Candidate) locate(path string) string {
+// Locate returns the copy of an absolute path that leads into the checkout, and any other path unchanged.
+func (n Candidate) Locate(path string) string {
 	path = filepath.Clean(path)
 	if parent := filepath.Dir(path); parent != path {
-		if dir := n.locate(parent); n.c.contains(dir) {
+		if dir := n.Locate(parent); n.c.contains(dir) {
 			return filepath.Join(dir, filepath.Base(path))
 		}
 	}
@@ -83,7 +83,7 @@ func (n Candidate) locate(path string) string {
 // Survey is like TakeSurvey for the server's files once the commit is checked out. configuration is the absolute
 // path of the server's own.
 func (n Candidate) Survey(configuration string, tests bool) (s Survey, err error) {
-	cfg, err := config.LoadCopy(configuration, n.locate)
+	cfg, err := config.LoadCopy(configuration, n.Locate)
 	if err == nil {
 		s, err = TakeSurvey(configuration, cfg, tests)
 	} else {
@@ -108,7 +108,7 @@ func (n Candidate) Survey(configuration string, tests bool) (s Survey, err error
 // checkZonesDirectory returns an error if the commit should have the zones directory, but lacks it. The usual advice to
 // create the directory would not help, because the server still has it. Other errors are left to config.LoadCopy.
 func (n Candidate) checkZonesDirectory(configuration string) error {
-	data, err := os.ReadFile(n.locate(configuration))
+	data, err := os.ReadFile(n.Locate(configuration))
 	if err != nil {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (n Candidate) checkZonesDirectory(configuration string) error {
 	if err != nil {
 		return nil
 	}
-	zones := n.locate(cfg.Zones)
+	zones := n.Locate(cfg.Zones)
 	if !n.c.contains(zones) || exists(zones) {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (n Candidate) CheckMember(configuration string, identify func(*config.Confi
 	failed := func(err error) error {
 		return errors.New("the files in the repository fail the check:\n" + strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
 	}
-	cfg, err := config.LoadCopy(configuration, n.locate)
+	cfg, err := config.LoadCopy(configuration, n.Locate)
 	if err != nil {
 		return failed(cmp.Or(n.checkZonesDirectory(configuration), err))
 	}
@@ -26,7 +26,7 @@ func (n Candidate) CheckMember(configuration string, identify func(*config.Confi
 	if named.Identity.IDServer, err = identify(cfg); err != nil {
 		return err
 	}
-	c := configCheck{config: n.locate(configuration)}
+	c := configCheck{config: n.Locate(configuration)}
 	c.start(&named, true)
 	report, err := c.run(cfg, check.Options{NoWarnings: true})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/tools/pull"
 )
 
@@ -52,8 +53,14 @@ func (j *Job) clone(ctx context.Context) (pull.Checkout, error) {
 	if err := gitSteps(ctx, c, nil, []string{"init", "--quiet"}, []string{"remote", "add", "--", "origin", j.origin()}); err != nil {
 		return c, err
 	}
-	r, err := j.connect(ctx, c, filepath.Join(c.GitDir, pull.SSHDir), nil)
+	if err := gitdir.RecordJoin(c.GitDir); err != nil {
+		return c, err
+	}
+	r, err := j.findRemote(ctx, c, filepath.Join(c.GitDir, pull.SSHDir))
 	if err != nil {
+		return c, err
+	}
+	if err := j.connect(ctx, r, nil); err != nil {
 		return c, err
 	}
 	branch, err := r.refs.branch()

@@ -107,7 +107,7 @@ func (j *Job) checkRecipients(top string) error {
 
 // installKey installs the key file, and reports whether the keys are new.
 func (j *Job) installKey(file string) (bool, error) {
-	if exists(file) {
+	if j.hadKey = exists(file); j.hadKey {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			return false, err
@@ -129,6 +129,21 @@ func (j *Job) installKey(file string) (bool, error) {
 	}
 	j.note("Installed " + file + ", with " + plain.Count(len(j.keys), "key") + ".")
 	return true, nil
+}
+
+// checkSealed returns an error unless the keys open each sealed file that a loaded configuration names. Loading tolerates
+// some of these files, and a running server keeps what it has read, so the damage would only show at the next start.
+func checkSealed(cfg *config.Config) (err error) {
+	for _, file := range append(slices.Clone(cfg.Reread), cfg.Fleet.Etcd.KeyFile, cfg.Geo.Update.KeyFile) {
+		if info, absent := os.Stat(file); absent != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		data, _ := os.ReadFile(file) // no key is to blame for that
+		if _, closed := cfg.Fleet.Unseal(data); closed != nil {
+			err = errors.Join(err, fmt.Errorf("%s %w", file, closed))
+		}
+	}
+	return err
 }
 
 // isInstalledWell reports whether the server can read a secret, and other users cannot.

@@ -72,20 +72,25 @@ func fingerprint(knownHosts []byte) string {
 
 // knownToRoot returns the lines of root's known_hosts files for the git server.
 func (r *remote) knownToRoot(ctx context.Context) (lines []byte) {
+	for file := range strings.FieldsSeq(r.settings["userknownhostsfile"] + " " + r.settings["globalknownhostsfile"]) {
+		if rest, ok := strings.CutPrefix(file, "~/"); ok { // older versions of ssh do not expand it
+			home, _ := os.UserHomeDir()
+			file = filepath.Join(home, rest)
+		}
+		lines = append(lines, r.knownIn(ctx, file)...)
+	}
+	return lines
+}
+
+// knownIn returns the lines of a known_hosts file for the git server.
+func (r *remote) knownIn(ctx context.Context, file string) []byte {
 	host := r.settings["hostname"]
 	if alias := r.settings["hostkeyalias"]; alias != "" {
 		host = alias
 	} else if port := r.settings["port"]; port != "22" {
 		host = "[" + host + "]:" + port
 	}
-	for file := range strings.FieldsSeq(r.settings["userknownhostsfile"] + " " + r.settings["globalknownhostsfile"]) {
-		if rest, ok := strings.CutPrefix(file, "~/"); ok { // older versions of ssh do not expand it
-			home, _ := os.UserHomeDir()
-			file = filepath.Join(home, rest)
-		}
-		found, _ := run(ctx, nil, "ssh-keygen", "-q", "-F", host, "-f", file) // it fails if there is none
-		lines = append(lines, found...)
-	}
+	lines, _ := run(ctx, nil, "ssh-keygen", "-q", "-F", host, "-f", file) // it fails if there is none
 	return lines
 }
 
@@ -162,12 +167,17 @@ func (j *Job) lineOfHostKey(ctx context.Context, r *remote) ([]byte, error) {
 func (j *Job) learn(ctx context.Context, r *remote, options ...string) ([]byte, error) {
 	file := filepath.Join(j.scratch, knownHostsFile)
 	defer os.Remove(file)
-	err := r.list(ctx, append(options, "UserKnownHostsFile="+file, "StrictHostKeyChecking=accept-new", "HashKnownHosts=no")...)
+	err := r.list(ctx, append(options, learningOptions(file)...)...)
 	shown, unread := os.ReadFile(file)
 	if err == nil {
 		err = unread
 	}
 	return shown, err
+}
+
+// learningOptions make ssh accept any host key, and write it to a new file.
+func learningOptions(file string) []string {
+	return []string{"UserKnownHostsFile=" + file, "StrictHostKeyChecking=accept-new", "HashKnownHosts=no"}
 }
 
 func wrongHostKey(shown []string, source string) error {

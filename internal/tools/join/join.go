@@ -32,11 +32,14 @@ type Job struct {
 	Name    string // "" lets the machine find its entry
 	HostKey HostKey
 	User    []int // the server's user ID, followed by its group IDs
+	// Downloads returns what geodns geo update would download.
+	Downloads func(*config.Config) ([]Download, error)
 
 	top     string
 	scratch string // private, and on the file system of top
 	keys    [][]byte
 	undo    []func() error
+	hadKey  bool // whether the machine had the fleet's key before this run
 	started bool // whether this run has started the server
 	result  Result
 }
@@ -159,11 +162,14 @@ func (j *Job) first(ctx context.Context) (*config.Config, error) {
 	if _, err := j.installKey(cfg.Fleet.KeyFile); err != nil {
 		return nil, err
 	}
-	if err := j.checkClone(ctx, clone, cfg); err != nil {
+	if err := j.download(ctx, clone, cfg); err != nil {
 		return nil, err
 	}
-	// Otherwise the machine has the repository's geodns.yaml already, as in the repair of a checkout, and keeps answering.
-	fresh := isPristine(j.Config)
+	if err := j.checkClone(ctx, clone, cfg); err != nil {
+		return nil, j.adviseCopy(err, clone, cfg)
+	}
+	// Otherwise this is the repair of a checkout, and the server keeps answering.
+	fresh := isPristine(j.Config) && !j.runsAsMember(ctx, cfg)
 	if fresh {
 		if err := j.stopServer(ctx); err != nil {
 			return nil, err
@@ -189,10 +195,16 @@ func (j *Job) again(ctx context.Context) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := j.download(ctx, j.checkout(), cfg); err != nil {
+		return nil, err
+	}
 	err = j.checkout().AsServer(func() error {
 		loaded, err := config.Load(j.Config)
-		if err == nil {
-			j.result.Name, err = j.identify(ctx, loaded)
+		if err != nil {
+			return j.adviseCopy(err, j.checkout(), cfg)
+		}
+		if j.result.Name, err = j.identify(ctx, loaded); err == nil && newKeys {
+			return checkSealed(loaded)
 		}
 		return err
 	})

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -21,14 +20,19 @@ const rollCallWait = 5 * time.Second
 
 // checkClone runs the checks of geodns check --user geodns, as if the clone were installed.
 func (j *Job) checkClone(ctx context.Context, clone pull.Checkout, cfg *config.Config) error {
-	c := j.checkout()
-	c.GitDir = clone.GitDir
-	return c.WithCopy(ctx, j.result.Commit, cfg.Zones, func(files offline.Candidate) error {
+	return j.withCopy(ctx, clone, cfg, func(files offline.Candidate) error {
 		return files.CheckMember(j.Config, func(loaded *config.Config) (name string, err error) {
 			j.result.Name, err = j.identify(ctx, loaded)
 			return j.result.Name, err
 		})
 	})
+}
+
+// withCopy calls f with the files of a checkout as if it were installed, and with the server's access to files.
+func (j *Job) withCopy(ctx context.Context, from pull.Checkout, cfg *config.Config, f func(offline.Candidate) error) error {
+	c := j.checkout()
+	c.GitDir = from.GitDir
+	return c.WithCopy(ctx, j.result.Commit, cfg.Zones, f)
 }
 
 // identify returns the name of this machine's entry, as the server will find it.
@@ -66,11 +70,8 @@ func (j *Job) saveName(cfg *config.Config) error {
 	if _, unknown := cfg.OwnEntry(""); unknown == nil {
 		return nil
 	}
-	if dir := filepath.Dir(cfg.NameFile()); !exists(dir) { // the server has never run
-		j.onFailure(func() error { return os.RemoveAll(dir) })
-		if err := errors.Join(os.Mkdir(dir, 0o750), os.Chown(dir, j.User[0], j.User[1])); err != nil {
-			return err
-		}
+	if err := j.makeStateDir(filepath.Dir(cfg.NameFile())); err != nil {
+		return err
 	}
 	return j.write(cfg.NameFile(), j.User[0], 0o600, []byte(j.result.Name+"\n"))
 }

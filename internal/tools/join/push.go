@@ -4,6 +4,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"errors"
@@ -23,6 +24,9 @@ import (
 // git-shell start it, and it fails to unpack if the directory is not writable.
 
 const probeTimeout = time.Minute
+
+// sshFailure is the exit code of ssh for its own errors. Any other comes from the command on the server.
+const sshFailure = 255
 
 // routeSettings are the settings of ssh that lead to the server, as opposed to those that log in.
 var routeSettings = []string{
@@ -48,16 +52,33 @@ func (r *remote) canPush(ctx context.Context, keyFile, scratch string) (bool, er
 			options = append(options, name+"="+value)
 		}
 	}
-	args := []string{"-F", settings}
-	for _, option := range options {
-		args = append(args, "-o", option)
-	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// A refusal also ends with an error, so only the answer counts.
-	answer, _ := run(ctx, futilePush(r.refs.commit), "ssh", append(args, "--", login, r.receivePack)...)
-	if ctx.Err() != nil {
-		return false, errors.New("cannot tell whether the deploy key can push, because the git server does not answer; try again")
+	// offer returns the server's answer. Its error is nil if the server has run a command, even one that refuses.
+	offer := func(first ...string) ([]byte, error) {
+		args := []string{"-F", settings}
+		for _, option := range slices.Concat(first, options) {
+			args = append(args, "-o", option)
+		}
+		answer, err := run(ctx, futilePush(r.refs.commit), "ssh", append(args, "--", login, r.receivePack)...)
+		failed, _ := errors.AsType[runError](err)
+		if len(answer) > 0 || (failed.code > 0 && failed.code != sshFailure) {
+			return answer, nil
+		}
+		return nil, err
+	}
+	answer, err := offer()
+	if err != nil {
+		// ssh has one exit code for a denied key and a broken network. A server that shows its host key, and then does
+		// not let the key in either, has denied it.
+		shown := filepath.Join(scratch, knownHostsFile)
+		defer os.Remove(shown)
+		if _, again := offer(learningOptions(shown)...); again != nil && exists(shown) {
+			err = nil
+		}
+	}
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return false, fmt.Errorf("cannot tell whether the deploy key can push, because the git server does not answer (%w); try again", err)
 	}
 	return acceptsPush(answer), nil
 }

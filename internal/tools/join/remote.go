@@ -19,6 +19,9 @@ import (
 	"geodns/internal/tools/pull"
 )
 
+// urlFile, beside the deploy keys, holds the URL with which they were tried.
+const urlFile = "url"
+
 // remote is the git server.
 type remote struct {
 	checkout pull.Checkout
@@ -34,35 +37,43 @@ type remote struct {
 
 func (r *remote) overSSH() bool { return r.destination != nil }
 
-// connect proves that pulls will work, and that no deploy key can push. For SSH it fills dir. known holds lines of
-// known_hosts that were accepted before, or is nil.
-func (j *Job) connect(ctx context.Context, c pull.Checkout, dir string, known []byte) (*remote, error) {
+// findRemote finds out how git reaches the server. It does not connect.
+func (j *Job) findRemote(ctx context.Context, c pull.Checkout, dir string) (*remote, error) {
 	r := &remote{checkout: c, dir: dir}
 	r.findDestination(ctx, j.scratch)
 	if !r.overSSH() {
-		if j.HostKey.given() {
-			return nil, errors.New("--host-key has no effect, because the URL does not use SSH; remove the flag")
-		}
-		if err := r.list(ctx); err != nil {
-			return nil, fmt.Errorf("cannot read the repository (%w); check the URL, the network, and root's credentials for git", err)
-		}
 		return r, nil
 	}
-	if err := cmp.Or(r.readSettings(ctx), os.Mkdir(dir, 0o700), pull.WriteDeployKeys(dir, j.keys)); err != nil {
-		return nil, err
+	return r, r.readSettings(ctx)
+}
+
+// connect proves that pulls will work, and that no deploy key can push. For SSH it fills r.dir. known holds lines of
+// known_hosts that were accepted before, or is nil.
+func (j *Job) connect(ctx context.Context, r *remote, known []byte) error {
+	if !r.overSSH() {
+		if j.HostKey.given() {
+			return errors.New("--host-key has no effect, because the URL does not use SSH; remove the flag")
+		}
+		if err := r.list(ctx); err != nil {
+			return fmt.Errorf("cannot read the repository (%w); check the URL, the network, and root's credentials for git", err)
+		}
+		return nil
+	}
+	if err := cmp.Or(os.Mkdir(r.dir, 0o700), pull.WriteDeployKeys(r.dir, j.keys)); err != nil {
+		return err
 	}
 	if err := j.verifyAndList(ctx, r, known); err != nil {
-		return nil, err
+		return err
 	}
 	for i, key := range j.keys {
-		if can, err := r.canPush(ctx, pull.DeployKeyFiles(dir)[i], j.scratch); err != nil {
-			return nil, err
+		if can, err := r.canPush(ctx, pull.DeployKeyFiles(r.dir)[i], j.scratch); err != nil {
+			return err
 		} else if can {
-			return nil, fmt.Errorf("the deploy key can push, so one name server could take over all others; "+
+			return fmt.Errorf("the deploy key can push, so one name server could take over all others; "+
 				"on the git server, make this key read-only:\n%s", fleetkey.DeployLine(key))
 		}
 	}
-	return r, nil
+	return os.WriteFile(filepath.Join(r.dir, urlFile), []byte(j.origin()), 0o600)
 }
 
 // findDestination lets git show how it would call ssh, because git has many forms of URLs, and can rewrite them.
@@ -133,7 +144,7 @@ func (r *remote) list(ctx context.Context, options ...string) error {
 	return err
 }
 
-// renewAccess tries and stores new deploy keys or a new host key, if join has set up SSH for the checkout.
+// renewAccess tries and stores new deploy keys, a new host key or a new URL, if join has set up SSH for the checkout.
 func (j *Job) renewAccess(ctx context.Context, newKeys bool) error {
 	dir := filepath.Join(j.checkout().GitDir, pull.SSHDir)
 	if !osfile.IsDir(dir) {
@@ -144,21 +155,29 @@ func (j *Job) renewAccess(ctx context.Context, newKeys bool) error {
 	}
 	file := filepath.Join(dir, knownHostsFile)
 	known, _ := os.ReadFile(file)
-	if j.HostKey.given() && !j.HostKey.isIn(known) {
+	tried, _ := os.ReadFile(filepath.Join(dir, urlFile))
+	moved := string(tried) != j.origin()
+	if j.HostKey.given() && (moved || !j.HostKey.isIn(known)) {
 		known = nil
 	}
-	j.result.HostKey = cmp.Or(j.HostKey.fingerprint, fingerprint(known))
-	if len(known) > 0 && !newKeys {
+	if len(known) > 0 && !newKeys && !moved {
+		j.result.HostKey = cmp.Or(j.HostKey.fingerprint, fingerprint(known))
 		return nil
 	}
-	trial := filepath.Join(j.scratch, pull.SSHDir)
-	if r, err := j.connect(ctx, j.checkout(), trial, known); err != nil || !r.overSSH() {
+	r, err := j.findRemote(ctx, j.checkout(), filepath.Join(j.scratch, pull.SSHDir))
+	if err != nil {
+		return err
+	}
+	if moved && len(known) > 0 && r.overSSH() {
+		known = r.knownIn(ctx, file) // a move within one git server must not lift the demand for its key
+	}
+	if err := j.connect(ctx, r, known); err != nil || !r.overSSH() {
 		return err
 	}
 	if err := j.setAside(dir); err != nil {
 		return err
 	}
-	return j.move(trial, dir)
+	return j.move(r.dir, dir)
 }
 
 // quote returns text as one word for a shell.

@@ -28,6 +28,14 @@ const (
 	stateDir = "/var/lib/geodns"
 )
 
+// runError is the failure of a program.
+type runError struct {
+	text string
+	code int // -1 if the program has not exited by itself
+}
+
+func (e runError) Error() string { return e.text }
+
 // run returns the output of a program, also after an error.
 func run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	var stdout, stderr bytes.Buffer
@@ -38,7 +46,8 @@ func run(ctx context.Context, input []byte, program string, args ...string) ([]b
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a second Ctrl-C must not end a step that undoes a change
 	cmd.WaitDelay = time.Second
 	if err := child.Run(cmd); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return stdout.Bytes(), errors.New(cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error()))
+		text := cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error())
+		return stdout.Bytes(), runError{text, cmd.ProcessState.ExitCode()}
 	}
 	return stdout.Bytes(), nil
 }
@@ -56,8 +65,35 @@ func (j *Job) switchUnit(ctx context.Context, unit, command string, opposite ...
 	return systemctl(ctx, command, unit)
 }
 
-// stopServer stops the package's server, which would otherwise load the zones as its own. It also saves the server's
-// state, because a start that fails may have stored zones.
+// runsAsMember reports whether the server is running as a member of a fleet.
+func (j *Job) runsAsMember(ctx context.Context, cfg *config.Config) bool {
+	status, err := control.NewClient(cfg.Control).Status(ctx, false)
+	if err != nil {
+		// A geodns.yaml that was moved away may have named another socket.
+		return j.hadKey && !exists(j.Config) && systemctl(ctx, "is-active", "--quiet", serverUnit) == nil
+	}
+	return status.Role != nil
+}
+
+// removeOnFailure registers the removal of a new directory for the server's state. A member's state is never rolled
+// back, because the others rely on what it has stored, such as its votes.
+func (j *Job) removeOnFailure(dir string) {
+	if !j.hadKey {
+		j.onFailure(func() error { return os.RemoveAll(dir) })
+	}
+}
+
+// makeStateDir creates a directory for the server's state, which is missing if the server has never run.
+func (j *Job) makeStateDir(dir string) error {
+	if exists(dir) {
+		return nil
+	}
+	j.removeOnFailure(dir)
+	return errors.Join(os.Mkdir(dir, 0o750), os.Chown(dir, j.User[0], j.User[1]))
+}
+
+// stopServer stops the package's server, which would otherwise load the zones as its own. On a machine that is new to
+// the fleet it also saves the server's state, because a start that fails may have stored zones.
 func (j *Job) stopServer(ctx context.Context) error {
 	var err error
 	if systemctl(ctx, "is-active", "--quiet", serverUnit) == nil {
@@ -65,11 +101,11 @@ func (j *Job) stopServer(ctx context.Context) error {
 	} else {
 		err = systemctl(ctx, "stop", serverUnit) // it may be retrying
 	}
-	if err != nil {
+	if err != nil || j.hadKey {
 		return err
 	}
 	if !exists(stateDir) {
-		j.onFailure(func() error { return os.RemoveAll(stateDir) })
+		j.removeOnFailure(stateDir)
 		return nil
 	}
 	saved := filepath.Join(j.scratch, "state")
@@ -126,6 +162,11 @@ func (j *Job) activate(ctx context.Context, cfg *config.Config, reload bool) err
 		return errors.New("the reload failed: " + res.Error)
 	}
 	j.note("Reloaded the server.")
+	for _, text := range res.Warnings {
+		if len(res.Restart) == 0 || text != res.RestartWarning() { // that one follows, with its remedy
+			j.note("Warning: " + text)
+		}
+	}
 	if len(res.Restart) > 0 {
 		j.note("Run geodns upgrade, or restart the server: " + res.RestartWarning() + ".")
 	}

@@ -22,6 +22,8 @@ type Result struct {
 	Broken    []control.Zone `json:"broken"`
 	BrokenAll int            `json:"broken-all"`
 	Notes     []string       `json:"notes"` // the lines of the text output
+
+	role *control.Role // nil without a fleet
 }
 
 // Result describes a successful Run. It asks the server, because an earlier pull may have brought the refused file.
@@ -38,9 +40,21 @@ func (j *Job) Result(ctx context.Context) (Result, error) {
 		return r, fmt.Errorf("commit %.8s is checked out, but the server's status is unknown: %w", r.Commit, err)
 	}
 	r.Running = true
+	r.role = status.Role
 	r.Broken = append(r.Broken, status.Broken...)
 	r.BrokenAll = status.BrokenAll
 	return r, nil
+}
+
+// Caveat says why Refusal cannot know about the zones. It is "" on a server that loads the zone files.
+func (r Result) Caveat() string {
+	switch {
+	case r.role == nil || r.role.Primary == r.role.Self:
+		return ""
+	case r.role.Primary == "":
+		return "only the primary judges the zones, and the fleet has none yet"
+	}
+	return "only the primary, " + r.role.Primary + ", judges the zones; run geodns pull --strict there"
 }
 
 // Refusal returns an error unless a server is running, and accepts all zone files.

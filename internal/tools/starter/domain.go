@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -25,6 +26,16 @@ type Domain struct {
 	Signed bool
 	// Edited is true if that took a new entry in the configuration, and Unsigned if the operator must add the entry.
 	Edited, Unsigned bool
+	// Parent is nil unless the fleet serves a zone above the new one.
+	Parent *Parent
+}
+
+// Parent is the zone that must delegate a new one.
+type Parent struct {
+	Name, File string
+	Signed     bool
+	// Records are the lines of the delegation.
+	Records []string
 }
 
 // Alias gives a name of the new zone the nodes of Target.
@@ -33,7 +44,10 @@ type Alias struct{ Name, Target string }
 // AddDomain creates the files of a further zone for the fleet that c describes.
 func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	s.zones = c.Zones
-	served, err := s.readZones(c)
+	if err := RefuseJoined(c.Zones); err != nil {
+		return d, err
+	}
+	served, parent, err := s.readZones(c)
 	if err != nil {
 		return d, err
 	}
@@ -56,6 +70,9 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	for _, x := range s.Servers {
 		d.NameServers = append(d.NameServers, s.fullName(x))
 	}
+	if d.Parent = parent; parent != nil {
+		parent.Records = s.delegation()
+	}
 	files := []file{{s.ZoneFile(), 0o644, s.render("zone.tmpl")}, {s.ExpectFile(), 0o644, s.render("expect.tmpl")}}
 	if err := createAll(files); err != nil {
 		return d, err
@@ -73,26 +90,59 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	return d, nil
 }
 
-// readZones returns the fleet's zones in the order of their files. It refuses a zone that the fleet already has.
-func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, err error) {
+// RefuseJoined returns an error if dir is in a checkout that geodns join has made. Nobody can push from there, and a
+// local change would stop the server's pulls.
+func RefuseJoined(dir string) error {
+	if top, git := gitdir.Locate(dir); git != "" && gitdir.MadeByJoin(git) {
+		return fmt.Errorf("%s only follows the git repository, so nothing was written; run this in your own clone, and push", top)
+	}
+	return nil
+}
+
+// delegation returns the new zone's NS records, and the addresses of the name servers inside it.
+func (s *Setup) delegation() (records []string) {
+	for _, x := range s.Servers {
+		records = append(records, fmt.Sprintf("%s. NS %s.", s.Zone, s.fullName(x)))
+		if !x.Address.IsValid() || !s.HasRecord(x) {
+			continue
+		}
+		for _, at := range x.Addresses() {
+			kind := "AAAA"
+			if at.Addr().Is4() {
+				kind = "A"
+			}
+			records = append(records, fmt.Sprintf("%s. %s %s", s.fullName(x), kind, at.Addr()))
+		}
+	}
+	return records
+}
+
+// readZones returns the fleet's zones in the order of their files, and the nearest one above the new zone, if any.
+// It refuses a zone that the fleet already has.
+func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent, err error) {
 	dir := zonedir.New(c.Zones)
 	dir.SetLayout(zonedir.Layout{Names: c.FileNames(), Detect: c.DetectZones})
 	results, err := dir.Scan(zonedir.ScanOptions{All: true})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, r := range results {
 		switch {
 		case string(r.Apex) == zonefile.Apex(s.Zone+"."):
-			return nil, fmt.Errorf("%s already exists and has the zone %s, so nothing was written; edit that file", r.File, s.Zone)
+			return nil, nil, fmt.Errorf("%s already exists and has the zone %s, so nothing was written; edit that file", r.File, s.Zone)
 		case r.Zone != nil && has(r.Zone, r.Zone.Apex(), wire.TypeNS):
 			served = append(served, r.Zone)
+			name := hostName(r.Zone.Apex())
+			isNearer := parent == nil || len(name) > len(parent.Name)
+			if strings.HasSuffix(s.Zone, "."+name) && isNearer {
+				parent = &Parent{Name: name, File: r.File, Signed: c.Signs(name + ".")}
+			}
 		case !s.System: // the broken file may be the first zone
-			return nil, fmt.Errorf("%s has errors, so nothing was written; to see them, run geodns check --no-secrets --config %s",
+			return nil, nil, fmt.Errorf("%s has errors, so nothing was written; to see them, run geodns check --no-secrets --config %s",
 				r.File, s.ConfigFile())
 		}
 	}
-	return served, nil
+	return served, parent, nil
 }
 
 // borrowed ranks a zone by what it takes from others. Files have no order, so the first zone is the one that takes least.
