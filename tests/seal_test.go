@@ -43,7 +43,11 @@ func TestSealedSecretTravelsWithGit(t *testing.T) {
 		"A key was removed. Revoke its deploy key: any geodns-deploy key of the repository but the one above.\na.secret.age\n...")
 	term.expect("signed $secret", "status: NOERROR")
 	term.expect(`wc -l < ~/deploy; sort -u ~/deploy | grep -c '^ssh-ed25519 .* geodns-deploy$'`, "4\n2")
-	term.refuses(`echo $old > fleet.key; check`, "for a key that has been replaced")
+	term.refuses(`echo $old > fleet.key; check`, "for a key that has been replaced; compare fleet.key")
+
+	// A colleague's clone still has the old key.
+	term.refuses(`cd ~/author; echo $old > fleet.key; geodns fleet public`, "copy the current key from a server")
+	term.expect(`git status --short`, "")
 }
 
 // These files are read again after the configuration has been loaded.
@@ -70,7 +74,7 @@ func TestSealRefusesAndWarns(t *testing.T) {
 	term.refuses("cp ~/other/a.age .; geodns seal a.age", "is sealed already")
 	term.refuses("touch empty; geodns seal empty", "is empty")
 	term.refuses("new > ~/outside; geodns seal ~/outside", "found no fleet.recipients")
-	term.expect("geodns fleet public 2>&1 | grep -c 'a.age is sealed for a key that is not in fleet.key'", "1")
+	term.refuses("geodns fleet public", "a.age is sealed for a key that is not in fleet.key")
 	term.expect("mkdir below; new > below/token; geodns seal below/token",
 		"warning: git does not ignore the plain file below/token; delete it, or add it to .gitignore\n...")
 	term.expect("echo below >> .gitignore; geodns seal below/token 2>&1 | grep -c 'git ignores below/token.age'", "1")

@@ -54,7 +54,10 @@ func newFleetPublic() *cobra.Command {
 
 It writes fleet.recipients, and seals the .age files again for the keys that are
 now in fleet.key. It needs no plain file for that. It prints one deploy key for
-each key, and all other text on standard error.`,
+each key, and all other text on standard error.
+
+It changes nothing if fleet.key has none of the keys in fleet.recipients. The
+exit code is 1 then, and also if a sealed file cannot be opened.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := seal.Publish()
@@ -73,9 +76,9 @@ each key, and all other text on standard error.`,
 			}
 			adviseRotation(stderr, p)
 			for _, err := range p.Unopened {
-				notef(stderr, "warning: %s\n", err.Error())
+				notef(stderr, "%s: %s\n", cmd.CommandPath(), err.Error())
 			}
-			return w.err
+			return failedIf(len(p.Unopened) > 0, w.err)
 		},
 	}
 }

@@ -74,6 +74,11 @@ func (to Recipients) Includes(others Recipients) bool {
 	return !slices.ContainsFunc(others.tags, func(tag string) bool { return !to.has(tag) })
 }
 
+// Excludes reports whether there are others, and none of them is among the recipients.
+func (to Recipients) Excludes(others Recipients) bool {
+	return len(others.tags) > 0 && !slices.ContainsFunc(others.tags, to.has)
+}
+
 func (to Recipients) has(tag string) bool { return slices.Contains(to.tags, tag) }
 
 // Check returns ErrForeign or ErrDamaged if it is evident, without a secret, that no recipient can open a file.

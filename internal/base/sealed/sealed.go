@@ -28,7 +28,8 @@ const binaryStart = "age-encryption.org/"
 var (
 	ErrDamaged = errors.New("is sealed, but damaged; restore it from git, or seal the secret again with geodns seal")
 	ErrForeign = errors.New("is sealed for another fleet, or for a key that has been replaced; " +
-		"run geodns fleet public in your clone, and seal the secret again with geodns seal")
+		"compare fleet.key in your clone with that of the servers, " +
+		"then run geodns fleet public, and seal the secret again with geodns seal")
 )
 
 // Is reports whether a file is sealed, even if it is damaged, as by a merge conflict.

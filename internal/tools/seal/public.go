@@ -37,9 +37,14 @@ func Publish() (Publication, error) {
 	}
 	keys := lists.Map(secrets, config.Secret.Reveal)
 	before, _ := sealed.ReadRecipients(fleetkey.RecipientsFile) // this command repairs a lost or damaged file
+	after := sealed.RecipientsOf(keys)
+	if after.Excludes(before) { // each step of a rotation keeps a key
+		return Publication{}, fmt.Errorf("%s has none of the keys in %s, so it may be outdated; "+
+			"copy the current key from a server; for a new fleet, delete %[2]s", keyFile, fleetkey.RecipientsFile)
+	}
 	p := Publication{
 		DeployKeys: lists.Map(keys, fleetkey.DeployLine),
-		Retired:    !sealed.RecipientsOf(keys).Includes(before),
+		Retired:    !after.Includes(before),
 	}
 	err = filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
