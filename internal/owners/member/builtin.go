@@ -43,13 +43,13 @@ func (m *Member) newVoter(cfg *config.Config) *voter.Voter {
 	})
 }
 
-// failingVoter names a voter whose disk fails. Its etcd has reserved some room, so it may still answer, and then exit in
-// the middle of a takeover.
+// failingVoter names a voter whose disk fails, or has no recent proof. Its etcd has reserved some room, so it may still
+// answer, and then exit in the middle of a takeover.
 func (m *Member) failingVoter() error {
 	f, heard := m.fleet(), m.keeper.View().Heard
 	for _, v := range f.Voters() {
 		if heard[v.Name].Flaw == role.FlawStore || (v.Name == f.Self && !m.takeover.store.proven()) {
-			return fmt.Errorf("the disk of %s is full or failing, and that server is needed to decide on a takeover", v.Name)
+			return fmt.Errorf("the disk of %s is not known to work and have room, and that server is needed to decide on a takeover", v.Name)
 		}
 	}
 	return nil
