@@ -43,6 +43,7 @@ func (d *instance) startServices(ctx context.Context) error {
 			Handlers: &control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log},
 		})
 		d.admin.Relay = relay
+		d.upgrade.relay = relay
 		d.work.Go(func() { relay.Run(ctx) })
 	}
 	if err := d.openControl(); err != nil && strict {

@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
+	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/process"
@@ -38,6 +39,7 @@ type upgradeState struct {
 	terms       handover.Terms // set by pause, for resume
 	fleetPaused bool
 	successor   *handover.Successor // set once it has taken over
+	relay       *commandrelay.Relay // detached by hold; nil without fleet.servers
 }
 
 // Upgrade handles geodns upgrade.
@@ -195,6 +197,7 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 	d.control.Export(sockets)
 	d.api.Export(sockets)
 	d.admin.Drills.Close("the server is being upgraded")
+	d.upgrade.relay.Detach(ctx)
 	d.control.Detach(ctx)
 	_ = d.api.Detach(ctx)
 	ctx, cancel = context.WithTimeout(context.Background(), process.Grace)
@@ -209,6 +212,7 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 	}
 	defer sockets.Close()
 	d.admin.Drills.Reopen()
+	d.upgrade.relay.Reattach()
 	d.gate.open(d.exchanger.Answer)
 	defer d.api.Serve()
 	return errors.Join(suggestForce(err), d.control.Reattach(sockets), d.api.Listen(sockets))

@@ -25,10 +25,30 @@ func (r *Relay) refusal() error {
 	switch phase := r.o.Settings.Role().Phase; {
 	case !r.fleet().RelayCommands:
 		return errors.New(`its configuration lacks "relay-commands: true" under "fleet"; update and reload it, or run the command there`)
-	case phase != role.Writing:
-		return fmt.Errorf("it accepts no changes now (%s); try again, or see geodns status", phase)
+	case r.detached.Load():
+		return errors.New("it is being upgraded or restarted; try again")
+	case !phase.Leads(): // in the other phases, each command decides as it does for the control socket
+		return fmt.Errorf("it does not act as the primary now (%s); try again, or see geodns status", phase)
 	}
 	return nil
+}
+
+// Detach refuses further commands, and waits for those in flight until ctx is done. r may be nil.
+func (r *Relay) Detach(ctx context.Context) {
+	if r == nil {
+		return
+	}
+	r.detached.Store(true)
+	for r.inFlight.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// Reattach undoes Detach. r may be nil.
+func (r *Relay) Reattach() {
+	if r != nil {
+		r.detached.Store(false)
+	}
 }
 
 // offerTicket answers a request for a ticket. The secondary asks again if the answer is lost.
@@ -85,6 +105,8 @@ func (r *Relay) serve(ctx context.Context, x exchange, command letter) {
 }
 
 func (r *Relay) carryOut(ctx context.Context, from string, command letter) letter {
+	r.inFlight.Add(1) // before the check, so that Detach misses no command
+	defer r.inFlight.Add(-1)
 	result := letter{Kind: kindResult}
 	err := r.refusal()
 	if err == nil {

@@ -1,10 +1,46 @@
 package commandrelay
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/internal/cluster/role"
+	"geodns/internal/config"
 )
+
+// inPhase is the settings of a server with fleet.relay-commands.
+type inPhase role.Phase
+
+func (inPhase) Config() *config.Config {
+	return &config.Config{Fleet: config.Fleet{RelayCommands: true}}
+}
+func (p inPhase) Role() role.State { return role.State{Phase: role.Phase(p)} }
+
+func TestEveryLeadingPhaseTakesCommands(t *testing.T) {
+	for phase, want := range map[role.Phase]bool{
+		role.Following: false, role.CatchingUp: false, role.Gathering: false,
+		role.Starting: true, role.Writing: true, role.HandingOver: true,
+	} {
+		if err := New(Options{Settings: inPhase(phase)}).refusal(); (err == nil) != want {
+			t.Errorf("%s: the refusal is %v, want the command accepted: %t", phase, err, want)
+		}
+	}
+}
+
+// Regression: an upgrade lost a drain that was acknowledged after the last save.
+func TestDetachedRelayTakesNoCommand(t *testing.T) {
+	r := New(Options{Settings: inPhase(role.Writing)})
+	r.Detach(t.Context())
+	if got := r.carryOut(t.Context(), "ns2", letter{}); got.Kind != kindRefused || !strings.Contains(got.Why, "try again") {
+		t.Errorf("got %+v, want a refusal that says to try again", got)
+	}
+	r.Reattach()
+	if err := r.refusal(); err != nil {
+		t.Errorf("after a failed upgrade: got %v, want no refusal", err)
+	}
+}
 
 func TestTicketAdmitsOneCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

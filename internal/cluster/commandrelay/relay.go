@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/change/gitdir"
@@ -96,6 +97,9 @@ type Relay struct {
 	o       Options
 	slots   chan struct{} // one for each command that this server has in flight
 	stopped chan struct{}
+
+	detached atomic.Bool
+	inFlight atomic.Int64 // the commands that this server is carrying out
 
 	mu      sync.Mutex
 	waiting map[exchange]chan letter
