@@ -29,10 +29,13 @@ func (r *remote) followPrimary(cmd *cobra.Command) {
 			r.primary = primary
 		})
 		err := run(cmd, args)
-		if failure, ok := errors.AsType[*control.RelayError](err); ok && !failure.MayBeDone {
-			return fmt.Errorf("%w\nNothing was changed. To act on this server only, run: %s", err, localForm(cmd, args))
+		switch failure, ok := errors.AsType[*control.RelayError](err); {
+		case !ok || failure.MayBeDone:
+			return err
+		case r.onlyOnPrimary:
+			return fmt.Errorf("%w\nNothing was changed", err)
 		}
-		return err
+		return fmt.Errorf("%w\nNothing was changed. To act on this server only, run: %s", err, localForm(cmd, args))
 	}
 }
 

@@ -29,14 +29,15 @@ const (
 // remote holds the state shared by commands that talk to the running server.
 type remote struct {
 	network
-	config    string
-	socket    string
-	output    string
-	noSecrets bool
-	named     bool            // --config was given
-	local     bool            // --local was given
-	primary   string          // the server to which the last request was passed, if any
-	server    *control.Client // set just before the command runs
+	config        string
+	socket        string
+	output        string
+	noSecrets     bool
+	named         bool            // --config was given
+	local         bool            // --local was given
+	onlyOnPrimary bool            // a secondary cannot carry out the command itself
+	primary       string          // the server to which the last request was passed, if any
+	server        *control.Client // set just before the command runs
 }
 
 // flags adds the connection flags and arranges for r.server to be set before the command runs.

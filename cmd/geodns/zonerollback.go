@@ -8,7 +8,7 @@ import (
 )
 
 func newZoneRollback() *cobra.Command {
-	var r remote
+	r := remote{onlyOnPrimary: true}
 	var o control.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback NAME SERIAL",
@@ -26,7 +26,7 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 				return err
 			}
 			res, err := r.server.Rollback(cmd.Context(), args[0], o)
-			return r.show(cmd, res, err, func(w *printer) { rollbackText(w, &res) })
+			return r.show(cmd, res, err, func(w *printer) { rollbackText(w, &res, r.primary) })
 		},
 	}
 	r.flags(cmd, reloadTimeout)
@@ -36,7 +36,8 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 	return cmd
 }
 
-func rollbackText(w *printer, res *control.RollbackResult) {
+// rollbackText prints the result. primary is the server that the command was passed to, if any.
+func rollbackText(w *printer, res *control.RollbackResult, primary string) {
 	name := res.Zone
 	if res.Same {
 		w.printf("%s: nothing to do: serial %d has the same records as serial %d\n", name, res.Before, res.To)
@@ -65,16 +66,20 @@ func rollbackText(w *printer, res *control.RollbackResult) {
 		w.printf("that undoes the whole rollback; to get only some records back, send their updates again\n")
 	}
 	rollbackWarnings(w, res)
+	target := name
+	if primary != "" {
+		target += " on " + primary // these commands do not follow the primary
+	}
 	switch {
 	case res.OnlyUpdates:
 		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
 	case res.Merged:
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+
-			"if the file is right, run geodns zone reload %s; otherwise correct it or run geodns zone export --write %[2]s\n", res.File, name)
+			"if the file is right, run geodns zone reload %s; otherwise correct it or run geodns zone export --write %[2]s\n", res.File, target)
 	default:
 		w.printf(
 			"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
-			res.File, name)
+			res.File, target)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 type CLI struct {
 	Program string `json:"program"`
 	Socket  string `json:"socket"` // empty if the --socket flag is not needed
+	// Local adds --local, which only the commands that follow the primary have.
+	Local bool `json:"-"`
 }
 
 // OnPrimary returns the settings for a command that is to run on the primary, whose paths are unknown.
@@ -29,6 +31,9 @@ func (c CLI) CommandOn(verb, subject string, flags ...string) string {
 // paste the line and names may come from an untrusted zone.
 func (c CLI) Command(args ...string) string {
 	words := append([]string{c.Program}, args...)
+	if c.Local {
+		words = append(words, "--local")
+	}
 	if c.Socket != "" {
 		words = append(words, "--socket", c.Socket)
 	}

@@ -13,6 +13,8 @@ type Overview struct {
 	Version string    `json:"version"`
 	At      time.Time `json:"at"`
 	CLI     CLI       `json:"cli"`
+	// Here is CLI for the commands that would otherwise follow the primary. Only the page uses it.
+	Here CLI `json:"-"`
 	// Incidents is sorted worst first. If nothing is wrong, it has one entry with LevelOK.
 	Incidents   []Incident  `json:"incidents"`
 	Changes     []Event     `json:"changes"` // newest first

@@ -31,6 +31,8 @@ type loss struct {
 	// held is true if the file's previous content stays in use.
 	held bool
 	at   time.Time
+	// force is the command that accepts the loss.
+	force string
 }
 
 func (l loss) applies(now time.Time) bool { return l.held || now.Sub(l.at) < lossShownFor }
@@ -38,10 +40,10 @@ func (l loss) applies(now time.Time) bool { return l.held || now.Sub(l.at) < los
 func (l loss) warning() Error {
 	if l.held {
 		return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so its previous data stays in use; "+
-			"restore the file before the next restart, or accept it with geodns reload --force", l.Loss)}
+			"restore the file before the next restart, or accept it with %s", l.Loss, l.force)}
 	}
 	return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so their clients may have moved to other sites; "+
-		"restore the file, or end this warning with geodns reload --force", l.Loss)}
+		"restore the file, or end this warning with %s", l.Loss, l.force)}
 }
 
 // guard applies the shrink limit to the files of a TableKeeper, whose lock protects it.
@@ -68,7 +70,7 @@ func (g *guard) accepts(file string, networks int) bool {
 	verdict := mistake.Decide(c, g.policy)
 	g.losses = slices.DeleteFunc(slices.Clone(g.losses), same)
 	for _, l := range verdict.Losses {
-		g.losses = append(g.losses, loss{Loss: l, held: verdict.Refused, at: time.Now()})
+		g.losses = append(g.losses, loss{Loss: l, held: verdict.Refused, at: time.Now(), force: g.policy.ForceHere()})
 	}
 	if verdict.Refused {
 		return false

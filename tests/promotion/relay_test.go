@@ -76,6 +76,10 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 	ns1.add("new")
 	ns3.says(fmt.Sprint("zone rollback shop.example ", before), passed, "rolled back")
 	c.awaitAnswer("new", "NXDOMAIN")
+	before = ns1.serial(origin)
+	ns1.write("zones/shop.example.zone", c.zone("edited A 192.0.2.9"))
+	ns1.must("reload")
+	ns3.says(fmt.Sprint("zone rollback shop.example ", before), "zone reload shop.example. on ns1", "--write shop.example. on ns1")
 	ns3.says("zone history shop.example", fmt.Sprintf("uid %d on ns3", os.Getuid()))
 
 	// ns3 is no signer, and gets no keys by asking.
@@ -108,6 +112,7 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 	ns2.kill()
 	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.path("socket")+" --local")
+	c.note(ns3.shows("zone rollback shop.example 1", "Nothing was changed", "!--local"))
 	c.awaitAnswer("www", bothSites)
 }
 
@@ -157,4 +162,9 @@ func TestForcedReloadNeedsTheSameCommit(t *testing.T) {
 	if onPrimary, here := strings.Count(ns1.log(), forced), strings.Count(ns3.log(), forced); onPrimary != 1 || here != 2 {
 		t.Errorf("got %d forced reloads on the primary and %d on the secondary, want 1 and 2", onPrimary, here)
 	}
+
+	// What only this server refuses is accepted without the primary.
+	closed := strings.Replace(c.relaying(), "dnssec: on,", "dnssec: on, query-allow: [192.0.2.0/24],", 1)
+	ns3.write("geodns.yaml", closed+"risky-changes: refuse\n")
+	ns3.refuses("reload", "accept it with geodns reload --force --local")
 }

@@ -33,6 +33,16 @@ type Policy struct {
 	Level Level
 	// ShrinkLimit is the greatest percentage that a change may remove, or 0 for no limit.
 	ShrinkLimit int
+	// RelaysCommands is fleet.relay-commands. It only changes the remedies.
+	RelaysCommands bool
+}
+
+// ForceHere returns the command that accepts what this server has refused, and leaves the primary's files alone.
+func (p Policy) ForceHere() string {
+	if p.RelaysCommands {
+		return "geodns reload --force --local"
+	}
+	return "geodns reload --force"
 }
 
 // Refuses reports whether the policy refuses a kind of mistake.

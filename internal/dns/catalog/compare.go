@@ -72,8 +72,8 @@ func order(a, b []Member) int {
 
 // CheckLoss returns an error if a catalog lost more than percent of its members. A limit of 0
 // disables the check. A primary that starts before its zones directory is mounted must not remove
-// every zone from its secondaries.
-func CheckLoss(old, new *Catalog, percent int) error {
+// every zone from its secondaries. force is the command that accepts the loss.
+func CheckLoss(old, new *Catalog, percent int, force string) error {
 	if old == nil || new == nil || percent == 0 {
 		return nil
 	}
@@ -84,5 +84,5 @@ func CheckLoss(old, new *Catalog, percent int) error {
 		return nil
 	}
 	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); "+
-		"if that is intended, run geodns reload --force", lost, had, percent)
+		"if that is intended, run %s", lost, had, percent, force)
 }

@@ -25,7 +25,7 @@ const movedSome = "Moved the traffic where it could."
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
+		unavailableZones(s), bogus(s.Status.DNSSEC, s.here()), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s), warnings(s))
@@ -367,11 +367,11 @@ func failbacks(s *survey) []control.Incident {
 func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
 	switch {
 	case !n.rule.Shared():
-		return s.CLI, "Run this here, and the same on each other name server:"
+		return s.onEach(), "Run this here, and the same on each other name server:"
 	case !n.inputs.Copy:
-		return s.CLI, "Run this here, on the primary:"
+		return s.here(), "Run this here, on the primary:"
 	case n.inputs.Link == decision.Lost:
-		return s.CLI, "The primary is unreachable. Run this here, and the same on each other secondary:"
+		return s.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
 	}
 	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"
 }

@@ -52,10 +52,25 @@ func (s *survey) silentServer(address string) (name string) {
 	return name
 }
 
+// onEach returns the command line for a command that acts on each server where it is run, and never follows the primary.
+func (s *survey) onEach() control.CLI {
+	cli := s.CLI
+	cli.Local = s.Status.Role.LocalFlags() != nil
+	return cli
+}
+
+// here is like onEach, for this server only.
+func (s *survey) here() control.CLI {
+	if r := s.Status.Role; r != nil && r.Primary == r.Self {
+		return s.CLI
+	}
+	return s.onEach()
+}
+
 // cliFor returns the command line for the server that owns a drain, and words that say which it is.
 func cliFor(s *survey, d *control.Drain) (cli control.CLI, on string) {
 	if !d.Primary {
-		return s.CLI, ""
+		return s.here(), ""
 	}
 	if trouble := s.primaryTrouble(d.Zone); trouble != "" && s.Status.Role != nil {
 		return control.OnPrimary(), " on the primary once there is one (" + trouble + ")"
@@ -68,9 +83,9 @@ func cliFor(s *survey, d *control.Drain) (cli control.CLI, on string) {
 // cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.
 func cliToDrain(s *survey, x *site) (cli control.CLI, on string) {
 	if r := s.Status.Role; !x.Secondary && r != nil {
-		return s.CLI, " here, on " + r.Self
+		return s.here(), " here, on " + r.Self
 	} else if !x.Secondary {
-		return s.CLI, ""
+		return s.here(), ""
 	}
 	if s.needsPromotion(x) {
 		_, cli = s.nextPrimary()
@@ -78,7 +93,7 @@ func cliToDrain(s *survey, x *site) (cli control.CLI, on string) {
 	}
 	zones := slices.Sorted(maps.Keys(x.zones))
 	if trouble := s.primaryTrouble(zones...); trouble != "" {
-		return s.CLI, " here and on each other name server, because " + trouble
+		return s.onEach(), " here and on each other name server, because " + trouble
 	}
 	return control.OnPrimary(), s.onPrimary(zones...)
 }

@@ -68,6 +68,34 @@ func TestPromoteBeforeDrain(t *testing.T) {
 	}
 }
 
+// Regression: with fleet.relay-commands, the commands for this server went to the primary.
+func TestCommandsForHereStayHere(t *testing.T) {
+	for _, c := range []struct {
+		sc   scene
+		self string
+		copy bool
+		want string
+	}{
+		{scene{down: "10.0.1."}, "ns2", true, "geodns drain lon --for 6h --reason repair --local"},
+		{scene{down: "10.0.1."}, "ns1", true, "geodns drain lon --for 6h --reason repair --local"},
+		{scene{drained: "lon", down: "10.0.2."}, "ns2", false, "Run this: [geodns undrain lon --local]"},
+		{scene{drained: "lon", down: "10.0.2."}, "ns1", false, "Run this: [geodns undrain lon]"},
+		{scene{}, "ns2", true, "geodns dnssec status example. --local"},
+	} {
+		c.sc.after = time.Hour
+		c.sc.edit = func(in *Input) {
+			in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = c.copy
+			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{{Zone: "example.", Lost: true}} }
+			in.Status.DNSSEC = &control.SigningSummary{Bogus: []string{"example."}}
+			in.Status.Role = roleOf(c.self, "ns1", "KKK")
+			in.Status.Role.RelayCommands = true
+		}
+		if got := fmt.Sprint(c.sc.overview(t).Incidents); !strings.Contains(got, c.want) {
+			t.Errorf("%s: no %q in %s", c.self, c.want, got)
+		}
+	}
+}
+
 // Regression: a primary that had started while it was cut off advised draining a healthy site.
 func TestPrimaryThatStartedAloneDoubts(t *testing.T) {
 	for heard, cutOff := range map[string]bool{"kkK": true, "KkK": false} {

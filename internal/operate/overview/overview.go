@@ -74,7 +74,7 @@ func Incidents(in *Input) []control.Incident { return incidents(newSurvey(in)) }
 func Build(in *Input) control.Overview {
 	s := newSurvey(in)
 	o := control.Overview{
-		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI,
+		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI, Here: s.here(),
 		Incidents: incidents(s), Next: upcoming(s), Fleet: placedFleet(s),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in),

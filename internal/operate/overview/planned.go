@@ -185,15 +185,11 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
 	}
 	cli, on := cliFor(s, d)
-	var local []string
-	if role := s.Status.Role; role != nil && role.Primary != role.Self && !d.Primary {
-		local = role.LocalFlags()
-	}
-	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d), local...))
+	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
 		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
-			commandOn(cli, "drain", d, s.zoneFlag(d), append(local, "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance"))...),
+			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
 			fix.Commands[0])
 	}
 	short, long, proof := s.canSwitchOff(d, nodes, sites)

@@ -153,7 +153,7 @@ func (s site) Command() string {
 	if s.Health == control.HealthDrained {
 		verb, args = "undrain", nil
 	}
-	cli := s.View.CLI
+	cli := s.View.Here
 	if s.Secondary {
 		cli = control.OnPrimary()
 	}

@@ -164,7 +164,7 @@ func (t *takeover) problems(r *control.Role, ofRole []problem.Problem) []problem
 	if t.voter != nil {
 		ofEtcd = t.voter.Problems()
 	}
-	return slices.Concat(ofRole, ofEtcd, protectionProblems(p, unprotected, t.voter != nil))
+	return slices.Concat(ofRole, ofEtcd, protectionProblems(p, r, unprotected, t.voter != nil))
 }
 
 // explainWait says why no server has taken over.
@@ -183,7 +183,7 @@ func explainWait(p *problem.Problem, obstacle error, silence time.Duration) {
 }
 
 // protectionProblems lists the risks that have lasted long enough to need a person.
-func protectionProblems(p role.Protection, unprotected time.Duration, builtIn bool) (list []problem.Problem) {
+func protectionProblems(p role.Protection, r *control.Role, unprotected time.Duration, builtIn bool) (list []problem.Problem) {
 	diagnose := "geodns check --etcd"
 	if builtIn {
 		diagnose = "geodns status on each server"
@@ -210,11 +210,12 @@ func protectionProblems(p role.Protection, unprotected time.Duration, builtIn bo
 		})
 	}
 	if p.Loss != nil {
+		force := strings.Join(append([]string{"geodns reload --force"}, r.LocalFlags()...), " ")
 		list = append(list, problem.Problem{
 			Code: problem.UpdatesUnrecovered,
 			Text: fmt.Sprintf("%s came back with an empty or older store at %s, so the updates that it had acknowledged without a standby are lost",
 				p.Loss.Member, p.Loss.At.UTC().Format(time.RFC3339)),
-			Remedy: "repeat those updates, then run geodns reload --force here to end this warning",
+			Remedy: "repeat those updates, then run " + force + " here to end this warning",
 		})
 	}
 	if p.Takeovers >= manyTakeovers {

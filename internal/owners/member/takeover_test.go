@@ -26,7 +26,7 @@ func TestProtectionProblems(t *testing.T) {
 		{role.Protection{WhyNot: why, Stalled: true}, 0, "primary-waiting"},
 	} {
 		var codes []string
-		for _, p := range protectionProblems(tt.Protection, tt.unprotected, false) {
+		for _, p := range protectionProblems(tt.Protection, nil, tt.unprotected, false) {
 			codes = append(codes, string(p.Code))
 		}
 		if got := strings.Join(codes, " "); got != tt.want {

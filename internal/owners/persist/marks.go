@@ -67,7 +67,7 @@ func markLayouts() map[MarkKind]markLayout {
 		},
 		Forced: {
 			subject: "catalog", max: 50, event: "forced-catalog-store-failed",
-			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart",
+			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart (with fleet.relay-commands, add --local)",
 		},
 		FilesMissing: {
 			subject: "directory", name: "zones", max: 1, event: "missing-files-store-failed",

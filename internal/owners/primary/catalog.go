@@ -93,7 +93,7 @@ func (ct *Catalog) Produce(force bool) {
 	if err == nil && z != old && old != nil && !force {
 		was, _ := catalog.Members(old)
 		is, _ := catalog.Members(z)
-		if err = catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit); err != nil {
+		if err = catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, "geodns reload --force"); err != nil {
 			ct.Reached.Add(limit.ZonesLost)
 		}
 	}

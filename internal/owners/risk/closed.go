@@ -47,8 +47,8 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	}
 	// The configuration in force counts too, because the same mistake may have deleted the risky-changes setting.
 	if texts != nil && (cfg.RefusesRisky() || j.Settings.Config().RefusesRisky()) {
-		return nil, fmt.Errorf("%s (%s in all); correct it before the next restart, or accept it with geodns reload --force",
-			slices.Min(texts), plain.Count(len(texts), "zone"))
+		return nil, fmt.Errorf("%s (%s in all); correct it before the next restart, or accept it with %s",
+			slices.Min(texts), plain.Count(len(texts), "zone"), j.Settings.Config().Mistakes().ForceHere())
 	}
 	return func() {
 		for s, h := range closed {

@@ -90,7 +90,7 @@ func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
 	j.report(apex, h, problem.RiskyChange, author+" "+h.text, "to undo it, "+undo)
 }
 
-const ifIntended = "; if it is intended, run geodns "
+const ifIntended = "; if it is intended, run "
 
 // problem adds the narrowest command that ends a warning, which depends on this server's current role.
 func (j *Judge) problem(w *warning) problem.Problem {
@@ -102,9 +102,9 @@ func (j *Judge) problem(w *warning) problem.Problem {
 	switch {
 	case p.Code != problem.RiskyChange:
 	case w.rollback, j.Settings.Secondary(w.apex), j.World.Load().Zones.Get(w.apex) == nil:
-		p.Remedy += ifIntended + "reload --force" + where + ", which also accepts all refused files"
+		p.Remedy += ifIntended + j.Settings.Config().Mistakes().ForceHere() + where + ", which also accepts all refused files"
 	default:
-		p.Remedy += ifIntended + "zone reload " + p.Zone + " --force" + where
+		p.Remedy += ifIntended + "geodns zone reload " + p.Zone + " --force" + where
 	}
 	return p
 }

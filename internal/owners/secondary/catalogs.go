@@ -68,7 +68,8 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 	if sec.catalogs[apex].forced {
 		return nil
 	}
-	err := catalog.CheckLoss(sec.catalogs[apex].last, c, sec.Settings.Config().ShrinkLimit)
+	policy := sec.Settings.Config().Mistakes()
+	err := catalog.CheckLoss(sec.catalogs[apex].last, c, policy.ShrinkLimit, policy.ForceHere())
 	if err != nil {
 		sec.Reached.Add(limit.ZonesLost)
 	}
@@ -113,7 +114,7 @@ func (sec *Secondary) overwrites(old, new *catalog.Catalog) error {
 	for _, m := range catalog.Compare(old, new).Added {
 		if sec.store.WasRemoved(m.Name) && !sec.storedCopy(m.Name) && sec.Publisher.Storage.DiffersFromFile(m.Name) {
 			return fmt.Errorf("the catalog adds %s, which would overwrite the stored dynamic updates of a removed local zone "+
-				"with the same name; if that is intended, run geodns reload --force", wire.NameString(m.Name))
+				"with the same name; if that is intended, run %s", wire.NameString(m.Name), sec.Settings.Config().Mistakes().ForceHere())
 		}
 	}
 	return nil

@@ -213,8 +213,12 @@ func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
 func TestRefusedCatalogIsOneProblem(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		relist("x", "a.", "b.", "c.")
+		f.Settings.Config().Fleet.RelayCommands = true
 		relist("x", "b.")
 		got := f.Problems(time.Now())
+		if want := "geodns reload --force --local"; !strings.Contains(fmt.Sprint(got), want) {
+			f.t.Errorf("the problems are %v, want the remedy %q", got, want)
+		}
 		if want := "still served here: a., c."; len(got) != 1 || !strings.Contains(got[0].Text, want) {
 			f.t.Errorf("the problems are %v, want one that says %q", got, want)
 		}
