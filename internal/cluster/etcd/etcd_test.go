@@ -102,7 +102,7 @@ func TestClient(t *testing.T) {
 	wantDiagnosis(t, connect(t, ours, url, second), "not in the same cluster")
 	wantDiagnosis(t, connect(t, theirs, url), "/p/state belongs to another fleet, with a server at "+ours)
 	eventually(t, "overwriting the state", func() error {
-		_, err := c.servers[1].Put(ctx, c.state, "junk")
+		_, err := c.link.Load().servers[1].Put(ctx, c.state, "junk")
 		return err
 	})
 	wantDiagnosis(t, connect(t, ours, url), "was not written by geodns")
@@ -112,7 +112,7 @@ func TestClient(t *testing.T) {
 func TestSlowHandshake(t *testing.T) {
 	c := connect(t, "192.0.2.53:53", fmt.Sprint("https://", harness.FreePort(t)))
 	err := errors.New(`connection error: desc = "transport: authentication handshake failed: context deadline exceeded"`)
-	if got := explain(c.servers[0], err).String(); !strings.Contains(got, "no response") || strings.Contains(got, "cert") {
+	if got := explain(c.link.Load().servers[0], err).String(); !strings.Contains(got, "no response") || strings.Contains(got, "cert") {
 		t.Errorf("explain(%v) = %q, want only a timeout", err, got)
 	}
 }
