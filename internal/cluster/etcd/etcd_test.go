@@ -112,7 +112,7 @@ func TestClient(t *testing.T) {
 func TestSlowHandshake(t *testing.T) {
 	c := connect(t, "192.0.2.53:53", fmt.Sprint("https://", harness.FreePort(t)))
 	err := errors.New(`connection error: desc = "transport: authentication handshake failed: context deadline exceeded"`)
-	if got := explain(c.link.Load().servers[0], err).String(); !strings.Contains(got, "no response") || strings.Contains(got, "cert") {
+	if got := c.explain(c.link.Load().servers[0], err).String(); !strings.Contains(got, "no response") || strings.Contains(got, "cert") {
 		t.Errorf("explain(%v) = %q, want only a timeout", err, got)
 	}
 }
