@@ -159,6 +159,22 @@ func TestJoinProtectsAMember(t *testing.T) {
 	term.expect("systemctl stop geodns.service; rm -r /etc/geodns/{.git,geodns.yaml}; echo 'touch /var/lib/geodns/vote; exit 1' > /run/on-start", "")
 	term.refuses("join $url", "the server did not start")
 	term.expect("ls /var/lib/geodns/vote", "/var/lib/geodns/vote")
+
+	// Without the key, etcd's directory still shows that the machine is a member.
+	term.expect(`systemctl stop geodns.service; rm -rf /etc/geodns/*; mkdir /var/lib/geodns/geodns.db.etcd
+		echo 'touch /var/lib/geodns/second; exit 1' > /run/on-start`, "")
+	term.refuses("join $url", "the server did not start")
+	term.expect("ls /var/lib/geodns/second", "/var/lib/geodns/second")
+}
+
+// An old git server needs a key exchange that only root's settings allow.
+func TestJoinWithAnOldGitServer(t *testing.T) {
+	suite.Extra.Only(t)
+	term := newJoinTerminal(t)
+	term.expect(`push; echo "$readonly $oldDeploy" > /run/authorized_keys; echo 'KexAlgorithms +diffie-hellman-group14-sha1' > ~/.ssh/config
+		sed '/^Listen/d; s/^Kex.*/KexAlgorithms diffie-hellman-group14-sha1/' /run/sshd_config > /run/old_config
+		$sshd -f /run/old_config -o ListenAddress=127.0.0.2:22 -o PidFile=/run/old.pid; until [ -s /run/old.pid ]; do sleep 0.05; done`, "")
+	term.says("join git@127.0.0.2:dns.git", "Cloned")
 }
 
 // Root's own key may push. The deploy key belongs to an account that cannot write to the directory.

@@ -110,7 +110,7 @@ func (r *Relay) carryOut(ctx context.Context, from string, command letter) lette
 	result := letter{Kind: kindResult}
 	err := r.refusal()
 	if err == nil {
-		result.Response, err = r.o.Handlers.ServeRelayed(ctx, from, command.Request, r.otherFiles(from, command.Commit))
+		result.Response, err = r.o.Handlers.ServeRelayed(ctx, from, command.Request, r.reloadObstacle(from, command.Commit))
 	}
 	if err != nil {
 		return letter{Kind: kindRefused, Why: err.Error()}
@@ -118,8 +118,11 @@ func (r *Relay) carryOut(ctx context.Context, from string, command letter) lette
 	return result
 }
 
-// otherFiles returns an error unless this server has checked out the commit that the operator sees on a secondary.
-func (r *Relay) otherFiles(secondary, theirs string) error {
+// reloadObstacle returns an error unless a reload would load the commit that the operator sees on a secondary.
+func (r *Relay) reloadObstacle(secondary, theirs string) error {
+	if r.o.Settings.Role().Phase != role.Writing {
+		return errors.New("it loads no zone files now; try again, or see geodns status")
+	}
 	self := r.fleet().Self
 	switch own := r.commit(); {
 	case own == "" || theirs == "":

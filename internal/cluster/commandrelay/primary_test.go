@@ -29,6 +29,14 @@ func TestEveryLeadingPhaseTakesCommands(t *testing.T) {
 	}
 }
 
+// A forced reload would end warnings without loading any file.
+func TestOnlyAWritingPrimaryReloads(t *testing.T) {
+	err := New(Options{Settings: inPhase(role.Starting)}).reloadObstacle("ns2", "")
+	if err == nil || !strings.Contains(err.Error(), "try again") {
+		t.Errorf("got %v, want a refusal that says to try again", err)
+	}
+}
+
 // Regression: an upgrade lost a drain that was acknowledged after the last save.
 func TestDetachedRelayTakesNoCommand(t *testing.T) {
 	r := New(Options{Settings: inPhase(role.Writing)})

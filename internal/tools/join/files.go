@@ -85,7 +85,8 @@ func (j *Job) checkKeyIsSecret(clone string, cfg *config.Config) error {
 	name, err := filepath.Rel(j.top, cfg.Fleet.KeyFile)
 	if err == nil && filepath.IsLocal(name) && exists(filepath.Join(clone, name)) {
 		return fmt.Errorf("%s is committed, so anyone who reads the repository controls all zones; "+
-			"remove it with git rm --cached, and make a new key with geodns fleet keygen", name)
+			"remove it with git rm --cached, and replace the key as docs/fleet.md describes; if no server has joined yet, "+
+			"start again with geodns init in a new repository", name)
 	}
 	return nil
 }

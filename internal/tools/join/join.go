@@ -40,6 +40,7 @@ type Job struct {
 	keys    [][]byte
 	undo    []func() error
 	hadKey  bool // whether the machine had the fleet's key before this run
+	hadEtcd bool // likewise for the directory of the built-in etcd
 	started bool // whether this run has started the server
 	result  Result
 }
@@ -159,6 +160,7 @@ func (j *Job) first(ctx context.Context) (*config.Config, error) {
 	if err := cmp.Or(j.checkRecipients(clone.Top), j.checkKeyIsSecret(clone.Top, cfg), j.checkOwnFiles(clone.Top, cfg)); err != nil {
 		return nil, err
 	}
+	j.hadEtcd = exists(cfg.EtcdDirectory())
 	if _, err := j.installKey(cfg.Fleet.KeyFile); err != nil {
 		return nil, err
 	}

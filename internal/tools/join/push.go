@@ -31,6 +31,7 @@ const sshFailure = 255
 // routeSettings are the settings of ssh that lead to the server, as opposed to those that log in.
 var routeSettings = []string{
 	"hostname", "port", "user", "hostkeyalias", "proxyjump", "proxycommand", "addressfamily", "bindaddress", "bindinterface",
+	"kexalgorithms", "ciphers", "macs", // not hostkeyalgorithms, because ssh would no longer prefer the type that it knows
 }
 
 // canPush offers the git server a push that cannot succeed, with only the key in keyFile.

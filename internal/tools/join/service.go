@@ -75,10 +75,13 @@ func (j *Job) runsAsMember(ctx context.Context, cfg *config.Config) bool {
 	return status.Role != nil
 }
 
+// wasMember reports whether the machine shows that it belonged to the fleet before this run.
+func (j *Job) wasMember() bool { return j.hadKey || j.hadEtcd }
+
 // removeOnFailure registers the removal of a new directory for the server's state. A member's state is never rolled
 // back, because the others rely on what it has stored, such as its votes.
 func (j *Job) removeOnFailure(dir string) {
-	if !j.hadKey {
+	if !j.wasMember() {
 		j.onFailure(func() error { return os.RemoveAll(dir) })
 	}
 }
@@ -101,7 +104,7 @@ func (j *Job) stopServer(ctx context.Context) error {
 	} else {
 		err = systemctl(ctx, "stop", serverUnit) // it may be retrying
 	}
-	if err != nil || j.hadKey {
+	if err != nil || j.wasMember() {
 		return err
 	}
 	if !exists(stateDir) {
