@@ -150,7 +150,7 @@ func NewFleetKey() string {
 }
 
 // fleetKeyRemedy never suggests a new key, with which a member would be cut off from the others.
-const fleetKeyRemedy = "use the fleet.key that geodns init has written, or copy that file from another member of the fleet"
+const fleetKeyRemedy = "copy the key file from another member of the fleet, or from the clone in which geodns init wrote it"
 
 func readFleetKeys(r *reader, f *Fleet) {
 	const key = "fleet.key-file"
