@@ -216,6 +216,9 @@ func (m *machine) foundEtcdByForce() {
 		return err
 	})
 	m.awaitOutput("status", "promote --new-etcd")
+	m.c.await("the short status has the command", func() error {
+		return hasAll(m.statusOnTerminal(), []string{"permanently lost, run geodns promote --new-etcd --force on " + m.name})
+	})
 	if out, err := m.geodns("promote", "--new-etcd"); err == nil || hasAll(out, []string{"--force"}) != nil {
 		m.c.Fatalf("promote --new-etcd gives %v and prints %q, want a refusal that names --force", err, out)
 	}

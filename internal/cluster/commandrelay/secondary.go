@@ -38,10 +38,14 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 	defer forget()
 
 	reply, err := r.askForTicket(ctx, x, replies)
-	if err != nil {
+	if errors.Is(err, errSilent) {
 		return to.Name, res, notDone("cannot pass the command to the primary, %s%s: %v; "+
 			"it needs a release after 1.2.0, and TCP must reach the fleet's port in both directions",
 			to.Name, plain.Aside(to.Release), err)
+	}
+	if err != nil {
+		return to.Name, res, notDone("cannot reach the primary, %s: %v; if it has just failed, try again once geodns status shows "+
+			"a new primary; otherwise open its fleet port for TCP", to.Name, err)
 	}
 	if reply.Kind == kindTicket {
 		err = r.send(x, letter{Kind: kindCommand, Ticket: reply.Ticket, Request: req, Commit: r.commit()})

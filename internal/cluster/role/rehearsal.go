@@ -42,7 +42,7 @@ func (f Flaw) describe() string {
 	case FlawWitness:
 		return "does not reach the standby"
 	case FlawQuorum:
-		return "could not take over after the loss of another server"
+		return "would lack a majority after the loss of another server"
 	}
 	return "fails its rehearsal; see geodns status there" // a later release has more steps
 }

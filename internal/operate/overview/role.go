@@ -118,13 +118,24 @@ func unreadyWarning(r *control.Role, next string) string {
 	return ""
 }
 
-// ifOthersAreLost returns a space and the step for the last site, or "" unless its primary is silent.
+// ifOthersAreLost returns a space and the step for the last site, or "" if it needs none.
 func ifOthersAreLost(s *survey) string {
 	r := s.Status.Role
-	if r == nil || s.problems(problem.PrimarySilent) == nil {
+	if r == nil {
 		return ""
 	}
-	next, _ := s.nextPrimary()
+	primarySilent := s.problems(problem.PrimarySilent) != nil
+	next := r.Primary
+	if primarySilent {
+		next, _ = s.nextPrimary()
+	}
+	// The built-in etcd has lost its majority with the other sites. A plain promotion would accept no changes.
+	if t := r.Takeover; t != nil && t.BuiltIn && !t.Etcd && next != "" {
+		return " " + strings.TrimSpace("If they are permanently lost, run geodns promote --new-etcd --force on "+next+". "+unreadyWarning(r, next))
+	}
+	if !primarySilent {
+		return ""
+	}
 	return " " + strings.TrimSpace("If they are lost, run geodns promote on "+next+". "+unreadyWarning(r, next))
 }
 
