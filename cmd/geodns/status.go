@@ -37,7 +37,8 @@ it prints one summary line per update.
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("wait-safe") {
-				if all || watch || peers || short || long {
+				choosesView := all || watch || peers || short || long
+				if choosesView {
 					return usagef("--wait-safe cannot be combined with --all, --long, --peers, --short or --watch")
 				}
 				return r.waitSafe(cmd, waitSafe)

@@ -331,7 +331,7 @@ func (f *rentedFleet) failNodes(outvoted *member) {
 	})
 }
 
-// restartAlone stops all members, and starts one that can then ask nobody for its name or its zone.
+// restartAlone stops all members, and starts one, which must then find its name and its zone by itself.
 func (f *rentedFleet) restartAlone(alone *member) {
 	f.Helper()
 	for _, m := range f.members {

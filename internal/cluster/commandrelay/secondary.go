@@ -109,7 +109,7 @@ func (r *Relay) deliver(x exchange, l letter) {
 	defer r.mu.Unlock()
 	select {
 	case r.waiting[x] <- l:
-	default: // nobody waits for it any more
+	default: // the command has already ended
 	}
 }
 

@@ -90,7 +90,7 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	return d, nil
 }
 
-// RefuseJoined returns an error if dir is in a checkout that geodns join has made. Nobody can push from there, and a
+// RefuseJoined returns an error if dir is in a checkout that geodns join has made. Its key cannot push, and a
 // local change would stop the server's pulls.
 func RefuseJoined(dir string) error {
 	if top, git := gitdir.Locate(dir); git != "" && gitdir.MadeByJoin(git) {
