@@ -1,7 +1,6 @@
 package remedies
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -54,11 +53,14 @@ var roleCases = []remedy{
 	}},
 	{code: problem.Exported, play: func(l *lab) {
 		ns1, ns2 := l.forked(func(ns1 *server) { l.must(ns1.add("lost A 192.0.2.1")) })
-		mergeExport(ns1.reports(), ns1, ns2)
+		r := ns1.reports()
+		r.run("geodns zone export")
+		r.says("repeat the updates")
+		l.must(ns2.add("lost A 192.0.2.1"))
 	}},
 	{code: problem.MemberExported, play: func(l *lab) {
 		ns1, ns2 := l.forked(func(ns1 *server) { l.must(ns1.add("lost A 192.0.2.1")) })
-		mergeExport(ns2.reports(), ns1, ns2)
+		ns1.sh("rm " + ns2.reports().find(`exported its copy to ([^\s;]+).* delete the file`))
 	}},
 	{code: problem.DrainsEnded, play: func(l *lab) {
 		ns1, ns2 := l.forked(func(ns1 *server) { ns1.sh("geodns drain site1") })
@@ -101,29 +103,25 @@ var roleCases = []remedy{
 		ns1.sh("geodns pull")
 		ns3.sh("geodns pull")
 	}},
-	{code: problem.CatalogApplyFailed, variant: "last zone of a fleet", play: func(l *lab) {
+	{code: problem.CatalogApplyFailed, variant: "former primary", play: func(l *lab) {
+		ns1, _ := l.forked(func(ns1 *server) { ns1.otherZone("a.example").otherZone("b.example").reload() })
+		ns1.sh("rm zones/a.* zones/b.*")
+		r := ns1.reports()
+		r.says("still served here: a.example., b.example.")
+		status, err := ns1.status()
+		l.must(err)
+		if got := describe(status.Problems); strings.Contains(got, "retransfer") {
+			l.Errorf("ns1 reports %s, want no advice to retransfer", got)
+		}
+		r.run("geodns reload")
+	}},
+	{code: problem.CheckoutDiffers, variant: "last zone removed", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		l.begin()
 		ns2.sh("rm zones/*")
 		ns3.sh("rm zones/*")
-		ns2.reportsOther(problem.CheckoutDiffers)
-		ns1.sh("rm zones/*; geodns reload --force")
-		r := ns2.reports()
-		r.says("still served here: shop.example.")
-		l.awaitFor(patience, "the primary no longer sees a difference in ns2's files", func() error {
-			status, err := ns1.status()
-			if err == nil && status.Role.Servers[1].Checkout == control.MatchDiffers {
-				err = errors.New("the checkout differs")
-			}
-			return err
-		})
-		status, err := ns2.status()
-		l.must(err)
-		if got := describe(status.Problems); strings.Contains(got, "geodns pull") || strings.Contains(got, "retransfer") {
-			l.Errorf("ns2 reports %s, want no advice to pull or retransfer", got)
-		}
-		r.run("geodns reload")
-		ns3.reports().run("geodns reload")
+		ns2.reports()
+		ns1.sh("rm zones/*; geodns reload --force") // the members need no confirmation of their own
 	}},
 	{code: problem.FileHeld, variant: "accepted", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
@@ -283,13 +281,4 @@ func (l *lab) forked(change func(former *server)) (former, primary *server) {
 	l.must(primary.add("later A 192.0.2.2"))
 	l.setLinks(former, true)
 	return former, primary
-}
-
-// mergeExport follows the remedy for the exported name lost.
-func mergeExport(r report, former, primary *server) {
-	former.lab.Helper()
-	r.run("geodns zone export")
-	r.says("repeat the updates")
-	former.lab.must(primary.add("lost A 192.0.2.1"))
-	former.sh("rm " + r.find(`exported its copy to ([^\s;]+).* delete the file`))
 }

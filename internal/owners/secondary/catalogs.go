@@ -1,7 +1,6 @@
 package secondary
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,10 +23,12 @@ import (
 type consumed struct {
 	last *catalog.Catalog // its latest version, or nil
 	// held is why its newest version was refused. forced lets the next one bypass the limits.
-	held    error
-	forced  bool
-	dropped map[string]bool    // the members, by apex, that the refused version no longer lists
-	skipped [2]problem.Problem // warnings about members that are not served; see overlaps
+	held   error
+	forced bool
+	// mayReplace lists the members, by apex, that may replace a removed local zone with updates.
+	mayReplace map[string]bool
+	dropped    map[string]bool    // the members, by apex, that the refused version no longer lists
+	skipped    [3]problem.Problem // warnings about members that are not served; see overlaps
 }
 
 // edit changes a catalog's state. The caller holds sec.mu.
@@ -65,15 +66,13 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 		sec.hold(c, err)
 		return err
 	}
-	if sec.catalogs[apex].forced {
+	if sec.catalogs[apex].forced || sec.primaryHasJudged(z) {
 		return nil
 	}
 	policy := sec.Settings.Config().Mistakes()
 	err := catalog.CheckLoss(sec.catalogs[apex].last, c, policy.ShrinkLimit, policy.ForceHere())
 	if err != nil {
 		sec.Reached.Add(limit.ZonesLost)
-	}
-	if err = cmp.Or(err, sec.overwrites(sec.catalogs[apex].last, c)); err != nil {
 		sec.hold(c, err)
 	}
 	return err
@@ -105,21 +104,6 @@ func (sec *Secondary) Dropped(apex string) bool {
 	return sec.catalogs[sec.owners[apex].Catalog].dropped[apex]
 }
 
-// overwrites returns an error if a new version of a catalog adds a removed local zone whose
-// updates exist only in the store: the first transfer would replace them.
-func (sec *Secondary) overwrites(old, new *catalog.Catalog) error {
-	if old == nil {
-		return nil // the operator has just configured this catalog
-	}
-	for _, m := range catalog.Compare(old, new).Added {
-		if sec.store.WasRemoved(m.Name) && !sec.storedCopy(m.Name) && sec.Publisher.Storage.DiffersFromFile(m.Name) {
-			return fmt.Errorf("the catalog adds %s, which would overwrite the stored dynamic updates of a removed local zone "+
-				"with the same name; if that is intended, run %s", wire.NameString(m.Name), sec.Settings.Config().Mistakes().ForceHere())
-		}
-	}
-	return nil
-}
-
 // Force overrides the safety limits for catalogs that acceptCatalog rejected, and returns a
 // message for each one that is transferred again.
 func (sec *Secondary) Force() (fetched []string) {
@@ -139,7 +123,7 @@ func (sec *Secondary) Force() (fetched []string) {
 				" is being fetched again: zones that it no longer lists will be removed")
 		}
 	}
-	return fetched
+	return append(fetched, sec.forceReplacements()...)
 }
 
 // readCatalog records a version of a consumed catalog and returns the changes to its members.

@@ -261,8 +261,14 @@ func TestCatalogListsRemovedZone(t *testing.T) {
 		}
 		f.dropSecondaries([]config.Secondary{{Zone: "v."}}, nil, func([]byte) bool { return false })
 		stored("dropped before any transfer", 7)
-		relist("x", "a.", "v.")
+		relist("x", "a.", "v.", "w.")
 		stored("listed", 7)
+		if f.Publisher.Serving([]byte(zonefile.Apex("w."))) == nil {
+			f.t.Error("w. is not served, want that the conflict about v. holds back no other zone")
+		}
+		if got := f.catalogProblems(); len(got) != 1 || got[0].Code != problem.CatalogMembersRefused {
+			f.t.Errorf("the problems are %v, want one that refuses v.", got)
+		}
 		f.Force()
 		f.pass(time.Hour)
 		stored("forced", 1)

@@ -92,6 +92,7 @@ func (sec copies) Install(apex []byte, got *fetch.Result) {
 	if sec.Publisher.Serving(apex) == nil && sec.Settings.Zones().Lists(string(apex)) {
 		defer sec.Refresh() // the zone may delegate catalog members to this server
 	}
+	sec.trustFirstCatalog(got.Zone)
 	gone, old := sec.displaced(apex, got)
 	sec.Publisher.Install(got.Zone, got.Changes, zonestore.FromTransfer, got.Kind, sec.store.CopyProblemLogger(apex))
 	sec.made.Edit(apex, func(made *bool) { *made = false })

@@ -104,7 +104,7 @@ func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[string]ca
 		by, text := owners[name].Catalog, wire.NameString([]byte(name))
 		if sec.isLocal(cfg, text) {
 			o.hidden[by] = append(o.hidden[by], text)
-		} else if !taken[text] && !o.refuses(name) {
+		} else if !taken[text] && !o.refuses(name) && !o.wouldErase(cfg, name) {
 			list = append(list, config.Secondary{Zone: text, Primaries: primaries[by]})
 		}
 	}

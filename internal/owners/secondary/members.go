@@ -83,10 +83,20 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 	old := sec.Publisher.Newest(apex)
 	dynamic := lineage.Of(old).Content == lineage.Updated || sec.Settings.Zones().Zone(apex).Granted != nil
 	guarded := dynamic || wire.NameString(apex) == sec.Settings.Config().Fleet.Catalog
-	if guarded && sec.Settings.Role().Keeps(lineage.VersionOf(old), lineage.VersionOf(next)) {
+	if guarded && !sec.store.WasRemoved(apex) && sec.Settings.Role().Keeps(lineage.VersionOf(old), lineage.VersionOf(next)) {
 		return errors.New("it is older than this server's copy, which may have acknowledged updates")
 	}
 	return sec.Members.Preserve(old, next)
+}
+
+// primaryHasJudged reports whether next is the members' catalog, and was made from this server's version of it. The
+// primary has then applied shrink-limit to each step, or the operator has confirmed the step there.
+func (sec *Secondary) primaryHasJudged(next *zone.Zone) bool {
+	if !sec.Settings.FromMembers(next.Apex()) {
+		return false
+	}
+	relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(sec.Publisher.Serving(next.Apex())))
+	return lineage.Of(next).Term != 0 && relation.Includes()
 }
 
 // Take fetches one version from a member, outside the schedule, and serves it.

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// overlaps finds catalog members that are not transferred, because they have a local file or would
-// override names in a parent zone from another source.
+// overlaps finds catalog members that are not transferred, because they have a local file, would
+// override names in a parent zone from another source, or would erase a removed zone's updates.
 type overlaps struct {
 	sec    *Secondary
 	taken  map[string]bool // configured zones, by name
@@ -22,11 +22,13 @@ type overlaps struct {
 	// found lists members that would override other zones, and hidden lists those with a local
 	// file. Both are keyed by catalog.
 	found, hidden map[string][]string
+	erasing       map[string][]string // see wouldErase
 }
 
 func (sec *Secondary) newOverlaps(cfg *config.Config, taken map[string]bool, owners map[string]catalog.Owner) *overlaps {
 	o := &overlaps{
 		sec: sec, taken: taken, owners: owners, order: map[string]int{}, found: map[string][]string{}, hidden: map[string][]string{},
+		erasing: map[string][]string{},
 	}
 	for i, from := range cfg.Catalog.Consume {
 		o.order[zonefile.Apex(from.Zone)] = i
@@ -52,6 +54,69 @@ func (o *overlaps) refuses(name string) bool {
 		return true
 	}
 	return false
+}
+
+// wouldErase reports whether a catalog member must wait, because its first transfer would replace updates that exist only
+// in the store. The members' catalog never waits: their zone was removed on purpose, and Members.Preserve keeps a copy.
+func (o *overlaps) wouldErase(cfg *config.Config, name string) bool {
+	by := o.owners[name].Catalog
+	if !o.sec.hasRemovedUpdates([]byte(name)) || by == zonefile.Apex(cfg.Fleet.Catalog) && cfg.Fleet.Self != "" {
+		return false
+	}
+	o.sec.mu.Lock()
+	defer o.sec.mu.Unlock()
+	if o.sec.catalogs[by].mayReplace[name] {
+		return false
+	}
+	o.erasing[by] = append(o.erasing[by], wire.NameString([]byte(name)))
+	return true
+}
+
+// hasRemovedUpdates reports whether the store has a removed local zone with changes that its file lacked.
+func (sec *Secondary) hasRemovedUpdates(apex []byte) bool {
+	return sec.store.WasRemoved(apex) && !sec.storedCopy(apex) && sec.Publisher.Storage.DiffersFromFile(apex)
+}
+
+// allowReplacements lets a catalog's current members replace removed zones, and returns those that do so. The caller holds sec.mu.
+func (sec *Secondary) allowReplacements(c *catalog.Catalog) (names []string) {
+	allowed := map[string]bool{}
+	for _, m := range c.Members {
+		if sec.hasRemovedUpdates(m.Name) {
+			allowed[string(m.Name)] = true
+			names = append(names, wire.NameString(m.Name))
+		}
+	}
+	sec.edit(string(c.Apex), func(c *consumed) { c.mayReplace = allowed })
+	return names
+}
+
+// trustFirstCatalog lets the first version of a consumed catalog replace removed zones, because the operator has just
+// configured that catalog. It ignores other zones.
+func (sec *Secondary) trustFirstCatalog(z *zone.Zone) {
+	if !sec.Settings.Config().Consumes(wire.NameString(z.Apex())) || sec.lastCatalog(z.Apex()) != nil {
+		return
+	}
+	if c, _ := catalog.Members(z); c != nil {
+		sec.mu.Lock()
+		defer sec.mu.Unlock()
+		sec.allowReplacements(c)
+	}
+}
+
+// forceReplacements transfers the members that wouldErase holds, and returns a message for each catalog that has any.
+func (sec *Secondary) forceReplacements() (messages []string) {
+	sec.mu.Lock()
+	defer sec.mu.Unlock()
+	for _, c := range sec.catalogs {
+		if c.last == nil {
+			continue
+		}
+		if names := sec.allowReplacements(c.last); len(names) > 0 {
+			messages = append(messages, "these catalog members now replace removed local zones: "+plain.List(names, plain.MaxListed))
+			sec.Refresh()
+		}
+	}
+	return messages
 }
 
 // delegatesHere reports whether a zone delegates a name to one of its own name servers.
@@ -92,6 +157,11 @@ func (o *overlaps) logChanged() {
 		{
 			o.hidden, problem.CatalogMembersShadowed, "catalog members are served from local files, not from their primaries",
 			"if this server used to be their primary, remove their files from " + o.sec.Settings.Start.Zones,
+		},
+		{
+			o.erasing, problem.CatalogMembersRefused,
+			"catalog members are not served: they would overwrite the stored dynamic updates of removed local zones with the same names",
+			"if that is intended, run " + o.sec.Settings.Config().Mistakes().ForceHere(),
 		},
 	} {
 		for apex := range o.order {

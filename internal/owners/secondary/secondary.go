@@ -231,7 +231,9 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 		apex := []byte(zonefile.Apex(list[i].Zone))
 		zones = append(zones, refresh.Zone{Apex: apex, Primaries: sec.primariesOf(list[i].Primaries, sec.primaries)})
 		if sec.store.WasRemoved(apex) {
-			sec.restoreCopy(&list[i]) // don't wait for the primary, which may be unreachable
+			if !sec.Settings.FromMembers(apex) { // a member's old copy would compete with the zone that has returned
+				sec.restoreCopy(&list[i]) // don't wait for the primary, which may be unreachable
+			}
 			back = append(back, apex)
 		}
 		if sec.Publisher.Serving(apex) == nil && sec.World.Load().Zones.Get(apex) == nil {
