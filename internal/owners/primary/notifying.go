@@ -40,7 +40,27 @@ func (pr *Primary) announceAll(chosen func(*zone.Zone) bool) {
 
 // peersToNotify returns the servers to notify about a zone: the configured ones and, if enabled,
 // the zone's name servers.
-func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer { return pr.newSelector().peers(z) }
+func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer {
+	peers := pr.newSelector().peers(z)
+	return append(peers, pr.possibleConsumers(z, peers)...)
+}
+
+// possibleConsumers returns what "ns" stands for in the produced catalog, whose own NS record names no server: the name
+// servers of the other zones. They are not watched for it, because some may have their zones configured by hand.
+func (pr *Primary) possibleConsumers(z *zone.Zone, known []notify.Peer) (peers []notify.Peer) {
+	cfg, rules := pr.Settings.Config(), pr.Settings.Zones()
+	name := wire.NameString(z.Apex())
+	if name != cfg.Catalog.Produce || cfg.Fleet.IsInternal(name) || !rules.Zone(z.Apex()).NotifyNS {
+		return nil
+	}
+	for _, at := range pr.watcher.Addresses() {
+		isKnown := slices.ContainsFunc(known, func(p notify.Peer) bool { return p.Addr == at })
+		if !isKnown && !rules.Any.Notifies(at) && !cfg.Fleet.IsMember(at) {
+			peers = append(peers, notify.Peer{Addr: at})
+		}
+	}
+	return peers
+}
 
 func (s *selector) peers(z *zone.Zone) []notify.Peer {
 	settings := s.pr.Settings

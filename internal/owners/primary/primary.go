@@ -190,7 +190,7 @@ func (pr *Primary) Gone(apex []byte) {
 // Watched implements converge.Peers. The secondaries of a local zone are the servers that get NOTIFY.
 func (pr *Primary) Watched(apex []byte) []converge.Peer {
 	if z := pr.Publisher.Serving(apex); z != nil && !pr.Settings.Secondary(apex) {
-		return pr.peersToNotify(z)
+		return pr.newSelector().peers(z)
 	}
 	return nil
 }

@@ -98,6 +98,13 @@ func (w *Watcher) pollSoon(p *pair, now time.Time) {
 	}
 }
 
+// Addresses returns the peers that are watched for any zone, sorted.
+func (w *Watcher) Addresses() []netip.AddrPort {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(w.peers), netip.AddrPort.Compare)
+}
+
 // Forget drops a zone that is no longer served.
 func (w *Watcher) Forget(apex []byte) {
 	w.mu.Lock()
