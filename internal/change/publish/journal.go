@@ -15,16 +15,23 @@ import (
 type Branch struct {
 	// Updated is true if anything but a file may have changed records.
 	Updated bool
+	// Commanded is true if a command is known to have done so, as a rollback does.
+	Commanded bool
+	// Edited is true if a file may have done so.
+	Edited bool
 	// Names holds the owners of all changed records, or is nil if they are unknown.
 	Names map[string]bool
 	// FileBefore is the digest of the file that the first edit replaced, or 0.
 	FileBefore zone.Digest
 }
 
+// UnknownBranch stands for changes that no journal shows.
+var UnknownBranch = Branch{Updated: true, Edited: true}
+
 // Since reads the journal from a serial up to z, which may be nil. A gap counts as an update.
 func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 	if st.o.Store == nil || z == nil {
-		return Branch{Updated: true}
+		return UnknownBranch
 	}
 	st.behind.wait(z.Apex())
 	b.Names = map[string]bool{}
@@ -34,7 +41,10 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 		for i := range changed {
 			b.Names[string(changed[i].Owner)] = true
 		}
+		b.Edited = b.Edited || lineage.Among(c.Del).File != lineage.Among(c.Add).File
+		b.Commanded = b.Commanded || (c.Origin == zonestore.FromCommand && len(changed) > 0)
 		if c.Origin == zonestore.FromFile {
+			b.Edited = b.Edited || len(changed) > 0
 			b.FileBefore = cmp.Or(b.FileBefore, lineage.Among(c.Del).File)
 		} else if len(changed) > 0 {
 			b.Updated = true
@@ -43,7 +53,7 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 		return nil
 	})
 	if err != nil || !reached {
-		return Branch{Updated: true}
+		return UnknownBranch
 	}
 	return b
 }

@@ -52,6 +52,8 @@ type link struct {
 
 // state is the value of "state". Different releases exchange it as JSON.
 type state struct {
+	// Format is 2 since Record has Kept, and absent before. Each release reads both.
+	Format int `json:"format,omitempty"`
 	role.Record
 	// Fleet tells fleets apart by their servers' addresses, which outlast a rotation of the key.
 	Fleet []netip.AddrPort `json:"fleet"`
@@ -198,7 +200,7 @@ func (c *Client) decode(keys *clientv3.TxnResponse) (r role.Reading, err error) 
 
 // Write implements role.Etcd. A lease that is no longer used expires by itself.
 func (c *Client) Write(ctx context.Context, revision int64, record role.Record) (role.Reading, error) {
-	s := state{Record: record}
+	s := state{Format: 2, Record: record}
 	for _, m := range c.fleet().Servers {
 		s.Fleet = append(s.Fleet, m.Address)
 	}

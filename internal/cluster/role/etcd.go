@@ -34,6 +34,21 @@ type Record struct {
 	Set []Process `json:"set"`
 	// Takeovers holds the Unix times of recent takeovers.
 	Takeovers []int64 `json:"takeovers,omitempty"`
+	// Kept lists earlier roles whose acknowledged updates have all reached this term, newest first. Release 1.2 drops
+	// the list when it writes, which only makes that unknown.
+	Kept []lineage.Role `json:"kept,omitempty"`
+}
+
+// maxKept limits Record.Kept.
+const maxKept = 32
+
+// keptByNext returns Kept for the term that continues r.
+func (r Record) keptByNext() []lineage.Role {
+	madeUp := r.Leader == 0 // etcd lacked the term; see basis
+	if madeUp || len(r.Set) < 2 {
+		return nil // the only server that had the updates may have lost them
+	}
+	return append([]lineage.Role{r.Role}, r.Kept[:min(len(r.Kept), maxKept-1)]...)
 }
 
 // Reading is what etcd held at one moment.

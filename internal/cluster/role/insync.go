@@ -223,7 +223,11 @@ func (t *term) writeSet() {
 		_, err = t.stored(t.zones())
 	}
 	if err == nil {
-		err = t.register.write(t.ctx, r, Record{Role: t.role, Leader: t.id, Set: t.set(), Takeovers: r.Takeovers})
+		next := Record{Role: t.role, Leader: t.id, Set: t.set(), Takeovers: r.Takeovers}
+		if t.leads(r, t.role) { // otherwise the term was forced, and may lack any earlier update
+			next.Kept = r.Kept
+		}
+		err = t.register.write(t.ctx, r, next)
 	}
 	t.unwritten.Store(&err)
 	if err != nil {

@@ -169,9 +169,16 @@ func (a *Auto) basis(role lineage.Role, heard map[string]Report) (Reading, error
 // propose writes the next term to etcd, with the set unchanged. The members learn it from there.
 func (a *Auto) propose(ctx context.Context, from Reading, leader Process) error {
 	next := lineage.Role{Term: from.Term + 1, Primary: leader.Name}
-	err := a.register.write(ctx, from, Record{Role: next, Leader: leader.ID, Set: from.Set, Takeovers: from.Takeovers})
+	record := Record{Role: next, Leader: leader.ID, Set: from.Set, Takeovers: from.Takeovers, Kept: from.keptByNext()}
+	err := a.register.write(ctx, from, record)
 	a.unwritten.Store(&err)
 	return err
+}
+
+// Kept reports whether the current term is known to have every update that was acknowledged in an earlier role.
+func (a *Auto) Kept(earlier lineage.Role) bool {
+	r, _ := a.register.last() // what a term has kept does not change, so an old reading will do
+	return r.Role == a.k.State().Role && slices.Contains(r.Kept, earlier)
 }
 
 // begin writes the term after role for a command.

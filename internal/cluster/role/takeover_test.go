@@ -257,6 +257,14 @@ func mustForce(t *testing.T, s *server, term uint64) {
 	}
 }
 
+// wantKept checks whether a server knows that no acknowledged update of the first term is lost.
+func (s *server) wantKept(t *testing.T, want bool) {
+	t.Helper()
+	if got := s.running().Auto.Kept(lineage.Role{Term: 1, Primary: "ns1"}); got != want {
+		t.Errorf("Kept(term 1) on %s = %v, want %v", s.name, got, want)
+	}
+}
+
 func TestPromoteWithEtcd(t *testing.T) {
 	withCast(t, "switchover", 0, func(t *testing.T, f cast) {
 		mustPromote(t, f.third, Switchover)
@@ -264,6 +272,10 @@ func TestPromoteWithEtcd(t *testing.T) {
 		if k := f.third.running(); !k.State().Exact || k.State().Term != 2 || k.Auto.Protection().Takeovers != 0 {
 			t.Errorf("after a switchover: got %+v and %+v; want an exact term 2, and no takeover", k.State(), k.Auto.Protection())
 		}
+		f.awaitProtection()
+		f.third.restart()
+		f.awaitProtection()
+		f.standby.wantKept(t, true)
 	})
 	withCast(t, "without etcd", 0, func(t *testing.T, f cast) {
 		f.setEtcd(false)
@@ -279,6 +291,7 @@ func TestPromoteWithEtcd(t *testing.T) {
 		}
 		f.heal()
 		f.wantWriting(2, "ns1", "ns2")
+		f.standby.wantKept(t, false)
 	})
 	withCast(t, "without a witness", 0, func(t *testing.T, f cast) {
 		f.primary.isolate(true)
@@ -292,6 +305,7 @@ func TestPromoteWithEtcd(t *testing.T) {
 		mustForce(t, f.standby, 2)
 		f.play(3 * time.Second)
 		f.wantWriting(2, "ns2", "ns3")
+		f.third.wantKept(t, false)
 	})
 	withCast(t, "to a member without the key, and back", 0, func(t *testing.T, f cast) {
 		f.third.restartWithKey(false)

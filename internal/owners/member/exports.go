@@ -42,11 +42,32 @@ func (m *Member) Preserve(old, next *zone.Zone) error {
 	if old == nil || m.isCatalog(old) {
 		return nil
 	}
-	if removed := next == nil; removed && m.isFileAlone(old) {
+	if next == nil {
+		return m.preserveZone(old)
+	}
+	names, branch := m.missingNames(old, next)
+	if len(names) == 0 {
 		return nil
 	}
-	names := m.missingNames(old, next)
-	return m.export(old, names)
+	branch.Edited = branch.Edited && !sameFile(old, next)
+	c := m.newClaim(old, names, branch)
+	if m.Store.WasRemoved(old.Apex()) { // its changes ended with the zone
+		c.Causes = nil
+	}
+	return m.export(old, names, c)
+}
+
+func sameFile(a, b *zone.Zone) bool {
+	return lineage.Of(a).File != 0 && lineage.Of(a).File == lineage.Of(b).File
+}
+
+// preserveZone exports a zone that the catalog of a later term lacks.
+func (m *Member) preserveZone(old *zone.Zone) error {
+	if m.isFileAlone(old) {
+		return nil
+	}
+	c := m.newClaim(old, authoredNames(old), publish.UnknownBranch)
+	return m.export(old, []string{wire.NameString(old.Apex())}, c)
 }
 
 // GaveUp exports a version whose file was in no commit, after a file from git has replaced it.
@@ -54,28 +75,34 @@ func (m *Member) GaveUp(was, is *zone.Zone) {
 	if is == nil {
 		return
 	}
-	if err := m.export(was, changedNames(was, is, m.Publisher.Storage.UncommittedNames(was))); err != nil {
+	names := changedNames(was, is, m.Publisher.Storage.UncommittedNames(was))
+	if len(names) == 0 {
+		return
+	}
+	if err := m.export(was, names, m.newClaim(was, names, publish.Branch{Edited: true})); err != nil {
 		m.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
 			"zone", wire.NameString(was.Apex()), "error", err)
 	}
 }
 
-// export saves a version whose records at the given names are about to be replaced. It does nothing without names.
-func (m *Member) export(old *zone.Zone, names []string) error {
-	if len(names) == 0 {
-		return nil
-	}
+// export saves a version whose records at the given names are about to be replaced.
+func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 	v := lineage.VersionOf(old)
 	name := wire.NameString(old.Apex())
 	file := fmt.Sprintf("%sterm-%d.serial-%d.%s.zone", strings.ReplaceAll(name, "/", "_"), v.Term, v.Serial, v.Digest)
 	if name == "." { // the file would be hidden
 		file = "root" + file
 	}
-	path := filepath.Join(m.exportDirectory(), file)
-	err := os.MkdirAll(m.exportDirectory(), 0o750)
+	dir := m.exportDirectory()
+	harmless := len(m.openCauses(c, fileState{})) == 0
+	if harmless {
+		dir = m.settledDirectory()
+	}
+	path := filepath.Join(dir, file)
+	err := os.MkdirAll(dir, 0o750)
 	if err == nil {
 		err = atomicfile.Create(path, func(f *os.File) error {
-			_, err := f.WriteString(exportHeading + listNames(names) + "\n")
+			_, err := f.WriteString(exportHeading + listNames(names) + "\n" + c.line())
 			return cmp.Or(err, versions.Write(f, old))
 		})
 	}
@@ -84,10 +111,12 @@ func (m *Member) export(old *zone.Zone, names []string) error {
 	case err != nil:
 		return fmt.Errorf("this server has changes that the primary lacks, and cannot export them: %w; free some space in %s",
 			err, m.exportDirectory())
+	case harmless:
+		m.noteSettled(name, path)
 	default:
 		m.Log.Warn("this server had changes that are no longer served: exported its copy",
 			"event", "versions-exported", "zone", name, "file", path, "names", listNames(names),
-			"remedy", "apply what you need on the primary, then delete the file")
+			"remedy", "pull the commits and repeat the updates that you need; delete the file if you need none")
 	}
 	return nil
 }
@@ -99,19 +128,16 @@ func (m *Member) isFileAlone(z *zone.Zone) bool {
 	return err == nil && rules.Zone(z.Apex()).Strict && rules.Zone(z.Apex()).Updates == nil
 }
 
-// missingNames returns the names at which old has updates or edits that never reached next, sorted. Drains and
-// signatures do not count.
-func (m *Member) missingNames(old, next *zone.Zone) (names []string) {
-	if next == nil { // the whole zone is removed
-		return []string{wire.NameString(old.Apex())}
-	}
+// missingNames returns the names at which old has updates or edits that never reached next, sorted, and what made them.
+// Drains and signatures do not count.
+func (m *Member) missingNames(old, next *zone.Zone) (names []string, branch publish.Branch) {
 	was, is := lineage.VersionOf(old), lineage.VersionOf(next)
 	relation, shared := lineage.Relate(is, was)
 	if relation.Includes() {
-		return nil
+		return nil, branch
 	}
 	// branch is what changed here after the last shared version. Without such a version, every difference counts.
-	branch := publish.Branch{Updated: true}
+	branch = publish.UnknownBranch
 	if relation != lineage.Unrelated {
 		branch = m.Publisher.Storage.Since(old, shared)
 	}
@@ -121,10 +147,10 @@ func (m *Member) missingNames(old, next *zone.Zone) (names []string) {
 	if onlyEditedHere && m.Settings.Role().Phase == role.Gathering {
 		m.Files.Vouch(old.Apex(), was.File, is.File)
 		if !branch.Updated {
-			return nil
+			return nil, branch
 		}
 	}
-	return changedNames(old, next, branch.Names)
+	return changedNames(old, next, branch.Names), branch
 }
 
 // changedNames returns the names at which two versions differ, sorted. Unless among is nil, only its names count.
@@ -148,11 +174,13 @@ func listNames(names []string) string {
 }
 
 // exported returns the paths of the exported files.
-func (m *Member) exported() (paths []string) {
-	entries, _ := os.ReadDir(m.exportDirectory()) // it exists only after the first export
+func (m *Member) exported() []string { return zoneFilesIn(m.exportDirectory()) }
+
+func zoneFilesIn(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // it exists only after the first export
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".zone") {
-			paths = append(paths, filepath.Join(m.exportDirectory(), e.Name()))
+			paths = append(paths, filepath.Join(dir, e.Name()))
 		}
 	}
 	return paths
@@ -164,7 +192,7 @@ func (m *Member) exportProblems(code problem.Code, who string) (list []problem.P
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
 		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
 		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
-			", repeat the updates or pull the commits that you need, then delete the file"
+			", and pull the commits or repeat the updates that you need; if you do not need them all, then delete the file"
 		list = append(list, problem.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {

@@ -187,6 +187,7 @@ func (m *Member) followUp(ctx context.Context) {
 			claimed = now
 		}
 		m.reviewEndedDrains()
+		m.settleExports()
 		m.retryAfterUpgrade()
 	}
 }
