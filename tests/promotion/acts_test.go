@@ -27,6 +27,8 @@ var acts = map[string]func(*history, *server){
 	"late-grant":     (*history).grantLate,
 	"late-zone":      (*history).changeZonesLate,
 	"late-rollback":  (*history).rollBackLate,
+	"restore-zone":   (*history).restoreZone,
+	"cut-off":        (*history).cutOffAfterCommit,
 	"hand-edit":      (*history).editByHand,
 	"clear":          (*history).deleteHosts,
 	"pull":           (*history).pull,
@@ -50,10 +52,13 @@ var acts = map[string]func(*history, *server){
 }
 
 var (
-	everyday    = strings.Fields("commit missed-commit missed-commit revert pull update update update backup grant zone rollback")
+	everyday    = strings.Fields("commit missed-commit missed-commit revert pull update update update backup grant zone zone rollback")
 	mainFaults  = strings.Fields("damage@0 restore@0 fork-by-commit@0 stale@member newer@member partition@member")
 	otherFaults = strings.Fields(`restart@0 restart-all@0 wipe@0 restore-alone@0 fork-by-update@0
-		restart@member wipe@member damage@member restore@member switchover@member takeover@member late-takeover@member`)
+		restart@member wipe@member damage@member restore@member switchover@member takeover@member late-takeover@member cut-off@member`)
+	// faultsWithEtcd leaves out what needs --force, or a primary that acknowledges updates alone.
+	faultsWithEtcd = strings.Fields(`restart@0 wipe@0 restore@0 restart@member wipe@member restore@member stale@member newer@member
+		takeover@member cut-off@member cut-off@member late-grant@member late-zone@member restore-zone@member`)
 )
 
 func (h *history) head() commit { return h.commits[len(h.commits)-1] }
@@ -83,7 +88,7 @@ func (h *history) revert(missing *server) {
 func (h *history) deleteHosts(*server) {
 	next := commit{}
 	for zone, z := range h.head() {
-		next[zone] = zoneContent{granted: z.granted}
+		next[zone] = zoneContent{granted: z.granted, signed: z.signed, returns: z.returns}
 	}
 	h.push(next)
 }
@@ -94,6 +99,7 @@ func (h *history) update(s *server) {
 	for _, zone := range served.zones() {
 		if served[zone].granted && own[zone].granted {
 			h.apply(h.randomUpdate(h.random, zone), s, h.lone)
+			h.overridden[zone] = true
 		}
 	}
 }
@@ -185,6 +191,13 @@ func (h *history) damage(s *server) {
 
 // isolate cuts a server off while do runs.
 func (h *history) isolate(s *server, do func()) {
+	// Two primaries would make different keys for a new zone, and only a person may choose between those.
+	for zone, z := range h.head() {
+		if z.signed && !h.commits[h.loaded][zone].signed {
+			h.pull(h.primary)
+			h.compare()
+		}
+	}
 	s.setLink(false)
 	h.cutOff = s
 	do()
@@ -285,16 +298,19 @@ func (h *history) forkByUpdate(*server) {
 		}
 		h.awaitNamed(h.primary, zone, lost.labels[0]+"."+zone, lost.records[zone])
 	}
-	h.deleteExports()
+	h.deleteExports(dynamicZones...)
 }
 
-// deleteExports ends the warnings, as the runbook says.
-func (h *history) deleteExports() {
+// deleteExports ends the warnings about zones in which the act has lost something, as the runbook says.
+func (h *history) deleteExports(zones ...string) {
 	h.compare()
 	for _, s := range h.servers {
-		h.must(os.RemoveAll(s.path("state/exported")))
+		for _, zone := range zones {
+			for _, path := range s.files("state/exported/" + zone + "*.zone") {
+				h.must(os.RemoveAll(path))
+			}
+		}
 	}
-	h.awaitProblem(h.primary, "member-exported", false)
 }
 
 // promote repeats the command, because it is refused while another server still hears a lost primary.
@@ -356,6 +372,18 @@ func (h *history) takeOverLate(s *server) {
 	former.start()
 }
 
+// cutOffAfterCommit replaces a primary that is cut off, and has loaded a commit since. Nothing is lost: git has the
+// commit, and with fleet.etcd, the primary cannot acknowledge the update that it stores.
+func (h *history) cutOffAfterCommit(s *server) {
+	h.isolate(h.primary, func() {
+		h.commitAlone()
+		if h.withEtcd && h.primary.send(h.addition("unacknowledged", origin)) == nil {
+			h.Fatalf("%s acknowledged an update while it was cut off, want SERVFAIL", h.primary.name)
+		}
+		h.replace(s)
+	})
+}
+
 // partition replaces a primary that is cut off, and has acknowledged updates since.
 func (h *history) partition(s *server) {
 	var lost branch
@@ -372,5 +400,5 @@ func (h *history) partition(s *server) {
 	for _, zone := range dynamicZones {
 		h.awaitNamed(s, zone, lost.labels[0]+"."+zone, lost.records[zone])
 	}
-	h.deleteExports()
+	h.deleteExports(dynamicZones...)
 }

@@ -21,10 +21,11 @@ import (
 
 // TestOneHistory plays random commits, updates and faults. The zone files and geodns.yaml are in git. After each act, every
 // member must serve the same records as a lone server that saw the same commits and updates, and no fault. A commit counts
-// from when the primary loads it. GEODNS_TEST_ACTS replays one sequence.
+// from when the primary loads it. Once all have pulled, no status may have a problem that the acts do not explain.
+// GEODNS_TEST_ACTS replays one sequence.
 func TestOneHistory(t *testing.T) {
 	if sequence := os.Getenv("GEODNS_TEST_ACTS"); sequence != "" {
-		newHistory(t).play(sequence)
+		playHistory(t, sequence)
 		return
 	}
 	if !measuring {
@@ -37,15 +38,27 @@ func TestOneHistory(t *testing.T) {
 		list = nil
 		for len(list) < n {
 			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults, lateFaults, lateFaults), 3)...)
+			for _, sequence := range deal(r, faultsWithEtcd, 3)[:3] {
+				list = append(list, etcdPrefix+sequence)
+			}
 		}
+		r.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 		list = list[:n]
 	}
 	for i, sequence := range list {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Logf("to replay: GEODNS_TEST_ACTS='%s' go test ./tests/promotion -run OneHistory", sequence)
-			newHistory(t).play(sequence)
+			playHistory(t, sequence)
 		})
 	}
+}
+
+// etcdPrefix begins a sequence for a fleet with the built-in etcd.
+const etcdPrefix = "etcd: "
+
+func playHistory(t *testing.T, sequence string) {
+	sequence, withEtcd := strings.CutPrefix(sequence, etcdPrefix)
+	newHistory(t, withEtcd).play(sequence)
 }
 
 // deal shuffles the faults, and returns sequences that have n of them each, with everyday acts in between.
@@ -82,7 +95,7 @@ func TestMixedMembers(t *testing.T) {
 		sequence += fmt.Sprintf("update@1.%d1 commit@0.%[1]d2 update@2.%[1]d3 %s.%[1]d4 ", i+1, step)
 	}
 	for name, binaries := range fleets {
-		t.Run(name, func(t *testing.T) { newHistory(t, binaries...).play(sequence) })
+		t.Run(name, func(t *testing.T) { newHistory(t, false, binaries...).play(sequence) })
 	}
 }
 
@@ -91,6 +104,7 @@ type history struct {
 	*cluster
 	primary, lone *server
 	cutOff        *server // or nil
+	withEtcd      bool
 	key           *dns.DNSKEY
 	random        *rand.Rand // of the current act
 
@@ -102,10 +116,13 @@ type history struct {
 	backedUp  map[*server]int // the checkouts in the backups
 	loaded    int             // the last commit that a primary has loaded
 	markers   int
+
+	played     map[string]int  // how often each act
+	overridden map[string]bool // the zones in which updates or rollbacks may have changed a file's records
 }
 
 // newHistory starts the servers, by default with the binary under test. All are signers, and have a backup.
-func newHistory(t *testing.T, binaries ...string) *history {
+func newHistory(t *testing.T, withEtcd bool, binaries ...string) *history {
 	c, ns1, _, _ := newCluster(t)
 	c.relative = true
 	for i, binary := range binaries {
@@ -121,12 +138,19 @@ func newHistory(t *testing.T, binaries ...string) *history {
 		first[zone] = content
 	}
 	h := &history{cluster: c, primary: ns1, lone: c.startLone(first), checkouts: map[*server]int{}, backedUp: map[*server]int{}}
+	h.withEtcd = withEtcd
+	h.played = map[string]int{}
+	h.overridden = map[string]bool{}
 	h.createRepository()
 	h.record(first)
 	for _, s := range c.servers {
 		h.fetch(s)
 	}
-	c.begin()
+	if withEtcd {
+		h.beginWithEtcd()
+	} else {
+		c.begin()
+	}
 	var err error
 	h.key, err = ns1.key()
 	c.must(err)
@@ -137,10 +161,25 @@ func newHistory(t *testing.T, binaries ...string) *history {
 	return h
 }
 
+// beginWithEtcd starts the servers, which choose their first primary themselves.
+func (h *history) beginWithEtcd() {
+	for _, s := range h.servers {
+		s.start()
+	}
+	h.awaitRoles()
+	h.await("the zone is signed", func(s *server) error { _, err := s.key(); return err })
+}
+
 // play performs acts of the form NAME@SERVER.SEED. Server 0 is the primary, and 1 and 2 follow it in the list.
 // In the end all servers pull, and a commit that deletes all hosts exposes a wrong merge baseline.
 func (h *history) play(text string) {
-	for act := range strings.FieldsSeq(text + " pull@0.0 pull@1.0 pull@2.0 clear@0.0 update@0.0") {
+	h.perform(text + " pull@0.0 pull@1.0 pull@2.0")
+	h.awaitSilence()
+	h.perform("clear@0.0 update@0.0")
+}
+
+func (h *history) perform(text string) {
+	for act := range strings.FieldsSeq(text) {
 		var offset, seed int
 		name, numbers, _ := strings.Cut(act, "@")
 		if _, err := fmt.Sscanf(numbers, "%d.%d", &offset, &seed); err != nil || acts[name] == nil || offset < 0 {
@@ -150,12 +189,11 @@ func (h *history) play(text string) {
 		h.Logf("%s on %s, which has commit %d; the primary %s has %d, and serves %d",
 			act, s.name, h.checkouts[s], h.primary.name, h.checkouts[h.primary], h.loaded)
 		h.random = rand.New(rand.NewPCG(uint64(seed), 0))
+		h.played[name]++
 		acts[name](h, s)
 		h.load()
 		h.compare()
 	}
-	h.awaitProblem(h.primary, problem.FileHeld, false)
-	h.awaitProblem(h.primary, problem.FileMissing, false)
 }
 
 // sometimes reports whether the current act takes a variant, and logs it.
@@ -181,13 +219,29 @@ func (h *history) awaitRoles() {
 			return err
 		}
 		r := status.Role
+		if anotherTookOver := h.withEtcd && r.Primary != h.primary.name && r.Term > 0; anotherTookOver {
+			_, _ = h.primary.run("promote") // the next attempt shows the result
+		}
 		ok := r.Primary == h.primary.name && r.Phase == map[bool]string{true: "writing", false: "following"}[s == h.primary]
 		for _, other := range h.connected() {
 			ok = ok && (other == s || hears(r, other))
 		}
+		if h.withEtcd && len(h.connected()) == len(h.servers) { // the next fault must not be a second one
+			ok = ok && r.Takeover != nil && r.Takeover.Protected
+		}
 		return cmp.Or(unless(ok && len(status.Reasons) == 0, fmt.Sprintf("%q, %+v", status.Problems, r)),
-			unless(len(s.files("state/keys/*.private")) > 0, "it has no keys"))
+			h.hasKeys(s))
 	}, h.connected()...)
+}
+
+// hasKeys returns an error unless a server has a private key for each signed zone.
+func (h *history) hasKeys(s *server) error {
+	for zone, z := range h.commits[h.loaded] {
+		if signed := z.signed || zone == origin; signed && len(s.files("state/keys/K"+zone+"*.private")) == 0 {
+			return fmt.Errorf("it has no key for %s", zone)
+		}
+	}
+	return nil
 }
 
 func hears(r *control.Role, s *server) bool {
@@ -251,9 +305,11 @@ func (h *history) runPull() {
 	}
 	h.primary.reload() // the pull omits this if it has reloaded the same commit before a restore
 	if h.checkouts[h.primary] >= h.loaded {
+		before := h.commits[h.loaded]
 		h.loaded = h.checkouts[h.primary]
 		h.commits[h.loaded].giveToLone(h.lone)
 		h.lone.reload()
+		h.resetRestored(before)
 	}
 }
 

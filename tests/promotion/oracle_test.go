@@ -37,6 +37,8 @@ type zoneContent struct {
 		has     [addresses]bool
 	}
 	granted bool // geodns.yaml lets it take updates
+	signed  bool // geodns.yaml has it signed
+	returns int  // how often it has been removed and restored
 	byHand  bool // the file has the name handLabel, which no commit has
 }
 
@@ -58,6 +60,9 @@ func (z zoneContent) records() (list []string) {
 				list = append(list, hostRecord(host, address, set.longTTL))
 			}
 		}
+	}
+	if z.returns > 0 {
+		list = append(list, fmt.Sprintf("returns 60 TXT %d", z.returns))
 	}
 	if z.byHand {
 		list = append(list, handLabel+" 60 A "+added)
@@ -108,13 +113,20 @@ func (c commit) writeZones(s *server) {
 
 // config returns the commit's geodns.yaml, without what only the members or the lone server have.
 func (c commit) config(of *cluster) string {
-	var grants string
-	for _, zone := range c.zones() {
-		if c[zone].granted && zone != origin {
-			grants += fmt.Sprintf("%s: {updates: [{key: %s}]}, ", zone, keyName)
+	var entries string
+	for _, zone := range without(c.zones(), []string{origin}) {
+		var settings []string
+		if c[zone].granted {
+			settings = append(settings, fmt.Sprintf("updates: [{key: %s}]", keyName))
+		}
+		if c[zone].signed {
+			settings = append(settings, "dnssec: on")
+		}
+		if settings != nil {
+			entries += fmt.Sprintf("%s: {%s}, ", zone, strings.Join(settings, ", "))
 		}
 	}
-	return strings.Replace(of.common(), "zone: {", "zone: {"+grants, 1) + fmt.Sprintf("transfer: {allow: [\"key:%s\"]}\n", keyName)
+	return strings.Replace(of.common(), "zone: {", "zone: {"+entries, 1) + fmt.Sprintf("transfer: {allow: [\"key:%s\"]}\n", keyName)
 }
 
 // giveToLone writes a commit's files for the lone server.

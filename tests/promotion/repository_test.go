@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/miekg/dns"
+
 	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 )
@@ -14,10 +16,10 @@ import (
 // This file has the git repository of TestOneHistory, and the acts in which checkouts differ when the primary changes.
 // Each server follows a branch of its own, so that the test decides which commit a pull brings.
 
-var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member")
+var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member restore-zone@member")
 
 // lateChanges has each of those faults, so that every run tries them.
-const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 late-zone@2.66"
+const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 restore-zone@2.66"
 
 // inCheckout runs a script in a server's directory. It finds the program in $geodns.
 func (c *cluster) inCheckout(s *server, script string) string {
@@ -41,11 +43,19 @@ func (h *history) record(next commit) {
 		h.logChanges(h.head(), next)
 	}
 	next.writeZones(h.repository)
-	h.repository.write("geodns.yaml", next.config(h.cluster)+strings.ReplaceAll(h.list(), "signer: false", "signer: true"))
+	h.repository.write("geodns.yaml", next.config(h.cluster)+h.fleetSection())
 	id := h.inCheckout(h.repository,
 		"git add -A; git -c user.name=author -c user.email=author@example.org commit -qm change --allow-empty; git rev-parse HEAD")
 	h.ids = append(h.ids, id)
 	h.commits = append(h.commits, next)
+}
+
+func (h *history) fleetSection() string {
+	text := strings.ReplaceAll(h.list(), "signer: false", "signer: true")
+	if h.withEtcd {
+		text += "  etcd: {built-in: true}\n"
+	}
+	return text
 }
 
 func (h *history) logChanges(before, next commit) {
@@ -112,16 +122,68 @@ func (h *history) regranted() commit {
 	return next
 }
 
-// rezoned returns a commit that adds a zone, or removes the one that was added. A name is never used again, because a
-// server that was wiped meanwhile cannot know the updates that the removed zone had.
+// extraZones are the zones that commits add, remove and restore.
+var extraZones = []string{"first.example.", "second.example."}
+
+// rezoned returns a commit that adds one of extraZones, or removes it if it is there.
 func (h *history) rezoned() commit {
 	next := maps.Clone(h.head())
-	if added := without(next.zones(), firstZones); len(added) > 0 {
-		delete(next, added[0])
+	zone := extraZones[max(0, h.random.IntN(4)-2)] // mostly the first, so that it often returns
+	if _, exists := next[zone]; exists {
+		delete(next, zone)
 		return next
 	}
-	next[fmt.Sprintf("new%d.example.", len(h.commits))] = zoneContent{granted: h.sometimes("the new zone takes updates")}
+	z := zoneContent{granted: h.sometimes("the zone takes updates"), signed: h.sometimes("the zone is signed")}
+	for _, earlier := range h.commits {
+		if was, existed := earlier[zone]; existed {
+			z.returns = was.returns + 1
+		}
+	}
+	next[zone] = z
 	return next
+}
+
+// restoreZone removes a zone that has had updates, and lets another primary bring it back.
+func (h *history) restoreZone(successor *server) {
+	zone := extraZones[0]
+	with, lacking := maps.Clone(h.head()), maps.Clone(h.head())
+	z, exists := with[zone]
+	if !exists {
+		z = zoneContent{signed: h.sometimes("the zone is signed"), returns: len(h.commits)}
+	}
+	z.granted = true
+	with[zone] = z
+	delete(lacking, zone)
+	h.push(with)
+	h.compare()
+	h.apply(h.addition("before-removal", zone), h.primary, h.lone)
+	h.compare()
+	h.pushLate(lacking, successor)
+	h.pull(h.primary)
+	h.compare()
+	z.returns++
+	with = maps.Clone(h.head())
+	with[zone] = z
+	h.push(with, h.servers[h.random.IntN(len(h.servers))])
+}
+
+// resetRestored undoes the earlier updates of the zones that have just returned. Only a primary that has removed
+// a zone itself still has those updates, so the fleet and the lone server may differ.
+func (h *history) resetRestored(before commit) {
+	served := h.commits[h.loaded]
+	for _, zone := range served.zones() {
+		z := served[zone]
+		if was, stayed := before[zone]; !z.granted || z.returns == 0 || (stayed && was.returns == z.returns) {
+			continue
+		}
+		m := new(dns.Msg).SetUpdate(zone)
+		m.RemoveName(h.parse(zone, "before-removal 60 A "+added))
+		for host := range hosts {
+			m.RemoveName(h.parse(zone, hostRecord(host, 0, false)))
+		}
+		m.Insert(h.parse(zone, strings.Join(z.records(), "\n")))
+		h.apply(m, h.primary, h.lone)
+	}
 }
 
 // rollBack pushes a commit that some secondaries miss, and undoes it in each zone.
@@ -132,6 +194,7 @@ func (h *history) rollBack(missing ...*server) {
 	for _, s := range []*server{h.primary, h.lone} {
 		for _, zone := range h.head().zones() {
 			serial := fmt.Sprint(s.serial(zone))
+			h.overridden[zone] = true
 			undo = append(undo, func() { s.must("zone", "rollback", zone, serial) })
 		}
 	}
@@ -195,5 +258,5 @@ func (h *history) editByHand(s *server) {
 		// There may be more names, because any edit of a file also brings back those that were rolled back.
 		return unless(strings.Contains(exports, "("+handLabel+"."+zone), exports)
 	}, s)
-	h.deleteExports()
+	h.deleteExports(zone)
 }

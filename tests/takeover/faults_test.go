@@ -169,6 +169,7 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	after := c.awaitProtected()
 	repaired := time.Since(healed)
 	load.verify()
+	c.awaitSilence(healed)
 
 	pause := max(load.awaitChanges(began, spared), load.longestPause(began))
 	all.add(f.victim, pause)

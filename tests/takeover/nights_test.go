@@ -44,7 +44,7 @@ type nightTotals struct {
 }
 
 // With the built-in etcd, no acknowledged update is lost, no two primaries acknowledge updates, and no query fails.
-// Protection returns after each repair, without a command.
+// After each repair, protection returns and all problems end, without a command.
 func TestNights(t *testing.T) {
 	suite.Random.Case(t, measuring)
 	t.Parallel()
@@ -133,6 +133,7 @@ func (n *night) undergo(own nightFault, f fault) {
 	took = max(took, answered)
 	n.load.awaitChanges(time.Now(), n.servers)
 	n.load.verify()
+	n.awaitSilence(repaired)
 
 	if own.mayPause {
 		began = repaired
