@@ -13,7 +13,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'Steered names without a live node: {{ $value }}; geodns status --long lists them'
+          summary: 'Steered names without a live node or an address: {{ $value }}; geodns status --long lists them'
           runbook: runbooks/everything-is-down.md#everything-is-down
       - alert: GeodnsNodesDown
         expr: max by (job, node, site) (geodns_node_down)

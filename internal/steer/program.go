@@ -58,9 +58,10 @@ type Program struct {
 	// vacancies lists the policies without records, and vacant holds those whose empty= answers.
 	vacancies []Problem
 	vacant    index
+	gaps      []Gap
 
-	// unresolved lists the aliases whose addresses are not known yet, sorted.
-	unresolved [][]byte
+	// unresolved lists the aliases whose addresses are not known yet, and emptied those that have lost them. Both are sorted.
+	unresolved, emptied [][]byte
 
 	// maps lists the full names of the maps in use. For belowMaps, see BelowMaps.
 	maps      []string

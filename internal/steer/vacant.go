@@ -32,7 +32,7 @@ func (c *compiler) absent(s *steering, owner []byte) {
 	b := &ruleBuilder{compiler: c, s: s, spec: spec, local: map[int]SiteID{}, firstProblem: len(c.problems)}
 	text := "cannot steer " + wire.NameString(owner) + ": the name does not exist"
 	c.problem(RuleNoRecords, s.name, s.data, 0, text, remedy, c.o.mayBeVacant())
-	if c.noteVacancy() && b.scope() {
+	if c.noteVacancy(s) && b.scope() {
 		b.begin().aliases = aliases
 		b.checkIDs()
 		b.keepLastResort()
@@ -42,14 +42,15 @@ func (c *compiler) absent(s *steering, owner []byte) {
 // vacant reports a policy whose name lacks the records to choose from.
 func (b *ruleBuilder) vacant(tag, text, remedy string) (accepted bool) {
 	b.problem(RuleNoRecords, tag, text, remedy, b.o.mayBeVacant())
-	return b.noteVacancy()
+	return b.noteVacancy(b.s)
 }
 
 // noteVacancy keeps the last problem for the status, and reports whether the policy may be vacant.
-func (c *compiler) noteVacancy() bool {
+func (c *compiler) noteVacancy(s *steering) bool {
 	c.irregular = true // Revise does not maintain vacancies
 	if c.o.mayBeVacant() && len(c.problems) > 0 {
 		c.p.vacancies = append(c.p.vacancies, c.problems[len(c.problems)-1])
+		c.noteGaps(s)
 	}
 	return c.o.mayBeVacant()
 }

@@ -111,8 +111,8 @@ var mayImport = map[string][]string{
 
 	// What is handed readers by daemon.
 	"internal/control":              {"base/osfile", "base/lists", "base/handover", "base/plain", "base/problem", "dns/lineage"},
-	"internal/operate/cached":       {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "dns/alias"},
-	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/cached", "control", "geo/place", "health", "base/plain", "base/problem", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report"},
+	"internal/operate/cached":       {"dns/dnsclient", "steer", "dns/wire", "steer/world", "dns/zone", "steer/report", "base/atomicfile", "base/due", "base/lists", "dns/alias"},
+	"internal/operate/overview":     {"base/lists", "base/due", "steer/decision", "operate/cached", "control", "geo/place", "health", "base/plain", "base/problem", "steer", "dns/wire", "steer/world", "dns/steertxt", "dns/zone", "dns/zonefile", "steer/advice", "steer/report", "dns/alias"},
 	"internal/base/problem":         {"base/plain"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},

@@ -47,6 +47,7 @@ func (ad *Admin) overviewInput(s *control.Status) *overview.Input {
 			return list
 		},
 	}
+	in.Empty = ad.EmptyNames(in.World)
 	if ad.Settings.Start.Control != config.Default().Control {
 		in.CLI.Socket = ad.Settings.Start.Control
 	}

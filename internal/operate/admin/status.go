@@ -146,6 +146,11 @@ func (ad *Admin) Unsteered() []control.Unsteered {
 	}), transferred)
 }
 
+// EmptyNames lists the steered names and aliases of w that have lost their last address.
+func (ad *Admin) EmptyNames(w *world.World) []overview.EmptyName {
+	return ad.alarms.EmptyNames(w, ad.meter.Ledger)
+}
+
 // Inventory returns the state of the sites, and of up to limit zones.
 func (ad *Admin) Inventory(limit int) overview.Inventory {
 	return ad.alarms.Inventory(ad.briefInput(), limit)

@@ -122,6 +122,7 @@ type Ledger struct {
 	// kept is the length of past after the last call of forget, which was at forgot.
 	kept   int
 	forgot time.Time
+	gaps   world.Summaries[[]Gap]
 
 	// unsaved is set if Save has something new, and added lists the offers that the file lacks. room is how
 	// many may still be added to the file, and is negative before the first Save.
@@ -371,12 +372,14 @@ func (l *Ledger) follow(now time.Time) {
 	}
 }
 
-// forget drops old offers.
+// forget drops old offers, except the evidence for Losses.
 func (l *Ledger) forget(now time.Time) {
+	gaps := sync.OnceValue(l.currentGaps)
 	maps.DeleteFunc(l.past, func(_ Key, o Offer) bool {
 		longExpired := o.Expires.Add(keepExpired).Before(now)
 		crowded := len(l.past) > maxPlain
-		return !o.Open && (longExpired || (crowded && o.Expires.Before(now)))
+		old := longExpired || (crowded && o.Expires.Before(now))
+		return !o.Open && old && !gaps()[o.gap()]
 	})
 	l.kept, l.forgot = len(l.past), now
 }

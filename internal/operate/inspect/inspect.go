@@ -41,7 +41,7 @@ func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) [
 	if list != nil { // rare, so most updates need no prepared version
 		list = v.checkRecords(v.settledVersion)
 	}
-	return slices.Concat(list, v.checkSteering(), v.test(file))
+	return slices.Concat(list, v.checkSteering(), v.test(file), v.checkHosts())
 }
 
 // checkRecords applies the rules of geodns check to the names in scope. It takes the zones from version.

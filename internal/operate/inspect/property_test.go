@@ -1,11 +1,13 @@
 package inspect
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/operate/review"
 	"geodns/tests/suite"
 )
@@ -130,7 +132,9 @@ func TestOneVerdict(t *testing.T) {
 			if got := e.byUpdate(true); got != updated {
 				t.Errorf("the signed update is %s, want %s like the unsigned one", got, updated)
 			}
-			if spared := updated == warned && want == refused && e.sparesUpdate(); updated != want && !spared {
+			spared := updated == warned && want == refused && e.sparesUpdate()
+			stricter := want == accepted && e.breaksOtherName()
+			if updated != want && !spared && !stricter {
 				t.Errorf("the update is %s, want %s like the file", updated, want)
 			}
 			if pulled := e.byPull(); !e.agrees(pulled, want) {
@@ -146,6 +150,15 @@ func TestOneVerdict(t *testing.T) {
 
 // loses reports whether the change exceeds the shrink limit.
 func (e *edit) loses() bool { return strings.Contains(e.before.only(e.after), "$GENERATE") }
+
+// breaksOtherName reports whether the change takes the last address from a host, which is risky only in an update.
+func (e *edit) breaksOtherName() bool {
+	strict := *e
+	strict.level = "strict"
+	err := strict.start(false).send(e.before.only(e.after), e.after.only(e.before))
+	risk, ok := errors.AsType[*publish.RiskError](err)
+	return ok && risk.Summary == breaksOtherName
+}
 
 // sparesUpdate reports whether an update may only get a warning although the file is refused.
 func (e *edit) sparesUpdate() bool {

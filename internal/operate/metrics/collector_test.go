@@ -87,8 +87,8 @@ func TestScrapeIgnoresZoneCount(t *testing.T) {
 			serveText(t, p, fmt.Sprintf("z%d.test.", i), "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"")
 		}
 		var cached totals
-		scrape(t, func(s sink) { cached.collect(s, k.World()) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
-		return testing.AllocsPerRun(20, func() { cached.collect(sink{make(chan prometheus.Metric, 10)}, k.World()) })
+		scrape(t, func(s sink) { cached.collect(s, k.World(), nil) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
+		return testing.AllocsPerRun(20, func() { cached.collect(sink{make(chan prometheus.Metric, 10)}, k.World(), nil) })
 	}
 	if one, many := cost(1), cost(200); many > one+50 {
 		t.Errorf("%v allocations with 200 zones, %v with one", many, one)

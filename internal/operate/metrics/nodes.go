@@ -12,6 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/operate/admin"
+	"geodns/internal/operate/overview"
 	"geodns/internal/steer"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/report"
@@ -70,7 +71,8 @@ func (c *collector) targets(s sink) {
 }
 
 func (c *collector) steering(s sink) {
-	c.totals.collect(s, c.World.Load())
+	w := c.World.Load()
+	c.totals.collect(s, w, c.EmptyNames(w))
 	drains, _ := c.Conditions.Drains()
 	now, all := time.Now(), len(drains)
 	active := len(slices.DeleteFunc(slices.Clone(drains), func(d health.Drain) bool { return !d.Active(now) }))
@@ -108,7 +110,7 @@ type totals struct {
 }
 
 // collect emits the metrics for failovers, writers and steered names.
-func (t *totals) collect(s sink, w *world.World) {
+func (t *totals) collect(s sink, w *world.World, empty []overview.EmptyName) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var sum policyCounts
@@ -127,11 +129,13 @@ func (t *totals) collect(s sink, w *world.World) {
 	}
 	s.gauges(failoversDesc, counts{"first": sum.first, "other": sum.other, "held": sum.held})
 	if sum.all <= maxCounted {
-		s.gauges(namesDesc, t.countNames(w))
+		s.gauges(namesDesc, t.countNames(w, empty))
+	} else if len(empty) > 0 { // these need no recount
+		s.gauges(namesDesc, counts{"nothing-live": uint64(len(empty))})
 	}
 }
 
-func (t *totals) countNames(w *world.World) counts {
+func (t *totals) countNames(w *world.World, empty []overview.EmptyName) counts {
 	if t.verdicts != w.Verdicts {
 		t.verdicts, t.names = w.Verdicts, world.Summaries[nameCounts]{}
 	}
@@ -139,6 +143,13 @@ func (t *totals) countNames(w *world.World) counts {
 	chooser := steer.NewChooser()
 	for c := range t.names.Each(w.Zones, func(c *nameCounts, s *world.Served) { c.add(s, w.Verdicts, chooser) }) {
 		sum = nameCounts{sum.whole + c.whole, sum.reduced + c.reduced, sum.none + c.none}
+	}
+	for _, n := range empty {
+		var counted nameCounts // a pool keeps its rule, which is in the sum already
+		if p, rules := w.Rules(n.Pool); rules != nil {
+			counted.addRule(p, rules[0], w.Verdicts, chooser)
+		}
+		sum = nameCounts{sum.whole - counted.whole, sum.reduced - counted.reduced, sum.none - counted.none + 1}
 	}
 	return counts{"whole": sum.whole, "reduced": sum.reduced, "nothing-live": sum.none}
 }
@@ -204,7 +215,12 @@ func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Cho
 		return
 	}
 	for _, r := range s.Steering.Rules() {
-		for _, x := range report.CensusOf(s.Steering, r, v, chooser) {
+		c.addRule(s.Steering, r, v, chooser)
+	}
+}
+
+func (c *nameCounts) addRule(p *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, chooser *steer.Chooser) {
+		for _, x := range report.CensusOf(p, r, v, chooser) {
 			name := control.Name{Stage: x.Stage.String(), Writer: x.Writer, Records: admin.RecordsOf(x.Count)}
 			switch {
 			case name.Healthy():
@@ -215,5 +231,4 @@ func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Cho
 				c.reduced++
 			}
 		}
-	}
 }

@@ -16,11 +16,12 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Alarms finds lost steering, and counts the nodes of sites and zones. It caches its results, because every scrape needs
+// Alarms finds lost steering and empty names, and counts the nodes of sites and zones. It caches its results, because every scrape needs
 // them. The zero value is ready to use.
 type Alarms struct {
 	mu   sync.Mutex
 	lost world.Summaries[[]lostZone]
+	suspects world.Summaries[suspects]
 
 	inventory Inventory
 	counted   weak.Pointer[world.World] // unset with fewNames

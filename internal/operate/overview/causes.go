@@ -173,6 +173,9 @@ func covers(s *survey, table map[string]kind, cause, effect *control.Incident) b
 	if effect.Kind == kindSecondary && diverged(s, effect.Subjects[0]) {
 		return false
 	}
+	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
+		return s.emptiedBy(cause, table[effect.Kind].explains)
+	}
 	parts, failed := table[effect.Kind].parts(s, effect.Subjects), table[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }
 	switch cause.Kind {

@@ -132,6 +132,7 @@ func nodesNeeded(names []*name) string {
 // deadNames reports the names that have one kind of loss.
 func deadNames(s *survey, why loss) []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
+	names = slices.DeleteFunc(names, s.isEmpty)
 	if len(names) == 0 {
 		return nil
 	}

@@ -23,12 +23,13 @@ const movedSome = "Moved the traffic where it could."
 
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
-	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired),
+	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
 		unavailableZones(s), bogus(s.Status.DNSSEC, s.here()), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
-		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s), warnings(s))
+		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
+		removedNames(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
 		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet

@@ -16,6 +16,7 @@ const (
 	kindNodesDown    = "nodes-down"
 	kindFlaky        = "nodes-flaky"
 	kindNameDown     = "name-down"
+	kindNameRemoved = "name-removed"
 	kindWriter       = "writer"
 	kindFailback     = "failback"
 	kindSplit        = "failover-split"
@@ -134,6 +135,7 @@ func kinds() map[string]kind {
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 		},
+		kindNameRemoved: {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
 		kindWriter:       {level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}},
 		kindFailback:     {level: notice, runbook: failback},
 		kindSplit:        {level: warning, runbook: failback + "#ipv4-and-ipv6-use-different-steps", about: ofNames, causes: networkOr()},
@@ -255,12 +257,13 @@ func kinds() map[string]kind {
 			causes: networkOr(kindSilent, kindStopped, kindRelayed, kindSecondary),
 		},
 		kindZoneDiffers: {
-			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky},
+			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky, kindNameDown},
 			explains: []problem.Code{problem.RecordsMissing, problem.StandInServed},
 			headline: "A zone does not serve what its file says.", affected: "Yes, unless the updates were intended.",
 		},
 		kindRisky: {
 			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyChange},
+			causes: []string{kindNameDown}, urgent: true,
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
 		},
 		kindRiskyRefused: {

@@ -22,6 +22,7 @@ type Meter struct {
 
 	previous Reading
 	chooser  *steer.Chooser
+	demand demand
 
 	mu sync.Mutex
 	// The series have the resolutions below. Only seconds holds flows.
@@ -143,6 +144,7 @@ func (m *Meter) addSamples(x *interval, samples iter.Seq2[steer.Sample, int]) {
 		if m.chooser == nil {
 			m.chooser = steer.NewChooser()
 		}
+		m.demand.count(x.to, &sample, weight)
 		site, moved := report.SiteOf(m.chooser, &sample)
 		if _, ok := keys[site]; !ok {
 			keys[site] = keyOf(site)

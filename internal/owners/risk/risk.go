@@ -69,6 +69,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	size := t.sizeAfter(p, names)
 	scope := t.scope(p, r)
 	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r)
+	scope.Empties = empties(p, scope)
 
 	c := j.inspect(p, scope)
 	if size < int(t.size.Load()) { // a zone that stays too small has been judged already

@@ -17,6 +17,8 @@ type Scope struct {
 	Names []string
 	// AllAnswers is true if the answers for the zone's other names must be tested too.
 	AllAnswers bool
+	// Empties is true if an update takes the last address from a name that an ALIAS or a pool may need.
+	Empties bool
 	// Neighbours lists the other zones that point to Names, sorted by apex.
 	Neighbours []Neighbour
 }

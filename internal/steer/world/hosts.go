@@ -43,6 +43,17 @@ func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside strin
 	return found, outside, ok
 }
 
+// LacksAddress reports whether the served zones prove that a host has no address. They don't for an ALIAS that
+// awaits its first look-up.
+func (w *World) LacksAddress(host []byte) bool {
+	node, owner, outside, ok := w.find(host)
+	if !ok || outside != "" || node.Addresses() != nil {
+		return false
+	}
+	_, z := w.Addresses(owner)
+	return !node.Valid() || z.Program() == nil || !z.Program().Unresolved(node.Rel())
+}
+
 // Records returns the RDATA that the served zones have for a name, and its owner after any CNAMEs.
 func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byte) {
 	node, owner, _, _ := w.find(name)

@@ -1,0 +1,80 @@
+package cached
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// The withdrawn offers also tell a steered name that has lost its records from one that awaits its first.
+
+// Gap is a steer.Gap in any zone.
+type Gap struct {
+	Zone, Name string
+	Type       wire.Type
+}
+
+func (k *Key) gap() Gap { return Gap{k.Zone, k.Name, steer.GapType(k.Type)} }
+
+// GapsOf returns the distinct gaps of a zone.
+func GapsOf(s *world.Served) map[Gap]bool {
+	if s.Program() == nil || s.Program().Gaps() == nil {
+		return nil
+	}
+	gaps := map[Gap]bool{}
+	for _, g := range s.Program().Gaps() {
+		gaps[Gap{wire.NameString(s.Apex()), wire.NameString(slices.Concat(g.Owner, s.Apex())), g.Type}] = true
+	}
+	return gaps
+}
+
+// Loss describes the records that were answered before a gap.
+type Loss struct {
+	// At is when the last one left the answers.
+	At    time.Time
+	Types []wire.Type
+}
+
+// Losses omits the gaps that are not known to have had a record.
+func (l *Ledger) Losses(gaps map[Gap]bool) map[Gap]Loss {
+	if len(gaps) == 0 {
+		return nil
+	}
+	l.examine()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	losses := map[Gap]Loss{}
+	for key, o := range l.past {
+		if g := key.gap(); gaps[g] {
+			x := losses[g]
+			x.At = due.Later(x.At, o.Left)
+			x.Types = lists.AppendNew(x.Types, key.Type)
+			losses[g] = x
+		}
+	}
+	return losses
+}
+
+// currentGaps returns the gaps of all zones. The caller holds l.mu.
+func (l *Ledger) currentGaps() map[Gap]bool {
+	if l.world == nil {
+		return nil
+	}
+	all := map[Gap]bool{}
+	add := func(list *[]Gap, s *world.Served) {
+		for g := range GapsOf(s) {
+			*list = append(*list, g)
+		}
+	}
+	for list := range l.gaps.Each(l.world.Zones, add) {
+		for _, g := range *list {
+			all[g] = true
+		}
+	}
+	return all
+}

@@ -1,0 +1,73 @@
+package inspect
+
+import (
+	"slices"
+
+	"geodns/internal/base/mistake"
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// breaksOtherName is the Summary of the flaws in this file.
+const breaksOtherName = "breaks another name"
+
+// checkHosts returns the aliases and pools whose hosts have no address, if an update has emptied a name.
+func (v *view) checkHosts() []mistake.Flaw {
+	if !v.scope.Empties || v.hostFlaws(v.version) == nil {
+		return nil
+	}
+	return v.hostFlaws(v.settledVersion)
+}
+
+// hostFlaws takes the candidate from version.
+func (v *view) hostFlaws(version func(apex []byte) *zone.Zone) []mistake.Flaw {
+	c := v.candidate
+	w := &world.World{Zones: v.others.With(world.Change{Put: []*world.Served{world.Serve(version(c.Zone.Apex()))}})}
+	if c.Program == nil || c.Program.Zone() != c.Zone {
+		c.Program = c.Compile(c.Zone)
+	}
+	list := slices.Concat(aliasFlaws(w, c.Zone), poolFlaws(w, c.Program))
+	for _, n := range v.scope.Neighbours {
+		if s := v.others.Get([]byte(n.Apex)); n.Follows && s.Program() != nil {
+			for _, f := range slices.Concat(aliasFlaws(w, s.Zone), poolFlaws(w, s.Program())) {
+				list = append(list, inOtherZone(f))
+			}
+		}
+	}
+	return list
+}
+
+// aliasFlaws returns the aliases of which no target has an address. One target suffices, because an ALIAS merges them.
+func aliasFlaws(w *world.World, z *zone.Zone) (list []mistake.Flaw) {
+	mayHaveAddress := func(target steertxt.Name) bool { return !w.LacksAddress([]byte(target)) }
+	for _, owner := range alias.Owners(z) {
+		if targets, _ := alias.Targets(z, []byte(owner)); targets != nil && !slices.ContainsFunc(targets, mayHaveAddress) {
+			list = append(list, hostFlaw(z, []byte(owner), "the ALIAS target "+targets[0].String()))
+		}
+	}
+	return list
+}
+
+// poolFlaws returns the hosts in pool= and cname= that have no address. p may be nil.
+func poolFlaws(w *world.World, p *steer.Program) (list []mistake.Flaw) {
+	if p == nil {
+		return nil
+	}
+	for _, r := range p.Rules() {
+		for _, host := range r.PoolHosts() {
+			if w.LacksAddress(host) {
+				list = append(list, hostFlaw(p.Zone(), r.Owner, "the policy's host "+wire.NameString(host)))
+			}
+		}
+	}
+	return list
+}
+
+func hostFlaw(z *zone.Zone, owner []byte, host string) mistake.Flaw {
+	text := wire.NameString(slices.Concat(owner, z.Apex())) + ": " + host + " has no address"
+	return mistake.Flaw{Summary: breaksOtherName, ID: text, Text: text, RefusedFrom: mistake.Strict}
+}

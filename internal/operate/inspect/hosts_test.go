@@ -1,0 +1,47 @@
+package inspect
+
+import "testing"
+
+func TestUpdateBreaksAnotherName(t *testing.T) {
+	const (
+		web    = "web A 192.0.2.1"
+		spare  = "\nspare A 192.0.2.2"
+		policy = `web._steer TXT "v=steer1; answers=1"`
+		nodes  = `n1._node TXT "v=node1; target=web.example."` + "\n" + `n2._node TXT "v=node1; target=ns1.example."` + "\n"
+		pool   = nodes + "www CNAME ns1.example.\n" + `www._steer TXT "v=steer1; pool=n1,n2"` + "\n"
+		alias  = `_alias._steer TXT "v=alias1; target=web.example."`
+	)
+	for _, tt := range []struct {
+		name, kept, brand, deleted, added string
+		want                              outcome
+	}{
+		{name: "the target of an ALIAS", kept: "@ ALIAS web", want: refused},
+		{name: "a target behind a CNAME", kept: "@ ALIAS www\nwww CNAME web", want: refused},
+		{name: "a farm that is the target of an ALIAS", kept: "@ ALIAS web\n" + policy, want: refused},
+		{name: "a pool's host", kept: pool, want: refused},
+		{name: "the target of another zone's ALIAS", brand: "@ ALIAS web.example.", want: refused},
+		{name: "the host of another zone's pool", brand: pool, want: refused},
+		{name: "a farm's last machine", kept: policy, want: accepted},
+		{name: "a farm behind a CNAME", kept: policy + "\nwww CNAME web", brand: "www CNAME web.example.", want: accepted},
+		{name: "a farm beside an old flaw", kept: policy + "\nold ALIAS gone", brand: "www CNAME web.example.", want: accepted},
+		{name: "one of two targets", kept: "@ ALIAS web\n@ ALIAS spare" + spare, want: accepted},
+		{name: "a target that a wildcard replaces", kept: "@ ALIAS web\n* A 192.0.2.2", want: accepted},
+		{name: "a target that gets another address", kept: "@ ALIAS web", added: "web AAAA 2001:db8::1", want: accepted},
+		{name: "a target with its ALIAS", deleted: "\n" + alias, want: accepted},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			e := acrossEdit(t, tree{"brand.zone": brandHead + tt.brand + "\n"}, tt.kept+"\n"+web+tt.deleted, tt.kept+"\n"+tt.added)
+			e.settings = "keys: [{name: k, algorithm: hmac-sha256, secret: c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=}]\n" +
+				"zone: {example: {updates: [{key: k}]}}\n"
+			for _, signed := range []bool{false, true} {
+				if got := e.byUpdate(signed); got != tt.want {
+					t.Errorf("with strict, and signed %t: the update is %s, want %s", signed, got, tt.want)
+				}
+			}
+			e.level = "refuse"
+			if got := e.byUpdate(false); got == refused || (got == warned) != (tt.want == refused) {
+				t.Errorf("with refuse: the update is %s, want a warning exactly if strict refuses it", got)
+			}
+		})
+	}
+}
