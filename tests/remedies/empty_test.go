@@ -51,7 +51,7 @@ var emptyCases = []remedy{
 		primary, secondary := l.pair()
 		primary.zone(farmPolicy, wwwAddress).reload(acceptsUpdates)
 		secondary.awaitName("www")
-		secondary.restart(secondary.pager()...)
+		secondary.restart(secondary.pager("1s")...)
 		primary.edit(farmPolicy)
 		secondary.awaitEmpty("www.shop.example")
 		secondary.awaitMessages("started name-down")
@@ -81,6 +81,21 @@ var emptyCases = []remedy{
 		s.reports().says("correct the name")
 		s.edit("www ALIAS ns1.far.example.", farmPolicy)
 		s.awaitOver()
+	}},
+	{code: problem.AliasEmpty, variant: "emptied in a fleet", play: func(l *lab) {
+		primary, _, _ := l.members(acceptsUpdates)
+		for _, s := range l.servers {
+			s.zone("@ ALIAS www", farmPolicy, wwwAddress).set(s.pager("5s")...)
+		}
+		l.begin()
+		l.await("the primary accepts the update", func() error { return primary.remove(wwwAddress) })
+		for _, s := range l.servers {
+			s.awaitEmpty("shop.example", "www.shop.example")
+		}
+		primary.awaitMessages("started name-down")
+		primary.reports().says("correct the name")
+		l.must(primary.add(wwwAddress))
+		primary.awaitOver()
 	}},
 	{code: problem.RiskyChange, variant: "empties a pool", play: func(l *lab) { emptyPool(l, poolOfWeb) }},
 	{code: problem.RiskyChange, variant: "empties a checked pool", play: func(l *lab) {
@@ -128,23 +143,23 @@ func TestRemovedWhileAskedFor(t *testing.T) {
 // paged is like server, with the settings of pager.
 func (l *lab) paged(settings ...string) *server {
 	s := l.server(settings...)
-	s.set(s.pager()...)
+	s.set(s.pager("1s")...)
 	return s
 }
 
-// pager returns the settings for metrics, and for a receiver that appends its messages to a file.
-func (s *server) pager() []string {
+// pager returns the settings for metrics, and for a receiver that appends its messages to a file that all servers share.
+func (s *server) pager(wait string) []string {
 	return []string{
 		`http: "` + s.addr + `:8053"`,
-		"notifications: {wait: 1s, receivers: [{name: pager, command: [/bin/sh, -c, 'cat >>" + s.path("messages") + "']}]}",
+		"notifications: {wait: " + wait + ", receivers: [{name: pager, command: [/bin/sh, -c, 'cat >>" + s.path("../messages") + "']}]}",
 	}
 }
 
 // awaitMessages waits until the receiver has got exactly these events and kinds of incidents.
 func (s *server) awaitMessages(want ...string) {
 	s.lab.Helper()
-	s.lab.await(fmt.Sprintf("%s has sent %q", s.name, want), func() error {
-		text, _ := os.ReadFile(s.path("messages"))
+	s.lab.await(fmt.Sprintf("the receiver has got %q", want), func() error {
+		text, _ := os.ReadFile(s.path("../messages"))
 		var got []string
 		for messages := json.NewDecoder(strings.NewReader(string(text))); ; {
 			var m struct {

@@ -19,8 +19,8 @@ import (
 // Alarms finds lost steering and empty names, and counts the nodes of sites and zones. It caches its results, because every scrape needs
 // them. The zero value is ready to use.
 type Alarms struct {
-	mu   sync.Mutex
-	lost world.Summaries[[]lostZone]
+	mu       sync.Mutex
+	lost     world.Summaries[[]lostZone]
 	suspects world.Summaries[suspects]
 
 	inventory Inventory

@@ -16,7 +16,7 @@ const (
 	kindNodesDown    = "nodes-down"
 	kindFlaky        = "nodes-flaky"
 	kindNameDown     = "name-down"
-	kindNameRemoved = "name-removed"
+	kindNameRemoved  = "name-removed"
 	kindWriter       = "writer"
 	kindFailback     = "failback"
 	kindSplit        = "failover-split"
@@ -135,7 +135,7 @@ func kinds() map[string]kind {
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 		},
-		kindNameRemoved: {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
+		kindNameRemoved:  {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
 		kindWriter:       {level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}},
 		kindFailback:     {level: notice, runbook: failback},
 		kindSplit:        {level: warning, runbook: failback + "#ipv4-and-ipv6-use-different-steps", about: ofNames, causes: networkOr()},

@@ -22,7 +22,7 @@ type Meter struct {
 
 	previous Reading
 	chooser  *steer.Chooser
-	demand demand
+	demand   demand
 
 	mu sync.Mutex
 	// The series have the resolutions below. Only seconds holds flows.

@@ -41,7 +41,7 @@ type Input struct {
 	World  *world.World
 	Status *control.Status
 	Peers  control.Peers
-	Empty []EmptyName
+	Empty  []EmptyName
 	// Reports holds what the other servers of the fleet report about drains and outages, by key and server.
 	Reports map[string]map[string]DrainReport
 	// Target returns the probe target in a slot of World.Verdicts.
