@@ -268,11 +268,14 @@ func TestRemovedZone(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()
 		m.Publisher.Vacate(apexOf(example)) // as after store corruption
-		if got := m.problems(); strings.Contains(got, "moved away") {
+		if got := m.status(example).Todo; strings.Contains(got, "will not return") {
 			t.Errorf("a zone that returns SERVFAIL has not moved away: %s", got)
 		}
 		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
-		contains(t, m.problems(), "the zone is not served, but its parent has a DS")
+		if sum, warnings := m.Summary(); sum != nil || m.problems() != "" {
+			t.Errorf("a removed zone has the summary %+v, the warnings %v and the problems %q; want none", sum, warnings, m.problems())
+		}
+		contains(t, m.status(example).Todo, "the zone is not served here", "dnssec off")
 		must(m.Off(example, true))
 		if list := m.Signings(); len(list) > 0 || m.HasDS(apexOf(example)) {
 			t.Errorf("Signings after off --force = %+v, want none, and no DS", list)

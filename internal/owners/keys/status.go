@@ -204,6 +204,15 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 		Zone: s.Zone, State: cmp.Or(s.Phase, control.KeysOff), Since: s.Since, Problems: []string{},
 		Keys: []control.PublicKey{}, DS: []string{}, DNSKEY: []string{},
 	}
+	if full {
+		addRecords(&out, &s, &o)
+	}
+	if k.isRemoved(&s) {
+		if s.active() {
+			out.Todo = "nothing, because the zone is not served here; if it will not return, run " + s.command("off", "--force")
+		}
+		return out
+	}
 	out.Problems = append(out.Problems, plain.Top(withheld)...)
 	if local && s.active() && s.Doubt != contradicted {
 		k.addProblems(&out, &s, &o, setting, now)
@@ -239,10 +248,14 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	if lost != nil && out.State != control.KeysBlocked { // it would repeat why the zone is blocked
 		out.Problems = append(out.Problems, lost.Error())
 	}
-	if full {
-		addRecords(&out, &s, &o)
-	}
 	return out
+}
+
+// isRemoved reports whether a zone has left this server, and its keys only wait for it to return. A zone that gets
+// SERVFAIL has not left, and the keys of a zone that moves here may come before it.
+func (k *KeyKeeper) isRemoved(s *state) bool {
+	arriving := s.Phase == control.KeysStandby || s.Phase == control.KeysMoveDS
+	return !arriving && k.World.Load().Zones.Get(apexOf(s.Zone)) == nil
 }
 
 // addProblems adds what is wrong with a zone that is signed here.
@@ -251,10 +264,6 @@ func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, 
 	list, bogus := s.problems(o, faults, setting.On, setting.Algorithm, now)
 	out.Problems = append(out.Problems, list...)
 	out.Bogus = bogus || (s.HasDS && len(faults) > 0)
-	if s.HasDS && k.World.Load().Zones.Get(apexOf(s.Zone)) == nil {
-		out.Problems = append(out.Problems,
-			"the zone is not served, but its parent has a DS; if it has moved away permanently, run "+s.command("off", "--force"))
-	}
 }
 
 // standbyProblems returns a problem if the served version has a key-signing key that the standby keys lack.
@@ -366,12 +375,15 @@ func (k *KeyKeeper) Signings() []control.Signing {
 	return k.all(true)
 }
 
-// Brief is like Signings, but leaves out the records and keys.
+// Brief is like Signings, but leaves out the records, the keys and the removed zones.
 func (k *KeyKeeper) Brief() []control.Signing { return k.all(false) }
 
 func (k *KeyKeeper) all(full bool) []control.Signing {
 	entries := k.entries()
 	k.mu.Lock()
+	if !full {
+		entries = slices.DeleteFunc(entries, func(e *entry) bool { return k.isRemoved(&e.state) })
+	}
 	for s := range k.World.Load().Zones.Each {
 		if s.Zone != nil && s.Zone.Signed() {
 			if name := wire.NameString(s.Apex()); k.zones.byName[name] == nil {
