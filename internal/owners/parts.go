@@ -39,6 +39,10 @@ type Parts struct {
 	Serving, Stopping, Paused atomic.Bool
 }
 
+// HasZone reports whether this server has a zone, even one that gets SERVFAIL. What an owner still knows about
+// any other zone raises no problem, and counts again if the zone returns.
+func (p *Parts) HasZone(apex []byte) bool { return p.World.Load().Zones.Get(apex) != nil }
+
 // Notes holds one entry of an owner's state for each zone, by apex. Zero entries take no space. It
 // is safe for concurrent use.
 type Notes[T comparable] struct {

@@ -52,3 +52,6 @@ func (d *draft) leftovers() []wire.RR {
 	}
 	return append(edited, others...)
 }
+
+// Has reports whether z has a record, with any TTL.
+func Has(z *zone.Zone, rr *wire.RR) bool { return has(z, rr) }

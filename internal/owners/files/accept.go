@@ -62,6 +62,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
+		ld.noteRecords(own[i].Apex, &c)
 		warnKept(own[i], c.Kept)
 		ld.warnStandIns(own[i], c.StandIns)
 		ld.refuseIneffective(own[i])

@@ -58,6 +58,7 @@ type Loader struct {
 // zoneState holds the warnings about a zone that outlast a scan.
 type zoneState struct {
 	conflict, dropped, kept string // from merging the file with dynamic updates
+	merged                  *mergedRecords
 	ineffective             string // truncated or misnamed steering records
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch

@@ -8,10 +8,12 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/settings"
@@ -33,14 +35,17 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	}
 	var rollbacks, merges []problem.Problem
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict+z.dropped+z.kept != "" }) {
-		name := wire.NameString([]byte(apex))
+		if !ld.HasZone([]byte(apex)) {
+			continue
+		}
+		name, served := wire.NameString([]byte(apex)), ld.Publisher.Serving([]byte(apex))
 		if z.conflict != "" {
 			merges = append(merges, problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
 		}
-		if z.dropped != "" {
+		if z.dropped != "" && !z.merged.allRestored(served) {
 			merges = append(merges, problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped})
 		}
-		if z.kept != "" {
+		if z.kept != "" && !z.merged.allDeleted(served) {
 			merges = append(merges, problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
 		}
 		if len(rollbacks) < plain.MaxListed { // each one reads the store
@@ -77,8 +82,29 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 	return list
 }
 
-// noteMerge records a file's first findings about dynamic updates. They appear in geodns status until
-// the file is reloaded.
+// mergedRecords holds the records that the warnings about a file are about, so that updates can end those.
+type mergedRecords struct{ dropped, kept []wire.RR }
+
+// noteRecords keeps the records of a file's check, for the warnings that noteMerge takes from it.
+func (ld *Loader) noteRecords(apex []byte, c *publish.Checked) {
+	var m *mergedRecords
+	if len(c.Dropped)+len(c.Kept) > 0 {
+		m = &mergedRecords{c.Dropped, c.Kept}
+	}
+	ld.zones.Edit(apex, func(z *zoneState) { z.merged = m })
+}
+
+// allRestored reports whether z has all dropped records again. m and z may be nil.
+func (m *mergedRecords) allRestored(z *zone.Zone) bool {
+	return m != nil && z != nil && !slices.ContainsFunc(m.dropped, func(rr wire.RR) bool { return !publish.Has(z, &rr) })
+}
+
+// allDeleted reports whether z has none of the kept records any more. m and z may be nil.
+func (m *mergedRecords) allDeleted(z *zone.Zone) bool {
+	return m != nil && z != nil && !slices.ContainsFunc(m.kept, func(rr wire.RR) bool { return publish.Has(z, &rr) })
+}
+
+// noteMerge records a file's first findings about dynamic updates. They last until the file is reloaded, at most.
 func (ld *Loader) noteMerge(r *zonedir.Result) {
 	first := func(rule string) string {
 		if i := slices.IndexFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == rule }); i >= 0 && r.Zone != nil {
@@ -105,7 +131,7 @@ func (ld *Loader) RolledBack(apex []byte) {
 // rollbackWarning returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
 func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 	state := ld.zones.Get([]byte(apex))
-	if !state.rolledBack || (state.followed && ld.Settings.Secondary([]byte(apex))) {
+	if !state.rolledBack || ld.Settings.Secondary([]byte(apex)) {
 		return nil
 	}
 	ld.Publisher.Storage.WaitStored([]byte(apex)) // finish pending writes before reading the store below

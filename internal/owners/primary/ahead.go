@@ -180,7 +180,7 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
 		apex, r := []byte(key), z.replaced
-		if !pr.Settings.Secondary(apex) {
+		if pr.HasZone(apex) && !pr.Settings.Secondary(apex) {
 			name := wire.NameString(apex)
 			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes", r.ours, name, r.theirs)
 			list = append(list, problem.Problem{
