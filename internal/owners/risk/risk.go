@@ -46,6 +46,8 @@ type harm struct {
 	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
 	lasts func(*world.Served) bool
+	// moot, if set, reports whether something other than the zones has ended the harm. Its result is not cached.
+	moot func() bool
 	// acrossZones is true if a change to another zone may repair the harm.
 	acrossZones bool
 	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.

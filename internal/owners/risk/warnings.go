@@ -9,7 +9,6 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
-	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
@@ -45,6 +44,9 @@ type evidence struct {
 
 // stillApplies reports whether the harm lasts. It examines the zone only if that has changed.
 func (w *warning) stillApplies(zones *world.Table) bool {
+	if w.moot != nil && w.moot() {
+		return false
+	}
 	s := zones.Get(w.apex)
 	if s == nil {
 		return w.lasts(nil)
@@ -107,23 +109,6 @@ func (j *Judge) problem(w *warning) problem.Problem {
 		p.Remedy += ifIntended + "geodns zone reload " + p.Zone + " --force" + where
 	}
 	return p
-}
-
-// warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
-func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
-	apex, by := p.After.Zone.Apex(), author(p)
-	refusal := &harm{id: by, lasts: func(s *world.Served) bool { return s != nil }}
-	switch {
-	case e.Lasts != nil:
-		refusal.lasts = func(s *world.Served) bool { return s != nil && e.Lasts() }
-	case e == p.Refusal: // its remedy is moot once the setting has changed
-		refusal.lasts = func(s *world.Served) bool { return s != nil && j.Settings.ZoneSettings(s.Apex()).RefuseDrift }
-	}
-	if h.earlier != nil {
-		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
-		refusal.lasts = h.earlier.lasts
-	}
-	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
 }
 
 func (j *Judge) report(apex []byte, h *harm, code problem.Code, text, remedy string) {

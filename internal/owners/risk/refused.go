@@ -1,0 +1,74 @@
+package risk
+
+import (
+	"slices"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer/world"
+)
+
+// warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
+func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
+	apex, by := slices.Clone(p.After.Zone.Apex()), author(p)
+	key := p.By[0]
+	wanted := outcomeOf(p)
+	lifted := j.lifted(p, e)
+	refusal := &harm{
+		id:    by,
+		lasts: func(s *world.Served) bool { return s != nil && !wanted.isIn(s.Zone) },
+		moot:  func() bool { return j.Settings.Zones().Zone(apex).Granted[key] == nil || lifted() },
+	}
+	if h.earlier != nil {
+		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
+		refusal.lasts = h.earlier.lasts
+	}
+	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
+}
+
+// lifted returns a function that reports whether the rule behind a refusal has changed. If the new rule
+// refuses the update too, the next attempt raises the warning again.
+func (j *Judge) lifted(p *publish.Proposal, e *publish.RiskError) func() bool {
+	switch {
+	case e.Lasts != nil:
+		return func() bool { return !e.Lasts() }
+	case e == p.Refusal:
+		apex := slices.Clone(p.After.Zone.Apex())
+		return func() bool { return !j.Settings.ZoneSettings(apex).RefuseDrift }
+	}
+	was := j.Settings.Config().Mistakes()
+	return func() bool {
+		now := j.Settings.Config().Mistakes()
+		return now.Level < was.Level || now.ShrinkLimit != was.ShrinkLimit
+	}
+}
+
+// outcome is what an update would have made of the records that it changes. It is empty if they are unknown.
+type outcome struct{ added, deleted []wire.RR }
+
+func outcomeOf(p *publish.Proposal) (o outcome) {
+	for _, rr := range publish.Authored(p.After.Zone, p.Changed) {
+		// Copies, so that neither the message nor the version stays in memory.
+		rr.Owner = slices.Clone(rr.Owner)
+		rr.Data = slices.Clone(rr.Data)
+		if publish.Has(p.After.Zone, &rr) {
+			rr.TTL = p.After.Zone.Set(rr.Owner, rr.Type).TTL
+			o.added = append(o.added, rr)
+		} else {
+			o.deleted = append(o.deleted, rr)
+		}
+	}
+	return o
+}
+
+// isIn reports whether later changes have done to z what the update asked for. z may be nil.
+func (o outcome) isIn(z *zone.Zone) bool {
+	if z == nil || len(o.added)+len(o.deleted) == 0 {
+		return false
+	}
+	present := func(rr wire.RR) bool { return publish.Has(z, &rr) }
+	lacking := func(rr wire.RR) bool { return !present(rr) || z.Set(rr.Owner, rr.Type).TTL != rr.TTL }
+	return !slices.ContainsFunc(o.added, lacking) && !slices.ContainsFunc(o.deleted, present)
+}
