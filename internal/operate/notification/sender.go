@@ -71,6 +71,12 @@ type failure struct {
 	err   error
 	at    time.Time
 	alone bool
+	to    config.Receiver
+}
+
+// concerns reports whether the failure was that of the receiver as it is configured now.
+func (f failure) concerns(to config.Receiver) bool {
+	return slices.Equal(f.to.Command, to.Command) && bytes.Equal(f.to.URL.Reveal(), to.URL.Reveal())
 }
 
 // New returns a Sender that does nothing before Run.
@@ -262,7 +268,7 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 		}
 		log.Info("notification sent", "event", "notification-sent")
 	} else if ctx.Err() == nil && !errors.Is(err, errOutdated) {
-		s.failures[to.Name] = failure{err, time.Now(), alone}
+		s.failures[to.Name] = failure{err, time.Now(), alone, to}
 		log.Warn("cannot send a notification", "event", "notification-failed", "error", err)
 	}
 	return err
@@ -297,7 +303,10 @@ func (s *Sender) Problems() (list []problem.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, to := range s.Config().Notifications.Receivers {
-		err := s.failures[to.Name].err
+		var err error
+		if f := s.failures[to.Name]; f.concerns(to) {
+			err = f.err
+		}
 		if to.Command == nil && to.URL.Reveal() == nil {
 			err = errNoURL
 		}
