@@ -91,6 +91,7 @@ func (t *Tracker) Refresh() {
 	}
 	t.own.Store(new(own))
 	t.share(own, passed)
+	t.reviewTakeover()
 }
 
 // share sends this server's report, and the primary's fingerprint.

@@ -209,6 +209,31 @@ func TestRevocationOutlivesThePrimary(t *testing.T) {
 	}
 }
 
+func TestTakeoverWarningEndsWhenBothAgree(t *testing.T) {
+	f, ns1, ns2, _ := newFleet(t)
+	warns := func(after string, want bool) {
+		t.Helper()
+		f.view()
+		f.view() // each member has now read the reports of the others
+		if got := ns2.TakeoverProblems(); (got != nil) != want {
+			t.Errorf("after %s, the warnings are %v; want one: %t", after, got, want)
+		}
+	}
+	ns2.reload("geodns.yaml", withTokens(3))
+	f.view()
+	ns2.TakeOver(f.role)
+	ns2.cfg = ns2.cfg.As("ns2", true)
+	f.role = lineage.Role{Term: 2, Primary: "ns2"}
+	if ns2.Refresh(); ns2.TakeoverProblems() == nil {
+		t.Error("the last report of the lost primary has ended the warning, want it to stay")
+	}
+	warns("the return of the former primary", true)
+	ns1.reload("geodns.yaml", withTokens(3))
+	warns("its update", false)
+	ns1.silent = true
+	warns("its loss", false)
+}
+
 // The fleet does not send a larger value.
 func TestLargestValuesFit(t *testing.T) {
 	f, ns1, _, _ := newFleet(t)

@@ -37,6 +37,20 @@ func (t *Tracker) Reloaded(accepted bool) {
 	t.Refresh()
 }
 
+// reviewTakeover ends the warning once the former primary follows with the same configuration. Whichever of the
+// two was outdated has then been updated.
+func (t *Tracker) reviewTakeover() {
+	c := t.taken.Load()
+	if c == nil || c.Match != control.MatchDiffers {
+		return
+	}
+	former := topicReport.ByServer(t.o.Fleet)[c.former.Primary]
+	follows := former.Checkout != "" // a primary reports no checkout, and compares its configuration with itself
+	if follows && former.Config == control.MatchSame && !former.Unreloaded {
+		t.taken.CompareAndSwap(c, nil)
+	}
+}
+
 // TakeoverProblems warns if a takeover has changed the configuration that governs the fleet.
 func (t *Tracker) TakeoverProblems() []problem.Problem {
 	c := t.taken.Load()

@@ -97,14 +97,18 @@ func (m *Member) Problems() []problem.Problem {
 	)
 }
 
-// endedDrainProblems lists the drains that recently ended with this server's term.
+// endedDrainProblems lists the drains that recently ended with this server's term, and could be repeated.
 func (m *Member) endedDrainProblems(r *control.Role) []problem.Problem {
 	e := m.ended.Load()
-	if e == nil || len(e.list) == 0 || time.Since(e.at) >= endedShown {
+	if e == nil || time.Since(e.at) >= endedShown {
+		return nil
+	}
+	list := slices.DeleteFunc(slices.Clone(e.list), m.Conditions.MatchesNothing)
+	if len(list) == 0 {
 		return nil
 	}
 	var names []string
-	for _, d := range e.list {
+	for _, d := range list {
 		names = append(names, d.Name)
 	}
 	when := "stopped being the primary"
@@ -114,7 +118,7 @@ func (m *Member) endedDrainProblems(r *control.Role) []problem.Problem {
 	return []problem.Problem{{
 		Code:   problem.DrainsEnded,
 		Text:   "these drains ended when this server " + when + ": " + plain.List(names, plain.MaxListed),
-		Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&e.list[0]),
+		Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&list[0]),
 	}}
 }
 

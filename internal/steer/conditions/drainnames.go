@@ -73,6 +73,15 @@ func ForOwner(w *world.World, d health.Drain) (list health.Drains, err error) {
 	return list, err
 }
 
+// MatchesNothing reports whether the served zones lack the site, node or name that d is for.
+func (k *WorldKeeper) MatchesNothing(d health.Drain) bool {
+	_, err := k.find(d.Zone, d.Name)
+	if err == nil && d.Owner != "" {
+		_, err = ForOwner(k.World(), d)
+	}
+	return err != nil
+}
+
 // declaring returns the zones that declare a rule's sites, nodes or addresses with the given name.
 func declaring(p *steer.LiveProgram, r *steer.Rule, name string) (zones []string) {
 	for id := range steer.SiteID(r.Sites()) {
