@@ -24,11 +24,9 @@ geodns status -o json | jq -r '.problems[].code'
 If a problem has ~"unready": true~ in the JSON output, the server's HTTP check ~/readyz~ fails. All other problems are
 warnings.
 
-~geodns status~ prints a remedy with each problem. Most problems disappear once you repair the cause. Some warnings, such
-as ~store-rebuilt~, report a past event. Their remedy says how to clear them.
-
-Some warnings stay for a short time after the repair. Warnings about another name server's messages, such as
-~fleet-wrong-key~, stay for one minute. ~proxy-header-invalid~ and ~proxy-unlisted~ stay for two minutes.
+~geodns status~ prints a remedy with each problem. A problem ends with its cause, and a zone that you have removed raises
+none, apart from a warning about the removal itself. For a problem that geodns remembers, the last column says what ends
+it. The column is empty if the problem only describes the present state.
 `
 
 // TestProblemReference checks that docs/problems.md matches the table of codes.
@@ -39,9 +37,9 @@ func TestProblemReference(t *testing.T) {
 	for _, row := range problem.Table() {
 		if row.Area != area {
 			area = row.Area
-			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning |\n|---|---|\n", area)
+			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning | what ends it |\n|---|---|---|\n", area)
 		}
-		fmt.Fprintf(&want, "| `%s` | %s |\n", row.Code, row.Meaning)
+		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", row.Code, row.Meaning, row.Ends)
 	}
 	const page = "docs/problems.md"
 	if suite.Writes() {

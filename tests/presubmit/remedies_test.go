@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	codeRow     = regexp.MustCompile(`(\w+) += Of\w+\.add\(\s*"([^"]*)"`)
+	codeRow     = regexp.MustCompile(`(\w+) += Of\w+\.(?:present|remembered)\(\s*"([^"]*)"`)
 	literalCode = regexp.MustCompile(`(?:\bCode:\s+|\.Code =+ )("[^"]+")`)
 )
 
@@ -73,7 +73,7 @@ func TestProblemCodesComeFromTheTable(t *testing.T) {
 
 func TestUntestedCodes(t *testing.T) {
 	const (
-		table   = `Lost    = OfStore.add("lost", "It is lost.")` + "\n" + `LostAll = OfStore.add("lost-all", "All is lost.")`
+		table   = `Lost    = OfStore.present("lost", "It is lost.")` + "\n" + `LostAll = OfStore.remembered("lost-all", "All is lost.")`
 		missing = "problem.Lost has no case in tests/remedies; add one that follows its remedy"
 		other   = "\t{code: problem.LostAll, play: f},\n"
 	)
@@ -84,7 +84,7 @@ func TestUntestedCodes(t *testing.T) {
 		{table, other + "\t{code: problem.Lost, play: f},\n", nil},
 		{table, other, []string{missing}},
 		{table, other + "\t// {code: problem.Lost, play: f},\n\ts.reportsOther(problem.Lost)\n", []string{missing}},
-		{`LostAll = OfStore.add("a", "") LostAll = OfZones.add("a", "")`, other, []string{"the code a has two rows, want one"}},
+		{`LostAll = OfStore.present("a", "") LostAll = OfZones.remembered("a", "")`, other, []string{"the code a has two rows, want one"}},
 		{"", other, []string{"the table has no rows"}},
 	} {
 		if got := untestedCodes(tt.table, tt.cases); !slices.Equal(got, tt.want) {

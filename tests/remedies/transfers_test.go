@@ -54,12 +54,8 @@ var primaryCases = []remedy{
 		r.runOn(secondary, "geodns zone retransfer")
 	}},
 	{code: problem.ZoneDiverged, play: func(l *lab) {
-		primary, secondary := l.pair(acceptsUpdates)
-		l.must(primary.add("dynamic A 192.0.2.1"))
-		secondary.awaitName("dynamic")
-		primary.stop()
-		primary.sh("rm -r state")
-		r := primary.start().reports()
+		primary, secondary := l.divergedPair()
+		r := primary.reports()
 		r.runOn(secondary, "geodns zone export")
 		primary.write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
 		primary.reload()
@@ -179,6 +175,16 @@ func (l *lab) restoredPair() (primary, secondary *server) {
 	primary.stop()
 	primary.sh("rm -r state; mv backup state")
 	return primary.zone().start(), secondary
+}
+
+// divergedPair is like pair, but the primary has lost its store, and only the secondary has the name dynamic.
+func (l *lab) divergedPair() (primary, secondary *server) {
+	primary, secondary = l.pair(acceptsUpdates)
+	l.must(primary.add("dynamic A 192.0.2.1"))
+	secondary.awaitName("dynamic")
+	primary.stop()
+	primary.sh("rm -r state")
+	return primary.start(), secondary
 }
 
 // feeds returns the setting with which a secondary transfers zones from this server.

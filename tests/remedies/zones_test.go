@@ -59,15 +59,7 @@ var zoneCases = []remedy{
 		s.awaitName("dynamic")
 	}},
 	{code: problem.RecordsKept, play: func(l *lab) {
-		// A secondary outside fleet.servers does not fetch the primary's file, so it has to guess once it is promoted.
-		member := l.server(acceptsUpdates, allowsTransfers).zone("old A 192.0.2.1")
-		l.list("ns1")
-		l.begin()
-		l.must(member.add("dynamic A 192.0.2.3"))
-		s := l.secondary(member.feeds("shop.example")).start()
-		s.awaitName("dynamic")
-		member.stop()
-		s.zone("new A 192.0.2.2").restart("secondary:", acceptsUpdates)
+		s := l.withKeptRecords()
 		r := s.reports()
 		r.run("geodns zone export")
 		r.says("delete outdated records with a dynamic update")
@@ -106,7 +98,7 @@ var zoneCases = []remedy{
 		s.reports().run("geodns zone reload")
 	}},
 	{code: problem.RiskyRefused, play: func(l *lab) {
-		s := l.server(acceptsUpdates, "risky-changes: refuse").start()
+		s := l.server(acceptsUpdates, refusesRisky).start()
 		_ = s.add(mailRoute)
 		s.reload(s.reports().find(`set "(.*?)" in the configuration, reload or push it, and send the update again`))
 		l.must(s.add(mailRoute))
@@ -137,6 +129,20 @@ func (l *lab) withReplacedAddress() *server {
 	s := l.server(acceptsUpdates).zone(oldAddress).start()
 	l.must(s.add("www A 192.0.2.2"))
 	l.must(s.remove(oldAddress))
+	return s
+}
+
+// withKeptRecords returns a server that serves the names old and dynamic, which are not in its file.
+func (l *lab) withKeptRecords() *server {
+	// A secondary outside fleet.servers does not fetch the primary's file, so it has to guess once it is promoted.
+	member := l.server(acceptsUpdates, allowsTransfers).zone("old A 192.0.2.1")
+	l.list("ns1")
+	l.begin()
+	l.must(member.add("dynamic A 192.0.2.3"))
+	s := l.secondary(member.feeds("shop.example")).start()
+	s.awaitName("dynamic")
+	member.stop()
+	s.zone("new A 192.0.2.2").restart("secondary:", acceptsUpdates)
 	return s
 }
 

@@ -1,250 +1,315 @@
 package problem
 
+// The endings that several codes share.
+const (
+	proxyEnd  Ending = "`proxy-allow` is corrected, or two minutes pass without such a request."
+	pullEnd   Ending = "A pull succeeds, or another commit is checked out."
+	aliasEnd  Ending = "A lookup gives only usable addresses, or the ALIAS is removed."
+	fleetEnd  Ending = "A minute passes without that failure."
+	exportEnd Ending = "Everything in the export that was acknowledged or committed is served again, or you delete the file."
+	heldEnd   Ending = "The file matches, is accepted or is deleted, or another server becomes the primary."
+)
+
 // The process, its sockets and its network.
 var (
-	NotServing    = OfServer.add("not-serving", "A listener has stopped, a UDP socket cannot be read, or the server is shutting down.")
-	UpgradeFailed = OfServer.add("upgrade-failed", "The last upgrade failed, and the old process still serves.")
-	ResumeFailed  = OfServer.add("resume-failed",
-		"An upgrade failed. The old process still answers queries, but accepts no updates or commands.")
-	ReloadFailed = OfServer.add("reload-failed",
-		"The last reload failed, so geodns still uses the previous configuration.")
-	Isolated = OfServer.add("isolation-started",
+	NotServing    = OfServer.present("not-serving", "A listener has stopped, a UDP socket cannot be read, or the server is shutting down.")
+	UpgradeFailed = OfServer.remembered("upgrade-failed", "The last upgrade failed, and the old process still serves.",
+		"An upgrade succeeds, or the server restarts.")
+	ResumeFailed = OfServer.remembered("resume-failed",
+		"An upgrade failed. The old process still answers queries, but accepts no updates or commands.",
+		"One of the server's own retries succeeds.")
+	ReloadFailed = OfServer.remembered("reload-failed",
+		"The last reload failed, so geodns still uses the previous configuration.",
+		"A reload succeeds.")
+	Isolated = OfServer.present("isolation-started",
 		"This server seems cut off from the network. It cannot reach any node at another site, or any test host listed under "+
 			"`anchors` in geodns.yaml.")
-	QueryLogFailed     = OfServer.add("dnstap-failed", "geodns cannot write the query log.")
-	XDPUnavailable     = OfServer.add("xdp-unavailable", "`xdp.interfaces` is set, but geodns cannot use AF_XDP.")
-	ProxyHeaderInvalid = OfServer.add("proxy-header-invalid", "A load balancer in `proxy-allow` sends no valid PROXY header.")
-	ProxyUnlisted      = OfServer.add("proxy-unlisted", "An address that is not in `proxy-allow` sends PROXY headers.")
-	TLSReloadFailed    = OfServer.add("tls-reload-failed", "The new TLS certificate or key cannot be loaded.")
-	TLSInvalid         = OfServer.add("tls-certificate-invalid", "This server's TLS certificate has expired, or is not valid yet.")
-	APIListenFailed    = OfServer.add("api-listen-failed", "The address in `api.listen` cannot be opened.")
-	MountReplaced      = OfServer.add("mount-replaced",
+	QueryLogFailed = OfServer.remembered("dnstap-failed", "geodns cannot write the query log.",
+		"A write succeeds, or the query log is moved or turned off.")
+	XDPUnavailable     = OfServer.present("xdp-unavailable", "`xdp.interfaces` is set, but geodns cannot use AF_XDP.")
+	ProxyHeaderInvalid = OfServer.remembered("proxy-header-invalid", "A load balancer in `proxy-allow` sends no valid PROXY header.",
+		proxyEnd)
+	ProxyUnlisted = OfServer.remembered("proxy-unlisted", "An address that is not in `proxy-allow` sends PROXY headers.",
+		proxyEnd)
+	TLSReloadFailed = OfServer.remembered("tls-reload-failed", "The new TLS certificate or key cannot be loaded.",
+		"A reload loads the certificate, or turns TLS off.")
+	TLSInvalid      = OfServer.present("tls-certificate-invalid", "This server's TLS certificate has expired, or is not valid yet.")
+	APIListenFailed = OfServer.remembered("api-listen-failed", "The address in `api.listen` cannot be opened.",
+		"A reload opens the address, or removes it.")
+	MountReplaced = OfServer.present("mount-replaced",
 		"A file or directory is mounted into the container, and was replaced on the host. geodns [cannot see the new "+
 			"version](zones.md#files-in-a-container).")
-	SecretExposed      = OfServer.add("secret-exposed", "Other users can access a file that holds a secret.")
-	NotificationFailed = OfServer.add("notification-failed", "The last notification to a webhook or command was not delivered.")
-	RouteWithdrawn     = OfServer.add("route-withdrawn",
+	SecretExposed      = OfServer.present("secret-exposed", "Other users can access a file that holds a secret.")
+	NotificationFailed = OfServer.remembered("notification-failed", "The last notification to a webhook or command was not delivered.",
+		"The receiver accepts a message, or is changed or removed. Otherwise, a day after the last failure.")
+	RouteWithdrawn = OfServer.remembered("route-withdrawn",
 		"You ran `geodns route out`, so this server's HTTP check `/routez` fails. Routers and load balancers that use the check "+
-			"send no queries here.")
-	RouteNone = OfServer.add("route-none",
+			"send no queries here.",
+		"You run `geodns route in`.")
+	RouteNone = OfServer.remembered("route-none",
 		"You ran `geodns route out` on this server, so its HTTP check `/routez` fails. Every other name server is unreachable or "+
-			"has also been taken out of routing. Your routers or load balancers may have no server left to send queries to.")
+			"has also been taken out of routing. Your routers or load balancers may have no server left to send queries to.",
+		"You run `geodns route in`, or another name server is in routing again.")
 )
 
 // The store.
 var (
-	StoreOpenFailed = OfStore.add("store-open-failed", "geodns cannot open the store, its database file.")
-	StoreReadOnly   = OfStore.add("store-read-only", "geodns can read its database file, but cannot write to it.")
-	StoreRebuilt    = OfStore.add("store-rebuilt",
-		"geodns found its database file corrupt at startup, and rebuilt the file from the readable data.")
-	StoreFailed         = OfStore.add("store-failed", "geodns could not write a zone's current version to its database file.")
-	StoreRefusesChanges = OfStore.add("store-refuses-changes",
-		"geodns refused a dynamic update or a command, because it could not store the change.")
-	StoreLosesState = OfStore.add("store-loses-state",
-		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.")
-	UpdatesLost = OfStore.add("updates-lost",
-		"A zone that accepts dynamic updates is missing from geodns's database file, so the zone's updates are lost.")
+	StoreOpenFailed = OfStore.remembered("store-open-failed", "geodns cannot open the store, its database file.",
+		"The other process that has the file stops. With any other cause, the server restarts.")
+	StoreReadOnly = OfStore.remembered("store-read-only", "geodns can read its database file, but cannot write to it.",
+		"The server restarts.")
+	StoreRebuilt = OfStore.remembered("store-rebuilt",
+		"geodns found its database file corrupt at startup, and rebuilt the file from the readable data.",
+		"A day passes, or the server restarts.")
+	StoreFailed = OfStore.remembered("store-failed", "geodns could not write a zone's current version to its database file.",
+		"One of the server's own retries succeeds.")
+	StoreRefusesChanges = OfStore.remembered("store-refuses-changes",
+		"geodns refused a dynamic update or a command, because it could not store the change.",
+		"Any new version of a zone is stored, or an hour passes.")
+	StoreLosesState = OfStore.remembered("store-loses-state",
+		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.",
+		"One of the server's own retries succeeds.")
+	UpdatesLost = OfStore.remembered("updates-lost",
+		"A zone that accepts dynamic updates is missing from geodns's database file, so the zone's updates are lost.",
+		"The zone is restored by you or from another server, or it is removed.")
 )
 
 // Zone files, and changes to zones.
 var (
-	FileBroken  = OfZones.add("zone-file-broken", "A zone file has an error.")
-	FileDiffers = OfZones.add("zone-file-differs",
-		"`geodns zone rollback` or a dynamic update has changed a zone, so the zone's file is out of date.")
-	FileMissing = OfZones.add("zone-file-missing",
+	FileBroken  = OfZones.present("zone-file-broken", "A zone file has an error.")
+	FileDiffers = OfZones.remembered("zone-file-differs",
+		"`geodns zone rollback` or a dynamic update has changed a zone, so the zone's file is out of date.",
+		"The file is loaded again, or the zone is removed or becomes a secondary zone.")
+	FileMissing = OfZones.present("zone-file-missing",
 		"This server has become the primary, and serves a zone for which it has no zone file.")
-	UpdatesConflict = OfZones.add("updates-conflict",
-		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.")
-	UpdatesDropped = OfZones.add("updates-dropped",
+	UpdatesConflict = OfZones.remembered("updates-conflict",
+		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.",
+		"The file is loaded without a conflict, or the zone is removed.")
+	UpdatesDropped = OfZones.remembered("updates-dropped",
 		"A zone has lost records that came from dynamic updates or from a former primary. The records were not in the zone "+
-			"file, so geodns deleted them when it loaded the file.")
-	RecordsKept = OfZones.add("records-kept",
+			"file, so geodns deleted them when it loaded the file.",
+		"The records are served again, the file is read again, or the zone is removed.")
+	RecordsKept = OfZones.remembered("records-kept",
 		"Some of a zone's records are not in the zone file. Either you deleted them from the file, or dynamic updates added "+
-			"them. geodns cannot tell which happened, so it keeps serving the records.")
-	RecordsMissing = OfZones.add("records-missing",
+			"them. geodns cannot tell which happened, so it keeps serving the records.",
+		"Updates delete all those records, the file is read again, or the zone is removed.")
+	RecordsMissing = OfZones.present("records-missing",
 		"Dynamic updates have deleted records that are still in the zone file.")
-	AddressReplaced = OfZones.add("address-replaced",
+	AddressReplaced = OfZones.present("address-replaced",
 		"Dynamic updates have changed a name's addresses. The zone file still has the old addresses.")
-	StandInServed = OfZones.add("stand-in-served",
+	StandInServed = OfZones.present("stand-in-served",
 		"A dynamic update changed a name's address to X. Later, you changed the address to Y in the zone file. Clients now get "+
 			"both X and Y.")
-	RiskyChange     = OfZones.add("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).")
-	RiskyRefused    = OfZones.add("risky-update-refused", "geodns refused a dynamic update that looks like a mistake.")
-	ChildZonePublic = OfZones.add("child-zone-public",
+	RiskyChange = OfZones.remembered("risky-change", "geodns is serving a change that [looks like a mistake](mistakes.md).",
+		"The harm is repaired, you accept the change, or an hour passes.")
+	RiskyRefused = OfZones.remembered("risky-update-refused", "geodns refused a dynamic update that looks like a mistake.",
+		"Another change does what the update asked for, the rule is relaxed, or the key or the zone is removed. Otherwise, an "+
+			"hour after the last refusal.")
+	ChildZonePublic = OfZones.present("child-zone-public",
 		"A zone is private (`query-allow`), but one of its child zones answers all clients.")
-	PullFailed = OfZones.add("pull-failed", "`geodns pull` is failing on this server.")
-	DNSSEC     = OfZones.add("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.")
+	PullFailed = OfZones.remembered("pull-failed", "`geodns pull` is failing on this server.",
+		pullEnd)
+	DNSSEC = OfZones.remembered("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.",
+		"The next check finds no problem, or the zone is removed.")
 )
 
 // ALIAS records.
 var (
-	AliasInvalid = OfAliases.add("alias", "An ALIAS record is invalid, for example because its name also has a CNAME.")
-	AliasLoop    = OfAliases.add("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
-	AliasEmpty   = OfAliases.add("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
-	AliasPartial = OfAliases.add("alias-partial",
+	AliasInvalid = OfAliases.present("alias", "An ALIAS record is invalid, for example because its name also has a CNAME.")
+	AliasLoop    = OfAliases.present("alias-loop", "The target of an ALIAS leads into a loop, or through too many names.")
+	AliasEmpty   = OfAliases.present("alias-empty", "The target of an ALIAS is in a zone on this server, but has no address.")
+	AliasPartial = OfAliases.present("alias-partial",
 		"An ALIAS returns only some of its target's addresses. Either the target has more than 64 IPv4 or 64 IPv6 addresses, "+
 			"or the target is a [steered CNAME](maps.md#pools) on this server. An ALIAS ignores the steering of a CNAME. For "+
 			"example, a policy chooses between two CDNs, but the ordinary CNAME record points to the first CDN. The ALIAS then "+
 			"returns only the first CDN's addresses.")
-	AliasTargetGone = OfAliases.add("alias-target-gone",
-		"An ALIAS target outside your zones no longer exists, or has no usable address.")
-	AliasLookupFailed   = OfAliases.add("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.")
-	AliasAddressDropped = OfAliases.add("alias-address-dropped",
-		"geodns does not publish an address of an external ALIAS target, because the address is private or local.")
-	AliasesOutdated = OfAliases.add("aliases-outdated",
-		"An ALIAS target has new addresses, but geodns could not update the zone. Clients get the old addresses.")
+	AliasTargetGone = OfAliases.remembered("alias-target-gone",
+		"An ALIAS target outside your zones no longer exists, or has no usable address.",
+		aliasEnd)
+	AliasLookupFailed = OfAliases.remembered("alias-lookup-failed", "The external target of an ALIAS cannot be looked up.",
+		aliasEnd)
+	AliasAddressDropped = OfAliases.remembered("alias-address-dropped",
+		"geodns does not publish an address of an external ALIAS target, because the address is private or local.",
+		aliasEnd)
+	AliasesOutdated = OfAliases.remembered("aliases-outdated",
+		"An ALIAS target has new addresses, but geodns could not update the zone. Clients get the old addresses.",
+		"One of the server's own retries succeeds, or the zone is removed.")
 )
 
 // Steering, health checks and geolocation.
 var (
-	Unsteered      = OfSteering.add("steering-problems-found", "A served zone has a steering error.")
-	PolicyOutdated = OfSteering.add("policy-outdated",
+	Unsteered      = OfSteering.present("steering-problems-found", "A served zone has a steering error.")
+	PolicyOutdated = OfSteering.present("policy-outdated",
 		"A `_steer` record is invalid, so geodns uses the record's last valid version.")
-	PolicyIdle = OfSteering.add("policy-idle",
+	PolicyIdle = OfSteering.present("policy-idle",
 		"A `_steer` record has nothing to choose from. For example, `www._steer` exists, but `www` has no addresses.")
-	TagUnmatched = OfSteering.add("tag-unmatched",
+	TagUnmatched = OfSteering.present("tag-unmatched",
 		"A tag such as `country=` names a place or network that the geolocation data lacks.")
-	TagIgnored      = OfSteering.add("tag-ignored", "A tag in a steering record has no effect.")
-	MXBackupUnknown = OfSteering.add("mx-backup-unknown",
+	TagIgnored      = OfSteering.present("tag-ignored", "A tag in a steering record has no effect.")
+	MXBackupUnknown = OfSteering.present("mx-backup-unknown",
 		"A name's MX records have several priorities, but its `_steer` record lacks "+
 			"[`backup=`](steering.md#backup-mail-servers). Without that tag, mail can bounce while all your main mail servers are "+
 			"down. geodns then omits their MX records, so a backup mail server may find no server to forward to. If you are not "+
 			"sure which value you need, add `backup=forwards`.")
-	WithZoneMissing = OfSteering.add("with-zone-missing",
+	WithZoneMissing = OfSteering.present("with-zone-missing",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but this server lacks that zone.")
-	WithZoneRefused = OfSteering.add("with-zone-refused",
+	WithZoneRefused = OfSteering.present("with-zone-refused",
 		"A `_steer` record in a transferred zone tries to use another zone's sites or checks (`with=`), but lacks "+
 			"permission. See [how to give permission](steering.md#sharing).")
-	WithZoneRemoved = OfSteering.add("with-zone-removed",
+	WithZoneRemoved = OfSteering.present("with-zone-removed",
 		"A `_steer` record uses another zone's sites or checks (`with=`), but that zone was removed.")
-	CheckOnTrial = OfSteering.add("check-on-trial",
+	CheckOnTrial = OfSteering.present("check-on-trial",
 		"You edited a health check, and no node passes it. geodns [keeps the old check for up to ten "+
 			"minutes](health.md#an-edited-check-is-on-trial).")
-	CheckTrialExpired = OfSteering.add("check-trial-expired",
+	CheckTrialExpired = OfSteering.present("check-trial-expired",
 		"You edited a health check at least ten minutes ago, and no node passes it. The edit is now in effect, so geodns "+
 			"treats the nodes as down.")
-	StatusFileUnmatched = OfSteering.add("status-file-unmatched",
+	StatusFileUnmatched = OfSteering.present("status-file-unmatched",
 		"A `type=file` health check reads node states from a file, with lines such as `web1 => down`. A node name or "+
 			"address in that file matches none of the check's nodes. Look for a typo in the file.")
-	CertificateExpiring = OfSteering.add("node-certificate-expiring", "A node's certificate expires soon.")
-	CertificateExpired  = OfSteering.add("node-certificate-expired", "A node's certificate has expired.")
-	TLSAMismatch        = OfSteering.add("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
-	ClientsHidden       = OfSteering.add("clients-hidden",
+	CertificateExpiring = OfSteering.present("node-certificate-expiring", "A node's certificate expires soon.")
+	CertificateExpired  = OfSteering.present("node-certificate-expired", "A node's certificate has expired.")
+	TLSAMismatch        = OfSteering.present("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
+	ClientsHidden       = OfSteering.remembered("clients-hidden",
 		"Nearly all queries for names that are steered by place come from a few private addresses. A proxy or a container's "+
-			"network probably [hides the clients' addresses](geo.md#when-all-clients-have-one-address).")
-	GeographyLoadFailed = OfSteering.add("geography-load-failed", "The configured geolocation data cannot be loaded.")
-	GeographyWarning    = OfSteering.add("geography-warning", "The geolocation data is in use, but is old or has flaws.")
+			"network probably [hides the clients' addresses](geo.md#when-all-clients-have-one-address).",
+		"Such queries stop or become a minority, or `geo.networks` or `proxy-allow` lists the addresses.")
+	GeographyLoadFailed = OfSteering.remembered("geography-load-failed", "The configured geolocation data cannot be loaded.",
+		"The data is loaded.")
+	GeographyWarning = OfSteering.present("geography-warning", "The geolocation data is in use, but is old or has flaws.")
 )
 
 // A primary and its secondaries.
 var (
-	NotNotified = OfPrimary.add("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
+	NotNotified = OfPrimary.present("name-servers-not-notified", "This primary sends no NOTIFY to some of a zone's name "+
 		"servers, so changes reach them late.")
-	DecisionsNotAllowed = OfPrimary.add("decisions-not-allowed",
+	DecisionsNotAllowed = OfPrimary.present("decisions-not-allowed",
 		"The secondaries' TSIG key is missing from `transfer.decisions` on this primary. You need the key there because a "+
 			"policy has [`lead=self`](fleet.md#failover-across-name-servers). That tag lets the secondaries move clients to "+
 			"another site while the primary is down. Without the key, the primary undoes the move when it returns.")
-	SecondaryAhead    = OfPrimary.add("secondary-ahead", "A secondary has a higher serial than this server.")
-	SecondaryDiffers  = OfPrimary.add("secondary-differs", "A secondary has the same serial as this server, but different records.")
-	SecondaryReplaced = OfPrimary.add("secondary-version-replaced",
-		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.")
-	ZoneDiverged = OfPrimary.add("zone-diverged",
+	SecondaryAhead    = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
+	SecondaryDiffers  = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but different records.")
+	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced",
+		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.",
+		"You run `geodns zone reload --force`, the zone is removed or becomes a secondary zone, or a day passes.")
+	ZoneDiverged = OfPrimary.remembered("zone-diverged",
 		"A secondary has a version of a zone that this primary does not know. For example, the primary's database file was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
-			"zone](replication.md#when-the-primary-returns-without-its-store).")
-	CatalogUpdateFailed = OfPrimary.add("catalog-update-failed", "The catalog zone that this server produces could not be updated.")
+			"zone](replication.md#when-the-primary-returns-without-its-store).",
+		"The zone gets a higher serial than the secondary's, or is removed or becomes a secondary zone.")
+	CatalogUpdateFailed = OfPrimary.remembered("catalog-update-failed", "The catalog zone that this server produces could not be updated.",
+		"A version of the catalog is published.")
 )
 
 // Secondary zones and consumed catalogs.
 var (
-	NotTransferred = OfSecondary.add("zone-not-transferred", "A zone has not been transferred yet.")
-	ZoneExpired    = OfSecondary.add("zone-expired",
+	NotTransferred = OfSecondary.present("zone-not-transferred", "A zone has not been transferred yet.")
+	ZoneExpired    = OfSecondary.present("zone-expired",
 		"This secondary could not refresh a zone in time, so queries for the zone get SERVFAIL.")
-	MoreZonesUnserved = OfSecondary.add("more-zones-unserved",
+	MoreZonesUnserved = OfSecondary.present("more-zones-unserved",
 		"Too many zones have expired or are waiting for their first transfer, so `geodns status` names only some of them. Run "+
 			"`geodns zone status` to list them all.")
-	RefreshFailed = OfSecondary.add("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
-	PrimaryLost   = OfSecondary.add("primary-lost",
+	RefreshFailed = OfSecondary.present("refresh-failed", "This secondary cannot refresh some zones from their primaries.")
+	PrimaryLost   = OfSecondary.present("primary-lost",
 		"This secondary has failed to refresh its zones for so long that it assumes the primary is down.")
-	CatalogApplyFailed    = OfSecondary.add("catalog-apply-failed", "geodns refused the newest version of a catalog zone.")
-	CatalogMembersRefused = OfSecondary.add("catalog-members-refused",
+	CatalogApplyFailed = OfSecondary.remembered("catalog-apply-failed", "geodns refused the newest version of a catalog zone.",
+		"A version of the catalog is accepted.")
+	CatalogMembersRefused = OfSecondary.present("catalog-members-refused",
 		"A catalog lists a zone such as `shop.example.org`, but this server already gets `example.org` from another source. "+
 			"geodns refuses `shop.example.org`, because that zone would override names in `example.org`.")
-	CatalogMembersShadowed = OfSecondary.add("catalog-members-shadowed",
+	CatalogMembersShadowed = OfSecondary.present("catalog-members-shadowed",
 		"A zone is listed in a catalog, but this server also has a zone file for it. geodns serves the zone from the file.")
 )
 
 // The messages between the name servers of a fleet.
 var (
-	FleetCannotListen = OfFleet.add("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.")
-	FleetWrongKey     = OfFleet.add("fleet-wrong-key",
+	FleetCannotListen = OfFleet.remembered("fleet-cannot-listen", "The address in `fleet.listen` cannot be opened.",
+		fleetEnd)
+	FleetWrongKey = OfFleet.remembered("fleet-wrong-key",
 		"This server cannot decrypt a message from another name server. Give both servers the same key file, usually "+
-			"`/etc/geodns/fleet.key`, and reload them.")
-	FleetFormatUnknown = OfFleet.add("fleet-format-unknown", "Another name server runs a geodns release whose messages this "+
-		"server cannot read.")
-	FleetDuplicateName     = OfFleet.add("fleet-duplicate-name", "Two servers have the same name.")
-	FleetRosterUnavailable = OfFleet.add("fleet-roster-unavailable",
+			"`/etc/geodns/fleet.key`, and reload them.",
+		fleetEnd)
+	FleetFormatUnknown = OfFleet.remembered("fleet-format-unknown", "Another name server runs a geodns release whose messages this "+
+		"server cannot read.",
+		fleetEnd)
+	FleetDuplicateName = OfFleet.remembered("fleet-duplicate-name", "Two servers have the same name.",
+		fleetEnd)
+	FleetRosterUnavailable = OfFleet.remembered("fleet-roster-unavailable",
 		"This server ignores another name server's health check results, because a TCP request to that server failed. Make "+
-			"sure that your firewall allows both TCP and UDP to the port in `fleet.listen`.")
-	FleetRosterFull = OfFleet.add("fleet-roster-full",
+			"sure that your firewall allows both TCP and UDP to the port in `fleet.listen`.",
+		fleetEnd)
+	FleetRosterFull = OfFleet.remembered("fleet-roster-full",
 		"The name servers probe [too many addresses](fleet.md#limits-of-the-fleet), so they share the results for only the first "+
-			"250,000.")
-	FleetFull          = OfFleet.add("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.")
-	FleetCapacityLocal = OfFleet.add("fleet-capacity-local",
+			"250,000.",
+		fleetEnd)
+	FleetFull = OfFleet.remembered("fleet-full", "The fleet already has 256 name servers, so geodns ignores further servers.",
+		fleetEnd)
+	FleetCapacityLocal = OfFleet.present("fleet-capacity-local",
 		"A site or node may get more clients than its `fleet-capacity=` allows. That tag limits the answers per second from "+
 			"all name servers together. This server cannot count the other servers' answers, because its geodns.yaml has no "+
 			"`fleet` section.")
-	FleetCapacityPartial = OfFleet.add("fleet-capacity-partial",
+	FleetCapacityPartial = OfFleet.present("fleet-capacity-partial",
 		"A site or node may get more clients than its `fleet-capacity=` allows. This server cannot reach some name servers, "+
 			"so it cannot count their answers.")
 )
 
 // The servers in fleet.servers. Metrics export each of these codes.
 var (
-	NoPrimary     = OfRole.add("no-primary", "The fleet has no primary, because `geodns promote` has not been run yet.")
-	PrimarySilent = OfRole.add("primary-silent",
+	NoPrimary     = OfRole.present("no-primary", "The fleet has no primary, because `geodns promote` has not been run yet.")
+	PrimarySilent = OfRole.present("primary-silent",
 		"The primary seems to be down. This server hears nothing from it, even through other servers.")
-	PrimaryCutOff  = OfRole.add("primary-unreachable", "Other servers hear from the primary, but this server does not.")
-	PrimaryWaiting = OfRole.add("primary-waiting",
+	PrimaryCutOff  = OfRole.present("primary-unreachable", "Other servers hear from the primary, but this server does not.")
+	PrimaryWaiting = OfRole.present("primary-waiting",
 		"This primary accepts no changes until the other servers confirm that it is still the primary.")
-	PrimaryDamaged = OfRole.add("primary-damaged", "A zone is missing from the primary's database file.")
-	Exported       = OfRole.add("versions-exported", "This server had zone changes that the primary lacks. This server saved them "+
-		"in a file.")
-	MemberExported = OfRole.add("member-exported", "Another server had zone changes that the primary lacks. That server saved them "+
-		"in a file.")
-	DrainsEnded = OfRole.add("drains-ended",
+	PrimaryDamaged = OfRole.remembered("primary-damaged", "A zone is missing from the primary's database file.",
+		"The zone is restored or removed, or another server becomes the primary.")
+	Exported = OfRole.remembered("versions-exported", "This server had zone changes that the primary lacks. This server saved them "+
+		"in a file.",
+		exportEnd)
+	MemberExported = OfRole.remembered("member-exported", "Another server had zone changes that the primary lacks. That server saved them "+
+		"in a file.",
+		exportEnd)
+	DrainsEnded = OfRole.remembered("drains-ended",
 		"You took sites or nodes out of service with `geodns drain`, but a change of primary cancelled the drains. To take "+
-			"the sites or nodes out of service again, repeat the command on the new primary.")
-	CheckoutDiffers = OfRole.add("checkout-differs", "This server's zone files differ from the primary's.")
-	FileHeld        = OfRole.add("zone-file-held",
+			"the sites or nodes out of service again, repeat the command on the new primary.",
+		"The drains are repeated, their time is up, or their sites or nodes are removed. Otherwise, after a day.")
+	CheckoutDiffers = OfRole.present("checkout-differs", "This server's zone files differ from the primary's.")
+	FileHeld        = OfRole.remembered("zone-file-held",
 		"This server became the primary, but its zone file differs from the old primary's file. This server [keeps serving "+
-			"the old primary's version](servers.md#files-and-updates) of the zone.")
-	HeldFileShrinks = OfRole.add("held-file-shrinks",
-		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.")
-	KeysNotCopied = OfRole.add("keys-not-copied",
+			"the old primary's version](servers.md#files-and-updates) of the zone.",
+		heldEnd)
+	HeldFileShrinks = OfRole.remembered("held-file-shrinks",
+		"This new primary has not loaded a zone file, because the file would remove more records than `shrink-limit` allows.",
+		heldEnd)
+	KeysNotCopied = OfRole.present("keys-not-copied",
 		"Private DNSSEC keys are missing on the primary, or on a server that has `signer: true` in `fleet.servers`.")
-	KeysLeft = OfRole.add("keys-left",
+	KeysLeft = OfRole.present("keys-left",
 		"This server has private DNSSEC keys that it should not have: its entry in `fleet.servers` lacks `signer: true`.")
-	CommitDiffers = OfRole.add("commit-differs", "Another server has checked out a different git commit than this primary.")
-	MemberDrifted = OfRole.add("member-drifted",
+	CommitDiffers = OfRole.present("commit-differs", "Another server has checked out a different git commit than this primary.")
+	MemberDrifted = OfRole.present("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
-	MemberPullFailed = OfRole.add("member-pull-failed", "`geodns pull` is failing on another server.")
+	MemberPullFailed = OfRole.remembered("member-pull-failed", "`geodns pull` is failing on another server.",
+		pullEnd)
 )
 
 // The servers with fleet.etcd. Metrics export each of these codes.
 var (
-	EtcdUnusable    = OfTakeover.add("etcd-unusable", "A server in `fleet.etcd.servers`, or a part of the built-in etcd, cannot be used.")
-	EtcdPrefixTaken = OfTakeover.add("etcd-prefix-taken",
+	EtcdUnusable    = OfTakeover.present("etcd-unusable", "A server in `fleet.etcd.servers`, or a part of the built-in etcd, cannot be used.")
+	EtcdPrefixTaken = OfTakeover.present("etcd-prefix-taken",
 		"Another fleet or program uses the etcd keys that begin with `fleet.etcd.prefix`.")
-	Unprotected = OfTakeover.add("unprotected",
+	Unprotected = OfTakeover.present("unprotected",
 		"Automatic takeover is not ready. If the primary fails now, you may be left without a primary, and unable to change "+
 			"zones.")
-	PrimaryAlone = OfTakeover.add("primary-alone",
+	PrimaryAlone = OfTakeover.present("primary-alone",
 		"No second server stores this primary's new dynamic updates, so losing the primary would lose them.")
-	ManyTakeovers  = OfTakeover.add("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.")
-	TakeoverConfig = OfTakeover.add("takeover-config-differs",
-		"This server has become the primary, and its configuration differs from the old primary's.")
-	UpdatesUnrecovered = OfTakeover.add("updates-unrecovered",
+	ManyTakeovers = OfTakeover.remembered("takeovers-frequent", "The primary was replaced automatically at least 3 times in the last hour.",
+		"Fewer than 3 takeovers are in the last hour.")
+	TakeoverConfig = OfTakeover.remembered("takeover-config-differs",
+		"This server has become the primary, and its configuration differs from the old primary's.",
+		"The two servers have the same configuration again, another server becomes the primary, or you run `geodns reload "+
+			"--force`.")
+	UpdatesUnrecovered = OfTakeover.remembered("updates-unrecovered",
 		"Acknowledged dynamic updates are lost. Only one server had stored them, and that server restarted with an empty or older "+
-			"database file.")
+			"database file.",
+		"You run `geodns reload --force` on each server that reports it. Only you can tell when the updates have been repeated.")
 )

@@ -1,5 +1,6 @@
 // Package problem defines the problems that geodns status reports, and the table of their codes. The metrics, the manual
-// and the inventory of a release are derived from that table. Owners compute their problems from their state, so none goes stale.
+// and the inventory of a release are derived from that table. A problem is a state, and ends with its cause. For one that
+// is remembered, the table says what ends it.
 package problem
 
 import (

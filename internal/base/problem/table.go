@@ -25,13 +25,21 @@ type Row struct {
 	Code    Code
 	Area    Area
 	Meaning string // a sentence in Markdown, for the manual
+	Ends    Ending // "" if the problem describes the present state
 }
+
+// Ending says in Markdown what ends a problem that is remembered. Only a real loss may wait for a person.
+type Ending string
 
 // table is filled by the declarations in codes.go, and never changes afterwards.
 var table []Row
 
-func (a Area) add(code Code, meaning string) Code {
-	table = append(table, Row{Code: code, Area: a, Meaning: meaning})
+// present adds the code of a problem that is found again and again, and so ends with its cause.
+func (a Area) present(code Code, meaning string) Code { return a.remembered(code, meaning, "") }
+
+// remembered adds the code of a problem that is stored, or raised by an event.
+func (a Area) remembered(code Code, meaning string, ends Ending) Code {
+	table = append(table, Row{Code: code, Area: a, Meaning: meaning, Ends: ends})
 	return code
 }
 
