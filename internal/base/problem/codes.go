@@ -216,7 +216,8 @@ var (
 		"A version of the catalog is accepted.")
 	CatalogMembersRefused = OfSecondary.present("catalog-members-refused",
 		"A catalog lists a zone such as `shop.example.org`, but this server already gets `example.org` from another source. "+
-			"geodns refuses `shop.example.org`, because that zone would override names in `example.org`.")
+			"geodns refuses `shop.example.org`, because that zone would override names in `example.org`. "+
+			"geodns also refuses a zone that would overwrite the dynamic updates of a removed local zone.")
 	CatalogMembersShadowed = OfSecondary.present("catalog-members-shadowed",
 		"A zone is listed in a catalog, but this server also has a zone file for it. geodns serves the zone from the file.")
 )
