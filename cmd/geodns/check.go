@@ -57,7 +57,7 @@ invalid.`,
 	flags.StringSliceVar(&f.ignore, "ignore", nil, "ignore warnings from these comma-separated `RULES`; see --rules")
 	flags.BoolVar(&f.warnings, "warnings", true, "show warnings as well as errors")
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
-	flags.BoolVarP(&f.quiet, "quiet", "q", false, "omit the summary line for each zone")
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "omit the summary line for each zone, and the list of skipped files")
 	flags.BoolVar(&f.rules, "rules", false, "list the rules that zones are checked against, and exit")
 	flags.StringVar(&f.zoneFiles, "zone-files", "suffix",
 		"files to check in a DIRECTORY: 'suffix' selects *.zone; 'detect' also selects names like db.example.org")
@@ -97,7 +97,9 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	if f.output == "json" {
 		err = printJSON(out, &report)
 	} else {
-		printSkipped(cmd.ErrOrStderr(), report.Skipped)
+		if !f.quiet { // whatever may hide a zone is also a gap
+			printSkipped(cmd.ErrOrStderr(), report.Skipped)
+		}
 		printGaps(cmd.ErrOrStderr(), report.Gaps)
 		if !f.quiet {
 			printNotes(cmd.ErrOrStderr(), report.Notes)

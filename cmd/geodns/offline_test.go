@@ -54,6 +54,13 @@ www._steer TXT "v=steer1; policy=failover; order=a,b"
 			}
 		}
 	}
+	// A hook or pipeline has asked for the secrets to be skipped, and needs no reminder at each commit.
+	for _, args := range [][]string{{"check", "-q", "--config", config}, {"diff", config, config}} {
+		var out strings.Builder
+		if code := run(append(args, "--no-secrets"), &out, &out); code != exitOK || strings.Contains(out.String(), "skipped") {
+			t.Errorf("%s: got exit code %d, want 0 and no line about secrets\n%s", args[0], code, &out)
+		}
+	}
 	write("geodns.yaml", production+"geo: {networks: absent.csv}\n")
 	write("b.secret", "not base64")
 	if code, out := geodns("check --no-secrets"); code != exitConfig || !strings.Contains(out, "geo.networks") || !strings.Contains(out, "not valid base64") {

@@ -126,7 +126,7 @@ func openVersion(cmd *cobra.Command, s offline.Source, arg, within string) (*off
 	if err != nil {
 		return nil, err
 	}
-	for _, text := range v.Skipped() {
+	for _, text := range v.Uncopied() { // a skipped secret changes no answer, so it is not listed
 		notef(cmd.ErrOrStderr(), "%s\n", v.Display(text))
 	}
 	return v, nil

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
@@ -123,6 +124,14 @@ func (v *Version) configureRevision(s Source, arg, within string) (cfg *config.C
 	}
 	cfg.Skipped = append(cfg.Skipped, c.skipped...)
 	return cfg, append(gaps, c.gapsFor(cfg)...), nil
+}
+
+// Uncopied lists the links and submodules of a revision that were left out.
+func (v *Version) Uncopied() []string {
+	if v.checkout == nil {
+		return nil
+	}
+	return lists.Map(v.checkout.skipped, config.Error.Error)
 }
 
 // settings returns the configuration that a path stands for, and adds what it has to guess to gaps.
