@@ -125,7 +125,8 @@ func TestDomains(t *testing.T) {
 	run("geodns status"+ns1+` -o json | grep -A1 '"signer":' | grep -c '"heard": true'`, "2")
 	run("geodns promote"+ns1, "...")
 	run("geodns status"+ns2+` -o json | grep -c -m1 '"primary": "ns1"'`, "1")
-	const note = " | grep -c 'only the primary, ns1, judges'"
+	const note, unread = " | grep -c 'only the primary, ns1, judges'", " 2>&1 | grep -c 'zone files were not read'"
+	run("rm -f ../ns2/.git/geodns-reloaded; geodns pull"+ns2+unread+"; geodns reload"+ns2+unread, "0\n1")
 	run("geodns pull --strict"+ns2+note+"; geodns pull --strict -o json"+ns2+note+"; geodns pull --strict"+ns1+note, "1\n1\n0")
 
 	var steps []string

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -187,6 +188,8 @@ type Reload struct {
 	Restart []string `json:"restart"`
 	// Forced is set by --force, which also accepts changes that are not counted here, such as a refused catalog.
 	Forced bool `json:"forced,omitempty"`
+	// Primary names the server that loads the zone files, if that is another member of fleet.servers.
+	Primary string `json:"primary,omitempty"`
 }
 
 // OK reports whether the reload succeeded and all zone files are valid.
@@ -195,6 +198,17 @@ func (r *Reload) OK() bool { return r.Error == "" && r.BrokenAll == 0 }
 // RestartWarning names the keys that require a restart.
 func (r *Reload) RestartWarning() string {
 	return "restart required for: " + strings.Join(r.Restart, ", ")
+}
+
+// SecondaryWarning tells a person who has edited a zone file on a secondary why the edit has no effect.
+func (r *Reload) SecondaryWarning() string {
+	return "zone files were not read: only the primary, " + r.Primary + ", loads them"
+}
+
+// CheckoutWarnings returns the warnings for a reload that follows a checkout. The primary gets the same commit by
+// itself, so SecondaryWarning is left out.
+func (r *Reload) CheckoutWarnings() []string {
+	return slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return text == r.SecondaryWarning() })
 }
 
 // options is the body of a reload request.

@@ -219,14 +219,15 @@ func (ld *Loader) Held() (list []control.HeldFile) {
 	return list
 }
 
-// unloadedWarnings tells a reload which files it has not loaded.
-func (ld *Loader) unloadedWarnings() (list []string) {
+// unloadedWarnings tells a reload which files it has not loaded. On a secondary, it also sets r.Primary.
+func (ld *Loader) unloadedWarnings(r *control.Reload) (list []string) {
 	switch s, self := ld.Settings.Role(), ld.Settings.Start.Fleet.Self; {
 	case s.Phase.Writes():
 	case s.Term == 0 || s.Primary == self:
 		return []string{"zone files were not read, because this server is not accepting changes as the primary; see geodns status"}
 	default:
-		return []string{"zone files were not read: only the primary, " + s.Primary + ", loads them"}
+		r.Primary = s.Primary
+		return []string{r.SecondaryWarning()}
 	}
 	for _, f := range ld.Held() {
 		apex := []byte(zonefile.Apex(f.Zone))

@@ -222,7 +222,7 @@ func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, er
 		r.Warnings = append(r.Warnings, p.String())
 	}
 	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
-	r.Warnings = append(r.Warnings, ld.unloadedWarnings()...)
+	r.Warnings = append(r.Warnings, ld.unloadedWarnings(r)...)
 	if force && err == nil {
 		ld.primary.Catalog.Produce(true)
 		r.Warnings = append(r.Warnings, ld.secondary.Force()...)

@@ -165,7 +165,7 @@ func (j *Job) activate(ctx context.Context, cfg *config.Config, reload bool) err
 		return errors.New("the reload failed: " + res.Error)
 	}
 	j.note("Reloaded the server.")
-	for _, text := range res.Warnings {
+	for _, text := range res.CheckoutWarnings() {
 		if len(res.Restart) == 0 || text != res.RestartWarning() { // that one follows, with its remedy
 			j.note("Warning: " + text)
 		}

@@ -80,7 +80,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 		j.Note("configuration changed: " + strings.Join(res.Keys, ", "))
 	}
 	j.reloaded = true
-	j.warnings = res.Warnings
+	j.warnings = res.CheckoutWarnings()
 	return atomicfile.Replace(record, nil, atomicfile.Bytes([]byte(inputs)))
 }
 
