@@ -158,7 +158,7 @@ var roleCases = []remedy{
 		}
 		ns2.sh("rm -r " + ns2.reports().find(`delete their files in ([^\s,]+)`) + "/*")
 	}},
-	{code: problem.CommitDiffers, play: func(l *lab) {
+	{code: problem.CommitDiffers, delay: 2 * time.Minute, play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		push := l.checkOut(ns1, ns2, ns3)
 		l.begin()

@@ -286,7 +286,7 @@ var (
 		"Private DNSSEC keys are missing on the primary, or on a server that has `signer: true` in `fleet.servers`.")
 	KeysLeft = OfRole.present("keys-left",
 		"This server has private DNSSEC keys that it should not have: its entry in `fleet.servers` lacks `signer: true`.")
-	CommitDiffers = OfRole.present("commit-differs", "Another server has checked out a different git commit than this primary.")
+	CommitDiffers = OfRole.present("commit-differs", "For two minutes, another server has had a different git commit than this primary.")
 	MemberDrifted = OfRole.present("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
 	MemberPullFailed = OfRole.remembered("member-pull-failed", "`geodns pull` is failing on another server.",

@@ -266,13 +266,14 @@ func TestPrimaryNoticesAnotherCommit(t *testing.T) {
 		ns2        control.Standby
 		want       string
 	}{
-		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, string(problem.CommitDiffers)},
-		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers}, string(problem.CommitDiffers)},
+		{"its timer fired first", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 70}, ""},
+		{"other zones", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 120}, string(problem.CommitDiffers)},
+		{"other settings", "ns1", control.Standby{Commit: "b", Config: control.MatchDiffers, DriftSeconds: 120}, string(problem.CommitDiffers)},
 		{"a commit without effect", "ns1", control.Standby{Commit: "b"}, ""},
-		{"the same commit", "ns1", control.Standby{Commit: "a", Checkout: control.MatchDiffers}, ""},
-		{"no git", "ns1", control.Standby{Checkout: control.MatchDiffers}, ""},
-		{"on a secondary", "ns3", control.Standby{Commit: "b", Checkout: control.MatchDiffers}, ""},
-		{"a known cause", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, PullFailure: "x"}, string(problem.MemberPullFailed)},
+		{"the same commit", "ns1", control.Standby{Commit: "a", Checkout: control.MatchDiffers, DriftSeconds: 120}, ""},
+		{"no git", "ns1", control.Standby{Checkout: control.MatchDiffers, DriftSeconds: 120}, ""},
+		{"on a secondary", "ns3", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 120}, ""},
+		{"a known cause", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 120, PullFailure: "x"}, string(problem.MemberPullFailed)},
 		{"ten minutes later", "ns1", control.Standby{Commit: "b", Checkout: control.MatchDiffers, DriftSeconds: 600}, string(problem.MemberDrifted)},
 	} {
 		servers := []control.RoleServer{{Name: "ns1", Standby: control.Standby{Commit: "a"}}, {Name: "ns2", Standby: c.ns2}}

@@ -11,8 +11,12 @@ import (
 	"geodns/internal/control"
 )
 
-// warnAfter leaves time for a change to reach all servers.
-const warnAfter = 10 * time.Minute
+const (
+	// warnAfter leaves time for a change to reach all servers.
+	warnAfter = 10 * time.Minute
+	// pulledWithin is how long the servers' timers need to bring a commit: a minute's pause, and the pull itself.
+	pulledWithin = 2 * time.Minute
+)
 
 // Describe adds to each server of r whether it could take over.
 func (t *Tracker) Describe(r *control.Role) {
@@ -58,7 +62,7 @@ func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why 
 }
 
 // Problems lists the members that have differed for long, and the others whose pull job fails. The primary lists
-// those with another commit at once, because it may be the one that is behind. r has passed Describe.
+// those with another commit sooner, because it may be the one that is behind. r has passed Describe.
 func Problems(r *control.Role) (list []problem.Problem) {
 	primary := control.RoleServer{Name: r.Primary}
 	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Primary }); i >= 0 {
@@ -75,9 +79,9 @@ func Problems(r *control.Role) (list []problem.Problem) {
 				Code: problem.MemberDrifted, Remedy: remedy(s, &primary),
 				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
 			})
-		} else if r.Self == r.Primary && otherCommit && s.Drift() != nil {
+		} else if r.Self == r.Primary && otherCommit && drift >= pulledWithin {
 			list = append(list, problem.Problem{
-				Code: problem.CommitDiffers, Remedy: "if this persists, run geodns pull here and on " + s.Name,
+				Code: problem.CommitDiffers, Remedy: "run geodns pull here and on " + s.Name,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}
