@@ -205,12 +205,41 @@ func (p *Probes) anchors(cfg *config.Config) (list []monitor.Anchor) {
 	return list
 }
 
-// WarnUnusedSite warns if no zone uses this server's site.
+// WarnUnusedSite warns if no zone uses this server's site. In a fleet, a site without nodes is normal, because it
+// breaks ties. There it is a mistake only if the server's address belongs to another site.
 func (p *Probes) WarnUnusedSite() {
-	if cfg := p.uses.Settings.Config(); cfg.Site != "" && len(cfg.Anchors) > 0 && !p.SiteDeclared() {
-		p.uses.Log.Warn("no steered name uses the site configured for this server: treating all nodes as remote", "event", "site-unused",
-			"site", cfg.Site, "remedy", "correct \"site\" in the configuration, or add a "+cfg.Site+"._site record to a zone")
+	cfg := p.uses.Settings.Config()
+	if cfg.Site == "" || len(cfg.Anchors) == 0 || p.SiteDeclared() {
+		return
 	}
+	remedy := `correct "site" in the configuration, or add a ` + cfg.Site + "._site record to a zone"
+	if cfg.Fleet.Enabled() {
+		actual := p.siteAt(cfg.Fleet.Address().Addr())
+		if actual == "" || strings.EqualFold(actual, cfg.Site) {
+			return
+		}
+		remedy = `set this server's "site" to ` + actual + ", whose networks include its address"
+	}
+	p.uses.Log.Warn("no steered name uses the site configured for this server: treating all nodes as remote", "event", "site-unused",
+		"site", cfg.Site, "remedy", remedy)
+}
+
+// siteAt returns the label of the site with the narrowest network that includes an address, or "".
+func (p *Probes) siteAt(a netip.Addr) (label string) {
+	longest := -1
+	for s := range p.uses.World.Load().Zones.Each {
+		if s.Steering == nil {
+			continue
+		}
+		for _, site := range s.Steering.Sites {
+			for _, n := range site.Nets {
+				if n.Contains(a) && n.Bits() > longest {
+					label, longest = site.Name, n.Bits()
+				}
+			}
+		}
+	}
+	return label
 }
 
 // Cited maps each entry in the "checks" section to the addresses that are probed with it.
