@@ -182,3 +182,30 @@ func TestResumedRollOverExpectsTheNewDS(t *testing.T) {
 		}
 	})
 }
+
+// Regression: after a takeover, a secure zone was shown as publishing until the lost server returned.
+func TestSecureZoneStaysSecureAfterTakeover(t *testing.T) {
+	t.Parallel()
+	for _, before := range []control.KeyPhase{control.KeysSecure, control.KeysPublishing} {
+		simulate(t, func(t *testing.T, n *internet) {
+			first := n.newMachine(on)
+			first.start()
+			n.reach(before)
+			n.pass(10 * time.Minute)
+			keys := must(first.CopyOf(example))
+			first.stop()
+
+			m := n.newMachine(asSecondary)
+			m.start()
+			m.copy(n.secondary)
+			must(0, m.StoreCopies([]Copy{keys}, true))
+			n.locked(func() { n.silent[secondaryAddr] = true })
+			m.text = on
+			m.restart()
+			n.pass(day)
+			if s := m.status(example); s.State != before {
+				t.Errorf("after a takeover with a silent name server, the status is %+v, want the state %s", s, before)
+			}
+		})
+	}
+}

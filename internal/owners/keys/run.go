@@ -125,6 +125,7 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	case len(faults) > 0 && s.Phase == control.KeysPublishing && !s.HasDS:
 		o.servers = verdict{is: no, why: faults[0]} // a DS would make resolvers reject that child
 	default:
+		o.published = true
 		o.servers = k.observer.servers(ctx, z, k.neededSerial(e, s, value, z))
 	}
 }

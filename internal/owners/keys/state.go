@@ -105,7 +105,9 @@ type observation struct {
 	ttl     time.Duration // the zone's greatest TTL
 	// servers tells whether all name servers answer what the state prescribes.
 	servers verdict
-	parent  delegation
+	// published is set if this server does.
+	published bool
+	parent    delegation
 }
 
 // delegation is what is known of the zone's DS records.
@@ -338,20 +340,22 @@ func (s state) step(o *observation) state {
 		s.Waited = 0
 	}
 	switch {
-	case is != yes:
-		return s
-	case s.Waited >= s.wait():
+	case is == yes && s.Waited >= s.wait():
 		return s.advance(o)
-	case s.Phase == control.KeysPublishing && !s.has(old) && s.namedEverywhere(&o.parent):
+	case s.Phase == control.KeysPublishing && !s.has(old) && s.validated(o, is):
 		// This wait only holds back the DS, which the parent already has.
 		return s.enter(control.KeysSecure, o.now, nil)
 	}
 	return s
 }
 
-// namedEverywhere reports whether all servers of the parent have a DS for the keys of s.
-func (s *state) namedEverywhere(p *delegation) bool {
-	return s.matches(p.ds, key.signsKeys) > 0 && p.others.is == yes
+// validated reports whether the parent has a DS for the keys of s, and no server is known to lack them or the DS. is is
+// the phase's condition. A silent server does not count, as in the phase secure: after a takeover there usually is one.
+func (s *state) validated(o *observation, is answer) bool {
+	p := &o.parent
+	onlySilence := o.published && o.servers.is == unknown && s.Doubt == ""
+	parentAgrees := p.others.is == yes || (p.others.is == unknown && onlySilence)
+	return s.matches(p.ds, key.signsKeys) > 0 && parentAgrees && (is == yes || onlySilence)
 }
 
 // note records the TTLs and the parent's DS.
