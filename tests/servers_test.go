@@ -51,6 +51,7 @@ func TestServers(t *testing.T) {
 	run("geodns status"+ns1+" | grep -o '3 of 3 servers heard, 3 sites'", "3 of 3 servers heard, 3 sites")
 	run("geodns status"+ns1+" | grep -v '^ \\|^!' | grep 'primary\\|catalog\\|degraded\\.'",
 		"There is no primary yet. This fleet waits for geodns promote.\nprimary none yet (term 0)")
+	run("geodns status"+ns1+" | grep -o 'catalog\\|has not received.*'", "has not received the fleet's zones, because there is no primary yet")
 	// Reports of the role travel apart from those of the fleet, and promote names each server whose report is missing.
 	run("geodns status"+ns1+` -o json | grep -A1 '"signer":' | grep -c '"heard": true'`, "3")
 	run("geodns promote"+ns1, "ns1 is the primary now (term 1)")

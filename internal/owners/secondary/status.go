@@ -20,7 +20,7 @@ import (
 // refused, and skipped catalog members.
 func (sec *Secondary) Problems(now time.Time) []problem.Problem {
 	states := sec.states(func(s *refresh.State) bool { return copyState(s) != control.StateServing || s.LastError != "" })
-	return slices.Concat(unserved(states), sec.catalogProblems(), sec.unrefreshed(states, now, true), sec.unrefreshed(states, now, false))
+	return slices.Concat(sec.unserved(states), sec.catalogProblems(), sec.unrefreshed(states, now, true), sec.unrefreshed(states, now, false))
 }
 
 // states returns the states that want selects. A former primary of fleet.servers serves its own version
@@ -47,7 +47,7 @@ func (sec *Secondary) Count() (zones int) {
 }
 
 // unserved describes the first zones that can't be served, and counts the others.
-func unserved(states []refresh.State) (list []problem.Problem) {
+func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) {
 	more := 0
 	for _, s := range states {
 		if copyState(&s) == control.StateServing {
@@ -58,6 +58,10 @@ func unserved(states []refresh.State) (list []problem.Problem) {
 			continue
 		}
 		name := wire.NameString(s.Apex)
+		if !s.Expired && sec.Settings.Config().Fleet.IsInternal(name) {
+			list = append(list, sec.awaitedZones(name, s.LastError))
+			continue
+		}
 		code, text := problem.ZoneExpired, "has expired: no successful refresh since "
 		switch {
 		case !s.Expired:
@@ -81,6 +85,21 @@ func unserved(states []refresh.State) (list []problem.Problem) {
 		})
 	}
 	return list
+}
+
+// awaitedZones describes a new member that lacks the members' catalog. It does not name that zone, which no user has made.
+func (sec *Secondary) awaitedZones(catalog, failure string) problem.Problem {
+	p := problem.Problem{Code: problem.NotTransferred, Zone: catalog, Text: "this server has not received the fleet's zones", Unready: true}
+	switch {
+	case sec.Settings.Role().Term == 0:
+		p.Text += ", because there is no primary yet" // that problem has the remedy
+	case failure == "":
+		p.Text += " yet"
+	default:
+		p.Text += " yet: " + failure
+		p.Remedy = "repair that; the server keeps trying"
+	}
+	return p
 }
 
 func (sec *Secondary) catalogProblems() (list []problem.Problem) {
