@@ -208,7 +208,7 @@ func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain b
 	for _, d := range res.Drains {
 		extent := d.For()
 		if !undrain {
-			extent += spanText(&d, now)
+			extent += spanText(&d, now, time.Local)
 		}
 		w.printf("%s: %s%s\n", drainSubject(&d, res.Places), verb, extent)
 	}
@@ -216,7 +216,7 @@ func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain b
 		w.printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
 	}
 	for i := range res.Others {
-		w.printf("note: %s\n", drainLine(&res.Others[i], now))
+		w.printf("note: %s\n", drainLine(&res.Others[i], now, time.Local))
 	}
 	if !undrain && len(res.Drains) > 0 && res.Drains[0].Until.IsZero() {
 		fmt.Fprintln(stderr, "warning: the drain has no end time: cancel it with geodns undrain")
@@ -240,34 +240,32 @@ func drainSubject(d *control.Drain, places []control.Place) string {
 	return d.Name + plain.Aside(strings.Join(of, ", "))
 }
 
-// spanText formats a drain's start and end.
-func spanText(d *control.Drain, now time.Time) (text string) {
+// spanText formats a drain's start and end. zone is as for timeIn.
+func spanText(d *control.Drain, now time.Time, zone *time.Location) (text string) {
 	if d.From.After(now) {
-		zone := d.From.Local().Format(" MST") // always, so that a mistaken --at is noticed
-		text = " from " + strings.TrimSuffix(localTime(d.From, now), zone) + zone + remaining(d.From, now)
+		name := d.From.In(zone).Format(" MST") // always, so that a mistaken --at is noticed
+		text = " from " + strings.TrimSuffix(timeIn(zone, d.From, now), name) + name + remaining(d.From, now)
 	}
 	if d.Until.IsZero() {
 		return text + " until geodns undrain"
 	}
-	return text + " until " + clockText(d.Until, now)
+	return text + " until " + timeIn(zone, d.Until, now) + remaining(d.Until, now)
 }
-
-// clockText formats t with the time remaining.
-func clockText(t, now time.Time) string { return localTime(t, now) + remaining(t, now) }
 
 func remaining(t, now time.Time) string { return " (in " + plain.Age(t.Sub(now)+time.Second/2) + ")" }
 
-// localTime formats t as local time, as --at reads it, with the date unless it is today. All other times are in
-// UTC, so it names any other time zone.
-func localTime(t, now time.Time) string {
-	local, form := t.Local(), time.DateTime
-	if local.Format(time.DateOnly) == now.Local().Format(time.DateOnly) {
+// timeIn formats t, with the date unless it is today. The status uses time.UTC throughout, and a command's reply uses
+// time.Local, as --at does. The zone is named unless it is the local one and equals UTC.
+func timeIn(zone *time.Location, t, now time.Time) string {
+	t = t.In(zone)
+	form := time.DateTime
+	if t.Format(time.DateOnly) == now.In(zone).Format(time.DateOnly) {
 		form = time.TimeOnly
 	}
-	if _, offset := local.Zone(); offset != 0 {
+	if _, offset := t.Zone(); offset != 0 || zone != time.Local {
 		form += " MST"
 	}
-	return local.Format(form)
+	return t.Format(form)
 }
 
 func changeText(w *printer, c *control.NameChange) {

@@ -296,19 +296,16 @@ func nodesAt(now time.Time) control.Nodes {
 	}
 }
 
+// The times are in UTC, as in the incidents above them.
 func TestNodesText(t *testing.T) {
-	now := time.Date(2026, 11, 20, 12, 0, 0, 0, time.Local)
+	now := time.Date(2026, 11, 20, 12, 0, 0, 0, time.FixedZone("JST", 9*3600))
 	n := nodesAt(now)
 	var out bytes.Buffer
 	w := &printer{w: &out}
 	nodesText(w, &n, now)
-	zone := ""
-	if _, offset := now.Zone(); offset != 0 {
-		zone = now.Format(" MST")
-	}
 	want := `
 targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped
-! lon of s. will be drained from 13:00:00 ` + now.Format("MST") + ` (in 1h0m) until 15:00:00` + zone + ` (in 3h0m): why?
+! lon of s. will be drained from 04:00:00 UTC (in 1h0m) until 06:00:00 UTC (in 3h0m): why?
 ! web1 is drained by command until geodns undrain
 ! the drains will be lost on restart: no store
 

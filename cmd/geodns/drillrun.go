@@ -126,7 +126,8 @@ func (v *drillView) line(text json.RawMessage) error {
 	case e.Begun != nil && !v.json:
 		v.progress("")
 		notef(v.out, "simulating an outage of %s from %s until %s; %s will fail; press Ctrl-C to stop\n", e.Begun.Site,
-			localTime(e.Begun.Since, e.Begun.Since), localTime(e.Begun.Until, e.Begun.Since), plain.Count(v.plan.Targets, "target"))
+			timeIn(time.Local, e.Begun.Since, e.Begun.Since), timeIn(time.Local, e.Begun.Until, e.Begun.Since),
+			plain.Count(v.plan.Targets, "target"))
 	case e.Tick != nil && !v.json:
 		v.progress(tickText(e.Tick))
 	case e.Report != nil:

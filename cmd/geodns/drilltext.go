@@ -301,5 +301,5 @@ func drillStateText(s *control.DrillState, now time.Time) string {
 		return "drill finished: waiting for the nodes at " + s.Site + " to recover"
 	}
 	return "drill in progress: simulating an outage of " + s.Site + " until " +
-		clockText(s.Until, now) + "; run geodns drill stop to end it early"
+		timeIn(time.UTC, s.Until, now) + remaining(s.Until, now) + "; run geodns drill stop to end it early"
 }

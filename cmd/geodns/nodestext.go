@@ -28,7 +28,7 @@ func nodesText(w *printer, n *control.Nodes, now time.Time) {
 		if d.Unmatched {
 			code = red
 		}
-		w.remark(code, drainLine(&d, now))
+		w.remark(code, drainLine(&d, now, time.UTC))
 	}
 	if len(n.Drains) > 0 && n.Unstored != "" {
 		w.remark(yellow, "the drains will be lost on restart: "+n.Unstored)
@@ -62,7 +62,7 @@ func countsText(c *control.Counts) string {
 	return text
 }
 
-func drainLine(d *control.Drain, now time.Time) string {
+func drainLine(d *control.Drain, now time.Time, zone *time.Location) string {
 	text := d.Name
 	if d.Zone != "" {
 		text += " of " + d.Zone
@@ -72,7 +72,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 		return text + " is not used by " + d.Owner +
 			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"
 	case d.Unmatched:
-		return text + " is not in any zone that is served, so its drain" + spanText(d, now) +
+		return text + " is not in any zone that is served, so its drain" + spanText(d, now, zone) +
 			" has no effect here: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
 		text += " is drained by the primary"
@@ -86,7 +86,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 	if d.Token != "" {
 		text += " with token " + d.Token
 	}
-	text += d.For() + spanText(d, now)
+	text += d.For() + spanText(d, now, zone)
 	if d.Isolated {
 		text += " (on this server only, while it is isolated)"
 	}
