@@ -151,7 +151,7 @@ type SiteVote struct {
 	Down []string `json:"down,omitempty"`
 }
 
-// String returns a phrase such as "up by vote: nyc, tyo up; lon (here) down, timeout".
+// String returns a phrase such as "up by vote: nyc and tyo say up; lon (here) says down, timeout".
 func (v Vote) String() string {
 	groups := map[string][]string{}
 	for _, s := range v.Sites {
@@ -167,7 +167,7 @@ func (v Vote) String() string {
 	var parts []string
 	for _, verdict := range []string{"up", "down", "unknown"} {
 		if sites := groups[verdict]; sites != nil {
-			text := plain.List(sites, 10) + " " + strings.Replace(verdict, "unknown", "undecided", 1)
+			text := sitesSay(sites, verdict)
 			if verdict == "down" && v.Own == "down" && v.Reason != "" {
 				text += ", " + v.Reason
 			}
@@ -179,4 +179,20 @@ func (v Vote) String() string {
 		how = " by this server's own verdict, without a majority: "
 	}
 	return v.Verdict + how + strings.Join(parts, "; ")
+}
+
+// sitesSay returns a phrase such as "nyc and tyo say down". Without the verb, it would read as if the last site were down.
+func sitesSay(sites []string, verdict string) string {
+	const maxSites = 10
+	singular, plural := "says "+verdict, "say "+verdict
+	if verdict == "unknown" {
+		singular, plural = "is undecided", "are undecided"
+	}
+	switch {
+	case len(sites) == 1:
+		return sites[0] + " " + singular
+	case len(sites) > maxSites:
+		return plain.List(sites, maxSites) + " " + plural
+	}
+	return plain.Join(sites, "and") + " " + plural
 }

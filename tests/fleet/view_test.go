@@ -31,7 +31,7 @@ func TestOneView(t *testing.T) {
 	w.firewall(w.blind(1, 0))
 	w.must(primary.run("drain", "s2"))
 
-	const vote = `up by vote: s0, s2 up; s1 \(here\) down, timeout`
+	const vote = `up by vote: s0 and s2 say up; s1 \(here\) says down, timeout`
 	secondary.awaitOutput("status", `3 of 3 servers heard, 3 sites`, `\nns0 +s0 .* 1 +same .* ok\n`, `\nns2 +s2 .* 2 +differ .* ok\n`,
 		`ns2 differs in extra.example: 7 there, not served here`, `disagree about `+w.node(0), `\n`+w.node(0)+` +web +\S+ +`+vote,
 		`up for \S+ by the fleet's vote; down from here`, `switch it off\? +Yes`)

@@ -42,11 +42,12 @@ func TestFleetOf(t *testing.T) {
 func TestVoteText(t *testing.T) {
 	states := map[byte]health.State{'+': health.Up, '-': health.Down, '?': health.Unknown}
 	for peers, want := range map[string]string{
-		"+nyc +tyo":            "up by vote: nyc, tyo up; lon (here) down, timeout",
-		"-nyc":                 "down by vote: lon (here), nyc down, timeout",
-		"+nyc ?tyo":            "down by this server's own verdict, without a majority: nyc up; lon (here) down, timeout; tyo undecided",
-		"+lon +nyc":            "up by vote: nyc up; lon (here) (a up, me down) undecided",
-		"+nyc +nyc -nyc +\x1b": "up by vote: ?, nyc (a, b up, c down) up; lon (here) down, timeout",
+		"+nyc +tyo":            "up by vote: nyc and tyo say up; lon (here) says down, timeout",
+		"-nyc":                 "down by vote: lon (here) and nyc say down, timeout",
+		"-nyc -tyo":            "down by vote: lon (here), nyc and tyo say down, timeout",
+		"+nyc ?tyo":            "down by this server's own verdict, without a majority: nyc says up; lon (here) says down, timeout; tyo is undecided",
+		"+lon +nyc":            "up by vote: nyc says up; lon (here) (a up, me down) is undecided",
+		"+nyc +nyc -nyc +\x1b": "up by vote: ? and nyc (a, b up, c down) say up; lon (here) says down, timeout",
 	} {
 		var ballots []fleet.Ballot
 		for i, word := range strings.Fields(peers) {
