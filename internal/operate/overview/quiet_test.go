@@ -37,6 +37,7 @@ type siteState struct {
 	down      string // a prefix of the failed addresses
 	drained   string // a site
 	servers   string // as for roleOf
+	stopped   []control.FleetStop
 	problems  []problem.Problem
 	copy      control.TransferStatus // of a zone from an outside primary
 	downSince time.Time
@@ -80,6 +81,7 @@ func (w *workplace) after(pause time.Duration, change func(*siteState)) {
 
 	in.Status, in.Peers = &control.Status{Problems: s.problems}, control.Peers{}
 	member("ns1", s.servers)(in)
+	in.Status.Fleet.Stopped = s.stopped
 	in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{&s.copy} }
 	in.Target = func(uint32) control.Target {
 		return control.Target{Verdict: "down", Since: s.downSince, Reason: "connection refused"}
@@ -114,7 +116,15 @@ func drainSite(label string) func(*siteState) {
 	return func(s *siteState) { s.drained, s.drainFrom = label, time.Now() }
 }
 
-func hear(servers string) func(*siteState) { return func(s *siteState) { s.servers = servers } }
+func hear(servers string) func(*siteState) {
+	return func(s *siteState) { s.servers, s.stopped = servers, nil }
+}
+
+// shutDown stops ns3 cleanly.
+func shutDown(s *siteState) {
+	s.servers = "KKk"
+	s.stopped = []control.FleetStop{{Name: "ns3", At: time.Now(), QuietUntil: time.Now().Add(10 * time.Minute)}}
+}
 
 func failPull(s *siteState) {
 	s.problems = []problem.Problem{{Code: problem.PullFailed, Text: "cannot fetch", Since: time.Now()}}
@@ -163,6 +173,10 @@ func TestOrdinaryDayIsQuiet(t *testing.T) {
 		{"a restart of a name server", func(w *workplace) {
 			w.after(0, hear("KKk"))
 			w.after(20*time.Second, hear("KKK"))
+		}},
+		{"a reboot of a name server", func(w *workplace) {
+			w.after(0, shutDown)
+			w.after(8*time.Minute, hear("KKK"))
 		}},
 		{"a reboot of an outside primary", func(w *workplace) {
 			w.after(0, failRefresh(week))
@@ -214,6 +228,10 @@ func TestLastingFaultsAreNotified(t *testing.T) {
 			time.Sleep(time.Minute)
 			w.expect("after "+c.within.String(), "WARNING (geodns on ns1): "+c.want, "ENDED")
 		}
+		w.after(0, shutDown)
+		w.after(12*time.Minute, hear("KKK"))
+		time.Sleep(time.Minute)
+		w.expect("after a reboot that did not end in time", "ns3 is silent", "ENDED")
 		w.after(0, drainSite("nyc"))
 		w.after(10*time.Minute, hear("KkK"))
 		w.after(time.Minute, drainSite(""))
