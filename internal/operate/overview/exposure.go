@@ -65,10 +65,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	for _, n := range names {
 		zones[n.zone] = true
 	}
-	if s.offers == nil {
-		s.offers, s.knownSince = s.Meter.Ledger.Offers()
-		s.lagged = laggedNames(s.offers, s.Now)
-	}
+	s.readOffers()
 	for _, o := range s.offers {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.
@@ -104,6 +101,13 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	}
 	e.zones = zones
 	return e
+}
+
+func (s *survey) readOffers() {
+	if s.offers == nil {
+		s.offers, s.knownSince = s.Meter.Ledger.Offers()
+		s.lagged = laggedNames(s.offers, s.Now)
+	}
 }
 
 func notMonitored(servers []string) string {
@@ -308,7 +312,8 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 		switch {
 		case slices.ContainsFunc(addrs, s.Own):
 			listed = true
-		case secondary || !s.monitored(z, addrs):
+		case includesAny(addrs, s.assumedOff):
+		case secondary || !includesAny(addrs, s.Secondaries(z.Apex())):
 			hosts = append(hosts, short(wire.NameString(host)))
 		}
 	}
@@ -323,10 +328,9 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 	return where(hosts, func(host string) bool { return host != mname })
 }
 
-// monitored reports whether a name server with these addresses is watched for a zone, or assumed to be off.
-func (s *survey) monitored(z *world.Served, addrs []netip.Addr) bool {
-	isIt := func(at netip.AddrPort) bool { return slices.Contains(addrs, at.Addr()) }
-	return slices.ContainsFunc(s.assumedOff, isIt) || slices.ContainsFunc(s.Secondaries(z.Apex()), isIt)
+// includesAny reports whether one of the servers has one of the addresses.
+func includesAny(addrs []netip.Addr, servers []netip.AddrPort) bool {
+	return slices.ContainsFunc(servers, func(at netip.AddrPort) bool { return slices.Contains(addrs, at.Addr()) })
 }
 
 // impact is the effect on users of nodes that are down.
@@ -346,8 +350,8 @@ type impact struct {
 // whatever its TTL, and many programs keep it until they restart.
 const programsKeep = "Some programs keep an address longer."
 
-// impact answers whether users notice that nodes are down, or with them all of a site.
-func (s *survey) impact(nodes []*node, sites ...*site) impact {
+// impactOnAll is like impact, but needs to know the answers of every name server in the survey.
+func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	all := nodes
 	for _, x := range sites {
 		all = x.nodes

@@ -52,8 +52,10 @@ type survey struct {
 	otherFamily map[drainScope]string
 	// expiries lists when old answers expire, where the incidents could tell.
 	expiries []control.Event
-	// assumedOff lists the secondaries that assumeOff has left out.
+	// assumedOff lists the name servers that without has left out.
 	assumedOff []netip.AddrPort
+	// survivors is the survey without lostWithSites, on first use.
+	survivors *survey
 }
 
 // drainScope identifies what a drain for all names covers. An empty zone stands for all zones.

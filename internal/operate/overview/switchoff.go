@@ -2,10 +2,10 @@ package overview
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 )
 
@@ -23,56 +23,16 @@ func SwitchOff(in *Input, zone, name string) control.SwitchOff {
 	if out.Safe || !out.Drained {
 		return out
 	}
-	if silent := assumeOff(s); silent != nil {
+	if off := silentSecondaries(s); off != nil && !s.mayBeCutOff() {
+		silent := lists.Map(off, func(x absentee) string { return x.label })
+		s.askUntil = time.Time{}
+		s = s.without(off)
 		rest := switchOff(s, zone, name)
 		out.Silent, out.SafeWithoutSilent = silent, rest.Safe
 		out.Condition = rest.Condition
 		out.Why += " Apart from " + join(silent) + ": " + rest.Why
 	}
 	return out
-}
-
-// assumeOff changes a survey as if the secondaries that are heard neither over DNS nor in the fleet answered
-// no client, and returns their names.
-func assumeOff(s *survey) (names []string) {
-	if _, alone := cutOff(s.Status); alone || isolation(s) != nil {
-		return nil // the others probably run
-	}
-	status := *s.Status
-	secondaries := s.Secondaries
-	f := *cmp.Or(status.Fleet, &control.Fleet{})
-	s.Peers.Peers = slices.Clone(s.Peers.Peers)
-	for i, p := range s.Peers.Peers {
-		at, _ := netip.ParseAddrPort(p.Address)
-		same := func(name, address string) bool {
-			other, _ := netip.ParseAddrPort(address)
-			if p.Name != "" {
-				return name == p.Name
-			}
-			return other.Addr() == at.Addr()
-		}
-		heard := func(x control.FleetServer) bool { return x.Heard && same(x.Name, x.Address) }
-		if p.Silent.IsZero() || slices.ContainsFunc(f.Servers, heard) {
-			continue
-		}
-		f.Servers = where(f.Servers, func(x control.FleetServer) bool { return !same(x.Name, x.Address) })
-		f.Unreached = where(f.Unreached, func(address string) bool { return !same(status.Role.NameAt(address), address) })
-		names = append(names, p.Label())
-		s.assumedOff = append(s.assumedOff, at)
-		s.Peers.Peers[i] = control.Peer{Address: p.Address}
-	}
-	status.Fleet = &f
-	s.Status = &status
-	s.askUntil = time.Time{}
-	s.Secondaries = func(apex []byte) []netip.AddrPort {
-		return where(secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(s.assumedOff, at) })
-	}
-	for i, o := range s.offers {
-		if !o.ExpiresIfOff.IsZero() {
-			s.offers[i].Expires, s.offers[i].Late = o.ExpiresIfOff, netip.AddrPort{}
-		}
-	}
-	return names
 }
 
 func switchOff(s *survey, zone, name string) control.SwitchOff {

@@ -1,0 +1,151 @@
+package overview
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
+	"geodns/internal/operate/cached"
+)
+
+// This file judges the answers as if some silent name servers were off.
+
+// absentee is a name server that is assumed to answer no client.
+type absentee struct {
+	name  string // "" unless it is in fleet.servers
+	at    netip.AddrPort
+	label string // for people
+}
+
+// is reports whether the absentee is the server of the fleet with this name and address.
+func (a absentee) is(name, address string) bool {
+	if a.name != "" {
+		return name == a.name
+	}
+	other, _ := netip.ParseAddrPort(address)
+	return other.Addr() == a.at.Addr()
+}
+
+// mayBeCutOff reports whether the fault may be in this server's own network. Silent servers then probably run.
+func (s *survey) mayBeCutOff() bool {
+	_, alone := cutOff(s.Status)
+	return alone || isolation(s) != nil
+}
+
+// silentSecondaries returns the secondaries that are heard neither over DNS nor in the fleet.
+func silentSecondaries(s *survey) (list []absentee) {
+	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
+	for _, p := range s.Peers.Peers {
+		at, _ := netip.ParseAddrPort(p.Address)
+		a := absentee{p.Name, at, p.Label()}
+		heard := func(x control.FleetServer) bool { return x.Heard && a.is(x.Name, x.Address) }
+		if !p.Silent.IsZero() && !slices.ContainsFunc(f.Servers, heard) {
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+// lostWithSites returns the name servers that are silent at sites whose nodes have all failed. The loss of the site
+// explains both. If such a server still runs, it sends users to its own site only if it reaches the nodes there.
+func lostWithSites(s *survey) (list []absentee) {
+	lost := where(s.sites, func(x *site) bool { return x.ID != "" && x.dark() })
+	if len(lost) == 0 || s.mayBeCutOff() {
+		return nil
+	}
+	inLostSite := func(a absentee) bool {
+		return slices.ContainsFunc(lost, func(x *site) bool { return s.inside(x, a.at.Addr()) })
+	}
+	silent := silentSecondaries(s)
+	for _, x := range allServers(s.Status) {
+		atLostSite := slices.ContainsFunc(lost, func(at *site) bool { return strings.EqualFold(at.Label, x.Site) })
+		runs := x.Self || x.Heard || slices.Contains(x.Problems, control.FleetUnreadable)
+		if a := s.asAbsentee(x); atLostSite && !runs && !s.answersQueries(a) {
+			list = append(list, a)
+			silent = where(silent, func(p absentee) bool { return !a.is(p.name, p.at.String()) && p.at.Addr() != a.at.Addr() })
+		}
+	}
+	return append(list, where(silent, inLostSite)...)
+}
+
+// asAbsentee prefers the address in fleet.servers, because the fleet may use another network than the resolvers.
+func (s *survey) asAbsentee(x control.FleetServer) absentee {
+	a := absentee{label: x.Name}
+	a.at, _ = netip.ParseAddrPort(x.Address)
+	for _, listed := range cmp.Or(s.Status.Role, &control.Role{}).Servers {
+		if listed.Name == x.Name {
+			a.name = x.Name
+			a.at, _ = netip.ParseAddrPort(listed.Address)
+		}
+	}
+	return a
+}
+
+// answersQueries reports whether a server is a secondary that still responds to this one.
+func (s *survey) answersQueries(a absentee) bool {
+	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool { return p.Silent.IsZero() && a.is(p.Name, p.Address) })
+}
+
+// without returns a copy of the survey in which some servers answer no client.
+func (s *survey) without(off []absentee) *survey {
+	isOff := func(name, address string) bool {
+		return slices.ContainsFunc(off, func(a absentee) bool { return a.is(name, address) })
+	}
+	s.readOffers()
+	rest := new(*s)
+	rest.Input = new(*s.Input)
+
+	f := *cmp.Or(s.Status.Fleet, &control.Fleet{})
+	f.Servers = where(f.Servers, func(x control.FleetServer) bool { return !isOff(x.Name, x.Address) })
+	f.Unreached = where(f.Unreached, func(address string) bool { return !isOff(s.Status.Role.NameAt(address), address) })
+	rest.Status = new(*s.Status)
+	rest.Status.Fleet = &f
+
+	for _, a := range off {
+		rest.assumedOff = append(rest.assumedOff, a.at)
+	}
+	rest.Peers.Peers = slices.Clone(s.Peers.Peers)
+	for i, p := range s.Peers.Peers {
+		if at, _ := netip.ParseAddrPort(p.Address); !p.Silent.IsZero() && isOff(p.Name, p.Address) {
+			rest.assumedOff = append(rest.assumedOff, at)
+			rest.Peers.Peers[i] = control.Peer{Address: p.Address}
+		}
+	}
+	rest.Secondaries = func(apex []byte) []netip.AddrPort {
+		return where(s.Secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(rest.assumedOff, at) })
+	}
+
+	// Any other silent secondary still makes the result unknown: see exposure.
+	rest.offers = slices.Clone(s.offers)
+	for i, o := range rest.offers {
+		if !o.ExpiresIfOff.IsZero() {
+			rest.offers[i].Expires = o.ExpiresIfOff
+			rest.offers[i].Late = netip.AddrPort{}
+		}
+	}
+	return rest
+}
+
+// impact answers whether users notice that nodes are down, or with them all of a site.
+func (s *survey) impact(nodes []*node, sites ...*site) impact {
+	off := lostWithSites(s)
+	if off == nil {
+		return s.impactOnAll(nodes, sites...)
+	}
+	if s.survivors == nil {
+		s.survivors = s.without(off)
+		// A server that went with its site is not late.
+		s.survivors.lagged = laggedNames(where(s.offers, func(o cached.Offer) bool { return o.ExpiresIfOff.IsZero() }), s.Now)
+	}
+	s.survivors.askUntil = s.askUntil // one limit covers all queries
+	m := s.survivors.impactOnAll(nodes, sites...)
+	s.askUntil = s.survivors.askUntil
+	if m.over {
+		labels := lists.Map(off, func(a absentee) string { return a.label })
+		m.Long = sentences(m.Long, "This assumes that "+clause(labels, "is down with its site.", "are down with their sites."))
+	}
+	return m
+}
