@@ -119,6 +119,7 @@ type history struct {
 
 	played     map[string]int  // how often each act
 	overridden map[string]bool // the zones in which updates or rollbacks may have changed a file's records
+	rolledBack map[string]bool
 }
 
 // newHistory starts the servers, by default with the binary under test. All are signers, and have a backup.
@@ -141,6 +142,7 @@ func newHistory(t *testing.T, withEtcd bool, binaries ...string) *history {
 	h.withEtcd = withEtcd
 	h.played = map[string]int{}
 	h.overridden = map[string]bool{}
+	h.rolledBack = map[string]bool{}
 	h.createRepository()
 	h.record(first)
 	for _, s := range c.servers {

@@ -133,14 +133,21 @@ func (h *history) rezoned() commit {
 		delete(next, zone)
 		return next
 	}
+	next[zone] = h.added(zone)
+	return next
+}
+
+// added returns the content of a zone that is new or returns. A signed zone stays signed, because only a person can
+// tell whether its parent still has a DS.
+func (h *history) added(zone string) zoneContent {
 	z := zoneContent{granted: h.sometimes("the zone takes updates"), signed: h.sometimes("the zone is signed")}
 	for _, earlier := range h.commits {
 		if was, existed := earlier[zone]; existed {
 			z.returns = was.returns + 1
+			z.signed = z.signed || was.signed
 		}
 	}
-	next[zone] = z
-	return next
+	return z
 }
 
 // restoreZone removes a zone that has had updates, and lets another primary bring it back.
@@ -149,7 +156,7 @@ func (h *history) restoreZone(successor *server) {
 	with, lacking := maps.Clone(h.head()), maps.Clone(h.head())
 	z, exists := with[zone]
 	if !exists {
-		z = zoneContent{signed: h.sometimes("the zone is signed"), returns: len(h.commits)}
+		z = h.added(zone)
 	}
 	z.granted = true
 	with[zone] = z
@@ -195,6 +202,7 @@ func (h *history) rollBack(missing ...*server) {
 		for _, zone := range h.head().zones() {
 			serial := fmt.Sprint(s.serial(zone))
 			h.overridden[zone] = true
+			h.rolledBack[zone] = true
 			undo = append(undo, func() { s.must("zone", "rollback", zone, serial) })
 		}
 	}

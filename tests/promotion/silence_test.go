@@ -48,6 +48,8 @@ func (h *history) explains(p problem.Problem) bool {
 	switch p.Code {
 	case problem.RecordsMissing, problem.AddressReplaced, problem.StandInServed:
 		return h.overridden[p.Zone]
+	case problem.FileDiffers:
+		return h.rolledBack[p.Zone]
 	case problem.StoreRebuilt:
 		return h.played["damage"] > 0
 	}
