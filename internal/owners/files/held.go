@@ -107,6 +107,9 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	return why != notHeld
 }
 
+// Unread reports whether every scan has failed since this server was promoted.
+func (ld *Loader) Unread() bool { return ld.unread.Load() }
+
 // IsHeld reports whether a zone's file waits for the operator.
 func (ld *Loader) IsHeld(apex []byte) bool { return ld.zones.Get(apex).held != notHeld }
 

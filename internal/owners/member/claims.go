@@ -45,16 +45,25 @@ type claim struct {
 	Zone    string       `json:"zone"`
 	Version zone.Digest  `json:"version"`
 	Role    lineage.Role `json:"role"`
-	File    zone.Digest  `json:"file"`
-	Causes  []cause      `json:"causes"`
-	// Records is the digest of the export's records at Names. Names is empty if there are too many.
+	// File is the digest of the export's zone file, and Against that of the file that the primary had instead.
+	File    zone.Digest `json:"file"`
+	Against zone.Digest `json:"against"`
+	Causes  []cause     `json:"causes"`
+	// Whole is true if the primary lacked the zone, and Orphan if it may never have known the zone.
+	Whole  bool `json:"whole,omitempty"`
+	Orphan bool `json:"orphan,omitempty"`
+	// Records is the digest of the export's records at Names, or of all if Whole is true. Names is empty if there are too many.
 	Records uint64   `json:"records"`
 	Names   []string `json:"names"`
 }
 
-func (m *Member) newClaim(z *zone.Zone, names []string, branch publish.Branch) claim {
+// newClaim describes what z has at some names, and next lacks. next may be nil.
+func (m *Member) newClaim(z, next *zone.Zone, names []string, branch publish.Branch) claim {
 	stamp := lineage.Of(z)
-	c := claim{Format: claimFormat, Zone: wire.NameString(z.Apex()), Version: z.Digest(), Role: stamp.Role, File: stamp.File}
+	c := claim{
+		Format: claimFormat, Zone: wire.NameString(z.Apex()), Version: z.Digest(), Role: stamp.Role,
+		File: stamp.File, Against: lineage.Of(next).File, Orphan: m.orphans.Get(z.Apex()),
+	}
 	if branch.Updated && stamp.Content != lineage.FilesOnly {
 		c.Causes = append(c.Causes, byUpdate)
 	}
@@ -95,9 +104,16 @@ func readClaim(path string) (c claim, ok bool) {
 	return c, ok && c.Format == claimFormat
 }
 
-// isServed reports whether z, which may be nil, has the same records as the export at all claimed names.
+// isServed reports whether z, which may be nil, has the same records as the export wherever the two differed.
 func (c claim) isServed(z *zone.Zone) bool {
-	return z != nil && len(c.Names) > 0 && recordsDigest(z, c.Names) == c.Records
+	if z == nil {
+		return false
+	}
+	names := c.Names
+	if c.Whole {
+		names = authoredNames(z)
+	}
+	return len(names) > 0 && len(names) <= maxClaimed && recordsDigest(z, names) == c.Records
 }
 
 // recordsDigest identifies what people have written at some names, in any order of the records.

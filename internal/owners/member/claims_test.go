@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners/settings"
 )
 
 func zoneWith(t *testing.T, serial, records string) *zone.Zone {
@@ -41,21 +43,41 @@ func TestClaimIsServed(t *testing.T) {
 			t.Errorf("isServed of a zone with %q = %v, want %v", records, got, want)
 		}
 	}
+	whole := claim{Whole: true, Records: recordsDigest(zoneWith(t, "1", ""), []string{"a."})}
+	for records, want := range map[string]bool{"": true, "deleted A 192.0.2.3": false} {
+		if got := whole.isServed(zoneWith(t, "7", records)); got != want {
+			t.Errorf("for a whole zone, isServed of one with %q = %v, want %v", records, got, want)
+		}
+	}
 	if (claim{Records: recordsDigest(nil, nil)}).isServed(zoneWith(t, "1", "")) {
 		t.Error("a claim with too many names to list is served, want that it is not")
 	}
 }
 
 func TestOpenCauses(t *testing.T) {
-	c := claim{File: 1, Causes: []cause{byUpdate, byCommit, byEdit, byCommand}}
-	for file, want := range map[fileState][]cause{
-		{}:                         c.Causes,
-		{loaded: 2}:                c.Causes,
-		{loaded: 2, inForce: true}: {byUpdate, byEdit, byCommand},
-		{loaded: 1}:                {byUpdate, byCommand},
+	cfg := config.Default()
+	current, err := settings.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Fleet.Self = "ns1"
+	m := &Member{Uses: Uses{Settings: current}}
+	all := []cause{byUpdate, byCommit, byEdit, byCommand}
+	for _, tt := range []struct {
+		maker string
+		file  fileState
+		want  []cause
+	}{
+		{"ns1", fileState{}, all},
+		{"ns1", fileState{loaded: 2}, all},
+		{"ns1", fileState{loaded: 2, inForce: true}, []cause{byUpdate, byEdit, byCommand}},
+		{"ns2", fileState{loaded: 2, inForce: true}, all}, // neither this server nor the primary has pulled
+		{"ns2", fileState{loaded: 3, inForce: true}, []cause{byUpdate, byEdit, byCommand}},
+		{"ns2", fileState{loaded: 1}, []cause{byUpdate, byCommand}},
 	} {
-		if got := new(Member).openCauses(c, file); !slices.Equal(got, want) {
-			t.Errorf("openCauses with %+v = %q, want %q", file, got, want)
+		c := claim{Role: lineage.Role{Term: 1, Primary: tt.maker}, File: 1, Against: 2, Causes: all}
+		if got := m.openCauses(c, tt.file); !slices.Equal(got, tt.want) {
+			t.Errorf("openCauses of a version from %s with %+v = %q, want %q", tt.maker, tt.file, got, tt.want)
 		}
 	}
 }
@@ -64,7 +86,7 @@ func TestOpenCauses(t *testing.T) {
 func TestStoredClaims(t *testing.T) {
 	const heading, rest = "; the primary lacks changes to: x.a.\n", "; a. serial 2, exported by geodns\n$ORIGIN a.\n"
 	const format2 = `; for geodns: {"format":2,"zone":"a.","version":3,"role":{"term":4,"primary":"ns1"},` +
-		`"file":5,"causes":["update","commit"],"records":6,"names":["x.a."]}` + "\n"
+		`"file":5,"against":0,"causes":["update","commit"],"records":6,"names":["x.a."]}` + "\n"
 	want := claim{
 		Format: 2, Zone: "a.", Version: 3, Role: lineage.Role{Term: 4, Primary: "ns1"}, File: 5,
 		Causes: []cause{byUpdate, byCommit}, Records: 6, Names: []string{"x.a."},

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/control"
+	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -39,26 +40,51 @@ func (m *Member) exportDirectory() string {
 
 // Preserve implements secondary.Members.
 func (m *Member) Preserve(old, next *zone.Zone) error {
-	if old == nil || m.isCatalog(old) {
+	if old == nil {
 		return nil
 	}
-	if next == nil {
-		return m.preserveZone(old)
+	if m.isCatalog(old) {
+		m.noteOrphans(old, next)
+		return nil
 	}
+	var err error
+	if next == nil {
+		err = m.preserveZone(old)
+	} else {
+		err = m.preserveChanges(old, next)
+	}
+	if err == nil {
+		m.orphans.Edit(old.Apex(), func(orphan *bool) { *orphan = false })
+	}
+	return err
+}
+
+// noteOrphans notes the zones that the members' catalog loses to a primary that may never have known them.
+func (m *Member) noteOrphans(old, next *zone.Zone) {
+	if relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(old)); next == nil || relation.Includes() {
+		return
+	}
+	was, _ := catalog.Members(old)
+	is, _ := catalog.Members(next)
+	if was == nil || is == nil {
+		return
+	}
+	for _, gone := range catalog.Compare(was, is).Removed {
+		m.orphans.Edit(gone.Name, func(orphan *bool) { *orphan = true })
+	}
+}
+
+// preserveChanges exports old if next lacks some of its changes.
+func (m *Member) preserveChanges(old, next *zone.Zone) error {
 	names, branch := m.missingNames(old, next)
 	if len(names) == 0 {
 		return nil
 	}
-	branch.Edited = branch.Edited && !sameFile(old, next)
-	c := m.newClaim(old, names, branch)
-	if m.Store.WasRemoved(old.Apex()) { // its changes ended with the zone
+	c := m.newClaim(old, next, names, branch)
+	if endedWithZone := m.Store.WasRemoved(old.Apex()) && !m.orphans.Get(old.Apex()); endedWithZone {
 		c.Causes = nil
 	}
 	return m.export(old, names, c)
-}
-
-func sameFile(a, b *zone.Zone) bool {
-	return lineage.Of(a).File != 0 && lineage.Of(a).File == lineage.Of(b).File
 }
 
 // preserveZone exports a zone that the catalog of a later term lacks.
@@ -66,7 +92,9 @@ func (m *Member) preserveZone(old *zone.Zone) error {
 	if m.isFileAlone(old) {
 		return nil
 	}
-	c := m.newClaim(old, authoredNames(old), publish.UnknownBranch)
+	c := m.newClaim(old, nil, nil, publish.UnknownBranch)
+	c.Whole = true
+	c.Records = recordsDigest(old, authoredNames(old))
 	return m.export(old, []string{wire.NameString(old.Apex())}, c)
 }
 
@@ -79,7 +107,7 @@ func (m *Member) GaveUp(was, is *zone.Zone) {
 	if len(names) == 0 {
 		return
 	}
-	if err := m.export(was, names, m.newClaim(was, names, publish.Branch{Edited: true})); err != nil {
+	if err := m.export(was, names, m.newClaim(was, is, names, publish.Branch{Edited: true})); err != nil {
 		m.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
 			"zone", wire.NameString(was.Apex()), "error", err)
 	}
@@ -94,7 +122,7 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 		file = "root" + file
 	}
 	dir := m.exportDirectory()
-	harmless := len(m.openCauses(c, fileState{})) == 0
+	harmless := len(m.openCauses(c, fileState{loaded: c.Against})) == 0
 	if harmless {
 		dir = m.settledDirectory()
 	}
@@ -112,7 +140,7 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 		return fmt.Errorf("this server has changes that the primary lacks, and cannot export them: %w; free some space in %s",
 			err, m.exportDirectory())
 	case harmless:
-		m.noteSettled(name, path)
+		m.logSettled(name, path)
 	default:
 		m.Log.Warn("this server had changes that are no longer served: exported its copy",
 			"event", "versions-exported", "zone", name, "file", path, "names", listNames(names),

@@ -22,6 +22,7 @@ import (
 	"geodns/internal/cluster/standby"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/owners"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/persist"
@@ -74,6 +75,7 @@ type Member struct {
 	notices   *notices
 	arrivals  arrivals
 	signers   signers
+	orphans   owners.Notes[bool] // see noteOrphans
 	ended     atomic.Pointer[endedDrains]
 	agreed    atomic.Pointer[agreement]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
@@ -177,6 +179,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	}
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() { m.followUp(ctx) })
+	work.Go(func() { m.pruneSettled(ctx) })
 }
 
 // followUp finishes what a change of role has left open, until ctx is done.

@@ -1,11 +1,13 @@
 package member
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
@@ -15,7 +17,7 @@ import (
 // An export asks for a person only while it has something that was acknowledged or committed, and is not served. After
 // that it is settled: it moves to another directory, and is deleted later.
 
-// settledFor is how long a settled export is kept at least. Removed zones are kept as long.
+// settledFor is how long a settled export is kept. Removed zones are kept as long.
 const settledFor = 30 * 24 * time.Hour
 
 func (m *Member) settledDirectory() string { return filepath.Join(m.exportDirectory(), "settled") }
@@ -29,34 +31,49 @@ type fileState struct {
 
 // settleExports moves the exports whose changes are no longer missing.
 func (m *Member) settleExports() {
+	paths := m.exported()
+	if len(paths) == 0 {
+		return
+	}
+	m.Files.Lock() // a new primary holds the lock until it has read its files
+	defer m.Files.Unlock()
 	if phase := m.Settings.Role().Phase; phase != role.Following && phase != role.Writing {
 		return // the zones are about to change
 	}
-	for _, path := range m.exported() {
-		c, ok := readClaim(path)
-		if !ok || !m.isSettled(c) {
-			continue
-		}
-		moved := filepath.Join(m.settledDirectory(), filepath.Base(path))
-		// After a failure the warning stays, and its remedy still works.
-		if os.MkdirAll(m.settledDirectory(), 0o750) == nil && os.Rename(path, moved) == nil {
-			m.noteSettled(c.Zone, moved)
+	stateOf := m.fileStates()
+	for _, path := range paths {
+		if c, ok := readClaim(path); ok && m.isSettled(c, stateOf(apexOf(c.Zone))) {
+			m.settle(c.Zone, path)
 		}
 	}
 }
 
-func (m *Member) isSettled(c claim) bool {
+// settle moves an export. After a failure the warning stays, and its remedy still works.
+func (m *Member) settle(name, path string) {
+	moved := filepath.Join(m.settledDirectory(), filepath.Base(path))
+	if os.MkdirAll(m.settledDirectory(), 0o750) != nil || os.Rename(path, moved) != nil {
+		return
+	}
+	_ = os.Chtimes(moved, time.Time{}, time.Now()) // settledFor counts from now
+	m.logSettled(name, moved)
+}
+
+func (m *Member) isSettled(c claim, file fileState) bool {
 	apex := apexOf(c.Zone)
 	served := m.Publisher.Serving(apex)
 	if served != nil && served.Digest() == c.Version {
 		return false // the version that replaces it has not been installed yet
 	}
-	file := m.fileState(apex)
-	if removed := served == nil && file.absent && !m.Secondary.Catalogued(string(apex)); removed {
+	gone := served == nil && file.absent && !m.Secondary.Catalogued(string(apex))
+	// An orphan's file may just not have arrived, except on the server that loaded it.
+	if removedOnPurpose := gone && (!c.Orphan || m.made(c)); removedOnPurpose {
 		return true
 	}
 	return c.isServed(served) || len(m.openCauses(c, file)) == 0
 }
+
+// made reports whether this server was the primary that made an export's version.
+func (m *Member) made(c claim) bool { return c.Role.Primary == m.fleet().Self }
 
 // openCauses returns the causes of an export's changes that may still be a loss.
 func (m *Member) openCauses(c claim, file fileState) []cause {
@@ -65,8 +82,10 @@ func (m *Member) openCauses(c claim, file fileState) []cause {
 		switch what {
 		case byUpdate: // the client got no reply, or SERVFAIL
 			return m.takeover != nil && m.takeover.auto.Kept(c.Role)
-		case byCommit: // a checkout only moves forward, so its file has that commit or a later one
-			return sameFile || file.inForce
+		case byCommit:
+			// A checkout only moves forward. So the commit is included if the server that had it agrees with the
+			// primary, or if the primary has pulled since.
+			return sameFile || (file.inForce && (file.loaded != c.Against || m.made(c)))
 		case byEdit:
 			return sameFile
 		}
@@ -74,37 +93,48 @@ func (m *Member) openCauses(c claim, file fileState) []cause {
 	})
 }
 
-func (m *Member) fileState(apex []byte) fileState {
-	served := m.Publisher.Serving(apex)
-	state := fileState{loaded: lineage.Of(served).File}
+// fileStates returns a function that describes a zone's file. The caller holds the lock on reloads.
+func (m *Member) fileStates() func(apex []byte) fileState {
 	if m.Writing() {
-		hasFile := m.Files.Dir.HasZone(wire.NameString(apex))
-		state.inForce = served != nil && hasFile && !m.Files.IsHeld(apex)
-		state.absent = !hasFile
-		return state
+		return m.loadedFile
 	}
 	m.checkout.mu.Lock()
 	defer m.checkout.mu.Unlock()
-	if last := m.checkout.result.Load(); last == nil || last.err != nil {
-		return state
-	}
-	state.absent = true
+	last := m.checkout.result.Load()
+	read := last != nil && last.err == nil
+	byApex := map[string]localFile{}
 	for _, f := range m.checkout.files {
-		if string(f.apex) == string(apex) {
-			state.absent = false
-			state.inForce = f.matches && f.compared == identity(served)
-		}
+		byApex[string(f.apex)] = *f
 	}
-	return state
+	return func(apex []byte) fileState {
+		served := m.Publisher.Serving(apex)
+		f, hasFile := byApex[string(apex)]
+		matches := f.matches && f.compared == identity(served)
+		return fileState{loaded: lineage.Of(served).File, inForce: read && matches, absent: read && !hasFile}
+	}
 }
 
-// noteSettled logs a settled export, and deletes the old ones.
-func (m *Member) noteSettled(name, path string) {
+// loadedFile describes a zone's file on the primary.
+func (m *Member) loadedFile(apex []byte) fileState {
+	served := m.Publisher.Serving(apex)
+	read := !m.Files.Unread()
+	hasFile := m.Files.Dir.HasZone(wire.NameString(apex))
+	inForce := served != nil && hasFile && !m.Files.IsHeld(apex)
+	return fileState{loaded: lineage.Of(served).File, inForce: read && inForce, absent: read && !hasFile}
+}
+
+func (m *Member) logSettled(name, path string) {
 	m.Log.Info("this server had another version of a zone, but nothing acknowledged or committed is missing",
 		"event", "export-settled", "zone", name, "file", path)
-	for _, other := range zoneFilesIn(m.settledDirectory()) {
-		if info, err := os.Stat(other); err == nil && other != path && time.Since(info.ModTime()) > settledFor {
-			_ = os.Remove(other) // the next export tries again
+}
+
+// pruneSettled deletes the old settled exports every hour, until ctx is done.
+func (m *Member) pruneSettled(ctx context.Context) {
+	for due.Sleep(ctx, time.Hour) {
+		for _, path := range zoneFilesIn(m.settledDirectory()) {
+			if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) > settledFor {
+				_ = os.Remove(path) // the next pass tries again
+			}
 		}
 	}
 }

@@ -61,6 +61,7 @@ func (sec *Secondary) restoreOwners(cfg *config.Config) map[string]catalog.Owner
 	if len(cfg.Catalog.Consume) == 0 {
 		return nil
 	}
+	sec.store.PreviousZones() // notes the removed zones, for wouldErase
 	sec.owners = storedOwners(sec.store.DB)
 	for _, name := range sec.ownership(cfg).Clashes {
 		if _, ok := sec.owners[name]; ok {
