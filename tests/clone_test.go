@@ -144,6 +144,7 @@ func TestDomains(t *testing.T) {
 
 		quietly("sed -i /shop.example/d geodns.yaml\n" + steps[1])
 		quietly(strings.NewReplacer("pull", "pull"+ns1, "--force", "--force"+ns1).Replace(steps[2]))
+		run("grep -c 'still signed' ../log", "0")
 		quietly("geodns pull" + ns2) // as its timer does
 		for _, server := range []string{"127.0.0.1", "127.0.0.2"} {
 			run("dig @"+server+" -p 5301 www.shop.example | grep -o REFUSED", "REFUSED")

@@ -126,6 +126,7 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 		if judged != nil {
 			judged()
 		}
+		r.Warnings = append(r.Warnings, d.keys.Warnings()...) // only now is it known which zones are gone
 		d.admin.Notifications.Changed.Wake()
 		if d.member != nil {
 			d.member.Standby.Reloaded(force)
@@ -177,7 +178,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload, cause string) er
 		r.Warnings = append(r.Warnings, "api.listen: "+err.Error())
 	}
 	d.applyProbing(cfg, changed)
-	r.Warnings = append(r.Warnings, d.keys.Reconfigure()...)
+	d.keys.Reconfigure()
 	if renewed && !slices.Contains(changed, "tls.certificate") {
 		changed = append(changed, "tls.certificate")
 	}

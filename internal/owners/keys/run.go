@@ -251,6 +251,13 @@ func (k *KeyKeeper) Reconfigure() (warnings []string) {
 	}
 	for _, e := range k.entries() {
 		k.checkFiles(e)
+	}
+	return k.Warnings()
+}
+
+// Warnings returns the current problems of all zones, for the output of a reload.
+func (k *KeyKeeper) Warnings() (warnings []string) {
+	for _, e := range k.entries() {
 		warnings = append(warnings, k.warnings(e)...)
 	}
 	return plain.Top(warnings)
