@@ -111,12 +111,14 @@ func (w *worker) findAccount(from *addr, validCookie bool) uint64 {
 }
 
 // loadAccount returns a rate limiting key. The tables are too large for the CPU cache, so it starts
-// loading the entries that limited will need.
+// loading the entries that limited will probably need.
 func (w *worker) loadAccount(from *addr, kind uint64, name []byte) uint64 {
 	d := w.defences
-	d.verified.Prefetch(verified.Client(from.octets()))
 	key := d.accounts.Key(from.network(), kind, name)
-	d.accounts.Prefetch(key)
+	if !w.sampler.Skipping() {
+		d.verified.Prefetch(verified.Client(from.octets()))
+		d.accounts.Prefetch(key)
+	}
 	return key
 }
 
@@ -127,6 +129,10 @@ func (w *worker) limited(from *addr, key uint64, size int, validCookie bool) boo
 	cost := p.cost
 	if size <= smallResponse {
 		key, cost = key^small, p.smallCost
+	}
+	// The sampler treats every client as unverified, which saves the lookup and errs towards charging.
+	if !w.sampler.MustCharge(key, cost, w.now) {
+		return false
 	}
 	// An IPv6 client is verified as a whole /56, which proves nothing about this address.
 	if validCookie || (from.v4 && d.verified.Has(verified.Client(from.octets()))) {

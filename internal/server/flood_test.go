@@ -144,6 +144,49 @@ func TestLargeResolverIsNotLimited(t *testing.T) {
 	}
 }
 
+// A busy worker charges only some responses, but it still limits and counts a flood.
+func TestRateLimitOnBusyWorker(t *testing.T) {
+	www := pack(newQuestion("www.example.", dns.TypeA, 1232))
+	big := pack(newQuestion("big.example.", dns.TypeTXT, 1232))
+	out := make([]byte, 0, 1232)
+	for _, mode := range []config.RRLMode{config.RRLOn, config.RRLLogOnly} {
+		limits := config.Default().RRL
+		limits.Mode = mode
+		w := floodWorker(t, limits)
+		for i := range 45_000 {
+			w.now += int64(time.Second) / 15_000
+			w.answer(www, addr{ip: [16]byte{11, byte(i >> 8), byte(i), 1}, v4: true}, true, out)
+		}
+		if !w.sampler.Skipping() || w.n[RateLimited] > 0 {
+			t.Fatalf("innocent traffic: skipping is %t with %d limited, want true and 0", w.sampler.Skipping(), w.n[RateLimited])
+		}
+		w.defences.verified.Add(verified.Client([]byte{10, 0, 3, 1}))
+		for _, flood := range []struct {
+			req         []byte
+			from        string
+			least, most int // responses within the limit
+		}{
+			{www, "10.0.1.1", 2000, 2500},
+			{big, "10.0.2.1", 200, 200},
+			{www, "10.0.3.1", 3000, 3000},
+		} {
+			before := w.n[RateLimited]
+			full := burst(t, w, true, func(int) ([]byte, string) { return flood.req, flood.from })
+			within := 3000 - int(w.n[RateLimited]-before)
+			if within < flood.least || within > flood.most {
+				t.Errorf("mode %d, %s: %d within the limit, want %d to %d", mode, flood.from, within, flood.least, flood.most)
+			}
+			want := within
+			if mode == config.RRLLogOnly {
+				want = 3000
+			}
+			if full != want {
+				t.Errorf("mode %d, %s: %d full responses, want %d", mode, flood.from, full, want)
+			}
+		}
+	}
+}
+
 func TestVerifiedClientsGetTheirOwnSockets(t *testing.T) {
 	if err := verified.New().Share(); err != nil && strings.Contains(err.Error(), "CAP_BPF") {
 		t.Skip(err) // any other error makes the test fail below

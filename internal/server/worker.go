@@ -1,6 +1,7 @@
 package server
 
 import (
+	cryptorand "crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/server/dnstap"
+	"geodns/internal/server/rrl"
 	"geodns/internal/steer"
 )
 
@@ -121,6 +123,8 @@ type worker struct {
 	reached          *limit.Counts
 	// hook replaces answer in tests.
 	hook answerFunc
+	// sampler selects the UDP responses that are charged to the rate limit.
+	sampler rrl.Sampler
 }
 
 func newWorker(s *Server) *worker {
@@ -132,6 +136,9 @@ func newWorker(s *Server) *worker {
 	w.policy = &floodPolicy{}
 	w.reached = s.cfg.Reached
 	w.rng.Seed(rand.Uint64(), rand.Uint64())
+	var seed [32]byte
+	_, _ = cryptorand.Read(seed[:]) // never fails
+	w.sampler.Init(s.defences.accounts, seed)
 	return w
 }
 

@@ -55,10 +55,9 @@ func attack(b *testing.B, f func(s attacked)) {
 			dir, at := b.TempDir(), netip.MustParseAddrPort(fmt.Sprint("127.0.0.1:", freePort(b)))
 			args := geodns.start(b, dir, dir, int(at.Port())).Args
 			config := fmt.Sprintf("listen: [%q]\nzones: .\nstore: \"\"\ncontrol: \"\"\nhttp: \"\"\n", at)
+			config += "rrl: {exempt: []}\n"
 			if name == "baseline" {
 				args[0] = baseline
-			} else {
-				config += "rrl: {exempt: []}\n"
 			}
 			write(b, filepath.Join(dir, "geodns.yaml"), config)
 			write(b, filepath.Join(dir, "example.zone"), attackZone())
@@ -94,11 +93,15 @@ func (s attacked) socket() *net.UDPConn {
 // flood sends a query from forged addresses for attackTime, and returns how often it did. It uses
 // UDP segmentation, which makes sending much cheaper than answering.
 func (s attacked) flood(c *net.UDPConn, query []byte, rate float64, source func() [4]byte) (sent int) {
+	return s.floodFor(attackTime, c, query, rate, source)
+}
+
+func (s attacked) floodFor(length time.Duration, c *net.UDPConn, query []byte, rate float64, source func() [4]byte) (sent int) {
 	const segments = 32
 	raw, _ := c.SyscallConn()
 	_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_UDP, unix.UDP_SEGMENT, len(query)) })
 	batch := bytes.Repeat(query, segments)
-	for start := time.Now(); time.Since(start) < attackTime; {
+	for start := time.Now(); time.Since(start) < length; {
 		if float64(sent) > rate*time.Since(start).Seconds() {
 			time.Sleep(100 * time.Microsecond)
 			continue
@@ -197,6 +200,59 @@ func BenchmarkFloodAmplification(b *testing.B) {
 			s.b.ReportMetric(float64(octets)/float64(sent*len(query)), label+"-factor")
 		}
 	})
+}
+
+// BenchmarkFloodCut reports how soon floods are cut on a server that is busy with innocent queries,
+// and how many full responses they get. A label such as 2x gives the rate as a multiple of the limit.
+// The client at 0.9x must have no responses truncated.
+func BenchmarkFloodCut(b *testing.B) {
+	const smallLimit, innocentRate = 2000, 30_000
+	const lead, length = 2500 * time.Millisecond, 1500 * time.Millisecond
+	loads := []float64{0.9, 2, 5, 25}
+	attack(b, func(s attacked) {
+		query := attackQuery("www", dns.TypeA)
+		innocent := s.socket()
+		s.floodFor(lead, innocent, query, innocentRate, anySource)
+		for i, load := range loads {
+			c := s.socket()
+			_ = c.SetReadBuffer(4 << 20)
+			began := time.Now()
+			_ = c.SetReadDeadline(began.Add(length))
+			var senders sync.WaitGroup
+			senders.Go(func() { s.floodFor(length, innocent, query, innocentRate, anySource) })
+			senders.Go(func() {
+				s.floodFor(length, c, query, load*smallLimit, func() [4]byte { return [4]byte{127, 9, byte(i), 1} })
+			})
+			full, truncated, cut := receiveFlood(c)
+			senders.Wait()
+			label := fmt.Sprint(load, "x")
+			if load < 1 || truncated == 0 {
+				s.b.ReportMetric(float64(truncated), label+"-truncated")
+				continue
+			}
+			s.b.ReportMetric(cut.Sub(began).Seconds()*1e3, label+"-cut-ms")
+			s.b.ReportMetric(float64(full), label+"-full")
+		}
+	})
+}
+
+// receiveFlood counts responses until the deadline of c. cut is when the first truncated one arrived.
+func receiveFlood(c *net.UDPConn) (full, truncated int, cut time.Time) {
+	const flagTC = 1 << 1 // in the third octet
+	buf := make([]byte, 1500)
+	for {
+		if _, err := c.Read(buf); err != nil {
+			return full, truncated, cut
+		}
+		if buf[2]&flagTC == 0 {
+			full++
+			continue
+		}
+		if truncated == 0 {
+			cut = time.Now()
+		}
+		truncated++
+	}
 }
 
 // BenchmarkFloodLargeSet compares the cost of a truncated response with that of a plain answer.

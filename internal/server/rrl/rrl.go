@@ -32,10 +32,16 @@ const (
 
 // Table holds the accounts.
 type Table struct {
-	slots [buckets][2]atomic.Uint64 // first, to be aligned with cache lines
-	seed  maphash.Seed
-	salt  uint64
+	slots [buckets]bucket // first, to be aligned with cache lines
+	// estimates and watches belong to the Samplers.
+	estimates [estimateBuckets]bucket
+	watches   [watchSlots]watch
+	seed      maphash.Seed
+	salt      uint64
 }
+
+// bucket holds two slots.
+type bucket [2]atomic.Uint64
 
 // New returns an empty Table with a random seed, so that attackers cannot predict collisions.
 func New() *Table { return &Table{seed: maphash.MakeSeed(), salt: rand.Uint64()} }
@@ -57,21 +63,25 @@ func Cost(perSecond int) uint64 { return allowance / uint64(perSecond) }
 // Charge adds a cost to an account and reports whether it is still within its limit. now is in
 // nanoseconds.
 func (t *Table) Charge(key, cost uint64, now int64) bool {
-	bucket := &t.slots[key%buckets]
+	return t.slots[key%buckets].charge(key, cost, now) <= allowance
+}
+
+// charge adds a cost to the debt of key, and returns the sum.
+func (b *bucket) charge(key, cost uint64, now int64) uint64 {
 	fingerprint := key &^ timeMask
 	micros := uint64(now) / 1000
 	for {
-		slot, old := &bucket[0], bucket[0].Load()
-		if other := bucket[1].Load(); old&^timeMask != fingerprint &&
+		slot, old := &b[0], b[0].Load()
+		if other := b[1].Load(); old&^timeMask != fingerprint &&
 			(other&^timeMask == fingerprint || debtOf(other, micros) < debtOf(old, micros)) {
-			slot, old = &bucket[1], other
+			slot, old = &b[1], other
 		}
 		debt := cost
 		if old&^timeMask == fingerprint {
 			debt += debtOf(old, micros)
 		}
 		if slot.CompareAndSwap(old, fingerprint|(micros+min(debt, maxDebt))&timeMask) {
-			return debt <= allowance
+			return debt
 		}
 	}
 }

@@ -62,7 +62,7 @@ func main() {
 			return nil
 		})
 	}
-	choose("servers", &o.servers, geodnsLog, geodnsBase)
+	choose("servers", &o.servers, geodnsLog, geodnsOpen, geodnsBase)
 	choose("workloads", &o.workloads, small, large)
 	flag.StringVar(&o.geodns, "geodns", "bin/geodns", "the binary to measure")
 	flag.StringVar(&o.base, "base", "", "another build, to run as the server "+geodnsBase)

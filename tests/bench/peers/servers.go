@@ -26,6 +26,7 @@ const (
 	geodnsXDP  = "geodns-xdp"
 	geodnsLog  = "geodns-log"  // logs every response to a file, on the same CPU
 	geodnsBase = "geodns-base" // another build
+	geodnsOpen = "geodns-open" // has no rate limit
 )
 
 func serverNames() []string { return []string{gdnsd, nsd, knot, geodns, geodnsXDP} }
@@ -128,6 +129,9 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 	}
 	if workload == tlsKept {
 		config += fmt.Sprintf("tls: {listen: [\"%s:853\"], certificate: ../certificate.pem, key: ../key.pem}\n", serverIP)
+	}
+	if server == geodnsOpen {
+		config += "rrl: {mode: off}\n"
 	}
 	if server == geodnsLog {
 		config += "dnstap: {file: dnstap, max-size: 256MiB}\n"

@@ -1,0 +1,72 @@
+package server
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/config"
+)
+
+// BenchmarkRateLimitCost compares a busy worker with and without rate limiting, in alternating
+// batches from random networks. Before each batch it writes to other memory, as the kernel does.
+// That leaves the first level of the CPU cache cold with 256 KiB, and the second with 4 MiB.
+func BenchmarkRateLimitCost(b *testing.B) {
+	const cacheLine = 64
+	for _, evicted := range []struct {
+		name   string
+		octets int
+	}{{"256KiB", 256 << 10}, {"4MiB", 4 << 20}} {
+		b.Run(evicted.name, func(b *testing.B) {
+			on := NewBatch(floodServer(b, Config{RRL: config.Default().RRL}))
+			off := NewBatch(floodServer(b, Config{}))
+			req := pack(newQuestion("www.example.", dns.TypeA, 1232))
+			other := make([]byte, evicted.octets)
+			now := time.Now()
+			coldBatch := func(batch Batch) float64 {
+				for i := 0; i < len(other); i += cacheLine {
+					other[i]++
+				}
+				return batch.timeQuery(req, now)
+			}
+			const perSecond = 200_000
+			const interval = batchSize * time.Second / perSecond
+			for range 3 * time.Second / interval { // a worker needs a full second to find that it is busy
+				now = now.Add(interval)
+				on.timeQuery(req, now)
+			}
+			var ratios, extra []float64
+			for b.Loop() {
+				now = now.Add(interval)
+				with, without := coldBatch(on), coldBatch(off)
+				ratios = append(ratios, with/without)
+				extra = append(extra, with-without)
+			}
+			slices.Sort(ratios)
+			slices.Sort(extra)
+			b.ReportMetric(ratios[len(ratios)/2], "on/off")
+			b.ReportMetric(extra[len(extra)/2], "extra-ns/query")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// timeQuery answers a full batch of req from random addresses, and returns the nanoseconds for each.
+func (b Batch) timeQuery(req []byte, now time.Time) float64 {
+	u := b.u
+	u.w.answers.ahead.minRecords = cachedRecords
+	for i := range batchSize {
+		u.rx[i].n = uint32(copy(u.in[i*u.inGap:][:u.inMax], req))
+		binary.BigEndian.PutUint16(u.names[i][2:], 1024)
+		binary.BigEndian.PutUint32(u.names[i][4:], 1<<24+rand.Uint32N(100<<24))
+	}
+	u.got, u.at, u.ready = batchSize, 0, 0
+	began := time.Now()
+	u.w.beginBatch(now)
+	u.process()
+	return float64(time.Since(began)) / batchSize
+}
