@@ -22,12 +22,15 @@ func BenchmarkRateLimitCost(b *testing.B) {
 		octets int
 	}{{"256KiB", 256 << 10}, {"4MiB", 4 << 20}} {
 		b.Run(evicted.name, func(b *testing.B) {
-			on := NewBatch(floodServer(b, Config{RRL: config.Default().RRL}))
-			off := NewBatch(floodServer(b, Config{}))
+			// One worker takes both turns, because two would differ in their memory layout.
+			s := floodServer(b, Config{})
+			batch := NewBatch(s)
+			on, off := config.Default().RRL, config.RRL{}
 			req := pack(newQuestion("www.example.", dns.TypeA, 1232))
 			other := make([]byte, evicted.octets)
 			now := time.Now()
-			coldBatch := func(batch Batch) float64 {
+			coldBatch := func(limits config.RRL) float64 {
+				s.SetFloodPolicy(limits, config.Cookies{})
 				for i := 0; i < len(other); i += cacheLine {
 					other[i]++
 				}
@@ -35,14 +38,20 @@ func BenchmarkRateLimitCost(b *testing.B) {
 			}
 			const perSecond = 200_000
 			const interval = batchSize * time.Second / perSecond
+			s.SetFloodPolicy(on, config.Cookies{})
 			for range 3 * time.Second / interval { // a worker needs a full second to find that it is busy
 				now = now.Add(interval)
-				on.timeQuery(req, now)
+				batch.timeQuery(req, now)
 			}
 			var ratios, extra []float64
 			for b.Loop() {
 				now = now.Add(interval)
-				with, without := coldBatch(on), coldBatch(off)
+				// This order cancels any advantage of going first.
+				with := coldBatch(on)
+				without := coldBatch(off)
+				now = now.Add(interval)
+				without = (without + coldBatch(off)) / 2
+				with = (with + coldBatch(on)) / 2
 				ratios = append(ratios, with/without)
 				extra = append(extra, with-without)
 			}
