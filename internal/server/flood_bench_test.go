@@ -39,7 +39,7 @@ func BenchmarkRateLimitCost(b *testing.B) {
 			const perSecond = 200_000
 			const interval = batchSize * time.Second / perSecond
 			s.SetFloodPolicy(on, config.Cookies{})
-			for range 3 * time.Second / interval { // a worker needs a full second to find that it is busy
+			for range time.Second / interval { // makes the worker busy
 				now = now.Add(interval)
 				batch.timeQuery(req, now)
 			}

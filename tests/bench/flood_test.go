@@ -207,7 +207,7 @@ func BenchmarkFloodAmplification(b *testing.B) {
 // The client at 0.9x must have no responses truncated.
 func BenchmarkFloodCut(b *testing.B) {
 	const smallLimit, innocentRate = 2000, 30_000
-	const lead, length = 2500 * time.Millisecond, 1500 * time.Millisecond
+	const lead, length = time.Second, 1500 * time.Millisecond
 	loads := []float64{0.9, 2, 5, 25}
 	attack(b, func(s attacked) {
 		query := attackQuery("www", dns.TypeA)

@@ -35,7 +35,7 @@ type Sampler struct {
 	table     *Table
 	second    int64
 	responses int  // in this second
-	busy      bool // the previous second had more than quietRate
+	busy      bool // this second or the previous one had more than quietRate
 	skipped   bool // the last response was not charged
 	// random is a cryptographic generator, so that a sender cannot time its queries to avoid the sample.
 	random rand.ChaCha8
@@ -58,6 +58,7 @@ func (s *Sampler) MustCharge(key, cost uint64, now int64) bool {
 		s.responses = 0
 	}
 	s.responses++
+	s.busy = s.busy || s.responses > quietRate
 	if cost >= sampleEvery {
 		s.skipped = false
 		return true

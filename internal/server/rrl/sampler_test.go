@@ -191,6 +191,15 @@ func TestQuietServerCountsExactly(t *testing.T) {
 	}
 }
 
+// The flood itself makes the workers busy, and they must not lose count when it does.
+func TestFloodOnQuietServerIsCutExactly(t *testing.T) {
+	flood := &client{limit: 20_000, load: between(begin, time.Hour, 3)}
+	simulate(t, quiet, begin+3*time.Second, []*client{flood})
+	if flood.got != flood.want {
+		t.Errorf("got %+v, want %+v", flood.got, flood.want)
+	}
+}
+
 func TestOnlyBusyAccountsAreCharged(t *testing.T) {
 	resolver := &client{limit: 2000, load: between(0, time.Hour, 0.99)}
 	flood := &client{limit: 2000, load: between(0, time.Hour, 3)}
