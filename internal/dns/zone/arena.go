@@ -14,6 +14,9 @@ const (
 	// position 0 (an empty slot) or 1 (a tombstone).
 	reserved  = 8
 	tombstone = 1
+	// forkChunk limits the chunk that a version starts because another one has appended to theirs. Each edit
+	// of a file may cause that, and then writes only a few nodes.
+	forkChunk = 16 << 10
 	// maxChunks is the number of chunks that 32-bit positions can address.
 	maxChunks = 1 << (32 - chunkShift)
 )
@@ -49,9 +52,12 @@ func newArena(size int) arena {
 func (a *arena) alloc(n int) ([]byte, uint32) {
 	n = (n + unit - 1) &^ (unit - 1)
 	last := len(a.chunks) - 1
-	if a.used+n > len(a.chunks[last]) || !a.tail.CompareAndSwap(int64(a.used), int64(a.used+n)) {
+	if full := a.used+n > len(a.chunks[last]); full || !a.tail.CompareAndSwap(int64(a.used), int64(a.used+n)) {
 		// The chunk size grows with the zone, so that small zones stay small.
 		size := min(max(a.total/4&^(unit-1), 256), chunkSize)
+		if !full {
+			size = min(size, forkChunk)
+		}
 		a.chunks = append(a.chunks[:len(a.chunks):len(a.chunks)], make([]byte, max(size, n)))
 		last++
 		a.used = 0

@@ -31,6 +31,8 @@ type Builder struct {
 	// places lists node positions in write order, including dead nodes, so that a full walk reads
 	// memory sequentially.
 	places []uint32
+	base   base  // see BuildOn
+	copied draft // scratch for unshare
 
 	// early holds the records that precede the SOA, which determines the apex.
 	early []wire.RR
@@ -74,6 +76,7 @@ func (b *Builder) Reset(names int) {
 		clear(b.slots)
 		b.index = index{seed: rand.Uint64(), slots: pageSize, place: taggedPosMask, flat: b.slots}
 	}
+	b.base = base{}
 	b.apex = nil
 	b.records = 0
 	b.size = 0
@@ -124,6 +127,9 @@ func (b *Builder) addEarly(rr *wire.RR) *Problem {
 		return nil
 	}
 	b.apex = bytes.Clone(rr.Owner)
+	if b.base.Zone != nil && !bytes.Equal(b.base.apex, b.apex) {
+		b.base = base{}
+	}
 	p := b.add(rr)
 	for i := range b.early {
 		if q := b.add(&b.early[i]); q != nil && (p == nil || p.Warning) {
@@ -164,8 +170,7 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 	b.records++
 	// If the name already has a node, defer the record until Finish.
 	if len(b.cur.sets) == 0 {
-		b.hash = b.index.hashRel(rel)
-		if _, _, pos, ok := b.index.find(&b.arena, b.hash, nil, rel); ok {
+		if pos, ok := b.findWritten(); ok {
 			return b.deferRecord(pos, rel, rr)
 		}
 	}
@@ -250,10 +255,21 @@ func (b *Builder) flush() {
 	if len(b.cur.sets) == 0 {
 		return
 	}
-	pos := b.append(&b.cur)
-	w := writer{x: &b.index, a: &b.arena}
-	w.putNew(b.hash, pos)
+	if !b.share() {
+		b.writeNew(&b.cur, b.hash)
+		if b.base.Zone != nil && b.base.differsMuch(b.arena.total) {
+			b.leaveBase()
+		}
+	}
 	b.cur.sets = b.cur.sets[:0]
+}
+
+// writeNew is like write for a name that has no node yet, and returns the position.
+func (b *Builder) writeNew(d *draft, h uint64) uint32 {
+	pos := b.append(d)
+	w := writer{x: &b.index, a: &b.arena}
+	w.putNew(h, pos)
+	return pos
 }
 
 // append writes a draft's node and grows the index if needed.
@@ -289,6 +305,13 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 		return nil, []*Problem{noSOA}
 	}
 	problems := b.merge()
+	if b.base.Zone != nil {
+		if z := b.applyToBase(); z != nil {
+			b.base = base{}
+			return unlessFailed(z, problems)
+		}
+		b.leaveBase()
+	}
 	problems = append(problems, b.link()...)
 	z := &Zone{arena: b.arena, index: b.index, apex: b.apex, labels: wire.Labels(b.apex), size: b.size, records: b.kept, digest: b.digest}
 	if p := z.refresh(); p != nil {
@@ -300,6 +323,11 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 	z.settle(b.places)
 	z.reorder()
 	b.arena = arena{}
+	return unlessFailed(z, problems)
+}
+
+// unlessFailed returns its arguments, but no zone if a problem is an error.
+func unlessFailed(z *Zone, problems []*Problem) (*Zone, []*Problem) {
 	if slices.ContainsFunc(problems, func(p *Problem) bool { return !p.Warning }) {
 		return nil, problems
 	}

@@ -31,7 +31,7 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 }
 
 // sharesArena reports whether two versions have their oldest nodes in the same memory. Versions that were
-// each read from a file do not.
+// each built afresh do not.
 func (z *Zone) sharesArena(other *Zone) bool { return &z.chunks[0][0] == &other.chunks[0][0] }
 
 // equal compares only the nodes themselves. What follows a node in its chunk may be written by the next version.
@@ -43,9 +43,9 @@ func (n Node) equal(other Node) bool { return bytes.Equal(n.b[:n.length()], othe
 // index only where the orders diverge. It returns the number of those look-ups, each of which misses the CPU
 // cache in a large zone.
 func eachDifferent(old, z *Zone, f func(was, is Node)) (lookups int) {
-	unpaired := old.positions()
+	unpaired := old.unsharedPositions(z)
 	var next uint32 // position in old after the last node that was matched
-	for pos := range z.positions().each {
+	for pos := range z.unsharedPositions(old).each {
 		is := Node{z.at(pos)}
 		rel := is.Rel()
 		inStep := unpaired.has(next) && bytes.Equal(Node{old.at(next)}.Rel(), rel)
@@ -76,24 +76,46 @@ func (z *Zone) eachUnshared(other *Zone, f func(n, namesake Node)) {
 	if z == nil {
 		return
 	}
-	x := &z.index
-	aligned := other != nil && other.index.slots == x.slots && other.index.place == x.place
-	for i := uint32(0); i < x.slots; i++ {
-		if p := i / pageSize; aligned && x.pages != nil && other.index.pages != nil && x.pages[p] == other.index.pages[p] {
-			i += pageSize - 1
-			continue
-		}
-		e := x.slot(i)
-		if e == 0 || e == tombstone {
-			continue
-		}
-		if c := e & x.place >> chunkShift; aligned && e == other.index.slot(i) && &z.chunks[c][0] == &other.chunks[c][0] {
-			continue
-		}
-		n, namesake := Node{z.at(e & x.place)}, Node{}
+	z.eachUnsharedPosition(other, func(pos uint32) {
+		n, namesake := Node{z.at(pos)}, Node{}
 		if other != nil {
 			namesake, _, _, _ = other.index.find(&other.arena, other.index.hashRel(n.Rel()), nil, n.Rel())
 		}
 		f(n, namesake)
+	})
+}
+
+// alignedWith reports whether the slots of both indexes can be compared. other may be nil.
+func (z *Zone) alignedWith(other *Zone) bool {
+	return other != nil && other.index.slots == z.index.slots && other.index.place == z.index.place
+}
+
+// eachUnsharedPosition calls f with the position of each node, unless other has the same memory in the same slot.
+func (z *Zone) eachUnsharedPosition(other *Zone, f func(pos uint32)) {
+	x := &z.index
+	if !z.alignedWith(other) {
+		for pos := range x.each {
+			f(pos)
+		}
+		return
+	}
+	// Versions that have forked may have different chunks under one number.
+	common := uint32(0)
+	for int(common) < min(len(z.chunks), len(other.chunks)) && &z.chunks[common][0] == &other.chunks[common][0] {
+		common++
+	}
+	compare := func(own, others []uint32) {
+		for i, e := range own {
+			same := e == others[i] && e&x.place>>chunkShift < common
+			if !same && e != 0 && e != tombstone {
+				f(e & x.place)
+			}
+		}
+	}
+	compare(x.flat, other.index.flat)
+	for i, p := range x.pages {
+		if p != other.index.pages[i] {
+			compare(p[:], other.index.pages[i][:])
+		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// Diff returns the changes between two versions of a zone, in time linear in the zone size. An
+// Diff returns the changes between two versions of a zone. It skips the names whose memory they share. An
 // RRset whose TTL changed is removed and added in full.
 func Diff(old, new *Zone) *Changeset { return DiffExcept(old, new, nil) }
 

@@ -13,5 +13,6 @@
 // down from the apex, a label at a time; the first miss is the closest encloser. Glue and
 // additional data are found on demand. Apply appends the nodes that changed and copies the pages
 // that lead to them; when over a quarter of the arena is dead, the zone is copied. Nodes stay in
-// the order of the file, so Diff reads two versions sequentially.
+// the order of the file, so Diff reads two versions sequentially. A Builder can also build on an
+// earlier version (base.go), and then ends like Apply.
 package zone

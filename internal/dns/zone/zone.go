@@ -81,6 +81,13 @@ func (z *Zone) Each(f func(owner []byte, s *RRset) bool) {
 	w.visit()
 }
 
+// EachNode calls f for every node, in the order of memory. That is faster than Each, but allocates a bitmap first.
+func (z *Zone) EachNode(f func(Node)) {
+	for pos := range z.positions().each {
+		f(Node{z.at(pos)})
+	}
+}
+
 // walk visits all nodes. Index order is random and large zones don't fit in the CPU cache, so it
 // prefetches nodes in batches to overlap the cache misses.
 type walk struct {
