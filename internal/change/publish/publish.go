@@ -196,7 +196,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 		p.Signer.recompiled(d.zone) // a zone that it names in with= may change with it
 		return p.Programs.compileStrict(d, contents)
 	}
-	if d.reissued { // the file's program cannot be carried over, because cur hashes its names with another seed
+	if d.reissued { // the file's program cannot be carried over, because cur may hash its names with another seed
 		if err := p.Programs.compileStrict(d, contents); err != nil {
 			return err
 		}

@@ -189,10 +189,14 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	r, b := &a.r, a.builder
 	r.Places = positions.In(r.File)
 	names := min(size/lineLength, 1<<20)
-	if last := a.files[r.Name]; last != nil && last.names > 0 {
+	last := a.files[r.Name]
+	if last != nil && last.names > 0 {
 		names = int64(last.names) // avoids resizing the index
 	}
 	b.Reset(int(names))
+	if last != nil && last.apex != nil && a.Serving != nil {
+		b.BuildOn(a.Serving(last.apex))
+	}
 	detect := a.places.named().Detect
 	options := zonefile.Options{
 		File: r.File, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: a.include,

@@ -64,6 +64,9 @@ type Dir struct {
 	// HasDS, if not nil, reports whether the parent of a zone that is signed here has a DS record.
 	// Removing such a zone requires Force.
 	HasDS func(apex []byte) bool
+	// Serving, if not nil, returns the served version of a zone, or nil. The next version shares its unchanged
+	// names. It is called concurrently.
+	Serving func(apex []byte) *zone.Zone
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
 	// changed between scans.
 	MaxSize int64

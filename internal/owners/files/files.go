@@ -84,6 +84,7 @@ func New(
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
 	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
+	ld.Dir.Serving = func(apex []byte) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }
 	return ld
 }
