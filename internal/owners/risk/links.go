@@ -81,8 +81,19 @@ func isSteering(z *zone.Zone, name []byte) bool {
 	return steer.Hidden(rel) || steertxt.InMaps(rel)
 }
 
-// eachTarget calls f with each name that an RRset points to, in lower case. f must not keep the name.
-func eachTarget(z *zone.Zone, owner []byte, s *zone.RRset, f func(target []byte)) {
+// targetReader finds what the records of a zone point to. It serves one pass over the zone.
+type targetReader struct {
+	z *zone.Zone
+	// parsed has the targets of steering records by their data, because most names of a zone repeat a few policies.
+	parsed map[string][]steertxt.Name
+}
+
+func readTargets(z *zone.Zone) *targetReader {
+	return &targetReader{z, map[string][]steertxt.Name{}}
+}
+
+// each calls f with each name that an RRset points to, in lower case. f must not keep the name.
+func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) {
 	switch s.Type {
 	case wire.TypeNS, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME:
 		var lower [wire.MaxName]byte
@@ -94,11 +105,16 @@ func eachTarget(z *zone.Zone, owner []byte, s *zone.RRset, f func(target []byte)
 			f(all)
 		}
 	case wire.TypeTXT:
-		if !steer.Hidden(z.Relative(owner)) {
+		if !steer.Hidden(r.z.Relative(owner)) {
 			return
 		}
 		for data := range wire.Records(s.Records) {
-			for _, target := range steeringTargets(data, z.Apex()) {
+			targets, known := r.parsed[string(data)]
+			if !known {
+				targets = steeringTargets(data, r.z.Apex())
+				r.parsed[string(data)] = targets
+			}
+			for _, target := range targets {
 				if target != "" {
 					f(wire.AppendLower(nil, []byte(target)))
 				}

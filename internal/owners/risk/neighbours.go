@@ -119,7 +119,7 @@ func (n *neighbours) eachPointer(zones *world.Table, changed []byte, target stri
 			f(p, wire.TypeTXT)
 		} else {
 			nameSet{p.owner: true}.each(s.Zone, func(owner []byte, set *zone.RRset) {
-				eachTarget(s.Zone, owner, set, func(to []byte) {
+				readTargets(s.Zone).each(owner, set, func(to []byte) {
 					if string(to) == target {
 						left--
 						f(p, set.Type)
@@ -179,8 +179,9 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 		}
 	}
 	n.read[apex] = z.Digest()
+	targets := readTargets(z)
 	link := func(owner []byte, s *zone.RRset) {
-		eachTarget(z, owner, s, func(target []byte) {
+		targets.each(owner, s, func(target []byte) {
 			switch {
 			case z.Contains(target) && len(n.zoneOf(target)) == len(apex): // it is in this zone, and not in a child
 			case s.Type == wire.TypeTXT && bytes.HasPrefix(target, []byte(siteLabel)): // a with=

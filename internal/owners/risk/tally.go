@@ -77,10 +77,15 @@ func newTally(z *zone.Zone, only nameSet) *tally {
 	t := &tally{}
 	size := 0
 	aliases := alias.Present(z)
-	z.Each(func(owner []byte, s *zone.RRset) bool {
-		size += counted(z, owner, s, aliases)
-		t.link(z, owner, s, only)
-		return true
+	targets := readTargets(z)
+	var owner []byte
+	var sets zone.Sets
+	z.EachNode(func(n zone.Node) {
+		owner = append(append(owner[:0], n.Rel()...), z.Apex()...)
+		for sets = n.All(); sets.Next(); {
+			size += counted(z, owner, &sets.Set, aliases)
+			t.link(targets, owner, &sets.Set, only)
+		}
 	})
 	t.size.Store(int64(size))
 	return t
@@ -116,10 +121,10 @@ func isChallenge(owner, text string) bool {
 	return strings.HasPrefix(owner, acmeLabel) || (len(text) == acmeLength && !strings.ContainsAny(text, " =.:"))
 }
 
-func (t *tally) link(z *zone.Zone, owner []byte, s *zone.RRset, only nameSet) {
-	eachTarget(z, owner, s, func(target []byte) {
+func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet) {
+	r.each(owner, s, func(target []byte) {
 		wanted := only == nil || only[string(target)]
-		if wanted && z.Contains(target) {
+		if wanted && r.z.Contains(target) {
 			t.pointers.add(target, string(owner))
 		}
 	})
@@ -211,7 +216,8 @@ func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
 		t.peaks = t.peaks[:len(t.peaks)-1]
 	}
 	z := p.After.Zone
-	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(z, owner, s, nil) })
+	targets := readTargets(z)
+	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(targets, owner, s, nil) })
 	if t.pointers.count > 2*z.Records() { // most of them are outdated
 		t.pointers = newTally(z, nil).pointers
 	}
