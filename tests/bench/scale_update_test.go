@@ -39,3 +39,22 @@ func BenchmarkScaleOneUpdate(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkScaleFirstUpdates is like the steered case of BenchmarkScaleOneUpdate, but includes the first update after a
+// start. That one reads the whole zone, as does the first after each edit of the file.
+func BenchmarkScaleFirstUpdates(b *testing.B) {
+	const names, updates = 10_000, 200
+	for _, s := range changeServers(1) {
+		b.Run(s.name, func(b *testing.B) {
+			zones, text := b.TempDir(), []byte(changeHead+changeSites(b))
+			for i := range names {
+				text = append(text, changeFailover(fmt.Sprint("steered", i), i, "check=up")...)
+			}
+			write(b, filepath.Join(zones, "z0.example.zone"), string(text))
+			x := s.changeServe(b, zones)
+			x.measure(1, updates, func(i int) {
+				x.update(0, fmt.Sprint("steered", i/2*7), fmt.Sprint("127.1.10.", 1+i/2), i%2 == 0)
+			})
+		})
+	}
+}
