@@ -11,7 +11,7 @@ import (
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
 	"cmd/geodns":      {"cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
-	"internal/daemon": {anything},
+	"internal/daemon": {"base/due", anything},
 
 	// These only describe their groups.
 	"internal/base":    nil,

@@ -38,6 +38,7 @@ import (
 const (
 	reportEvery = time.Second
 	reportGap   = 100 * time.Millisecond // the minimum interval between reports
+	burstFor    = 5 * time.Millisecond   // how long a report waits for further changes
 	heardFor    = 3 * time.Second        // how long a report counts
 	rosterGap   = 10 * time.Second       // the minimum interval between changes of the roster
 	joinEvery   = 5 * time.Second
@@ -100,10 +101,11 @@ type Fleet struct {
 	roster         *roster // nil until the first report with verdicts
 	peers          []*peer // sorted by site and name
 	named          map[string]*peer
-	dirty          map[*roster][]bool // the targets to recount
-	page           []health.State     // scratch space
-	outbox         []message          // shared values that are not sent yet
-	stops          map[string]Stop    // the last one of each server
+	dirty          map[*roster][]bool    // the targets to recount
+	page           []health.State        // scratch space
+	outbox         []message             // shared values that are not sent yet
+	stops          map[string]Stop       // the last one of each server
+	listeners      map[string]due.Signal // by topic
 	joins
 	duplicate duplicate // of this server's name
 }
@@ -117,8 +119,8 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	f := &Fleet{
 		o: o, problems: problems{log: o.Log}, keyring: &memberlist.Keyring{}, stop: func() {}, lookUpHost: net.DefaultResolver.LookupNetIP,
 		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), letters: make(chan Letter, maxLetters),
-		commands: make(chan Letter, maxCommandLetters),
-		boot:     rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
+		commands: make(chan Letter, maxCommandLetters), listeners: map[string]due.Signal{},
+		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
 		joins: joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
 	}
 	if err := f.setKeys(o.Config.Keys); err != nil {

@@ -146,7 +146,9 @@ func (f *Fleet) receive(m *message, packet []byte) []parcel {
 	case m.topic == topicStopped:
 		f.receiveStop(p, m)
 	case m.topic != "":
-		p.receiveShared(m)
+		if p.receiveShared(m) {
+			f.listeners[m.topic].Wake() // it does nothing without a listener
+		}
 	default:
 		f.receiveReport(p, m)
 	}

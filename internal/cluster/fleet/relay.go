@@ -66,7 +66,7 @@ func (f *Fleet) receiveDirect(p *peer, m *message, now time.Time) {
 
 // relayLoop asks for the reports that are late, and sends the rosters that others have asked for.
 func (f *Fleet) relayLoop(ctx context.Context) {
-	for due.Sleep(ctx, relayCheck) {
+	for due.Rest(ctx, relayCheck) {
 		var requests, rosters []parcel
 		f.locked(func() { requests, rosters = f.relayRequests(), f.relayedRosters() })
 		for _, x := range requests {

@@ -11,34 +11,43 @@ import (
 	"geodns/internal/health"
 )
 
-// reportLoop sends a report every second, and when a verdict changes.
+// reportLoop sends a report when a verdict changes or a value is shared, and at least every second.
 func (f *Fleet) reportLoop(ctx context.Context) {
-	tick := time.Tick(reportEvery)
 	var sent []health.State
 	var rostered time.Time // when the roster last changed
-	owed := true           // a report is due even if no verdict has changed
+	var reported time.Time
+	summarized := time.Now()
+	owed := true // a report is due even if no verdict has changed
 	for {
+		if time.Since(summarized) > reportEvery-reportGap {
+			summarized = time.Now()
+			f.summarize()
+		}
 		r := f.updateRoster(&rostered)
 		var states []health.State
 		if r != nil {
 			states = f.o.Voter.Ballots(r.ids)
 		}
 		if owed || !slices.Equal(states, sent) {
+			reported = time.Now()
 			f.report(r, states, 0)
 			sent = states
-			due.Sleep(ctx, reportGap)
 		}
+		owed = true
 		select {
 		case <-ctx.Done():
 			return
+		case <-time.After(time.Until(reported.Add(reportEvery))):
+			continue
 		case <-f.o.Voter.BallotsChanged():
 			owed = false
-			due.Sleep(ctx, 5*time.Millisecond) // verdicts change in bursts
 		case <-f.reportNow:
+		}
+		due.Sleep(ctx, max(burstFor, time.Until(reported.Add(reportGap))))
+		select {
+		case <-f.reportNow: // this report carries what was shared meanwhile
 			owed = true
-		case <-tick:
-			owed = true
-			f.summarize()
+		default:
 		}
 	}
 }
@@ -225,7 +234,7 @@ func (f *Fleet) expireLoop(ctx context.Context) {
 
 // expire returns when to call it again.
 func (f *Fleet) expire(now time.Time) (next time.Time) {
-	next = now.Add(reportEvery)
+	next = now.Add(due.OnBeat(now, reportEvery))
 	// over reports whether a deadline has passed. It also brings next forward to one that has not.
 	over := func(until time.Time) bool {
 		if until.After(now) && until.Before(next) {

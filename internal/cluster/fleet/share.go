@@ -1,9 +1,12 @@
 package fleet
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"time"
+
+	"geodns/internal/base/due"
 )
 
 // This file carries the bytes of topics. See Topic for how to use it.
@@ -50,10 +53,10 @@ func (f *Fleet) Share(topic string, values map[string][]byte) {
 // replays reports whether a message is too old to have been delayed by the network.
 func (p *peer) replays(m *message) bool { return m.sequence+uint64(heardFor/reportGap) < p.sequence }
 
-// receiveShared stores the values of one packet.
-func (p *peer) receiveShared(m *message) {
+// receiveShared stores the values of one packet, and reports whether one has changed, or follows a silence.
+func (p *peer) receiveShared(m *message) (changed bool) {
 	if p.replays(m) {
-		return
+		return false
 	}
 	if len(p.shared) >= maxSharedKeys {
 		p.expireShared()
@@ -64,8 +67,21 @@ func (p *peer) receiveShared(m *message) {
 		hasRoom := known || len(p.shared) < maxSharedKeys
 		if len(pair) == 2 && m.sequence > old.sequence && hasRoom {
 			p.shared[k] = sharedValue{pair[1], time.Now(), m.sequence}
+			changed = changed || !bytes.Equal(old.value, pair[1]) || time.Since(old.at) > heardFor
 		}
 	}
+	return changed
+}
+
+// Changed signals that a peer's value under a topic has changed, or follows a silence. A topic can have one listener.
+func (f *Fleet) Changed(topic string) (signal <-chan struct{}) {
+	f.locked(func() {
+		if f.listeners[topic] == nil {
+			f.listeners[topic] = due.NewSignal()
+		}
+		signal = f.listeners[topic]
+	})
+	return signal
 }
 
 func (p *peer) expireShared() {

@@ -177,12 +177,34 @@ func (k *RoleKeeper) Run(ctx context.Context) {
 		defer k.Auto.Close()
 	}
 	for k.act(ctx) {
+		wasSettled := k.settled()
 		k.step(ctx)
+		idle := wasSettled && k.settled()
 		<-k.acting
-		due.Sleep(ctx, stepEvery)
+		if idle {
+			k.awaitNews(ctx)
+		} else {
+			due.Sleep(ctx, stepEvery)
+		}
 	}
 	k.acting <- struct{}{} // waits for a command, and refuses later ones
 	k.requests.Wait()
+}
+
+// settled reports whether only a changed report can call for a prompt step. With etcd, the end of a lease can too.
+func (k *RoleKeeper) settled() bool {
+	phase := k.State().Phase
+	comparing := len(k.asking) > 0 || time.Now().Before(k.retryAt)
+	return k.Auto == nil && !comparing && (phase == Following || phase == Writing)
+}
+
+// awaitNews waits until a report changes, but not for long, because no signal tells that one has expired.
+func (k *RoleKeeper) awaitNews(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-k.o.Network.Changed():
+	case <-due.After(announceEvery):
+	}
 }
 
 // act takes k.acting, unless ctx is done.
@@ -200,7 +222,7 @@ func (k *RoleKeeper) act(ctx context.Context) bool {
 
 // announceLoop has a goroutine of its own, so that a server is heard while it fetches zones.
 func (k *RoleKeeper) announceLoop(ctx context.Context) {
-	for tick := time.Tick(announceEvery); ; {
+	for {
 		heard := k.heard()
 		k.mu.Lock()
 		_, k.report.HearsPrimary = direct(heard)[k.state.Primary]
@@ -214,7 +236,7 @@ func (k *RoleKeeper) announceLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-k.announce:
-		case <-tick:
+		case <-due.After(announceEvery):
 		}
 	}
 }

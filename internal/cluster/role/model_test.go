@@ -95,6 +95,8 @@ type server struct {
 	stop    func()
 	state   State
 	reports map[string]timedReport
+	changed due.Signal
+	looks   int  // at the reports
 	whole   bool // the next transfer ignores serials
 }
 
@@ -108,7 +110,7 @@ func newFleet(t *testing.T, size int) *fleet { return newFleetWith(t, size, nil)
 func newFleetWith(t *testing.T, size int, etcd *cluster) *fleet {
 	f := &fleet{t: t, etcd: etcd, cut: map[[2]string]bool{}, begin: time.Now()}
 	for i := range size {
-		f.servers = append(f.servers, &server{fleet: f, name: fmt.Sprint("ns", i+1)})
+		f.servers = append(f.servers, &server{fleet: f, name: fmt.Sprint("ns", i+1), changed: due.NewSignal()})
 	}
 	for _, s := range f.servers {
 		s.start()
@@ -312,15 +314,21 @@ func (p process) Announce(r Report) {
 		for _, to := range p.servers {
 			viaThird := slices.ContainsFunc(p.servers, func(third *server) bool { return p.reach(third.name) != nil && third.reach(to.name) != nil })
 			if r.Relayed = p.reach(to.name) == nil; to != p.server && to.keeper != nil && (!r.Relayed || viaThird) {
+				if last := to.reports[p.name]; last.Report != r || time.Since(last.at) > HeardFor {
+					to.changed.Wake()
+				}
 				to.reports[p.name] = timedReport{r, time.Now()}
 			}
 		}
 	})
 }
 
+func (p process) Changed() <-chan struct{} { return p.changed }
+
 func (p process) Heard() map[string]Report {
 	heard := map[string]Report{}
 	p.do(func() {
+		p.looks++
 		for name, r := range p.reports {
 			if time.Since(r.at) <= HeardFor {
 				heard[name] = r.Report

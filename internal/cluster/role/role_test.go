@@ -36,6 +36,24 @@ func (f *fleet) settled(primary *server, term uint64, exports int) {
 	})
 }
 
+func TestIdleMembersRestUntilAReportChanges(t *testing.T) {
+	trio(t, func(t *testing.T, f *fleet, a, b, _ *server) {
+		f.locked(func() { a.looks, b.looks = 0, 0 })
+		time.Sleep(time.Minute + stepEvery) // this ends between two announcements
+		f.locked(func() {
+			const most = 2*int(time.Minute/announceEvery) + 2 // for each announcement, and one step with it
+			if max(a.looks, b.looks) > most {
+				t.Errorf("in an idle minute, the primary read the reports %d times and a member %d times, want at most %d", a.looks, b.looks, most)
+			}
+		})
+		begin := time.Now()
+		mustPromote(t, b, Switchover)
+		if took := time.Since(begin); took >= announceEvery {
+			t.Errorf("the switchover took %v of simulated time, want less than %v", took, announceEvery)
+		}
+	})
+}
+
 func TestSwitchoverLosesNothing(t *testing.T) {
 	trio(t, func(t *testing.T, f *fleet, a, b, _ *server) {
 		var updates sync.WaitGroup

@@ -106,6 +106,8 @@ type Network interface {
 	Announce(Report)
 	// Heard returns each member's last report, if that is at most HeardFor old.
 	Heard() map[string]Report
+	// Changed signals that a report has arrived which is not a mere repetition.
+	Changed() <-chan struct{}
 }
 
 // Versions holds a server's versions of the members' zones and of their catalog, by zone name.

@@ -60,7 +60,7 @@ func New(o Options) *Tracker { return &Tracker{o: o} }
 
 // Run reports to the other members until ctx is done.
 func (t *Tracker) Run(ctx context.Context) {
-	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
+	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
 		t.Refresh()
 	}
 }

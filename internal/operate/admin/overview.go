@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -80,13 +81,8 @@ func (ad *Admin) newestVersions(name string) (list []control.Version) {
 // measureTraffic samples the traffic counters every second until ctx is cancelled.
 func (ad *Admin) measureTraffic(ctx context.Context) {
 	var logged sync.Once
-	for tick := time.Tick(time.Second); ; {
+	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
 		ad.sampleTraffic(&logged)
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
 	}
 }
 

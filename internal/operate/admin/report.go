@@ -103,7 +103,7 @@ func (ad *Admin) FleetSummary() fleet.Summary {
 // reportToFleet shares this server's drains, outages and serials until ctx is done.
 func (ad *Admin) reportToFleet(ctx context.Context) {
 	var nextOutages time.Time
-	for pause := time.Duration(0); due.Sleep(ctx, pause); {
+	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		start := time.Now()
 		ad.geography.Store(new(ad.Geography.Identity()))
 		ad.shareSerials()

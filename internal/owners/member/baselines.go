@@ -78,7 +78,7 @@ func (m *Member) Installed(z *zone.Zone) {
 // run fetches what is missing after a start, a reload or a transfer. It does not ask 1.0, which would log each request.
 func (b *baselines) run(ctx context.Context) {
 	var last *config.Config
-	for pause := time.Second; due.Sleep(ctx, pause); {
+	for pause := time.Second; due.Rest(ctx, pause); {
 		if cfg := b.m.Settings.Config(); b.missing.Swap(false) || cfg != last {
 			b.complete(ctx, baselineTimeout, b.m.notices.senders())
 			last = cfg

@@ -77,7 +77,7 @@ func (r votersRole) BecomeFirstPrimary() error {
 // AwaitBuiltIn waits until a reload has turned the built-in etcd on, and this server should start over to use it. It
 // returns false if ctx is done first, or if the server has an etcd already.
 func (m *Member) AwaitBuiltIn(ctx context.Context) bool {
-	for m != nil && m.takeover == nil && due.Sleep(ctx, time.Second) {
+	for m != nil && m.takeover == nil && due.Rest(ctx, time.Second) {
 		cfg := m.Settings.Config()
 		if !cfg.Fleet.Etcd.BuiltIn || m.builtInObstacle() != nil {
 			continue

@@ -58,7 +58,7 @@ func (m *Member) watchCheckout(ctx context.Context) {
 	watcher := m.checkout.dir.Watch(zonedir.WatchOptions{Mode: mode})
 	defer watcher.Close()
 	var compared inputs
-	for pause := time.Duration(0); due.Sleep(ctx, pause); {
+	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		begin := time.Now()
 		now := m.inputs()
 		filesChanged := false

@@ -29,7 +29,7 @@ type agreement struct {
 // compareDigests finds out which members have the same zones as this server, until ctx is done.
 func (m *Member) compareDigests(ctx context.Context) {
 	var cache world.Summaries[uint64]
-	for due.Sleep(ctx, 2*time.Second) {
+	for due.Rest(ctx, 2*time.Second) {
 		agreed := &agreement{zones: m.World.Load().Zones, at: time.Now()}
 		own := digestOf(agreed.zones, &cache)
 		for name, theirs := range m.exchangeDigests(own) {

@@ -185,7 +185,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 // followUp finishes what a change of role has left open, until ctx is done.
 func (m *Member) followUp(ctx context.Context) {
 	var claimed inputs // of the last pass that found no zone to claim
-	for due.Sleep(ctx, time.Second) {
+	for due.Rest(ctx, time.Second) {
 		if now := m.inputs(); now != claimed && m.claim() {
 			claimed = now
 		}
@@ -217,6 +217,8 @@ type network struct{ fleet *fleet.Fleet }
 var topicRole = fleet.Topic[role.Report]{Name: "role", Key: "role", Lasts: role.HeardFor}
 
 func (n network) Announce(r role.Report) { topicRole.Set(n.fleet, r) }
+
+func (n network) Changed() <-chan struct{} { return n.fleet.Changed(topicRole.Name) }
 
 func (n network) Heard() map[string]role.Report {
 	heard := topicRole.ByServer(n.fleet)

@@ -39,7 +39,7 @@ type sharedNotice struct {
 }
 
 func (n *notices) run(ctx context.Context) {
-	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
+	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
 		n.collect(n.m.Fleet)
 		n.handOver()
 		var own []risk.Notice

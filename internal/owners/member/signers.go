@@ -134,7 +134,7 @@ func (m *Member) copyKeys(ctx context.Context) {
 	})
 	sending.Go(func() { m.receiveLoop(ctx) })
 	have := new(holdings)
-	for pause := time.Duration(0); due.Sleep(ctx, pause); {
+	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		begin := time.Now()
 		now := m.inputs()
 		revision := m.Keys.Revision()
@@ -150,13 +150,13 @@ func (m *Member) copyKeys(ctx context.Context) {
 
 // receiveLoop stores the parcels that arrive, until ctx is done. It sends the report after each, and every second.
 func (m *Member) receiveLoop(ctx context.Context) {
-	for tick := time.Tick(time.Second); ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case letter := <-m.Fleet.Inbox():
 			m.receiveKeys(letter)
-		case <-tick:
+		case <-due.After(time.Second):
 		}
 		m.shareKeyReport()
 	}
