@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/lists"
@@ -137,6 +138,7 @@ func (d *instance) prepare() (err error) {
 	if !d.o.Embedded {
 		process.LimitMemory(cfg.Limits.Memory)
 		process.LimitGarbage()
+		due.Stagger()
 		// The first exec checks run before setUpProcess, which also reports any error.
 		_ = process.KeepCapabilities(math.MaxUint64)
 	}
@@ -218,9 +220,7 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.files.LoadAll(); err != nil {
 		return err
 	}
-	d.keys.Start()
 
-	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	alive, end := context.WithCancel(context.Background())
 	probing, endHealth := context.WithCancel(context.Background())
 	d.work.cancel, d.work.cancelHealth = end, endHealth
@@ -231,6 +231,9 @@ func (d *instance) serve(ctx context.Context) error {
 			d.Log.Info("server stopped", "event", "server-stopped")
 		}
 	})
+	d.startKeys(alive)
+
+	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	d.work.health.Go(func() { d.probes.Run(probing) })
 	if err := d.watchNodes(ctx, alive); err != nil {
 		return err

@@ -108,6 +108,43 @@ func TestManyZonesDoNotDelayTheWithdrawalOfAWrongKey(t *testing.T) {
 	})
 }
 
+func TestBusyUntilANewZoneIsSignedAndChecked(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(on)
+		m.open()
+		m.load()
+		if m.Waiting() != 1 || !m.Busy() {
+			t.Errorf("before the first answers, %d zones wait and Busy is %t; want 1 and true", m.Waiting(), m.Busy())
+		}
+		m.run()
+		if time.Sleep(time.Minute); m.Waiting() != 0 || m.Busy() {
+			t.Errorf("a minute later, %d zones wait and Busy is %t; want 0 and false", m.Waiting(), m.Busy())
+		}
+	})
+}
+
+func TestRoutineChecksShareWakeUps(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(on)
+		m.open()
+		defer m.run() // only to have the store closed
+		m.crowd()
+		times := map[int64]bool{}
+		for i := range 100 {
+			e := m.zones.entry(fmt.Sprintf("z%d.test.", i))
+			e.state.Phase = control.KeysAwaitingDS
+			e.state.Keys = []key{{Role: csk}}
+			m.zones.schedule(e, true)
+			times[e.item.At.UnixNano()] = true
+			m.zones.queue.Set(&e.item, time.Time{})
+			time.Sleep(time.Millisecond)
+		}
+		if len(times) > 2 {
+			t.Errorf("the next checks of 100 zones are due at %d different times, want at most 2", len(times))
+		}
+	})
+}
+
 func TestManyZonesDoNotDelayARollOver(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()

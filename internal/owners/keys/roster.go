@@ -130,6 +130,11 @@ func (r *roster) schedule(e *entry, local bool) {
 	if e.unconfirmed() {
 		pause = min(pause, maxPause)
 	}
-	r.queue.Set(&e.item, time.Now().Add(pause))
+	now := time.Now()
+	endsWait := s.Waiting && pause == s.wait()-s.Waited
+	if pause > firstPause && !endsWait {
+		pause = due.OnBeat(now, pause) // many zones share one wake-up
+	}
+	r.queue.Set(&e.item, now.Add(pause))
 	r.loop.Wake()
 }
