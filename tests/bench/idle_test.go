@@ -33,13 +33,27 @@ var (
 // BenchmarkIdleFleet signs GEODNS_TEST_SIZE new zones on a lone server, and then on the primary of three signers.
 // It reports the CPU time of both starts, and that of the fleet in a minute without queries or changes.
 // That minute begins after GEODNS_TEST_FOR, because new keys are checked more often at first.
+// The baseline's fleet idles in the same minute.
 func BenchmarkIdleFleet(b *testing.B) {
 	text := strings.NewReplacer("192.0.2.53", "127.0.0.1", "198.51.100.53", "127.0.0.1").Replace(smallZone) // name servers are queried
 	replicaSizes(b, text, []int{suite.Size(b, 2000)}, func(b *testing.B, zones string, n int) {
-		replicaEach(b, withBaseline(""), func(b *testing.B, s server) {
-			binary, config := s.start(b, b.TempDir(), zones, 0).Path, idleConfig+"zones: "+zones+"\n"
-			b.ReportMetric(startLone(b, binary, config, n), "lone-start-cpu-s")
-			measureFleet(b, binary, config, n)
+		config := idleConfig + "zones: " + zones + "\n"
+		binaries := map[string]string{}
+		for _, s := range withBaseline("") {
+			binaries[s.name] = s.start(b, b.TempDir(), zones, 0).Path
+		}
+		b.Run("lone", func(b *testing.B) {
+			for b.Loop() {
+				for name, binary := range binaries {
+					b.ReportMetric(startLone(b, binary, config, n), name+"-start-cpu-s")
+				}
+			}
+			b.ReportMetric(0, "ns/op")
+		})
+		b.Run("fleet", func(b *testing.B) {
+			for b.Loop() {
+				measureFleets(b, binaries, config, n)
+			}
 			b.ReportMetric(0, "ns/op")
 		})
 	})
@@ -54,7 +68,47 @@ func startLone(b *testing.B, binary, config string, n int) (cpu float64) {
 	return s.cpu()
 }
 
-func measureFleet(b *testing.B, binary, config string, n int) {
+// measureFleets runs one fleet for each binary, all at the same time.
+func measureFleets(b *testing.B, binaries map[string]string, config string, n int) {
+	fleets := map[string][3]*signer{}
+	for name, binary := range binaries {
+		fleets[name] = startFleet(b, binary, config)
+	}
+	for _, members := range fleets {
+		for _, s := range members {
+			defer s.stop()
+			s.awaitZones(n)
+		}
+	}
+	used := func() usage {
+		all := usage{}
+		for name, members := range fleets {
+			all[name+"-primary"] = members[0].cpu()
+			all[name+"-member"] = (members[1].cpu() + members[2].cpu()) / 2
+		}
+		return all
+	}
+	time.Sleep(idleTail) // part of the measurement
+	for who, cpu := range used() {
+		b.ReportMetric(cpu, who+"-start-cpu-s")
+	}
+	time.Sleep(suite.Duration(b, 2*time.Minute)) // see BenchmarkIdleFleet
+	before := used()
+	time.Sleep(time.Minute) // the measurement
+	idle := used()
+	for who := range idle {
+		idle[who] -= before[who]
+		b.ReportMetric(idle[who], who+"-idle-cpu-s/min")
+	}
+	for _, part := range []string{"primary", "member"} {
+		if baseline, ok := idle["baseline-"+part]; ok {
+			b.ReportMetric(idle["geodns-"+part]/baseline, "geodns/baseline-"+part+"-idle")
+		}
+	}
+}
+
+// startFleet starts three signers, and promotes the first.
+func startFleet(b *testing.B, binary, config string) (members [3]*signer) {
 	if *withReceiver {
 		config += "notifications: {receivers: [{name: none, command: [/bin/true]}]}\n"
 	}
@@ -67,10 +121,9 @@ func measureFleet(b *testing.B, binary, config string, n int) {
 	if *withEtcd {
 		config += fmt.Sprintf("  etcd: {servers: [%q]}\n", startLoneEtcd(b))
 	}
-	var members [3]*signer
 	for i, at := range addresses {
 		members[i] = startSigner(b, binary, config, at, "--name", fmt.Sprint("ns", i+1))
-		defer members[i].stop()
+		b.Cleanup(members[i].stop)
 	}
 	var out []byte
 	if err := harness.Retry(startLimit, time.Second, func() (err error) {
@@ -79,20 +132,7 @@ func measureFleet(b *testing.B, binary, config string, n int) {
 	}); err != nil {
 		b.Fatalf("cannot promote ns1: %v\n%s\n%s", err, out, members[0].log())
 	}
-	for _, s := range members {
-		s.awaitZones(n)
-	}
-	used := func() (primary, member float64) { return members[0].cpu(), (members[1].cpu() + members[2].cpu()) / 2 }
-	time.Sleep(idleTail) // part of the measurement
-	primary, member := used()
-	b.ReportMetric(primary, "primary-start-cpu-s")
-	b.ReportMetric(member, "member-start-cpu-s")
-	time.Sleep(suite.Duration(b, 2*time.Minute)) // see BenchmarkIdleFleet
-	primary, member = used()
-	time.Sleep(time.Minute) // the measurement
-	primaryAfter, memberAfter := used()
-	b.ReportMetric(primaryAfter-primary, "primary-idle-cpu-s/min")
-	b.ReportMetric(memberAfter-member, "member-idle-cpu-s/min")
+	return members
 }
 
 // signer is a running server that must get all zones and their keys.

@@ -25,16 +25,30 @@ func BenchmarkKnotSignLarge(b *testing.B) {
 		text = fmt.Appendf(text, "h%d A 10.%d.%d.%d\n", i, i>>16&255, i>>8&255, i&255)
 	}
 	write(b, filepath.Join(zones, replicaZone(0)+"zone"), string(text))
-	signBesideKnot(b, zones, 1)
+	signBesideKnot(b, signingConfig, zones, 1)
 }
 
-// BenchmarkKnotSignMany creates keys for GEODNS_TEST_SIZE new zones, and signs them.
+// BenchmarkKnotSignMany creates keys for GEODNS_TEST_SIZE new zones, and signs them. geodns signs each zone when
+// its name servers have been asked about it. If there are none to ask, it signs all at once, which takes more memory.
 func BenchmarkKnotSignMany(b *testing.B) {
-	replicaSizes(b, smallZone, []int{suite.Size(b, 3000)}, signBesideKnot)
+	hosts := "$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 604800 300\n@ NS ns1\nns1 A 127.0.0.1\n"
+	for i := range 10 {
+		hosts += fmt.Sprintf("h%d A 192.0.2.%[1]d\n", i)
+	}
+	for _, c := range []struct{ name, text, config string }{
+		{"asking", smallZone, signingConfig},
+		{"at-once", hosts, signingConfig + "dnssec: {resolver: off}\n"},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			replicaSizes(b, c.text, []int{suite.Size(b, 3000)}, func(b *testing.B, zones string, n int) {
+				signBesideKnot(b, c.config, zones, n)
+			})
+		})
+	}
 }
 
-func signBesideKnot(b *testing.B, zones string, n int) {
-	besideKnot(b, signingConfig, replicaKnot(signingKnot, n), func(s server) usage {
+func signBesideKnot(b *testing.B, config, zones string, n int) {
+	besideKnot(b, config, replicaKnot(signingKnot, n), func(s server) usage {
 		r := startReplica(b, s, zones, freePort(b))
 		for i := range n {
 			for !r.signed(i) {
@@ -109,7 +123,7 @@ func (r *replica) finish() usage {
 	cpu := -time.Hour
 	for end := time.Now().Add(startLimit); cpuTime(r.b, pid)-cpu > 20*time.Millisecond && time.Now().Before(end); {
 		cpu = cpuTime(r.b, pid)
-		time.Sleep(2 * time.Second)
+		time.Sleep(3 * time.Second)
 	}
 	return usage{"wall-s": wall.Seconds(), "cpu-s": cpuTime(r.b, pid).Seconds(), "peak-MiB": float64(statusKiB(r.b, pid, "VmHWM:")) / 1024}
 }
