@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/keys"
 )
 
 const (
@@ -14,21 +16,27 @@ const (
 	maxFirstSigning = 10 * time.Minute
 )
 
-// startKeys signs the zones that can be signed at once. If many zones get their first keys, the collector stays as
-// eager as it was for loading, until they are signed and checked or ctx is done. Signing makes far more garbage than it keeps.
-func (d *instance) startKeys(ctx context.Context) {
-	if d.o.Embedded || d.keys.Waiting() < manyNewZones {
-		d.keys.Start()
+// startKeys signs the zones about which there is no server to ask. If they are many, the collector stays as eager
+// as it was for loading, until they are checked or ctx is done. Otherwise the first scan for changed files would
+// suspend it, just when storing and checking those zones makes the most garbage.
+func startKeys(ctx context.Context, w *work, k *keys.KeyKeeper, ld *files.Loader) {
+	waiting := k.Waiting()
+	if waiting < manyNewZones {
+		k.Start()
 		return
 	}
-	restore := d.files.TuneGC()
-	d.keys.Start()
-	d.work.Go(func() {
+	restore := ld.TuneGC()
+	k.Start()
+	if signed := waiting - k.Waiting(); signed < manyNewZones {
+		restore() // the others are signed a few at a time, and eagerness would cost more CPU time than it saves memory
+		return
+	}
+	w.Go(func() {
 		defer restore()
 		ctx, cancel := context.WithTimeout(ctx, maxFirstSigning)
 		defer cancel()
 		for busy := true; busy && due.Rest(ctx, time.Second); {
-			busy = d.keys.Busy()
+			busy = k.Busy()
 		}
 	})
 }

@@ -231,7 +231,7 @@ func (d *instance) serve(ctx context.Context) error {
 			d.Log.Info("server stopped", "event", "server-stopped")
 		}
 	})
-	d.startKeys(alive)
+	startKeys(alive, &d.work, d.keys, d.files)
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	d.work.health.Go(func() { d.probes.Run(probing) })
