@@ -11,7 +11,7 @@ REMEDY   ?= .
 DURATION ?= 1h
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
-# The commit or tag of the last release, which make conformance mixes with this build.
+# The commit or tag of the last release, which make conformance mixes with this build, and make costs compares with it.
 PREVIOUS ?= c54b35f5
 
 COMMIT  := $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
@@ -21,7 +21,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
-.PHONY: build go-version install laptops run samples package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
+.PHONY: build go-version install laptops run samples package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again.
@@ -163,6 +163,12 @@ cover-quick: ## test-quick, and the share of the statements in internal that it 
 	@$(GO) tool cover -func=cover.out | tail -n 1
 
 ##@ Benchmarks
+
+# Both builds use their profile, as releases do. OLD, NEW and ROWS reach the shell as variables, so that any pattern is safe.
+costs: export CGO_ENABLED = 0
+costs: export GOFLAGS += -trimpath
+costs: ## as root: fail if CPU time or memory has grown by over 15 % since the last release; OLD=FILE NEW=FILE ROWS=pattern
+	@PATH=$$PATH:/usr/sbin:/sbin $(GO) run ./tests/bench/costs -previous '$(PREVIOUS)' -old "$$OLD" -new "$$NEW" -rows "$$ROWS"
 
 bench: ## benchmarks, BENCH=pattern
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 
+	"geodns/tests/builder"
 	"geodns/tests/harness"
 )
 
@@ -30,7 +30,7 @@ func newBuilds(ctx context.Context) (*builds, error) {
 	if err := install(ctx, "scripts/deps"); err != nil {
 		return nil, err
 	}
-	converter, err := output(ctx, ".", "go", "tool", "-n", "test2json")
+	converter, err := builder.Output(ctx, ".", "go", "tool", "-n", "test2json")
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (b *builds) buildServer(ctx context.Context) (string, error) {
 		return filepath.Abs(given)
 	}
 	path := filepath.Join(b.dir, "geodns")
-	_, err := output(ctx, ".", "go", "build", "-pgo=auto", "-ldflags=-w", "-o", path, "./cmd/geodns")
+	_, err := builder.Output(ctx, ".", "go", "build", "-pgo=auto", "-ldflags=-w", "-o", path, "./cmd/geodns")
 	return path, err
 }
 
@@ -68,27 +68,13 @@ func (b *builds) testsOf(ctx context.Context, pkg string) (string, error) {
 	if b.tests[pkg] == nil {
 		b.tests[pkg] = sync.OnceValues(func() (string, error) {
 			path := filepath.Join(b.dir, pkg, filepath.Base(pkg)+".test")
-			_, err := output(ctx, ".", "go", "test", "-c", "-vet=off", "-ldflags=-w", "-o", path, "./"+pkg)
+			_, err := builder.Output(ctx, ".", "go", "test", "-c", "-vet=off", "-ldflags=-w", "-o", path, "./"+pkg)
 			return path, err
 		})
 	}
 	build := b.tests[pkg]
 	b.mu.Unlock()
 	return build()
-}
-
-// release builds the server of a commit or tag.
-func (b *builds) release(ctx context.Context, revision string) (string, error) {
-	tree := filepath.Join(b.dir, "previous")
-	archive := tree + ".tar"
-	if _, err := output(ctx, ".", "git", "archive", "--prefix=previous/", "--output="+archive, "--end-of-options", revision); err != nil {
-		return "", fmt.Errorf("%w\nthe clone needs the previous release: run git fetch --unshallow, or set PREVIOUS", err)
-	}
-	if _, err := output(ctx, b.dir, "tar", "-xf", archive); err != nil {
-		return "", err
-	}
-	_, err := output(ctx, tree, "go", "build", "-ldflags=-w", "-o", "geodns", "./cmd/geodns")
-	return filepath.Join(tree, "geodns"), err
 }
 
 // install runs a script, and shows what it prints. It lets the script finish, because a killed apt needs repair by hand.
@@ -103,22 +89,4 @@ func install(ctx context.Context, command ...string) error {
 		return fmt.Errorf("%s: %w", strings.Join(command, " "), err)
 	}
 	return nil
-}
-
-// output runs a command in a directory, and returns its standard output.
-func output(ctx context.Context, dir string, command ...string) ([]byte, error) {
-	var complaints strings.Builder
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir = dir
-	cmd.Stderr = &complaints
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // go's compilers too
-	out, err := cmd.Output()
-	switch {
-	case err == nil:
-		return out, nil
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("the run ended during %s; give a larger BUDGET", strings.Join(command, " "))
-	}
-	return nil, fmt.Errorf("%s: %w\n%s", strings.Join(command, " "), err, &complaints)
 }

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"geodns/tests/builder"
 )
 
 // function is a test function, with what it and its helpers in the same package refer to.
@@ -32,7 +34,7 @@ func (f function) uses(selectors ...string) bool {
 
 // findFunctions returns the test functions of the tree at root.
 func findFunctions(ctx context.Context, root string) (all []function, err error) {
-	out, err := output(ctx, root, "go", "list", "-json=Dir,ImportPath,TestGoFiles,XTestGoFiles", "./...")
+	out, err := builder.Output(ctx, root, "go", "list", "-json=Dir,ImportPath,TestGoFiles,XTestGoFiles", "./...")
 	if err != nil {
 		return nil, err
 	}

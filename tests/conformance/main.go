@@ -73,7 +73,7 @@ func conform(o options) error {
 
 	interruptible, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithDeadline(interruptible, began.Add(o.budget-margin))
+	ctx, cancel := context.WithDeadlineCause(interruptible, began.Add(o.budget-margin), errors.New("give a larger BUDGET"))
 	defer cancel()
 
 	b, err := newBuilds(ctx)

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/tests/builder"
 	"geodns/tests/suite"
 )
 
@@ -50,7 +51,7 @@ func (r *runner) prepare(ctx context.Context, p *part) (env []string, err error)
 		}
 	}
 	if p.mixed && os.Getenv(suite.EnvPrevious) == "" {
-		binary, err := r.builds.release(ctx, r.previous)
+		binary, err := builder.Release(ctx, r.builds.dir, r.previous)
 		if err != nil {
 			return nil, err
 		}
