@@ -21,6 +21,8 @@ const (
 	fairTime  = 40 * time.Second
 	fairPairs = 30
 	mostPairs = 200
+	// fairWait replaces fairTime in a scene that waits, because such a scene delays no other.
+	fairWait = 4 * time.Minute
 )
 
 var roles = [2]string{"old", "new"}
@@ -101,6 +103,10 @@ func (c *contest) measure(ctx context.Context, binaries [2]string) (open []*row,
 
 func (c *contest) takeTurns(ctx context.Context, turns [2]turn) (open []*row, err error) {
 	open = slices.Clone(c.rows)
+	fair := fairTime
+	if c.waits {
+		fair = fairWait
+	}
 	began := time.Now()
 	for pair := 1; len(open) > 0; pair++ {
 		var costs [2][]float64
@@ -119,7 +125,7 @@ func (c *contest) takeTurns(ctx context.Context, turns [2]turn) (open []*row, er
 			r.add(costs[0][r.index], costs[1][r.index])
 		}
 		took := time.Since(began)
-		isLast := pair == mostPairs || took > fairTime && pair >= fairPairs
+		isLast := pair == mostPairs || took > fair && pair >= fairPairs
 		if took > leastTime || isLast {
 			open = slices.DeleteFunc(open, func(r *row) bool { return r.verdict() != unclear })
 		}

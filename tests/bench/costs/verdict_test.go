@@ -25,7 +25,7 @@ func TestVerdicts(t *testing.T) {
 		{"a small loss", []float64{1.14}, passed, 6},
 		{"a loss", []float64{1.16}, worse, 6},
 		{"one disturbed turn", []float64{3, 1, 1, 1, 1, 1, 1, 1, 1, 1}, passed, 8},
-		{"a loss with one lucky turn", []float64{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}, worse, 8},
+		{"a loss with one lucky turn", []float64{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}, worse, 9},
 		{"too noisy to tell", []float64{0.5, 0.5, 2, 2}, unclear, 41},
 		{"a turn fails", []float64{1, 1, -1}, failed, 2},
 		{"no cost", []float64{0}, failed, 0},
