@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -57,12 +58,18 @@ func answerHTTP(conn net.Conn) {
 
 func holdOpen(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }
 
-// probes measures HTTP probes of healthy nodes.
+// probes measures HTTP probes of healthy nodes. The cost of a probe depends on how many share a wake-up,
+// and that differs between two runs of one build. So each turn freezes the server until all probes are due.
 func probes(s *side) (turn, error) {
-	const nodes, period = 250, 2 * time.Second
-	web := s.startNode("0.0.0.0", newPort(), answerHTTP)
+	const nodes, interval = 250, time.Second
+	var finished atomic.Int64
+	web := s.startNode("0.0.0.0", newPort(), func(conn net.Conn) {
+		answerHTTP(conn)
+		holdOpen(conn)
+		finished.Add(1)
+	})
 	s.writeZones(1, zoneHead+
-		fmt.Sprintf("web._check TXT \"v=check1; type=http; port=%d; path=/; every=1s\"\n", web.port)+
+		fmt.Sprintf("web._check TXT \"v=check1; type=http; port=%d; path=/; every=%v\"\n", web.port, interval)+
 		"www._steer TXT \"v=steer1; answers=4; check=web\"\n"+
 		repeat(nodes, func(i int) string { return fmt.Sprintf("www A 127.1.0.%d\n", 1+i) }))
 	srv, err := s.start(noStore)
@@ -70,10 +77,18 @@ func probes(s *side) (turn, error) {
 		return nil, err
 	}
 	return func() ([]float64, error) {
+		if err := syscall.Kill(srv.pid, syscall.SIGSTOP); err != nil {
+			return nil, err
+		}
+		s.sleep(interval)
+		finished.Store(0)
 		before := srv.cpu()
-		web.accepted.Store(0)
-		s.sleep(period)
-		return []float64{us(srv.cpu()-before) / float64(web.accepted.Load())}, nil
+		if err := syscall.Kill(srv.pid, syscall.SIGCONT); err != nil {
+			return nil, err
+		}
+		// On a loaded machine, the next probes are due before the server is idle.
+		err := srv.await("a probe of each node", func() bool { return finished.Load() >= nodes })
+		return []float64{us(srv.cpu()-before) / float64(finished.Load())}, err
 	}, srv.await("the first probes", func() bool { return web.accepted.Load() > 2*nodes })
 }
 
