@@ -19,7 +19,26 @@ type Gap struct {
 	Type       wire.Type
 }
 
-func (k *Key) gap() Gap { return Gap{k.Zone, k.Name, steer.GapType(k.Type)} }
+// noRecord is the Key.Type of what a vacant policy offers. Its last resort does not show that the name ever had a record.
+const noRecord wire.Type = 0
+
+// gap returns the gap for which a withdrawn offer is evidence, or zero.
+func (k *Key) gap() Gap {
+	if k.Type == noRecord {
+		return Gap{}
+	}
+	return Gap{k.Zone, k.Name, steer.GapType(k.Type)}
+}
+
+// currentKey returns the key under which a saved offer goes on. Release 1.2 saved a vacant policy's offers with the type A.
+func currentKey(k Key, offers map[Key]terms) Key {
+	vacant := k
+	vacant.Type = noRecord
+	if _, ok := offers[vacant]; ok && k.Type == wire.TypeA {
+		return vacant
+	}
+	return k
+}
 
 // GapsOf returns the distinct gaps of a zone.
 func GapsOf(s *world.Served) map[Gap]bool {

@@ -31,3 +31,30 @@ func TestLossLastsAsLongAsItsGap(t *testing.T) {
 		t.Errorf("after the policy's removal: got the losses %v, want none", got)
 	}
 }
+
+func TestLastResortIsNoLoss(t *testing.T) {
+	policy := func(tags string) string { return "sorry A 10.0.3.9\n" + `new._steer TXT "v=steer1; ` + tags + "\"\n" }
+	gaps := map[Gap]bool{{"a.example.", "new.a.example.", wire.TypeA}: true}
+	s := newStage(t)
+	for _, tags := range []string{"empty=10.0.3.1; ttl=60", "empty=10.0.3.1; ttl=30", "empty=10.0.3.2", "empty=sorry.a.example.", "answers=1"} {
+		s.serve("a.example.", policy(tags))
+		if got := s.ledger.Losses(gaps); len(got) > 0 {
+			t.Fatalf("with %s: got the losses %v, want none", tags, got)
+		}
+	}
+
+	s.serve("a.example.", policy("empty=10.0.3.1"))
+	const ofRelease120 = `{"Since":"2026-01-01T00:00:00Z",` +
+		`"Offers":[{"Addr":"10.0.3.1","Zone":"a.example.","Name":"new.a.example.","Type":1,"TTL":5}]}`
+	upgraded := New([]byte(ofRelease120), inSync)
+	upgraded.Serve(s.keeper.World())
+	if got := upgraded.Losses(gaps); len(got) > 0 {
+		t.Errorf("after an upgrade: got the losses %v, want none", got)
+	}
+
+	s.serve("a.example.", policy("empty=10.0.3.1")+"new A 10.0.3.1\n")
+	s.serve("a.example.", policy("empty=10.0.3.1"))
+	if got := s.ledger.Losses(gaps); len(got) != 1 {
+		t.Errorf("after a record with the last resort's address has gone: got the losses %v, want one", got)
+	}
+}

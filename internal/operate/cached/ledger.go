@@ -218,14 +218,14 @@ func (l *Ledger) begin(w served) {
 		s = saved{Since: l.since}
 		before = offersOf(w.World, true).offers
 	}
+	all := offersOf(w.World, false)
 	for _, o := range s.Offers {
 		if o.Left.IsZero() {
-			before[o.Key] = o.terms()
+			before[currentKey(o.Key, all.offers)] = o.terms()
 			continue
 		}
 		l.keep(o)
 	}
-	all := offersOf(w.World, false)
 	l.earlier = nil
 	l.begun = w.at
 	l.since = s.Since

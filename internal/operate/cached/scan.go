@@ -209,7 +209,7 @@ func (s *scan) addRule(z *zone.Zone, m *steer.Inputs, r *steer.Rule) {
 func (s *scan) addLastResort(z *zone.Zone, r *steer.Rule) {
 	s.rules++
 	name := wire.NameString(slices.Concat(r.Owner, z.Apex()))
-	o := Offer{Key: Key{Zone: wire.NameString(z.Apex()), Name: name, Type: wire.TypeA}, TTL: r.VacantSet(wire.TypeA).TTL}
+	o := Offer{Key: Key{Zone: wire.NameString(z.Apex()), Name: name, Type: noRecord}, TTL: r.VacantSet(wire.TypeA).TTL}
 	s.addHost([]byte(r.Spec.EmptyHost), o)
 	for _, o.Addr = range r.Spec.EmptyAddrs {
 		s.add(o)
