@@ -63,3 +63,18 @@ func (r *Rule) PoolHosts() (hosts [][]byte) {
 	}
 	return hosts
 }
+
+// UnwatchedHosts returns the PoolHosts that no check looks up by name, so that none fails for lack of an address.
+// The result says nothing about a host that has an address in the zone.
+func (p *Program) UnwatchedHosts(r *Rule) (hosts [][]byte) {
+	needsAddress := func(local uint32) bool {
+		t := &p.Targets[local]
+		return t.Host != "" && !p.Checks[t.Check].Type.ReportsState()
+	}
+	for i, host := range r.PoolHosts() {
+		if !slices.ContainsFunc(r.family[V4].members[i].targets, needsAddress) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}

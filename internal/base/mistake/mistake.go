@@ -61,6 +61,8 @@ type Flaw struct {
 	Summary string
 	// ID is the same in each version that has the flaw. Text says where and how it shows.
 	ID, Text string
+	// Broken is the ALIAS or pool whose host has no address, if that is the flaw.
+	Broken string
 	// AcrossZones is true if the flaw takes two zones, so that a change to either can end it.
 	AcrossZones bool
 	// RefusedFrom is Always if the version cannot be loaded. Such a flaw counts even if it is old.

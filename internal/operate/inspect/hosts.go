@@ -52,13 +52,18 @@ func aliasFlaws(w *world.World, z *zone.Zone) (list []mistake.Flaw) {
 	return list
 }
 
-// poolFlaws returns the hosts in pool= and cname= that have no address. p may be nil.
+// poolFlaws returns the hosts in pool= and cname= that have no address, and get clients all the same. p may be nil.
 func poolFlaws(w *world.World, p *steer.Program) (list []mistake.Flaw) {
 	if p == nil {
 		return nil
 	}
+	mayHaveAddress := func(host []byte) bool { return !w.LacksAddress(host) }
 	for _, r := range p.Rules() {
-		for _, host := range r.PoolHosts() {
+		hosts := r.PoolHosts()
+		if slices.ContainsFunc(hosts, mayHaveAddress) {
+			hosts = p.UnwatchedHosts(r) // a health check takes the others out of the answers
+		}
+		for _, host := range hosts {
 			if w.LacksAddress(host) {
 				list = append(list, hostFlaw(p.Zone(), r.Owner, "the policy's host "+wire.NameString(host)))
 			}
@@ -68,6 +73,7 @@ func poolFlaws(w *world.World, p *steer.Program) (list []mistake.Flaw) {
 }
 
 func hostFlaw(z *zone.Zone, owner []byte, host string) mistake.Flaw {
-	text := wire.NameString(slices.Concat(owner, z.Apex())) + ": " + host + " has no address"
-	return mistake.Flaw{Summary: breaksOtherName, ID: text, Text: text, RefusedFrom: mistake.Strict}
+	name := wire.NameString(slices.Concat(owner, z.Apex()))
+	text := name + ": " + host + " has no address"
+	return mistake.Flaw{Summary: breaksOtherName, ID: text, Text: text, Broken: name, RefusedFrom: mistake.Strict}
 }

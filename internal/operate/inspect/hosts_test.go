@@ -1,6 +1,9 @@
 package inspect
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestUpdateBreaksAnotherName(t *testing.T) {
 	const (
@@ -11,6 +14,10 @@ func TestUpdateBreaksAnotherName(t *testing.T) {
 		pool   = nodes + "www CNAME ns1.example.\n" + `www._steer TXT "v=steer1; pool=n1,n2"` + "\n"
 		alias  = `_alias._steer TXT "v=alias1; target=web.example."`
 	)
+	checked := func(check string) string {
+		return strings.Replace(pool, "n1,n2", "n1,n2; check=c", 1) + `c._check TXT "v=check1; ` + check + "\"\n"
+	}
+	probed := checked("type=tcp; port=80")
 	for _, tt := range []struct {
 		name, kept, brand, deleted, added string
 		want                              outcome
@@ -21,6 +28,12 @@ func TestUpdateBreaksAnotherName(t *testing.T) {
 		{name: "a pool's host", kept: pool, want: refused},
 		{name: "the target of another zone's ALIAS", brand: "@ ALIAS web.example.", want: refused},
 		{name: "the host of another zone's pool", brand: pool, want: refused},
+		{name: "a checked pool's host", kept: probed, want: accepted},
+		{name: "the host of another zone's checked pool", brand: probed, want: accepted},
+		{name: "a checked pool's only host", kept: strings.Replace(probed, "n1,n2", "n1", 1), want: refused},
+		{name: "a checked pool's last host", kept: strings.Replace(probed, "target=ns1", "target=gone", 1), want: refused},
+		{name: "a host that is probed elsewhere", kept: strings.Replace(probed, "target=web", "probe=192.0.2.7; target=web", 1), want: refused},
+		{name: "a host that only has an agent", kept: checked("type=agent; port=81"), want: refused},
 		{name: "a farm's last machine", kept: policy, want: accepted},
 		{name: "a farm behind a CNAME", kept: policy + "\nwww CNAME web", brand: "www CNAME web.example.", want: accepted},
 		{name: "a farm beside an old flaw", kept: policy + "\nold ALIAS gone", brand: "www CNAME web.example.", want: accepted},
