@@ -61,6 +61,18 @@ var emptyCases = []remedy{
 		primary.edit(farmPolicy, wwwAddress)
 		secondary.awaitOver()
 	}},
+	{code: problem.PolicyIdle, variant: "without its last MX record", play: func(l *lab) {
+		const route = "post MX 10 web.shop.example."
+		s := l.paged(acceptsUpdates).zone(`post._steer TXT "v=steer1; type=MX"`, "post A 192.0.2.2", webAddress).start()
+		l.must(s.add(route))
+		l.must(s.remove(route))
+		s.awaitEmpty("post.shop.example")
+		s.awaitMessages("started name-down")
+		s.sh("geodns status | grep 'post.shop.example has no records left'")
+		s.reports().says("add")
+		l.must(s.add(route))
+		s.awaitOver()
+	}},
 	{code: problem.AliasEmpty, variant: "emptied by an update", play: func(l *lab) {
 		s := l.paged(acceptsUpdates).zone("@ ALIAS web", webAddress).start()
 		l.must(s.remove(webAddress))
@@ -122,6 +134,40 @@ func emptyPool(l *lab, pool string) {
 	s.awaitMessages("started name-down")
 	s.reports().run("geodns zone rollback")
 	s.awaitOver()
+}
+
+func TestEmptyNameHidesNoOtherLoss(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, remedy{})
+	s := l.paged(acceptsUpdates).zone(farmPolicy, wwwAddress, webAddress).start()
+	l.must(s.remove(wwwAddress))
+	s.awaitMessages("started name-down")
+	l.must(s.remove(webAddress))
+	s.awaitMessages("started name-down", "started zone-differs")
+}
+
+func TestCheckTakesEmptyHostOut(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, remedy{})
+	l.listen(l.node(1)+":80", "")
+	l.listen(l.node(2)+":80", "")
+	s := l.server(acceptsUpdates, "risky-changes: strict").zone(
+		tcpCheck, "www CNAME us", "eu A "+l.node(1), "us A "+l.node(2),
+		`eu._node TXT "v=node1; target=eu"`, `us._node TXT "v=node1; target=us"`,
+		`www._steer TXT "v=steer1; policy=failover; pool=eu,us; order=eu,us; check=web"`).start()
+	awaitHost := func(host string) {
+		l.await("www points to "+host, func() error {
+			r, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeCNAME), s.addr+":53")
+			if err == nil && (len(r.Answer) == 0 || dns.Field(r.Answer[0], 1) != host+"."+origin) {
+				return fmt.Errorf("got %v", r.Answer)
+			}
+			return err
+		})
+	}
+	awaitHost("eu")
+	l.must(s.remove("eu A " + l.node(1)))
+	awaitHost("us")
+	s.awaitSubjects("name-down")
 }
 
 func TestRemovedWhileAskedFor(t *testing.T) {

@@ -20,7 +20,8 @@ func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
 			continue
 		}
 		problems := s.problems(k.explains...)
-		lasting := where(problems, func(p problem.Problem) bool { return s.Now.Sub(p.Since) >= k.patience })
+		// Another member's clock may be ahead.
+		lasting := where(problems, func(p problem.Problem) bool { return k.patience == 0 || s.Now.Sub(p.Since) >= k.patience })
 		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
 			if len(lasting) == 0 {
 				x.Level = control.LevelNotice

@@ -3,6 +3,8 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"strings"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
@@ -150,16 +152,34 @@ func (s *survey) sourcesOf(n EmptyName) (zones []string) {
 	return append(zones, n.Zone)
 }
 
-// emptiedBy reports whether cause is about empty names, and the problems with the codes are all in the sources of those.
+// sameChange is how far apart a loss and the warning about its change may be, since a member gets them separately.
+const sameChange = 10 * time.Second
+
+// emptiedBy reports whether cause is about empty names, and accounts for all problems with the codes. Each must be
+// only about those names and their hosts, or have begun with a loss. A name may be empty for days, and must not
+// hide what else happens in its zone.
 func (s *survey) emptiedBy(cause *control.Incident, codes []problem.Code) bool {
 	if len(s.Empty) == 0 || !slices.Contains(cause.Subjects, s.Empty[0].String()) {
 		return false
 	}
-	sources := map[string]bool{}
+	names := map[string]bool{}
+	losses := map[string][]time.Time{} // by source
 	for _, n := range s.Empty {
+		names[n.Name] = true
+		for _, host := range n.hosts {
+			_, behindCNAMEs := s.World.Records(host, wire.TypeA)
+			names[wire.NameString(host)] = true
+			names[wire.NameString(behindCNAMEs)] = true
+		}
 		for _, zone := range s.sourcesOf(n) {
-			sources[zone] = true
+			losses[zone] = append(losses[zone], n.loss.At)
 		}
 	}
-	return !slices.ContainsFunc(s.problems(codes...), func(p problem.Problem) bool { return !sources[p.Zone] })
+	isOtherName := func(name string) bool { return !names[name] }
+	unrelated := func(p problem.Problem) bool {
+		beganAt := func(loss time.Time) bool { return !loss.IsZero() && p.Since.Sub(loss).Abs() <= sameChange }
+		aboutThem := p.Names != "" && !slices.ContainsFunc(strings.Split(p.Names, "\n"), isOtherName)
+		return !aboutThem && !slices.ContainsFunc(losses[p.Zone], beganAt)
+	}
+	return !slices.ContainsFunc(s.problems(codes...), unrelated)
 }

@@ -2,7 +2,9 @@ package files
 
 import (
 	"fmt"
+	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -25,34 +27,42 @@ func (ld *Loader) ignoresDrift(apex []byte) bool {
 	return ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore
 }
 
+// maxNamed limits the records whose names a problem lists, so that a mass deletion does not slow every status.
+const maxNamed = 1000
+
 func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []problem.Problem) {
 	name := wire.NameString(apex)
-	add := func(code problem.Code, text, remedy string) {
-		list = append(list, problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy})
+	nameOf := func(rr wire.RR) string {
+		if z := ld.Publisher.Serving(apex); z != nil {
+			return wire.NameString(alias.NameOf(z, &rr))
+		}
+		return wire.NameString(rr.Owner)
+	}
+	add := func(code problem.Code, records []wire.RR, text, remedy string) {
+		p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
+		if len(records) <= maxNamed {
+			p.Names = strings.Join(lists.Map(records, nameOf), "\n")
+		}
+		list = append(list, p)
 	}
 	revert, where := "geodns zone revert "+name, ""
 	if ld.Settings.Start.Fleet.Self != "" {
 		where = " on the primary"
 	}
-	revertName := func(rr *wire.RR) string {
-		owner := rr.Owner
-		if z := ld.Publisher.Serving(apex); z != nil {
-			owner = alias.NameOf(z, rr)
-		}
-		return revert + " " + wire.NameString(owner) + where
-	}
+	revertName := func(rr wire.RR) string { return revert + " " + nameOf(rr) + where }
 	if n := len(d.Missing); n > 0 {
-		add(problem.RecordsMissing,
+		add(problem.RecordsMissing, d.Missing,
 			fmt.Sprintf("updates have deleted or changed %s of its file: %s", plain.Count(n, "record"), firstOf(d.Missing)),
 			"run "+revert+where+" to put the file's records back, or delete them from the file too; geodns zone diff "+name+" lists them")
 	}
 	if len(d.StandIns) > 0 {
-		add(problem.StandInServed, standInText(d.StandIns),
-			"run "+revertName(&d.StandIns[0])+" to serve only the file's address, or add this one to the file")
+		add(problem.StandInServed, d.StandIns, standInText(d.StandIns),
+			"run "+revertName(d.StandIns[0])+" to serve only the file's address, or add this one to the file")
 	}
 	if n := len(d.Replaced); n > 0 {
-		add(problem.AddressReplaced, fmt.Sprintf("updates have replaced %s of its file: %s", plain.Count(n, "record"), firstOf(d.Replaced)),
-			"if that is intended, delete them from the file; otherwise run "+revertName(&d.Replaced[0]))
+		add(problem.AddressReplaced, d.Replaced,
+			fmt.Sprintf("updates have replaced %s of its file: %s", plain.Count(n, "record"), firstOf(d.Replaced)),
+			"if that is intended, delete them from the file; otherwise run "+revertName(d.Replaced[0]))
 	}
 	return list
 }

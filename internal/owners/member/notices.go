@@ -153,7 +153,7 @@ func (n *notices) problems() (list []problem.Problem) {
 				shown = other.Name == f.Primary
 			}
 			if shown || p.OutlastsSender() {
-				list = append(list, p.Problem)
+				list = append(list, p.Received())
 			}
 		}
 	}

@@ -18,6 +18,21 @@ type Notice struct {
 	// Removed says that the change removed the zone, which a clipped text no longer shows.
 	Removed bool `json:"removed,omitempty"`
 	Needs   int  `json:"needs,omitempty"` // see harm
+	// Broken is as in harm. Release 1.2 ignores it.
+	Broken string `json:"broken,omitempty"`
+}
+
+// maxBroken keeps a long name from making a notice too large to be sent.
+const maxBroken = 80
+
+// Received returns the problem with the fields that its JSON omits.
+func (n Notice) Received() problem.Problem {
+	p := n.Problem
+	p.Names = n.Broken
+	if n.At != 0 {
+		p.Since = time.Unix(n.At, 0)
+	}
+	return p
 }
 
 // OutlastsSender reports whether the notice still applies if its sender is lost.
@@ -30,6 +45,9 @@ func (j *Judge) Notices() (list []Notice) {
 		if w.Code == problem.RiskyChange && !w.local {
 			n.At = w.at.Unix()
 		}
+		if len(w.broken) <= maxBroken {
+			n.Broken = w.broken
+		}
 		list = append(list, n)
 	}
 	return list
@@ -40,7 +58,7 @@ func (j *Judge) Notices() (list []Notice) {
 // Members of other releases send removesZone and ifIntended, so neither may be reworded.
 func (j *Judge) Adopt(apex []byte, n Notice) {
 	removed := n.Removed || strings.HasSuffix(n.Text, removesZone)
-	h := &harm{id: n.Text, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
+	h := &harm{id: n.Text, broken: n.Broken, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
 	if n.Needs > 0 {
 		h.needs, h.lasts = n.Needs, j.smallerThan(n.Needs)
 	}

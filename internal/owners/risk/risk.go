@@ -40,6 +40,8 @@ func New(parts *owners.Parts, i Inspector) *Judge { return &Judge{Parts: parts, 
 type harm struct {
 	// id tells a repetition from another mistake. text and summary follow "this change".
 	id, text, summary string
+	// broken is the first Flaw.Broken, or "".
+	broken string
 	// good is the serial from before the harm.
 	good uint32
 	// local is true if the cause is this server's configuration, and rollback if reloading the zone would undo the change.
@@ -183,6 +185,7 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw)
 	added := map[string]bool{}
 	for _, f := range flaws {
 		added[f.ID] = true
+		h.broken = cmp.Or(h.broken, f.Broken)
 		h.acrossZones = h.acrossZones || f.AcrossZones
 	}
 	h.lasts = func(s *world.Served) bool {

@@ -97,6 +97,8 @@ const ifIntended = "; if it is intended, run "
 // problem adds the narrowest command that ends a warning, which depends on this server's current role.
 func (j *Judge) problem(w *warning) problem.Problem {
 	p := w.Problem
+	p.Since = w.at
+	p.Names = w.broken
 	where := ""
 	if self := j.Settings.Start.Fleet.Self; self != "" {
 		where = " on " + self // all members show the warning, but only this one can end it
