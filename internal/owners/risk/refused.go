@@ -14,12 +14,14 @@ import (
 func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
 	apex, by := slices.Clone(p.After.Zone.Apex()), author(p)
 	key := p.By[0]
+	granted := func() bool { return j.Settings.Zones().Zone(apex).Granted[key] != nil }
+	wasGranted := granted()
 	wanted := outcomeOf(p)
 	lifted := j.lifted(p, e)
 	refusal := &harm{
 		id:    by,
 		lasts: func(s *world.Served) bool { return s != nil && !wanted.isIn(s.Zone) },
-		moot:  func() bool { return j.Settings.Zones().Zone(apex).Granted[key] == nil || lifted() },
+		moot:  func() bool { return (wasGranted && !granted()) || lifted() },
 	}
 	if h.earlier != nil {
 		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
