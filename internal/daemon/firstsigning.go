@@ -12,8 +12,8 @@ import (
 const (
 	// manyNewZones is the number of zones whose first signing would set the server's peak memory.
 	manyNewZones = 500
-	// maxFirstSigning bounds the time in which the collector runs more often.
-	maxFirstSigning = 10 * time.Minute
+	// maxFirstSigning bounds the time in which the collector runs more often. Reloads cannot tune it meanwhile.
+	maxFirstSigning = time.Minute
 )
 
 // startKeys signs the zones about which there is no server to ask. If they are many, the collector stays as eager

@@ -91,7 +91,8 @@ func (f *Fleet) about(p *peer, topic string) message {
 
 func (f *Fleet) relayRequests() (list []parcel) {
 	for _, p := range f.peers {
-		if p.Unreadable || time.Since(p.directAt) < lateAfter || time.Since(p.asked) < reportEvery {
+		justAsked := time.Since(p.asked) < reportEvery-relayCheck/2 // a check can come slightly early
+		if p.Unreadable || time.Since(p.directAt) < lateAfter || justAsked {
 			continue
 		}
 		if len(p.relays) == 0 || time.Since(p.LastHeard) >= lateAfter {
