@@ -168,7 +168,8 @@ cover-quick: ## test-quick, and the share of the statements in internal that it 
 costs: export CGO_ENABLED = 0
 costs: export GOFLAGS += -trimpath
 costs: ## as root: fail if CPU time or memory has grown by over 15 % since the last release; OLD=FILE NEW=FILE ROWS=pattern
-	@PATH=$$PATH:/usr/sbin:/sbin $(GO) run ./tests/bench/costs -previous '$(PREVIOUS)' -old "$$OLD" -new "$$NEW" -rows "$$ROWS"
+	@$(GO) build -pgo=off -o bin/costs ./tests/bench/costs
+	@PATH=$$PATH:/usr/sbin:/sbin exec bin/costs -previous '$(PREVIOUS)' -old "$$OLD" -new "$$NEW" -rows "$$ROWS"
 
 bench: ## benchmarks, BENCH=pattern
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...

@@ -48,7 +48,7 @@ func main() {
 	flag.StringVar(&o.rows, "rows", "", "a regular expression that chooses rows")
 	flag.StringVar(&o.inside, "inside", "", "the working directory; the program sets this when it enters its namespaces")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := run(ctx, o)
 	stop()
 	if err != nil {
@@ -151,6 +151,7 @@ func isolate(ctx context.Context, o options) error {
 	cmd := exec.CommandContext(ctx, "taskset", "--cpu-list", strconv.Itoa(cpu),
 		"unshare", "--net", "--pid", "--mount-proc", "--kill-child",
 		self, "-inside", o.inside, "-old", o.old, "-new", o.new, "-rows", o.rows)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // GOGC would hide the servers' own tuning, and NOTIFY_SOCKET reaches the host
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -42,8 +42,8 @@ func signLarge(s *side) (turn, error) {
 }
 
 func signMany(s *side) (turn, error) {
-	s.writeZones(signedZones, smallZone)
-	return s.starting(signing, allSigned(signedZones)...), nil
+	s.writeZones(newZones, smallZone)
+	return s.starting(signing, allSigned(newZones)...), nil
 }
 
 // startSteered also measures the first scrape of the metrics, which has to count all failovers.
