@@ -31,7 +31,7 @@ type arena struct {
 	tail  *atomic.Int64
 	used  int // bytes used in the last chunk, as seen by this version
 	live  int // size in bytes of the nodes reachable from this version
-	total int // size in bytes of all nodes, reachable or not
+	total int // size in bytes of all nodes, reachable or not, and of the room that was left to other versions
 }
 
 func (a *arena) at(pos uint32) []byte {
@@ -57,6 +57,7 @@ func (a *arena) alloc(n int) ([]byte, uint32) {
 		size := min(max(a.total/4&^(unit-1), 256), chunkSize)
 		if !full {
 			size = min(size, forkChunk)
+			a.total += len(a.chunks[last]) - a.used // this version keeps the rest of the chunk, but cannot use it
 		}
 		a.chunks = append(a.chunks[:len(a.chunks):len(a.chunks)], make([]byte, max(size, n)))
 		last++

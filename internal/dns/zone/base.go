@@ -30,7 +30,9 @@ func (b *Builder) BuildOn(z *Zone) {
 	}
 	small := z.index.pages == nil
 	nearLimit := len(z.chunks) > maxChunks/2
-	if !small && !nearLimit && !z.Signed() { // signing changes every name
+	// Updates may have added so many names that Finish would have to give the base up.
+	muchLarger := b.names > 0 && z.Names()-b.names > z.Names()/maxChangedPart
+	if !small && !nearLimit && !muchLarger && !z.Signed() { // signing changes every name
 		b.base = base{Zone: z, unseen: z.positions()}
 	}
 }

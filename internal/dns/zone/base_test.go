@@ -187,3 +187,41 @@ func TestBuildOnOtherZone(t *testing.T) {
 		t.Errorf("got the zone %v and the problems %q, want the zone new.", z, problems)
 	}
 }
+
+// A large edit starts a large chunk, which numbering then abandons.
+func TestLargeEditsStayCompact(t *testing.T) {
+	apex := name("example")
+	file := slices.Concat(basics(apex), plainHosts(apex, 20_000))
+	b := NewBuilder()
+	z := compile(t, b, file)
+	z.compact()
+	first := z.Bytes()
+	for edit := range 50 {
+		for i := range 1000 {
+			file[100+i].TTL++
+		}
+		next, _ := buildOn(b, z, file)
+		numbering := &Changeset{Add: []wire.RR{rr(apex, wire.TypeTXT, 60, "\x01a")}}
+		_, _ = next.Apply(numbering)
+		var err error
+		z, err = next.Apply(numbering)
+		must(t, err)
+		if z.Bytes() > first*3/2 {
+			t.Fatalf("after edit %d, the zone takes %d octets, want at most half more than the %d at first", edit, z.Bytes(), first)
+		}
+	}
+}
+
+// If updates have added many names that the file lacks, sharing would be given up after all its work.
+func TestBuildOnSkipsMuchLargerBase(t *testing.T) {
+	apex := name("example")
+	b := NewBuilder()
+	z := compile(t, b, slices.Concat(basics(apex), plainHosts(apex, 2000)))
+	for names, want := range map[int]bool{1800: false, 1950: true, 2100: true} {
+		b.Reset(names)
+		b.BuildOn(z)
+		if got := b.base.Zone != nil; got != want {
+			t.Errorf("a file of %d names is built on a zone of %d: got %t, want %t", names, z.Names(), got, want)
+		}
+	}
+}

@@ -31,6 +31,7 @@ type Builder struct {
 	// places lists node positions in write order, including dead nodes, so that a full walk reads
 	// memory sequentially.
 	places []uint32
+	names  int   // see Reset
 	base   base  // see BuildOn
 	copied draft // scratch for unshare
 
@@ -76,6 +77,7 @@ func (b *Builder) Reset(names int) {
 		clear(b.slots)
 		b.index = index{seed: rand.Uint64(), slots: pageSize, place: taggedPosMask, flat: b.slots}
 	}
+	b.names = names
 	b.base = base{}
 	b.apex = nil
 	b.records = 0

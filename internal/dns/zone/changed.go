@@ -8,7 +8,7 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 	if old == z {
 		return
 	}
-	if old != nil && z != nil && !z.sharesArena(old) {
+	if old != nil && z != nil && (!z.sharesArena(old) || !z.alignedWith(old)) {
 		eachDifferent(old, z, func(was, is Node) {
 			if is.Valid() {
 				f(is.Rel())
