@@ -20,6 +20,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // stage holds a test server, its files and store, and their expected state.
@@ -61,6 +62,9 @@ func newStage(t *testing.T, begin func(dir string) actor) *stage {
 	for _, name := range zoneNames() {
 		z := &actedZone{name: name + ".test.", updates: name == "seeded", copied: name == "copied", versions: map[uint32]servedVersion{}}
 		z.file = zoneFile{serial: 10, ttl: 60, minimum: 60, policy: 1, hosts: 1, more: 3, deleted: z.copied, port: x.nodes.port}
+		if z.updates && suite.Random.Chosen() {
+			z.file.padding = 1000 // only a large file is built on the served version; see zone.Builder.BuildOn
+		}
 		x.zones[name] = z
 		x.save(z)
 	}

@@ -23,6 +23,8 @@ import (
 // A failing sequence is minimised and printed. To replay it:
 //
 //	GEODNS_TEST_ACTS='comment@plain.0; restart@plain.0' go test ./internal/daemon -run TestActs
+//
+// In the long part "random", the zone "seeded" is large. Replay a failure from there with GEODNS_TEST_LONG=random.
 func TestActs(t *testing.T) {
 	for _, text := range failedOnce() {
 		if problem, _ := play(t, startInProcess, parseSequence(t, text)); problem != "" {

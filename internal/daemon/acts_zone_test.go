@@ -24,6 +24,7 @@ type zoneFile struct {
 	siteMap, pool                                 int // variants of the map of www and of the pool of cdn; 0 for none
 	aliases                                       int // see aliasLines
 	more                                          int // extra hosts, in batches of manyHosts
+	padding                                       int // hosts that no action touches
 	upper, failover, broken, deleted, unchecked   bool
 	raised                                        bool // the steering records have version 2
 	drained                                       bool // drained on the server that has the file
@@ -84,6 +85,9 @@ db A 127.2.0.9
 	}
 	for i := range f.more * manyHosts {
 		fmt.Fprintf(&b, "m%d A 127.0.1.%d\n", i, i+1)
+	}
+	for i := range f.padding {
+		fmt.Fprintf(&b, "pad%d A 127.0.2.1\n", i)
 	}
 	b.WriteString(strings.Repeat("; a comment\n", f.comments))
 	if f.broken {
