@@ -239,7 +239,8 @@ func (h *history) awaitRoles() {
 // hasKeys returns an error unless a server has a private key for each signed zone.
 func (h *history) hasKeys(s *server) error {
 	for zone, z := range h.commits[h.loaded] {
-		if signed := z.signed || zone == origin; signed && len(s.files("state/keys/K"+zone+"*.private")) == 0 {
+		_, stays := h.commits[h.checkouts[h.primary]][zone] // otherwise the primary may have noticed its removal already
+		if signed := z.signed || zone == origin; signed && stays && len(s.files("state/keys/K"+zone+"*.private")) == 0 {
 			return fmt.Errorf("it has no key for %s", zone)
 		}
 	}
