@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/garbage"
 	"geodns/internal/server"
 )
 
@@ -36,10 +37,12 @@ func LimitMemory(configured int64) {
 // programs that allocate as they serve, but queries allocate nothing.
 const heapGrowth = 70
 
-// LimitGarbage makes the collector run a little earlier than Go's default, unless GOGC is set.
+// LimitGarbage makes the collector run a little earlier than Go's default, except for the first time.
+// It does nothing if GOGC is set.
 func LimitGarbage() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(heapGrowth)
+		garbage.SetPercent(heapGrowth)
+		garbage.Postpone()
 	}
 }
 

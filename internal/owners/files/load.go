@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -163,10 +164,10 @@ func (ld *Loader) TuneGC() (end func()) {
 		debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
 		percent = -1
 	}
-	collect := debug.SetGCPercent(percent)
+	collect := garbage.SetPercent(percent)
 	return func() {
 		defer tuning.Unlock()
-		debug.SetGCPercent(collect)
+		garbage.SetPercent(collect)
 		debug.SetMemoryLimit(limit)
 	}
 }
