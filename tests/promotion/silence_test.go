@@ -49,7 +49,8 @@ func (h *history) explains(p problem.Problem) bool {
 	case problem.RecordsMissing, problem.AddressReplaced, problem.StandInServed, problem.UpdatesDropped:
 		return h.overridden[p.Zone]
 	case problem.FileDiffers:
-		return h.rolledBack[p.Zone]
+		lostItsGrant := h.overridden[p.Zone] && !h.head()[p.Zone].granted
+		return h.rolledBack[p.Zone] || lostItsGrant
 	case problem.StoreRebuilt:
 		return h.played["damage"] > 0
 	}
