@@ -92,7 +92,8 @@ type RoleServer struct {
 	Signer  bool   `json:"signer"`
 	Heard   bool   `json:"heard"`
 	// Phase is as in Role. It is empty unless the server is heard, and agrees on the primary and the term.
-	Phase string `json:"phase,omitempty"`
+	// Its key differs, because scripts search the status for "phase" to learn what this server does.
+	Phase string `json:"server-phase,omitempty"`
 	// InSync is true if it has the primary's serials, or trails them by under 2 s. It is only set in a Status.
 	InSync bool `json:"in-sync,omitempty"`
 	// Keys is "all" if the server is known to have every signing key, "some" if it lacks one, "none" if it
