@@ -93,6 +93,9 @@ func (m *Member) preserveZone(old *zone.Zone) error {
 		return nil
 	}
 	c := m.newClaim(old, nil, nil, publish.UnknownBranch)
+	if !c.Orphan { // the primary knew the zone, and has removed it
+		c.Causes = nil
+	}
 	c.Whole = true
 	c.Records = recordsDigest(old, authoredNames(old))
 	return m.export(old, []string{wire.NameString(old.Apex())}, c)
