@@ -41,11 +41,13 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 		for i := range changed {
 			b.Names[string(changed[i].Owner)] = true
 		}
-		b.Edited = b.Edited || lineage.Among(c.Del).File != lineage.Among(c.Add).File
-		b.Commanded = b.Commanded || (c.Origin == zonestore.FromCommand && len(changed) > 0)
+		// On a secondary, only the stamps tell what made a change.
+		was, is := lineage.Among(c.Del), lineage.Among(c.Add)
+		b.Edited = b.Edited || was.File != is.File
+		b.Commanded = b.Commanded || is.RewoundSince(was) || (c.Origin == zonestore.FromCommand && len(changed) > 0)
 		if c.Origin == zonestore.FromFile {
 			b.Edited = b.Edited || len(changed) > 0
-			b.FileBefore = cmp.Or(b.FileBefore, lineage.Among(c.Del).File)
+			b.FileBefore = cmp.Or(b.FileBefore, was.File)
 		} else if len(changed) > 0 {
 			b.Updated = true
 		}

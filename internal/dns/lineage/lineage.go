@@ -80,6 +80,11 @@ const (
 // Baseline returns the digest of the records from which the next file is merged, or 0 if that is unknown.
 func (s Stamp) Baseline() zone.Digest { return cmp.Or(s.Partial, s.File) }
 
+// RewoundSince reports whether s has a rollback that another stamp lacks.
+func (s Stamp) RewoundSince(other Stamp) bool {
+	return s.Rewound && (!other.Rewound || s.Partial != other.Partial)
+}
+
 // Version identifies one version of a zone.
 type Version struct {
 	Stamp

@@ -67,7 +67,7 @@ func (m *Member) newClaim(z, next *zone.Zone, names []string, branch publish.Bra
 	if branch.Updated && stamp.Content != lineage.FilesOnly {
 		c.Causes = append(c.Causes, byUpdate)
 	}
-	if branch.Commanded || (branch.Updated && stamp.Rewound) {
+	if withoutJournal := branch.Names == nil; branch.Commanded || (withoutJournal && stamp.RewoundSince(lineage.Of(next))) {
 		c.Causes = append(c.Causes, byCommand)
 	}
 	_, repository := gitdir.Locate(m.Settings.Start.Zones)
