@@ -146,6 +146,17 @@ func TestEmptyNameHidesNoOtherLoss(t *testing.T) {
 	s.awaitMessages("started name-down", "started zone-differs")
 }
 
+func TestEmptyIsWorseThanDown(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, remedy{})
+	dead := "www A " + l.node(1)
+	s := l.paged(acceptsUpdates).zone(`www._steer TXT "v=steer1; check=web"`, tcpCheck).start()
+	l.must(s.add(dead))
+	s.awaitMessages("started name-down")
+	l.must(s.remove(dead))
+	s.awaitMessages("started name-down", "worsened name-down")
+}
+
 func TestCheckTakesEmptyHostOut(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, remedy{})
