@@ -103,25 +103,20 @@ var roleCases = []remedy{
 		ns1.sh("geodns pull")
 		ns3.sh("geodns pull")
 	}},
-	{code: problem.CatalogApplyFailed, variant: "former primary", play: func(l *lab) {
-		ns1, _ := l.forked(func(ns1 *server) { ns1.otherZone("a.example").otherZone("b.example").reload() })
-		ns1.sh("rm zones/a.* zones/b.*")
-		r := ns1.reports()
-		r.says("still served here: a.example., b.example.")
-		status, err := ns1.status()
-		l.must(err)
-		if got := describe(status.Problems); strings.Contains(got, "retransfer") {
-			l.Errorf("ns1 reports %s, want no advice to retransfer", got)
-		}
-		r.run("geodns reload")
+	{code: problem.Exported, variant: "a zone that the new primary never knew", play: func(l *lab) {
+		ns1, _ := l.forked(func(ns1 *server) { ns1.otherZone("a.example").reload() })
+		ns1.reports().says("(a.example.)")
+		ns1.sh("rm zones/a.example.zone")
 	}},
 	{code: problem.CheckoutDiffers, variant: "last zone removed", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		l.begin()
 		ns2.sh("rm zones/*")
 		ns3.sh("rm zones/*")
-		ns2.reports()
+		ns2.reports().says("update the older files")
 		ns1.sh("rm zones/*; geodns reload --force") // the members need no confirmation of their own
+		ns2.eventually("geodns promote")
+		ns1.eventually("geodns zone restore shop.example 2>&1 | grep 'only the primary can restore'")
 	}},
 	{code: problem.FileHeld, variant: "accepted", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()

@@ -124,7 +124,7 @@ func (m *Member) loadedFile(apex []byte) fileState {
 }
 
 func (m *Member) logSettled(name, path string) {
-	m.Log.Info("this server had another version of a zone, but nothing acknowledged or committed is missing",
+	m.Log.Info("kept a copy of a replaced version of a zone; it needs no action",
 		"event", "export-settled", "zone", name, "file", path)
 }
 

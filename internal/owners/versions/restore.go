@@ -137,6 +137,8 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 		return res, fmt.Errorf("cannot restore %s: the zone was removed and has no stored version", res.Zone)
 	case res.FromFile:
 		return res, fmt.Errorf("%s was removed and has no zone file: omit --from-file", res.Zone)
+	case vs.Settings.Config().Fleet.Follows(): // the file would not be loaded, and would stand in the way of a pull
+		return res, fmt.Errorf("only the primary can restore %s: run geodns promote here first, or bring its file back from git", res.Zone)
 	}
 	z, err := vs.asFile(z)
 	if err != nil {
