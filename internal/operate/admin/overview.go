@@ -81,7 +81,8 @@ func (ad *Admin) newestVersions(name string) (list []control.Version) {
 // measureTraffic samples the traffic counters every second until ctx is cancelled.
 func (ad *Admin) measureTraffic(ctx context.Context) {
 	var logged sync.Once
-	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
+	ad.sampleTraffic(&logged)
+	for due.Rest(ctx, time.Second) {
 		ad.sampleTraffic(&logged)
 	}
 }
