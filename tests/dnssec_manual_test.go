@@ -55,7 +55,7 @@ func TestDNSSECManual(t *testing.T) {
 	m.write("zones/a.example.zone", "@ 60 SOA ns1.example.org. h 1 3600 600 604800 300\n@ 60 NS ns1.example.org.\n")
 	term.expect("geodns reload", "...")
 	term.refuses("rm zones/example.org.zone; geodns reload", "still has a DS record")
-	m.check("geodns reload --force > /dev/null 2>&1; geodns dnssec status example.org | grep -c 'not served, but its parent has a DS'", "1")
+	m.check("geodns reload --force > /dev/null 2>&1; geodns dnssec status example.org | grep -c 'not served here; if it will not return'", "1")
 	m.check("geodns upgrade > /dev/null; geodns dnssec status | grep '^example'", "example.net.: standby\nexample.org.: leaving")
 }
 
