@@ -314,7 +314,7 @@ func (h *history) runPull() {
 		h.lone.reload()
 		h.resetRestored(before)
 		if removed := without(before.zones(), h.commits[h.loaded].zones()); len(removed) > 0 {
-			h.primary.must("reload", "--force") // docs/domains.md has the operator confirm a removal
+			h.confirmRemoval()
 		}
 	}
 }

@@ -174,6 +174,15 @@ func (h *history) restoreZone(successor *server) {
 	h.push(with, h.servers[h.random.IntN(len(h.servers))])
 }
 
+// confirmRemoval follows docs/domains.md, and waits until the members know. Otherwise one of them would keep the
+// warning if the primary were lost in the next second.
+func (h *history) confirmRemoval() {
+	h.primary.must("reload", "--force")
+	for _, s := range h.connected() {
+		h.awaitProblem(s, problem.RiskyChange, false)
+	}
+}
+
 // resetRestored undoes the earlier updates of the zones that have just returned. Only a primary that has removed
 // a zone itself still has those updates, so the fleet and the lone server may differ.
 func (h *history) resetRestored(before commit) {
