@@ -176,6 +176,9 @@ func (h *history) beginWithEtcd() {
 // In the end all servers pull, and a commit that deletes all hosts exposes a wrong merge baseline.
 func (h *history) play(text string) {
 	h.perform(text + " pull@0.0 pull@1.0 pull@2.0")
+	for _, s := range h.servers {
+		s.reload() // as geodns pull does; after git pull alone, a secondary keeps its old configuration
+	}
 	h.awaitSilence()
 	h.perform("clear@0.0 update@0.0")
 }
