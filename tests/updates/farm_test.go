@@ -55,9 +55,10 @@ func newFarm(t *testing.T) *farm {
 	t.Helper()
 	f := &farm{t: t, port: int(harness.FreePort(t).Port()), live: map[string]bool{}}
 	zone, config := sample(t, "farm.example.zone"), sample(t, "geodns.yaml")
-	// The machines run in this process, so a stall must not last for all of fall= probes.
+	// The machines run in this process, so a stall must not last for all of fall= probes. It can also make them flaky.
+	const patient = "every=500ms; timeout=500ms; fall=7; rise=2; flaky=report"
 	zone = replace(t, zone, `type=http; path=/healthz; body=web.farm.example`,
-		fmt.Sprintf("type=http; port=%d; path=/healthz; body=web.farm.example; every=500ms; timeout=500ms; fall=7; rise=2", f.port))
+		fmt.Sprintf("type=http; port=%d; path=/healthz; body=web.farm.example; %s", f.port, patient))
 	for _, line := range []string{"listen: [\"127.0.0.1:@PORT@\"]", "zones: zones", "store: geodns.db", `control: ""`, `http: ""`} {
 		word, _, _ := strings.Cut(line, ":")
 		config = replace(t, config, regexp.MustCompile("(?m)^"+word+":.*$").FindString(config), line)
