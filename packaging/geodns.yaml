@@ -20,7 +20,7 @@ http: 127.0.0.1:8053
 # Nodes at private addresses or on this machine are probed only if they are listed here.
 probe-allow: []
 
-# For several name servers, follow /usr/share/doc/geodns/docs/servers.md, which replaces this file.
+# For several name servers, follow /usr/share/doc/geodns/docs/guide/servers.md, which replaces this file.
 
 log:
   # For journalctl. Log collectors may prefer json.

@@ -107,7 +107,7 @@ func TestInitDomain(t *testing.T) {
 		"@ NS ns\n@ NS ns2.example.org.\nns A 192.0.2.53\nwww 30 ALIAS www.example.org.\nzones/example.org.zone\nzones/shop.example.zone")
 }
 
-// TestDomains follows docs/domains.md on two servers, with a signed and an unsigned domain.
+// TestDomains follows docs/guide/domains.md on two servers, with a signed and an unsigned domain.
 func TestDomains(t *testing.T) {
 	needs.Programs(t, "dig")
 	term, ports := inClone(t), freePorts(t)
@@ -130,11 +130,11 @@ func TestDomains(t *testing.T) {
 	run("geodns pull --strict"+ns2+note+"; geodns pull --strict -o json"+ns2+note+"; geodns pull --strict"+ns1+note, "1\n1\n0")
 
 	var steps []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(document(t, "docs/domains.md", ports), -1) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(document(t, "docs/guide/domains.md", ports), -1) {
 		steps = append(steps, m[1])
 	}
 	if len(steps) != 3 {
-		t.Fatalf("docs/domains.md has %d blocks of commands, want 3: add, remove and confirm", len(steps))
+		t.Fatalf("docs/guide/domains.md has %d blocks of commands, want 3: add, edit and remove", len(steps))
 	}
 	quietly := func(commands string) { t.Helper(); run("{ "+commands+"\n} > ../log 2>&1 || cat ../log", "") }
 	for flag, keys := range map[string]string{"": "0", " --dnssec": "1"} {
@@ -142,8 +142,8 @@ func TestDomains(t *testing.T) {
 		run("dig @127.0.0.2 -p 5301 +short www.shop.example", "192.0.2.10")
 		run("dig @127.0.0.2 -p 5301 +short shop.example DNSKEY | grep -c -m1 ^257", keys)
 
-		quietly("sed -i /shop.example/d geodns.yaml\n" + steps[1])
-		quietly(strings.NewReplacer("pull", "pull"+ns1, "--force", "--force"+ns1).Replace(steps[2]))
+		quietly("sed -i /shop.example/d geodns.yaml; git add geodns.yaml\n" + steps[2])
+		quietly("geodns pull" + ns1 + "; geodns reload --force" + ns1)
 		run("grep -c 'still signed' ../log", "0")
 		quietly("geodns pull" + ns2) // as its timer does
 		for _, server := range []string{"127.0.0.1", "127.0.0.2"} {

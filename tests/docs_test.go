@@ -42,6 +42,19 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}))
 }
 
+// A reader of the guide must be able to skip each other page after one sentence.
+func TestPagesSayWhoNeedsThem(t *testing.T) {
+	opening := regexp.MustCompile(`\A# .*\n\n(?:<.*\n\n)*(Read this page (if|when) |This page is for )`)
+	docs := os.DirFS("../docs")
+	must(t, fs.WalkDir(docs, ".", func(file string, _ fs.DirEntry, err error) error {
+		exempt := file == "README.md" || path.Dir(file) == "guide" || isPointer(docs, file)
+		if path.Ext(file) == ".md" && !exempt && !opening.MatchString(document(t, "docs/"+file, strings.NewReplacer())) {
+			t.Errorf(`docs/%s does not say who needs it; begin with "Read this page if", "Read this page when" or "This page is for"`, file)
+		}
+		return err
+	}))
+}
+
 // Installed releases keep printing their links, so each of them must lead somewhere.
 func TestReleasedLinks(t *testing.T) {
 	const list = "tests/testdata/released-links.txt"

@@ -34,18 +34,13 @@ func TestReadme(t *testing.T) {
 	second.expect("unset ${!GIT_@}; git init -q -b main && git add .", "")
 
 	readme := document(t, "README.md", ports)
-	run := regexp.MustCompile(`^make install .*\n(make run .*)\nmake test-quick .*\nmake test .*\n$`).FindStringSubmatch(blocks(readme, "sh"))
+	run := regexp.MustCompile(`^make install .*\n(make run .*)\nmake test-quick .*\nmake test .*\n`).FindStringSubmatch(blocks(readme, "sh"))
 	if run == nil {
 		t.Fatal("README.md must begin with four commands: make install, make run, make test-quick and make test")
 	}
-	tour := first.startDemo(run[1])
+	first.startDemo(run[1])
 	second.expectCalm("bin/geodns status --socket run/control.sock")
-	second.follow(blocks(readme, "console"), 12)
-	for line := range strings.Lines(transcriptOf(tour)) {
-		if !strings.Contains(readme, line) {
-			t.Errorf("the tour differs from the README's session: %s", line)
-		}
-	}
+	second.follow(blocks(readme, "console"), 4)
 	second.expect("git ls-files --modified --others --exclude-standard", "")
 	first.end(syscall.SIGTERM)
 
@@ -108,6 +103,14 @@ func TestReadmeZonePassesStrictCheck(t *testing.T) {
 	term.expect("bin/geodns check --strict example.org.zone", "...")
 }
 
+// The guide's commands run in tests/packages, so the README's set-up may have no others.
+func TestReadmeSetUpFollowsTheGuide(t *testing.T) {
+	setUp := blocks(below(t, document(t, "README.md", strings.NewReplacer()), "Three name servers"), "sh")
+	if want := blocks(document(t, "docs/guide/servers.md", strings.NewReplacer()), "sh"); setUp != want {
+		t.Errorf("the README's set-up is\n%s\nwant the guide's\n%s", setUp, want)
+	}
+}
+
 func TestMakeNeedsARecentGo(t *testing.T) {
 	term := withBinary(t)()
 	source, err := filepath.Abs("..")
@@ -126,18 +129,11 @@ func TestMakeNeedsARecentGo(t *testing.T) {
 	}
 }
 
-func TestTutorial(t *testing.T) {
-	term := withBinary(t)()
-	term.follow(blocks(document(t, "docs/tutorial.md", freePorts(t)), "console"), 35)
-	term.expect("wait", "")
-}
-
 // A block of another kind would not be run.
 func TestCommandBlocksAreLabelled(t *testing.T) {
-	for file, kinds := range map[string]string{"README.md": "sh|console|zone", "docs/tutorial.md": "console"} {
-		if text := document(t, file, strings.NewReplacer()); blocks(text, kinds) != blocks(text, `\w*`) {
-			t.Errorf("%s has a block that is not labelled %s", file, kinds)
-		}
+	const kinds = "sh|console|zone|text"
+	if text := document(t, "README.md", strings.NewReplacer()); blocks(text, kinds) != blocks(text, `\w*`) {
+		t.Errorf("README.md has a block that is not labelled %s", kinds)
 	}
 }
 

@@ -42,12 +42,12 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 
 With --git and --server, it writes into your git clone: the current directory, or --dir.
 The files are for servers that have the package, and this repository as /etc/geodns. It
-prints their deploy key and the next steps. See docs/servers.md.
+prints their deploy key and the next steps. See docs/guide/servers.md.
 
 If the directory already has a configuration with fleet.servers, geodns init ZONE adds a
 domain to that fleet. The zone gets the name servers of the first zone, and without
 addresses also its web servers. To sign the zone, init may add an entry to the
-configuration. See docs/domains.md.`,
+configuration. See docs/guide/domains.md.`,
 		Example: "  geodns init example.org 192.0.2.10 --dnssec --git --server ns1=192.0.2.53@fra --server ns2=198.51.100.53@dub\n" +
 			"  geodns init shop.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,7 +84,7 @@ configuration. See docs/domains.md.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` for all files; default: ./ns1, or /etc/geodns if run as root, or the current directory with --git")
-	flags.BoolVar(&s.Git, "git", false, "write into your git clone, for servers that pull from it; see docs/servers.md")
+	flags.BoolVar(&s.Git, "git", false, "write into your git clone, for servers that pull from it; see docs/guide/servers.md")
 	flags.StringVar(&listen, "listen", "",
 		"make the name server listen on this `ADDRESS:PORT`")
 	flags.StringArrayVar(&servers, "server", nil,

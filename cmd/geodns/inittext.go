@@ -12,7 +12,7 @@ import (
 	"geodns/internal/tools/starter"
 )
 
-// printCloneSteps prints the way from the new files in a clone to a running fleet, as docs/servers.md has it.
+// printCloneSteps prints the way from the new files in a clone to a running fleet, as docs/guide/servers.md has it.
 func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
 	w := newPrinter(out)
 	w.printf("wrote %s, %s, %s, fleet.recipients, fleet.key and .gitignore\n", s.ConfigFile(), s.ZoneFile(), s.ExpectFile())
@@ -57,7 +57,7 @@ func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
 	return w.err
 }
 
-// printDomainSteps prints what a further zone of a fleet got, and the way to serve it, as docs/domains.md has it.
+// printDomainSteps prints what a further zone of a fleet got, and the way to serve it, as docs/guide/domains.md has it.
 func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	w := newPrinter(out)
 	step := func(what, how string) { w.printf("%-22s %s\n", what+":", how) }

@@ -12,16 +12,19 @@ import (
 	"geodns/tests/needs"
 )
 
-// These are the addresses of docs/servers.md. The third server is behind NAT, and has only natInside.
-var publicAddresses = []string{"192.0.2.53", "198.51.100.53", "203.0.113.53"}
+// These are the addresses of docs/guide. The third server is behind NAT, and has only natInside.
+var (
+	publicAddresses = []string{"192.0.2.53", "198.51.100.53", "203.0.113.53"}
+	ipv6Addresses   = []string{"2001:db8:1::53", "2001:db8:2::53"}
+)
 
 const (
 	natInside  = "10.0.0.3"
 	repository = "git@git.example:dns.git"
 )
 
-// company is three new servers, and an office. The office is the operator's machine, the git server, the web server,
-// the chat, and the router between the servers.
+// company is three new servers, and an office. The office is the operator's machine, the git server, the chat, the web
+// and mail servers of both sites, and the router between the servers.
 type company struct {
 	t       *testing.T
 	office  *machine
@@ -30,7 +33,11 @@ type company struct {
 }
 
 const officeSetUp = `
-ip address add 192.0.2.10 dev lo; echo 1 >/proc/sys/net/ipv4/ip_forward
+for node in {192.0.2.,198.51.100.,2001:db8:1::,2001:db8:2::}{10,11,25}; do ip address add $node dev lo; done
+echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
+: >/etc/apt/sources.list
+echo 'server { listen 80; listen [::]:80; if (-e /srv/crashed/$server_addr) { return 502; } return 200; }' >/etc/nginx/sites-enabled/default
+postconf -e myhostname=mx.example.org smtpd_peername_lookup=no
 echo 192.0.2.1 git.example >>/etc/hosts
 dpkg-deb --fsys-tarfile geodns_*.deb | tar -xC / ./usr/bin/geodns
 useradd -m me; useradd -m git; cp geodns_*.deb ~me/geodns.deb
@@ -39,20 +46,18 @@ runuser -u me -- sh -ec 'cd; ssh-keygen -qt ed25519 -N "" -f ~/.ssh/id_ed25519
 	echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >.ssh/known_hosts
 	git config --global user.name author; git config --global user.email author@example.org'
 install -o git ~me/.ssh/id_ed25519.pub ~git/.ssh/authorized_keys
-cat >web.py <<'END'
+cat >chat.py <<'END'
 import http.server
 class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
     def do_POST(self):
         with open("/root/chat", "ab") as chat:
             chat.write(self.rfile.read(int(self.headers["Content-Length"])) + b"\n")
-        self.do_GET()
+        self.send_response(200)
+        self.end_headers()
     def log_message(*_): pass
-http.server.ThreadingHTTPServer(("192.0.2.10", 80), Handler).serve_forever()
+http.server.ThreadingHTTPServer(("192.0.2.1", 8080), Handler).serve_forever()
 END
-touch chat; systemd-run python3 /root/web.py`
+touch chat; systemd-run python3 /root/chat.py; systemctl start nginx`
 
 func newCompany(t *testing.T) *company {
 	needs.Programs(t, "nft")
@@ -96,6 +101,10 @@ func (c *company) rent(i int) {
 	m.copy(c.office.path("/home/me/.ssh/id_ed25519.pub"), "/root/.ssh/authorized_keys")
 	for _, to := range []string{address, publicAddresses[i]} {
 		c.office.run("ip route replace " + to + " dev " + port + " src 192.0.2.1")
+	}
+	if i < len(ipv6Addresses) {
+		m.run("ip address add " + ipv6Addresses[i] + " dev lan nodad; ip route add default via fe80::1 dev lan")
+		c.office.run("ip address add fe80::1/64 dev " + port + " nodad; ip route replace " + ipv6Addresses[i] + " dev " + port)
 	}
 }
 

@@ -13,25 +13,27 @@ var deployKey = regexp.MustCompile(`ssh-ed25519 \S+ geodns-deploy`)
 
 const (
 	readOnly = `restrict,command="git-upload-pack dns.git"`
-	webhook  = "http://192.0.2.10/hooks/4f7a1c9e"
-	// mostLines includes the line that installs geodns on the operator's machine.
-	mostLines = 14
+	webhook  = "http://192.0.2.1:8080/hooks/4f7a1c9e"
+	// mostLines limits the commands of the guide's page on three servers.
+	mostLines = 12
 )
 
-// step returns a block of docs/servers.md, for a server and this company's chat.
+// step returns a block of the guide's page on three servers, for one server.
 func (c *company) step(heading string, server int) string {
-	text := documentedIn(c.t, "servers.md", heading)
+	text := documentedIn(c.t, "guide/servers.md", heading)
 	if heading == "Join" {
 		text = strings.ReplaceAll(text, publicAddresses[0], publicAddresses[server])
 	}
-	return strings.ReplaceAll(text, "https://chat.example/hooks/TOKEN", webhook)
+	return text
 }
 
-// writeRepository follows the manual up to the push. It returns the output of geodns init.
+// writeRepository follows the guide up to the push, and adds the secrets that the comments in geodns.yaml offer.
+// It returns the output of geodns init.
 func (c *company) writeRepository() string {
-	out := c.types(c.step("In your clone", 0))
+	out := c.types(c.step("Write the repository", 0))
 	c.allow(out, readOnly)
-	c.types(c.step("Notifications and dynamic updates", 0))
+	c.types(`echo ` + webhook + ` >chat.secret; geodns tsig keygen deploy deploy.key; geodns seal chat.secret deploy.key
+		perl -pi -e 's/^#(?=notifications:|keys:|  example.org:)//' geodns.yaml`)
 	c.types(c.step("Push", 0))
 	return out
 }
@@ -41,7 +43,7 @@ func (c *company) awaitService(label string) {
 	c.t.Helper()
 	for i, m := range c.servers {
 		m.await("geodns status", "^takeover +protected")
-		c.office.await("dig @"+publicAddresses[i]+" +short +dnssec www.example.org", `\A192.0.2.10\nA 13 `)
+		c.office.await("dig @"+publicAddresses[i]+" +short +dnssec www.example.org", `\A(192.0.2.10\n|198.51.100.10\n){2}A 13 `)
 	}
 	c.types(`printf 'server ` + publicAddresses[2] + `\nzone example.org\nadd ` + label + `.example.org 60 A 192.0.2.77\nsend\n' |
 		nsupdate -t 10 -k deploy.key`)
@@ -54,11 +56,11 @@ func (c *company) awaitService(label string) {
 	c.office.expect("grep -c . chat; : >chat", "^[1-9]")
 }
 
-// TestJoin follows "Set it up" and "Replace a name server" in docs/servers.md.
+// TestJoin sets up three servers in another order than TestGuide, and replaces the primary and the server behind NAT.
 func TestJoin(t *testing.T) {
-	lines := 1
-	for heading, times := range map[string]int{"In your clone": 1, "Notifications and dynamic updates": 1, "Push": 1, "Join": 3} {
-		lines += times * strings.Count(strings.ReplaceAll(blockIn(t, "servers.md", heading, "sh"), "\\\n", ""), "\n")
+	lines := 0
+	for heading, times := range map[string]int{"Write the repository": 1, "Push": 1, "Join": 3} {
+		lines += times * strings.Count(strings.ReplaceAll(blockIn(t, "guide/servers.md", heading, "sh"), "\\\n", ""), "\n")
 	}
 	if t.Logf("the set-up takes %d lines", lines); lines > mostLines {
 		t.Errorf("the set-up takes %d lines, want at most %d", lines, mostLines)

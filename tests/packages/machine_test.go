@@ -51,14 +51,15 @@ func buildAndRun(m *testing.M) int {
 // machine is a booted Debian system with the packages in /dist, and version 1.0.0 also in /root.
 type machine struct {
 	t   testing.TB
+	dir string
 	pid string
 	// halt switches the machine off. It can be called repeatedly.
 	halt func()
 }
 
 func boot(t testing.TB, address string) *machine {
-	dir, m := t.TempDir(), &machine{t: t}
-	cmd := exec.Command("./machine", "boot", dir)
+	m := &machine{t: t, dir: t.TempDir()}
+	cmd := exec.Command("./machine", "boot", m.dir)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	m.must(cmd.Start())
 	m.halt = sync.OnceFunc(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
@@ -69,14 +70,23 @@ func boot(t testing.TB, address string) *machine {
 		}
 		m.halt()
 	})
-	m.eventually(func() error {
-		pid, _ := os.ReadFile(filepath.Join(dir, "pid"))
-		m.pid = strings.TrimSpace(string(pid))
-		return m.match("systemctl is-active multi-user.target", "^active$")
-	})
+	m.awaitBoot()
 	m.copy(dist, "/dist")
 	m.run("cp /dist/1.0.0/* .; ip address add " + address + " dev lo")
 	return m
+}
+
+// awaitBoot waits until the machine runs with another first process than before, as after a reboot.
+func (m *machine) awaitBoot() {
+	m.t.Helper()
+	before := m.pid
+	m.eventually(func() error {
+		pid, _ := os.ReadFile(filepath.Join(m.dir, "pid"))
+		if m.pid = strings.TrimSpace(string(pid)); m.pid == before {
+			return fmt.Errorf("the first process is still %q, want a new one", before)
+		}
+		return m.match("systemctl is-active multi-user.target", "^active$")
+	})
 }
 
 // serving boots a machine that serves example.org at 192.0.2.53.
