@@ -83,7 +83,7 @@ func webRecipes() []website {
 	return []website{
 		deadNodes, nearestSite, canary, stickyClient, euOnly,
 		{
-			title: "standby site", zones: one(recipe(steeringPage, "Fail over to a standby site")), name: "app",
+			title: "standby site", zones: one(recipe(steeringPage, "Fail over to a backup site")), name: "app",
 			better: slowPhases, exceptions: []exception{oneSite},
 		},
 		{
@@ -107,7 +107,7 @@ func webRecipes() []website {
 			`nyc._site TXT "v=site1; at=40.71,-74.01"`,
 			`tyo._site TXT "v=site1; at=35.68,139.69"`)),
 		{
-			title: "cloud standby", zones: one(recipe(aliasPage, "Own machines with a cloud standby")),
+			title: "cloud standby", zones: one(recipe(aliasPage, "Own machines with a cloud backup")),
 			outside: []string{"lb-7.cloud.example. A 203.0.113.7"}, name: "@", hosts: []string{"own", "lb-7.cloud.example."},
 			better: slowPhases, exceptions: []exception{oneSite},
 		},

@@ -49,7 +49,7 @@ func newOracle(x *simulation, judged map[promise]int) *oracle {
 	o := &oracle{simulation: x, judged: judged, broken: map[promise]bool{}, previous: map[asked][]netip.Addr{}}
 	o.detection = time.Duration(x.rule.Fall)*x.rule.Every + x.rule.Timeout
 	freshReport := x.rule.Every + x.rule.Timeout + heardFor
-	const returnGrace = 10 * time.Second // rule 7 in docs/fleet.md
+	const returnGrace = 10 * time.Second // see "Probing the backup site first" in docs/fleet.md
 	o.settling = o.detection + 2*freshReport + returnGrace
 	o.recovery = time.Duration(16*x.rule.Rise)*x.rule.Every + o.settling
 	for _, n := range x.cluster.servers {
