@@ -38,16 +38,29 @@ func ratio(results []*result, r *result) string {
 	if base == r {
 		return ""
 	}
-	ratios := make([]float64, len(r.rates))
-	for i, rate := range r.rates {
-		ratios[i] = rate / base.rates[i]
-	}
+	ratios := r.over(base)
 	name := base.server
 	if base.workload != r.workload {
 		name = base.workload
 	}
 	low, high := interval(ratios)
 	return fmt.Sprintf("%.2f of %s (%.2f to %.2f)", median(ratios), name, low, high)
+}
+
+// over returns the ratio of r's rate to base's rate in each round.
+func (r *result) over(base *result) []float64 {
+	ratios := make([]float64, len(r.rates))
+	for i, rate := range r.rates {
+		ratios[i] = rate / base.rates[i]
+	}
+	return ratios
+}
+
+// plottedRate returns the rate that a bar shows. The result's own median could contradict its ratio,
+// because the machine's speed varies between rounds.
+func plottedRate(results []*result, r *result) float64 {
+	base := baseline(results, r)
+	return median(base.rates) * median(r.over(base))
 }
 
 func median(values []float64) float64 {
@@ -100,7 +113,7 @@ func plot(results []*result) []byte {
 	const width, left, longest, row, gap = 860, 170, 370, 20, 14
 	var fastest float64
 	for _, r := range results {
-		fastest = max(fastest, median(r.rates))
+		fastest = max(fastest, plottedRate(results, r))
 	}
 	var bars bytes.Buffer
 	y := 30
@@ -113,12 +126,10 @@ func plot(results []*result) []byte {
 		if colour == "" {
 			colour = "#aab0b6"
 		}
-		label, length := fmt.Sprintf("%.0fk", median(r.rates)/1000), int(longest*median(r.rates)/fastest)
+		length := int(longest * plottedRate(results, r) / fastest)
+		label := cmp.Or(ratio(results, r), fmt.Sprintf("%.0fk", median(r.rates)/1000))
 		if !r.overloaded() {
 			label = "at least " + label
-		}
-		if text := ratio(results, r); text != "" {
-			label += ", " + text
 		}
 		fmt.Fprintf(&bars, "<text x='%d' y='%d' text-anchor='end'>%s</text><rect x='%d' y='%d' width='%d' height='%d' fill='%s'/><text x='%d' y='%[2]d'>%[10]s</text>\n",
 			left-8, y+13, r.server, left, y, length, row-3, colour, left+length+6, label)

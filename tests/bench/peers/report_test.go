@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/xml"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -36,9 +37,17 @@ func TestReport(t *testing.T) {
 		Bars []struct {
 			Width string `xml:"width,attr"`
 		} `xml:"rect"`
+		Labels []string `xml:"text"`
 	}
-	if err := xml.Unmarshal(plot(results), &svg); err != nil || len(svg.Bars) != 9 || svg.Bars[2].Width != "148" || svg.Bars[6].Width != "370" {
-		t.Errorf("bars: %v, error: %v", svg.Bars, err)
+	if err := xml.Unmarshal(plot(results), &svg); err != nil || len(svg.Bars) != 9 {
+		t.Fatalf("bars: %v, error: %v; want the background and 8 bars", svg.Bars, err)
+	}
+	// geodns has the higher median rate, but its label says 0.90 of gdnsd, and its bar must agree.
+	if peer, own := svg.Bars[2].Width, svg.Bars[3].Width; peer != "148" || own != "133" || svg.Bars[6].Width != "370" {
+		t.Errorf("bars: %v; want 148 for gdnsd, 133 for geodns and 370 for the longest", svg.Bars)
+	}
+	if want := "at least 0.90 of gdnsd (0.80 to 1.50)"; !slices.Contains(svg.Labels, want) {
+		t.Errorf("labels: %q, want %q", svg.Labels, want)
 	}
 }
 

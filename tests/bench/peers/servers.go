@@ -73,7 +73,7 @@ func gdnsdSetup(dir, workload, zone string) setup {
 		config += fmt.Sprintf("plugins => { geoip => {\n maps => { world => { geoip2_db => %s/city.mmdb, datacenters => [%s], %s => {%s} } }\n"+
 			" resources => { www => { map => world, dcmap => {%s} } }\n} }\n", filepath.Dir(dir), names, key, choice, nodes)
 		for i := range steeredNames {
-			zone += fmt.Sprintf("www%d 60 DYNA geoip!www\n", i)
+			zone += fmt.Sprintf("www%d 30 DYNA geoip!www\n", i)
 		}
 	}
 	return setup{[]string{"gdnsd", "-c", dir, "start"}, map[string]string{"config": config, "zones/" + origin: zone}}
@@ -138,7 +138,7 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 	}
 	if steered(workload) {
 		config += "geo: {database: ../city.mmdb}\n"
-		policy := "v=steer1; policy=nearest"
+		policy := "v=steer2; policy=nearest; check=none" // the nodes do not exist
 		if workload == mapped {
 			policy += "; map=world"
 		}
@@ -148,7 +148,7 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 				zone += fmt.Sprintf("world._map TXT \"v=map1; order=%s; continent=%s\"\n", s.name, s.continent)
 			}
 			for i := range steeredNames {
-				zone += fmt.Sprintf("www%d 60 A %s.1\nwww%[1]d 60 A %[2]s.2\n", i, s.net)
+				zone += fmt.Sprintf("www%d 30 A %s.1\nwww%[1]d 30 A %[2]s.2\n", i, s.net)
 			}
 		}
 		for i := range steeredNames {
