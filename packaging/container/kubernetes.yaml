@@ -2,7 +2,6 @@
 #   geodns fleet keygen | kubectl create secret generic geodns-fleet --from-file=fleet.key=/dev/stdin
 #   kubectl apply -f kubernetes.yaml
 #   kubectl exec geodns-0 -- geodns promote   # once, when the pods are running
-# Do not apply it over the manifest of 0.5.0: docs/upgrade.md#kubernetes has the steps.
 apiVersion: v1
 kind: ConfigMap
 metadata:
