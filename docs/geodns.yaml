@@ -108,7 +108,7 @@ risky-changes: warn
 # "geodns dnssec roll --algorithm".
 zone: {}
 
-# The store is the database file that keeps geodns's state across restarts: zones, node health,
+# The store is the file that keeps geodns's state across restarts: zones, node health,
 # failovers and "geodns drain" commands. geodns creates the file and its directory. "" turns the
 # store off. If geodns cannot create the file at the default path, it warns and runs without a
 # store.
@@ -123,7 +123,7 @@ journal:
   # The history of one zone is limited to this size or to the zone's own size, whichever is larger.
   # For example, with 64MiB, a small zone may keep 64MiB of history, and a 100MiB zone may keep 100MiB.
   zone: 64MiB
-  # This is the maximum size of geodns's whole database file (the store). When the file is full,
+  # This is the maximum size of the whole store. When the file is full,
   # geodns drops zone history. If that frees too little space, writes to the file fail.
   total: 8GiB
   # geodns keeps at most this many changes for one zone.
@@ -156,7 +156,7 @@ api:
   listen: []
   # These tokens may send remote commands. "geodns api token NAME" prints a new token, and the entry
   # to add here. Add the token's rights to the entry (see access.md). In this example, the token
-  # "deploy" may drain (take out of service) the nodes fra1 and fra2:
+  # "deploy" may drain the nodes fra1 and fra2:
   #   deploy: {sha256: "9f86d0..", drain: [fra1, fra2], drain-for: 2h}
   #
   # sha256: This is the token's hash: the 64 hexadecimal digits that "geodns api token" prints.
@@ -164,8 +164,8 @@ api:
   # drain: The token may drain these sites, nodes or addresses, so that they get no new clients.
   # ["*"] allows all.
   #
-  # drain-for: The token may take a site or node out of service ("geodns drain") for at most this
-  # long, such as 2h. By default, there is no limit.
+  # drain-for: The token may drain a site or node for at most this long, such as 2h. By default,
+  # there is no limit.
   #
   # failback: If true, the token may run "geodns failback".
   #
@@ -325,7 +325,7 @@ catalog:
 # These settings apply to the zones that geodns signs ("dnssec: on").
 dnssec:
   # geodns keeps the private DNSSEC keys in this directory. By default, geodns uses the directory
-  # "keys" beside its database file (the store). Include the directory in your backups.
+  # "keys" beside the store. Include the directory in your backups.
   keys: ""
   # geodns asks this resolver (IP:PORT) for the DS records and the name servers of each zone that it
   # signs. geodns uses the answers to verify that it signs with the right DNSSEC keys. With "",
@@ -431,7 +431,7 @@ start-wait: 3s
 # geodns probes these outside hosts to test its own connection. List 2 to 16 hosts in different
 # networks, each as "IP:port" (DNS over UDP), "tcp://IP:port" or "icmp://IP".
 #
-# Suppose that all anchors stop responding, and so do all your nodes (your service's machines) at
+# Suppose that all anchors stop responding, and so do all your nodes at
 # other sites. geodns then assumes that its own uplink has failed. The nodes may still be healthy,
 # so geodns ignores their failed probes for up to ten minutes. See health.md.
 anchors: []
@@ -446,8 +446,8 @@ anchors: []
 # still be marked down.
 site: ""
 
-# A fleet is a group of name servers that share their status, and vote on the health of nodes (your
-# service's machines). See fleet.md.
+# A fleet is a group of name servers that share their status, and vote on the health of nodes.
+# See fleet.md.
 fleet:
   # This server talks to the other name servers over UDP and TCP on this IP:PORT, such as
   # "192.0.2.53:7946". If you set fleet.servers, you can omit fleet.listen. If both keys are empty,
@@ -530,15 +530,14 @@ limits:
   # All incoming transfers together may use this much memory. At the limit, further transfers wait.
   # Transfers from one primary may use at most half of this memory.
   transfer-memory: 1GiB
-  # An incoming zone transfer fails if the zone is larger than this size. To estimate a zone's size,
-  # count about 100 octets for each record, plus the record's data.
+  # An incoming zone transfer fails if the zone is larger than this size. limits.md says how
+  # geodns counts a zone's size.
   #
   # Set limits.transfer-memory to at least twice this size. Otherwise one large transfer could block
   # the transfers from other primaries.
   transfer-zone: 512MiB
-  # geodns refuses a zone file or a dynamic update that would make a zone larger than this size. To
-  # estimate a zone's size, count about 100 octets for each record, plus the record's data. Count
-  # the records from $INCLUDE and $GENERATE too.
+  # geodns refuses a zone file or a dynamic update that would make a zone larger than this size,
+  # including the records from $INCLUDE and $GENERATE. limits.md says how geodns counts a zone's size.
   zone-file: 1GiB
   # A catalog in catalog.consume may list this many zones. If a catalog lists more, geodns keeps
   # using the catalog's previous version.

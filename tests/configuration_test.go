@@ -17,7 +17,8 @@ import (
 
 const keyReferenceIntro = `# Configuration keys
 
-This page describes every key of geodns.yaml. It is generated from the comments in the [sample file](geodns.yaml).
+Read this page when you need to look up a key of geodns.yaml. It is generated from the comments in the
+[sample file](geodns.yaml).
 
 A heading with a dot, such as [log.level](#loglevel), stands for a nested key. In a heading, [] stands for an entry of a
 list, and NAME for a name that you choose.
@@ -36,7 +37,7 @@ no new release. In a container, restart the container instead.
 
 After these changes, run "systemctl restart geodns" instead of "geodns upgrade":
 
-- You have changed "workers".
+- You have changed "workers" or the systemd unit.
 - You have added an interface to "xdp.interfaces".
 - A new "listen" address overlaps an old address, such as 192.0.2.1:53 in place of 0.0.0.0:53.
 - You have added or removed the whole "fleet.servers" setting.

@@ -12,8 +12,8 @@ import (
 
 const problemReferenceIntro = `# Problem codes
 
-This page lists the codes of the problems that ~geodns status~ reports. Scripts should match a problem's code, because
-its text can change in any release. The [glossary](glossary.md) explains the terms on this page.
+Read this page if you need to look up a problem that ~geodns status~ reports. Scripts should match a problem's code,
+because its text can change in any release. The [glossary](glossary.md) explains the terms on this page.
 
 This command prints the codes of a server's current problems:
 

@@ -38,16 +38,15 @@ var recordIntros = map[string]string{
 		"Six tags select the clients. From highest to lowest priority, they are `net`, `asn`, `subdivision`, `country`, `group`\n" +
 		"and `continent`. For example, if one record matches a client by `net` and another by `country`, geodns uses the record\n" +
 		"with `net`. A record without any of the six tags is the default for all other clients.",
-	"steer": "A `_steer` record decides which of a name's records each client gets. The answers normally leave out nodes that are\n" +
-		"down or *drained* (taken out of service for maintenance).",
+	"steer": "A `_steer` record decides which of a name's records each client gets.",
 	"state": "geodns writes `_state` records itself, for its secondaries. A record either names the site that a failover policy\n" +
-		"currently uses, or describes a drain. A *drain* takes a site or node out of the answers for maintenance.",
+		"currently uses, or describes a drain.",
 }
 
 // tagTables returns one table per kind of steering record.
 func tagTables() string {
 	var b strings.Builder
-	last := ""
+	last, ofSites := "", map[string]string{}
 	for _, d := range steertxt.Tags() {
 		if d.Record != last {
 			if last != "" {
@@ -59,7 +58,14 @@ func tagTables() string {
 		if d.Tag == "v" || d.Tag == "must" {
 			continue // every record has them, so the introduction explains them once
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Example, cell(values(&d)), cell(without(&d)), cell(says(&d)))
+		meaning := says(&d)
+		switch {
+		case d.Record == "site":
+			ofSites[d.Tag] = meaning
+		case d.Record == "node" && ofSites[d.Tag] == meaning:
+			meaning = "As in [`_site`](#_site)"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Example, cell(values(&d)), cell(without(&d)), cell(meaning))
 	}
 	return b.String()
 }
@@ -98,7 +104,7 @@ func typeNames[S ~string](names []S) string {
 
 const firstVersionIntro = "\n## Version 1\n\n" +
 	"Records with `v=steer1`, `v=check1` or `v=node1` have the same tags as version 2, but keep the defaults below. Each record\n" +
-	"has its own version, so a zone can mix versions. Before you raise a version, read [Upgrade](upgrade.md), and see what\n" +
+	"has its own version, so a zone can mix versions. Before you raise a version, read [Upgrade](upgrade.md#raising-records-to-version-2), and see what\n" +
 	"changes with `geodns diff`.\n\n" +
 	"| record | subject | in version 1 |\n|---|---|---|\n"
 

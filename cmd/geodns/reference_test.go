@@ -16,7 +16,7 @@ import (
 
 const referenceIntro = `# Commands and flags
 
-This page lists every command with its flags. For details and examples, run ` + "`geodns COMMAND --help` or `man geodns`" + `.
+Read this page when you need to look up a command or a flag. For details and examples, run ` + "`geodns COMMAND --help` or `man geodns`" + `.
 Commands read %s unless you name another configuration.
 
 The exit code is %d for success, %d for a failure, %d for an invalid command line, and %d for an invalid configuration.

@@ -54,14 +54,14 @@ var (
 
 // The store.
 var (
-	StoreOpenFailed = OfStore.remembered("store-open-failed", "geodns cannot open the store, its database file.",
-		"The other process that has the file stops. With any other cause, the server restarts.")
-	StoreReadOnly = OfStore.remembered("store-read-only", "geodns can read its database file, but cannot write to it.",
+	StoreOpenFailed = OfStore.remembered("store-open-failed", "geodns cannot open its store.",
+		"The other process that has the store stops. With any other cause, the server restarts.")
+	StoreReadOnly = OfStore.remembered("store-read-only", "geodns can read its store, but cannot write to it.",
 		"The server restarts.")
 	StoreRebuilt = OfStore.remembered("store-rebuilt",
-		"geodns found its database file corrupt at startup, and rebuilt the file from the readable data.",
+		"geodns found its store corrupt at startup, and rebuilt it from the readable data.",
 		"A day passes, or the server restarts.")
-	StoreFailed = OfStore.remembered("store-failed", "geodns could not write a zone's current version to its database file.",
+	StoreFailed = OfStore.remembered("store-failed", "geodns could not write a zone's current version to its store.",
 		"One of the server's own retries succeeds.")
 	StoreRefusesChanges = OfStore.remembered("store-refuses-changes",
 		"geodns refused a dynamic update or a command, because it could not store the change.",
@@ -70,7 +70,7 @@ var (
 		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.",
 		"One of the server's own retries succeeds.")
 	UpdatesLost = OfStore.remembered("updates-lost",
-		"A zone that accepts dynamic updates is missing from geodns's database file, so the zone's updates are lost.",
+		"A zone that accepts dynamic updates is missing from geodns's store, so the zone's updates are lost.",
 		"The zone is restored by you or from another server, or it is removed.")
 )
 
@@ -193,7 +193,7 @@ var (
 		"A secondary had newer changes to a zone than this primary. This primary's version has overwritten those changes.",
 		"You run `geodns zone reload --force`, the zone is removed or becomes a secondary zone, or a day passes.")
 	ZoneDiverged = OfPrimary.remembered("zone-diverged",
-		"A secondary has a version of a zone that this primary does not know. For example, the primary's database file was "+
+		"A secondary has a version of a zone that this primary does not know. For example, the primary's store was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
 			"zone](replication.md#when-the-primary-returns-without-its-store).",
 		"The zone gets a higher serial than the secondary's, or is removed or becomes a secondary zone.")
@@ -262,7 +262,7 @@ var (
 	PrimaryCutOff  = OfRole.present("primary-unreachable", "Other servers hear from the primary, but this server does not.")
 	PrimaryWaiting = OfRole.present("primary-waiting",
 		"This primary accepts no changes until the other servers confirm that it is still the primary.")
-	PrimaryDamaged = OfRole.remembered("primary-damaged", "A zone is missing from the primary's database file.",
+	PrimaryDamaged = OfRole.remembered("primary-damaged", "A zone is missing from the primary's store.",
 		"The zone is restored or removed, or another server becomes the primary.")
 	Exported = OfRole.remembered("versions-exported", "This server had zone changes that the primary lacks. This server saved them "+
 		"in a file.",
@@ -310,7 +310,6 @@ var (
 		"The two servers have the same configuration again, another server becomes the primary, or you run `geodns reload "+
 			"--force`.")
 	UpdatesUnrecovered = OfTakeover.remembered("updates-unrecovered",
-		"Acknowledged dynamic updates are lost. Only one server had stored them, and that server restarted with an empty or older "+
-			"database file.",
+		"Acknowledged dynamic updates are lost. Only one server had stored them, and that server restarted with an empty or older store.",
 		"You run `geodns reload --force` on each server that reports it. Only you can tell when the updates have been repeated.")
 )
