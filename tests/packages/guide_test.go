@@ -220,8 +220,8 @@ func (r *reader) exchange(e exchange) {
 	}
 	if asksOnly.MatchString(e.command) {
 		r.patiently(try)
-	} else {
-		m.must(try())
+	} else if err := try(); err != nil {
+		r.t.Error(err)
 	}
 	r.t.Logf("%s %s\n%s", e.prompt, e.command, out)
 	r.pullAfter(e.command)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -71,9 +72,24 @@ func (s Source) Check(o check.Options) (check.Report, error) {
 		_, noStore := os.Stat(cfg.Store)
 		c.start(cfg, s.Machine == TheServer || (s.Machine == Installed && noStore == nil))
 	}
+	c.foreignKeys = s.keysAreForeign(cfg)
 	report, err := c.run(cfg, o)
 	report.Gaps = emptySubmodules(cfg)
 	return report, err
+}
+
+// keysAreForeign reports whether the key directory is closed to this user, and is not that of the fleet in cfg. That is the
+// case in a clone on a workstation with the package, whose own server has the same directory.
+func (s Source) keysAreForeign(cfg *config.Config) bool {
+	if s.Machine == Installed || s.Machine == TheServer || !cfg.Fleet.Listed() {
+		return false
+	}
+	_, unreadable := os.ReadDir(cfg.KeyDirectory())
+	if !errors.Is(unreadable, fs.ErrPermission) {
+		return false
+	}
+	_, unlisted := cfg.OwnEntry("")
+	return unlisted != nil
 }
 
 // CheckRevision is like Source.Check for REVISION or REVISION:PATH. It reads no secret or certificate.
@@ -125,6 +141,8 @@ type configCheck struct {
 	found    []zonefile.Finding // findings outside zone files
 	notes    []string           // see check.Report.Notes
 	checkout *checkout          // nil unless a git revision is checked
+
+	foreignKeys bool // see Source.keysAreForeign
 }
 
 // warn adds a warning about the configuration file.
@@ -148,6 +166,8 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	c.geography(cfg, zonefile.Error, geoErrors(err))
 	if c.checkout == nil {
 		c.certificate(cfg)
+	}
+	if c.checkout == nil && !c.foreignKeys {
 		useKeys(&o, cfg.KeyDirectory())
 	}
 	if err == nil {
