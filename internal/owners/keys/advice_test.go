@@ -40,9 +40,11 @@ func TestReloadChecksKeyFiles(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		file := m.keyFiles("*.private")[0]
 		must(0, os.Rename(file, file+".away"))
-		contains(t, m.Reconfigure(), "a restart would stop signing")
+		m.Reconfigure()
+		contains(t, m.Warnings(), "a restart would stop signing")
 		must(0, os.Rename(file+".away", file))
-		if warnings := m.Reconfigure(); len(warnings) > 0 {
+		m.Reconfigure()
+		if warnings := m.Warnings(); len(warnings) > 0 {
 			t.Errorf("after the repair: %q", warnings)
 		}
 	})

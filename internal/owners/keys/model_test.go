@@ -437,7 +437,8 @@ func (m *machine) reload(text string) string {
 	m.Settings.Set(cfg, must(settings.NewZones(cfg, cfg.Secondaries())))
 	m.Settings.Guard.Allow(cfg.ProbeAllow)
 	defer synctest.Wait()
-	return strings.Join(append(m.Reconfigure(), m.Await()...), "\n")
+	m.Reconfigure()
+	return strings.Join(append(m.Warnings(), m.Await()...), "\n")
 }
 
 // copy installs a version as a transfer would.

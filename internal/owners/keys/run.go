@@ -221,9 +221,9 @@ func (e *entry) follows(on bool) bool {
 	return e.refusal == nil && signed == on
 }
 
-// Reconfigure follows a reload of the configuration, and looks for new files in the key directory. It
-// returns warnings about settings that cannot be applied.
-func (k *KeyKeeper) Reconfigure() (warnings []string) {
+// Reconfigure follows a reload of the configuration, and looks for new files in the key directory.
+// Warnings then reports the settings that cannot be applied.
+func (k *KeyKeeper) Reconfigure() {
 	defer k.zones.changes.Add(1)
 	var changed []string
 	k.mu.Lock()
@@ -243,7 +243,7 @@ func (k *KeyKeeper) Reconfigure() (warnings []string) {
 	k.mu.Unlock()
 	for _, name := range changed {
 		if apex := apexOf(name); !k.Settings.Secondary(apex) {
-			_ = k.Publisher.Signer.Sync(apex) // the error is reported below
+			_ = k.Publisher.Signer.Sync(apex) // Warnings reports the error
 		}
 		k.mu.Lock()
 		k.zones.checkSoon(k.zones.entry(name))
@@ -252,7 +252,6 @@ func (k *KeyKeeper) Reconfigure() (warnings []string) {
 	for _, e := range k.entries() {
 		k.checkFiles(e)
 	}
-	return k.Warnings()
 }
 
 // Warnings returns the current problems of all zones, for the output of a reload.
