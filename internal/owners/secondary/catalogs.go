@@ -25,8 +25,9 @@ type consumed struct {
 	// held is why its newest version was refused. forced lets the next one bypass the limits.
 	held   error
 	forced bool
-	// mayReplace lists the members, by apex, that may replace a removed local zone with updates.
-	mayReplace map[string]bool
+	// mayReplace lists the members, by apex, that may replace a removed local zone with updates. Each has the time of the
+	// version to replace, so that the permission applies once. It is not stored: after a restart, the operator confirms again.
+	mayReplace map[string]time.Time
 	dropped    map[string]bool    // the members, by apex, that the refused version no longer lists
 	skipped    [3]problem.Problem // warnings about members that are not served; see overlaps
 }

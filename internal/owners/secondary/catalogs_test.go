@@ -249,20 +249,11 @@ func TestCatalogResetsAll(t *testing.T) {
 // Regression: a catalog could erase a removed local zone's updates by listing its name.
 func TestCatalogListsRemovedZone(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
-		apex := []byte(zonefile.Apex("v."))
-		local := &supplier{name: "local", serial: 7, members: map[string]catalog.Member{string(apex): {}}}
-		f.Publisher.Install(local.zone(f.t, apex), nil, zonestore.FromUpdate, "key", nil)
-		f.Publisher.Publish([]publish.Change{{Apex: apex}})
-		f.store.NoteRemoved(time.Now(), apex)
-		stored := func(when string, serial uint32) {
-			if z, err := f.store.DB.Zone(apex); err != nil || z.Newest.Serial != serial {
-				f.t.Errorf("%s: serial %d is stored, want %d: %v", when, z.Newest.Serial, serial, err)
-			}
-		}
+		f.removeUpdated("v.", 7)
 		f.dropSecondaries([]config.Secondary{{Zone: "v."}}, nil, func([]byte) bool { return false })
-		stored("dropped before any transfer", 7)
+		f.wantStored("dropped before any transfer", "v.", 7)
 		relist("x", "a.", "v.", "w.")
-		stored("listed", 7)
+		f.wantStored("listed", "v.", 7)
 		if f.Publisher.Serving([]byte(zonefile.Apex("w."))) == nil {
 			f.t.Error("w. is not served, want that the conflict about v. holds back no other zone")
 		}
@@ -271,8 +262,66 @@ func TestCatalogListsRemovedZone(t *testing.T) {
 		}
 		f.Force()
 		f.pass(time.Hour)
-		stored("forced", 1)
+		f.wantStored("forced", "v.", 1)
 	})
+}
+
+// removeUpdated leaves a removed local zone with updates in the store.
+func (f *follower) removeUpdated(name string, serial uint32) {
+	apex := []byte(zonefile.Apex(name))
+	local := &supplier{name: "local", serial: serial, members: map[string]catalog.Member{string(apex): {}}}
+	f.Publisher.Install(local.zone(f.t, apex), nil, zonestore.FromUpdate, "key", nil)
+	f.Publisher.Publish([]publish.Change{{Apex: apex}})
+	f.store.NoteRemoved(time.Now(), apex)
+}
+
+func (f *follower) wantStored(when, name string, serial uint32) {
+	f.t.Helper()
+	if z, err := f.store.DB.Zone([]byte(zonefile.Apex(name))); err != nil || z.Newest.Serial != serial {
+		f.t.Errorf("%s: serial %d of %s is stored, want %d: %v", when, z.Newest.Serial, name, serial, err)
+	}
+}
+
+// Regression: one geodns reload --force also let the catalog erase the updates of a later local zone.
+func TestForcedReplacementAppliesOnce(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		f.removeUpdated("v.", 7)
+		relist("x", "a.", "v.")
+		f.Force()
+		f.pass(time.Hour)
+		f.wantStored("forced", "v.", 1)
+		relist("x", "a.")
+		f.removeUpdated("v.", 7)
+		relist("x", "a.", "v.")
+		f.wantStored("listed again", "v.", 7)
+	})
+}
+
+// A permission that no transfer has used ends with a new local version, and with a restart. The status then asks again.
+func TestUnusedReplacementEnds(t *testing.T) {
+	for name, end := range map[string]func(*follower){
+		"a new local version": func(f *follower) { f.removeUpdated("v.", 7); f.Refresh() },
+		"a restart":           func(f *follower) { f.stop(); f.start(f.Settings.Start) },
+	} {
+		withCatalog(t, func(f *follower, relist func(string, ...string)) {
+			f.removeUpdated("v.", 7)
+			relist("x", "a.", "v.")
+			f.suppliers[0].dead = true
+			f.Force()
+			f.pass(time.Minute)
+			end(f)
+			f.pass(time.Minute)
+			f.suppliers[0].dead = false
+			f.pass(3 * time.Hour)
+			f.wantStored("after "+name, "v.", 7)
+			if got := f.catalogProblems(); len(got) != 1 || got[0].Code != problem.CatalogMembersRefused {
+				f.t.Errorf("after %s, the problems are %v, want one that refuses v.", name, got)
+			}
+			f.Force()
+			f.pass(time.Hour)
+			f.wantStored("forced again after "+name, "v.", 1)
+		})
+	}
 }
 
 // After each change to a consumed catalog, a pass over all members must find nothing left to do.

@@ -2,6 +2,7 @@ package secondary
 
 import (
 	"fmt"
+	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
@@ -65,7 +66,7 @@ func (o *overlaps) wouldErase(cfg *config.Config, name string) bool {
 	}
 	o.sec.mu.Lock()
 	defer o.sec.mu.Unlock()
-	if o.sec.catalogs[by].mayReplace[name] {
+	if version, ok := o.sec.catalogs[by].mayReplace[name]; ok && version.Equal(o.sec.newestAt([]byte(name))) {
 		return false
 	}
 	o.erasing[by] = append(o.erasing[by], wire.NameString([]byte(name)))
@@ -77,12 +78,18 @@ func (sec *Secondary) hasRemovedUpdates(apex []byte) bool {
 	return sec.store.WasRemoved(apex) && !sec.storedCopy(apex) && sec.Publisher.Storage.DiffersFromFile(apex)
 }
 
+// newestAt returns when the newest stored version of a zone was made.
+func (sec *Secondary) newestAt(apex []byte) time.Time {
+	z, _ := sec.store.DB.Zone(apex) // hasRemovedUpdates has just read it
+	return z.Newest.At
+}
+
 // allowReplacements lets a catalog's current members replace removed zones, and returns those that do so. The caller holds sec.mu.
 func (sec *Secondary) allowReplacements(c *catalog.Catalog) (names []string) {
-	allowed := map[string]bool{}
+	allowed := map[string]time.Time{}
 	for _, m := range c.Members {
 		if sec.hasRemovedUpdates(m.Name) {
-			allowed[string(m.Name)] = true
+			allowed[string(m.Name)] = sec.newestAt(m.Name)
 			names = append(names, wire.NameString(m.Name))
 		}
 	}
