@@ -243,6 +243,38 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.awaitProblem(ns1, problem.Exported, false)
 }
 
+// Regression: a restart before the export forgot that the new primary never had the zone, so no warning followed.
+func TestUnknownZoneOutlastsARestart(t *testing.T) {
+	const zone, file = "new.example.", "zones/new.example.zone"
+	c, ns1, ns2, _ := newCluster(t)
+	c.begin()
+	ns1.setLink(false)
+	ns1.write(file, plainZone)
+	ns1.must("reload")
+	c.awaitAnswer("ns1."+zone, "192.0.2.53", ns1)
+	ns2.says("promote", "in place of ns1")
+
+	ns1.write("state/exported", "") // a file in place of the directory holds the export back
+	ns1.setLink(true)
+	c.await("the export fails", func(s *server) error { return unless(strings.Contains(s.log(), "cannot export them"), "see its log") }, ns1)
+	ns1.kill()
+	c.must(os.Remove(ns1.path("state/exported")))
+	ns1.start()
+	c.awaitAnswer("ns1."+zone, "REFUSED")
+	c.awaitProblem(ns1, problem.Exported, true)
+	if text := c.exports(); !strings.Contains(text, "$ORIGIN "+zone) {
+		t.Errorf("the exports lack %s:\n%s", zone, text)
+	}
+	if files := ns1.files("state/exported/settled/*"); len(files) > 0 {
+		t.Errorf("got the settled exports %q, want none while the zone is missing", files)
+	}
+
+	ns2.write(file, plainZone)
+	ns2.must("reload")
+	c.awaitAnswer("ns1."+zone, "192.0.2.53")
+	c.awaitProblem(ns1, problem.Exported, false)
+}
+
 // A former primary that cannot transfer the new one's zones yet serves its own, and stays ready.
 func TestFormerPrimaryWithoutTransfers(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)

@@ -62,7 +62,7 @@ func (m *Member) newClaim(z, next *zone.Zone, names []string, branch publish.Bra
 	stamp := lineage.Of(z)
 	c := claim{
 		Format: claimFormat, Zone: wire.NameString(z.Apex()), Version: z.Digest(), Role: stamp.Role,
-		File: stamp.File, Against: lineage.Of(next).File, Orphan: m.orphans.Get(z.Apex()),
+		File: stamp.File, Against: lineage.Of(next).File,
 	}
 	if branch.Updated && stamp.Content != lineage.FilesOnly {
 		c.Causes = append(c.Causes, byUpdate)

@@ -40,38 +40,42 @@ func (m *Member) exportDirectory() string {
 
 // Preserve implements secondary.Members.
 func (m *Member) Preserve(old, next *zone.Zone) error {
-	if old == nil {
+	switch {
+	case old == nil:
 		return nil
+	case m.isCatalog(old):
+		return m.preserveOrphans(old, next)
+	case next == nil:
+		return m.preserveZone(old, false)
 	}
-	if m.isCatalog(old) {
-		m.noteOrphans(old, next)
-		return nil
-	}
-	var err error
-	if next == nil {
-		err = m.preserveZone(old)
-	} else {
-		err = m.preserveChanges(old, next)
-	}
-	if err == nil {
-		m.orphans.Edit(old.Apex(), func(orphan *bool) { *orphan = false })
-	}
-	return err
+	return m.preserveChanges(old, next)
 }
 
-// noteOrphans notes the zones that the members' catalog loses to a primary that may never have known them.
-func (m *Member) noteOrphans(old, next *zone.Zone) {
+// preserveOrphans exports the zones that the members' catalog loses to a primary that may never have known them.
+// Only the old catalog shows that, so they are exported before it is replaced. A restart could follow at any time.
+func (m *Member) preserveOrphans(old, next *zone.Zone) error {
 	if relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(old)); next == nil || relation.Includes() {
-		return
+		return nil
 	}
 	was, _ := catalog.Members(old)
 	is, _ := catalog.Members(next)
 	if was == nil || is == nil {
-		return
+		return nil
 	}
 	for _, gone := range catalog.Compare(was, is).Removed {
-		m.orphans.Edit(gone.Name, func(orphan *bool) { *orphan = true })
+		if !m.Settings.FromMembers(gone.Name) || m.Store.WasRemoved(gone.Name) {
+			continue
+		}
+		z := m.Publisher.Newest(gone.Name)
+		stamp := lineage.Of(z)
+		if fromOtherPrimary := stamp.Term != 0 && stamp.Role != lineage.Of(next).Role; !fromOtherPrimary {
+			continue
+		}
+		if err := m.preserveZone(z, true); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // preserveChanges exports old if next lacks some of its changes.
@@ -81,22 +85,23 @@ func (m *Member) preserveChanges(old, next *zone.Zone) error {
 		return nil
 	}
 	c := m.newClaim(old, next, names, branch)
-	if endedWithZone := m.Store.WasRemoved(old.Apex()) && !m.orphans.Get(old.Apex()); endedWithZone {
+	if endedWithZone := m.Store.WasRemoved(old.Apex()); endedWithZone {
 		c.Causes = nil
 	}
 	return m.export(old, names, c)
 }
 
-// preserveZone exports a zone that the catalog of a later term lacks.
-func (m *Member) preserveZone(old *zone.Zone) error {
+// preserveZone exports a zone that the catalog of a later term lacks. orphan is as in claim.
+func (m *Member) preserveZone(old *zone.Zone, orphan bool) error {
 	if m.isFileAlone(old) {
 		return nil
 	}
 	c := m.newClaim(old, nil, nil, publish.UnknownBranch)
-	if !c.Orphan { // the primary knew the zone, and has removed it
+	if !orphan { // the primary knew the zone, and has removed it
 		c.Causes = nil
 	}
 	c.Whole = true
+	c.Orphan = orphan
 	c.Records = recordsDigest(old, authoredNames(old))
 	return m.export(old, []string{wire.NameString(old.Apex())}, c)
 }
@@ -125,6 +130,9 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 		file = "root" + file
 	}
 	dir := m.exportDirectory()
+	if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
+		return nil // this version has a warning already, which only settleExports may end
+	}
 	harmless := len(m.openCauses(c, fileState{loaded: c.Against})) == 0
 	if harmless {
 		dir = m.settledDirectory()

@@ -22,7 +22,6 @@ import (
 	"geodns/internal/cluster/standby"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
-	"geodns/internal/owners"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/persist"
@@ -75,7 +74,6 @@ type Member struct {
 	notices   *notices
 	arrivals  arrivals
 	signers   signers
-	orphans   owners.Notes[bool] // see noteOrphans
 	ended     atomic.Pointer[endedDrains]
 	agreed    atomic.Pointer[agreement]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
