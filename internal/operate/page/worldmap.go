@@ -47,13 +47,29 @@ type pin struct {
 func (p pin) Icon() string      { return icons[p.Class] }
 func (p pin) Text() image.Point { return p.Plate.Min.Add(p.Plate.Max).Div(2) }
 
+// newArc draws the shorter way between two points, which may lead across the map's edge.
 func newArc(from, to image.Point, class string, width int) arc {
+	var turn image.Point // once around the world
+	switch dx := to.X - from.X; {
+	case dx > mapWidth/2:
+		turn.X = -mapWidth
+	case dx < -mapWidth/2:
+		turn.X = mapWidth
+	default:
+		return arc{from, curve(from, to), class, width}
+	}
+	// The same curve is drawn twice, and the map's edges cut off one half of each.
+	return arc{from, curve(from, to.Add(turn)) + curve(from.Sub(turn), to), class, width}
+}
+
+// curve returns an SVG path that bends northwards.
+func curve(from, to image.Point) string {
 	d := to.Sub(from)
 	if d.X < 0 {
-		d = d.Mul(-1) // always bend northwards
+		d = d.Mul(-1)
 	}
 	via := from.Add(to).Div(2).Add(image.Pt(d.Y, -d.X).Div(5))
-	return arc{from, fmt.Sprintf("M%d %dQ%d %d %d %d", from.X, from.Y, via.X, via.Y, to.X, to.Y), class, width}
+	return fmt.Sprintf("M%d %dQ%d %d %d %d", from.X, from.Y, via.X, via.Y, to.X, to.Y)
 }
 
 // Map draws the sites and the traffic steered to them in the last minute.
