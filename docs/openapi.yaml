@@ -149,11 +149,11 @@ paths:
   /v1/explain:
     get:
       operationId: explain
-      summary: Why a client gets its answer. Needs status.
+      summary: Why a client gets its answer. Without the type or the client, a summary of the name's answers. Needs status.
       parameters:
         - {name: name, in: query, required: true, schema: {type: string}}
-        - {name: type, in: query, required: true, schema: {type: string}}
-        - {name: client, in: query, required: true, schema: {type: string}}
+        - {name: type, in: query, schema: {type: string}}
+        - {name: client, in: query, schema: {type: string}}
         - {name: ecs, in: query, schema: {type: string}}
         - {name: draw, in: query, schema: {type: string}}
       responses:

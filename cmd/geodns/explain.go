@@ -2,105 +2,207 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/operate/offline"
+	"geodns/internal/operate/summary"
 	"geodns/internal/resolver/explain"
 )
 
 type explanation struct {
 	remote
-	question control.Question
+	question    control.Question
+	long, short bool
+	// files is nil if the running server answers.
+	files *offline.Files
 }
 
 func newExplain() *cobra.Command {
 	var x explanation
 	cmd := &cobra.Command{
-		Use:   "explain NAME TYPE --client ADDRESS",
+		Use:   "explain NAME [TYPE]",
 		Short: "Show how a query is answered, and why",
-		Long: `Explain shows how and why a client gets a particular answer. The first line is the
-verdict. The client's location follows, then the records kept or removed at each selection
-step, and the answer's TTL and cache scope.
+		Long: `Explain shows which clients get which answer for a name, and which nodes are left out and
+why. Without a TYPE, it shows the types that are steered, or all records if none is.
+
+With --client, it shows the answer of one client. --long adds the client's location, the
+records kept or removed at each selection step, and the answer's TTL and cache scope.
 
 By default it queries the running server. With --config it works offline from the
 configuration and zone files, assuming that all nodes are up.`,
-		Args: exactly(2, "specify a name and a type, such as www.example.org A"),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) < 1 || len(args) > 2 {
+				return usagef("specify a name and optionally a type, such as www.example.org A")
+			}
+			return nil
+		},
 		RunE: x.run,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&x.question.Client, "client", "", "the `ADDRESS` of the querying resolver")
+	flags.StringVar(&x.question.Client, "client", "", "the `ADDRESS` of the querying resolver; default: all clients")
 	flags.StringVar(&x.question.ECS, "ecs", "", "the client subnet (ECS) `PREFIX` to send in the query; default: none")
 	flags.StringVar(&x.question.Draw, "draw", "",
 		"get the same random choices as an earlier geodns explain; copy the `NUMBER` after \"random seed\" in its output")
+	flags.BoolVar(&x.long, "long", false, "show every step (default with --client if the output is redirected)")
+	flags.BoolVar(&x.short, "short", false, "show only the answer and its reasons (default on a terminal)")
 	x.offlineFlags(cmd)
 	x.networkFlags(cmd)
 	return cmd
 }
 
 func (x *explanation) run(cmd *cobra.Command, args []string) error {
-	x.question.Name, x.question.Type = args[0], args[1]
+	q := &x.question
+	q.Name = args[0]
+	if len(args) == 2 {
+		q.Type = args[1]
+	}
+	switch {
+	case x.long && x.short:
+		return usagef("--short cannot be combined with --long")
+	case q.Client == "" && cmd.Flags().Changed("client"):
+		return usagef("--client is empty: specify the address of the querying resolver, or omit the flag")
+	case q.Client != "" && !x.short && !isTerminal(cmd.OutOrStdout()):
+		x.long = true // scripts read the steps
+	}
+	if q.Type != "" && q.Client != "" {
+		return x.explainQuery(cmd)
+	}
+	return x.summarise(cmd)
+}
+
+// explainQuery shows one client's answer of one type.
+func (x *explanation) explainQuery(cmd *cobra.Command) error {
 	asked, draw, err := explain.ParseQuestion(x.question)
 	if err != nil {
 		return usageError{err}
 	}
-	files, err := x.offlineMode()
+	r, err := fetchExplanation(x, cmd, func(f *offline.Files) (*explain.Report, error) { return f.Explain(&asked, draw) })
 	if err != nil {
 		return err
 	}
-	var r *explain.Report
-	var why error
-	if files {
-		r, why, err = x.offline(cmd.ErrOrStderr(), &asked, draw)
-	} else {
-		r, why, err = x.online(cmd)
-	}
-	return cmp.Or(x.show(cmd, r, err, func(w *printer) { w.err = r.Text(w.w, w.colour) }), why)
+	err = x.show(cmd, r, nil, func(w *printer) {
+		if x.long {
+			w.err = r.Text(w.w, w.colour)
+			return
+		}
+		printParagraphs(w, []explain.Paragraph{r.Short()})
+		printExplainFooter(w, x.footer(r))
+	})
+	return cmp.Or(err, x.whyNotServed(cmd.ErrOrStderr(), r))
 }
 
-// online queries the running server. If the name is not served, the "why" result explains the cause
-// and what to do.
-func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err error) {
+// summarise shows the answers to a question that lacks the type or the client.
+func (x *explanation) summarise(cmd *cobra.Command) error {
+	request, err := summary.Parse(x.question)
+	if err != nil {
+		return usageError{err}
+	}
+	s, err := fetchExplanation(x, cmd, func(f *offline.Files) (*summary.Summary, error) { return f.Summarise(request) })
+	if err != nil {
+		return err
+	}
+	if len(s.Types) == 0 {
+		return errors.New("the server's response is incomplete; specify a type and --client")
+	}
+	err = x.show(cmd, s, nil, func(w *printer) { x.printSummary(w, s) })
+	return cmp.Or(err, x.whyNotServed(cmd.ErrOrStderr(), s.Types[0].Report))
+}
+
+// fetchExplanation asks the running server, or calls fromFiles if --config is given.
+func fetchExplanation[T any](x *explanation, cmd *cobra.Command, fromFiles func(*offline.Files) (*T, error)) (*T, error) {
+	useFiles, err := x.offlineMode()
+	if err != nil {
+		return nil, err
+	}
+	if useFiles {
+		if x.files, err = x.readFiles(cmd.ErrOrStderr()); err != nil {
+			return nil, err
+		}
+		return fromFiles(x.files)
+	}
 	client, err := x.client(cmd, readTimeout)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	r = &explain.Report{}
-	if err := client.Explain(cmd.Context(), x.question, r); err != nil {
-		return nil, nil, fmt.Errorf("%w (to work offline, use --config FILE)", err)
+	result := new(T)
+	if err := client.Explain(cmd.Context(), x.question, result); err != nil {
+		return nil, fmt.Errorf("%w (to work offline, use --config FILE)", err)
 	}
-	switch {
-	case r.Served():
-	case r.Zone == nil:
-		why = fmt.Errorf("no served zone contains %s; geodns zone status lists the zones", r.Question.Name)
-	default:
-		why = fmt.Errorf("zone %s is unavailable; run geodns zone status %s for details", r.Zone.Name, r.Zone.Name)
-	}
-	return r, why, nil
+	return result, nil
 }
 
-// offline explains the query from the configuration and zone files, without a server.
-func (x *explanation) offline(stderr io.Writer, asked *explain.Query, draw uint64) (r *explain.Report, why, err error) {
-	files, err := x.readFiles(stderr)
-	if err != nil {
-		return nil, nil, err
+func (x *explanation) printSummary(w *printer, s *summary.Summary) {
+	printParagraphs(w, s.Paragraphs())
+	var footer []string
+	if len(s.OtherTypes) > 0 {
+		footer = append(footer, "The name also has "+plain.Join(s.OtherTypes, "and")+" records.")
 	}
-	if r, err = files.Explain(asked, draw); err != nil {
-		return nil, nil, err
+	reports := lists.Map(s.Types, func(t summary.Type) *explain.Report { return t.Report })
+	if !x.long {
+		footer = append(footer, x.footer(reports...)...)
 	}
-	switch {
+	printExplainFooter(w, footer)
+	if !x.long {
+		return
+	}
+	if s.Client == "" {
+		w.printf("\nThe steps below are those of a sample client.\n")
+	}
+	for _, r := range reports {
+		if w.printf("\n"); w.err == nil {
+			w.err = r.Text(w.w, w.colour)
+		}
+	}
+}
+
+// footer returns the sentences that end the short form of a steered name.
+func (x *explanation) footer(reports ...*explain.Report) (sentences []string) {
+	if !slices.ContainsFunc(reports, func(r *explain.Report) bool { return len(r.Choices) > 0 }) {
+		return nil
+	}
+	if x.question.Client == "" {
+		return []string{"To see one client's answer, add --client ADDRESS."}
+	}
+	return []string{reports[0].Client.Location(), "To see every step, add --long."}
+}
+
+func printExplainFooter(w *printer, sentences []string) {
+	if len(sentences) > 0 {
+		w.printf("\n%s\n", strings.Join(sentences, " "))
+	}
+}
+
+// printParagraphs prints text that Paragraph.Text has already cleaned.
+func printParagraphs(w *printer, list []explain.Paragraph) {
+	texts := lists.Map(list, func(p explain.Paragraph) string { return p.Text(w.colour) })
+	_, w.err = io.WriteString(w.w, strings.Join(texts, "\n"))
+}
+
+// whyNotServed returns the cause and the remedy if the report's name is not served.
+func (x *explanation) whyNotServed(stderr io.Writer, r *explain.Report) error {
+	switch online := x.files == nil; {
 	case r.Served():
+		return nil
+	case r.Zone == nil && online:
+		return fmt.Errorf("no served zone contains %s; geodns zone status lists the zones", r.Question.Name)
 	case r.Zone == nil:
-		why = fmt.Errorf("no zone in %s contains %s", files.Dir(), r.Question.Name)
-	default:
-		printBroken(stderr, files.Results, r.Zone.Name)
-		why = fmt.Errorf("zone %s failed to load; run geodns check --config %s for details", r.Zone.Name, x.config)
+		return fmt.Errorf("no zone in %s contains %s", x.files.Dir(), r.Question.Name)
+	case online:
+		return fmt.Errorf("zone %s is unavailable; run geodns zone status %s for details", r.Zone.Name, r.Zone.Name)
 	}
-	return r, why, nil
+	printBroken(stderr, x.files.Results, r.Zone.Name)
+	return fmt.Errorf("zone %s failed to load; run geodns check --config %s for details", r.Zone.Name, x.config)
 }
 
 // printBroken prints the errors and warnings for a zone that failed to load.

@@ -244,6 +244,31 @@ func TestOfflineIsOnline(t *testing.T) {
 	}
 }
 
+// A running server's summary of a signed zone follows a drain.
+func TestExplainSummary(t *testing.T) {
+	const signed = "store: geodns.db\ndnssec: {resolver: off}\nzone: {s.example: {dnssec: on}}\n"
+	s := startSiteWith(t, unwatched+signed+"control: run/control.sock\nhttp: \"\"\n", [2]string{"zones/s.example.zone", steeredZone})
+	socket := " --socket " + filepath.Join(s.dir, "run/control.sock")
+	expect := func(args string, want ...string) {
+		t.Helper()
+		stdout, stderr, code := explained(t, strings.Fields(args+socket)...)
+		for _, text := range want {
+			if code != exitOK || !strings.Contains(stdout, text) {
+				t.Errorf("explain %s: code %d\n%s%s\nwant %q", args, code, stdout, stderr, text)
+			}
+		}
+	}
+	expect("s.example", " DNSKEY ")
+	expect("www.s.example", "North America", " get nyc: 198.51.100.10\n", "www.s.example AAAA is steered to the nearest site.")
+	var out bytes.Buffer
+	if code := run(strings.Fields("drain nyc"+socket), &out, &out); code != exitOK {
+		t.Fatalf("drain: code %d, %s", code, &out)
+	}
+	const leftOut = "Left out: 198.51.100.10 (nyc), drained by command"
+	expect("app.s.example", "Every client gets lon: 192.0.2.10\n", leftOut)
+	expect("www.s.example --client 8.8.8.8 --short", "A: This client gets lon, because nyc is drained.", leftOut, "AAAA: This client gets lon")
+}
+
 func TestExplainErrors(t *testing.T) {
 	s := steeredSite(t)
 	socket, client := " --socket "+filepath.Join(s.dir, "run/control.sock"), " --client 192.0.2.1"
@@ -254,8 +279,13 @@ func TestExplainErrors(t *testing.T) {
 	}{
 		{"www.s.example A" + client + socket, exitOK, ".\n\nwww.s.example. A asked by 192.0.2.1, answered by the running server\n├─ zone", ""},
 		{"www.s.example A" + client + " --config " + s.config, exitOK, "answered from files, without health data", ""},
-		{"www.s.example" + client, exitUsage, "", "specify a name and a type"},
-		{"www.s.example A", exitUsage, "", "--client is missing"},
+		{client, exitUsage, "", "specify a name and optionally a type"},
+		{"www.s.example A --client=", exitUsage, "", "--client is empty"},
+		{"www.s.example --ecs 192.0.2.0/24", exitUsage, "", "--client is missing"},
+		{"www.s.example --long --short", exitUsage, "", "cannot be combined"},
+		{"www.s.example BAD", exitUsage, "", "not a record type"},
+		{"example.org" + socket, exitFailure, "This server has no zone for example.org.", "no served zone contains example.org."},
+		{"a.broken.example" + socket, exitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
 		{"www.s.example BAD" + client, exitUsage, "", "not a record type"},
 		{"www.s.example A --ecs x" + client, exitUsage, "", "not a valid prefix"},
 		{"www.s.example A --draw x" + client, exitUsage, "", "not a 64-bit number"},

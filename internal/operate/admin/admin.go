@@ -15,6 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/drill"
+	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/notification"
 	"geodns/internal/operate/overview"
 	"geodns/internal/owners"
@@ -84,6 +85,7 @@ type Admin struct {
 	meter   overview.Meter
 	clients clientTally
 	alarms  overview.Alarms
+	cells   forecast.CellCache
 	// geography identifies the geolocation data to the fleet.
 	geography atomic.Pointer[string]
 

@@ -7,18 +7,40 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/operate/forecast"
+	"geodns/internal/operate/summary"
 	"geodns/internal/resolver/explain"
+	"geodns/internal/steer/world"
 )
 
-// Explain describes how the server would answer q.
-func (ad *Admin) Explain(q control.Question) (any, error) { return ad.Report(q) }
+// Explain describes how the server would answer q. If q lacks the type or the client, it returns a summary.
+func (ad *Admin) Explain(q control.Question) (any, error) {
+	if q.Type != "" && q.Client != "" {
+		return ad.Report(q)
+	}
+	request, err := summary.Parse(q)
+	if err != nil {
+		return nil, err
+	}
+	w := ad.World.Load() // all parts of the summary come from the same zones
+	return summary.Source{
+		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) { return ad.explainIn(w, asked, draw) },
+		Model:   forecast.New(w, ad.Publisher.Programs.Rankings().Table),
+		Cells:   &ad.cells,
+	}.Summarise(request)
+}
 
-// Report is Explain with a typed result.
+// Report describes how the server would answer one query.
 func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 	asked, draw, err := explain.ParseQuestion(q)
 	if err != nil {
 		return nil, err
 	}
+	return ad.explainIn(ad.World.Load(), &asked, draw)
+}
+
+// explainIn explains a query with what only a running server knows.
+func (ad *Admin) explainIn(w *world.World, asked *explain.Query, draw uint64) (*explain.Report, error) {
 	asked.Failure = func(slot uint32) string {
 		switch t := ad.Monitor.Target(slot); {
 		case !t.Last.OK:
@@ -42,7 +64,7 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 		return t.Confirmed, t.Error, ok
 	}
 	asked.Unavailable = ad.whyUnavailable
-	r, err := explain.Explain(ad.World.Load(), ad.Publisher.Programs.Rankings().Table, &asked, draw)
+	r, err := explain.Explain(w, ad.Publisher.Programs.Rankings().Table, asked, draw)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/querylog"
+	"geodns/internal/operate/summary"
 	"geodns/internal/owners/geography"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/steer"
@@ -193,6 +194,11 @@ func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, err
 		}
 	}
 	return r, err
+}
+
+// Summarise describes the answers to a question that lacks the type or the client.
+func (f *Files) Summarise(r summary.Request) (*summary.Summary, error) {
+	return summary.Source{Explain: f.Explain, Model: forecast.New(f.World(), f.rankings.Table), Cells: new(forecast.CellCache)}.Summarise(r)
 }
 
 // Plan predicts the effect of losing a site, assuming that all nodes are up.

@@ -20,7 +20,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		Owner: wire.NameString(c.Owner), Type: wire.TypeString(c.Type), Hint: c.Use == resolver.ForHint,
 		Fallback: c.Use == resolver.ForLastResort,
 		Record:   r.SteerName, Text: r.Spec.Tags.String(), Policy: r.PolicyName(), Pick: r.PickName(), Active: activeOf(c),
-		Order: r.Spec.Order,
+		Order: r.Spec.Order, MapName: r.Spec.Map,
 		Stage: c.Result.Stage.String(), Site: c.Moment.SiteName(r, c.Result.Site), Ranking: []Ranked{},
 		sites: sitesByLabel(c),
 	}

@@ -115,6 +115,7 @@ func (e *explainer) report() *Report {
 	}
 	for i := range e.trace.Choices {
 		r.Choices = append(r.Choices, e.choice(&e.trace.Choices[i]))
+		r.Overruled = r.Overruled || e.tableMissing || e.unfiltered(&e.trace.Choices[i])
 	}
 	r.Aliases = e.aliases()
 	r.Why = e.why()

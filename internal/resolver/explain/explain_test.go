@@ -275,12 +275,12 @@ func TestManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown, err := os.ReadFile("testdata/nearest-floor.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(manual), string(shown)) {
-		t.Errorf("docs/explain.md doesn't show testdata/nearest-floor.txt:\n%s", shown)
+	table := networks(t)
+	w := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10"}})
+	r := ask(t, w, table, "www.cluster.example A 203.0.113.7")
+	shown := r.Short().Text(false) + "\n" + r.Client.Location()
+	if !strings.Contains(string(manual), shown) {
+		t.Errorf("docs/explain.md doesn't show this output:\n%s", shown)
 	}
 }
 

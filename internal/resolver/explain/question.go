@@ -29,6 +29,8 @@ type Query struct {
 	Type   wire.Type
 	Client netip.Addr
 	ECS    netip.Prefix // zero if absent
+	// Sample is set if Client stands for every client that the zone's query-allow admits.
+	Sample bool
 	// Failure, if set, returns why the last probe of a verdict slot failed, or "".
 	Failure func(slot uint32) string
 	// Flaky, if set, describes the scattered failures of a verdict slot, or returns "" if it is steady.

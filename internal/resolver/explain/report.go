@@ -36,6 +36,8 @@ type Report struct {
 	Choices []Choice `json:"choices"`
 	Scope   Scope    `json:"scope"`
 	Answer  Answer   `json:"answer"`
+	// Overruled is set if a signed zone answers without regard to the choices, because it lacks their signatures.
+	Overruled bool `json:"-"`
 }
 
 // Question identifies the query and its client.
@@ -118,6 +120,8 @@ type Choice struct {
 	Pick     string `json:"pick"`
 	// Order lists the steps of a failover, as in order=.
 	Order []string `json:"-"`
+	// MapName is the policy's map=, whether or not one of its records matches the client.
+	MapName string `json:"-"`
 	// Stage is the fallback stage that produced the answer: "normal", "below-floor", "partly-live",
 	// "reached", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
 	// "invalid-policy" or "no-listed-site".

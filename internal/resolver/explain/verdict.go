@@ -24,6 +24,8 @@ func (e *explainer) verdict(r *Report) string {
 		return "This client gets only an alias, and its resolver then asks for " + nameInSentence(wire.NameString(e.trace.Omitted)) + "."
 	case len(r.Choices) > 0:
 		return e.steeredVerdict(r)
+	case e.outcome == resolver.Referral && e.asked.Sample:
+		return "Other name servers answer for " + name + ", so every client gets a referral."
 	case e.outcome == resolver.Referral:
 		return "Other name servers answer for " + name + ", so this client gets a referral."
 	case r.Answer.Rcode != "NOERROR":
@@ -36,7 +38,7 @@ func (e *explainer) verdict(r *Report) string {
 
 // admitted reports whether the zone's query-allow, if there is one, lets the client ask.
 func (e *explainer) admitted() bool {
-	return e.trace.Zone == nil || e.trace.Zone.Access.Admits(e.asked.Client)
+	return e.asked.Sample || e.trace.Zone == nil || e.trace.Zone.Access.Admits(e.asked.Client)
 }
 
 func nameInSentence(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), "the root") }
