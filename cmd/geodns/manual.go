@@ -33,14 +33,17 @@ const manPage = `.TH %s %d %s "geodns %s"
 %s.SH SEE ALSO
 .BR geodns (1),
 .BR geodns.yaml (5),
+.BR geodns\-steering (5),
 .BR geodns (8),
-.I /usr/share/doc/geodns/README.md
+.I /usr/share/doc/geodns/docs/README.md
 `
 
 func writeManual(dir, version, date string) error {
 	keys, err1 := os.ReadFile("docs/geodns.yaml") // tests compare it with the code
 	service, err2 := os.ReadFile("packaging/geodns.8")
-	if err := cmp.Or(err1, err2); err != nil {
+	tags, err3 := os.ReadFile("docs/tags.md") // make generate writes it from the code
+	steering, err4 := os.ReadFile("packaging/geodns-steering.5")
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return err
 	}
 	files := map[string]string{}
@@ -55,6 +58,8 @@ func writeManual(dir, version, date string) error {
 	const intro = ".SH DESCRIPTION\nThis page lists the commands. To set up the service, see\n.BR geodns (8).\n.SH COMMANDS\n"
 	add("geodns", 1, root.Short, "geodns COMMAND [flags]", intro+manCommands(root)+exits)
 	add("geodns.yaml", 5, "Configuration of the geodns name server", defaultConfig, manKeys(string(keys)))
+	add("geodns-steering", 5, "Steering records in the zone files of geodns", `NAME._steer TXT \(dqv=steer2; TAG=VALUE; ...\(dq`,
+		string(steering)+manMarkdown(string(tags)))
 	add("geodns", 8, "The geodns name server as a system service", "geodns serve [flags]",
 		string(service)+".SH OPTIONS\n"+manFlags(newServe())+exits)
 	for _, shell := range newCompletion().ValidArgs {
@@ -105,6 +110,56 @@ func manKeys(yaml string) string {
 		}
 	}
 	return text
+}
+
+// manMarkdown converts a page that has only headings, paragraphs, examples and tables.
+func manMarkdown(page string) (text string) {
+	for block := range strings.SplitSeq(strings.TrimSpace(page), "\n\n") {
+		switch {
+		case strings.HasPrefix(block, "#"):
+			title := unmark(strings.TrimLeft(block, "# "))
+			if !strings.HasPrefix(title, "_") { // a record's name keeps its case
+				title = strings.ToUpper(title)
+			}
+			text += ".SH " + roffLine(title)
+		case strings.HasPrefix(block, "```"):
+			lines := strings.Split(block, "\n")
+			text += ".IP\n.nf\n" + roffText(strings.Join(lines[1:len(lines)-1], "\n")) + ".fi\n"
+		case strings.HasPrefix(block, "|"):
+			text += manTable(block)
+		default:
+			text += ".PP\n" + roffText(unmark(block))
+		}
+	}
+	return text
+}
+
+// manTable turns each row into an entry of a list, because the tables are too wide for a terminal.
+func manTable(table string) (text string) {
+	cells := func(row string) []string { return strings.Split(row[len("| "):len(row)-len(" |")], " | ") }
+	rows := strings.Split(table, "\n")
+	columns := cells(rows[0])
+	for _, row := range rows[2:] {
+		var meaning, facts []string
+		for i, cell := range cells(row)[1:] {
+			switch column := unmark(columns[i+1]); {
+			case column == "meaning":
+				meaning = append(meaning, roffLine(strings.TrimSuffix(unmark(cell), ".")+"."))
+			case cell != "":
+				facts = append(facts, roffLine(strings.TrimSuffix(column, "=")+": "+unmark(cell)))
+			}
+		}
+		text += ".TP\n.B " + roffLine(unmark(cells(row)[0])) + strings.Join(append(meaning, facts...), ".br\n")
+	}
+	return text
+}
+
+// unmark removes the marks of Markdown. A link to another page keeps the page's name.
+func unmark(s string) string {
+	s = regexp.MustCompile(`\[([^][]*)\]\(#[^)]*\)`).ReplaceAllString(s, "$1")
+	s = regexp.MustCompile(`\[([^][]*)\]\(([^)#]*)[^)]*\)`).ReplaceAllString(s, "$1 (docs/$2)")
+	s = regexp.MustCompile(`\*+(\w[\w ]*)\*+`).ReplaceAllString(s, "$1")
+	return strings.NewReplacer("`", "", `\|`, "|").Replace(s)
 }
 
 // roffText converts plain text, in which indented lines are examples.
