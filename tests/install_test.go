@@ -10,7 +10,9 @@ import (
 )
 
 func TestInstall(t *testing.T) {
-	installAndServe(t, `make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"`, "staged/opt/dns/bin/geodns")
+	installAndServe(t, `make -C clone install PREFIX=/opt/dns DESTDIR="$PWD/staged"
+		manual=$(staged/opt/dns/bin/geodns --help | grep -o '/.*/staged/opt/dns/share/doc/geodns/docs')
+		ls "$manual/runbooks/lost-primary.md" "$manual/../zones/mail.example.zone"`, "staged/opt/dns/bin/geodns")
 }
 
 func TestGoInstall(t *testing.T) {

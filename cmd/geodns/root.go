@@ -36,7 +36,7 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "geodns",
 		Short:         "Authoritative DNS server that steers traffic",
-		Long:          rootHelp,
+		Long:          rootHelp + "\n\nMessages name pages of the manual as docs/PAGE.md. The pages are in\n  " + installedDocs(),
 		Version:       version,
 		SilenceErrors: true,
 		SilenceUsage:  true,

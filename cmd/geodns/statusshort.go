@@ -12,7 +12,7 @@ import (
 	"geodns/internal/control"
 )
 
-// The short status fits a screen of this size. Only a command may be wider, so that it can be copied.
+// The short status fits a screen of this size. Only a command or a path may be wider, so that it can be copied.
 const (
 	screenLines   = 24
 	screenColumns = 100
@@ -87,21 +87,23 @@ func outageLines(w *printer, o *control.Outage, limit int) []styled {
 		}
 	}
 	if o.Runbook != "" {
-		lines = append(lines, wrap(w, "", adviceLabel("Runbook"), runbookText(o.Runbook), min(limit, 2))...)
+		lines = append(lines, runbookLines(w, o.Runbook, min(limit, 2))...)
 	}
 	return lines
 }
 
-// installedManual is where the packages put docs/.
-const installedManual = "/usr/share/doc/geodns/docs/"
-
-// runbookText names the section apart from the file, so that the path can be given to a pager.
-func runbookText(link string) string {
-	page, anchor, found := strings.Cut(link, "#")
-	if !found {
-		return installedManual + page
+// runbookLines names the section apart from the file, so that the path can be given to a pager.
+func runbookLines(w *printer, link string, limit int) []styled {
+	page, anchor, hasSection := strings.Cut(link, "#")
+	label, file := adviceLabel("Runbook"), installedDocs()+"/"+page
+	text := file
+	if hasSection {
+		text += fmt.Sprintf(" under %q", strings.ReplaceAll(anchor, "-", " "))
 	}
-	return fmt.Sprintf("%s%s under %q", installedManual, page, strings.ReplaceAll(anchor, "-", " "))
+	if len(label+file+dots) >= screenColumns { // wrap would break the path
+		return []styled{w.paint("", label+plain.Text(text))}
+	}
+	return wrap(w, "", label, text, limit)
 }
 
 // unexplained returns the remarks of the long status, without the problems that an incident explains.
@@ -138,9 +140,10 @@ func serverSummary(s *control.Status) string {
 	return text
 }
 
+const dots = " ..."
+
 // wrap breaks text into at most limit lines that hang below a label, and marks a cut with dots.
 func wrap(w *printer, colour, label, text string, limit int) (lines []styled) {
-	const dots = " ..."
 	width := screenColumns - len(label)
 	for rest := []rune(strings.TrimSpace(plain.Text(text))); len(rest) > 0 && len(lines) < limit; {
 		line, end := string(rest), ""

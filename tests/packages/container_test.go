@@ -29,7 +29,7 @@ const nestedBuild = `podman build --layers=false --isolation chroot --ulimit nof
 // TestContainer builds both images as docs/containers.md does, and runs them with Podman.
 func TestContainer(t *testing.T) {
 	m := boot(t, "192.0.2.53")
-	for _, file := range []string{"packaging", "LICENSE", "NOTICE"} {
+	for _, file := range []string{"packaging", "docs", "LICENSE", "NOTICE"} {
 		m.copy("../../"+file, "/root")
 	}
 	base := exec.Command("./machine", "base", containerFiles+"Containerfile")
@@ -55,6 +55,7 @@ func TestContainer(t *testing.T) {
 		// Unlike Podman, Docker adds no writable directories to a read-only root.
 		m.run(strings.Replace(documentedIn(t, "containers.md", "Run one container"), "--read-only", "--read-only --read-only-tmpfs=false", 1))
 		m.await("podman exec geodns geodns backup - | tar -t", "^var/lib/geodns/geodns.db$")
+		m.expect("podman exec geodns cat /usr/share/doc/geodns/docs/runbooks/lost-primary.md", "^# ")
 		m.run("podman rm -f geodns")
 	})
 	m.run(companySetup)

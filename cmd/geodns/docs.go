@@ -1,0 +1,31 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+)
+
+// packagedDocs is where the packages and the container images put docs/.
+const packagedDocs = "/usr/share/doc/geodns/docs"
+
+// installedDocs returns the directory of the manual that was installed with this program.
+func installedDocs() string {
+	program, err := os.Executable()
+	if err != nil {
+		return packagedDocs
+	}
+	return docsBeside(program)
+}
+
+// docsBeside looks for the manual of PREFIX/bin/geodns below PREFIX.
+func docsBeside(program string) string {
+	prefix := filepath.Dir(filepath.Dir(program))
+	// The packages have a second copy, because minimal systems drop the files in share/doc. They may keep its directories.
+	for _, place := range []string{"share/doc/geodns/docs", "share/geodns/manual/docs"} {
+		dir := filepath.Join(prefix, place)
+		if _, err := os.Stat(filepath.Join(dir, "README.md")); err == nil {
+			return dir
+		}
+	}
+	return packagedDocs
+}
