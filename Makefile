@@ -19,9 +19,11 @@ BIN     := bin/geodns
 DIST    := dist
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
+# It runs on this machine, even if the build is for another.
+COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run -trimpath -buildvcs=false ./internal/tools/mkmanual
 
 .DEFAULT_GOAL := build
-.PHONY: build go-version install laptops run samples package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
+.PHONY: build go-version install laptops run samples site package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again.
@@ -41,7 +43,7 @@ build: ## build bin/geodns (the default target)
 
 # An old Go would only complain about the syntax of go.mod. If Go downloads a newer toolchain by itself, go version reports that one.
 # GOFLAGS may name flags that an old Go does not know.
-build laptops package test test-quick: go-version
+build laptops site package test test-quick: go-version
 go-version:
 	@needed=$$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod); \
 	found=$$(GOFLAGS= $(GO) version | sed -n 's/^go version .*go1\.\([0-9]*\).*/\1/p'); \
@@ -84,9 +86,10 @@ generate: ## rewrite the references, the schema and the inventory from the code
 	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests
 
 # install replaces the file, so a running server is not disturbed.
-install: build ## install geodns in PREFIX=/usr/local, below DESTDIR if it is set
+install: build ## install geodns and its manual in PREFIX=/usr/local, below DESTDIR if it is set
 	install -d '$(DESTDIR)$(PREFIX)/bin'
 	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
+	umask 022; $(COPY_MANUAL) '$(DESTDIR)$(PREFIX)/share/doc/geodns'
 
 samples: build ## like run, and also serve the sample zones in zones/
 	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
@@ -151,6 +154,7 @@ test-race-quick: ## the race detector on the fast tests of a dozen packages with
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs
+	scripts/deps packaging/site/needs
 	$(GO) test -tags packages -count=1 -timeout 30m ./tests/packages
 
 fuzz: ## every fuzz target, FUZZTIME=30s each
@@ -194,10 +198,16 @@ laptops: ## build check, explain, drill plan and import for macOS and Windows, i
 	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns-darwin-arm64' ./cmd/geodns
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
 
+site: ## build the manual as HTML in bin/site; needs the packages of packaging/site/needs
+	rm -rf bin/manual
+	$(COPY_MANUAL) bin/manual
+	packaging/site/build bin/manual bin/site
+
 package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
 	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
 
-release: laptops ## build all files of a release, and their checksums, in dist/
+# Without MkDocs, package leaves the site out, but site fails.
+release: site laptops ## build all files of a release, and their checksums, in dist/
 	GOARCH=amd64 $(MAKE) package
 	GOARCH=arm64 $(MAKE) package
 	cd '$(DIST)' && sha256sum geodns* > SHA256SUMS

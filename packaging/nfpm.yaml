@@ -32,15 +32,19 @@ contents:
   - {src: setup, dst: /usr/libexec/geodns/setup, file_info: *program}
   - {src: "${STAGE}/geodns.1.gz", dst: /usr/share/man/man1/, expand: true}
   - {src: "${STAGE}/geodns.yaml.5.gz", dst: /usr/share/man/man5/, expand: true}
+  - {src: "${STAGE}/geodns-steering.5.gz", dst: /usr/share/man/man5/, expand: true}
   - {src: "${STAGE}/geodns.8.gz", dst: /usr/share/man/man8/, expand: true}
   - {src: "${STAGE}/bash", dst: /usr/share/bash-completion/completions/geodns, expand: true}
   - {src: "${STAGE}/fish", dst: /usr/share/fish/vendor_completions.d/geodns.fish, expand: true}
   - {src: "${STAGE}/zsh", dst: /usr/share/zsh/vendor-completions/_geodns, expand: true, packager: deb}
   - {src: "${STAGE}/zsh", dst: /usr/share/zsh/site-functions/_geodns, expand: true, packager: rpm}
   - {src: "${STAGE}/doc", dst: /usr/share/doc/geodns, type: tree, expand: true}
+  # On minimal images, dpkg drops /usr/share/doc. The status then names the runbooks in this copy.
+  - {src: "${STAGE}/manual", dst: /usr/share/geodns/manual, type: tree, expand: true}
   - {src: "${STAGE}/copyright", dst: /usr/share/doc/geodns/, expand: true, packager: deb}
   - {src: "${STAGE}/changelog.Debian.gz", dst: /usr/share/doc/geodns/, expand: true, packager: deb}
-  - {src: ../LICENSE, dst: /usr/share/doc/geodns/LICENSE, type: license, packager: rpm, file_info: *data}
+  - {dst: /usr/share/licenses/geodns, type: dir, packager: rpm}
+  - {src: ../LICENSE, dst: /usr/share/licenses/geodns/LICENSE, type: license, packager: rpm, file_info: *data}
   - {src: deb/lintian-overrides, dst: /usr/share/lintian/overrides/geodns, packager: deb, file_info: *data}
   - {src: deb/needrestart.conf, dst: /etc/needrestart/conf.d/geodns.conf, type: config, packager: deb, file_info: *data}
 

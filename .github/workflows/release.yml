@@ -9,15 +9,18 @@ jobs:
   release:
     runs-on: ubuntu-latest
     timeout-minutes: 45
+    container:
+      image: golang:1.26-bookworm # the tests check the manual's site with the MkDocs of Debian 12
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          check-latest: true
-          cache: false
+      - name: Let root use the runner's checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install MkDocs and gh
+        run: |
+          scripts/deps packaging/site/needs
+          apt-get install -y --no-install-recommends gh
       - name: Compare the tag with the version in the source
         run: test "$(packaging/version "$GITHUB_REF_NAME")" = "$(packaging/version)"
       - run: make vuln

@@ -10,9 +10,12 @@ func TestContents(t *testing.T) {
 	m.run(documented(t, "Install"))
 	m.expect("systemd-analyze verify geodns.service geodns-sysctl.service geodns-pull.service geodns-pull.timer", `\A\z`)
 	t.Log(m.run("systemd-analyze security --offline=true --threshold=20 /lib/systemd/system/geodns.service >score; tail -1 score"))
-	m.expect("man --warnings geodns.1 geodns.yaml.5 geodns.8 >/dev/null", `\A\z`)
+	m.expect("man --warnings geodns.1 geodns.yaml.5 geodns-steering.5 geodns.8 >/dev/null", `\A\z`)
 	m.expect("man geodns", `(?s)geodns zone rollback.*--dry-run`)
 	m.expect("man geodns.yaml", `limits.udp-payload: 1232\s+Largest UDP answer`)
+	m.expect("man geodns-steering", `(?s)type=MX; check=smtp.*failback=10m\s+Decides when`)
+	m.run(`cd /usr/share/doc/geodns; ls html/index.html zones/mail.example.zone; test -z "$(find . -type l)"`)
+	m.run("diff -r /usr/share/doc/geodns/docs /usr/share/geodns/manual/docs")
 	m.run(`geodns schema | cmp - "$(sed -n '1s/^# yaml-language-server: $schema=//p' /etc/geodns/geodns.yaml)"`)
 	m.run("cmp /usr/share/geodns/geodns.yaml /etc/geodns/geodns.yaml")
 	m.expect("man 8 geodns", `--listen`)
@@ -44,6 +47,14 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.expect(documented(t, "Remove"), "kept your data in /etc/geodns")
 	m.expect("find /etc /usr /var/lib -path '*geodns*' ! -type d | sort | xargs",
 		"^/etc/geodns/zones/example.org.zone /var/lib/geodns/geodns.db /var/lib/geodns/geodns.db.answers /var/lib/geodns/geodns.db.serials$")
+}
+
+// Minimal images tell dpkg to drop /usr/share/doc.
+func TestManualOnMinimalImage(t *testing.T) {
+	m := boot(t, "192.0.2.53")
+	m.run("dpkg --path-exclude='/usr/share/doc/*' -i geodns_*.deb")
+	m.expect("geodns --help", "/usr/share/geodns/manual/docs")
+	m.run("ls /usr/share/geodns/manual/docs/runbooks/lost-primary.md")
 }
 
 func TestInstallWithBusyPort(t *testing.T) {
