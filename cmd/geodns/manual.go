@@ -146,7 +146,8 @@ func manTable(table string) (text string) {
 			case column == "meaning":
 				meaning = append(meaning, roffLine(strings.TrimSuffix(unmark(cell), ".")+"."))
 			case cell != "":
-				facts = append(facts, roffLine(strings.TrimSuffix(column, "=")+": "+unmark(cell)))
+				fact := roffLine(strings.TrimSuffix(column, "=") + ": " + unmark(cell))
+				facts = append(facts, strings.ReplaceAll(fact, "|", `|\:`)) // a long list of values may break
 			}
 		}
 		text += ".TP\n.B " + roffLine(unmark(cells(row)[0])) + strings.Join(append(meaning, facts...), ".br\n")

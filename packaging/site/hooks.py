@@ -110,6 +110,8 @@ def on_page_content(_content, page, **_):
     # The pages have anchors in HTML, which cmark calls unsafe.
     content = cmarkgfm.markdown_to_html_with_extensions(page.meta["text"], cmarkgfm.Options.CMARK_OPT_UNSAFE, ["table"])
     content = re.sub(r"<h(\d)>(.*?)</h\1>", anchor, content)
+    # A list such as tcp|http|https would take most of a table's width, unless it can break.
+    content = re.sub(r"(?s)<td\b.*?</td>", lambda cell: cell[0].replace("|", "|<wbr>"), content)
     page.toc = get_toc(nest_toc_tokens(headings))
     return re.sub(r'(<a href="|<img src=")([^":#]+)(?=["#])', relink, content)
 

@@ -9,5 +9,5 @@ theme:
   font: false # it would come from Google
 plugins:
   - search:
-      separator: '[\s\-=;,]+' # finds "manual" in "failback=manual;"
+      separator: '[\s\-=;,|]+' # finds "manual" in "failback=manual;"
 extra_css: [manual.css]
