@@ -59,7 +59,7 @@ var mayImport = map[string][]string{
 	"internal/geo/region/mkregions": {"geo/towns"},
 	"internal/tools/geo/build":      {"base/due", "base/osfile", "base/bulk", "base/atomicfile", "geo", "geo/anycast", "geo/country", "geo/place", "geo/towns", "base/plain"},
 	"internal/geo/builtin":          {"geo", "geo/place"},
-	"internal/tools/mkmanual": {},
+	"internal/tools/mkmanual":       {},
 	"internal/tools/geo/mkworld":    {"geo", "tools/geo/build", "geo/builtin"},
 	"internal/geo/country":          nil,
 	"internal/geo/anycast":          nil,
