@@ -220,7 +220,9 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.files.LoadAll(); err != nil {
 		return err
 	}
+	d.keys.Start()
 
+	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	alive, end := context.WithCancel(context.Background())
 	probing, endHealth := context.WithCancel(context.Background())
 	d.work.cancel, d.work.cancelHealth = end, endHealth
@@ -231,9 +233,6 @@ func (d *instance) serve(ctx context.Context) error {
 			d.Log.Info("server stopped", "event", "server-stopped")
 		}
 	})
-	startKeys(alive, &d.work, d.keys, d.files)
-
-	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	d.work.health.Go(func() { d.probes.Run(probing) })
 	if err := d.watchNodes(ctx, alive); err != nil {
 		return err

@@ -141,7 +141,9 @@ func (ld *Loader) Run(ctx context.Context) {
 			ld.Served(s.Apex()) // this zone was transferred after the files were read
 		}
 	}
-	for ld.first = nil; ; {
+	ld.first = nil
+	// The watcher's first scan coincides with storing and checking the new zones, which makes much garbage.
+	for firstScan := true; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -157,7 +159,9 @@ func (ld *Loader) Run(ctx context.Context) {
 		case <-ld.secondary.Listed:
 			ld.reviewAbsent()
 		case b := <-ld.watcher.Batches():
-			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(b) })
+			o := Options{ScanOptions: b, collect: firstScan}
+			firstScan = false
+			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(o) })
 			if r.Error != "" {
 				ld.Log.Error("cannot read zone files: still serving the previous versions",
 					"event", "zone-files-read-failed", "error", r.Error)

@@ -244,9 +244,9 @@ func (ld *Loader) loadChanged(o zonedir.ScanOptions) ([]zonedir.Result, error) {
 
 // loadWatched is like loadChanged for the files that the watcher reports. It examines only the zones
 // that depend on them.
-func (ld *Loader) loadWatched(o zonedir.ScanOptions) ([]zonedir.Result, error) {
+func (ld *Loader) loadWatched(o Options) ([]zonedir.Result, error) {
 	before := ld.World.Load().Zones
-	results, err := ld.Load(Options{ScanOptions: o})
+	results, err := ld.Load(o)
 	if err != nil {
 		return results, err
 	}

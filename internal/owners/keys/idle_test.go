@@ -108,21 +108,6 @@ func TestManyZonesDoNotDelayTheWithdrawalOfAWrongKey(t *testing.T) {
 	})
 }
 
-func TestBusyUntilANewZoneIsSignedAndChecked(t *testing.T) {
-	simulate(t, func(t *testing.T, n *internet) {
-		m := n.newMachine(on)
-		m.open()
-		m.load()
-		if m.Waiting() != 1 || !m.Busy() {
-			t.Errorf("before the first answers, %d zones wait and Busy is %t; want 1 and true", m.Waiting(), m.Busy())
-		}
-		m.run()
-		if time.Sleep(time.Minute); m.Waiting() != 0 || m.Busy() {
-			t.Errorf("a minute later, %d zones wait and Busy is %t; want 0 and false", m.Waiting(), m.Busy())
-		}
-	})
-}
-
 func TestRoutineChecksShareWakeUps(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.newMachine(on)

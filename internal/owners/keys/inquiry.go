@@ -347,27 +347,6 @@ func (k *KeyKeeper) Start() {
 	k.finish(decided...)
 }
 
-// Waiting returns the number of zones that wait at the gate for their first answers.
-func (k *KeyKeeper) Waiting() int {
-	return k.count(func(e *entry) bool { return !e.gate.open && e.gate.asked != nil })
-}
-
-// Busy reports whether a zone still awaits its first answers, or the check that follows a change.
-func (k *KeyKeeper) Busy() bool {
-	return k.count(func(e *entry) bool { return e.gate.asked != nil || e.awaitsCheck() }) > 0
-}
-
-func (k *KeyKeeper) count(counts func(*entry) bool) (n int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, e := range k.zones.byName {
-		if counts(e) {
-			n++
-		}
-	}
-	return n
-}
-
 // Await waits a few seconds at most for the zones that have just come to the gate, and returns
 // warnings about those that did not pass.
 func (k *KeyKeeper) Await() (warnings []string) {

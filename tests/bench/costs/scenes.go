@@ -19,7 +19,7 @@ const (
 	steeredNames = 5000
 	signedNames  = 3000
 	signedZones  = 300
-	newZones     = 600 // the server saves memory when it signs 500 or more at once
+	newZones     = 600
 )
 
 // scenes lists all rows. tests/README.md says which benchmark each one stands for.
