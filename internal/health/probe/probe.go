@@ -94,14 +94,14 @@ const (
 	TLSVerified
 )
 
-// Result is the outcome of one probe.
+// Result is the outcome of one probe. Its small fields are adjacent, to save padding: see Schedule.probe.
 type Result struct {
-	OK bool
 	// Reason explains the result in one printable line of at most maxReason bytes. It is never
 	// empty.
 	Reason string
 	// RTT is the time from the start of the probe until its result was known, excluding the logout.
 	RTT time.Duration
+	OK  bool
 	// Local is true if this machine caused the failure (no free sockets, no IPv6, no ICMP
 	// permission, a missing entry), so the target's health is unknown.
 	Local bool
@@ -112,23 +112,25 @@ type Result struct {
 	Silent bool
 	// Refused is true if Target.Guard forbids contacting the target. It implies Local.
 	Refused bool
-	// Weight is the percentage requested by an agent, or -1 if there is none.
-	Weight int
 	// Drain is true if an agent requested no new clients. OK may also be true.
 	Drain bool
 	// Role is the role a database reported, or RoleAny if it reported none.
 	Role steertxt.Role
+	// Expired is true if the probe failed only because the target's certificate has expired:
+	// see steertxt.Check.DemotesExpired.
+	Expired bool
+	// Unfollowed is true if the last HTTP response was a redirect that the probe did not follow, although the
+	// check does not ask for one.
+	Unfollowed bool
+	// Status is the code of that response, or 0.
+	Status int
+	// Weight is the percentage requested by an agent, or -1 if there is none.
+	Weight int
 	// CertDays is the number of whole days until the target's certificate expires. It is 0 for an
 	// expired certificate and -1 if there is none.
 	CertDays int
 	// Certificate is the validity of the target's own certificate, or zero if it showed none.
 	Certificate Validity
-	// Expired is true if the probe failed only because that certificate has expired: see steertxt.Check.DemotesExpired.
-	Expired bool
-	// Status is the code of the last HTTP response, or 0. Unfollowed is true if that response was a redirect
-	// that the probe did not follow, although the check does not ask for one.
-	Status     int
-	Unfollowed bool
 	// Chain is what an SMTP server presented after STARTTLS, or nil.
 	Chain *Chain
 }

@@ -9,9 +9,7 @@ import (
 // Held is a connection that stays open between probes.
 type Held interface{ Close() }
 
-// attempt probes a target once. For checks that hold their connection, the connection stays open
-// from a successful probe until the next probe finishes. If the connection drops, the target is
-// probed back to back until it is confirmed up or down.
+// attempt probes a target once.
 func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 	if t.host != nil {
 		return t.host.probe(ctx, m.o.Prober, t.key, &t.check)
@@ -19,6 +17,12 @@ func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 	if !t.check.Hold {
 		return m.o.Probe(ctx, t.key, &t.check)
 	}
+	return m.attemptAndHold(ctx, t)
+}
+
+// attemptAndHold keeps the connection open from a successful probe until the next probe finishes. If the
+// connection drops, the target is probed back to back until it is confirmed up or down.
+func (m *Monitor) attemptAndHold(ctx context.Context, t *target) probe.Result {
 	held, r := m.o.Hold(ctx, t.key, &t.check, func(string) { m.schedules.connectionDropped(t) })
 	m.mu.Lock()
 	old := t.held
