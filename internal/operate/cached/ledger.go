@@ -214,11 +214,14 @@ func (l *Ledger) examine() (work int) {
 func (l *Ledger) begin(w served) {
 	var s saved
 	before := map[Key]terms{}
+	all := offersOf(w.World, false)
 	if json.Unmarshal(l.earlier, &s) != nil || s.Since.IsZero() {
 		s = saved{Since: l.since}
-		before = offersOf(w.World, true).offers
+		before = all.offers
+		if all.rules > 0 { // otherwise health changes nothing, and a second scan would only raise the peak memory
+			before = offersOf(w.World, true).offers
+		}
 	}
-	all := offersOf(w.World, false)
 	for _, o := range s.Offers {
 		if o.Left.IsZero() {
 			before[currentKey(o.Key, all.offers)] = o.terms()

@@ -33,16 +33,22 @@ type scan struct {
 	// plain counts the unsteered names of each address or host.
 	steered map[netip.Addr]int
 	pooled  map[string]bool
-	plain   map[Key]int
+	plain   map[destination]int
 	// hosts holds the names that clients don't ask for by themselves: those of nodes and name servers,
 	// and the targets of policies and steered aliases. Each has the offers that lead clients to it.
 	hosts map[string][]Offer
 }
 
+// destination is the address or host of a record.
+type destination struct {
+	addr netip.Addr
+	host string
+}
+
 func newScan() *scan {
 	return &scan{
 		chooser: steer.NewChooser(), offers: map[Key]terms{}, steered: map[netip.Addr]int{}, pooled: map[string]bool{},
-		plain: map[Key]int{}, hosts: map[string][]Offer{},
+		plain: map[destination]int{}, hosts: map[string][]Offer{},
 	}
 }
 
@@ -263,7 +269,7 @@ func (s *scan) add(o Offer) {
 		return
 	}
 	if o.Plain {
-		to := Key{Addr: o.Addr, Host: o.Host}
+		to := destination{o.Addr, o.Host}
 		if s.plain[to]++; s.plain[to] > maxPlainNames {
 			o.Key = Key{Addr: o.Addr, Host: o.Host, Zone: o.Zone, Plain: true}
 		}
