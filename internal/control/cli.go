@@ -47,3 +47,9 @@ func (c CLI) Command(args ...string) string {
 	}
 	return strings.Join(words, " ")
 }
+
+// IsForOneServer reports whether a result of Command has a flag that ties it to the server that made it.
+func IsForOneServer(command string) bool {
+	words := strings.Fields(command)
+	return slices.Contains(words, "--local") || slices.Contains(words, "--socket")
+}

@@ -1,6 +1,9 @@
 package control
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Kinds of the incidents that only collect Status.Problems.
 const (
@@ -63,3 +66,12 @@ func (x *Incident) Answer(question string) *Advice {
 	}
 	return nil
 }
+
+// emptyMark ends the ID of a part of an incident that stands for a name's lack of records.
+const emptyMark = " (no records)"
+
+// EmptyPart returns the entry in Incident.Failed for a name that has lost its records.
+func EmptyPart(name string) string { return name + emptyMark }
+
+// CutEmptyPart is the reverse of EmptyPart. ok is false for any other part.
+func CutEmptyPart(part string) (name string, ok bool) { return strings.CutSuffix(part, emptyMark) }

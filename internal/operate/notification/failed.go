@@ -175,6 +175,23 @@ func (all parts) reported() (names []string) {
 type change struct {
 	failed       []string // all that count as failed now
 	added, ended []string
+	refilled     bool // see onlyRefills
+}
+
+// onlyRefills reports whether an empty name has records again, and the incident with an ID has spread to no other
+// name. The nodes that come back with those records may be down, but no user is worse off.
+func onlyRefills(id string, c change, all []control.Incident) bool {
+	isEmptyPart := func(part string) bool { _, ok := control.CutEmptyPart(part); return ok }
+	if !slices.ContainsFunc(c.ended, isEmptyPart) {
+		return false
+	}
+	added := map[string]bool{}
+	for _, part := range c.added {
+		added[part] = true
+	}
+	return !slices.ContainsFunc(all, func(x control.Incident) bool {
+		return x.ID == id && slices.ContainsFunc(x.Failed, func(part string) bool { return added[part] })
+	})
 }
 
 // compare returns the change of the incident with an ID. It gains parts only as a root. A reported part

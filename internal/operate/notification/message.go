@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
@@ -43,6 +44,8 @@ type message struct {
 
 	// absorbed lists the parts of an ended incident that have not recovered, because another incident has them now.
 	absorbed []string
+	// first is when the first message about the incident was sent, or zero if that is unknown.
+	first time.Time
 }
 
 // eventOf returns the event of a message about an open incident, or "" if there is no longer anything to say.
@@ -50,7 +53,7 @@ func eventOf(r record, c change, grew bool) event {
 	switch {
 	case !r.Worsened:
 		return eventStarted
-	case len(c.added) > 0 || grew:
+	case grew, len(c.added) > 0 && !c.refilled:
 		return eventWorsened
 	case len(c.ended) > 0:
 		return eventImproved
@@ -78,8 +81,12 @@ func ongoing(server, id string, occasion event, all []control.Incident) (m messa
 // ended also names the worst remaining incident, which may have replaced this one.
 func ended(server, id string, r record, all []control.Incident) message {
 	x := control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
-	if rest := control.Outages(all); len(rest) > 0 {
-		x.Detail = "Status now: " + rest[0].Headline
+	rest := control.Outages(all)
+	// The headline of the warnings only counts them.
+	if i := slices.IndexFunc(rest, func(o control.Outage) bool { return o.Kind != control.KindWarnings }); i >= 0 {
+		x.Detail = "Status now: " + rest[i].Headline
+	} else if len(rest) > 0 {
+		x.Detail = "Status now: No incident is open. A warning remains on " + server + ": " + rest[0].Detail
 	}
 	return message{Event: eventEnded, Server: server, Incident: x}
 }
@@ -96,13 +103,40 @@ func (m *message) subject() string {
 		label = string(m.Incident.Level)
 	case eventWorsened:
 		label = string(m.Incident.Level) + ", worsened"
-		text += listed(" New: ", m.New, maxPartsInSubject)
+		added, emptied := splitParts(m.New)
+		text += listed(" New: ", added, maxPartsInSubject) + listed(" Now empty: ", emptied, maxPartsInSubject)
 	case eventImproved:
-		text = listed("Ended for ", m.Ended, maxPartsInSubject) + " Still open: " + text
+		text = m.endedParts(maxPartsInSubject) + " Still open: " + text
 	case eventEnded:
-		text += listed(" Another incident still affects ", m.absorbed, maxPartsInSubject)
+		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
 	}
 	return fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, text)
+}
+
+// splitParts returns the names that are empty apart from the other parts. It omits an empty name that is also among
+// those, with a type.
+func splitParts(all []string) (others, empty []string) {
+	listed := map[string]bool{}
+	for _, part := range all {
+		if name, ok := control.CutEmptyPart(part); ok {
+			empty = append(empty, name)
+			continue
+		}
+		others = append(others, part)
+		name, _, _ := strings.Cut(part, " ")
+		listed[name] = true
+	}
+	return others, slices.DeleteFunc(empty, func(name string) bool { return listed[name] })
+}
+
+// endedParts returns the sentences about the parts that no longer count, with up to limit names in each.
+func (m *message) endedParts(limit int) string {
+	start := "Ended for "
+	if slices.Contains([]string{"site-down", "nodes-down", "nodes-flaky", "name-down"}, m.Incident.Kind) {
+		start = "Recovered, drained or removed: " // the status does not tell which
+	}
+	others, refilled := splitParts(m.Ended)
+	return strings.TrimSpace(listed(start, others, limit) + listed(" No longer empty: ", refilled, limit))
 }
 
 // listed returns a sentence with up to limit names, or "" if there are none.
@@ -124,14 +158,19 @@ func (m *message) lines() (lines []string) {
 	}
 	x := &m.Incident
 	add(m.subject())
-	if len(m.New) > maxPartsInSubject || (m.Event == eventStarted && len(m.New) == maxPartsInSubject) {
-		add(listed("Failed: ", m.New, maxPartsInLine))
+	failed := slices.Concat(splitParts(m.New))
+	headlineMayOmit := m.Event == eventStarted && len(failed) == maxPartsInSubject
+	if len(failed) > maxPartsInSubject || headlineMayOmit || m.Event == eventImproved {
+		add(listed("Failed: ", failed, maxPartsInLine))
 	}
 	if m.Event != eventImproved || len(m.Ended) > maxPartsInSubject {
-		add(listed("Ended for ", m.Ended, maxPartsInLine))
+		add(m.endedParts(maxPartsInLine))
 	}
 	if x.Kind == control.KindRisky && (m.Event == eventEnded || len(m.Ended) > 0) {
 		add(riskyCaveat)
+	}
+	if !m.first.IsZero() { // the time in the detail is that of the latest failure
+		add(m.first.UTC().Format("First reported on 2 Jan at 15:04 UTC."))
 	}
 	add(x.Detail)
 	for _, a := range []*control.Advice{x.Answer(control.UsersQuestion), x.Next} {
@@ -141,6 +180,9 @@ func (m *message) lines() (lines []string) {
 		add(a.Question + " " + a.Short + " " + a.Long)
 		for _, command := range a.Commands {
 			add(command)
+		}
+		if slices.ContainsFunc(a.Commands, control.IsForOneServer) {
+			add("That command is for the server " + m.Server + ".")
 		}
 	}
 	for _, text := range (&control.Outage{Consequences: m.Consequences}).Effects() {

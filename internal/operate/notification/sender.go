@@ -218,12 +218,14 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	t := s.trackers[to.Name]
 	c := t.describe(id, &r, all)
 	grew := r.Extent.Critical > t.entries[id].Last.Extent.Critical
+	first := t.entries[id].first
 	s.mu.Unlock()
 
 	m, current := ended(s.Name, id, r, all), true
 	if r.Open {
 		m, current = ongoing(s.Name, id, eventOf(r, c, grew), all)
 		m.New = c.added
+		m.first = first
 		r.Kind = m.Incident.Kind
 		r.Level = m.Incident.Level
 		r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")

@@ -86,6 +86,7 @@ type entry struct {
 	witness  bool      // this server has seen it since its last end
 	seenNow  bool      // some server sees it
 	since    time.Time // when it appeared here
+	first    time.Time // when the message about its start was sent, or zero if that is unknown
 	root     time.Time // since when it deserves a message, or zero
 	// seen and explained are when any server last claimed that.
 	seen, explained, retry time.Time
@@ -150,6 +151,7 @@ func (t *tracker) next(v view) (id string, r record, ok bool) {
 func (t *tracker) describe(id string, r *record, all []control.Incident) change {
 	e := t.entries[id]
 	e.sending = e.parts.compare(id, failuresOf(all), !e.root.IsZero())
+	e.sending.refilled = onlyRefills(id, e.sending, all)
 	r.Failed = ""
 	if r.Open {
 		r.Failed = sketchOf(e.sending.failed)
@@ -218,6 +220,11 @@ func (e *entry) adopt(r record) {
 		return
 	}
 	e.Last = r
+	if !r.Open {
+		e.first = time.Time{}
+	} else if !r.Worsened {
+		e.first = time.UnixMilli(r.At)
+	}
 	e.witness = e.witness && r.Open
 	e.worse = time.Time{}
 	e.resetTries()

@@ -118,7 +118,7 @@ func emptyNames(s *survey) []control.Incident {
 	for _, n := range s.Empty {
 		x.Since = due.Later(x.Since, n.loss.At)
 		x.Failed = append(x.Failed, n.asFailed()...)
-		x.Failed = append(x.Failed, n.String()+" (no records)") // this is news, even if its nodes were down before
+		x.Failed = append(x.Failed, control.EmptyPart(n.String())) // this is news, even if its nodes were down before
 		hosts = append(hosts, lists.Map(n.hosts, func(host []byte) string { return short(wire.NameString(host)) })...)
 		if n.Type != wire.TypeA {
 			x.Headline = clause(names, "has", "have") + " no records left to steer."

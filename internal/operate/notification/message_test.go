@@ -1,0 +1,91 @@
+package notification
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/control"
+)
+
+func textOf(m message) string {
+	m.Server = "ns1"
+	return strings.Join(m.lines(), "\n")
+}
+
+func TestWordsForParts(t *testing.T) {
+	const empty = "www (no records)"
+	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: "H."}
+	for _, c := range []struct {
+		m    message
+		want string
+	}{
+		{message{Event: eventStarted, New: []string{"www A", "www AAAA", empty}}, "CRITICAL (geodns on ns1): H."},
+		{
+			message{Event: eventWorsened, New: []string{empty}, Ended: []string{"web1"}},
+			"CRITICAL, WORSENED (geodns on ns1): H. Now empty: www.\nRecovered, drained or removed: web1.",
+		},
+		{
+			message{Event: eventImproved, New: []string{"web1"}, Ended: []string{empty}},
+			"IMPROVED (geodns on ns1): No longer empty: www. Still open: H.\nFailed: web1.",
+		},
+		{message{Event: eventEnded, Ended: []string{empty, "www A"}}, "ENDED (geodns on ns1): H.\nRecovered, drained or removed: www A."},
+	} {
+		c.m.Incident = x
+		if got := textOf(c.m); got != c.want {
+			t.Errorf("the message reads %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestEndSaysWhatRemains(t *testing.T) {
+	warnings := control.Incident{ID: "warnings:ns1", Kind: control.KindWarnings, Headline: "It has 2 warnings.", Detail: "the disk is slow"}
+	pull := control.Incident{ID: "pull", Kind: "pull", Headline: "The pull fails."}
+	for want, rest := range map[string][]control.Incident{
+		"Status now: No incident is open. A warning remains on ns1: the disk is slow": {warnings},
+		"Status now: The pull fails.": {warnings, pull},
+	} {
+		if got := textOf(ended("ns1", "name-down", record{}, rest)); !strings.HasSuffix(got, want) {
+			t.Errorf("the message reads %q, want it to end with %q", got, want)
+		}
+	}
+}
+
+func TestCommandNamesItsServer(t *testing.T) {
+	for cli, want := range map[control.CLI]bool{
+		control.OnPrimary():                 false,
+		{Program: "geodns", Local: true}:    true,
+		{Program: "geodns", Socket: "/a b"}: true,
+	} {
+		next := &control.Advice{Commands: []string{cli.Command("zone", "history", "example")}}
+		got := textOf(message{Event: eventStarted, Incident: control.Incident{Next: next}})
+		if strings.HasSuffix(got, "\nThat command is for the server ns1.") != want {
+			t.Errorf("the message reads %q; want the server after the command: %t", got, want)
+		}
+	}
+}
+
+func TestLaterMessageKnowsTheFirst(t *testing.T) {
+	tr := &tracker{self: "ns1", entries: map[string]*entry{}}
+	now := time.Date(2030, 1, 2, 3, 4, 0, 0, time.UTC)
+	for _, want := range []string{"First reported on 2 Jan at 03:04 UTC.", "First reported on 2 Jan at 03:34 UTC."} {
+		hold(tr, &now, deadNames("www"))
+		hold(tr, &now, deadNames("www", "shop"))
+		if got := textOf(message{Event: eventWorsened, first: tr.entries["name-down"].first}); !strings.Contains(got, want) {
+			t.Errorf("the message reads %q, want %q in it", got, want)
+		}
+		hold(tr, &now, nil)
+	}
+}
+
+func TestDeadAddressImprovesEmptyName(t *testing.T) {
+	node := control.Incident{ID: "nodes-down", Cause: "name-down", Failed: []string{"web1"}}
+	for want, names := range map[event][]string{eventImproved: {"www A"}, eventWorsened: {"www A", "shop A"}} {
+		tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+		hold(tr, &now, deadNames("www A", control.EmptyPart("www")))
+		r := record{Open: true, Worsened: true}
+		if got := eventOf(r, tr.describe("name-down", &r, append(deadNames(names...), node)), false); got != want {
+			t.Errorf("when %q are dead in place of an empty www, the event is %q, want %q", names, got, want)
+		}
+	}
+}
