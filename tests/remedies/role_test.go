@@ -77,6 +77,18 @@ var roleCases = []remedy{
 		r.run("geodns pull")
 		r.runOn(ns1, "geodns pull")
 	}},
+	{code: problem.CheckoutDiffers, variant: "removal refused", play: func(l *lab) {
+		ns1, ns2, ns3 := l.members("risky-changes: strict")
+		l.checkOut(ns1.otherZone("a.example"), ns2, ns3)
+		l.begin()
+		ns1.sh("cd work; git rm -q a.example.zone; git -c user.name=author -c user.email=author@example.org commit -qm remove; git push -q")
+		for _, s := range l.servers {
+			s.sh("geodns pull")
+		}
+		ns2.eventually("geodns status | grep 'a.example. has no file here; ns1 has the same commit'")
+		ns2.reports().runOn(ns1, "geodns status")
+		ns1.sh("geodns reload --force")
+	}},
 	{code: problem.FileHeld, variant: "pulled", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		push := l.checkOut(ns1, ns2, ns3)

@@ -287,6 +287,17 @@ func TestPrimaryNoticesAnotherCommit(t *testing.T) {
 	}
 }
 
+func TestNoPullIsAdvisedAtOneCommit(t *testing.T) {
+	servers := []control.RoleServer{
+		{Name: "ns1", Standby: control.Standby{Commit: "abc"}},
+		{Name: "ns2", Standby: control.Standby{Commit: "abc", Checkout: control.MatchDiffers, DriftSeconds: 600}},
+	}
+	got := Problems(&control.Role{Self: "ns2", Primary: "ns1", Servers: servers})
+	if len(got) != 1 || strings.Contains(got[0].Remedy, "pull") || !strings.Contains(got[0].Remedy, "geodns status on ns1") {
+		t.Errorf("got the warnings %+v, want one that advises geodns status on ns1, and no pull", got)
+	}
+}
+
 // Regression: the remedy was to push a correction, even after the restart that the pull had asked for.
 func TestRemedyOfFailedPullEndsWithPull(t *testing.T) {
 	servers := []control.RoleServer{{Name: "ns1"}, {Name: "ns2", Standby: control.Standby{PullFailure: "restart required for: workers"}}}

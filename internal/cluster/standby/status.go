@@ -109,8 +109,18 @@ func remedy(s, primary *control.RoleServer) string {
 	default:
 		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both")
 	}
-	if s.Checkout == control.MatchDiffers {
+	switch {
+	case s.Checkout != control.MatchDiffers:
+	case s.Commit != "" && s.Commit == primary.Commit:
+		steps = append(steps, SameCommitRemedy(s.Name, primary.Name))
+	default:
 		steps = append(steps, "give "+both+" the same zone files (with git, run geodns pull on both)")
 	}
 	return strings.Join(steps, "; ")
+}
+
+// SameCommitRemedy is for a member whose files differ from the primary's zones, although no pull would change either.
+func SameCommitRemedy(member, primary string) string {
+	return fmt.Sprintf("%s has the same commit, so it may have refused the change: run geodns status on %[1]s; "+
+		"otherwise, look for uncommitted edits on %[1]s and %s", primary, member)
 }

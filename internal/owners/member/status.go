@@ -87,7 +87,7 @@ func (m *Member) Problems() []problem.Problem {
 		m.takeover.problems(r, m.roleProblems(r)),
 		keyProblems(r),
 		m.leftKeys(r),
-		m.checkoutProblems(),
+		m.checkoutProblems(r),
 		standby.Problems(r),
 		m.Standby.TakeoverProblems(),
 		m.exportProblems(problem.Exported, "this server"),
@@ -186,7 +186,7 @@ func (m *Member) checkoutMatch() control.Match {
 func (m *Member) primaryServes(zone string) bool { return !m.Secondary.Dropped(string(apexOf(zone))) }
 
 // checkoutProblems lists the zone files that differ from the primary's.
-func (m *Member) checkoutProblems() (list []problem.Problem) {
+func (m *Member) checkoutProblems(r *control.Role) (list []problem.Problem) {
 	d := m.checkout.result.Load()
 	s := m.Settings.Role()
 	followsPrimary := s.Term != 0 && s.Phase == role.Following
@@ -196,11 +196,12 @@ func (m *Member) checkoutProblems() (list []problem.Problem) {
 	if m.servedCatalog() == nil { // it is not known yet which zones the primary has
 		return nil
 	}
+	remedy := "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there"
+	if commit := commitOf(r, r.Self); commit != "" && commit == commitOf(r, s.Primary) {
+		remedy = standby.SameCommitRemedy(r.Self, s.Primary)
+	}
 	add := func(zone, text string) {
-		list = append(list, problem.Problem{
-			Code: problem.CheckoutDiffers, Zone: zone, Text: text,
-			Remedy: "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there",
-		})
+		list = append(list, problem.Problem{Code: problem.CheckoutDiffers, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if d.err != nil {
 		add("", d.err.Error())
@@ -217,6 +218,14 @@ func (m *Member) checkoutProblems() (list []problem.Problem) {
 		}
 	}
 	return list
+}
+
+// commitOf returns the commit of a server's checkout, or "" if it is unknown.
+func commitOf(r *control.Role, name string) string {
+	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == name }); i >= 0 {
+		return r.Servers[i].Commit
+	}
+	return ""
 }
 
 // difference describes a file that did not match in the last comparison, or returns "" if that is outdated.
