@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/trust"
@@ -16,6 +17,9 @@ import (
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/settings"
 )
+
+// aliasWait is how long a reload waits for the first look-up of a new ALIAS target, so that it can report a typo.
+const aliasWait = 3 * time.Second
 
 // configure loads the configuration and applies the overrides in Options.
 func (d *instance) configure() (*config.Config, error) {
@@ -85,6 +89,10 @@ func (d *instance) reload(force bool) control.Reload {
 	if r.Error == "" && d.geography.HasLosses() {
 		d.reloadGeography(force) // the limits may have changed too
 		r.Warnings = append(r.Warnings, d.geography.Lines()...)
+	}
+	if r.Error == "" {
+		d.Aliases.AwaitFirst(d.shared.ctx, aliasWait)
+		r.Warnings = append(r.Warnings, d.Aliases.Unresolved()...)
 	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)

@@ -9,6 +9,7 @@ import (
 )
 
 // aliasPatience is how long look-ups may fail before that is an incident. Until then it is a warning.
+// A target without addresses gets no such time, because its names may get SERVFAIL.
 const aliasPatience = 5 * time.Minute
 
 // maxAliasIncidents limits the targets that get an incident of each kind. The warnings list all of them.
@@ -24,7 +25,7 @@ func aliasTargets(a *control.Aliases, now time.Time) []control.Incident {
 		switch t := &a.Targets[i]; {
 		case t.State == control.AliasGone:
 			gone = append(gone, aliasGone(t))
-		case t.State == control.AliasFailing && now.Sub(t.Since) >= aliasPatience:
+		case t.State == control.AliasFailing && (len(t.Addresses) == 0 || now.Sub(t.Since) >= aliasPatience):
 			failing = append(failing, aliasFailing(t))
 		}
 	}

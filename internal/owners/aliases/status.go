@@ -109,6 +109,32 @@ func (f *Follower) Problems() (list []problem.Problem) {
 			list = append(list, p)
 		}
 	}
+	list = append(list, f.zoneProblems()...)
+	slices.SortFunc(list, func(a, b problem.Problem) int { return cmp.Compare(a.Text, b.Text) })
+	return list
+}
+
+// Unresolved returns the warnings about the targets that give no address, for the output of a reload.
+func (f *Follower) Unresolved() (list []string) {
+	noted := f.absences.in(f.o.World.Load())
+	f.mu.Lock()
+	for _, t := range f.targets {
+		if x := f.describe(t, noted[t.host]); x.Error != "" && len(x.Addresses) == 0 {
+			list = append(list, problemOf(&x, f.o.Zones.Zones(t.host)).String())
+		}
+	}
+	f.mu.Unlock()
+	for _, p := range f.zoneProblems() {
+		if p.Code == problem.AliasEmpty {
+			list = append(list, p.String())
+		}
+	}
+	slices.Sort(list)
+	return plain.Top(list)
+}
+
+// zoneProblems returns the rules that the served aliases break.
+func (f *Follower) zoneProblems() (list []problem.Problem) {
 	for apex, problems := range f.o.Zones.Problems() {
 		for _, p := range problems {
 			remedy := p.Remedy
@@ -116,7 +142,6 @@ func (f *Follower) Problems() (list []problem.Problem) {
 			list = append(list, problem.Problem{Code: codeOf(p.Rule), Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
 		}
 	}
-	slices.SortFunc(list, func(a, b problem.Problem) int { return cmp.Compare(a.Text, b.Text) })
 	return list
 }
 
