@@ -36,6 +36,7 @@ func (d *instance) connect() {
 		Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused, StoreLocked: d.store.Locked(),
 	}, d.store.DB != nil)
 	d.keys.Reread = d.files.RereadAll
+	d.keys.LacksFile = d.files.LacksFile
 	d.keys.Notify = d.primary.Notify
 	d.keys.NewStore = d.store.New
 	d.Dir.HasDS = d.keys.HasDS

@@ -207,13 +207,34 @@ func (ld *Loader) withWarnings() (list []problem.Problem) {
 // zones.
 func (ld *Loader) UnservedWarnings() (list []string) {
 	cfg := ld.Settings.Config()
-	for _, z := range cfg.UnservedZones(ld.World.Load().Apexes) {
+	for _, z := range cfg.UnservedZones(ld.knownApexes) {
 		list = append(list, "zone."+z.Name+": "+config.Unserved)
 	}
 	if text := ld.Dir.Finder.NoZonesHint(); text != "" && !cfg.HasSecondaries() {
 		list = append(list, text)
 	}
 	return append(list, ld.Dir.Finder.Warnings(slices.ContainsFunc(ld.Broken(), lacksSOA))...)
+}
+
+// knownApexes yields the served zones, and then those of all files. A file that is held or refused has its own
+// warning, and shows that the name of its zone's entry is right.
+func (ld *Loader) knownApexes(yield func([]byte) bool) {
+	for apex := range ld.World.Load().Apexes {
+		if !yield(apex) {
+			return
+		}
+	}
+	for _, s := range ld.Dir.States() {
+		if s.Zone != "" && !yield([]byte(zonefile.Apex(s.Zone))) {
+			return
+		}
+	}
+}
+
+// LacksFile reports whether the named zone has lost its file, or has had none on this server.
+func (ld *Loader) LacksFile(zone string) bool {
+	s := ld.Dir.StateOf(zone)
+	return s.File == "" || s.Missing
 }
 
 func lacksSOA(z control.Zone) bool {

@@ -52,6 +52,8 @@ type Uses struct {
 	Reread   func(apexes [][]byte)
 	Notify   func(*zone.Zone) error
 	NewStore bool
+	// LacksFile, if not nil, reports whether a served zone has no file.
+	LacksFile func(zone string) bool
 	// Signers is set after New on a server in fleet.servers.
 	Signers Signers
 }

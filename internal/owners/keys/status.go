@@ -114,13 +114,17 @@ func (s *state) confirmHint() string {
 
 // problems lists what is wrong with an active state, ending with the faults of its children. bogus is set if
 // resolvers reject the zone.
-func (s *state) problems(o *observation, faults []string, on bool, algorithm uint8, now time.Time) (list []string, bogus bool) {
+func (s *state) problems(o *observation, faults []string, setting config.Signing, fileless bool, now time.Time) (list []string, bogus bool) {
+	on := setting.On
+	algorithm := setting.Algorithm
 	list, bogus = s.dsProblems(o.parent.ds)
 	hadDS := s.DSTTL > 0
 	if on && s.Phase == control.KeysAwaitingDS && hadDS && !s.HasDS {
 		list = append(list, "the parent has removed the DS, so resolvers do not validate the zone; submit it again, see "+s.command("ds"))
 	}
-	if !on && s.Phase != control.KeysLeaving && s.Exposed {
+	// A commit that removes a zone removes its setting too. The missing file has its own warning.
+	leaving := s.Phase == control.KeysLeaving || fileless
+	if !on && !leaving && s.Exposed {
 		list = append(list, `the zone is still signed, because the parent may have a DS; to turn DNSSEC off safely, run `+
 			s.command("off")+`, and otherwise set "dnssec: on"; to move the zone to another signer, follow docs/moving-away.md instead`)
 	}
@@ -261,7 +265,8 @@ func (k *KeyKeeper) isRemoved(s *state) bool {
 // addProblems adds what is wrong with a zone that is signed here.
 func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
 	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
-	list, bogus := s.problems(o, faults, setting.On, setting.Algorithm, now)
+	fileless := k.LacksFile != nil && k.LacksFile(s.Zone)
+	list, bogus := s.problems(o, faults, setting, fileless, now)
 	out.Problems = append(out.Problems, list...)
 	out.Bogus = bogus || (s.HasDS && len(faults) > 0)
 }
