@@ -122,6 +122,10 @@ www._steer TXT "v=steer1; type=AAAA"`,
 			``,
 		},
 		{
+			pair + `@._steer TXT "v=steer1"`,
+			`error steer-no-records at 0: \@._steer.example.: cannot steer \@.example.: the name does not exist; to steer the apex, write _steer in place of @._steer`,
+		},
+		{
 			pair + `nobody._steer TXT "v=steer1"`,
 			`error steer-no-records at 0: nobody._steer.example.: cannot steer nobody.example.: the name does not exist; add A or AAAA records, or remove this record`,
 		},

@@ -29,6 +29,9 @@ func (c *compiler) absent(s *steering, owner []byte) {
 	if aliases {
 		remedy = "add an ordinary CNAME record that points to one of the hosts, or remove this record"
 	}
+	if string(owner) == "\x01@"+string(c.z.Apex()) { // "@" means the apex only if it stands alone
+		remedy = "to steer the apex, write _steer in place of @._steer"
+	}
 	b := &ruleBuilder{compiler: c, s: s, spec: spec, local: map[int]SiteID{}, firstProblem: len(c.problems)}
 	text := "cannot steer " + wire.NameString(owner) + ": the name does not exist"
 	c.problem(RuleNoRecords, s.name, s.data, 0, text, remedy, c.o.mayBeVacant())
