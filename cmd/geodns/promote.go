@@ -46,6 +46,10 @@ it has. If other servers hear the primary but this one does not, --force is requ
 					w.printf("a new etcd would replace the lost one\n")
 				case founds:
 					w.printf("a new etcd is starting; geodns status shows when automatic takeover is ready again\n")
+					if len(res.Unheard) > 0 {
+						w.printf("next, rebuild the lost servers (%s) with geodns join, or remove them from fleet.servers\n",
+							strings.Join(res.Unheard, ", "))
+					}
 				}
 			}))
 		},

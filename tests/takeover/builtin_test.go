@@ -222,7 +222,13 @@ func (m *machine) foundEtcdByForce() {
 	if out, err := m.geodns("promote", "--new-etcd"); err == nil || hasAll(out, []string{"--force"}) != nil {
 		m.c.Fatalf("promote --new-etcd gives %v and prints %q, want a refusal that names --force", err, out)
 	}
-	m.awaitSuccess("promote", "--new-etcd", "--force")
+	m.c.await("promote --new-etcd --force succeeds, and names the next step", func() error {
+		out, err := m.geodns("promote", "--new-etcd", "--force")
+		if err == nil && hasAll(out, []string{"next, rebuild", "geodns join"}) != nil {
+			m.c.Fatalf("promote --new-etcd --force prints %q, want the advice to rebuild the lost servers", out)
+		}
+		return err
+	})
 }
 
 // awaitSuccess repeats a command while the server is not ready for it.
