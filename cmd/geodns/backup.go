@@ -20,7 +20,7 @@ func newBackup() *cobra.Command {
 	var r remote
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Save the running server's database, keys, configuration and zone files",
+		Short: "Save the running server's store, keys, configuration and zone files",
 		Long: `Backup writes a new tar archive, with every update that was acknowledged before it began. The archive
 holds secrets, so only its owner can read it. If FILE is -, the archive goes to standard output.
 To restore it, stop the server, set its directories aside, and run tar -C / -xf FILE.`,

@@ -66,7 +66,7 @@ func addOutputFlag(cmd *cobra.Command, format *string) {
 
 func addNoSecretsFlag(cmd *cobra.Command, set *bool) {
 	cmd.Flags().BoolVar(set, "no-secrets", false,
-		"do not fail if this machine lacks the secret files, programs or database file named in the configuration")
+		"do not fail if this machine lacks the secret files, programs or store named in the configuration")
 }
 
 // readFiles loads the configuration and its zones for working offline.

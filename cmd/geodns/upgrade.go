@@ -35,7 +35,7 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout,
-		"time limit for the new process to read its files; opening the database has a separate limit of the same length")
+		"time limit for the new process to read its files; opening the store has a separate limit of the same length")
 	cmd.Flags().BoolVar(&force, "force", false,
 		"skip the safety checks, at the risk of data loss or an outage. For example, one check refuses the upgrade if "+
 			"geodns cannot save its data. Another check refuses the upgrade under a supervisor such as tini, because the "+

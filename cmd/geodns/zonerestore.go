@@ -12,7 +12,7 @@ func newZoneRestore() *cobra.Command {
 	var o control.RestoreRequest
 	cmd := &cobra.Command{
 		Use:   "restore NAME",
-		Short: "Restore a zone that was removed in the last 30 days, or repair a zone after database damage",
+		Short: "Restore a zone that was removed in the last 30 days, or repair a zone after damage to the store",
 		Long: `Restore recovers a zone that was removed in the last 30 days. A zone is removed when its
 file is deleted or it is dropped from "secondary" or catalog.consume. The last
 version served is written to NAME.zone in the zones directory. Comments are not

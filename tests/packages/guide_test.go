@@ -38,6 +38,12 @@ const londonCutOff = `table inet outage {
 // asksOnly matches the commands that change nothing, and so can be repeated until a change has arrived.
 var asksOnly = regexp.MustCompile(`^(dig|curl|geodns (status( --peers)?$|explain|dnssec status))`)
 
+// reportsByExitCode matches the commands that exit with 1 for an incident or a difference.
+var reportsByExitCode = regexp.MustCompile(`^geodns (status$|diff)`)
+
+// endOfCommand is where a script must be stopped after a failure, because bash -e ignores failures before &&.
+var endOfCommand = regexp.MustCompile(`([^\\])\n`)
+
 // reader follows the guide in a company.
 type reader struct {
 	*company
@@ -86,7 +92,7 @@ func (r *reader) follow(step guideStep) {
 		}
 		switch step.language {
 		case "sh":
-			r.printed = r.types(strings.NewReplacer(" && ", "\n", "https://chat.example/hooks/TOKEN", webhook).Replace(text))
+			r.printed = r.types(endOfCommand.ReplaceAllString(strings.ReplaceAll(text, "https://chat.example/hooks/TOKEN", webhook), "$1 || exit\n"))
 			r.joined = r.joined || strings.Contains(r.printed, "Automatic takeover: ready")
 			r.pullAfter(text)
 		case "console":
@@ -139,6 +145,9 @@ func (r *reader) act(act string, step *guideStep) (done bool) {
 	case "London returns":
 		r.inOfficeNetwork("nft", "delete table inet outage")
 		r.running = []int{0, 1, 2}
+		for _, m := range r.servers {
+			r.patiently(func() error { return m.match("geodns status || true", `^targets: \d+ up, 0 down, 0 unknown`) })
+		}
 	case "a new release":
 		r.office.run("cp /dist/1.0.1/*.deb ~me/geodns.deb")
 		return false
@@ -210,8 +219,8 @@ func (r *reader) exchange(e exchange) {
 	var out string
 	try := func() (err error) {
 		out, err = m.try(script)
-		if asksOnly.MatchString(e.command) && e.fits(out) {
-			return nil // the status exits with 1 during an incident
+		if reportsByExitCode.MatchString(e.command) && e.fits(out) {
+			return nil
 		}
 		if err == nil && !e.fits(out) {
 			err = fmt.Errorf("%s printed\n%s\nbut the guide shows\n%s", e.command, out, strings.Join(e.shown, "\n"))
@@ -240,7 +249,7 @@ func (r *reader) patiently(try func() error) {
 func (r *reader) awaitCalm() {
 	r.t.Helper()
 	for _, m := range r.servers {
-		r.patiently(func() error { return m.match("geodns status", "^takeover +protected") })
+		r.patiently(func() error { return m.match("geodns status --short", `\n  Nothing to do\. .*\n\nThis is .* Automatic takeover: ready\.`) })
 	}
 }
 
