@@ -43,7 +43,7 @@ dpkg-deb --fsys-tarfile geodns_*.deb | tar -xC / ./usr/bin/geodns
 useradd -m me; useradd -m git; cp geodns_*.deb ~me/geodns.deb
 runuser -u git -- sh -ec 'cd; mkdir .ssh; git init -q --bare -b main dns.git'
 runuser -u me -- sh -ec 'cd; ssh-keygen -qt ed25519 -N "" -f ~/.ssh/id_ed25519
-	echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >.ssh/known_hosts
+	printf "StrictHostKeyChecking accept-new\nLogLevel error\n" >.ssh/config
 	git config --global user.name author; git config --global user.email author@example.org'
 install -o git ~me/.ssh/id_ed25519.pub ~git/.ssh/authorized_keys
 cat >chat.py <<'END'
