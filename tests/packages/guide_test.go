@@ -249,7 +249,9 @@ func (r *reader) patiently(try func() error) {
 func (r *reader) awaitCalm() {
 	r.t.Helper()
 	for _, m := range r.servers {
-		r.patiently(func() error { return m.match("geodns status --short", `\n  Nothing to do\. .*\n\nThis is .* Automatic takeover: ready\.`) })
+		r.patiently(func() error {
+			return m.match("geodns status --short", `\n  Nothing to do\. .*\n\nThis is .* Automatic takeover: ready\.`)
+		})
 	}
 }
 
