@@ -24,7 +24,7 @@ func (s *Summary) Paragraphs() (list []explain.Paragraph) {
 	} else {
 		list = append(list, s.unsteered())
 	}
-	if s.Private && s.Client == "" {
+	if s.Private {
 		last := &list[len(list)-1]
 		last.Notes = slices.Insert(last.Notes, 0, "The zone exists only for the clients in its query-allow.")
 	}

@@ -148,8 +148,8 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 	switch {
 	case errors.Is(err, fs.ErrExist): // an earlier transfer failed after the export
 	case err != nil:
-		return fmt.Errorf("this server has changes that the primary lacks, and cannot export them: %w; free some space in %s",
-			err, m.exportDirectory())
+		return fmt.Errorf("this server has changes to %s that the primary lacks, and cannot export them: %w; free some space in %s",
+			name, err, m.exportDirectory())
 	case harmless:
 		m.logSettled(name, path)
 	default:

@@ -16,6 +16,9 @@ import (
 
 var shipped = []string{"CHANGELOG.md", "LICENSE", "NOTICE", "README.md", "SECURITY.md", "docs", "zones"}
 
+// kinds are the endings of the files in the manual and the samples.
+var kinds = []string{".csv", ".expect", ".json", ".md", ".png", ".svg", ".yaml", ".yml", ".zone"}
+
 // link matches a relative link, with its text and its file. Absolute URLs have a colon.
 var link = regexp.MustCompile(`\[([^][]*)\]\(([^):#]+)(?:#[^)]*)?\)`)
 
@@ -43,6 +46,8 @@ func copyManual(dir string) error {
 			return nil
 		case entry.IsDir():
 			return cmp.Or(os.MkdirAll(target, 0o755), os.Chmod(target, 0o755))
+		case isPrivate(name):
+			return nil
 		}
 		data, err := os.ReadFile(name)
 		if err != nil {
@@ -53,6 +58,17 @@ func copyManual(dir string) error {
 		}
 		return cmp.Or(os.WriteFile(target, data, 0o644), os.Chmod(target, 0o644))
 	})
+}
+
+// isPrivate reports whether a file is one that its owner has put beside the samples, such as a key. The mode of README.md
+// shows how readable the checkout's own files are.
+func isPrivate(name string) bool {
+	const readableByAll = 0o004
+	file, err := os.Stat(name)
+	readme, errReadme := os.Stat("README.md")
+	restricted := err == nil && errReadme == nil && file.Mode()&readableByAll < readme.Mode()&readableByAll
+	known := slices.Contains(shipped, name) || slices.Contains(kinds, path.Ext(name))
+	return restricted || !known
 }
 
 func isShipped(name string) bool {
