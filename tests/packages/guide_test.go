@@ -237,6 +237,7 @@ func (r *reader) exchange(e exchange) {
 	if reboots {
 		m.run("systemd-run --no-block reboot")
 		m.awaitBoot()
+		m.await("systemctl is-active geodns-pull.timer", "^active$")
 	}
 }
 
