@@ -21,7 +21,9 @@ func membersText(w *printer, members []control.RoleServer) {
 			config = "not reloaded"
 		}
 		commit := cmp.Or(plain.Clip(s.Commit, 8, ""), "-")
-		if s.PullFailure != "" {
+		if s.PullOverdue {
+			commit += " (pull overdue)"
+		} else if s.PullFailure != "" {
 			commit += " (pull fails)"
 		}
 		ready := w.paint(green, s.Ready)

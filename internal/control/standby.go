@@ -30,6 +30,8 @@ type Standby struct {
 	// PullFailure is the beginning of the error of geodns pull, which has failed since PullSince.
 	PullFailure string    `json:"pull-failure,omitempty"`
 	PullSince   time.Time `json:"pull-failing-since,omitzero"`
+	// PullOverdue is true if the failure is that the timer has stopped pulling. PullSince is then the time of the last pull.
+	PullOverdue bool `json:"pull-overdue,omitempty"`
 }
 
 // Drift lists how the member differs from the primary, or from its own file.

@@ -75,7 +75,7 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"base/plain", "dns/wire", "dns/steertxt"},
-	"internal/change/gitdir":    {"base/atomicfile", "base/problem"},
+	"internal/change/gitdir":    {"base/atomicfile", "base/plain", "base/problem"},
 	"internal/change/zonedir":   {"base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,

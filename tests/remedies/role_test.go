@@ -66,7 +66,7 @@ var roleCases = []remedy{
 		ns1, ns2 := l.forked(func(ns1 *server) { ns1.sh("geodns drain site1") })
 		ns1.reports().runOn(ns2, "geodns drain")
 	}},
-	{code: problem.CheckoutDiffers, play: func(l *lab) {
+	{code: problem.CheckoutDiffers, delay: 2 * time.Minute, play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		push := l.checkOut(ns1, ns2, ns3)
 		l.begin()

@@ -107,7 +107,7 @@ var (
 			"hour after the last refusal.")
 	ChildZonePublic = OfZones.present("child-zone-public",
 		"A zone is private (`query-allow`), but one of its child zones answers all clients.")
-	PullFailed = OfZones.remembered("pull-failed", "`geodns pull` is failing on this server.",
+	PullFailed = OfZones.remembered("pull-failed", "`geodns pull` is failing on this server, or its timer has not pulled for 15 minutes.",
 		pullEnd)
 	DNSSEC = OfZones.remembered("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.",
 		"The next check finds no problem, or the zone is removed.")
@@ -274,8 +274,9 @@ var (
 		"You took sites or nodes out of service with `geodns drain`, but a change of primary cancelled the drains. To take "+
 			"the sites or nodes out of service again, repeat the command on the new primary.",
 		"The drains are repeated, their time is up, or their sites or nodes are removed. Otherwise, after a day.")
-	CheckoutDiffers = OfRole.present("checkout-differs", "This server's zone files differ from the primary's.")
-	FileHeld        = OfRole.remembered("zone-file-held",
+	CheckoutDiffers = OfRole.present("checkout-differs",
+		"This server's zone files differ from the primary's. If the two have different git commits, geodns waits two minutes.")
+	FileHeld = OfRole.remembered("zone-file-held",
 		"This server became the primary, but its zone file differs from the old primary's file. This server [keeps serving "+
 			"the old primary's version](servers.md#files-and-updates) of the zone.",
 		heldEnd)
@@ -289,7 +290,7 @@ var (
 	CommitDiffers = OfRole.present("commit-differs", "For two minutes, another server has had a different git commit than this primary.")
 	MemberDrifted = OfRole.present("member-drifted",
 		"A server's configuration or zone files have differed from the primary's for at least 10 minutes.")
-	MemberPullFailed = OfRole.remembered("member-pull-failed", "`geodns pull` is failing on another server.",
+	MemberPullFailed = OfRole.remembered("member-pull-failed", "`geodns pull` is failing on another server, or its timer has not pulled for 15 minutes.",
 		pullEnd)
 )
 

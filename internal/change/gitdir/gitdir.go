@@ -1,5 +1,5 @@
-// Package gitdir owns what the server knows of a git checkout: where it is, its commit, and the
-// result that geodns pull left there.
+// Package gitdir owns what the server knows of a git checkout: where it is, its commit, the
+// result that geodns pull left there, and whether the next pull is overdue.
 //
 // It reads the files of gitrepository-layout(5), and never runs git.
 package gitdir

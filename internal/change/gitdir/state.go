@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 )
 
@@ -18,6 +19,8 @@ type State struct {
 	Failure string `json:"failure,omitempty"`
 	// Since is when the first of the consecutive failures happened.
 	Since time.Time `json:"since,omitzero"`
+	// Overdue is true if the failure is that the timer has stopped pulling. Since is then the time of the last pull.
+	Overdue bool `json:"-"`
 }
 
 // Read returns the state of the checkout that contains path, or the zero State. A failure no longer
@@ -48,6 +51,12 @@ func Record(dir, failure string, since time.Time) error {
 func (s State) Problems() []problem.Problem {
 	if s.Failure == "" {
 		return nil
+	}
+	if s.Overdue {
+		return []problem.Problem{{
+			Code: problem.PullFailed, Text: "this server has not pulled for " + plain.Span(time.Since(s.Since)),
+			Remedy: TimerRemedy, Since: s.Since,
+		}}
 	}
 	return []problem.Problem{{
 		Code: problem.PullFailed, Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,

@@ -72,10 +72,10 @@ func (t *Tracker) Refresh() {
 	cfg := t.o.Settings.Config()
 	current := t.o.Settings.Role().Role
 	change := t.compare(current)
-	git := gitdir.Read(cfg.Zones)
+	git := gitdir.Observe(cfg.Zones)
 	own := control.Standby{
 		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded,
-		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since,
+		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since, PullOverdue: git.Overdue,
 	}
 	passed := t.primary                    // the fingerprint that this server passes on
 	if current.Primary == cfg.Fleet.Self { // the primary is the reference, so it cannot differ

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
 )
 
@@ -16,6 +17,8 @@ const (
 	warnAfter = 10 * time.Minute
 	// pulledWithin is how long the servers' timers need to bring a commit: a minute's pause, and the pull itself.
 	pulledWithin = 2 * time.Minute
+	// reportedWithin is how long the report of a new commit may lag behind the transfer of its zones.
+	reportedWithin = 5 * time.Second
 )
 
 // Describe adds to each server of r whether it could take over.
@@ -64,36 +67,70 @@ func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why 
 // Problems lists the members that have differed for long, and the others whose pull job fails. The primary lists
 // those with another commit sooner, because it may be the one that is behind. r has passed Describe.
 func Problems(r *control.Role) (list []problem.Problem) {
-	primary := control.RoleServer{Name: r.Primary}
-	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Primary }); i >= 0 {
-		primary = r.Servers[i]
-	}
-	pulls := func(s *control.RoleServer) bool { return s.Commit != "" && s.PullFailure == "" }
+	primary := serverNamed(r, r.Primary)
 	for i := range r.Servers {
 		s := &r.Servers[i]
 		drift := time.Duration(s.DriftSeconds) * time.Second
-		// A failing pull job explains another commit, and is reported by itself.
-		otherCommit := pulls(s) && pulls(&primary) && s.Commit != primary.Commit
 		if drift >= warnAfter {
 			list = append(list, problem.Problem{
-				Code: problem.MemberDrifted, Remedy: remedy(s, &primary),
+				Code: problem.MemberDrifted, Remedy: remedy(s, primary),
 				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
 			})
-		} else if r.Self == r.Primary && otherCommit && drift >= pulledWithin {
+		} else if r.Self == r.Primary && otherCommit(s, primary) && drift >= pulledWithin {
 			list = append(list, problem.Problem{
 				Code: problem.CommitDiffers, Remedy: "run geodns pull here and on " + s.Name,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
 			})
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
-			repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
-			list = append(list, problem.Problem{
-				Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
-				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
-			})
+			list = append(list, pullProblem(s))
 		}
 	}
 	return list
+}
+
+// pullProblem describes another member whose pull job fails or has stopped.
+func pullProblem(s *control.RoleServer) problem.Problem {
+	age := time.Since(s.PullSince)
+	if s.PullOverdue {
+		return problem.Problem{
+			Code: problem.MemberPullFailed, Remedy: gitdir.TimerRemedy + " on " + s.Name, Since: s.PullSince,
+			Text: s.Name + " has not pulled for " + plain.Span(age),
+		}
+	}
+	repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
+	return problem.Problem{
+		Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
+		Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(age), s.PullFailure),
+	}
+}
+
+// AwaitsPull reports whether this server's files may differ from the primary's only because a push has not
+// reached both yet. r has passed Describe.
+func AwaitsPull(r *control.Role) bool {
+	own := serverNamed(r, r.Self)
+	primary := serverNamed(r, r.Primary)
+	drift := time.Duration(own.DriftSeconds) * time.Second
+	if otherCommit(own, primary) {
+		return drift < pulledWithin
+	}
+	return pulls(own) && pulls(primary) && drift < reportedWithin
+}
+
+// otherCommit reports whether two servers have different commits although their pulls work. A failing pull job
+// explains another commit, and is reported by itself.
+func otherCommit(a, b *control.RoleServer) bool {
+	return pulls(a) && pulls(b) && a.Commit != b.Commit
+}
+
+func pulls(s *control.RoleServer) bool { return s.Commit != "" && s.PullFailure == "" }
+
+// serverNamed returns a server of r, or one of which only the name is known.
+func serverNamed(r *control.Role, name string) *control.RoleServer {
+	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == name }); i >= 0 {
+		return &r.Servers[i]
+	}
+	return &control.RoleServer{Name: name}
 }
 
 // remedy does not assume that the primary is right: it may be the one that missed a change.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
 	"geodns/internal/operate/notification"
 	"geodns/internal/operate/overview"
@@ -13,6 +14,10 @@ func (ad *Admin) newSender() *notification.Sender {
 	u := notification.Uses{Log: ad.Log, Name: ad.Settings.Start.ServerName(), Config: ad.Settings.Config, Fleet: ad.Fleet}
 	if ad.Store.DB != nil {
 		u.File = ad.Settings.Start.Store + ".notified"
+	}
+	u.InCheckout = func() bool {
+		_, repository := gitdir.Locate(ad.ConfigFile)
+		return repository != ""
 	}
 	u.Incidents = func(thorough bool) []control.Incident {
 		in := ad.overviewInput(new(ad.status(false)))

@@ -74,7 +74,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.API.Problems(),
 		ad.Notifications.Problems(),
 		ad.Settings.Config().ExposedSecrets(),
-		gitdir.Read(ad.Settings.Config().Zones).Problems(),
+		gitdir.Observe(ad.Settings.Config().Zones).Problems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),
 		ad.trialProblems(),
 	)

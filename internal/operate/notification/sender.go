@@ -51,6 +51,8 @@ type Uses struct {
 	Config func() *config.Config
 	Fleet  *fleet.Fleet // nil without a fleet
 	File   string       // keeps the records across restarts and upgrades; "" without a store
+	// InCheckout reports whether the configuration is in a git checkout.
+	InCheckout func() bool
 	// Incidents asks the secondaries what they answer only if thorough is set.
 	Incidents func(thorough bool) []control.Incident
 }
@@ -280,7 +282,11 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
 	receivers := s.Config().Notifications.Receivers
 	if len(receivers) == 0 {
-		return nil, errors.New("no receiver is configured; add one to notifications.receivers in geodns.yaml, and run geodns reload")
+		remedy := "in geodns.yaml, and run geodns reload"
+		if s.InCheckout() { // a local edit would stop geodns pull
+			remedy = "in geodns.yaml in your clone, push, and run geodns pull here"
+		}
+		return nil, errors.New("no receiver is configured; add one to notifications.receivers " + remedy)
 	}
 	x := control.Incident{ID: "test", Kind: "test", Level: control.LevelOK, Headline: "Notifications from this server arrive here."}
 	list := make([]control.Delivery, len(receivers))

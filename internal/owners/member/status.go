@@ -207,6 +207,9 @@ func (m *Member) checkoutProblems(r *control.Role) (list []problem.Problem) {
 		add("", d.err.Error())
 		return list
 	}
+	if standby.AwaitsPull(r) { // after every push, the timers fire at different times
+		return nil
+	}
 	for _, f := range d.files {
 		if text := f.difference(m.Publisher.Serving(f.apex) != nil); text != "" {
 			add(wire.NameString(f.apex), text)
