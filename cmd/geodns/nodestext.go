@@ -72,8 +72,13 @@ func drainLine(d *control.Drain, now time.Time, zone *time.Location) string {
 		return text + " is not used by " + d.Owner +
 			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"
 	case d.Unmatched:
+		var flags []string
+		if d.Zone != "" && !d.Primary { // a transferred drain has a zone even if its command had none
+			flags = []string{"--zone", d.Zone}
+		}
 		return text + " is not in any zone that is served, so its drain" + spanText(d, now, zone) +
-			" has no effect here: if it was renamed, drain it by its new name"
+			" has no effect here: if it was renamed, drain it by its new name; to cancel this drain, run " +
+			control.CLI{Program: "geodns"}.CommandOn("undrain", d.Name, flags...)
 	case d.Active && d.Primary:
 		text += " is drained by the primary"
 	case d.Active && d.Token != "":

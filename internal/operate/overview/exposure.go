@@ -30,6 +30,8 @@ type exposure struct {
 	// steered lists the steered names that point to the nodes, and unchecked those among them that do
 	// so without a passing health check. plain lists the unsteered names.
 	steered, unchecked, plain []string
+	// withOtherMX lists the unsteered MX sets that also have a host elsewhere. They do not count as plain.
+	withOtherMX []string
 	// expires is when the last answer that no longer goes out expires, or zero if none is known.
 	// spareExpires also covers answers that a name server with other probe results could have given.
 	expires, spareExpires time.Time
@@ -65,21 +67,28 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	for _, n := range names {
 		zones[n.zone] = true
 	}
-	s.readOffers()
-	for _, o := range s.offers {
+	leadsThere := func(o cached.Key) bool {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.
 			labelled := o.Site == x.Label && (len(s.byLabel[x.Label]) == 1 || zones[o.Zone])
 			return labelled || s.inside(x, o.Addr)
 		}
 		toNode := addrs[o.Addr] || (o.Plain && listed[o.Addr])
-		if !toNode && !hosts[o.Host] && !slices.ContainsFunc(sites, here) {
+		return toNode || hosts[o.Host] || slices.ContainsFunc(sites, here)
+	}
+	s.readOffers()
+	for _, o := range s.offers {
+		if !leadsThere(o.Key) {
 			continue
 		}
-		e.add(s, &o)
+		if s.hasOtherMX(&o, leadsThere) {
+			e.withOtherMX = append(e.withOtherMX, plainName(&o))
+		} else {
+			e.add(s, &o)
+		}
 		zones[o.Zone] = true
 	}
-	for _, list := range []*[]string{&e.steered, &e.unchecked, &e.plain} {
+	for _, list := range []*[]string{&e.steered, &e.unchecked, &e.plain, &e.withOtherMX} {
 		slices.Sort(*list)
 	}
 	for _, p := range s.Peers.Peers {
@@ -134,7 +143,7 @@ func (e *exposure) add(s *survey, o *cached.Offer) {
 			e.doubts.add(secondaryCaughtUp, "A secondary got changes late, so it may have sent users there.")
 		}
 	case o.Plain:
-		e.plain = append(e.plain, cmp.Or(name, otherNames))
+		e.plain = append(e.plain, cmp.Or(plainName(o), otherNames))
 	case o.Checked:
 		e.steered = append(e.steered, name)
 	default:
@@ -405,6 +414,7 @@ func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	if len(m.plain) > 0 {
 		m.Long = sentences(m.Long, m.plainText())
 	}
+	m.Long = sentences(m.Long, m.otherMXText())
 	if len(queued) > 0 {
 		m.Long = sentences(m.Long, "The backup MX keeps the mail for "+join(queued)+" while it cannot reach the main one.")
 	}

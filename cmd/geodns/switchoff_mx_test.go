@@ -1,0 +1,57 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"geodns/tests/harness"
+)
+
+const mailZoneHead = "$TTL 0\n@ SOA ns1.d.example. hostmaster 1 3600 600 604800 60\n@ NS ns1.d.example.\n"
+
+const mailZone = mailZoneHead + `ns1 A 127.0.0.1
+lon._site TXT "v=site1; net=10.1.0.0/24"
+@ MX 10 mx1
+@ MX 10 mx2
+mx1 A 10.1.0.25
+mx2 A 10.2.0.25
+_steer TXT "v=steer1; type=MX"
+`
+
+const mailNode = "mx1._node TXT \"v=node1; addr=10.1.0.25\"\n"
+
+// Regression: drain --wait timed out because of a second domain's ordinary MX records.
+func TestDrainWaitWithUnsteeredMX(t *testing.T) {
+	const shop = mailZoneHead + "@ MX 10 mx1.d.example.\n@ MX 10 mx2.d.example.\n"
+	for _, name := range []string{"mx1", "lon"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startSiteWith(t, storeAndSocket+unwatched,
+				[2]string{"zones/d.example.zone", mailZone + mailNode}, [2]string{"zones/shop.example.zone", shop})
+			code, stdout, stderr := s.geodns("drain", name, "--wait", "20s")
+			if code != 0 {
+				t.Errorf("got exit code %d and %q, want 0", code, stdout+stderr)
+			}
+		})
+	}
+}
+
+// Regression: the status did not say how to get rid of the drain of a node that was deleted.
+func TestDrainOfDeletedNode(t *testing.T) {
+	s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", mailZone + mailNode})
+	s.must("drain", "mx1")
+	s.write("zones/d.example.zone", mailZone)
+	s.must("reload", "--force")
+	var got string
+	harness.Await(t, "the drain to lose its node", func() bool {
+		got = strings.Join(strings.Fields(s.must("status", "--short")), " ")
+		return strings.Contains(got, "The drain of mx1 has no effect.")
+	}, func() string { return got })
+	if !strings.Contains(got, "undrain mx1") {
+		t.Errorf("got %q, want the command that cancels the drain", got)
+	}
+	s.must("undrain", "mx1")
+	if got := s.must("status", "--short"); strings.Contains(got, "no effect") {
+		t.Errorf("after undrain, got %q, want no warning", got)
+	}
+}
