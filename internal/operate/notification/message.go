@@ -2,6 +2,7 @@ package notification
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -108,9 +109,21 @@ func (m *message) subject() string {
 	case eventImproved:
 		text = m.endedParts(maxPartsInSubject) + " Still open: " + text
 	case eventEnded:
+		text = `This alert is over: "` + firstSentence(text) + `"`
 		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
 	}
 	return fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, text)
+}
+
+// sentenceEnd does not match short or capitalised abbreviations, as in "St. Louis".
+var sentenceEnd = regexp.MustCompile(` [a-z]\S{2,}\. `)
+
+// firstSentence shortens a headline. Its further sentences are about the effects at the time, which are out of date.
+func firstSentence(headline string) string {
+	if at := sentenceEnd.FindStringIndex(headline); at != nil {
+		return strings.TrimSpace(headline[:at[1]])
+	}
+	return headline
 }
 
 // splitParts returns the names that are empty apart from the other parts. It omits an empty name that is also among

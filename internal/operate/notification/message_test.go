@@ -29,7 +29,10 @@ func TestWordsForParts(t *testing.T) {
 			message{Event: eventImproved, New: []string{"web1"}, Ended: []string{empty}},
 			"IMPROVED (geodns on ns1): No longer empty: www. Still open: H.\nFailed: web1.",
 		},
-		{message{Event: eventEnded, Ended: []string{empty, "www A"}}, "ENDED (geodns on ns1): H.\nRecovered, drained or removed: www A."},
+		{
+			message{Event: eventEnded, Ended: []string{empty, "www A"}},
+			"ENDED (geodns on ns1): This alert is over: \"H.\"\nRecovered, drained or removed: www A.",
+		},
 	} {
 		c.m.Incident = x
 		if got := textOf(c.m); got != c.want {
@@ -86,6 +89,22 @@ func TestDeadAddressImprovesEmptyName(t *testing.T) {
 		r := record{Open: true, Worsened: true}
 		if got := eventOf(r, tr.describe("name-down", &r, append(deadNames(names...), node)), false); got != want {
 			t.Errorf("when %q are dead in place of an empty www, the event is %q, want %q", names, got, want)
+		}
+	}
+}
+
+// Regression: the end of an incident repeated the alarm in the present tense.
+func TestEndIsInThePast(t *testing.T) {
+	for headline, want := range map[string]string{
+		"London is down. Some users may get errors until 12:48:23 UTC.": "London is down.",
+		"Rack 2 St. Louis is down. Users are served from New York.":     "Rack 2 St. Louis is down.",
+		"web1 is down for www.example. Other nodes serve the users.":    "web1 is down for www.example.",
+		"The pull fails.": "The pull fails.",
+	} {
+		m := ended("ns1", "site-down", record{Headline: headline}, nil)
+		want = `ENDED (geodns on ns1): This alert is over: "` + want + `"`
+		if got := textOf(m); got != want || m.Incident.Headline != headline {
+			t.Errorf("got %q with the headline %q, want %q with %q", got, m.Incident.Headline, want, headline)
 		}
 	}
 }

@@ -326,7 +326,8 @@ func TestDrainHidesNothingCritical(t *testing.T) {
 
 func TestTextStaysText(t *testing.T) {
 	m := message{Event: "ended", Server: "ns1", Incident: control.Incident{Headline: "` @channel\n<!here> *a*", Detail: "[b](c)"}}
-	if got, want := forChat(m.lines()), "`ENDED (geodns on ns1): ' @\u200bchannel?\u2039!here> *a*`\n`[b](c)`"; got != want {
+	const want = "`ENDED (geodns on ns1): This alert is over: \"' @\u200bchannel?\u2039!here> *a*\"`\n`[b](c)`"
+	if got := forChat(m.lines()); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
