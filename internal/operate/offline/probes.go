@@ -51,7 +51,8 @@ func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes 
 		c.warn(0, 0, fmt.Sprintf("addresses in probe-allow are not probed with send=%s, and count as live; add %[1]q to probe-send", line))
 	}
 	if examples != nil {
-		notes = append(notes, "loopback and documentation addresses are not probed and count as live: "+listOf(examples))
+		notes = append(notes, "loopback and documentation addresses are not probed and count as live: "+listOf(examples)+
+			"; to probe them, add them to probe-allow")
 	}
 	return notes
 }

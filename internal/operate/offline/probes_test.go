@@ -26,7 +26,7 @@ func TestCheckReportsWhatIsNotProbed(t *testing.T) {
 		{"a real server and a private node", "", plain + vip + "www A 10.0.0.1\n", "set probe-allow: [10.0.0.1, 45.10.1.11]"},
 		{"a listed real server", "probe-allow: [45.10.1.0/24]\n", plain + vip, ""},
 		{"a special-purpose address", "", plain + "www A 198.18.0.1\n", "count as live: 198.18.0.1; correct"},
-		{"an example", "", plain + "www A 192.0.2.1\n", "documentation addresses are not probed and count as live: 192.0.2.1"},
+		{"an example", "", plain + "www A 192.0.2.1\n", "count as live: 192.0.2.1; to probe them, add them to probe-allow"},
 		{
 			"a line that may not be sent", "probe-allow: [10.0.0.1]\n",
 			"www A 10.0.0.1\nweb._check TXT \"v=check1; type=tcp; port=6379; send=PING; expect=+PONG; fall=3\"\n", `add "PING" to probe-send`,
