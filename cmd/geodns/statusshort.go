@@ -50,6 +50,10 @@ func shortStatus(w *printer, s *control.Status, now time.Time) {
 	for _, line := range slices.Concat(lines, []styled{""}, wrap(w, "", "", serverSummary(s), 1)) {
 		w.printf("%s\n", line)
 	}
+	if r := s.Role; r != nil && r.Term != 0 && r.Takeover != nil && !r.Takeover.Protected {
+		w.printf("To see why takeover is not ready, and for all details, run geodns status --long.\n")
+		return
+	}
 	w.printf("For all details, run geodns status --long.\n")
 }
 

@@ -71,3 +71,17 @@ func TestShortStatus(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the status had both "Nothing to do" and "at risk", and no hint at the reason.
+func TestShortStatusPointsToTakeoverReason(t *testing.T) {
+	for _, protected := range []bool{false, true} {
+		var out strings.Builder
+		shortStatus(&printer{w: &out}, &control.Status{
+			Incidents: []control.Incident{{Headline: "All sites are up."}},
+			Role:      &control.Role{Term: 1, Takeover: &control.Takeover{Etcd: true, Protected: protected}},
+		}, time.Now())
+		if strings.Contains(out.String(), "To see why takeover is not ready") == protected {
+			t.Errorf("with protected=%t, got %q, want a hint only without protection", protected, out.String())
+		}
+	}
+}
