@@ -17,6 +17,29 @@ import (
 // troubleAfter is how long a fault must last to need a person. An election, a restart or a new voter takes less.
 const troubleAfter = 30 * time.Second
 
+// rejoinWithin is how long etcd may need to reconnect after a partition. Its connections must time out first.
+const rejoinWithin = time.Minute
+
+// attendance holds the members that have been heard since the start, and when each was last missing after that.
+type attendance map[string]time.Time
+
+// note records which members are heard now.
+func (a attendance) note(reports map[string]report) {
+	for name := range a {
+		if _, heard := reports[name]; !heard {
+			a[name] = time.Now()
+		}
+	}
+	for name := range reports {
+		if _, known := a[name]; !known {
+			a[name] = time.Time{}
+		}
+	}
+}
+
+// wasMissing reports whether a member was missing so recently that etcd may not have reconnected.
+func (a attendance) wasMissing(name string) bool { return time.Since(a[name]) < rejoinWithin }
+
 // standing is the result of one step, for the status.
 type standing struct {
 	// awaited lists the members without which no cluster can be founded.
@@ -47,6 +70,7 @@ func (v *Voter) Problems() (list []problem.Problem) {
 // assess describes what is wrong now. reports includes this server's.
 func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 	f, s := v.o.Fleet(), &standing{}
+	v.attendance.note(reports)
 	note := func(key, text, remedy string) {
 		x := fault{key, time.Now(), problem.Problem{Code: problem.EtcdUnusable, Text: text, Remedy: remedy}}
 		before := v.standing.Load().faults
@@ -79,7 +103,8 @@ func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 	}
 	for _, w := range f.Voters() {
 		r, heard := reports[w.Name]
-		if heard && !v.works(w.Fleet) && w.Name != f.Self && r.List == digest(f) {
+		hadTime := heard && !v.attendance.wasMissing(w.Name)
+		if hadTime && !v.works(w.Fleet) && w.Name != f.Self && r.List == digest(f) {
 			note("voter "+w.Name, w.Name+" is running, but its etcd, which decides on a takeover, cannot be used",
 				fmt.Sprintf("see geodns status on %s, and open %s between the servers", w.Name, portsAfter(w.Fleet.Port())))
 		}
@@ -109,6 +134,8 @@ func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string
 	if silent := v.unheard(reports); len(silent) > 0 {
 		repair = "start or reconnect " + plain.Join(silent, "and") + "; only if they are permanently lost"
 		command += " --force"
+	} else if slices.ContainsFunc(v.o.Fleet().Voters(), func(m config.Member) bool { return v.attendance.wasMissing(m.Name) }) {
+		return "wait a minute, because the servers have only just heard each other again"
 	}
 	return fmt.Sprintf("%s, run %s on %s", repair, command, where)
 }

@@ -98,11 +98,13 @@ type Voter struct {
 	discards    uint64
 	discardedAt time.Time
 	addedAt     time.Time // of the last learner
+	attendance  attendance
 }
 
 // New reads the saved token, and connects the client to that cluster.
 func New(o Options) *Voter {
 	v := &Voter{o: o, wake: due.NewSignal(), stop: func() {}, disk: disk{dir: o.Dir}, process: supervisor{log: o.Log}}
+	v.attendance = attendance{}
 	v.token = v.disk.loadToken()
 	v.own.Store(&report{})
 	v.standing.Store(&standing{})
