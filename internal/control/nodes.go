@@ -196,6 +196,8 @@ type Target struct {
 	Refused string `json:"refused"` // reason for not probing, if any
 	// Local is set if the last probe failed on this machine, and no other server checks the target in its place.
 	Local bool `json:"local,omitempty"`
+	// FromPeers is set if this server cannot probe the target, and takes the verdict of the others.
+	FromPeers bool `json:"-"`
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
 	// none.
 	OK      bool      `json:"ok"`

@@ -76,6 +76,8 @@ type Incident struct {
 	Cause string `json:"cause,omitempty"`
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
 	Continues string `json:"-"`
+	// Recovering is set if its nodes pass their probes again, and only wait for more. No notification starts then.
+	Recovering bool `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.
 	Explains []problem.Code `json:"explains,omitempty"`
 	// Next is what to do first about it and its consequences. It is nil if there is a Cause.

@@ -44,3 +44,17 @@ func TestOneView(t *testing.T) {
 	secondary.awaitOutput("status", `2 of 3 servers heard, 2 sites`, `\nns2 +s2 .* silent\n`, `switch it off\? +Unknown. The name server ns2 is silent`,
 		`As seen from here: s0 is down. Other name servers disagree`)
 }
+
+// A server that never saw a node fail learns that the others only wait for more good probes.
+func TestRecoveryIsNoFault(t *testing.T) {
+	w := newWorld(t, 3)
+	home, other, _ := w.add(0), w.add(1), w.add(2)
+	home.serve(strings.Replace(w.zone(), "rise=1", "rise=100", 1))
+	w.start()
+	w.firewall(w.blind(1, 0), w.blind(2, 0))
+	home.awaitOutput("status", `Repair the site`, `disagree about `+w.node(0))
+
+	w.firewall()
+	home.awaitOutput("status", `s0 is down. The probes pass again`, `nothing to repair`)
+	other.awaitOutput("status", `s0 is down. The probes pass again`, `nothing to repair`)
+}

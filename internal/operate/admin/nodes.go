@@ -112,6 +112,7 @@ func TargetOf(t *monitor.Target) control.Target {
 		out.Verdict = health.Joining.String()
 	}
 	if t.FromPeers {
+		out.FromPeers = true
 		out.Verdict = t.Voted.String()
 		out.Local = false
 		out.Reason = "as the other name servers report; " + out.Reason

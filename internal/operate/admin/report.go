@@ -112,13 +112,22 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 		if slices.ContainsFunc(slices.Concat(ad.Conditions.Drains()), func(d health.Drain) bool { return d.Active(start) }) {
 			reports = overview.DrainReports(in())
 		}
-		if now := time.Now(); ad.Monitor.Counts().Down > 0 && !now.Before(nextOutages) {
+		if now := time.Now(); !now.Before(nextOutages) && ad.holdsAnyDown() {
 			maps.Copy(reports, overview.OutageReports(in()))
 			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
 		}
 		ad.shareDrains(reports)
 		pause = min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))
 	}
+}
+
+// holdsAnyDown reports whether a target is down, or may be so by this server's own probes while the fleet finds it up.
+func (ad *Admin) holdsAnyDown() bool {
+	if ad.Monitor.Counts().Down > 0 {
+		return true
+	}
+	_, disputes := ad.Monitor.Disputes(0)
+	return disputes > 0
 }
 
 func (ad *Admin) shareDrains(reports map[string]overview.DrainReport) {

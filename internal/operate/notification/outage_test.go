@@ -52,3 +52,35 @@ func TestEndOfRiskyChangeIsNoAllClear(t *testing.T) {
 		}
 	}
 }
+
+// Regression: after the end of an outage, a node that only waited for its damping got a message of its own.
+func TestRecoveryStartsNoMessage(t *testing.T) {
+	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+	failing := control.Incident{ID: "nodes-down", Kind: "nodes-down", Level: control.LevelNotice}
+	recovering := failing
+	recovering.Recovering = true
+	critical := control.Incident{ID: "primary", Level: control.LevelCritical, Cause: failing.ID}
+	for i, step := range []struct {
+		incidents []control.Incident
+		seconds   int
+		want      string
+	}{
+		{[]control.Incident{recovering}, 500, ""},
+		{[]control.Incident{failing}, 5, "open=true;"}, // a node in a crash loop never fails for long
+		{[]control.Incident{recovering}, 500, ""},
+		{nil, 500, "open=false;"},
+		{[]control.Incident{recovering, critical}, 500, "open=true;"},
+	} {
+		got := ""
+		for range step.seconds {
+			now = now.Add(time.Second)
+			if id, r, ok := tr.next(view{now: now, wait: 30 * time.Second, incidents: step.incidents}); ok {
+				got += fmt.Sprintf("open=%v;", r.Open)
+				tr.done(now, id, r, true)
+			}
+		}
+		if got != step.want {
+			t.Errorf("step %d: sent %q, want %q", i, got, step.want)
+		}
+	}
+}

@@ -330,7 +330,9 @@ func (e *entry) updateWill(self string, v view) {
 		e.worse = time.Time{}
 		e.resetTries()
 	}
-	starts := !e.Last.Open && !e.root.IsZero()
+	// root keeps running meanwhile, so that a node that fails again is reported at once.
+	onlyRecovers := e.incident.Recovering && e.extent.Critical == 0
+	starts := !e.Last.Open && !e.root.IsZero() && !onlyRecovers
 	// The others defer to a willing server, so it offers no sooner than wait ahead.
 	changes := e.Last.Open && !e.changeAt.IsZero() && e.changeAt.Sub(now) <= v.wait
 	e.Willing = e.Tries < maxTries && (starts || worse || changes)

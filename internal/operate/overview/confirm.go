@@ -45,7 +45,8 @@ func localSurvey(in *Input) *survey {
 	return newSurvey(&local)
 }
 
-// OutageReports returns this server's reports on the sites and nodes that are down, by key. It sends no queries.
+// OutageReports returns this server's reports on the sites and nodes that are down or recovering, by key.
+// It sends no queries.
 func OutageReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
 	report := func(down, all []*node, sites ...*site) {
@@ -61,6 +62,16 @@ func OutageReports(in *Input) map[string]DrainReport {
 	}
 	if nodes := s.failedAtLiveSites(); len(nodes) > 0 {
 		report(nodes, nodes)
+	}
+	for _, d := range first(s.inForce(), maxIncidents) {
+		nodes, _ := s.drained(&d)
+		failed := where(nodes, (*node).failing)
+		if _, reported := reports[outageKey(failed)]; len(failed) > 0 && !reported {
+			report(failed, failed)
+		}
+	}
+	for _, address := range first(slices.Sorted(maps.Keys(s.awaitedHere())), maxReturning) {
+		reports[returnKey(address)] = DrainReport{} // its presence says it all
 	}
 	return reports
 }

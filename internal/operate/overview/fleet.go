@@ -153,15 +153,23 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 // disputes reports the nodes that some name servers find up and others down.
 func disputes(s *survey) []control.Incident {
 	f := s.Status.Fleet
-	if f == nil || len(f.Disputes) == 0 {
+	if f == nil {
 		return nil
 	}
-	nodes := lists.Map(f.Disputes, func(v control.Vote) string { return s.nodeName(v.Address) })
+	// Servers need different numbers of good probes if they have seen different failures.
+	votes := where(f.Disputes, func(v control.Vote) bool { return !s.onlyAwaited(v) })
+	if f.DisputesAll > len(f.Disputes) {
+		votes = f.Disputes // nothing is known about the rest
+	}
+	if len(votes) == 0 {
+		return nil
+	}
+	nodes := lists.Map(votes, func(v control.Vote) string { return s.nodeName(v.Address) })
 	which := join(nodes)
 	if f.DisputesAll > len(f.Disputes) {
 		which = fmt.Sprintf("%d targets", f.DisputesAll)
 	}
-	oldest := f.Disputes[0]
+	oldest := votes[0]
 	x := control.Incident{
 		Kind: kindDispute, Subjects: nodes, Since: oldest.Since,
 		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
@@ -176,10 +184,10 @@ func disputes(s *survey) []control.Incident {
 		b.Todo = s.adviseOnNAT(oldest)
 		x.Runbook = natRecipe
 	}
-	if !slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
+	if !slices.ContainsFunc(votes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
 		b.Users = users("Not by the dispute itself.", "All name servers treat a node as down if most sites cannot reach it.")
 	}
-	if slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided }) {
+	if slices.ContainsFunc(votes, func(v control.Vote) bool { return !v.Decided }) {
 		b.Done = done("Without a majority, each server follows its own probes.",
 			"Their answers can differ, but a manual failover stays. Name servers at three sites avoid a tie.")
 	}
@@ -194,6 +202,9 @@ func disputes(s *survey) []control.Incident {
 // of the nodes up and no majority decides, or if this server may be the one that is cut off. claim is the
 // headline's first sentence.
 func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*node) control.Incident {
+	if x.Kind != kindNameDown && s.returning(failed) {
+		return asRecovery(x, b, claim, failed)
+	}
 	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
 	inDoubt := func(why string, fix control.Advice) control.Incident {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
@@ -205,7 +216,7 @@ func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*
 		x.Advice = b.list()
 		return x
 	}
-	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
+	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" && !s.onlyAwaited(v) }) {
 		if !slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
 			continue
 		}

@@ -169,7 +169,7 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if text := needsIPv4Text(nodes); text != "" {
 		affected = users("Yes, some.", text)
 	}
-	if failed := where(nodes, func(n *node) bool { return n.failure != nil }); len(failed) > 0 {
+	if failed := where(nodes, (*node).failing); len(failed) > 0 {
 		x.Headline += " " + clause(failed, "is", "are") + " also down."
 		m := s.impact(failed)
 		if cached := m.expires.After(s.Now); cached || m.ongoing || m.elsewhere != "" {
@@ -180,6 +180,9 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	}
 	if len(nodes) > 0 && nodes[0].site.dark() {
 		x.Continues = kindSiteDown + ":" + nodes[0].site.ID
+		if nodes[0].site.failedBefore(d.From) {
+			x.Runbook = kinds()[kindSiteDown].runbook
+		}
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", noneLive(dead, "no other live node"))

@@ -135,12 +135,22 @@ func (n *node) hostHas(d *control.Drain) bool {
 
 func (n *node) down() bool { return n.Health == control.HealthDown }
 
+// failing is like down, but also true for a drained node.
+func (n *node) failing() bool { return n.failure != nil }
+
 func (x *site) down() bool { return x.Health == control.HealthDown && x.ID != "" }
 
 // dark reports whether all of a site's probed nodes fail, drained or not.
 func (x *site) dark() bool {
 	probed := where(x.nodes, func(n *node) bool { return n.probed })
 	return len(probed) > 0 && !slices.ContainsFunc(probed, func(n *node) bool { return n.failure == nil })
+}
+
+// failedBefore reports whether all failures at a site are known to have begun before a time.
+func (x *site) failedBefore(t time.Time) bool {
+	return !slices.ContainsFunc(where(x.nodes, (*node).failing), func(n *node) bool {
+		return n.failure.Since.IsZero() || !n.failure.Since.Before(t)
+	})
 }
 
 func (x *site) rank() int {

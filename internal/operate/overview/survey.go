@@ -50,6 +50,8 @@ type survey struct {
 	askUntil   time.Time
 	// otherFamily caches otherFamilyText, because a secondary has a copy of a drain for each zone.
 	otherFamily map[drainScope]string
+	// awaited caches awaitedHere.
+	awaited map[string]bool
 	// expiries lists when old answers expire, where the incidents could tell.
 	expiries []control.Event
 	// assumedOff lists the name servers that without has left out.
@@ -120,6 +122,8 @@ type node struct {
 	probed, unknown bool
 	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
+	// failures holds all of its probe targets that are down.
+	failures []*control.Target
 	// serving lists the names for which the node is neither down nor drained.
 	serving []*name
 }
@@ -420,6 +424,7 @@ func (n *node) fail(of *name, t *control.Target, check *steer.Check, drained boo
 			n.failedCheck = check
 		}
 	}
+	n.failures = append(n.failures, t)
 	n.failsOtherwise = n.failsOtherwise || !t.Expired
 	if !drained {
 		of.failed = append(of.failed, n)

@@ -1,0 +1,93 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
+)
+
+// This file finds the nodes that no name server fails to reach any more. A vote does not say why it is "down", so
+// a server that only waits for more good probes says so with a report.
+
+// maxReturning limits the addresses that one server reports as recovering.
+const maxReturning = 50
+
+// returnKey identifies the report that a server only waits for more good probes of an address or host.
+func returnKey(address string) string { return reportKey("recovering "+address, nil) }
+
+// awaitedHere returns the addresses and hosts that this server's own probes hold down, although they pass.
+func (s *survey) awaitedHere() map[string]bool {
+	if s.awaited != nil {
+		return s.awaited
+	}
+	s.awaited = map[string]bool{}
+	heldDown := where(slices.Collect(maps.Values(s.targets)), func(t *control.Target) bool {
+		return cmp.Or(t.Own, t.Verdict) == "down" && !t.FromPeers
+	})
+	for _, t := range heldDown {
+		s.awaited[t.Address] = true
+	}
+	for _, t := range where(heldDown, func(t *control.Target) bool { return !passes(t) }) {
+		delete(s.awaited, t.Address)
+	}
+	return s.awaited
+}
+
+// passes reports whether a target passed its last probe, and is likely to pass the next ones.
+func passes(t *control.Target) bool { return t.OK && t.Flaky == nil }
+
+// onlyAwaited reports whether all servers that vote "down" only wait for more good probes.
+func (s *survey) onlyAwaited(v control.Vote) bool {
+	var against []string
+	for _, at := range v.Sites {
+		against = append(against, at.Down...)
+	}
+	reports := s.Reports[returnKey(v.Address)]
+	return len(against) > 0 && !slices.ContainsFunc(against, func(server string) bool {
+		if server == s.Server {
+			return !s.awaitedHere()[v.Address]
+		}
+		_, waits := reports[server]
+		return !waits
+	})
+}
+
+// returns reports whether a target that is down will come up by itself, as far as this server can tell.
+func (s *survey) returns(t *control.Target) bool {
+	all := cmp.Or(s.Status.Fleet, &control.Fleet{}).Disputes
+	votes := where(all, func(v control.Vote) bool { return v.Address == t.Address })
+	switch {
+	case !t.FromPeers && !passes(t):
+		return false
+	case len(votes) > 0:
+		return len(where(votes, s.onlyAwaited)) == len(votes)
+	case t.FromPeers:
+		return len(s.Reports[returnKey(t.Address)]) > 0
+	}
+	return t.Own == "" // otherwise the dispute is not listed
+}
+
+// returning reports whether nodes that are down will all come up by themselves, and no user lacks them until then.
+func (s *survey) returning(nodes []*node) bool {
+	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || needsIPv4Text(nodes) != ""
+	return !missed && !slices.ContainsFunc(nodes, func(n *node) bool { return !allAre(n.failures, s.returns) })
+}
+
+// asRecovery rewrites an incident about nodes that are returning. claim is the headline's first sentence.
+func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) control.Incident {
+	x.Recovering = true
+	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
+	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is under way.")
+	b.Users = users("Probably not.", "Those who are still sent there reach nodes that pass their probes.")
+	b.Todo = todo("Wait.", "The other name servers only wait for more good probes.")
+	if own := where(nodes, (*node).recovering); len(own) > 0 {
+		b.Todo = waitFor(lists.Map(own, func(n *node) *control.Target { return n.failure }))
+	}
+	b.Todo.Long = sentences("There is nothing to repair.", b.Todo.Long)
+	x.Advice = b.list()
+	return x
+}

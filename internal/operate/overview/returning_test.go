@@ -1,0 +1,96 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/control"
+)
+
+// outageReportsOf returns what another server would report in a scene.
+func outageReportsOf(t *testing.T, sc scene) (reports map[string]DrainReport) {
+	synctest.Test(t, func(t *testing.T) { reports = OutageReports(sc.input(t)) })
+	return reports
+}
+
+// Regression: a node that only waited for its damping to end got the advice to repair it, or to test the network.
+func TestReturningNode(t *testing.T) {
+	damped := control.Target{Verdict: "down", OK: true, Successes: 44, Rise: 120, Damped: true}
+	failing := control.Target{Verdict: "down", Reason: "timeout", Rise: 120, Damped: true}
+	flaky := control.Target{Verdict: "down", OK: true, Rise: 120, Flaky: &control.Flaky{}}
+	outvoted := control.Target{Verdict: "down", Own: "up", OK: true}
+	dissenting := control.Target{Verdict: "up", Own: "down", OK: true}
+	borrowed := control.Target{Verdict: "down", FromPeers: true}
+	up := control.Target{Verdict: "up", OK: true}
+	seeing := func(target control.Target) scene {
+		target.Address, target.Since = "10.0.1.1", onset()
+		return scene{down: target.Address, after: time.Hour, edit: func(in *Input) {
+			in.Target = func(uint32) control.Target { return target }
+		}}
+	}
+	for _, c := range []struct {
+		name      string
+		here, ns2 control.Target
+		// down lists the servers that vote down, if others vote up.
+		down, want string
+		quiet      bool
+	}{
+		{"outvoted by damping", outvoted, damped, "ns2", "recovery is under way", true},
+		{"outvoted by failures", outvoted, failing, "ns2", "Repair web1.", false},
+		{"outvoted by a flaky path", outvoted, flaky, "ns2", "Repair web1.", false},
+		{"one voter says nothing", outvoted, damped, "ns2 ns3", "Repair web1.", false},
+		{"damped in a tie", damped, up, "ns1", "needs 76 more good probes", true},
+		{"failing in a tie", failing, up, "ns1", "third place", false},
+		{"damped everywhere", damped, damped, "", "recovery is damped", true},
+		{"without a route to a damped node", borrowed, damped, "", "recovery is under way", true},
+		{"without a route to a failed node", borrowed, failing, "", "Repair web1.", false},
+		{"only a minority still waits", up, dissenting, "ns2", "All sites are up.", true},
+	} {
+		reports, sc := outageReportsOf(t, seeing(c.ns2)), seeing(c.here)
+		setTarget := sc.edit
+		if c.here.Verdict == "up" {
+			sc.down = ""
+		}
+		sc.edit = func(in *Input) {
+			setTarget(in)
+			inFleet(nil, func(*control.FleetServer, *DrainReport) {})(in)
+			in.Reports = map[string]map[string]DrainReport{}
+			for key, r := range reports {
+				in.Reports[key] = map[string]DrainReport{"ns2": r}
+			}
+			if c.down != "" {
+				in.Status.Fleet.DisputesAll = 1
+				in.Status.Fleet.Disputes = []control.Vote{{
+					Address: "10.0.1.1", Verdict: c.here.Verdict, Decided: c.down != "ns1", Since: onset(),
+					Sites: []control.SiteVote{{Site: "nyc", Verdict: "down", Down: strings.Fields(c.down)}},
+				}}
+			}
+		}
+		list := sc.overview(t).Incidents
+		alarms := slices.ContainsFunc(list, func(x control.Incident) bool {
+			return x.Kind != kindNone && (!x.Recovering || x.Level != control.LevelNotice || x.Next.Short != "Wait.")
+		})
+		if got := fmt.Sprint(list); !strings.Contains(got, c.want) || alarms == c.quiet {
+			t.Errorf("%s: got %s, want %q, and nothing to do: %t", c.name, got, c.want, c.quiet)
+		}
+	}
+}
+
+// Regression: the servers stopped reporting on a lost site once it was drained, so its effect became unknown.
+func TestDrainOfALostSite(t *testing.T) {
+	const lost, planned = "runbooks/lost-data-centre.md", "runbooks/planned-maintenance.md"
+	for drainedAfter, runbook := range map[time.Duration]string{time.Minute: lost, -time.Minute: planned} {
+		x := scene{records: threeNameServers, down: "10.0.1.", drained: "lon", after: time.Hour, edit: func(in *Input) {
+			in.Status.Nodes.Drains[0].From = onset().Add(drainedAfter)
+			reporting("ns2", "kKK")(in)
+		}}.overview(t).Incidents
+		drain := x[slices.IndexFunc(x, func(x control.Incident) bool { return x.Kind == kindDrain })]
+		if got := drain.Answer(control.UsersQuestion); got.Short != "No." || drain.Runbook != runbook {
+			t.Errorf("drained %v after the failure: got %+v and %s, want No. and %s", drainedAfter, got, drain.Runbook, runbook)
+		}
+	}
+}
