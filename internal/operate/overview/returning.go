@@ -81,7 +81,7 @@ func (s *survey) returning(nodes []*node) bool {
 func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) control.Incident {
 	x.Recovering = true
 	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
-	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is under way.")
+	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is in progress.")
 	b.Users = users("Probably not.", "Those who are still sent there reach nodes that pass their probes.")
 	b.Todo = todo("Wait.", "The other name servers only wait for more good probes.")
 	if own := where(nodes, (*node).recovering); len(own) > 0 {
