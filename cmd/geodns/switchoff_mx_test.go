@@ -29,8 +29,8 @@ func TestDrainWaitWithUnsteeredMX(t *testing.T) {
 			s := startSiteWith(t, storeAndSocket+unwatched,
 				[2]string{"zones/d.example.zone", mailZone + mailNode}, [2]string{"zones/shop.example.zone", shop})
 			code, stdout, stderr := s.geodns("drain", name, "--wait", "20s")
-			if code != 0 {
-				t.Errorf("got exit code %d and %q, want 0", code, stdout+stderr)
+			if code != 0 || !strings.Contains(stdout, "Only if some mail") {
+				t.Errorf("got exit code %d and %q, want 0 and a condition", code, stdout+stderr)
 			}
 		})
 	}
@@ -47,7 +47,7 @@ func TestDrainOfDeletedNode(t *testing.T) {
 		got = strings.Join(strings.Fields(s.must("status", "--short")), " ")
 		return strings.Contains(got, "The drain of mx1 has no effect.")
 	}, func() string { return got })
-	if !strings.Contains(got, "undrain mx1") {
+	if !strings.Contains(got, "Cancel this drain.") || !strings.Contains(got, "undrain mx1") {
 		t.Errorf("got %q, want the command that cancels the drain", got)
 	}
 	s.must("undrain", "mx1")

@@ -57,6 +57,7 @@ type reader struct {
 // TestGuide types every block of docs/guide, in order, and compares the output with the guide's. After each page, all
 // servers must be without a warning, and the chat must have only the messages that the page announces.
 func TestGuide(t *testing.T) {
+	t.Parallel() // it mostly waits
 	r := &reader{company: newCompany(t), running: []int{0, 1, 2}}
 	r.office.run(guideSetUp)
 	messages := map[string]string{"notifications.md": "test test test", "on-call.md": "started ended started ended"}

@@ -32,7 +32,7 @@ func TestUnsteeredMX(t *testing.T) {
 			sc := scene{records: shopAtMX1 + tt.records, down: tt.down, drained: "lon", after: time.Hour}
 			got := SwitchOff(sc.input(t), "", "lon")
 			safe := tt.want == shopFallsBack
-			if got.Safe != safe || !safe && !strings.Contains(got.Why, tt.want) {
+			if got.Safe != safe || !strings.Contains(got.Why, tt.want) || safe && got.Condition != got.Why {
 				t.Errorf("%s: got %+v, want safe=%t, because %s", tt.name, got, safe, tt.want)
 			}
 		})

@@ -118,6 +118,8 @@ func drains(s *survey) (list []control.Incident) {
 			if d.Owner != "" {
 				x.Detail = "That name does not use it any more."
 			}
+			cli, on := cliFor(s, &d)
+			x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", &d, s.zoneFlag(&d)))}
 		}
 		list = append(list, x)
 	}
@@ -244,7 +246,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	case s.Status.Role.PrimaryLacksKeys():
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
 	}
-	kept := keptText(nodes)
+	kept := sentences(keptText(nodes), e.otherMXText())
 	otherFamily := s.otherFamilyText(d, sites)
 	switch {
 	case doubt.rank == secondaryLate:
