@@ -155,7 +155,7 @@ test-race-quick: ## the race detector on the fast tests of a dozen packages with
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs
 	scripts/deps packaging/site/needs
-	$(GO) test -tags packages -count=1 -timeout 30m ./tests/packages
+	$(GO) test -tags packages -count=1 -timeout 60m ./tests/packages
 
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)

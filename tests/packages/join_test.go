@@ -58,6 +58,7 @@ func (c *company) awaitService(label string) {
 
 // TestJoin sets up three servers in another order than TestGuide, and replaces the primary and the server behind NAT.
 func TestJoin(t *testing.T) {
+	t.Parallel()
 	lines := 0
 	for heading, times := range map[string]int{"Write the repository": 1, "Push": 1, "Join": 3} {
 		lines += times * strings.Count(strings.ReplaceAll(blockIn(t, "guide/servers.md", heading, "sh"), "\\\n", ""), "\n")
@@ -93,6 +94,7 @@ func TestJoin(t *testing.T) {
 
 // Each mistake gets a message that names its cause, and leaves the machine as it was.
 func TestJoinExplainsMistakes(t *testing.T) {
+	t.Parallel()
 	c := newCompany(t)
 	printed := c.writeRepository()
 	m := c.servers[0]
@@ -128,6 +130,7 @@ func TestJoinExplainsMistakes(t *testing.T) {
 
 // TestAnsible follows docs/ansible.md.
 func TestAnsible(t *testing.T) {
+	t.Parallel()
 	c := newCompany(t)
 	c.writeRepository()
 	for file, language := range map[string]string{"hosts": "ini", "geodns.yml": "yaml"} {
