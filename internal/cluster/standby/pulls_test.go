@@ -28,6 +28,7 @@ func TestAwaitsPull(t *testing.T) {
 		{"two minutes later", control.Standby{Commit: "a"}, control.Standby{Commit: "b", DriftSeconds: 120}, false},
 		{"the same commit", control.Standby{Commit: "a"}, control.Standby{Commit: "a", DriftSeconds: 5}, false},
 		{"the primary's report is late", control.Standby{Commit: "a"}, control.Standby{Commit: "a", DriftSeconds: 1}, true},
+		{"a zone never arrives", control.Standby{Commit: "a"}, control.Standby{Commit: "a", Checkout: control.MatchUnknown}, false},
 		{"no git", control.Standby{Commit: "a"}, control.Standby{}, false},
 		{"the primary is not heard", control.Standby{}, control.Standby{Commit: "b"}, false},
 		{"the pull fails", control.Standby{Commit: "a"}, control.Standby{Commit: "b", PullFailure: "x"}, false},

@@ -110,6 +110,9 @@ func pullProblem(s *control.RoleServer) problem.Problem {
 func AwaitsPull(r *control.Role) bool {
 	own := serverNamed(r, r.Self)
 	primary := serverNamed(r, r.Primary)
+	if own.Checkout == control.MatchUnknown { // the drift is then not timed, so a wait would never end
+		return false
+	}
 	drift := time.Duration(own.DriftSeconds) * time.Second
 	if otherCommit(own, primary) {
 		return drift < pulledWithin

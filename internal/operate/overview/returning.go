@@ -74,7 +74,7 @@ func (s *survey) returns(t *control.Target) bool {
 // returning reports whether nodes that are down will all come up by themselves, and no user lacks them until then.
 func (s *survey) returning(nodes []*node) bool {
 	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || needsIPv4Text(nodes) != ""
-	return !missed && !slices.ContainsFunc(nodes, func(n *node) bool { return !allAre(n.failures, s.returns) })
+	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, func(n *node) bool { return !allAre(n.failures, s.returns) })
 }
 
 // asRecovery rewrites an incident about nodes that are returning. claim is the headline's first sentence.

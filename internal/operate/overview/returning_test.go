@@ -94,3 +94,10 @@ func TestDrainOfALostSite(t *testing.T) {
 		}
 	}
 }
+
+// Regression: an incident whose nodes were all drained, such as a split failover, passed for a recovery and was not notified.
+func TestNoFailureIsNoRecovery(t *testing.T) {
+	if (&survey{}).returning(nil) {
+		t.Error("returning(nil) = true, want false")
+	}
+}
