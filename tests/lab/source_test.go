@@ -54,7 +54,7 @@ func recipe(page, heading string) source {
 // readmeZone is the complete zone in README, with the laboratory's name servers in place of its first paragraph.
 func readmeZone() source {
 	return source{origin: "example.org", from: "README.md", text: func(t testing.TB) string {
-		_, records, _ := strings.Cut(zoneBlock(t, "README.md", "Your own zones", 0), "\n\n")
+		_, records, _ := strings.Cut(zoneBlock(t, "README.md", "A complete zone", 0), "\n\n")
 		return zoneHead + records
 	}}
 }
