@@ -248,11 +248,14 @@ func (r *reader) patiently(try func() error) {
 	r.office.must(harness.Retry(4*time.Minute, time.Second, try))
 }
 
+// calm matches a status without a warning. The only note that the guide announces is that about its removed domain.
+const calm = `\n  Nothing to do\. .*\n(! shop\.example\. removed .*\n)?\nThis is .* Automatic takeover: ready\.`
+
 func (r *reader) awaitCalm() {
 	r.t.Helper()
 	for _, m := range r.servers {
 		r.patiently(func() error {
-			return m.match("geodns status --short", `\n  Nothing to do\. .*\n\nThis is .* Automatic takeover: ready\.`)
+			return m.match("geodns status --short", calm)
 		})
 	}
 }
