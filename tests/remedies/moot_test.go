@@ -63,6 +63,17 @@ var mootCases = []remedy{
 		secondary.stop()
 		primary.removeZone()
 	}},
+	{code: problem.SecondaryReplaced, variant: "secondary for a while", play: func(l *lab) {
+		primary, secondary := l.restoredPair()
+		primary.reportsOther(problem.SecondaryAhead)
+		primary.edit("other A 192.0.2.2")
+		secondary.awaitName("other")
+		primary.reports().ignore()
+		primary.sh("mv zones/shop.example.zone aside")
+		primary.reload(secondary.feeds("shop.example"))
+		primary.sh("mv aside zones/shop.example.zone")
+		primary.reload("secondary:")
+	}},
 	{code: problem.SecondaryAhead, variant: "zone removed", play: func(l *lab) {
 		primary, secondary := l.restoredPair()
 		primary.reports().ignore()

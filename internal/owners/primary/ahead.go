@@ -111,6 +111,9 @@ func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
 	if _, err := pr.DivergenceError(apex); err != nil {
 		return // the operator is deliberately resolving a divergence
 	}
+	if pr.Settings.Secondary(apex) {
+		return // this server has lost its role meanwhile, so its version reaches no secondary
+	}
 	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{theirs, ours, time.Now()} })
 	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
 		"event", "secondary-version-replaced",
@@ -120,6 +123,16 @@ func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
 // AcceptZone ends the warning from Overtook, since only the operator knows whether anything is still missing.
 func (pr *Primary) AcceptZone(apex []byte) {
 	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{} })
+}
+
+// forgetReplacements ends the warning from Overtook for the zones that another primary now decides. Otherwise the
+// warning would return with this server's next term.
+func (pr *Primary) forgetReplacements() {
+	for key := range pr.zones.Where(func(z zoneState) bool { return !z.replaced.at.IsZero() }) {
+		if apex := []byte(key); pr.Settings.Secondary(apex) {
+			pr.AcceptZone(apex)
+		}
+	}
 }
 
 // NewerSerial returns the newest serial seen on a secondary, if it is newer than ours. It only

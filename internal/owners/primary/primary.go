@@ -154,6 +154,7 @@ func (pr *Primary) RunNotifier(ctx context.Context) { pr.notifier.Run(ctx) }
 
 // Reconfigure follows a change of the settings.
 func (pr *Primary) Reconfigure() {
+	pr.forgetReplacements()
 	pr.followAll()
 	pr.reloadPeers()
 	pr.Publisher.State.Refresh()
