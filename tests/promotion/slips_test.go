@@ -31,6 +31,8 @@ type slip struct {
 	do   func(c *cluster)
 	// says is part of what the status reports, or "" if no rule can see the slip.
 	says string
+	// causes is the headline of an outage that the slip causes if it is served. An outage comes before the slip itself.
+	causes string
 	// partial is true if the slip's first steps are accepted, and always if it runs in make test.
 	partial, always bool
 }
@@ -71,7 +73,7 @@ func slips() []slip {
 		}},
 		{name: "mail-host", do: relay("mail"), says: "mail exchanger mail.", always: true},
 		{name: "name-server", do: relay("ns1"), says: "name server ns1."},
-		{name: "empty-www", do: relay("www"), says: "shop.example.expect:1"},
+		{name: "empty-www", do: relay("www"), says: "shop.example.expect:1", causes: "www.shop.example has no address left"},
 		{name: "address-as-host", do: relay("h1 MX 5 192.0.2.25."), says: "looks like an IP address"},
 		{name: "loop", do: relay("a CNAME b", "b CNAME a"), says: "points back to itself"},
 		{name: "cut-file", do: edit(slipHosts, ""), says: "remove 40 of 56 records"},
@@ -151,12 +153,12 @@ func (x slip) try(c *cluster, refuse bool) {
 		}
 		headline = status.Incidents[0].Headline
 		return cmp.Or(unless(strings.Contains(fmt.Sprint(status.Problems), x.says), status.Problems),
-			unless(refuse || regexp.MustCompile(riskyTitle+"|has errors|Steering does not").MatchString(headline), headline))
+			unless(refuse || regexp.MustCompile(cmp.Or(x.causes, riskyTitle+"|has errors|Steering does not")).MatchString(headline), headline))
 	}
 	if !refuse || x.name != "rollback" { // only the command reports that refusal
 		c.await("the status reports "+x.says, reported, ns1)
 	}
-	undoable := strings.Contains(headline, riskyTitle)
+	undoable := strings.Contains(headline, riskyTitle) || x.causes != "" && !refuse
 	if undoable {
 		c.await("the status reports "+x.says, reported)
 		status, err := c.servers[2].status()
