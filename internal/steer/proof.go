@@ -96,14 +96,18 @@ func (fo failover) delaySplit(x *failoverMemory, was time.Time, mayWait bool, at
 	if !p.stage.within(BelowFloor, Reached) || !fo.in.probes() {
 		return again
 	}
+	// selectStep decides whether to pin a step that is not up.
+	active := &fo.steps[fo.stepNamed(x.Step)]
+	up := fo.stepEligible(active, p)
+	if up && !fo.splits(active, p) {
+		return again // a family that works nowhere also returns step by step, and that needs a delay of its own
+	}
 	var delay time.Duration
 	if mayWait {
 		delay = fo.settlingTime()
 	}
 	x.splitAt = due.First(was, at.Add(delay))
-	// selectStep decides whether to pin a step that is not up.
-	active := &fo.steps[fo.stepNamed(x.Step)]
-	if at.Before(x.splitAt) && fo.stepEligible(active, p) && fo.splits(active, p) {
+	if up && at.Before(x.splitAt) {
 		x.pinned = true
 		return x.splitAt
 	}

@@ -113,6 +113,19 @@ func TestSplitWaitsForTheCheckThatFailed(t *testing.T) {
 	}
 }
 
+// Regression: the wait had run out while IPv6 worked nowhere, so the first step to regain IPv6 got its clients for a moment.
+func TestSplitWaitsWhenFamilyReturns(t *testing.T) {
+	p := newProbedFailover(t, "check=fast; order=lon,nyc")
+	p.down("2001:db8::1", "2001:db8::2", "192.0.2.2")
+	p.after(time.Second)
+	p.after(time.Minute)
+	p.down("2001:db8::1", "192.0.2.2")
+	p.after(time.Second)
+	p.want(t, "just after nyc has regained IPv6", "[192.0.2.1 2001:db8::1]")
+	p.after(time.Minute)
+	p.want(t, "a minute later", "[192.0.2.1 2001:db8::2]")
+}
+
 func TestLastResortDoesNotWaitForSplit(t *testing.T) {
 	p := newProbedFailover(t, "check=fast; order=lon,nyc; empty="+lastResorts)
 	p.down("192.0.2.1", "192.0.2.2")

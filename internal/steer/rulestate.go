@@ -42,7 +42,7 @@ type failoverMemory struct {
 	// rivalSince is when another step began to pass again after failures of its own, or zero. The active
 	// step is left only if it fails after that.
 	rivalSince time.Time
-	// splitAt is when the families may use different steps. It is zero unless the steps work only in part: see failover.delaySplit.
+	// splitAt is when the families may use different steps. It is zero unless another step could serve a family: see failover.delaySplit.
 	splitAt time.Time
 	// drainsWhileUp is how many of the active step's records were drained when it was last up.
 	drainsWhileUp int
