@@ -17,6 +17,7 @@ import (
 
 	geobuild "geodns/internal/tools/geo/build"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
@@ -259,6 +260,7 @@ func (x *stage) fresh() *stage {
 	*c = *x
 	c.settleIn()
 	x.server.settle()
+	x.awaitStored()
 	for _, sub := range []string{".", "zones", "store"} {
 		list, err := os.ReadDir(filepath.Join(x.dir, sub))
 		if err != nil {
@@ -278,6 +280,16 @@ func (x *stage) fresh() *stage {
 	}
 	c.server.settle()
 	return c
+}
+
+// awaitStored waits until the store has every served version. After a full disk, a separate process stores them only
+// at its next retry, and a copy from before then would lack a version.
+func (x *stage) awaitStored() {
+	storeFailed := func(p problem.Problem) bool { return p.Code == problem.StoreFailed }
+	x.await("the server stores the versions that it serves", func() bool {
+		st, err := x.control().Status(x.ctx, false)
+		return err == nil && !slices.ContainsFunc(st.Problems, storeFailed)
+	})
 }
 
 // beingWritten reports whether path is a temporary file beside the store, where a running server may replace its

@@ -44,7 +44,14 @@ func TestActsBuilt(t *testing.T) {
 			t.Fatalf("cannot build geodns: %v\n%s", err, out)
 		}
 	}
-	sequences(t, suite.Count(t, 4, 20), func(dir string) actor { return &built{binary: binary, dir: dir} })
+	start := func(dir string) actor { return &built{binary: binary, dir: dir} }
+	if suite.Random.Chosen() { // the server's retry takes too long for the quick tests
+		const text = "list@plain.0; full@plain.0" // the store was copied before it had caught up
+		if problem, _ := play(t, start, parseSequence(t, text)); problem != "" {
+			t.Errorf("the sequence %q fails again:\n%s", text, problem)
+		}
+	}
+	sequences(t, suite.Count(t, 4, 20), start)
 }
 
 // failedOnce returns the minimised sequences from past failures.
