@@ -120,7 +120,7 @@ func TestJoinExplainsMistakes(t *testing.T) {
 	refused(repository, "fleet.key", "can push")
 	c.allow(printed, readOnly)
 
-	commit("sed -i s/192.0.2.53/192.0.2.54/ geodns.yaml zones/*.zone")
+	commit("sed -i 's/192.0.2.53/192.0.2.54/; s/1::53/1::54/' geodns.yaml zones/*.zone")
 	refused(repository, "fleet.key", "fleet.servers")
 	commit(`git checkout -q HEAD~ .; mkdir ../other; cd ../other; git init -q
 		geodns init example.org --git --server ns1=192.0.2.53@fra >/dev/null; cp ../dns/chat.secret .; geodns seal chat.secret
