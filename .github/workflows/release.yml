@@ -1,4 +1,4 @@
-# Builds the files of a tag, and attaches them to a draft release. See packaging/README.md.
+# Builds the files of a tag, and attaches them to a draft release. See docs/releasing.md.
 name: Release
 on:
   push:
