@@ -115,6 +115,14 @@ func Fall(t Target, at time.Time) Target {
 	return t.turn(Down, at)
 }
 
+// Acquit counts a success, and marks a target up without damping, because its failures were this server's own.
+func Acquit(t Target, at time.Time) Target {
+	t = t.count(true, at).take(Up, at)
+	t.Turned = at
+	t.Damping = 0
+	return t
+}
+
 // ResetFailures resets the failure count of a target that is not dead, so that it needs Fall new
 // failures to go down.
 func ResetFailures(t Target) Target {

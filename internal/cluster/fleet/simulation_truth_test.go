@@ -32,6 +32,8 @@ type truth struct {
 	servers int
 	// hangs makes failing probes time out. Otherwise they are refused.
 	hangs bool
+	// lacksIPv6 holds the servers that cannot probe IPv6 addresses.
+	lacksIPv6 map[int]bool
 
 	mu       sync.Mutex
 	machines map[netip.Addr]*machine
@@ -142,6 +144,10 @@ func (x *truth) hears(a, b int) bool {
 // probe returns what a probe from a server finds.
 func (x *truth) probe(ctx context.Context, server int, a netip.Addr, check *steertxt.Check) probe.Result {
 	x.mu.Lock()
+	if a.Is6() && x.lacksIPv6[server] {
+		x.mu.Unlock()
+		return probe.Result{Reason: "no route for IPv6", Local: true, NoRoute: true}
+	}
 	m, blocked, works := *x.machines[a], x.blocked[path{server, a}], x.works(a)
 	if m.pattern != "" {
 		m.dead = m.dead || m.pattern[x.probes[path{server, a}]%len(m.pattern)] == '-'

@@ -30,6 +30,7 @@ type election struct {
 	ballotsChanged due.Signal
 	targets        map[health.TargetID][]*target // two if zones disagree on Key.Near
 	tallies        map[health.TargetID]health.Tally
+	contact        contact
 	cachedRoster   []health.TargetID // nil if targets have changed
 }
 
@@ -128,6 +129,8 @@ func (e *election) setTally(id health.TargetID, tally health.Tally) []*target {
 	if e.tallies[id] == tally {
 		return nil
 	}
+	e.contact.count(e.tallies[id], -1)
+	e.contact.count(tally, 1)
 	if tally == (health.Tally{}) {
 		delete(e.tallies, id)
 	} else {
@@ -174,5 +177,8 @@ func (m *Monitor) SetTallies(ids []health.TargetID, tallies []health.Tally) {
 		for _, t := range m.election.setTally(id, tallies[i]) {
 			m.recorder.record(t, now)
 		}
+	}
+	if m.election.contact.regained() {
+		m.doubtVerdicts(now)
 	}
 }

@@ -58,10 +58,14 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	}
 	j.agents.apply(t, &r)
 	t.catchUp(responded)
-	if wrongRole {
+	switch wasWrong := t.settleDoubt(r.OK, began); {
+	case wrongRole:
 		next, turned := health.Demote(t.judged, t.rule, now)
 		j.settle(t, next, turned, now)
-	} else {
+	case wasWrong:
+		t.flaky.own = t.flaky.own.Excused()
+		j.settle(t, health.Acquit(t.judged, now), true, now)
+	default:
 		j.takeResult(t, r.OK, began, now)
 	}
 	j.schedules.retry(t, responded)

@@ -29,6 +29,7 @@ type poll struct {
 	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
 	provenAt  time.Time // if the fleet votes down a target that is up from here: when that counts as a failed probe
 	carried   bool      // an upgrade has passed on a fresh verdict, which counts as probed
+	doubtedAt time.Time // since when this server's verdict awaits a new probe: see rejoin.go
 	heldUntil time.Time // tally is that of the check before it was edited
 }
 
@@ -65,13 +66,16 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 		tally = health.Tally{}
 		p.loan = loan{}
 	}
+	if t.refuted(tally) {
+		ballot = health.Unknown
+	}
 	if ballot != p.ballot {
 		e.ballotsChanged.Wake()
 	}
 	voted := health.Vote(own, tally)
 	if t.rule.Writer {
 		voted = t.voteOnWriter(own, tally, now)
-	} else if t.needsPeers(tally) {
+	} else if t.needsPeers(tally) || t.refuted(tally) {
 		voted = health.Borrow(tally)
 	}
 	if t.last.NoRoute && voted != p.result {
