@@ -116,8 +116,12 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 			maps.Copy(reports, overview.OutageReports(in()))
 			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
 		}
-		ad.shareDrains(reports)
 		pause = min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))
+		for key, r := range reports {
+			r.NextMillis = (pause + max(0, time.Until(nextOutages))).Milliseconds()
+			reports[key] = r
+		}
+		ad.shareDrains(reports)
 	}
 }
 

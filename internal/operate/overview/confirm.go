@@ -31,8 +31,20 @@ type DrainReport struct {
 	Serves []netip.Addr `json:"serves"`
 	// Local names the drained site or node, if the command was given on a secondary.
 	Local string `json:"local,omitempty"`
+	// Lagging is set if CachedMillis keeps growing, because a secondary responds but lacks the latest changes.
+	Lagging bool `json:"lagging,omitempty"`
+	// NextMillis is the time within which the report is renewed if it still applies, or 0 if that is unknown.
+	NextMillis int64 `json:"next-ms,omitempty"`
 	// At is when the report arrived.
 	At time.Time `json:"-"`
+}
+
+// reportDelay is the time allowed for a report to be computed and delivered.
+const reportDelay = 3 * time.Second
+
+// overdue reports whether a report was not renewed in time. Reports cannot be deleted, so that is how they end.
+func (r *DrainReport) overdue(now time.Time) bool {
+	return r.NextMillis > 0 && now.Sub(r.At) > time.Duration(r.NextMillis)*time.Millisecond+reportDelay
 }
 
 // maxServes keeps a report within one packet.
@@ -55,6 +67,7 @@ func OutageReports(in *Input) map[string]DrainReport {
 			Needed:       len(e.unchecked) > 0 || len(namesOf(down, (*node).deadNames)) > 0,
 			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
 			Serves:       first(s.ownNameServers(e.zones), maxServes),
+			Lagging:      e.lagging,
 		}
 	}
 	for _, at := range s.failedSites() {
@@ -170,8 +183,29 @@ func (s *survey) ownNameServers(zones map[string]bool) (own []netip.Addr) {
 	return slices.Compact(own)
 }
 
-// askFleet adds the other servers' reports with a key to e, and postpones expires to theirs. missing
-// describes a server without a report. It returns false if there are no others.
+// addReports adds the other servers' reports with a key to e, and postpones expires to theirs.
+func (s *survey) addReports(e *exposure, expires *time.Time, key string) {
+	for _, x := range cmp.Or(s.Status.Fleet, &control.Fleet{}).Servers {
+		r, reported := s.Reports[key][x.Name]
+		if !reported || x.Self {
+			continue
+		}
+		*expires = due.Later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond))
+		the := "The name server " + x.Name
+		switch {
+		case !x.Heard || x.Duplicate != "":
+		case r.Needed && r.overdue(s.Now):
+			e.doubts.add(fleetUnconfirmed, the+" sent users there at "+s.clock(r.At)+", and has not reported on it since.")
+		case r.Needed:
+			e.elsewhere, e.reported = the+" still sends users there.", true
+		case r.Lagging:
+			e.doubts.add(fleetUnconfirmed, the+" reports that a secondary may not have the latest changes.")
+		}
+	}
+}
+
+// askFleet is like addReports, but also requires a report from each server. missing describes a server
+// without one. It returns false if there are no others.
 func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) bool {
 	f := s.Status.Fleet
 	if f == nil || len(f.Servers)+len(f.Unreached) < 2 {
@@ -181,6 +215,7 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 	for _, address := range f.Unreached {
 		e.doubts.add(fleetUnconfirmed, "The name server at "+address+" cannot be reached.")
 	}
+	s.addReports(e, expires, key)
 	reports := s.Reports[key]
 	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
 		r, reported := reports[x.Name]
@@ -192,14 +227,10 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 			e.doubts.add(fleetUnconfirmed, the+" is silent, and may still send users there.")
 		case !reported:
 			e.doubts.add(fleetUnconfirmed, the+" "+missing+".")
-		case r.Needed:
-			e.elsewhere, e.reported = the+" still sends users there.", true
 		case r.Unrecorded:
 			e.doubts.add(fleetUnconfirmed, the+" has no record of its answers before the drain.")
 		}
-		if reported {
-			*expires, served = due.Later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
-		}
+		served = append(served, r.Serves...)
 	}
 	// The reports stand in for monitoring, but only at the addresses that they list.
 	e.doubts.remove(serverUnmonitored)

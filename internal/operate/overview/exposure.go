@@ -41,6 +41,8 @@ type exposure struct {
 	doubts    doubts
 	// reported is set if elsewhere comes from the report of a server in the fleet.
 	reported bool
+	// lagging is set if a secondary that still responds may lack the latest changes.
+	lagging bool
 	// unmonitored lists the name servers that are not monitored.
 	unmonitored []string
 	zones       map[string]bool // the zones that use the nodes, or did
@@ -132,9 +134,11 @@ func (e *exposure) add(s *survey, o *cached.Offer) {
 	case !o.Left.IsZero():
 		e.spareExpires = due.Later(e.spareExpires, o.Expires)
 		if !o.Spare || s.madeBySecondary(o) {
-			e.expires = due.Later(e.expires, o.Expires)
+			// A silent secondary is a doubt. As an expiry, it would be one TTL from now for as long as it is silent.
+			e.expires = due.Later(e.expires, cmp.Or(o.ExpiresIfOff, o.Expires))
 		}
 		if o.Late.IsValid() {
+			e.lagging = e.lagging || o.ExpiresIfOff.IsZero()
 			e.doubts.add(secondaryLate, theSecondary(s, o.Late.String())+" may not have the latest changes.")
 		}
 	case o.Spare:
@@ -368,6 +372,8 @@ func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	m := impact{exposure: s.exposure(all, sites...), kept: keptText(nodes), needsIPv4: needsIPv4Text(nodes)}
 	if m.doubts.worst().rank == serverUnmonitored {
 		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
+	} else {
+		s.addReports(&m.exposure, &m.expires, outageKey(all)) // so that all servers judge by the same facts
 	}
 	doubt := m.doubts.worst()
 	dead := namesOf(nodes, (*node).deadNames)
