@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -33,6 +34,23 @@ func TestDrainWaitWithUnsteeredMX(t *testing.T) {
 				t.Errorf("got exit code %d and %q, want 0 and a condition", code, stdout+stderr)
 			}
 		})
+	}
+}
+
+// Regression: drain --wait timed out if more than four domains had ordinary MX records for the node.
+func TestDrainWaitWithManyUnsteeredMX(t *testing.T) {
+	const both = "@ MX 10 mx1.d.example.\n@ MX 10 mx2.d.example.\n"
+	for last, want := range map[string]int{both: exitOK, "@ MX 10 mx1.d.example.\n": exitFailure} {
+		files := [][2]string{{"zones/d.example.zone", mailZone + mailNode}, {"zones/last.example.zone", mailZoneHead + last}}
+		for i := range 6 {
+			files = append(files, [2]string{fmt.Sprintf("zones/shop%d.example.zone", i), mailZoneHead + both})
+		}
+		s := startSiteWith(t, storeAndSocket+unwatched, files...)
+		limit := map[int]string{exitOK: "20s", exitFailure: "3s"}[want]
+		code, stdout, stderr := s.geodns("drain", "mx1", "--wait", limit)
+		if got := stdout + stderr; code != want || want == exitFailure && !strings.Contains(got, "last.example MX is not steered and") {
+			t.Errorf("with %q, got exit code %d and %q, want %d", last, code, got, want)
+		}
 	}
 }
 

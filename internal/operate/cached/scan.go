@@ -16,7 +16,7 @@ import (
 const (
 	// maxPlain limits the addresses that are tracked although no policy uses them.
 	maxPlain = 10_000
-	// maxPlainNames limits the unsteered names per address. Further ones share a Key without a name.
+	// maxPlainNames limits the unsteered names per address, apart from MX records. Further ones share a Key without a name.
 	maxPlainNames = 4
 )
 
@@ -268,7 +268,8 @@ func (s *scan) add(o Offer) {
 	if !o.Addr.IsValid() && o.Site == "" && o.Host == "" {
 		return
 	}
-	if o.Plain {
+	// MX records keep their names, because the rest of each set decides whether mail depends on the address.
+	if o.Plain && o.Type != wire.TypeMX {
 		to := destination{o.Addr, o.Host}
 		if s.plain[to]++; s.plain[to] > maxPlainNames {
 			o.Key = Key{Addr: o.Addr, Host: o.Host, Zone: o.Zone, Plain: true}
