@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,8 +24,8 @@ const steadyFor = 2 * role.HeardFor
 
 const waitSafeHelp = `With --wait-safe it only waits until one server of fleet.servers can be stopped: all
 servers are heard and in sync, the primary accepts changes, and with fleet.etcd the fleet
-is protected. If that takes too long, it prints the reason and exits with 1. It also waits
-for a server that is still starting.`
+is protected and the primary could hand over its role. If that takes too long, it prints
+the reason and exits with 1. It also waits for a server that is still starting.`
 
 // waitSafe implements status --wait-safe.
 func (r *remote) waitSafe(cmd *cobra.Command, limit string) error {
@@ -69,7 +71,7 @@ func awaitSafe(
 		}
 		// Every change puts the members out of sync for a moment, so that does not restart steadyFor.
 		if why == nil && time.Since(wellSince) >= steadyFor {
-			if why = outOfSync(s.Role); why == nil {
+			if why = cmp.Or(outOfSync(s.Role), noSuccessor(s.Role)); why == nil {
 				return s, nil
 			}
 		}
@@ -87,7 +89,7 @@ func awaitSafe(
 	}
 }
 
-// fleetFault returns why no server should be stopped, apart from outOfSync, or nil. s has a Role.
+// fleetFault returns why no server should be stopped, apart from outOfSync and noSuccessor, or nil. s has a Role.
 func fleetFault(s *control.Status) error {
 	r := s.Role
 	switch {
@@ -136,4 +138,30 @@ func outOfSync(r *control.Role) error {
 		}
 	}
 	return nil
+}
+
+// noSuccessor returns why a stopping primary could not hand over its role, or nil. It hands over only with fleet.etcd,
+// and only to a member with the same files.
+func noSuccessor(r *control.Role) error {
+	at := slices.IndexFunc(r.Servers, func(m control.RoleServer) bool { return m.Name == r.Primary })
+	if r.Takeover == nil || at < 0 {
+		return nil
+	}
+	primary := r.Servers[at]
+	var reasons []string
+	remedy := "see geodns status --peers"
+	for _, m := range r.Servers {
+		otherCommit := m.Commit != "" && primary.Commit != "" && m.Commit != primary.Commit
+		switch {
+		case m.Name == primary.Name:
+		case m.Ready == control.ReadyYes:
+			return nil
+		case otherCommit:
+			reasons = append(reasons, fmt.Sprintf("%s has commit %.8s, but %s has %.8s", m.Name, m.Commit, primary.Name, primary.Commit))
+			remedy = "wait for the next pull, or run geodns pull on each server"
+		default:
+			reasons = append(reasons, fmt.Sprintf("%s is not ready (%s)", m.Name, m.Why))
+		}
+	}
+	return fmt.Errorf("the primary %s could not hand over its role yet: %s; %s", primary.Name, strings.Join(reasons, "; "), remedy)
 }

@@ -17,6 +17,13 @@ func TestAwaitSafe(t *testing.T) {
 	always := func(edit func(*status)) func(*status, time.Duration) error {
 		return func(s *status, _ time.Duration) error { edit(s); return nil }
 	}
+	pushed := func(s *status) *control.RoleServer {
+		s.Role.Takeover = &control.Takeover{Protected: true}
+		primary, member := &s.Role.Servers[0], &s.Role.Servers[1]
+		primary.Ready, primary.Commit = control.ReadyPrimary, "bbbbbbbbbb"
+		member.Ready, member.Commit, member.Checkout = control.ReadyNo, "aaaaaaaaaa", control.MatchDiffers
+		return member
+	}
 	for _, c := range []struct {
 		name string
 		edit func(s *status, elapsed time.Duration) error
@@ -29,6 +36,21 @@ func TestAwaitSafe(t *testing.T) {
 		{"other term", always(func(s *status) { s.Role.Servers[1].Phase = "" }), "ns2 does not follow the primary ns1"},
 		{"behind", always(func(s *status) { s.Role.Servers[1].InSync = false }), "ns2 is not in sync"},
 		{"unprotected", always(func(s *status) { s.Role.Takeover = &control.Takeover{WhyNot: "no standby"} }), "not protected: no standby"},
+		{
+			"not pulled", always(func(s *status) { pushed(s) }),
+			"ns1 could not hand over its role yet: ns2 has commit aaaaaaaa, but ns1 has bbbbbbbb; wait for the next pull",
+		},
+		{"pulls later", func(s *status, elapsed time.Duration) error {
+			if pushed(s); elapsed >= 40*time.Second {
+				s.Role.Servers[1].Ready = control.ReadyYes
+			}
+			return nil
+		}, "<nil> after 40s"},
+		{"other configuration", always(func(s *status) {
+			pushed(s).Standby = control.Standby{Checkout: control.MatchSame, Config: control.MatchDiffers}
+			s.Role.Servers[1].Why = "its configuration differs in api"
+		}), "ns2 is not ready (its configuration differs in api)"},
+		{"not pulled, without fleet.etcd", always(func(s *status) { pushed(s); s.Role.Takeover = nil }), "<nil> after 6s"},
 		{"has just crashed", func(s *status, elapsed time.Duration) error {
 			s.Role.Servers[1].Heard = elapsed <= 3*time.Second
 			return nil
