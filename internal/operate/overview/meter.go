@@ -23,6 +23,7 @@ type Meter struct {
 	previous Reading
 	chooser  *steer.Chooser
 	demand   demand
+	covered  coverages
 
 	mu sync.Mutex
 	// The series have the resolutions below. Only seconds holds flows.

@@ -94,7 +94,9 @@ func (s *survey) inForce() (list []control.Drain) {
 }
 
 func drains(s *survey) (list []control.Incident) {
-	for _, d := range first(s.inForce(), maxIncidents) {
+	inForce := first(s.inForce(), maxIncidents)
+	covered := s.Meter.covered.update(s, inForce)
+	for _, d := range inForce {
 		x := control.Incident{
 			Kind:     kindDrain,
 			Subjects: strings.Fields(d.Name + " " + short(s.zoneFlag(&d)) + " " + short(d.Owner)),
@@ -119,7 +121,15 @@ func drains(s *survey) (list []control.Incident) {
 				x.Detail = "That name does not use it any more."
 			}
 			cli, on := cliFor(s, &d)
-			x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", &d, s.zoneFlag(&d)))}
+			undrain := commandOn(cli, "undrain", &d, s.zoneFlag(&d))
+			x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", undrain)}
+			if s.retired(covered[targetOf(&d)]) {
+				x.Level, x.Headline = control.LevelNotice, d.Name+" was removed while it was drained."
+				x.Detail = "No steered name uses its addresses any more."
+				if !d.Until.IsZero() {
+					x.Advice[0] = todo("Nothing.", "The drain ends at "+s.clock(d.Until)+". To cancel it sooner, run this"+on+":", undrain)
+				}
+			}
 		}
 		list = append(list, x)
 	}

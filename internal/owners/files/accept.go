@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 )
@@ -125,10 +127,27 @@ func (ld *Loader) findUndrained(r *zonedir.Result) {
 	}
 	for i := range old.Nodes {
 		if s := &old.Nodes[i]; s.Zone == zone && old.DrainedByCommand(old.NodeUnit(i)) &&
-			!slices.ContainsFunc(now.Nodes, func(n steer.Node) bool { return n.Name == s.Name && n.Zone == zone }) {
+			!slices.ContainsFunc(now.Nodes, func(n steer.Node) bool { return n.Name == s.Name && n.Zone == zone }) &&
+			!isRetired(s, r.Zone) {
 			warn("node", s.Name)
 		}
 	}
+}
+
+// isRetired reports whether a node has addresses, and no record of the zone has any of them.
+func isRetired(n *steer.Node, z *zone.Zone) bool {
+	found := false
+	z.Each(func(_ []byte, set *zone.RRset) bool {
+		if set.Type != wire.TypeA && set.Type != wire.TypeAAAA {
+			return true
+		}
+		for data := range wire.Records(set.Records) {
+			a, _ := netip.AddrFromSlice(data)
+			found = found || slices.Contains(n.Addrs, a)
+		}
+		return !found
+	})
+	return len(n.Addrs) > 0 && !found
 }
 
 // fresh returns a file's findings, except for warnings that were already logged.

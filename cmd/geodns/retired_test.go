@@ -1,0 +1,45 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"geodns/internal/control"
+)
+
+// Regression: removing a drained node caused the warning that is meant for a node that is back in service.
+func TestRetireDrainedNode(t *testing.T) {
+	const (
+		head   = mailZoneHead + "ns1 A 127.0.0.1\nwww A 10.1.0.11\n"
+		policy = "www._steer TXT \"v=steer1\"\n"
+		record = "www A 10.1.0.10\n"
+		node   = "web1._node TXT \"v=node1; addr=10.1.0.10\"\n"
+	)
+	for _, c := range []struct {
+		name, drain, after string
+		want               control.Level
+	}{
+		{"retired", "web1", head + policy, control.LevelNotice},
+		{"retired by address", "10.1.0.10", head + policy, control.LevelNotice},
+		{"renamed", "web1", head + policy + record + strings.Replace(node, "web1", "web9", 1), control.LevelWarning},
+		{"no longer steered", "web1", head + record, control.LevelWarning},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", head + policy + record + node})
+			s.must("drain", c.drain)
+			s.status()
+			s.write("zones/d.example.zone", c.after)
+			out := s.must("reload", "--force")
+			if warns := strings.Contains(out, "has an active drain"); warns != (c.want == control.LevelWarning) {
+				t.Errorf("reload printed %q, want a warning only if the node is back in service", out)
+			}
+			all := s.status().Incidents
+			i := slices.IndexFunc(all, func(x control.Incident) bool { return x.Kind == "drain" })
+			if i < 0 || all[i].Level != c.want || all[0].Level != c.want {
+				t.Errorf("got %+v, want a drain of the level %s, and nothing worse", all, c.want)
+			}
+		})
+	}
+}
