@@ -79,6 +79,9 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 	}
 	for i := range res.Failovers {
 		w.printf("%s\n", doneText(&res.Failovers[i], res.DryRun))
+		for _, text := range res.Failovers[i].Skipped {
+			notef(stderr, "note: %s\n", text)
+		}
 	}
 	for _, text := range res.Withheld {
 		notef(stderr, "warning: %s\n", text)

@@ -112,6 +112,29 @@ func TestFailback(t *testing.T) {
 	}
 }
 
+// Regression: a failback that could not leave the standby gave no reason, and ended the reminder.
+func TestFailbackWhileDrained(t *testing.T) {
+	for _, drain := range []string{"lon", "192.0.2.1", "lon --zone s.example", "lon --name www.s.example"} {
+		t.Run(drain, func(t *testing.T) {
+			t.Parallel()
+			s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "manual")})
+			s.must(strings.Fields("drain " + drain)...)
+			code, out, errs := s.geodns("failback", "www.s.example")
+			_, undrain, _ := strings.Cut(errs, "run geodns ")
+			if code != exitOK || !strings.Contains(errs, "does not return to lon, because lon is drained") || undrain == "" {
+				t.Fatalf("got exit code %d and %q, want 0, the drain and the command that ends it", code, out+errs)
+			}
+			s.must(strings.Fields(undrain)...)
+			if got := s.status().Nodes; len(got.Drains) > 0 || got.Sides[0].By != "" || got.Sides[0].Reason != "lon was drained" {
+				t.Errorf("got the drains %+v and the failover %+v, want no drain, and the automatic switch", got.Drains, got.Sides)
+			}
+			if _, out, errs := s.geodns("failback", "www.s.example"); !strings.Contains(out, "lon is now active") || errs != "" {
+				t.Errorf("after the undrain, got %q, want only the switch to lon", out+errs)
+			}
+		})
+	}
+}
+
 // Without a store, failback still works but warns that it will not survive a restart.
 func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})

@@ -90,6 +90,8 @@ type Failback struct {
 	Refused  string `json:"refused"`
 	Forcible bool   `json:"forcible"`
 	Same     bool   `json:"same"` // the step was already active
+	// Skipped says, for each preferred step, why a command without a step did not choose it, and what to do.
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 // AnswerChange is the change in the answers for one record type.

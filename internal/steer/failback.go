@@ -51,6 +51,9 @@ func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bo
 	return s, no, nil
 }
 
+// WhyNotUp returns the reason that a step, by its index in order=, is not up.
+func (in *Inputs) WhyNotUp(r *Rule, step int) string { return r.under(in).why(&r.steps[step]) }
+
 // refuseStep returns the reason not to activate a step, or nil.
 func (fo failover) refuseStep(step int) *Refusal {
 	name := fo.steps[step].name

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"geodns/internal/control"
@@ -49,12 +50,53 @@ func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, er
 			}
 			x.Refused.Text += " (" + cmp.Or(ad.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
 		}
-		r.Failovers = append(r.Failovers, failbackOf(x))
+		one := failbackOf(x)
+		for _, s := range x.Skipped {
+			one.Skipped = append(one.Skipped, ad.skippedText(&x.After, &s))
+		}
+		r.Failovers = append(r.Failovers, one)
 	}
 	if !r.Refused && len(shared) > 0 {
 		r.Withheld = append(ad.withheldWarnings(shared, o.DryRun), ad.roleWarnings("the decision")...)
 	}
 	return r, nil
+}
+
+// skippedText says why a name does not return to a step, and how to end the drains that prevent it.
+func (ad *Admin) skippedText(active *conditions.ActiveStep, s *conditions.SkippedStep) string {
+	var remedies []string
+	add := func(text string) {
+		if !slices.Contains(remedies, text) {
+			remedies = append(remedies, text)
+		}
+	}
+	for _, d := range s.Local {
+		var flags []string
+		if active.Copy {
+			flags = ad.Member.Role().LocalFlags()
+		}
+		add("run " + undrainCommand(d.Name, d.Zone, d.Owner, flags))
+	}
+	for _, d := range s.Foreign { // a transferred drain has a zone even if its command had none
+		add("run " + undrainCommand(d.Name, "", d.Owner, nil) + " on the primary")
+	}
+	if s.InZone {
+		add("remove drain=yes from the zone")
+	}
+	text := active.Owner + " does not return to " + s.Step + ", because " + s.Step + " is " + s.Why
+	if remedies == nil {
+		return text
+	}
+	return text + "; to end the drain before you repeat the failback, " + strings.Join(remedies, ", and ")
+}
+
+func undrainCommand(name, zone, owner string, flags []string) string {
+	if owner != "" {
+		flags = append(flags, "--name", owner)
+	} else if zone != "" {
+		flags = append(flags, "--zone", zone)
+	}
+	return control.CLI{Program: "geodns"}.CommandOn("undrain", name, flags...)
 }
 
 func failbackOf(x *conditions.Failback) control.Failback {

@@ -38,6 +38,8 @@ type Failback struct {
 	Refused *steer.Refusal
 	// Same is set if the step was already active.
 	Same bool
+	// Skipped lists the preferred steps that a command without a step could not choose.
+	Skipped []SkippedStep
 }
 
 // Turn holds the answers for one record type before and after a command.
@@ -115,6 +117,10 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	state := before.States.At(r.Number)
 	was := state.Serves()
 	same := was.Step == next.Step && (next.By != steer.ByForce || was.By == next.By)
+	var skipped []SkippedStep
+	if o.To == "" && refused == nil && !was.Role {
+		skipped = n.skippedSteps(before, r, next.Step)
+	}
 	// Record the command even if the target is already active, so that it overrides switches on
 	// other servers that this one has not seen yet.
 	if !same || r.Shared() {
@@ -123,11 +129,17 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 		if was.Step == next.Step {
 			next.Since = was.Since
 		}
+		// The operator did not choose the standby, so the switch stays an automatic one, of which the status reminds.
+		// The other servers tell that by Turns.
+		if same && was.By == "" && skipped != nil {
+			next.By, next.Reason, next.Server = "", was.Reason, was.Server
+			next.Turns = 1
+		}
 		n.remember(z, r.Number, r.AfterCommand(state, next))
 		n.update(z, r.Number)
 	}
 	out := failbackOf(z.apex, r, before, n.served(z).Steering, n.w.Verdicts, wire.TypeA, wire.TypeAAAA)
-	out.Refused, out.Same = refused, same
+	out.Refused, out.Same, out.Skipped = refused, same, skipped
 	return out, nil
 }
 
