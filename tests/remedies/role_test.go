@@ -194,6 +194,17 @@ var roleCases = []remedy{
 		ns1.reports().says("repair the cause on ns2")
 		ns2.sh("git -C zones remote set-url origin ~/remote; geodns pull")
 	}},
+	{code: problem.MemberPullFailed, variant: "reverted", play: func(l *lab) {
+		ns1, ns2, ns3 := l.members()
+		push := l.checkOut(ns1, ns2, ns3)
+		l.begin()
+		push("www A 192.0.2")
+		ns2.sh("! geodns pull")
+		ns1.reports().says("or in the repository")
+		push()
+		ns1.sh("geodns pull") // the timer of ns2 has yet to fire
+		ns2.eventually("! geodns status --long | grep 'has been failing'")
+	}},
 }
 
 // members prepares three servers in fleet.servers, which are all signers.

@@ -2,7 +2,9 @@ package gitdir
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"geodns/internal/base/atomicfile"
@@ -36,6 +38,22 @@ func Read(path string) State {
 		return State{Commit: commit}
 	}
 	return last
+}
+
+// LastPull returns when the last pull of the checkout that contains path ended, or the zero time. It also returns the
+// commit that git last fetched, which is "" during a fetch and after a failed one.
+func LastPull(path string) (ended time.Time, fetched string) {
+	_, dir := Locate(path)
+	info, err := os.Stat(filepath.Join(dir, pullFile))
+	if dir == "" || err != nil {
+		return time.Time{}, ""
+	}
+	// git lists the upstream branch first. Its line lacks the word not-for-merge between the two tabs.
+	first, _, _ := strings.Cut(text(filepath.Join(dir, "FETCH_HEAD")), "\n")
+	if commit, _, isUpstream := strings.Cut(first, "\t\t"); isUpstream {
+		fetched = commit
+	}
+	return info.ModTime(), fetched
 }
 
 // Record saves the result of a pull in a git directory. failure is "" after a success.

@@ -1,10 +1,14 @@
 package standby
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
 )
 
@@ -36,6 +40,57 @@ func TestAwaitsPull(t *testing.T) {
 		servers := []control.RoleServer{{Name: "ns1", Standby: c.primary}, {Name: "ns2", Standby: c.own}}
 		if got := AwaitsPull(&control.Role{Self: "ns2", Primary: "ns1", Servers: servers}); got != c.want {
 			t.Errorf("%s: AwaitsPull() = %t, want %t", c.name, got, c.want)
+		}
+	}
+}
+
+// pull leaves the files of a pull that ended some time ago. A commit is given by one digit, and fetched is "" if the
+// fetch failed.
+func (m *testMember) pull(head, fetched, failure string, ago time.Duration) {
+	dir := filepath.Join(m.dir, ".git")
+	m.fleet.must(os.MkdirAll(dir, 0o700))
+	m.write(".git/HEAD", strings.Repeat(head, 40))
+	if fetched != "" {
+		fetched = strings.Repeat(fetched, 40) + "\t\tbranch 'main' of remote\n"
+	}
+	m.write(".git/FETCH_HEAD", fetched)
+	ended := time.Now().Add(-ago)
+	m.fleet.must(gitdir.Record(dir, failure, ended))
+	m.fleet.must(os.Chtimes(filepath.Join(dir, "geodns-pull.json"), ended, ended))
+	m.fleet.view()
+}
+
+// Regression: after the revert of a bad commit, a member whose timer had yet to fire was said to need a repair.
+func TestRefusalThatThePrimaryHasMovedPast(t *testing.T) {
+	refuse := func(m *testMember, commit string, ago time.Duration) { m.pull("1", commit, "rejected", ago) }
+	accept := func(m *testMember, commit string) { m.pull(commit, commit, "", 0) }
+	for _, c := range []struct {
+		name     string
+		play     func(ns1, ns2 *testMember)
+		reported bool
+	}{
+		{"no revert", func(_, ns2 *testMember) { refuse(ns2, "2", 0) }, true},
+		{"reverted", func(ns1, ns2 *testMember) { refuse(ns1, "2", 0); refuse(ns2, "2", 0); accept(ns1, "3") }, false},
+		{"the primary missed the bad commit", func(ns1, ns2 *testMember) { refuse(ns2, "2", 0); accept(ns1, "3") }, false},
+		{"the next fetch has begun", func(ns1, ns2 *testMember) {
+			refuse(ns2, "2", 0)
+			accept(ns1, "3")
+			ns2.write(".git/FETCH_HEAD", "")
+		}, false},
+		{"the next pull fails too", func(ns1, ns2 *testMember) { refuse(ns2, "2", time.Minute); accept(ns1, "3"); refuse(ns2, "3", 0) }, true},
+		{"no pull follows", func(ns1, ns2 *testMember) { refuse(ns2, "2", pulledWithin); accept(ns1, "3") }, true},
+		{"the primary accepts the commit", func(ns1, ns2 *testMember) { refuse(ns2, "2", 0); accept(ns1, "2") }, true},
+		{"a stuck member and another push", func(ns1, ns2 *testMember) { accept(ns1, "2"); refuse(ns2, "2", 0); accept(ns1, "3") }, true},
+		{"a stuck member and a quick push", func(ns1, ns2 *testMember) { refuse(ns2, "2", 0); accept(ns1, "2"); accept(ns1, "3") }, true},
+		{"the fetch fails", func(ns1, ns2 *testMember) { refuse(ns2, "", 0); accept(ns1, "3") }, true},
+		{"a failure without a new commit", func(ns1, ns2 *testMember) { refuse(ns2, "1", 0); accept(ns1, "3") }, true},
+	} {
+		f, ns1, ns2, _ := newFleet(t)
+		accept(ns1, "1")
+		accept(ns2, "1")
+		c.play(ns1, ns2)
+		if got := Problems(f.view()); (got != nil) != c.reported {
+			t.Errorf("%s: got the warnings %v, want a warning: %t", c.name, got, c.reported)
 		}
 	}
 }

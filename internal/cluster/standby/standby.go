@@ -49,6 +49,9 @@ type Tracker struct {
 	local    localConfig
 	primary  reference // of the last primary other than this server
 	drifting time.Time // since when this server has differed, or zero
+	refusal  refusal
+
+	failureOutdated atomic.Bool
 
 	own atomic.Pointer[control.Standby] // the last report, so that the status never waits for a file
 	// taken is how the configuration changed when this server took over.
@@ -73,6 +76,11 @@ func (t *Tracker) Refresh() {
 	current := t.o.Settings.Role().Role
 	change := t.compare(current)
 	git := gitdir.Observe(cfg.Zones)
+	outdated := t.refusal.outdated(cfg.Zones, git, topicReport.ByServer(t.o.Fleet)[current.Primary])
+	t.failureOutdated.Store(outdated)
+	if outdated {
+		git = gitdir.State{Commit: git.Commit}
+	}
 	own := control.Standby{
 		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded,
 		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since, PullOverdue: git.Overdue,

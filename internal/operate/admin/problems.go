@@ -48,6 +48,14 @@ func (ad *Admin) trialProblems() (list []problem.Problem) {
 	return list
 }
 
+// pullProblems reports this server's failing pull, unless the next pull is expected to end the failure.
+func (ad *Admin) pullProblems() []problem.Problem {
+	if ad.Member != nil && ad.Member.Standby.PullFailureOutdated() {
+		return nil
+	}
+	return gitdir.Observe(ad.Settings.Config().Zones).Problems()
+}
+
 // addProblems adds all problems to a status that is otherwise complete.
 func (ad *Admin) addProblems(s *control.Status) {
 	var signing []problem.Problem
@@ -74,7 +82,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.API.Problems(),
 		ad.Notifications.Problems(),
 		ad.Settings.Config().ExposedSecrets(),
-		gitdir.Observe(ad.Settings.Config().Zones).Problems(),
+		ad.pullProblems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),
 		ad.trialProblems(),
 	)
