@@ -70,6 +70,7 @@ type Auto struct {
 	retryAt      time.Time
 	startedEmpty bool   // until noteOwnLoss has read etcd
 	invitedBy    uint64 // the Boot of the last primary whose invitation was accepted
+	stopped      uint64 // the process of the last primary that announced its stop
 }
 
 // Carried is what an upgrade passes on. Different releases exchange it as JSON.

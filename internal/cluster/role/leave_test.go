@@ -132,3 +132,22 @@ func TestLeaveAllowsTakeover(t *testing.T) {
 		})
 	}
 }
+
+// Regression: a planned stop without a handover counted towards the warning about frequent takeovers.
+func TestOnlyUnplannedTakeoversCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		stop func(*server)
+		want int
+	}{"a stop": {(*server).shutDown, 0}, "a crash": {(*server).crash, 1}} {
+		withCast(t, name, 0, func(t *testing.T, f cast) {
+			f.locked(func() { f.standby.staleFile, f.third.staleFile = true, true })
+			f.play(time.Second)
+			c.stop(f.primary)
+			f.play(20 * time.Second)
+			f.wantWriting(2, "ns2", "ns3")
+			if got := len(f.reading().Takeovers); got != c.want {
+				t.Errorf("got %d takeovers, want %d", got, c.want)
+			}
+		})
+	}
+}

@@ -34,6 +34,9 @@ func (a *Auto) step(ctx context.Context) {
 	if primary, ok := heard[s.Primary]; ok && primary.Role == s.Role && !primary.usesEtcd() {
 		a.unguarded.Store(&s.Role) // that primary does not keep the in-sync set, so basis must not rely on it
 	}
+	if primary := heard[s.Primary]; primary.Stopping {
+		a.stopped = primary.Process
+	}
 	r, own := a.reportCandidacy(s, direct(heard))
 	if a.leadsAlready(r, s.Role) || !own.canBegin() {
 		a.vacantSince = time.Time{}
@@ -55,7 +58,8 @@ func (a *Auto) step(ctx context.Context) {
 	if !resumesAtOnce && a.yields(r, own, heard) {
 		return
 	}
-	if !isPrimary {
+	planned := a.stopped != 0 && a.stopped == r.Leader // a stop without a handover is no sign of instability
+	if !isPrimary && !planned {
 		r.Takeovers = append(recent(r.Takeovers), time.Now().Unix())
 	}
 	if a.propose(ctx, r, a.self()) != nil {

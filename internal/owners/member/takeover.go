@@ -219,9 +219,14 @@ func protectionProblems(p role.Protection, r *control.Role, unprotected time.Dur
 		})
 	}
 	if p.Takeovers >= manyTakeovers {
+		remedy := "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd"
+		if builtIn {
+			remedy = "check the former primaries for crashes and slow disks, and check the network between the name servers; " +
+				"takeover-started in the logs names each former primary"
+		}
 		list = append(list, problem.Problem{
 			Code: problem.ManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
-			Remedy: "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd",
+			Remedy: remedy,
 		})
 	}
 	return list

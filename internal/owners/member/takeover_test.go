@@ -35,6 +35,13 @@ func TestProtectionProblems(t *testing.T) {
 	}
 }
 
+func TestFrequentTakeoversWithBuiltInEtcd(t *testing.T) {
+	got := protectionProblems(role.Protection{Takeovers: 3}, nil, 0, true)[0].Remedy
+	if strings.Contains(got, "etcd") || !strings.Contains(got, "between the name servers") {
+		t.Errorf("got the remedy %q, want one about the name servers, and not about etcd", got)
+	}
+}
+
 func TestExplainWait(t *testing.T) {
 	for _, tt := range []struct {
 		code     problem.Code
