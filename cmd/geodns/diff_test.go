@@ -33,7 +33,16 @@ func TestDiffOfOnly(t *testing.T) {
 func TestDiffOfSwappedNetworks(t *testing.T) {
 	swapped := []string{"net=192.0.2.0", "net=198.51.100.0", "net=198.51.100.0", "net=192.0.2.0"}
 	reviewed(t, diffOf(t, nil, swapped)+" --max-move 10%", exitFailure, `\n +- +fra +fra \(was nyc\) .* DE `)
-	reviewed(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move.\n$")
+	reviewed(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move to another site.\n$")
+}
+
+// Regression: a node's new address was summed up as "No clients move".
+func TestDiffOfMovedNode(t *testing.T) {
+	with := func(address string) []string { return []string{"ftp ", "www A " + address + "\nftp "} }
+	reviewed(t, diffOf(t, with("192.0.2.7"), with("192.0.2.8"))+" --max-move 0", exitOK,
+		`\nwww.a.example. A: the clients of 192.0.2.7 go to 192.0.2.8 \(fra\)\n`,
+		`Clients of \d names? get another address. No clients move to another site.\n$`)
+	reviewed(t, diffOf(t, with("192.0.2.7"), nil), exitFailure, `\nwww.a.example. A: the clients of 192.0.2.7 go to 192.0.2.1 \(fra\)\n`)
 }
 
 const version1Zone = `www 300 A 192.0.2.1

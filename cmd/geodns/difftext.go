@@ -36,6 +36,7 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.zone(&z)
 	}
 	w.omitted(len(d.Zones), w.most, "zones")
+	w.addresses(d.Addresses)
 	for _, n := range firstOf(d.Names, w.most) {
 		w.name(&n, d.WeighedBy)
 	}
@@ -75,8 +76,17 @@ func changeSummary(d *review.Diff) string {
 		}
 	}
 	text := audienceSummary(d) + fmt.Sprintf("%s removed, %d added.", plain.Count(removed, "record"), added)
+	readdressed := map[string]bool{}
+	for _, m := range d.Addresses {
+		readdressed[m.Name] = true
+	}
+	if len(readdressed) > 0 {
+		text += fmt.Sprintf(" Clients of %s get another address.", plain.Count(len(readdressed), "name"))
+	}
 	switch {
 	case len(moving) == 0 && len(d.ZonesWith(review.Public)) > 0: // "No clients move" would read as an all-clear
+	case len(moving) == 0 && len(readdressed) > 0:
+		text += " No clients move to another site."
 	case len(moving) == 0 && len(d.Unresolved) > 0:
 		text += " No clients of steered names move."
 	case len(moving) == 0:
@@ -171,6 +181,23 @@ func (w *diffPrinter) zone(z *review.ZoneDiff) {
 	}
 	w.printf("\n")
 	w.defaults(z.Defaults)
+}
+
+// addresses prints the moves within a site or node.
+func (w *diffPrinter) addresses(list []review.AddressMove) {
+	if len(list) == 0 {
+		return
+	}
+	bullet := ""
+	if w.markdown {
+		bullet = "- "
+	}
+	for _, m := range firstOf(list, w.most) {
+		from, to := plain.List(m.From, w.few), plain.List(m.To, w.few)
+		w.printf("%s%s\n", bullet, w.escape(fmt.Sprintf("%s %s: the clients of %s go to %s (%s)", m.Name, m.Type, from, to, m.Place)))
+	}
+	w.printf("\n")
+	w.omitted(len(list), w.most, "addresses")
 }
 
 // defaults prints the effects of changing the version of steering records.

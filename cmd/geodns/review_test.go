@@ -260,7 +260,7 @@ func TestDiff(t *testing.T) {
 	}
 	reviewed(t, changed("$TTL", "; comment\n$TTL"), exitOK, "^No differences")
 	reviewed(t, changed("fra", "ffm"), exitFailure, "No clients move.\n$")
-	reviewed(t, changed("192.0.2.1\n", "192.0.2.9\n"), exitFailure, `- www.a.example. 60 IN A 192.0.2.1\n\+ www.a.example. 60 IN A 192.0.2.9\n\n1 record removed, 1 added. No clients move.\n$`)
+	reviewed(t, changed("192.0.2.1\n", "192.0.2.9\n"), exitFailure, `- www.a.example. 60 IN A 192.0.2.1\n\+ www.a.example. 60 IN A 192.0.2.9\n\n`, "the clients of 192.0.2.1 go to 192.0.2.9")
 	reviewed(t, changed("order=fra,nyc", "order=fra,tyo")+" --max-move 0", exitOK, `only fallbacks change\n.*\n +fra +nyc +tyo +\d+\.\d% +DE \S+ FR \S+ PL \S+\n`)
 	reviewed(t, changed("map=m;", "map=m; empty=none;"), exitFailure, `all +fra +NODATA`)
 	reviewed(t, changed("/24\"\nweb", "/24; net=11.1.0.0/16; net=2001:db8::/32\"\nweb"), exitFailure, `fra +tyo +<0.1% +11.1.0.0/16\n`, `fra, nyc, tyo +tyo +<0.1% +2001:db8::/32\n`)

@@ -22,6 +22,8 @@ type Diff struct {
 	Zones []ZoneDiff `json:"zones"`
 	// Names lists the names whose clients move or whose fallbacks change, largest move first.
 	Names []NameDiff `json:"names"`
+	// Addresses lists the moves within a site or node. They do not count towards Percent.
+	Addresses []AddressMove `json:"-"`
 	// WeighedBy is "users", "addresses" or "queries".
 	WeighedBy string `json:"weighed-by"`
 	// Percent is the largest share of users that one name moves, or the share of the logged queries for
@@ -58,6 +60,8 @@ type NameDiff struct {
 	Sites     []SiteDiff `json:"sites"`
 	Moves     []Move     `json:"moves"`
 	Fallbacks []Move     `json:"fallbacks"`
+
+	addresses []AddressMove
 }
 
 // SiteDiff is a site's share of a name's clients.
@@ -143,6 +147,7 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 			d.Log.Steered += n.Queries
 			movedQueries += n.Percent * total
 		}
+		d.Addresses = append(d.Addresses, n.addresses...)
 		if len(n.Moves)+len(n.Fallbacks) > 0 {
 			d.Names = append(d.Names, n)
 		}
@@ -331,6 +336,7 @@ func compareName(before, after *forecast.Model, p *forecast.Population, q foreca
 		total += g.Weight
 		existed = existed || !usual.isNew()
 		n.New = !existed
+		n.addresses = addAddressMoves(n.addresses, q, usual)
 		for side, a := range [...]forecast.Answer{usual.from, usual.to} {
 			for _, r := range a.Records {
 				load := loads[r.Place()]
