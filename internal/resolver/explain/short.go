@@ -56,7 +56,18 @@ func Sentence(phrase string) string {
 	return strings.TrimSuffix(phrase, ".") + "."
 }
 
-func (rr RR) String() string { return fmt.Sprintf("%s %d %s %s", rr.Name, rr.TTL, rr.Type, rr.Data) }
+func (rr RR) String() string {
+	return fmt.Sprintf("%s %d %s %s", rr.Name, rr.TTL, rr.Type, rr.dataText())
+}
+
+// dataText returns the data for people. Offline, an address record has the outside host of its ALIAS as its data.
+func (rr RR) dataText() string {
+	isAddress := rr.Type == "A" || rr.Type == "AAAA"
+	if host, isHost := strings.CutSuffix(rr.Data, "."); isAddress && isHost {
+		return "(the addresses of " + host + ")"
+	}
+	return rr.Data
+}
 
 // Location says where the client is.
 func (c *Client) Location() string {

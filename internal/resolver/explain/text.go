@@ -282,7 +282,7 @@ func (a *Answer) branch() branch {
 		section := branch{text: s.name}
 		section.addList(len(s.list), func(i int) branch {
 			rr := &s.list[i]
-			return branch{key: rr.Name, text: fmt.Sprintf("%d %s %s", rr.TTL, rr.Type, rr.Data)}
+			return branch{key: rr.Name, text: fmt.Sprintf("%d %s %s", rr.TTL, rr.Type, rr.dataText())}
 		})
 		b.add(section)
 	}
