@@ -5,8 +5,10 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	"geodns/internal/control"
+	"geodns/tests/suite"
 )
 
 // siteZone has a node on each name server's machine, and a manual failover, which only a primary can move.
@@ -63,6 +65,8 @@ func (c *cluster) awaitImpact(servers []*machine, kind string, level control.Lev
 
 // Regression: after the loss of the primary's site, the old answers never expired on the remaining secondary.
 func TestServersAgreeOnImpact(t *testing.T) {
+	suite.Waits(t, time.Minute)
+	suite.Extra.Only(t)
 	t.Parallel()
 	c := newCluster(t, builtIn)
 	c.serveSites()
