@@ -24,8 +24,8 @@ const steadyFor = 2 * role.HeardFor
 
 const waitSafeHelp = `With --wait-safe it only waits until one server of fleet.servers can be stopped: all
 servers are heard and in sync, the primary accepts changes, and with fleet.etcd the fleet
-is protected and the primary could hand over its role. If that takes too long, it prints
-the reason and exits with 1. It also waits for a server that is still starting.`
+is protected and a successor has pulled the primary's commit. If that takes too long, it
+prints the reason and exits with 1. It also waits for a server that is still starting.`
 
 // waitSafe implements status --wait-safe.
 func (r *remote) waitSafe(cmd *cobra.Command, limit string) error {
@@ -140,8 +140,9 @@ func outOfSync(r *control.Role) error {
 	return nil
 }
 
-// noSuccessor returns why a stopping primary could not hand over its role, or nil. It hands over only with fleet.etcd,
-// and only to a member with the same files.
+// noSuccessor returns an error if a stopping primary could not hand over its role until a member has pulled. It hands over
+// only with fleet.etcd, and only to a member with the same files. Other differences do not count, because it may take
+// this very restart to end them.
 func noSuccessor(r *control.Role) error {
 	at := slices.IndexFunc(r.Servers, func(m control.RoleServer) bool { return m.Name == r.Primary })
 	if r.Takeover == nil || at < 0 {
@@ -149,7 +150,6 @@ func noSuccessor(r *control.Role) error {
 	}
 	primary := r.Servers[at]
 	var reasons []string
-	remedy := "see geodns status --peers"
 	for _, m := range r.Servers {
 		otherCommit := m.Commit != "" && primary.Commit != "" && m.Commit != primary.Commit
 		switch {
@@ -158,10 +158,11 @@ func noSuccessor(r *control.Role) error {
 			return nil
 		case otherCommit:
 			reasons = append(reasons, fmt.Sprintf("%s has commit %.8s, but %s has %.8s", m.Name, m.Commit, primary.Name, primary.Commit))
-			remedy = "wait for the next pull, or run geodns pull on each server"
-		default:
-			reasons = append(reasons, fmt.Sprintf("%s is not ready (%s)", m.Name, m.Why))
 		}
 	}
+	if reasons == nil {
+		return nil
+	}
+	const remedy = "wait for the next pull, or run geodns pull on each server"
 	return fmt.Errorf("the primary %s could not hand over its role yet: %s; %s", primary.Name, strings.Join(reasons, "; "), remedy)
 }

@@ -49,7 +49,7 @@ func TestAwaitSafe(t *testing.T) {
 		{"other configuration", always(func(s *status) {
 			pushed(s).Standby = control.Standby{Checkout: control.MatchSame, Config: control.MatchDiffers}
 			s.Role.Servers[1].Why = "its configuration differs in api"
-		}), "ns2 is not ready (its configuration differs in api)"},
+		}), "<nil> after 6s"},
 		{"not pulled, without fleet.etcd", always(func(s *status) { pushed(s); s.Role.Takeover = nil }), "<nil> after 6s"},
 		{"has just crashed", func(s *status, elapsed time.Duration) error {
 			s.Role.Servers[1].Heard = elapsed <= 3*time.Second

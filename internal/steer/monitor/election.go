@@ -39,6 +39,7 @@ func (e *election) enable(drills Drills, local bool) {
 		log: e.log, dirty: e.dirty,
 		enabled: true, drills: drills, local: local, ballotsChanged: due.NewSignal(),
 		targets: map[health.TargetID][]*target{}, tallies: map[health.TargetID]health.Tally{},
+		contact: contact{expectedBy: time.Now().Add(firstContactWait)},
 	}
 }
 
@@ -172,7 +173,12 @@ func (m *Monitor) BallotsChanged() <-chan struct{} { return m.election.ballotsCh
 func (m *Monitor) SetTallies(ids []health.TargetID, tallies []health.Tally) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.setTallies(ids, tallies)
+}
+
+func (m *Monitor) setTallies(ids []health.TargetID, tallies []health.Tally) {
 	now := time.Now()
+	m.election.contact.noteSilence(now)
 	for i, id := range ids {
 		for _, t := range m.election.setTally(id, tallies[i]) {
 			m.recorder.record(t, now)

@@ -13,10 +13,15 @@ import (
 // With two sites, neither can tell which of them was cut off, and a site that returns must still prove itself. So this
 // applies only to a server that heard no other site, and then hears two.
 
+// firstContactWait is how long a new process may hear no other site before it counts as cut off. An ordinary restart must
+// keep its verdicts, but a machine can also boot before its uplink works.
+const firstContactWait = 10 * time.Second
+
 // contact counts the questions on which other sites vote, to tell when this server is back in the fleet.
 type contact struct {
-	withOne, withTwo int  // questions with the votes of at least so many other sites
-	established      bool // two other sites have been heard since none was
+	withOne, withTwo int // questions with the votes of at least so many other sites
+	expectedBy       time.Time
+	cutOff           bool // no other site was heard, and two have not been heard since
 }
 
 // count adds a tally to the counts if change is 1, and removes it if change is -1.
@@ -29,11 +34,20 @@ func (c *contact) count(tally health.Tally, change int) {
 	}
 }
 
-// regained reports whether the counts have just shown that this server is back.
+// noteSilence is called before the counts change.
+func (c *contact) noteSilence(now time.Time) {
+	if c.withOne == 0 && now.After(c.expectedBy) {
+		c.cutOff = true
+	}
+}
+
+// regained is called after the counts have changed. It reports whether this server is back.
 func (c *contact) regained() bool {
-	was := c.established
-	c.established = c.withTwo > 0 || (was && c.withOne > 0)
-	return c.established && !was
+	back := c.cutOff && c.withTwo > 0
+	if back {
+		c.cutOff = false
+	}
+	return back
 }
 
 // doubtVerdicts probes the targets again that this server holds dead without a witness. Writers have their own vote.

@@ -207,3 +207,25 @@ func BenchmarkVoting(b *testing.B) {
 		})
 	}
 }
+
+func TestOnlyALateFirstContactDoubtsVerdicts(t *testing.T) {
+	for alone, want := range map[time.Duration]health.State{5 * time.Second: health.Down, time.Minute: health.Unknown} {
+		synctest.Test(t, func(t *testing.T) {
+			b := run(t, nil)
+			b.m.EnableVoting(&drill{}, false)
+			b.set(true, addr(1))
+			slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
+			b.serve()
+			time.Sleep(alone)
+			synctest.Wait()
+			ids := []health.TargetID{b.m.Target(slot).ID}
+			b.m.mu.Lock() // the ballot is read before the new probe can end the doubt
+			b.m.setTallies(ids, []health.Tally{{Sites: health.Count{Up: 2}, Servers: health.Count{Up: 2}}})
+			got := b.m.election.ballot(ids[0])
+			b.m.mu.Unlock()
+			if got != want {
+				t.Errorf("after %v without peers, the server reports %v, want %v", alone, got, want)
+			}
+		})
+	}
+}
