@@ -131,15 +131,20 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 		}
 		// The operator did not choose the standby, so the switch stays an automatic one, of which the status reminds.
 		// The other servers tell that by Turns.
-		if same && was.By == "" && skipped != nil {
-			next.By, next.Reason, next.Server = "", was.Reason, was.Server
+		stuckOnStandby := same && was.By == "" && skipped != nil
+		if stuckOnStandby {
+			next.By = ""
+			next.Reason = was.Reason
+			next.Server = was.Server
 			next.Turns = 1
 		}
 		n.remember(z, r.Number, r.AfterCommand(state, next))
 		n.update(z, r.Number)
 	}
 	out := failbackOf(z.apex, r, before, n.served(z).Steering, n.w.Verdicts, wire.TypeA, wire.TypeAAAA)
-	out.Refused, out.Same, out.Skipped = refused, same, skipped
+	out.Refused = refused
+	out.Same = same
+	out.Skipped = skipped
 	return out, nil
 }
 
