@@ -354,9 +354,10 @@ func (l *Ledger) follow(now time.Time) {
 		// Secondaries are compared with the versions found at the start, and no earlier ones.
 		published := due.Later(o.Left, l.begun).Add(publishDelay)
 		at, late := l.reached(o.Zone, published)
-		if !late.IsValid() || at.IsZero() || now.Before(published) {
+		if !late.IsValid() || at.IsZero() {
 			o.ExpiresIfOff = time.Time{}
-		} else if o.ExpiresIfOff.IsZero() {
+		} else if o.ExpiresIfOff.Before(o.expiry(published)) {
+			// It grows until the secondaries that respond have had their time to follow, and then stays.
 			o.ExpiresIfOff = due.Later(o.Expires, o.expiry(now))
 		}
 		if late.IsValid() {

@@ -11,6 +11,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
+	"geodns/internal/steer/decision"
 	"geodns/internal/steer/report"
 )
 
@@ -265,9 +266,25 @@ func afterRepair(n *name, stage steer.Stage) string {
 	return "Resolvers can keep that for a minute after the repair."
 }
 
+// switchingTime is how long a failover that switches by itself may need for that. After it, a person should look.
+const switchingTime = time.Minute
+
+// aboutToSwitch reports whether a stuck failover only waits for probes, or for the primary's decision.
+func (s *survey) aboutToSwitch(n *name) bool {
+	state := n.inputs.ActiveStep(n.rule)
+	automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
+	since, _ := failures(n.failed)
+	return automatic && s.Now.Sub(since) < switchingTime
+}
+
 // adviseOnStuck says why a failover has not switched to a live step, and how to switch it.
 func adviseOnStuck(s *survey, n *name) (did, fix control.Advice) {
 	cli, at := failbackAt(s, n)
-	did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule)))+".")
-	return did, todo("Switch to a live step.", at, cli.CommandOn("failback", n.Name))
+	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
+	failback := cli.CommandOn("failback", n.Name)
+	if s.aboutToSwitch(n) {
+		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
+		return done("It has not switched yet.", condition), todo("Wait a few seconds.", byHand, failback)
+	}
+	return done("It did not switch.", condition), todo("Switch to a live step.", at, failback)
 }

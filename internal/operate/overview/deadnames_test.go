@@ -1,12 +1,14 @@
 package overview
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"geodns/internal/base/paged"
 	"geodns/internal/control"
 	"geodns/internal/steer"
+	"geodns/internal/steer/decision"
 )
 
 func deadNameIncidents(o control.Overview) []control.Incident {
@@ -108,5 +110,44 @@ func TestNameThatLostOneFamily(t *testing.T) {
 	} {
 		o := scene{records: dualSites + tt.tags + "\"\n", after: time.Hour, edit: func(in *Input) { failing(in, tt.down) }}.overview(t)
 		wantClaims(t, tt.tags+" without "+tt.down, deadNameIncidents(o), tt.want, tt.unwanted)
+	}
+}
+
+// Regression: in the seconds before a failover switched by itself, the status said to switch it by hand.
+func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
+	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
+	waitsForProbes := steer.FailoverState{Unproven: true}
+	followsPrimary := steer.FailoverState{Follows: true, Link: decision.Connected}
+	lostPrimary := steer.FailoverState{Follows: true, Link: decision.Lost}
+	const wait, act = "Wait a few seconds.", "Switch to a live step."
+	for _, c := range []struct {
+		name  string
+		state steer.FailoverState
+		after time.Duration
+		want  string
+	}{
+		{"it waits for probes", waitsForProbes, 5 * time.Second, wait},
+		{"it follows the primary", followsPrimary, 5 * time.Second, wait},
+		{"no proof has come", waitsForProbes, 2 * time.Minute, act},
+		{"the primary has not switched", followsPrimary, 2 * time.Minute, act},
+		{"the primary is lost", lostPrimary, 5 * time.Second, act},
+	} {
+		stay := func(in *Input) {
+			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+			states, now := make([]*steer.RuleState, len(b.Rules())), make([]*steer.QueryState, len(b.Rules()))
+			for i, r := range b.Rules() {
+				if r.FailsOver() {
+					now[i], states[i] = &steer.QueryState{Active: 1}, &steer.RuleState{}
+					states[i].FailoverState = c.state
+					states[i].Step, states[i].Held = "lon", true
+				}
+			}
+			b.States, b.Now, b.Link, b.Copy = paged.Of(states), paged.Of(now), c.state.Link, c.state.Follows
+		}
+		list := scene{records: db, down: "10.0.1.1", after: c.after, edit: stay}.overview(t).Incidents
+		x := list[slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindNameDown })]
+		if got := x.Answer(control.TodoQuestion); got.Short != c.want || len(got.Commands) != 1 {
+			t.Errorf("%s: the advice is %+v, want %q and the command", c.name, got, c.want)
+		}
 	}
 }

@@ -218,7 +218,9 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
 			x.Level = control.LevelCritical
 			did, fix = adviseOnStuck(s, dead[0])
-			did.Short = "It did not switch " + join(dead) + "."
+			if !s.aboutToSwitch(dead[0]) {
+				did.Short = "It did not switch " + join(dead) + "."
+			}
 		case len(dead) > 0:
 			x.Level = control.LevelCritical
 			did.Short = "It cannot move names without other live nodes."

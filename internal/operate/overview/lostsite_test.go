@@ -112,3 +112,23 @@ func TestAnswersOfALostSecondaryExpire(t *testing.T) {
 		}
 	})
 }
+
+// Regression: for three seconds after each change, the lost secondary counted as one that responds but is late.
+func TestLostSecondaryIsNeverLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := scene{records: threeNameServers, down: "10.0.2.", after: time.Second, edit: func(in *Input) {
+			reporting("ns1", "KkK")(in)
+			in.Meter.Ledger = cached.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+				return onset(), netip.MustParseAddrPort("10.0.2.53:53")
+			})
+		}}.input(t)
+		if got := Incidents(in)[0].Answer(control.UsersQuestion); strings.Contains(got.Long, "latest changes") {
+			t.Errorf("the users' answer is %+v, want no doubt about the lost secondary", got)
+		}
+		for _, r := range OutageReports(in) {
+			if r.Lagging {
+				t.Errorf("the report is %+v, want it without Lagging", r)
+			}
+		}
+	})
+}

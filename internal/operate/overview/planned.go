@@ -181,12 +181,22 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if text := needsIPv4Text(nodes); text != "" {
 		affected = users("Yes, some.", text)
 	}
-	if failed := where(nodes, (*node).failing); len(failed) > 0 {
+	short, long, proof := s.canSwitchOff(d, nodes, sites)
+	failed := where(nodes, (*node).failing)
+	if len(failed) > 0 {
 		x.Headline += " " + clause(failed, "is", "are") + " also down."
+	}
+	// Once the nodes can be switched off, their failure cannot reach any user.
+	if len(failed) > 0 && proof != proven {
 		m := s.impact(failed)
-		if cached := m.expires.After(s.Now); cached || m.ongoing || m.elsewhere != "" {
+		exposed := m.expires.After(s.Now) || m.ongoing || m.elsewhere != ""
+		switch {
+		case !exposed && m.over:
+		case s.returning(failed):
+			affected = usersOfRecovery()
+		case exposed:
 			x.Level, affected = control.LevelWarning, m.Advice
-		} else if !m.over {
+		default:
 			affected = m.Advice
 		}
 	}
@@ -207,7 +217,6 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
 			fix.Commands[0])
 	}
-	short, long, proof := s.canSwitchOff(d, nodes, sites)
 	notes := roleWarnings(s, d)
 	if proof == proven && len(notes) > 0 {
 		short = "The nodes, yes; the name server, not yet."

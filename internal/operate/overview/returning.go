@@ -77,12 +77,17 @@ func (s *survey) returning(nodes []*node) bool {
 	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, func(n *node) bool { return !allAre(n.failures, s.returns) })
 }
 
+// usersOfRecovery is the effect on users of nodes that are returning.
+func usersOfRecovery() control.Advice {
+	return users("Probably not.", "Those who are still sent there reach nodes that pass their probes.")
+}
+
 // asRecovery rewrites an incident about nodes that are returning. claim is the headline's first sentence.
 func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) control.Incident {
 	x.Recovering = true
 	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
 	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is in progress.")
-	b.Users = users("Probably not.", "Those who are still sent there reach nodes that pass their probes.")
+	b.Users = usersOfRecovery()
 	b.Todo = todo("Wait.", "The other name servers only wait for more good probes.")
 	if own := where(nodes, (*node).recovering); len(own) > 0 {
 		b.Todo = waitFor(lists.Map(own, func(n *node) *control.Target { return n.failure }))

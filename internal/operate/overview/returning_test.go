@@ -101,3 +101,51 @@ func TestNoFailureIsNoRecovery(t *testing.T) {
 		t.Error("returning(nil) = true, want false")
 	}
 }
+
+// usersOfDrain returns the level of the drain in a scene, and what it says about users.
+func usersOfDrain(t *testing.T, sc scene) (control.Level, string) {
+	list := sc.overview(t).Incidents
+	drain := list[slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindDrain })]
+	return drain.Level, drain.Answer(control.UsersQuestion).Short
+}
+
+// Regression: when a drained site came back, its name server's old answers were said to affect users, although the nodes worked.
+func TestDrainedSiteReturns(t *testing.T) {
+	for _, c := range []struct {
+		passes bool
+		level  control.Level
+		want   string
+	}{
+		{false, control.LevelWarning, "Some, until"},
+		{true, control.LevelPlanned, "Probably not."},
+	} {
+		recovering := func(in *Input) {
+			in.Target = func(uint32) control.Target {
+				return control.Target{Verdict: "down", Since: onset(), OK: c.passes, Successes: 1, Rise: 30}
+			}
+		}
+		answeredLately := func(_ *control.FleetServer, r *DrainReport) { r.CachedMillis = 20_000 }
+		level, got := usersOfDrain(t, scene{down: "10.0.1.", drained: "lon", after: time.Hour, edit: inFleet(recovering, answeredLately)})
+		if level != c.level || !strings.HasPrefix(got, c.want) {
+			t.Errorf("the probes pass: %t: got %s and %q, want %s and %q", c.passes, level, got, c.level, c.want)
+		}
+	}
+}
+
+// Regression: switching off a drained node made its effect unknown, until every name server had noticed it.
+func TestFailureAfterAProvenDrain(t *testing.T) {
+	_, got := usersOfDrain(t, scene{records: threeNameServers, down: "10.0.1.1", drained: "lon", after: time.Hour, edit: func(in *Input) {
+		in.Status.Nodes.Drains[0].Primary = true
+		reporting("ns2", "KKK")(in)
+		outages := in.Reports
+		in.Reports = map[string]map[string]DrainReport{}
+		for _, reports := range outages {
+			for key := range DrainReports(in) {
+				in.Reports[key] = reports
+			}
+		}
+	}})
+	if got != "No." {
+		t.Errorf("the users' answer is %q, want No.", got)
+	}
+}
