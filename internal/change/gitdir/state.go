@@ -56,6 +56,14 @@ func LastPull(path string) (ended time.Time, fetched string) {
 	return info.ModTime(), fetched
 }
 
+// FetchUnfinished reports whether git's last fetch for the checkout that contains path has failed or still runs. git
+// empties FETCH_HEAD before it contacts the remote.
+func FetchUnfinished(path string) bool {
+	_, dir := Locate(path)
+	info, err := os.Stat(filepath.Join(dir, "FETCH_HEAD"))
+	return dir != "" && err == nil && info.Size() == 0
+}
+
 // Record saves the result of a pull in a git directory. failure is "" after a success.
 func Record(dir, failure string, since time.Time) error {
 	data, err := json.Marshal(State{Commit: head(dir), Failure: failure, Since: since})

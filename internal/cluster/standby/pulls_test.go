@@ -1,10 +1,12 @@
 package standby
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geodns/internal/base/problem"
@@ -82,7 +84,7 @@ func TestRefusalThatThePrimaryHasMovedPast(t *testing.T) {
 		{"the primary accepts the commit", func(ns1, ns2 *testMember) { refuse(ns2, "2", 0); accept(ns1, "2") }, true},
 		{"a stuck member and another push", func(ns1, ns2 *testMember) { accept(ns1, "2"); refuse(ns2, "2", 0); accept(ns1, "3") }, true},
 		{"a stuck member and a quick push", func(ns1, ns2 *testMember) { refuse(ns2, "2", 0); accept(ns1, "2"); accept(ns1, "3") }, true},
-		{"the fetch fails", func(ns1, ns2 *testMember) { refuse(ns2, "", 0); accept(ns1, "3") }, true},
+		{"the fetch keeps failing", func(ns1, ns2 *testMember) { refuse(ns2, "", time.Hour); accept(ns1, "3") }, true},
 		{"a failure without a new commit", func(ns1, ns2 *testMember) { refuse(ns2, "1", 0); accept(ns1, "3") }, true},
 	} {
 		f, ns1, ns2, _ := newFleet(t)
@@ -92,5 +94,51 @@ func TestRefusalThatThePrimaryHasMovedPast(t *testing.T) {
 		if got := Problems(f.view()); (got != nil) != c.reported {
 			t.Errorf("%s: got the warnings %v, want a warning: %t", c.name, got, c.reported)
 		}
+	}
+}
+
+// Regression: after a site's uplink had returned, every server asked for a repair until the next pull.
+func TestFailedFetchIsRetriedFirst(t *testing.T) {
+	// The events of ns2 are a minute apart. f is a failed fetch, r a rejected commit, and s a success. With a dot, the
+	// pull is still fetching. A capital letter means that ns2 is cut off. In want, x means that the failure is reported.
+	for _, c := range []struct{ name, events, want string }{
+		{"twice", "ffs", "---"},
+		{"again and again", "fffffs", "---xx-"},
+		{"a slow fetch", "f.f.", "---x"},
+		{"a rejected commit", "r.r", "xxx"},
+		{"a rejected commit, then no fetch", "rf", "xx"},
+		{"a rejected commit after a failed fetch", "fr", "-x"},
+		{"another hiccup", "rsfs", "x---"},
+		{"a long outage", "FFFFF.fs", "---xx---"},
+		{"no success after the outage", "FFFFffff", "---x--xx"},
+		{"an outage during another fault", "ffffFf", "---xxx"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, ns1, ns2, ns3 := newFleet(t)
+			dir := filepath.Join(ns2.dir, ".git")
+			ns2.pull("1", "1", "", 0)
+			f.must(gitdir.Record(dir, "", time.Time{}))
+			got := ""
+			for _, event := range c.events {
+				time.Sleep(time.Minute)
+				ns1.silent, ns3.silent = event == 'F', event == 'F'
+				ns2.write(".git/FETCH_HEAD", "")
+				if event == 'r' || event == 's' {
+					ns2.write(".git/FETCH_HEAD", strings.Repeat("2", 40)+"\t\tbranch 'main' of remote\n")
+				}
+				if event != '.' {
+					failure, since := "failed", cmp.Or(gitdir.Read(ns2.dir).Since, time.Now())
+					if event == 's' {
+						failure, since = "", time.Time{}
+					}
+					f.must(gitdir.Record(dir, failure, since))
+					f.must(os.Chtimes(filepath.Join(dir, "geodns-pull.json"), time.Now(), time.Now()))
+				}
+				got += map[bool]string{true: "x", false: "-"}[Problems(f.view()) != nil]
+			}
+			if got != c.want {
+				t.Errorf("%s: the events %s give the warnings %s, want %s", c.name, c.events, got, c.want)
+			}
+		})
 	}
 }

@@ -34,6 +34,3 @@ func (r *refusal) outdated(zones string, own gitdir.State, primary control.Stand
 	}
 	return r.commit != "" && primaryAdvanced && time.Since(r.ended) < pulledWithin
 }
-
-// PullFailureOutdated reports whether this server's last pull refused a commit that the primary has since moved past.
-func (t *Tracker) PullFailureOutdated() bool { return t.failureOutdated.Load() }

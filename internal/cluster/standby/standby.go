@@ -52,6 +52,7 @@ type Tracker struct {
 	refusal  refusal
 
 	failureOutdated atomic.Bool
+	fetches         failedFetches
 
 	own atomic.Pointer[control.Standby] // the last report, so that the status never waits for a file
 	// taken is how the configuration changed when this server took over.
@@ -76,9 +77,8 @@ func (t *Tracker) Refresh() {
 	current := t.o.Settings.Role().Role
 	change := t.compare(current)
 	git := gitdir.Observe(cfg.Zones)
-	outdated := t.refusal.outdated(cfg.Zones, git, topicReport.ByServer(t.o.Fleet)[current.Primary])
-	t.failureOutdated.Store(outdated)
-	if outdated {
+	t.failureOutdated.Store(t.refusal.outdated(cfg.Zones, git, topicReport.ByServer(t.o.Fleet)[current.Primary]))
+	if t.NextPullMaySucceed(git) {
 		git = gitdir.State{Commit: git.Commit}
 	}
 	own := control.Standby{

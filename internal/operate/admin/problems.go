@@ -50,10 +50,11 @@ func (ad *Admin) trialProblems() (list []problem.Problem) {
 
 // pullProblems reports this server's failing pull, unless the next pull is expected to end the failure.
 func (ad *Admin) pullProblems() []problem.Problem {
-	if ad.Member != nil && ad.Member.Standby.PullFailureOutdated() {
+	git := gitdir.Observe(ad.Settings.Config().Zones)
+	if ad.Member != nil && ad.Member.Standby.NextPullMaySucceed(git) {
 		return nil
 	}
-	return gitdir.Observe(ad.Settings.Config().Zones).Problems()
+	return git.Problems()
 }
 
 // addProblems adds all problems to a status that is otherwise complete.
