@@ -109,7 +109,9 @@ var secondaryCases = []remedy{
 		primary.edit(twoNodes, site1, site2, sticky+`"`)
 		s.awaitName("www")
 		primary.stop()
-		s.reports().says("check that the primary is running")
+		r := s.reports()
+		r.says("check that the primary is running")
+		r.says("catches up by itself")
 		primary.start()
 	}},
 	{code: problem.CatalogApplyFailed, play: func(l *lab) {

@@ -124,6 +124,8 @@ func TestCauses(t *testing.T) {
 		{scene{name: "drained with most servers", drained: "nyc", edit: mostInNYC}, "drain:nyc[secondary secondary fleet-silent]", "Finish by"},
 		{scene{name: "a typo in the primary's address", edit: typo}, "fleet-address:ns1[primary]", "fleet.servers"},
 		{scene{name: "primary", edit: member("ns2", "kKK", silent)}, "fleet-silent:ns1[primary]", "[geodns promote]"},
+		{scene{name: "primary, at first", edit: member("ns2", "kKK", problem.PrimaryLost)}, "fleet-silent:ns1[warnings]", "geodns runs there"},
+		{scene{name: "another primary", edit: member("ns2", "KKk", problem.PrimaryLost)}, "fleet-silent:ns3[] warnings:ns2[]", "geodns runs there"},
 		{scene{name: "secondary", edit: member("ns1", "KKk")}, "fleet-silent:ns3[secondary]", "geodns runs there"},
 		{scene{name: "link", edit: relayed(1, member("ns1", "KKK"))}, "fleet-relayed:ns1,ns2[]", "Repair the link"},
 		{scene{name: "link, other end", edit: relayed(0, member("ns2", "KKK", problem.PrimaryCutOff))}, "fleet-relayed:ns1,ns2[warnings]", "Repair the link"},

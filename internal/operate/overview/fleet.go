@@ -111,6 +111,10 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 					"Copy the newest file, then run this where you replaced it:",
 				s.CLI.Command("reload"))
 		}
+		// The refreshes fail some seconds before the primary has an incident of its own.
+		if r := s.Status.Role; r != nil && slices.Contains(names, r.Primary) {
+			x.Explains = append(x.Explains, problem.PrimaryLost)
+		}
 		if f.Heard == 1 {
 			b.Done.Short = "It answers by its own probes."
 		}

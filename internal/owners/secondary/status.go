@@ -157,14 +157,15 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	if n == 0 {
 		return nil
 	}
-	code, means := problem.RefreshFailed, ""
+	code, means, remedy := problem.RefreshFailed, "", refreshRemedy(wire.NameString(first.Apex))
 	if lost {
 		code, means = problem.PrimaryLost, ", so the primary is considered lost"
+		remedy = "this server keeps trying, and catches up by itself once a primary responds" // a lost primary is polled
 	}
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
-	return []problem.Problem{{Code: code, Text: text, Remedy: refreshRemedy(wire.NameString(first.Apex))}}
+	return []problem.Problem{{Code: code, Text: text, Remedy: remedy}}
 }
 
 // refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.
