@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,6 +34,8 @@ const (
 	keysEvery  = 250 * time.Millisecond
 	keysShare  = 20
 	resendKeys = 3 * time.Second
+	// keysArriveWithin is how long a new member may lack keys before that is a problem.
+	keysArriveWithin = 5 * resendKeys
 	// maxParcel keeps a parcel of RSA keys within the fleet's limit for a connection.
 	maxParcel = 100
 	// maxAcknowledged keeps a keyReport within the size of a shared value.
@@ -64,6 +67,8 @@ type signers struct {
 	mu    sync.Mutex
 	peers map[string]*signer
 	own   keyReport
+	// lacking holds since when each member has lacked keys.
+	lacking map[string]time.Time
 }
 
 // signer is what one member has acknowledged.
@@ -159,7 +164,16 @@ func (m *Member) receiveLoop(ctx context.Context) {
 		case <-due.After(time.Second):
 		}
 		m.shareKeyReport()
+		m.signers.noteLacking(m.keyReports())
 	}
+}
+
+// keyReports returns the reports of the members that are heard, including this server's.
+func (m *Member) keyReports() map[string]keyReport {
+	self := m.fleet().Self
+	reports := topicKeys.ByServer(m.Fleet)
+	m.editReport(func(r *keyReport) { reports[self] = *r })
+	return reports
 }
 
 func (m *Member) shareKeyReport() {
@@ -328,8 +342,7 @@ func (m *Member) keysOfMembers() map[string]string {
 		return nil
 	}
 	f := m.fleet()
-	reports := topicKeys.ByServer(m.Fleet)
-	m.editReport(func(r *keyReport) { reports[f.Self] = *r })
+	reports := m.keyReports()
 	all := map[string]string{}
 	for _, s := range f.Servers {
 		switch r, heard := reports[s.Name]; {
@@ -362,19 +375,41 @@ func (m *Member) leftKeys(r *control.Role) []problem.Problem {
 	}}
 }
 
-func keyProblems(r *control.Role) []problem.Problem {
+// noteLacking records since when each member has reported missing keys.
+func (s *signers) noteLacking(reports map[string]keyReport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lacking := map[string]time.Time{}
+	for name, r := range reports {
+		if r.Lacks {
+			lacking[name] = cmp.Or(s.lacking[name], time.Now())
+		}
+	}
+	s.lacking = lacking
+}
+
+// overdue reports whether a member has lacked keys for longer than their delivery takes.
+func (s *signers) overdue(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	since, lacks := s.lacking[name]
+	return lacks && time.Since(since) >= keysArriveWithin
+}
+
+// problems reports a primary that cannot sign, or else the signers whose keys are overdue.
+func (s *signers) problems(r *control.Role) []problem.Problem {
 	var names []string
-	for _, s := range r.Servers {
-		if s.Keys == control.KeysNone && s.Name == r.Primary {
+	for _, x := range r.Servers {
+		if x.Keys == control.KeysNone && x.Name == r.Primary {
 			return []problem.Problem{{
 				Code: problem.KeysNotCopied,
 				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
-					s.Name),
+					x.Name),
 				Remedy: "run geodns promote on a server that has the keys",
 			}}
 		}
-		if s.Keys == control.KeysSome {
-			names = append(names, s.Name)
+		if x.Keys == control.KeysSome && s.overdue(x.Name) {
+			names = append(names, x.Name)
 		}
 	}
 	if names == nil {

@@ -85,7 +85,7 @@ func (m *Member) Problems() []problem.Problem {
 	r := m.Role()
 	return slices.Concat(
 		m.takeover.problems(r, m.roleProblems(r)),
-		keyProblems(r),
+		m.signers.problems(r),
 		m.leftKeys(r),
 		m.checkoutProblems(r),
 		standby.Problems(r),
