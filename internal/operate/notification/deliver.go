@@ -76,12 +76,7 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 	if errors.Is(err, errOutdated) {
 		return err
 	} else if err != nil {
-		unquoted, _, _ := strings.Cut(err.Error(), ` "`)
-		text := strings.ReplaceAll(unquoted, req.URL.Hostname(), "HOST")
-		if trust.IsUnknownCA(err) {
-			text = trust.UnknownCA + "; " + trust.Remedy
-		}
-		return errors.New(text)
+		return errors.New(withoutURL(err, req.URL.Hostname()))
 	}
 	defer res.Body.Close()
 	if res.StatusCode/100 == 2 {
@@ -92,6 +87,22 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 		return &busyError{err, pause}
 	}
 	return err
+}
+
+// withoutURL describes a failed request. It leaves out even the host, which is the secret of some webhooks.
+func withoutURL(err error, host string) string {
+	if trust.IsUnknownCA(err) {
+		return trust.UnknownCA + "; " + trust.Remedy
+	}
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.Name == host {
+		text := "cannot look up the host name in the webhook's URL"
+		if lookup.Server != "" {
+			text += " (resolver " + lookup.Server + ")"
+		}
+		return text + ": " + lookup.Err
+	}
+	unquoted, _, _ := strings.Cut(err.Error(), ` "`)
+	return strings.ReplaceAll(unquoted, host, "the webhook's host")
 }
 
 // usesTLS reports whether a request goes to its host, or to a proxy, over TLS.

@@ -1,7 +1,9 @@
 package notification
 
 import (
+	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -124,5 +126,26 @@ func TestPauseEndsEarly(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Regression: a failed lookup was reported as "lookup HOST".
+func TestErrorsHideTheHost(t *testing.T) {
+	const host = "token.hooks.example"
+	lookup := func(name, server string) error {
+		return &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: name, Server: server, Err: "no such host"}}
+	}
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{lookup(host, "192.0.2.1:53"), "cannot look up the host name in the webhook's URL (resolver 192.0.2.1:53): no such host"},
+		{lookup(host, ""), "cannot look up the host name in the webhook's URL: no such host"},
+		{lookup("proxy.example", ""), "dial tcp: lookup proxy.example: no such host"},
+		{errors.New("certificate is valid for a.example, not " + host), "certificate is valid for a.example, not the webhook's host"},
+	} {
+		if got := withoutURL(c.err, host); got != c.want {
+			t.Errorf("withoutURL(%q) = %q, want %q", c.err, got, c.want)
+		}
 	}
 }
