@@ -198,6 +198,8 @@ type Target struct {
 	Local bool `json:"local,omitempty"`
 	// FromPeers is set if this server cannot probe the target, and takes the verdict of the others.
 	FromPeers bool `json:"-"`
+	// AwaitsPeers is set if this server cannot probe a new target, and the verdict of the others is still to come.
+	AwaitsPeers bool `json:"-"`
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
 	// none.
 	OK      bool      `json:"ok"`

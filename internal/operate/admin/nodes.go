@@ -104,6 +104,7 @@ func TargetOf(t *monitor.Target) control.Target {
 	}
 	out.Damped = t.SuccessesNeeded > t.Rule.Rise
 	out.Held = t.Held
+	out.AwaitsPeers = t.AwaitsPeers
 	out.HTTPStatus = t.Last.Status
 	out.Expired = t.Last.Expired
 	out.Flaky = (*control.Flaky)(t.Flaky)

@@ -379,7 +379,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 	}
 	for _, local := range report.TargetsOf(u) {
 		t := s.target(of.inputs.Slots[local])
-		if t != nil && t.Local && t.Refused == "" {
+		if t != nil && t.Local && t.Refused == "" && !t.AwaitsPeers {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
 		}

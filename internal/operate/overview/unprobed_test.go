@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"geodns/internal/control"
 	"geodns/internal/health"
@@ -41,4 +42,16 @@ func TestUnprobedMentionsEveryNode(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestProbeThatAwaitsThePeersIsNoIncident(t *testing.T) {
+	sc := scene{after: time.Hour, edit: func(in *Input) {
+		in.World.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
+		in.Target = func(uint32) control.Target {
+			return control.Target{Verdict: "unknown", Local: true, AwaitsPeers: true, Reason: "no route for IPv6"}
+		}
+	}}
+	if got := sc.overview(t).Incidents[0]; got.Kind != kindNone {
+		t.Errorf("got the incident %q, want none", got.Headline)
+	}
 }

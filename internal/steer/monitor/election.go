@@ -62,6 +62,7 @@ func (e *election) enrol(t *target) {
 	}
 	t.poll.id = health.IdentifyTarget(t.key.Addr, t.key.Check)
 	t.poll.node = t.key.Node()
+	t.poll.dueAt = t.votesDue()
 	if t.check.Flaky.Out {
 		t.flaky.id = health.IdentifyTarget(t.key.Addr, t.key.Check+flakyQuestion)
 	}

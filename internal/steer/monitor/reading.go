@@ -44,6 +44,8 @@ type Target struct {
 	Voted health.State
 	// FromPeers is true if this machine has no route to the target, so that Voted is the peers' verdict.
 	FromPeers bool
+	// AwaitsPeers is true if this machine has no route to a target that is too new for the peers' verdict.
+	AwaitsPeers bool
 	// Disputed is when the servers of the fleet began to disagree, or zero if they agree.
 	Disputed time.Time
 	// Flaky is nil unless the target fails many of its probes.
@@ -186,7 +188,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
-		FromPeers: t.leftToPeers(),
+		FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now),
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)

@@ -1,6 +1,10 @@
 package monitor
 
-import "geodns/internal/health"
+import (
+	"time"
+
+	"geodns/internal/health"
+)
 
 // A server without IPv4 or without IPv6 can never probe the nodes' addresses of that family. It takes the peers'
 // verdict instead, or it would keep answering with dead nodes.
@@ -13,6 +17,11 @@ func (t *target) needsPeers(tally health.Tally) bool {
 
 // leftToPeers is needsPeers for the last vote.
 func (t *target) leftToPeers() bool { return t.needsPeers(t.poll.tally) }
+
+// awaitsPeers reports whether this machine has no route to a target that the peers may not have probed yet.
+func (t *target) awaitsPeers(now time.Time) bool {
+	return t.last.NoRoute && !t.rule.Writer && !t.leftToPeers() && now.Before(t.poll.dueAt)
+}
 
 // peersOutcome returns what the peers' probes count as.
 func (t *target) peersOutcome() health.Outcome {

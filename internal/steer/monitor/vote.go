@@ -8,7 +8,7 @@ import (
 
 // This file is the fleet's vote on one target.
 
-// editWait is how long an edited check keeps the previous vote, in addition to the time for a verdict.
+// editWait is how long the peers may take to vote on a new or edited check, in addition to the time for a verdict.
 // It covers the zone transfer and the delay before the peers list the new target.
 const editWait = 15 * time.Second
 
@@ -31,6 +31,12 @@ type poll struct {
 	carried   bool      // an upgrade has passed on a fresh verdict, which counts as probed
 	doubtedAt time.Time // since when this server's verdict awaits a new probe: see rejoin.go
 	heldUntil time.Time // tally is that of the check before it was edited
+	dueAt     time.Time // when the peers should have reported on a new target; zero if it is never voted on
+}
+
+// votesDue returns when the peers should have reported on a target that is bound now.
+func (t *target) votesDue() time.Time {
+	return time.Now().Add(editWait + t.rule.Every + t.rule.Timeout)
 }
 
 // inheritVote keeps a server overruled while the peers catch up with an edited check.
@@ -40,7 +46,7 @@ func (t *target) inheritVote(old *target) {
 		t.poll.tally = old.poll.tally
 		t.poll.disputed = old.poll.disputed
 		t.poll.result = old.poll.result
-		t.poll.heldUntil = time.Now().Add(editWait + t.rule.Every + t.rule.Timeout)
+		t.poll.heldUntil = t.votesDue()
 	}
 }
 

@@ -229,3 +229,28 @@ func TestOnlyALateFirstContactDoubtsVerdicts(t *testing.T) {
 		})
 	}
 }
+
+// Regression: a server without IPv6 warned about the nodes of a new zone before its peers could report on them.
+func TestNewTargetWithoutARouteAwaitsThePeers(t *testing.T) {
+	for _, inFleet := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b, unrouted := run(t, nil), netip.MustParseAddr("2600::1")
+			if inFleet {
+				b.m.EnableVoting(&drill{}, false)
+			}
+			b.local[unrouted], b.local[addr(1)] = true, true
+			slots := b.m.Bind(program(t, webCheck, unrouted, addr(1)), nil)
+			time.Sleep(10 * time.Second)
+			if got := b.m.Target(slots[0]).AwaitsPeers; got != inFleet {
+				t.Errorf("in a fleet: %t; a new target awaits the peers: %t, want the same", inFleet, got)
+			}
+			if b.m.Target(slots[1]).AwaitsPeers {
+				t.Error("a target that fails for lack of a socket awaits the peers, want a warning at once")
+			}
+			time.Sleep(10 * time.Second)
+			if b.m.Target(slots[0]).AwaitsPeers {
+				t.Error("the target still awaits peers that do not check it, want a warning")
+			}
+		})
+	}
+}
