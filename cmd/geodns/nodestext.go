@@ -24,11 +24,14 @@ func nodesText(w *printer, n *control.Nodes, now time.Time) {
 		w.printf("anchors: %s\n", anchorsText(n.Isolation))
 	}
 	for _, d := range n.Drains {
-		code := yellow
-		if d.Unmatched {
-			code = red
+		switch line := drainLine(&d, now, time.UTC); {
+		case d.Retired:
+			w.printf("note: %s\n", line)
+		case d.Unmatched:
+			w.remark(red, line)
+		default:
+			w.remark(yellow, line)
 		}
-		w.remark(code, drainLine(&d, now, time.UTC))
 	}
 	if len(n.Drains) > 0 && n.Unstored != "" {
 		w.remark(yellow, "the drains will be lost on restart: "+n.Unstored)
@@ -68,6 +71,8 @@ func drainLine(d *control.Drain, now time.Time, zone *time.Location) string {
 		text += " of " + d.Zone
 	}
 	switch {
+	case d.Retired:
+		return text + " was removed; its drain" + d.For() + spanText(d, now, zone) + " applies again if it is added back"
 	case d.Unmatched && d.Owner != "":
 		return text + " is not used by " + d.Owner +
 			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"

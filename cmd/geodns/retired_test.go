@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"geodns/internal/control"
 )
@@ -16,6 +17,22 @@ func TestRetireDrainedNode(t *testing.T) {
 		record = "www A 10.1.0.10\n"
 		node   = "web1._node TXT \"v=node1; addr=10.1.0.10\"\n"
 	)
+	t.Run("a drain that ends by itself", func(t *testing.T) {
+		t.Parallel()
+		s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", head + policy + record + node})
+		s.must("drain", "web1", "--for", "2h")
+		s.status()
+		s.write("zones/d.example.zone", head+policy)
+		s.must("reload", "--force")
+		status := s.status()
+		for short, mentions := range map[bool]int{true: 0, false: 1} {
+			var out strings.Builder
+			statusText(&printer{w: &out}, &status, time.Now(), short)
+			if got := out.String(); strings.Count(got, "web1") != mentions || strings.Contains(got, "undrain") {
+				t.Errorf("got the status\n%s\nwant no command to run, and web1 %d times", got, mentions)
+			}
+		}
+	})
 	for _, c := range []struct {
 		name, drain, after string
 		want               control.Level
@@ -28,7 +45,9 @@ func TestRetireDrainedNode(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", head + policy + record + node})
-			s.must("drain", c.drain)
+			if code, _, errs := s.geodns("drain", c.drain, "--for", "forever"); code != exitOK {
+				t.Fatalf("drain exits with %d, want success: %s", code, errs)
+			}
 			s.status()
 			s.write("zones/d.example.zone", c.after)
 			out := s.must("reload", "--force")

@@ -93,6 +93,8 @@ type Drain struct {
 	Isolated bool `json:"while-isolated"`
 	// Unmatched is set if no zone declares the name any more, or Owner does not use it, so the drain has no effect.
 	Unmatched bool `json:"unmatched,omitempty"`
+	// Retired is set if the drain is Unmatched because what it covered was removed, and not renamed.
+	Retired bool `json:"retired,omitempty"`
 }
 
 // For returns " for NAME" if the drain is limited to a name, and "" otherwise.

@@ -68,7 +68,7 @@ type Input struct {
 	Visit func(zone string, z *world.Served, r *steer.Rule, census []report.Census)
 }
 
-// Incidents returns only Overview.Incidents.
+// Incidents returns only Overview.Incidents. Like Build, it marks the retired drains in in.Status.
 func Incidents(in *Input) []control.Incident { return incidents(newSurvey(in)) }
 
 // Build returns the overview.

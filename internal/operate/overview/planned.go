@@ -97,6 +97,13 @@ func drains(s *survey) (list []control.Incident) {
 	inForce := first(s.inForce(), maxIncidents)
 	covered := s.Meter.covered.update(s, inForce)
 	for _, d := range inForce {
+		retired := d.Unmatched && !s.mayBeUnavailable(&d) && s.retired(covered[targetOf(&d)])
+		if retired {
+			s.markRetired(targetOf(&d))
+		}
+		if retired && !d.Until.IsZero() {
+			continue // the drain ends by itself
+		}
 		x := control.Incident{
 			Kind:     kindDrain,
 			Subjects: strings.Fields(d.Name + " " + short(s.zoneFlag(&d)) + " " + short(d.Owner)),
@@ -110,7 +117,7 @@ func drains(s *survey) (list []control.Incident) {
 		switch {
 		case !d.Unmatched:
 			adviseOnDrain(s, &x, &d)
-		case len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone)):
+		case s.mayBeUnavailable(&d):
 			x.Level = control.LevelWarning
 			x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
 			x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
@@ -123,17 +130,19 @@ func drains(s *survey) (list []control.Incident) {
 			cli, on := cliFor(s, &d)
 			undrain := commandOn(cli, "undrain", &d, s.zoneFlag(&d))
 			x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", undrain)}
-			if s.retired(covered[targetOf(&d)]) {
+			if retired {
 				x.Level, x.Headline = control.LevelNotice, d.Name+" was removed while it was drained."
 				x.Detail = "No steered name uses its addresses any more."
-				if !d.Until.IsZero() {
-					x.Advice[0] = todo("Nothing.", "The drain ends at "+s.clock(d.Until)+". To cancel it sooner, run this"+on+":", undrain)
-				}
 			}
 		}
 		list = append(list, x)
 	}
 	return list
+}
+
+// mayBeUnavailable reports whether what a drain names may be in a zone that is not being served.
+func (s *survey) mayBeUnavailable(d *control.Drain) bool {
+	return len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone))
 }
 
 // underMaintenance reports whether a whole site is drained until a set time. Its machines may then stop and start in any

@@ -74,3 +74,12 @@ func (s *survey) retired(c *coverage) bool {
 		return leadsThere && !neverCovered
 	})
 }
+
+// markRetired sets Drain.Retired in the status, so that its list of drains agrees with the incidents.
+func (s *survey) markRetired(target drainTarget) {
+	for i := range s.Status.Nodes.Drains {
+		if d := &s.Status.Nodes.Drains[i]; targetOf(d) == target {
+			d.Retired = true
+		}
+	}
+}
