@@ -93,6 +93,8 @@ type Drain struct {
 	Isolated bool `json:"while-isolated"`
 	// Unmatched is set if no zone declares the name any more, or Owner does not use it, so the drain has no effect.
 	Unmatched bool `json:"unmatched,omitempty"`
+	// Retired is set if the drain is Unmatched because what it covered was removed, and not renamed.
+	Retired bool `json:"retired,omitempty"`
 }
 
 // For returns " for NAME" if the drain is limited to a name, and "" otherwise.
@@ -198,6 +200,8 @@ type Target struct {
 	Local bool `json:"local,omitempty"`
 	// FromPeers is set if this server cannot probe the target, and takes the verdict of the others.
 	FromPeers bool `json:"-"`
+	// AwaitsPeers is set if this server cannot probe a new target, and the verdict of the others is still to come.
+	AwaitsPeers bool `json:"-"`
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
 	// none.
 	OK      bool      `json:"ok"`
