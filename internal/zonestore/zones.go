@@ -158,15 +158,17 @@ func (s *Store) Forget(apex []byte) error {
 	})
 }
 
-// RecordsOf returns a zone's records, SOA first.
+// RecordsOf returns a zone's records, SOA first. A record is valid only during the call of yield.
 func RecordsOf(z *zone.Zone) Records {
 	return func(yield func(*wire.RR) error) error {
-		soa := z.SOA()
-		err := yield(&soa)
+		rr := z.SOA()
+		err := yield(&rr)
 		z.Each(func(owner []byte, set *zone.RRset) bool {
-			for data := range wire.Records(set.Records) {
+			// wire.Records is not inlined here, and would allocate for each RRset.
+			for data, rest, ok := wire.NextRecord(set.Records); ok; data, rest, ok = wire.NextRecord(rest) {
 				if err == nil && set.Type != wire.TypeSOA {
-					err = yield(&wire.RR{Owner: owner, Type: set.Type, TTL: set.TTL, Data: data})
+					rr = wire.RR{Owner: owner, Type: set.Type, TTL: set.TTL, Data: data}
+					err = yield(&rr)
 				}
 			}
 			return err == nil

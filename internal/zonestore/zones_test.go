@@ -526,3 +526,15 @@ func TestTotal(t *testing.T) {
 	tidy(t, s)
 	must(t, s.PutContent(other, Current, Version{Serial: 3}, Hash{}, largeZone(other, 3, 210_000)))
 }
+
+func TestRecordsOfMakesNoGarbage(t *testing.T) {
+	const records = 200
+	apex, b := name("example.org."), zone.NewBuilder()
+	b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: name("ns.example.net.")})
+	must(t, largeZone(apex, 1, records)(adder(b)))
+	z, err := finish(b)
+	must(t, err)
+	if got := testing.AllocsPerRun(3, func() { must(t, RecordsOf(z)(ignoreRecord)) }); got >= records {
+		t.Errorf("got %v allocations, want fewer than one for each of %d records", got, records)
+	}
+}

@@ -61,3 +61,17 @@ func TestSigningKeepsNoRecords(t *testing.T) {
 		t.Errorf("%d objects are live near the end, and %d before signing %d names", counter.objects, before, names)
 	}
 }
+
+// Inspect and Due visit all signatures at each start, when garbage adds to the peak of memory.
+func TestVisitingSignaturesMakesNoGarbage(t *testing.T) {
+	const names = 200
+	keys := dnssectest.Keys(dnssec.Ed25519, 1)
+	z, _ := signed(t, dnssec.Request{Zone: zoneOf(t, base+hosts(names)), Afresh: true, Keys: keys, Now: start})
+	got := testing.AllocsPerRun(3, func() {
+		dnssec.Inspect(z)
+		dnssec.Due(z, keys, start)
+	})
+	if got >= names {
+		t.Errorf("got %v allocations, want fewer than one for each of %d names", got, names)
+	}
+}

@@ -59,7 +59,8 @@ func (t times) renewal(h Head) time.Time {
 // eachSignature calls f for every RRSIG and table. count is the number of signatures.
 func eachSignature(z *zone.Zone, f func(name []byte, h Head, count int)) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
-		for data := range wire.Records(s.Records) {
+		// wire.Records is not inlined here, and would allocate for each RRset.
+		for data, rest, ok := wire.NextRecord(s.Records); ok; data, rest, ok = wire.NextRecord(rest) {
 			switch s.Type {
 			case wire.TypeRRSIG:
 				if len(data) > fixedHead {
