@@ -235,6 +235,8 @@ func (d *draft) signRequest(digest *zone.Changeset, partial bool) dnssec.Request
 	sp := &d.sign
 	r := dnssec.Request{Zone: d.zone, Afresh: !dnssec.Intact(sp.base), Renew: sp.names, Keys: sp.keys, Now: time.Now(), MaxChanges: maxDiff}
 	switch {
+	case r.Afresh && d.cur == nil:
+		r.MaxChanges = 1 // a first version is stored whole, so a list of its signatures would only take memory
 	case r.Afresh:
 	case d.changed != nil:
 		r.Changed = slices.Concat(d.changed, digest.Del, digest.Add)
