@@ -188,7 +188,7 @@ func TestRateLimitOnBusyWorker(t *testing.T) {
 }
 
 func TestVerifiedClientsGetTheirOwnSockets(t *testing.T) {
-	if err := verified.New().Share(); err != nil && strings.Contains(err.Error(), "CAP_BPF") {
+	if _, err := verified.NewShared(); err != nil && strings.Contains(err.Error(), "CAP_BPF") {
 		t.Skip(err) // any other error makes the test fail below
 	}
 	s := start(t, Config{Listen: listen("127.0.0.1:0", "[::1]:0"), Workers: 2, PreferVerified: true}, nil)

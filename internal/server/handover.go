@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/dns/wire"
+	"geodns/internal/server/verified"
 )
 
 // verifiedName names the map of verified clients during an upgrade. It must change if the map's
@@ -28,9 +29,12 @@ func (s *Server) bindAll() error {
 	var unavailable error
 	sets := 1
 	if s.cfg.PreferVerified {
-		if unavailable = s.shareVerified(); unavailable == nil {
+		if s.defences.verified, unavailable = s.shareVerified(); unavailable == nil {
 			sets = 2
 		}
+	}
+	if s.defences.verified == nil {
+		s.defences.verified = verified.New()
 	}
 	for _, at := range s.cfg.Listen {
 		b, err := s.bind(at, sets*s.cfg.Workers)
@@ -58,16 +62,16 @@ func (s *Server) bindAll() error {
 	return nil
 }
 
-// shareVerified shares the set of verified clients with the kernel. An upgrade keeps the map and its
+// shareVerified returns a set of verified clients that the kernel can read. An upgrade keeps the map and its
 // programs, because CAP_BPF has been dropped by then.
-func (s *Server) shareVerified() error {
+func (s *Server) shareVerified() (*verified.Set, error) {
 	if !s.cfg.Inherited.InUse() {
-		return s.defences.verified.Share()
+		return verified.NewShared()
 	}
 	if fd, ok := s.cfg.Inherited.Take(verifiedName); ok {
-		return s.defences.verified.Adopt(fd)
+		return verified.Adopt(fd)
 	}
-	return errors.New("the old process had no BPF map; restart with CAP_BPF")
+	return nil, errors.New("the old process had no BPF map; restart with CAP_BPF")
 }
 
 // Export adds the sockets to a list for the next process. The server must still be running.

@@ -23,7 +23,6 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/server/dnstap"
 	"geodns/internal/server/rrl"
-	"geodns/internal/server/verified"
 	"geodns/internal/steer/world"
 )
 
@@ -150,7 +149,7 @@ func Listen(cfg Config) (*Server, error) {
 	s.tcp = newTCPTable(&s.limits)
 	s.pool = newPool(s, max(minPooled, 2*CPUs()))
 	s.turns.running, s.turns.seed = make(chan struct{}, max(1, CPUs()/2)), maphash.MakeSeed()
-	s.defences.accounts, s.defences.verified = rrl.New(), verified.New()
+	s.defences.accounts = rrl.New()
 	_, _ = rand.Read(s.defences.secret[:]) // never fails
 	s.SetFloodPolicy(cfg.RRL, cfg.Cookies)
 	s.SetBalancers(cfg.Balancers)

@@ -20,43 +20,39 @@ type shared struct {
 	seeds [3]uint64
 }
 
-// Share moves an unused Set into memory that the kernel can read. It needs CAP_BPF and Linux 5.5.
-// After an error the Set still works, but cannot be attached.
-func (s *Set) Share() error {
+// NewShared returns an empty Set in memory that the kernel can read. It needs CAP_BPF and Linux 5.5.
+func NewShared() (*Set, error) {
 	m, err := ebpf.NewMap(&ebpf.MapSpec{
 		Name: "geodns_verified", Type: ebpf.Array, KeySize: 4, ValueSize: 8,
 		MaxEntries: uint32(unsafe.Sizeof(shared{}) / 8), Flags: unix.BPF_F_MMAPABLE,
 	})
 	if errors.Is(err, unix.EPERM) {
-		return errNoCapability
+		return nil, errNoCapability
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	defer m.Close()
 	fd, err := unix.FcntlInt(uintptr(m.FD()), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.Adopt(fd)
+	return Adopt(fd)
 }
 
-// Adopt replaces an unused Set's contents with the map from another Set's FD. It takes ownership of
-// fd, and needs no capability.
-func (s *Set) Adopt(fd int) error {
+// Adopt returns the Set in the map from another Set's FD. It takes ownership of fd, and needs no capability.
+func Adopt(fd int) (*Set, error) {
 	memory, err := unix.Mmap(fd, 0, int(unsafe.Sizeof(shared{})), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
-		return errors.Join(err, unix.Close(fd))
+		return nil, errors.Join(err, unix.Close(fd))
 	}
 	m := (*shared)(unsafe.Pointer(&memory[0]))
 	if m.seeds == [3]uint64{} {
-		m.seeds = s.seeds
+		m.seeds = newSeeds()
 	}
-	s.kernel = fd
-	s.slots = &m.slots
-	s.seeds = m.seeds
+	s := &Set{kernel: fd, seeds: m.seeds, slots: &m.slots}
 	// Workers use the mapping without synchronisation, but only while their server holds the Set.
 	runtime.AddCleanup(s, func(fd int) { _, _ = unix.Munmap(memory), unix.Close(fd) }, fd)
-	return nil
+	return s, nil
 }
 
 // FD returns the descriptor of the kernel's map, if there is one.

@@ -33,10 +33,12 @@ type Set struct {
 	kernel int // descriptor of the map that holds the slots, or -1
 }
 
-// New returns an empty Set.
+// New returns an empty Set that the kernel cannot read, so it cannot be attached.
 func New() *Set {
-	return &Set{kernel: -1, seeds: [3]uint64{rand.Uint64(), rand.Uint64() | 1, rand.Uint64() | 1}, slots: new([1 << slotBits]atomic.Uint64)}
+	return &Set{kernel: -1, seeds: newSeeds(), slots: new([1 << slotBits]atomic.Uint64)}
 }
+
+func newSeeds() [3]uint64 { return [3]uint64{rand.Uint64(), rand.Uint64() | 1, rand.Uint64() | 1} }
 
 // Client returns the key for an IPv4 address (4 octets) or for the /56 of an IPv6 address (16).
 func Client(ip []byte) uint64 {
