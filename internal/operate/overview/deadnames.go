@@ -161,7 +161,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 	switch {
 	case why == stuck:
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
-		did, fix = adviseOnStuck(s, n)
+		did, fix = adviseOnStuck(s, names)
 	case why == lostFamily && n.Records.Drained == 0:
 		step := n.inputs.ActiveStep(n.rule).Step
 		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
@@ -269,20 +269,23 @@ func afterRepair(n *name, stage steer.Stage) string {
 // switchingTime is how long a failover that switches by itself may need for that. After it, a person should look.
 const switchingTime = time.Minute
 
-// aboutToSwitch reports whether a stuck failover only waits for probes, or for the primary's decision.
-func (s *survey) aboutToSwitch(n *name) bool {
-	state := n.inputs.ActiveStep(n.rule)
-	automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
-	since, _ := failures(n.failed)
-	return automatic && s.Now.Sub(since) < switchingTime
+// aboutToSwitch reports whether stuck failovers all wait only for probes, or for the primary's decision.
+func (s *survey) aboutToSwitch(names []*name) bool {
+	return !slices.ContainsFunc(names, func(n *name) bool {
+		state := n.inputs.ActiveStep(n.rule)
+		automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
+		since, _ := failures(n.failed)
+		return !automatic || s.Now.Sub(since) >= switchingTime
+	})
 }
 
-// adviseOnStuck says why a failover has not switched to a live step, and how to switch it.
-func adviseOnStuck(s *survey, n *name) (did, fix control.Advice) {
+// adviseOnStuck says why the first of some failovers has not switched to a live step, and how to switch it.
+func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
+	n := names[0]
 	cli, at := failbackAt(s, n)
 	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
 	failback := cli.CommandOn("failback", n.Name)
-	if s.aboutToSwitch(n) {
+	if s.aboutToSwitch(names) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
 		return done("It has not switched yet.", condition), todo("Wait a few seconds.", byHand, failback)
 	}

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,21 +117,24 @@ func TestNameThatLostOneFamily(t *testing.T) {
 // Regression: in the seconds before a failover switched by itself, the status said to switch it by hand.
 func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
+	records := db + strings.ReplaceAll(db, "db", "ldap")
+	forced := steer.FailoverState{By: steer.ByForce, Follows: true, Link: decision.Connected}
 	waitsForProbes := steer.FailoverState{Unproven: true}
 	followsPrimary := steer.FailoverState{Follows: true, Link: decision.Connected}
 	lostPrimary := steer.FailoverState{Follows: true, Link: decision.Lost}
 	const wait, act = "Wait a few seconds.", "Switch to a live step."
 	for _, c := range []struct {
-		name  string
-		state steer.FailoverState
-		after time.Duration
-		want  string
+		name     string
+		db, ldap steer.FailoverState
+		after    time.Duration
+		want     string
 	}{
-		{"it waits for probes", waitsForProbes, 5 * time.Second, wait},
-		{"it follows the primary", followsPrimary, 5 * time.Second, wait},
-		{"no proof has come", waitsForProbes, 2 * time.Minute, act},
-		{"the primary has not switched", followsPrimary, 2 * time.Minute, act},
-		{"the primary is lost", lostPrimary, 5 * time.Second, act},
+		{"one is forced", followsPrimary, forced, 5 * time.Second, act},
+		{"it waits for probes", waitsForProbes, waitsForProbes, 5 * time.Second, wait},
+		{"it follows the primary", followsPrimary, followsPrimary, 5 * time.Second, wait},
+		{"no proof has come", waitsForProbes, waitsForProbes, 2 * time.Minute, act},
+		{"the primary has not switched", followsPrimary, followsPrimary, 2 * time.Minute, act},
+		{"the primary is lost", lostPrimary, lostPrimary, 5 * time.Second, act},
 	} {
 		stay := func(in *Input) {
 			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
@@ -138,13 +142,16 @@ func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 			for i, r := range b.Rules() {
 				if r.FailsOver() {
 					now[i], states[i] = &steer.QueryState{Active: 1}, &steer.RuleState{}
-					states[i].FailoverState = c.state
+					states[i].FailoverState = c.db
+					if string(r.Owner) == "\x04ldap" {
+						states[i].FailoverState = c.ldap
+					}
 					states[i].Step, states[i].Held = "lon", true
 				}
 			}
-			b.States, b.Now, b.Link, b.Copy = paged.Of(states), paged.Of(now), c.state.Link, c.state.Follows
+			b.States, b.Now, b.Link, b.Copy = paged.Of(states), paged.Of(now), c.db.Link, c.db.Follows
 		}
-		list := scene{records: db, down: "10.0.1.1", after: c.after, edit: stay}.overview(t).Incidents
+		list := scene{records: records, down: "10.0.1.1", after: c.after, edit: stay}.overview(t).Incidents
 		x := list[slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindNameDown })]
 		if got := x.Answer(control.TodoQuestion); got.Short != c.want || len(got.Commands) != 1 {
 			t.Errorf("%s: the advice is %+v, want %q and the command", c.name, got, c.want)

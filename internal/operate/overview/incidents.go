@@ -217,8 +217,8 @@ func sitesDown(s *survey) (list []control.Incident) {
 			did = done("It has not switched yet.", "A failover waits for new probes of both steps.")
 		case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
 			x.Level = control.LevelCritical
-			did, fix = adviseOnStuck(s, dead[0])
-			if !s.aboutToSwitch(dead[0]) {
+			did, fix = adviseOnStuck(s, dead)
+			if !s.aboutToSwitch(dead) {
 				did.Short = "It did not switch " + join(dead) + "."
 			}
 		case len(dead) > 0:

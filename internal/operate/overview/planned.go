@@ -199,9 +199,10 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if len(failed) > 0 && proof != proven {
 		m := s.impact(failed)
 		exposed := m.expires.After(s.Now) || m.ongoing || m.elsewhere != ""
+		drainHarms := keptText(nodes) != "" || needsIPv4Text(nodes) != ""
 		switch {
 		case !exposed && m.over:
-		case s.returning(failed):
+		case s.returning(failed) && !drainHarms:
 			affected = usersOfRecovery()
 		case exposed:
 			x.Level, affected = control.LevelWarning, m.Advice
@@ -382,7 +383,8 @@ func upcoming(s *survey) (list []control.Event) {
 	n := &s.Status.Nodes
 	for _, d := range s.drains {
 		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained"+d.For(), d.Reason))
-		if !slices.ContainsFunc(s.drains, func(other control.Drain) bool { return prolongs(&other, &d) }) {
+		prolonged := slices.ContainsFunc(s.drains, func(other control.Drain) bool { return prolongs(&other, &d) })
+		if !prolonged && !d.Unmatched {
 			add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain"+d.For())
 		}
 	}

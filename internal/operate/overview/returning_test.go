@@ -149,3 +149,18 @@ func TestFailureAfterAProvenDrain(t *testing.T) {
 		t.Errorf("the users' answer is %q, want No.", got)
 	}
 }
+
+// Regression: the recovery of one drained node hid that clients were still sent to another.
+func TestRecoveryHidesNoKeptHost(t *testing.T) {
+	recovering := func(in *Input) {
+		failing(in, "10.0.1.1 fd00:2::25")
+		in.Target = func(uint32) control.Target {
+			return control.Target{Verdict: "down", Since: onset(), OK: true, Rise: 30}
+		}
+	}
+	answeredLately := func(_ *control.FleetServer, r *DrainReport) { r.CachedMillis = 20_000 }
+	level, got := usersOfDrain(t, scene{records: hostsOfMX, drained: "lon", after: time.Hour, edit: inFleet(recovering, answeredLately)})
+	if level != control.LevelWarning || got == "Probably not." {
+		t.Errorf("got %s and %q, want a warning that users are affected", level, got)
+	}
+}
