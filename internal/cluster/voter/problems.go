@@ -88,7 +88,8 @@ func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 	}
 	listed := time.Since(v.listedAt) <= listLasts
 	// Each replacement of this voter forgets the failure, but the fault goes on until the voter works.
-	if v.process.failure != nil || (listed && v.shouldVote(reports) && !v.works(v.o.Address)) {
+	idle := listed && v.shouldVote(reports) && !v.works(v.o.Address)
+	if v.process.failure != nil || (idle && !v.wasCutOff()) {
 		text := "etcd, which decides on a takeover, does not work on this server"
 		if v.process.failure != nil {
 			text += ": " + v.process.failure.Error()
@@ -110,6 +111,14 @@ func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 		}
 	}
 	return s
+}
+
+// wasCutOff reports whether all other voters were missing so recently that this server's etcd may not have reconnected.
+func (v *Voter) wasCutOff() bool {
+	f := v.o.Fleet()
+	voters := f.Voters()
+	attended := func(m config.Member) bool { return m.Name != f.Self && !v.attendance.wasMissing(m.Name) }
+	return len(voters) > 1 && !slices.ContainsFunc(voters, attended)
 }
 
 // shouldVote reports whether all heard servers, including this one, list this server as a voter.

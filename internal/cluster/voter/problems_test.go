@@ -22,18 +22,24 @@ func TestReturningMemberGetsTime(t *testing.T) {
 	const ports = "TCP ports"
 	for name, tt := range map[string]struct {
 		majority bool
+		working  string // the members whose etcd works
 		steps    []step
 	}{
-		"never worked":      {true, []step{{"12", 5, ""}, {"123", 35, ports}}},
-		"another returns":   {true, []step{{"123", 5, ""}, {"12", 200, ""}, {"123", 80, ""}, {"123", 15, ports}}},
-		"this one returns":  {false, []step{{"123", 5, ""}, {"1", 200, "reconnect 2 and 3"}, {"123", 50, "wait a minute"}, {"123", 15, ports}}},
-		"one is still lost": {false, []step{{"123", 5, ""}, {"1", 200, "reconnect 2 and 3"}, {"12", 5, "reconnect 3"}}},
+		"its own etcd is late":                        {true, "23", []step{{"123", 5, ""}, {"1", 20, ""}, {"123", 80, ""}, {"123", 15, "check the disk"}}},
+		"its own etcd is broken, and another is lost": {true, "2", []step{{"123", 5, ""}, {"12", 30, "check the disk"}}},
+		"never worked":                                {true, "12", []step{{"12", 5, ""}, {"123", 35, ports}}},
+		"another returns":                             {true, "12", []step{{"123", 5, ""}, {"12", 200, ""}, {"123", 80, ""}, {"123", 15, ports}}},
+		"this one returns":                            {false, "12", []step{{"123", 5, ""}, {"1", 200, "reconnect 2 and 3"}, {"123", 50, "wait a minute"}, {"123", 15, ports}}},
+		"one is still lost":                           {false, "12", []step{{"123", 5, ""}, {"1", 200, "reconnect 2 and 3"}, {"12", 5, "reconnect 3"}}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := listOf("123")
 			f.Self = "1"
+			f.Etcd.BuiltIn = true
 			v := &Voter{o: Options{Address: at('1'), Fleet: func() *config.Fleet { return f }, Client: &etcd.Client{}}, token: "t"}
-			v.members = []etcd.Member{{PeerURL: peerURL(at('1'))}, {PeerURL: peerURL(at('2'))}}
+			for _, member := range []byte(tt.working) {
+				v.members = append(v.members, etcd.Member{PeerURL: peerURL(at(member))})
+			}
 			v.attendance = attendance{}
 			v.standing.Store(&standing{})
 			for i, s := range tt.steps {
