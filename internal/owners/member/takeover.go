@@ -226,7 +226,7 @@ func protectionProblems(p role.Protection, r *control.Role, unprotected time.Dur
 		}
 		list = append(list, problem.Problem{
 			Code: problem.ManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
-			Remedy: remedy,
+			Remedy: "if you know why, do nothing, because this warning ends within an hour; otherwise " + remedy,
 		})
 	}
 	return list
