@@ -69,3 +69,14 @@ func TestBorrowerBesideManyPolicies(t *testing.T) {
 		r.update(rare, "", "rare")
 	}
 }
+
+// Regression: an update that let a wildcard match a host again was not checked for that host.
+func TestDeletionUncoversWildcard(t *testing.T) {
+	const wildcard = "*.w TXT moved\n"
+	e := acrossEdit(t, tree{"brand.zone": brandHead + "@ MX 10 out.eu.w.example.\n"}, wildcard+"note.eu.w TXT hello", wildcard)
+	for way, got := range map[string]outcome{"file": e.byFile(false), "update": e.byUpdate(false), "signed update": e.byUpdate(true)} {
+		if got != refused {
+			t.Errorf("by %s: got %s, want %s", way, got, refused)
+		}
+	}
+}

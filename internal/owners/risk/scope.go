@@ -78,11 +78,15 @@ func (r *reach) addNewAncestors(before *zone.Zone, name []byte) {
 }
 
 // addEmptyAncestors adds the names that may cease to exist with a deleted name. A signed zone keeps them all until
-// it is signed again, so their existence proves nothing.
+// it is signed again, so their existence proves nothing. A wildcard beside such a name then matches below it too.
 func (r *reach) addEmptyAncestors(after *zone.Zone, name []byte) {
 	for ; !HasOwnRecords(after, name); name = wire.Parent(name) {
-		if after.Signed() || !exists(after, name) {
-			r.names[string(name)] = true
+		if !after.Signed() && exists(after, name) {
+			continue
+		}
+		r.names[string(name)] = true
+		if exists(after, slices.Concat([]byte(wildcardLabel), wire.Parent(name))) {
+			r.subtrees = append(r.subtrees, string(name))
 		}
 	}
 }
