@@ -152,7 +152,8 @@ func dnameOverflow(d *difference) bool {
 		slices.ContainsFunc(d.theirs.aliases(), func(r record) bool { return r.name == d.last(&d.ours) }) {
 		return false
 	}
-	if d.q.do && d.theirs.rcode == dns.RcodeYXDomain && len(d.theirs.answer)+len(d.theirs.authority) == 0 {
+	gaveUp := d.theirs.rcode == dns.RcodeYXDomain || (d.theirs.rcode == dns.RcodeNameError && d.theirs.flags&flagAA == 0)
+	if d.q.do && gaveUp && len(d.theirs.answer)+len(d.theirs.authority) == 0 {
 		d.theirs.flags, d.theirs.answer, d.theirs.authority = d.ours.flags, d.ours.answer, d.ours.authority // NSD and BIND check these
 	}
 	if d.theirs.rcode == dns.RcodeNameError {
