@@ -74,7 +74,7 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 	case ok && t.Demoted:
 		return t.switchRole(Up, at), true
 	case t.unjudged() && (ok || !t.Served || t.Fails >= r.Fall):
-		return t.take(stateOf(ok), at), true
+		return t.take(StateOf(ok), at), true
 	case ok && t.State != Up && t.Successes >= t.SuccessesNeeded(r, at):
 		return t.turn(Up, at), true
 	case !ok && !t.Dead() && t.Fails >= r.Fall:
@@ -152,7 +152,8 @@ func (t *Target) unjudged() bool {
 	return t.State == Unknown && t.Turned.IsZero() && t.Since.IsZero()
 }
 
-func stateOf(ok bool) State {
+// StateOf returns Up if ok is true, and otherwise Down.
+func StateOf(ok bool) State {
 	if ok {
 		return Up
 	}

@@ -10,7 +10,7 @@ func TestBrokenLinkMovesNothing(t *testing.T) {
 	ties := 0
 	check := func(sites []int, a, b int, relayed bool) {
 		for s := range sites {
-			own := func(server int) State { return stateOf(sites[server] != a) } // the node is at site b
+			own := func(server int) State { return StateOf(sites[server] != a) } // the node is at site b
 			var heard [3]Count
 			for peer, site := range sites {
 				if across := site == a && sites[s] == b || site == b && sites[s] == a; peer != s && (relayed || !across) {

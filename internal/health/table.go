@@ -36,20 +36,6 @@ func (t *Table) Set(s State, troubled bool, a AgentRequest) {
 	t.count(is, a.Share, 1)
 }
 
-// SetReached records the value of Verdicts.Reached for a slot.
-func (t *Table) SetReached(slot uint32, reached bool) {
-	if t.now.reached.set(slot, reached) {
-		t.last = nil
-	}
-}
-
-// SetFlaky records the value of Verdicts.Flaky for a slot.
-func (t *Table) SetFlaky(slot uint32, flaky bool) {
-	if t.now.flaky.set(slot, flaky) {
-		t.last = nil
-	}
-}
-
 func (t *Table) count(slot uint64, share uint8, by int) {
 	if s := State(slot & stateMask); s == Down || s == Joining {
 		t.now.down += by
@@ -74,8 +60,9 @@ func (t *Table) Verdicts() *Verdicts {
 		if t.reduced > 0 {
 			v.shares = slices.Clone(t.now.shares)
 		}
-		v.reached = v.reached.clone()
-		v.flaky = v.flaky.clone()
+		for m := range v.marks {
+			v.marks[m] = v.marks[m].clone()
+		}
 		t.last = &v
 	}
 	return t.last

@@ -58,8 +58,7 @@ type Verdicts struct {
 	troubled int
 	drained  int
 	shares   []uint8 // percent by slot; nil if all are WholeShare
-	// See Reached and Flaky.
-	reached, flaky slotSet
+	marks    [Marks]slotSet
 }
 
 // AgentRequest holds the drain and share requested by a target's agent.
@@ -79,14 +78,15 @@ func (v *Verdicts) slot(slot uint32) uint64 {
 	return v.words[slot/perWord] >> (slot % perWord * slotBits)
 }
 
-// EachChanged calls f for each slot whose state, agent drain, Reached or Flaky differs between was and v. A
+// EachChanged calls f for each slot whose state, agent drain or marks differ between was and v. A
 // slot may repeat.
 func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 	if v == was {
 		return
 	}
-	v.sets().reached.eachDifferent(was.sets().reached, f)
-	v.sets().flaky.eachDifferent(was.sets().flaky, f)
+	for m := range Marks {
+		v.sets().marks[m].eachDifferent(was.sets().marks[m], f)
+	}
 	for i := range max(v.wordCount(), was.wordCount()) {
 		for changed := v.judgedBits(i) ^ was.judgedBits(i); changed != 0; {
 			at := bits.TrailingZeros64(changed) / slotBits // the first changed slot in this word
@@ -114,19 +114,6 @@ func (v *Verdicts) judgedBits(i int) uint64 {
 // State returns a slot's state, or Unknown if the slot doesn't exist.
 func (v *Verdicts) State(slot uint32) State { return State(v.slot(slot) & stateMask) }
 
-// Reached reports whether the target in slot is down although some name server reaches it. Such a
-// target is used only when nothing is live.
-func (v *Verdicts) Reached(slot uint32) bool { return v != nil && v.reached.has(slot) }
-
-// AnyReached reports whether Reached is true for any slot.
-func (v *Verdicts) AnyReached() bool { return v != nil && v.reached.count > 0 }
-
-// Flaky reports whether the target in slot fails so many probes that answers should avoid it.
-func (v *Verdicts) Flaky(slot uint32) bool { return v != nil && v.flaky.has(slot) }
-
-// AnyFlaky reports whether Flaky is true for any slot.
-func (v *Verdicts) AnyFlaky() bool { return v != nil && v.flaky.count > 0 }
-
 // sets returns v, or empty verdicts if v is nil.
 func (v *Verdicts) sets() *Verdicts { return cmp.Or(v, &Verdicts{}) }
 
@@ -137,7 +124,7 @@ func (v *Verdicts) Troubled(slot uint32) bool { return v.slot(slot)&trouble != 0
 func (v *Verdicts) Calm() bool { return v == nil || v.troubled == 0 }
 
 // Quiet reports whether no target is down, joining, flaky or drained by its agent.
-func (v *Verdicts) Quiet() bool { return v == nil || v.down+v.drained+v.flaky.count == 0 }
+func (v *Verdicts) Quiet() bool { return v == nil || v.down+v.drained+v.marks[Flaky].count == 0 }
 
 // Drained reports whether the target in slot has been drained by its agent.
 func (v *Verdicts) Drained(slot uint32) bool { return v.slot(slot)&drained != 0 }

@@ -9,6 +9,9 @@ import (
 // TargetID identifies a target among the name servers of a fleet.
 type TargetID uint64
 
+// MaxQuestions is the most IDs on which a fleet votes.
+const MaxQuestions = 250_000
+
 // IdentifyTarget returns the ID of an address and a check in canonical form. Different releases compare
 // IDs, so they must not change.
 func IdentifyTarget(a netip.Addr, check string) TargetID {
@@ -51,6 +54,8 @@ type Tally struct {
 	Here    Count // the other servers at this server's site
 	Sites   Count // the other sites, one vote each
 	Servers Count // all other servers
+	// Before counts those of Servers whose names sort before this server's. It gives each server its turn to probe.
+	Before uint16
 	// OneWay is set if a server that reports the target down does not hear this one directly.
 	OneWay bool
 }

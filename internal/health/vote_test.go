@@ -79,7 +79,7 @@ func singleFaults(sites []int, nodeSite int) []fault {
 func TestVoteIsNeverWorseThanJudgingAlone(t *testing.T) {
 	cases, better := 0, 0
 	check := func(sites, parts []int, f fault) {
-		own := func(s int) State { return stateOf(!f.fails(s)) }
+		own := func(s int) State { return StateOf(!f.fails(s)) }
 		for s := range sites {
 			var heard [3]Count
 			for peer := range sites {

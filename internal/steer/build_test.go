@@ -173,7 +173,7 @@ func (c *cluster) reach(reached func(a netip.Addr, check string) bool) {
 	for i, slot := range c.moment.Slots {
 		target := c.program.Targets[i]
 		table.Set(v.State(slot), v.Troubled(slot), health.AgentRequest{Slot: slot, Drain: v.Drained(slot), Share: v.Share(slot)})
-		table.SetReached(slot, reached(addrOf(target), c.program.Checks[target.Check].Name))
+		table.SetMark(health.Reached, slot, reached(addrOf(target), c.program.Checks[target.Check].Name))
 	}
 	c.moment.Verdicts = table.Verdicts()
 }

@@ -11,6 +11,9 @@ import (
 // Result describes the records selected for an answer.
 type Result struct {
 	Stage Stage
+	// Narrowed is the stage of the ladder that chose among records that are all down, and Widened the stage that added
+	// records that are out. Each is Normal if there was none.
+	Narrowed, Widened Stage
 	// Pick lists record indexes in answer order. If it is nil, all records are returned, starting
 	// at index First. It is valid until the Chooser's next Reset.
 	Pick  []uint16
@@ -60,10 +63,12 @@ type Chooser struct {
 	ranking *Ranking      // the ranking used for the current query
 	reach   ranking.Reach // describes the order of sites for the current query
 	// borrows is set once the active failover step has left the queried family to another step: see Chooser.step.
-	borrows bool
-	scores  [MaxMembers]uint64
-	graded  [MaxMembers]gradedHost
-	sums    [MaxSites]uint64 // weight per site: see family.weigh
+	borrows    bool
+	chosenStep int                // the failover step that gave the candidates
+	found      [MaxMembers]uint16 // the candidates before widen
+	scores     [MaxMembers]uint64
+	graded     [MaxMembers]gradedHost
+	sums       [MaxSites]uint64 // weight per site: see family.weigh
 	// skipped[:skips] lists the sites that were skipped for this client (see shedsClient). seen
 	// marks the sites and nodes already counted for an answer (see Count).
 	skipped [MaxSites + 1]SiteID
@@ -87,7 +92,7 @@ func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
 	t.begin(r, f)
 	order, ranking := c.siteOrder(in, r, &res, t)
 	spread := r.spread != nil && in.mayShed(r, &res)
-	if !t.on() && !spread && c.quick(in, r, fam, order, &res) {
+	if !t.on() && !spread && !in.cascades(r) && c.quick(in, r, fam, order, &res) {
 		return res
 	}
 	c.ranking = ranking
@@ -100,6 +105,7 @@ func (c *Chooser) Address(in *Inputs, r *Rule, f Family, t *Trace) Result {
 func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
 	if c.descend(in, r, f, Steady, Reached, spread, order, &res, t) {
+		c.widen(in, r, f, spread, order, &res)
 		c.pick(in, r, fam, &res, t)
 		return res
 	}
@@ -114,7 +120,8 @@ func (c *Chooser) fullChain(in *Inputs, r *Rule, f Family, spread bool, order []
 	revives := in.revives(r) || in.Circular
 	overIPv4 := !revives && c.servedOverIPv4(in, r, f, order, res, t)
 	// An empty answer would be cached for all clients, so a confined client gets its dead IPv6 addresses instead.
-	if (revives || (overIPv4 && res.Confined)) && c.descend(in, r, f, Held, AsIfUndrained, spread, order, &res, t) {
+	if (revives || (overIPv4 && res.Confined)) && c.descend(in, r, f, Late, AsIfUndrained, spread, order, &res, t) {
+		c.widen(in, r, f, spread, order, &res)
 		c.pick(in, r, fam, &res, t)
 		return res
 	}
@@ -167,12 +174,22 @@ func (c *Chooser) descend(in *Inputs, r *Rule, f Family, first, last Stage, spre
 		}
 		p.spread = p.spread && spread
 		before := *res
+		steps, borrowed := t.stepCount(), c.borrows
 		found := c.collect(in, r, f, p, order, res, t)
+		narrows := p.stage.within(Late, Accepting)
+		switch {
 		// A failover step that is steady only in the other family may still have flaky records in this one.
-		if p.stage == Steady && (res.Stage != Normal || len(c.candidates) == 0) {
+		case p.stage == Steady && (res.Stage != Normal || len(c.candidates) == 0):
 			*res = before
-			t.forgetSteps() // results and traces do not show this stage
-		} else if found {
+			t.keepSteps(0) // results and traces do not show this stage
+		case narrows && len(c.candidates) == 0:
+			*res = before
+			c.borrows = borrowed
+			t.keepSteps(steps)
+		case narrows:
+			res.Narrowed = p.stage
+			return true
+		case found:
 			return true
 		}
 	}
@@ -183,7 +200,7 @@ func (c *Chooser) descend(in *Inputs, r *Rule, f Family, first, last Stage, spre
 func (c *Chooser) collect(in *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	c.candidates = c.candidates[:0]
 	c.skips = 0
-	res.Stage = max(p.stage, Normal)
+	res.Stage = p.stage.shown()
 	res.Site = NoSite
 	t.stage(res.Stage)
 	switch {
@@ -268,7 +285,7 @@ func (c *Chooser) siteless(in *Inputs, r *Rule, f Family, stage Stage, t *Trace)
 
 func (c *Chooser) candidate(in *Inputs, r *Rule, f Family, i int, stage Stage, t *Trace) {
 	w := r.eligible(in, &r.family[f].members[i], stage)
-	if stage == Held && !in.wasLive(r, int(f), i) {
+	if stage.holds() && !in.wasLive(r, int(f), i) {
 		w = wasNotLive
 	}
 	t.member(f, i, w)

@@ -16,10 +16,10 @@
 // Compiling: compile, declare, builder, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*,
 // unsteered, vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
 //
-// Choosing: program, ladder, choose, quick, eligible, flaky, pick, weights, span, spread, prefetch, ttl, trace, reason,
+// Choosing: program, ladder, choose, quick, eligible, flaky, widen, pick, weights, span, spread, prefetch, ttl, trace, reason,
 // ranking, answersets and signed. nearest, failover, alias and mxsrv (with needs) each compile and choose one kind of policy.
 //
-// State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, drained,
+// State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, cascade, drained,
 // command, changed, meter, savedrule and typeset.
 //
 // The read-only view: view, member, shares and draft. Packages report, advice and tables use nothing else, so a

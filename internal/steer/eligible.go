@@ -71,7 +71,7 @@ func (r *Rule) live(in *Inputs, x *member, hostStage Stage) Eligibility {
 	return r.liveAt(in, x, Normal)
 }
 
-// liveAt is like live for a stage up to Reached, and a member without addresses. Each of its quorums
+// liveAt is like live for a stage before Held, and a member without addresses. Each of its quorums
 // needs enough live targets.
 func (r *Rule) liveAt(in *Inputs, x *member, stage Stage) Eligibility {
 	var uncertain, awaited bool
@@ -111,16 +111,30 @@ func (r *Rule) liveAt(in *Inputs, x *member, stage Stage) Eligibility {
 	return Eligible
 }
 
-// stateAt returns the state that a target has at a stage up to Reached.
+// stateAt returns the state that a target has at a stage before Held.
 func (in *Inputs) stateAt(local uint32, stage Stage) health.State {
 	slot := in.Slots[local]
-	if stage == Reached && in.Verdicts.Reached(slot) {
+	if in.excuses(slot, stage) {
 		return health.Up
 	}
-	if stage == Steady && in.Verdicts.Flaky(slot) {
+	if stage <= Steady && in.Verdicts.Flaky(slot) {
 		return health.Down
 	}
 	return in.Verdicts.State(slot)
+}
+
+// excuses reports whether a target has a mark that makes it count as up at a stage before Held.
+func (in *Inputs) excuses(slot uint32, stage Stage) bool {
+	v := in.Verdicts
+	switch {
+	case stage == Serving:
+		return v.Has(health.Serving, slot)
+	case stage == Restarted:
+		return v.Has(health.Restarted, slot)
+	case stage < Reached:
+		return false
+	}
+	return v.Reached(slot) || (stage >= Late && v.Has(health.Busy, slot)) || (stage > Late && v.Has(health.Accepting, slot))
 }
 
 // drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets

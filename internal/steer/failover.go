@@ -122,6 +122,7 @@ func (s *step) members(fam *family, f Family) (list []uint16) {
 func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
 	if active := r.active(in); active >= 0 {
 		if c.step(in, r, f, &r.steps[active], p, res, t) {
+			c.chosenStep = active
 			return true
 		}
 		// With an order for each family, an active step of the other family does not bind this one.
@@ -138,6 +139,7 @@ func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t 
 	}
 	for i := range steps {
 		if c.step(in, r, f, &r.steps[i], p, res, t) {
+			c.chosenStep = i
 			return true
 		}
 	}
@@ -155,6 +157,9 @@ func (c *Chooser) step(in *Inputs, r *Rule, f Family, s *step, p pass, res *Resu
 	}
 	if r.orderPerFamily || c.borrows || !r.under(in).stepEligible(s, p) {
 		return false
+	}
+	if p.stage.within(Late, Accepting) && r.holdsFamily(s, f) {
+		return false // an open port in the other family is no reason to answer with a closed one
 	}
 	// A name with a writer has no other place for its clients, not even the last resort.
 	lost := r.needsWriter == nil && r.holdsFamily(s, f)

@@ -24,7 +24,7 @@ func (c *cluster) halfFail(t *testing.T, letters string) {
 			state = health.Down
 		}
 		table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-		table.SetFlaky(slot, letter == 'f')
+		table.SetMark(health.Flaky, slot, letter == 'f')
 	}
 	c.moment.Verdicts = table.Verdicts()
 }

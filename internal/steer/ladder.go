@@ -1,5 +1,10 @@
 package steer
 
+import (
+	"geodns/internal/dns/wire"
+	"geodns/internal/health"
+)
+
 // The ladder lists what geodns accepts as an answer, best first. Addresses, CNAMEs, MX and SRV, failovers and
 // reports all descend it, and stop at the first pass that gives something. A new state of health is one more row.
 var ladder = [...]pass{
@@ -12,6 +17,10 @@ var ladder = [...]pass{
 	{stage: PartlyLive},
 	{stage: Reached},
 	// From here on, nothing is known to work, and empty= must allow the records.
+	{stage: Late},
+	{stage: heldAccepting},
+	{stage: Accepting, floors: true},
+	{stage: Accepting},
 	{stage: Held},
 	{stage: AsIfLive, floors: true},
 	{stage: AsIfLive},
@@ -51,11 +60,24 @@ func (in *Inputs) tries(r *Rule, of int, p pass) bool {
 	case Steady:
 		return in.avoidsFlaky(r)
 	case Reached: // a node that most sites cannot reach is better than a dead one, but not better than a last resort
-		return in.Verdicts.AnyReached() && r.Spec.Empty.KeepsRecords()
+		return in.Verdicts.Any(health.Reached) && r.Spec.Empty.KeepsRecords()
+	case Late:
+		return in.Verdicts.Any(health.Busy) && r.ranksFailures()
+	case heldAccepting:
+		return in.Verdicts.Any(health.Accepting) && r.ranksFailures() && in.hasHeld(r, of)
+	case Accepting:
+		return in.Verdicts.Any(health.Accepting) && r.ranksFailures()
 	case Held:
 		return in.hasHeld(r, of)
 	}
 	return true
+}
+
+// ranksFailures reports whether the way in which nodes fail may choose among them. That is too little to choose a
+// writer, and a sender tries every MX host anyway.
+func (r *Rule) ranksFailures() bool {
+	wouldMoveManual := r.Shared() && r.orderPerFamily // its active step binds only one family
+	return r.Spec.Empty.KeepsRecords() && r.needsWriter == nil && !wouldMoveManual && r.filteredType != wire.TypeMX
 }
 
 // Stage is the fallback level at which an answer was found: a stage of the ladder, or an outcome without own records.
@@ -64,12 +86,21 @@ type Stage int8
 // Steady comes before all other stages: live records that are not flaky. Results and traces show it as Normal.
 const Steady Stage = -1
 
+// These stages are no rows of the ladder: they widen what it has found. See widen.go.
+const (
+	Restarted Stage = -2 // like Steady, counting targets that are back from a restart
+	Serving   Stage = -3 // like Steady, counting targets that still give right replies
+)
+
 // The stages, from most to least preferred.
 const (
 	Normal        Stage = iota // live records at sites that meet their floor
 	BelowFloor                 // live records, ignoring floors and the IPv6 addresses of a host
 	PartlyLive                 // nothing is live: records that work, ignoring need= and their nodes' other addresses
 	Reached                    // the same, counting targets that are down although some name server reaches them
+	Late                       // the same, also counting targets whose right replies come too late
+	heldAccepting              // those of Held that accept connections
+	Accepting                  // like Late, also counting targets that only accept connections
 	Held                       // nothing is live: the last live records (empty=hold)
 	AsIfLive                   // nothing is live: all undrained records
 	AsIfUndrained              // everything is drained: all records
@@ -80,6 +111,20 @@ const (
 	Blocked                    // the failover policy failed to compile: see Rule.Problem
 	Confined                   // only=yes: the listed sites have nothing to give
 )
+
+// shown returns the stage that results and traces show. Programs know these, and the others only narrow them.
+func (s Stage) shown() Stage {
+	switch s {
+	case Late, Accepting:
+		return AsIfLive
+	case heldAccepting:
+		return Held
+	}
+	return max(s, Normal)
+}
+
+// holds reports whether the stage has only the last live records.
+func (s Stage) holds() bool { return s.shown() == Held }
 
 // IsLive reports whether the answer has live records.
 func (s Stage) IsLive() bool { return s <= BelowFloor }
@@ -99,7 +144,8 @@ func (s Stage) within(first, last Stage) bool { return first <= s && s <= last }
 // String returns the stage's name as shown in explanations.
 func (s Stage) String() string {
 	return [...]string{
-		"normal", "below-floor", "partly-live", "reached", "held", "as-if-live", "as-if-undrained", "last-resort",
+		"normal", "below-floor", "partly-live", "reached", "late", "held-accepting", "accepting",
+		"held", "as-if-live", "as-if-undrained", "last-resort",
 		"nothing", "no-writer", "other-family", "invalid-policy", "no-listed-site",
 	}[s]
 }

@@ -30,10 +30,14 @@ func (c *Chooser) FilterHosts(in *Inputs, r *Rule, t *Trace) Result {
 		res.Stage = Nothing
 		return res
 	}
-	res.Stage = max(res.Stage, Normal)
+	if res.Stage.within(Late, Accepting) {
+		res.Narrowed = res.Stage
+	}
+	res.Stage = res.Stage.shown()
 	for i := range r.needs {
 		c.promote(c.bestFor(&r.needs[i], leftOut), candidate)
 	}
+	c.widenHosts(in, r, &res)
 	hosts := c.candidates[:0]
 	for i := range r.hosts {
 		if c.graded[i].place == candidate {
@@ -74,7 +78,7 @@ func (r *Rule) grade(in *Inputs, i int) grade {
 	pending := h.families
 	for at := 0; pending != 0; at++ { // the last pass accepts every host
 		p := ladder[at]
-		if !in.tries(r, ofTargets, p) || (p.stage == Held && !in.wasLive(r, ofTargets, i)) {
+		if !in.tries(r, ofTargets, p) || (p.stage.holds() && !in.wasLive(r, ofTargets, i)) {
 			continue
 		}
 		works := r.worksIn(in, h, p.stage)

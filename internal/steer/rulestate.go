@@ -27,6 +27,8 @@ type RuleState struct {
 	// being live.
 	away map[string]rampState
 	lost losses
+	// cascade is not stored. After a restart, the probes and the fleet show it again.
+	cascade Cascade
 	// removed is when the failover was removed from the zone: see Dormant.
 	removed time.Time
 }
@@ -86,6 +88,8 @@ type QueryState struct {
 	// step is used while it is up, or always if Forced is set.
 	Active uint8
 	Forced bool
+	// Cascades is set while the clients are spread over all serving nodes: see Cascade.
+	Cascades bool
 	// Kept marks the records to return when nothing is live (empty=hold).
 	Kept LastLiveSet
 	// Ramp describes the ramps in progress, or is nil. It also limits the TTL.
@@ -97,7 +101,7 @@ func (n *QueryState) Equal(o *QueryState) bool {
 	if n == nil || o == nil {
 		return n == o
 	}
-	return n.Active == o.Active && n.Forced == o.Forced && n.Kept.equal(o.Kept) && n.Ramp.equal(o.Ramp)
+	return n.Active == o.Active && n.Forced == o.Forced && n.Cascades == o.Cascades && n.Kept.equal(o.Kept) && n.Ramp.equal(o.Ramp)
 }
 
 func (lp *LiveProgram) now(r *Rule) *QueryState {
@@ -109,7 +113,7 @@ func (lp *LiveProgram) now(r *Rule) *QueryState {
 
 // Remembers reports whether the rule is stateful (see RuleState).
 func (r *Rule) Remembers() bool {
-	return r.FailsOver() || r.blocked || r.former || r.keeps() || r.ramped()
+	return r.FailsOver() || r.blocked || r.former || r.keeps() || r.ramped() || r.widens()
 }
 
 // Remembers reports whether any rule is stateful.
@@ -140,6 +144,10 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 		next.seenBefore = true
 		again = due.First(again, ramps.again)
 	}
+	cascade, ends := r.nextCascade(in, before.cascade, at)
+	next.cascade = cascade
+	now.Cascades = !cascade.Since.IsZero()
+	again = due.First(again, ends)
 	if r.former {
 		next.former = FallbackPolicy{r.Spec.String(), r.with}
 	}
@@ -150,7 +158,7 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 	switch {
 	case was != nil && !was.IsDormant() && was.sameAs(next):
 		next = was
-	case next.failoverMemory == failoverMemory{}:
+	case next.failoverMemory == failoverMemory{} && cascade == Cascade{}:
 		next = nil // there is nothing to remember
 	}
 	return next, now, again
@@ -158,7 +166,7 @@ func (r *Rule) Next(in *Inputs, was *RuleState, at time.Time) (next *RuleState, 
 
 // sameAs reports whether two states of one owner remember the same.
 func (x *RuleState) sameAs(o *RuleState) bool {
-	if x.failoverMemory != o.failoverMemory || x.types != o.types {
+	if x.failoverMemory != o.failoverMemory || x.types != o.types || x.cascade != o.cascade {
 		return false
 	}
 	return maps.Equal(x.away, o.away) && maps.Equal(x.up, o.up) && x.lost.equal(&o.lost)
@@ -235,12 +243,13 @@ func (r *Rule) AfterCommand(was *RuleState, s FailoverState) *RuleState {
 	if d := old.decision(); r.Shared() || d.Counted() {
 		s.Commands = d.Command(s.Step, s.By == ByForce).Commands
 	}
-	x := failoverMemory{FailoverState: s}
+	x := &RuleState{types: r.Types(), owner: r.Owner, failoverMemory: failoverMemory{FailoverState: s}}
 	if was != nil {
+		x.cascade = was.cascade
 		x.waits = was.waits
 		x.splitAt = was.splitAt
 	}
-	return &RuleState{types: r.Types(), owner: r.Owner, failoverMemory: x}
+	return x
 }
 
 // SimulateOutage updates lp as if the verdicts had changed from v to lost. Ramps are left unchanged.
@@ -265,7 +274,7 @@ func (lp *LiveProgram) SimulateRule(r *Rule, v, lost *health.Verdicts, at time.T
 
 // stateAfter returns the rule's state once the inputs have changed from in to after.
 func (r *Rule) stateAfter(in, after *Inputs, at time.Time) *QueryState {
-	state := &RuleState{}
+	state := &RuleState{cascade: in.Cascade(r)}
 	step := r.active(in)
 	if r.FailsOver() {
 		if step < 0 {

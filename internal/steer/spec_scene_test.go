@@ -57,6 +57,7 @@ type machine struct {
 	declared               bool // it has a _node record
 	is                     [2]condition
 	drained                bool
+	ailment                ailment
 }
 
 func (m machine) name() string { return fmt.Sprintf("m%d", m.number) }
@@ -132,6 +133,7 @@ const (
 // scene is a steered name: a policy and its machines. The client is nearest to site 0.
 type scene struct {
 	kind     kind
+	second   bool // the policy is of version 2
 	nearest  bool
 	confined bool   // a map keeps the client at site 0
 	steps    string // "" unless the policy is a failover
@@ -194,6 +196,9 @@ func (s *scene) order() (steps []string) {
 
 func (s *scene) policy() string {
 	tags := []string{"v=steer1", "check=c"}
+	if s.second {
+		tags[0] = "v=steer2"
+	}
 	add := func(wanted bool, tag string) {
 		if wanted {
 			tags = append(tags, tag)
@@ -264,6 +269,9 @@ type view struct {
 	// gets holds the machines in the answer for each kind of client.
 	gets       [both + 1][]machine
 	lastResort [both + 1]bool
+	// These were the active step and the client's machine while all were up.
+	stepBefore    string
+	machineBefore int
 }
 
 func newView(t fataler, s *scene, k *steer.Rankings) *view {
@@ -277,14 +285,18 @@ func (v *view) apply() {
 	var table health.Table
 	for local, target := range v.program.Targets {
 		slot := v.moment.Slots[local]
-		is := v.machines[target.Addr.As16()[15]-1].is[steer.FamilyOfAddr(target.Addr)]
+		m := v.machines[target.Addr.As16()[15]-1]
+		is := m.is[steer.FamilyOfAddr(target.Addr)]
 		state := health.Down
 		if is >= flaky {
 			state = health.Up
 		}
 		table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-		table.SetFlaky(slot, is == flaky)
-		table.SetReached(slot, is == reached)
+		table.SetMark(health.Flaky, slot, is == flaky)
+		table.SetMark(health.Reached, slot, is == reached)
+		for _, mark := range marksOf[m.ailment] {
+			table.SetMark(mark, slot, true)
+		}
 	}
 	v.moment.Verdicts = table.Verdicts()
 
@@ -420,7 +432,7 @@ func (v *view) someStepIsSound() bool {
 func (v *view) String() string {
 	var b strings.Builder
 	for _, m := range v.machines {
-		fmt.Fprintf(&b, "%s: IPv4 %s, IPv6 %s, drained %t\n", m.name(), m.is[steer.V4], m.is[steer.V6], m.drained)
+		fmt.Fprintf(&b, "%s: IPv4 %s, IPv6 %s, drained %t %s\n", m.name(), m.is[steer.V4], m.is[steer.V6], m.drained, m.ailment)
 	}
 	for _, c := range []client{onlyIPv4, onlyIPv6} {
 		fmt.Fprintf(&b, "%s gets:", c)

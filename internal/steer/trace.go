@@ -77,9 +77,17 @@ func (t *Trace) stage(s Stage) {
 	}
 }
 
-func (t *Trace) forgetSteps() {
+func (t *Trace) stepCount() int {
+	if t == nil {
+		return 0
+	}
+	return len(t.Steps)
+}
+
+// keepSteps forgets all but the first n steps.
+func (t *Trace) keepSteps(n int) {
 	if t != nil {
-		t.Steps = nil
+		t.Steps = t.Steps[:n]
 	}
 }
 

@@ -142,13 +142,20 @@ func (f *Fleet) tally(r *roster, positions []int) []health.Tally {
 	tallies := make([]health.Tally, len(positions))
 	site := make([]health.Count, len(positions)) // the verdicts from the current site so far
 	for n, p := range f.peers {
+		before := p.Name < f.o.Name
+		add := func(i int, verdict health.State) {
+			site[i] = site[i].With(verdict)
+			if before && verdict != health.Unknown {
+				tallies[i].Before++
+			}
+		}
 		if p.roster == r { // the usual case needs no look-up
 			for i, at := range positions {
-				site[i] = site[i].With(p.verdicts[at])
+				add(i, p.verdicts[at])
 			}
 		} else if p.roster != nil {
 			for i, at := range positions {
-				site[i] = site[i].With(p.verdict(r.ids[at]))
+				add(i, p.verdict(r.ids[at]))
 			}
 		}
 		if p.roster != nil && !p.HearsUs {

@@ -47,7 +47,7 @@ const (
 	startWait = 2 * time.Second
 
 	maxServers = 256
-	maxTargets = 250_000
+	maxTargets = health.MaxQuestions
 )
 
 // Voter is this server's health monitor.

@@ -34,6 +34,8 @@ type truth struct {
 	hangs bool
 	// lacksIPv6 holds the servers that cannot probe IPv6 addresses.
 	lacksIPv6 map[int]bool
+	// farm, if set, replies to the probes instead of machines.
+	farm *farm
 
 	mu       sync.Mutex
 	machines map[netip.Addr]*machine

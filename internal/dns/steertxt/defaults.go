@@ -23,6 +23,7 @@ type defaults struct {
 	maxTTL        uint32
 	pickedAnswers int // applies with pick=weighted or sticky
 	backup        Backup
+	widens        bool
 
 	// _node
 	probeAddr bool
@@ -35,6 +36,7 @@ type defaults struct {
 	follows        bool
 	demotesExpired bool
 	comeback       int
+	feelsLoad      bool
 }
 
 // timing holds the defaults of every=, timeout=, fall= and rise=.
@@ -58,6 +60,7 @@ var (
 			maxTTL:        30,
 			pickedAnswers: 1,
 			backup:        BackupForwards,
+			widens:        true,
 
 			probeAddr: true,
 
@@ -79,6 +82,7 @@ var (
 			follows:        true,
 			demotesExpired: true,
 			comeback:       3,
+			feelsLoad:      true,
 		},
 	}
 )
@@ -137,7 +141,30 @@ func (c *Check) setBehaviour() {
 	expiryMatters := seesCertificate && clientsVerify && !c.IgnoresExpiry
 	c.DemotesExpired = d.demotesExpired && expiryMatters
 	c.Comeback = d.comeback
+	class := c.Type.protocol().class
+	c.FeelsLoad = d.feelsLoad && class != stateClass && class != programClass
 }
+
+// Written says which values of a check's timing the operator wrote. They keep their meaning even if they equal the
+// default, which the check's canonical text does not show.
+type Written struct{ Every, Rise bool }
+
+// Written returns what the check's record sets itself.
+func (c *Check) Written() (w Written) {
+	for _, t := range c.Tags {
+		w.Every = w.Every || t.Key == "every"
+		w.Rise = w.Rise || t.Key == "rise"
+	}
+	return w
+}
+
+// AsksForPage reports whether the check requests a web page as a visitor would, and must spare the node while it does.
+func (c *Check) AsksForPage() bool {
+	return c.FeelsLoad && (c.Type == CheckHTTP || c.Type == CheckHTTPS)
+}
+
+// Connects reports whether the check opens a TCP connection to the node's service.
+func (c *Check) Connects() bool { return c.Port != 0 && overTCP(c) && !c.Type.ReportsState() }
 
 // BuiltinCheck returns the check that check=TYPE stands for, if label is a probe type. needs names the
 // tag for which the type has no default, if there is one.

@@ -14,8 +14,8 @@ import (
 // A record of version 2 means the same as one of version 1 that spells the better values out.
 func TestVersion2Defaults(t *testing.T) {
 	withoutTags := gocmp.Options{
-		cmpopts.IgnoreFields(Steer{}, "Version", "Tags", "BuiltinChecks", "MailNeedsType", "MaxTTL", "PickedAnswers"),
-		cmpopts.IgnoreFields(Check{}, "Version", "Tags", "SendsName", "Follows", "DemotesExpired", "Comeback"),
+		cmpopts.IgnoreFields(Steer{}, "Version", "Tags", "BuiltinChecks", "Widens", "MailNeedsType", "MaxTTL", "PickedAnswers"),
+		cmpopts.IgnoreFields(Check{}, "Version", "Tags", "SendsName", "Follows", "DemotesExpired", "Comeback", "FeelsLoad"),
 		cmpopts.IgnoreFields(Node{}, "Version", "Tags"),
 		cmpopts.EquateComparable(netip.Addr{}),
 	}

@@ -154,3 +154,8 @@ func (t CheckType) ReportsState() bool { return t == CheckAgent || t == CheckFil
 
 // IsMail reports whether the check speaks a mail protocol.
 func (t CheckType) IsMail() bool { return t.protocol().class == mailClass }
+
+// ListensLate reports whether a probe of this type can keep listening after its timeout.
+func (t CheckType) ListensLate() bool {
+	return t == CheckHTTP || t == CheckHTTPS || t == CheckTCP || t.IsMail()
+}

@@ -32,6 +32,7 @@ func ParseSteer(text []byte, o Origin) (Steer, []Problem) {
 func (s *Steer) setDefaults() {
 	d := s.Version.defaults()
 	s.BuiltinChecks = d.builtinChecks
+	s.Widens = d.widens
 	s.MailNeedsType = d.mailNeedsType && s.Types == nil
 	s.Backup = cmp.Or(s.Backup, s.defaultBackup())
 	if s.Pick != PickRotate {

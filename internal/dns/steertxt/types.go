@@ -146,6 +146,8 @@ type Check struct {
 	NoVote         bool // each name server of a fleet judges alone
 	// Comeback, if not 0, is the number of good probes in a row that rank a down node above a dead one.
 	Comeback int
+	// FeelsLoad is set if the probes tell a busy or restarted node from a broken one.
+	FeelsLoad bool
 	// SendsName makes the steered name, or the MX or SRV host, the default of Host and SNI. Checks that differ
 	// only in that name then take turns at a node.
 	SendsName bool
@@ -280,6 +282,8 @@ type Steer struct {
 	Check  []string // lower-case labels; a node must pass all checks
 	// BuiltinChecks lets a label in Check name a probe type: see BuiltinCheck.
 	BuiltinChecks bool
+	// Widens lets answers include nodes that are out, if they are only busy or have restarted.
+	Widens bool
 	// MailNeedsType is set if a mail check cannot steer the addresses of a name that has MX records.
 	MailNeedsType bool
 	// Answers is the maximum number of records in an answer, or 0 for no limit. PickedAnswers replaces 0

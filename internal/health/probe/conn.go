@@ -27,11 +27,13 @@ const (
 // conn is a probe's only connection, unless it follows a redirect. It enforces the read budget, stops libraries from extending
 // the context's deadline, and can stay open after a library closes it.
 type conn struct {
-	tcp    *net.TCPConn
-	ctx    context.Context
-	stop   func() bool
-	budget int64
-	used   atomic.Int64
+	tcp         *net.TCPConn
+	ctx         context.Context
+	stop        func() bool
+	interrupted chan struct{} // closed once the end of ctx has made I/O fail
+	attempt     *attempt
+	budget      int64
+	used        atomic.Int64
 
 	mu      sync.Mutex // libraries read and write from their own goroutines
 	kept    int        // duplicate descriptor of the socket, or -1
@@ -64,7 +66,7 @@ func (r *attempt) dial(budget int64) (*conn, error) {
 		return nil, r.setCause(r.failed("connecting", err))
 	}
 	tcp := dialed.(*net.TCPConn)
-	c := &conn{tcp: tcp, budget: budget, kept: -1}
+	c := &conn{tcp: tcp, attempt: r, budget: budget, kept: -1}
 	c.bind(r.ctx)
 	r.mu.Lock()
 	if r.over { // the probe ended while a library was still connecting
@@ -88,23 +90,34 @@ func (r *attempt) sharePorts(network, address string, c syscall.RawConn) error {
 
 // bind makes I/O fail when ctx ends.
 func (c *conn) bind(ctx context.Context) {
-	c.ctx, c.stop = ctx, context.AfterFunc(ctx, func() { c.tcp.SetDeadline(time.Unix(1, 0)) })
+	interrupted := make(chan struct{})
+	c.ctx = ctx
+	c.interrupted = interrupted
+	c.stop = context.AfterFunc(ctx, func() {
+		c.tcp.SetDeadline(time.Unix(1, 0))
+		close(interrupted)
+	})
 }
 
-// untimed is the key under which a Schedule passes a probe's context without its timeout.
-type untimed struct{}
+// rebind replaces a context that has ended, or is about to.
+func (c *conn) rebind(ctx context.Context) {
+	if !c.stop() {
+		<-c.interrupted // or it could undo the new deadline
+	}
+	c.bind(ctx)
+	_ = c.SetDeadline(time.Time{}) // a closed connection fails at the next read
+}
 
 // extend postpones the deadline of a scheduled probe that is connected, unless it has passed. No
 // other goroutine may be using the connection.
 func (r *attempt) extend(by time.Duration) (cancel func()) {
-	parent, scheduled := r.ctx.Value(untimed{}).(context.Context)
-	if !scheduled || !r.conn.stop() {
+	f := flightOf(r.ctx)
+	if f == nil || r.ctx.Err() != nil {
 		return func() {}
 	}
 	at, _ := r.ctx.Deadline()
-	r.ctx, cancel = context.WithDeadline(parent, at.Add(by))
-	r.conn.bind(r.ctx)
-	_ = r.conn.SetDeadline(time.Time{}) // a closed connection fails at the next read
+	r.ctx, cancel = context.WithDeadline(f.untimed, at.Add(by))
+	r.conn.rebind(r.ctx)
 	return cancel
 }
 
@@ -135,7 +148,11 @@ func (c *conn) Read(p []byte) (int, error) {
 	if left <= 0 {
 		return 0, c.failing(sizeLimitError(c.budget))
 	}
-	n, err := read(c.tcp, p[:min(int64(len(p)), left)])
+	p = p[:min(int64(len(p)), left)]
+	n, err := read(c.tcp, p)
+	if err != nil && timedOut(err) && c.attempt.keepListening(c, err) {
+		n, err = read(c.tcp, p)
+	}
 	if n == 0 && err == nil && len(p) > 0 {
 		err = io.EOF
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // HTTP requests the check's path. Each request opens a connection, as a new client would.
-func (r *attempt) HTTP() (string, error) { return r.followRedirects() }
+func (r *attempt) HTTP() (string, error) { return r.requestPage() }
 
 // exchange sends one request, and judges the response.
 func (r *attempt) exchange() (string, error) {
@@ -47,6 +47,7 @@ func (r *attempt) exchange() (string, error) {
 	}
 	r.sentPath.Store(true)
 	in := &limited{r: nc, max: maxHeader, left: maxHeader}
+	r.listenFor("waiting for the response")
 	resp, err := readResponse(bufio.NewReaderSize(in, 4096), r.c.Method)
 	if err != nil {
 		return "", r.failed("waiting for the response", err)
@@ -109,7 +110,8 @@ func (r *attempt) checkResponse(resp *http.Response) error {
 	r.res.Status = resp.StatusCode
 	if isRedirect(resp) && r.c.Follows {
 		if next := r.redirected(resp.Header.Get("Location")); next != nil {
-			return &redirect{next}
+			r.keepCookies(resp)
+			return &redirect{next: next, skippable: r.maySkip(resp, next)}
 		}
 		r.res.Unfollowed = true
 		return r.judgeUnfollowed(resp)
@@ -127,6 +129,7 @@ func (r *attempt) checkResponse(resp *http.Response) error {
 	if r.c.Body == "" {
 		return nil
 	}
+	r.listenFor("reading the body")
 	body, err := decompressed(resp)
 	if err != nil {
 		return r.failed("reading the body", err)

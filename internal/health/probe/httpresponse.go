@@ -96,7 +96,7 @@ func readHeader(br *bufio.Reader) (http.Header, error) {
 		}
 		name, value, _ := strings.Cut(line, ":")
 		switch name = strings.ToLower(strings.TrimRight(name, " \t")); name {
-		case "connection", "content-encoding", "content-length", "location", "transfer-encoding":
+		case "connection", "content-encoding", "content-length", "location", "set-cookie", "transfer-encoding":
 			h.Add(name, strings.TrimSpace(value))
 		}
 	}

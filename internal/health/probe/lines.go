@@ -42,6 +42,7 @@ func (r *attempt) openDialog() (*dialog, error) {
 
 // line reads a line and strips its terminator. The end of the stream also ends a line.
 func (d *dialog) line(doing string) (string, error) {
+	d.r.listenFor(doing)
 	b, err := d.br.ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):

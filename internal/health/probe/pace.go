@@ -29,14 +29,15 @@ const Turns = 4
 // pace rate-limits probes for a rota, an address, a network or the whole server. Above the limit, zones are
 // served round-robin, regardless of how many probes each has queued. A rota serves its lanes instead.
 type pace struct {
-	at      paceKey
-	tasks   int                // reference count
-	gap     time.Duration      // interval between probes
-	burst   time.Duration      // how much unused time a probe can make up for
-	next    time.Time          // earliest start of the next probe
-	waiting map[string][]*Task // queued tasks, by zone or lane
-	turns   []string           // zones or lanes with waiting tasks, in round-robin order
-	gate    due.Item           // timer that releases the next waiting task
+	at       paceKey
+	tasks    int                // reference count
+	overtime int                // see Task.overtimeCount
+	gap      time.Duration      // interval between probes
+	burst    time.Duration      // how much unused time a probe can make up for
+	next     time.Time          // earliest start of the next probe
+	waiting  map[string][]*Task // queued tasks, by zone or lane
+	turns    []string           // zones or lanes with waiting tasks, in round-robin order
+	gate     due.Item           // timer that releases the next waiting task
 }
 
 // paceKey is what a pace limits. It is zero for the whole server.

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/cookiejar"
 	"net/netip"
 	"slices"
 	"sync"
@@ -110,6 +112,10 @@ type Result struct {
 	// Silent is true if the probe timed out. Only timeouts can be blamed on a local stall: a reply
 	// counts however late it is read.
 	Silent bool
+	// Connected is true if the target accepted the probe's last connection, and Closed if it refused it.
+	Connected, Closed bool
+	// Shed is true if the target dropped the connection, or asked the probe to try again later.
+	Shed bool
 	// Refused is true if Target.Guard forbids contacting the target. It implies Local.
 	Refused bool
 	// Drain is true if an agent requested no new clients. OK may also be true.
@@ -133,6 +139,11 @@ type Result struct {
 	Certificate Validity
 	// Chain is what an SMTP server presented after STARTTLS, or nil.
 	Chain *Chain
+}
+
+// MayBeLoad reports whether a failure is of a kind that too many clients can cause.
+func (r *Result) MayBeLoad() bool {
+	return r.Silent || r.Shed || r.Status >= http.StatusInternalServerError || r.Status == http.StatusTooManyRequests
 }
 
 // Probe probes a target once. The caller must apply the check's timeout to ctx.
@@ -160,6 +171,12 @@ type attempt struct {
 
 	// withholdsSecrets is set once a redirect has led to another port or host than the operator chose.
 	withholdsSecrets bool
+	wasRedirected    bool
+	cookies          *cookiejar.Jar // nil until a redirect sets one
+	shortcut         *shortcut      // the one that the probe has taken or found, or nil
+
+	// awaited is the step for which the probe reads, or "" if it cannot go into overtime.
+	awaited string
 
 	// noHoldReason, if set, explains why the connection cannot be kept open.
 	noHoldReason string
@@ -179,6 +196,12 @@ func begin(ctx context.Context, t Target, hold bool) *attempt {
 // errLocal marks a failure caused by this machine.
 var errLocal = errors.New("on this machine")
 
+// errClosed and errShed mark the failures for Result.Closed and Result.Shed.
+var (
+	errClosed = errors.New("connection refused")
+	errShed   = errors.New("turned away")
+)
+
 var errNoRoute = local("no route")
 
 func local(format string, args ...any) error {
@@ -194,13 +217,7 @@ func (r *attempt) do() (res Result) {
 	}()
 	reason, err := r.runProtocol()
 	if err != nil {
-		r.recordRTT()
-		res = r.result(err.Error(), false)
-		res.Refused = errors.As(err, new(*guard.Refusal))
-		res.Local = res.Refused || isLocal(err)
-		res.NoRoute = errors.Is(err, errNoRoute)
-		res.Silent = timedOut(err)
-		return res
+		return r.failure(err)
 	}
 	r.settle()
 	res = r.result(reason, true)
@@ -211,10 +228,24 @@ func (r *attempt) do() (res Result) {
 	return res
 }
 
+// failure returns the result of a probe that has failed.
+func (r *attempt) failure(err error) Result {
+	r.recordRTT()
+	res := r.result(err.Error(), false)
+	res.Refused = errors.As(err, new(*guard.Refusal))
+	res.Local = res.Refused || isLocal(err)
+	res.NoRoute = errors.Is(err, errNoRoute)
+	res.Silent = timedOut(err)
+	res.Closed = errors.Is(err, errClosed)
+	res.Shed = errors.Is(err, errShed)
+	return res
+}
+
 func (r *attempt) result(reason string, ok bool) Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	res := r.res
+	res.Connected = r.conn != nil
 	res.OK, res.Reason = ok, clean(reason)
 	return res
 }

@@ -79,11 +79,11 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.As(err, &invalid):
 		text = fmt.Sprintf("the certificate is not valid: %v", invalid.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		text = "connection refused"
+		return errClosed
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		text = "connection reset while " + doing
+		return &describedError{"connection reset while " + doing, errShed}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		text = "connection closed while " + doing
+		return &describedError{"connection closed while " + doing, errShed}
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		text = "no route to host"
 	// A server without IPv6 must not conclude that IPv6 nodes are down.

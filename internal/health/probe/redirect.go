@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/cookiejar"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -21,13 +22,15 @@ const maxRedirects = 5
 
 // redirect ends a request whose response leads to another one at the same node.
 type redirect struct {
-	next *steertxt.Check
+	next      *steertxt.Check
+	skippable bool // see maySkip
 }
 
 func (*redirect) Error() string { return "redirect" }
 
 // followRedirects sends the check's request, and then those that the node's redirects ask for.
 func (r *attempt) followRedirects() (string, error) {
+	learning := r.shortcut == nil
 	for hops := 0; ; hops++ {
 		reason, err := r.exchange()
 		to, redirected := errors.AsType[*redirect](err)
@@ -35,19 +38,30 @@ func (r *attempt) followRedirects() (string, error) {
 		case redirected && hops == maxRedirects:
 			return "", fmt.Errorf("more than %d redirects in a row", maxRedirects)
 		case redirected:
-			if hops == 0 {
+			if !r.wasRedirected {
 				// A redirect to HTTPS doubles the round trips, which must not fail a distant node.
 				defer r.restartTimeout()()
 			}
 			r.goTo(to.next)
-		case hops == 0:
+			if learning = learning && to.skippable; learning {
+				r.shortcut = &shortcut{to: r.c, withholdsSecrets: r.withholdsSecrets, until: r.start.Add(shortcutLasts)}
+			}
+		case !r.wasRedirected:
 			return reason, err
 		case err != nil:
-			return "", fmt.Errorf("%w, %s%s", err, r.afterRedirect(), r.withheldHint())
+			return "", r.withRedirect(err)
 		default:
 			return reason + ", " + r.afterRedirect(), nil
 		}
 	}
+}
+
+// withRedirect adds to an error where a redirect has led, if one has.
+func (r *attempt) withRedirect(err error) error {
+	if !r.wasRedirected {
+		return err
+	}
+	return fmt.Errorf("%w, %s%s", err, r.afterRedirect(), r.withheldHint())
 }
 
 // afterRedirect says where the last request went. It does not quote the node: see attempt.sentPath.
@@ -75,11 +89,11 @@ var defaultPorts = map[steertxt.CheckType]uint16{steertxt.CheckHTTP: 80, steertx
 
 // restartTimeout gives a scheduled probe its whole timeout again. Call cancel when the probe ends.
 func (r *attempt) restartTimeout() (cancel func()) {
-	parent, scheduled := r.ctx.Value(untimed{}).(context.Context)
-	if !scheduled {
+	f := flightOf(r.ctx)
+	if f == nil {
 		return func() {}
 	}
-	r.ctx, cancel = context.WithTimeout(parent, r.c.Timeout)
+	r.ctx, cancel = context.WithTimeout(f.untimed, r.c.Timeout)
 	return cancel
 }
 
@@ -91,10 +105,13 @@ func (r *attempt) goTo(next *steertxt.Check) {
 	r.cause = nil
 	r.res.Status = 0
 	r.mu.Unlock()
-	old.end()
+	if old != nil {
+		old.end()
+	}
 	first := r.t.Check
 	samePlace := next.Type == first.Type && next.Port == first.Port && strings.EqualFold(next.Host, first.Host)
 	r.withholdsSecrets = r.withholdsSecrets || !samePlace
+	r.wasRedirected = true
 	r.c = next
 }
 
@@ -106,15 +123,32 @@ func isRedirect(resp *http.Response) bool {
 	return slices.Contains(codes, resp.StatusCode) && resp.Header.Get("Location") != ""
 }
 
+// keepCookies stores a redirect's cookies for the rest of this probe. Some sites redirect until they get theirs back.
+func (r *attempt) keepCookies(resp *http.Response) {
+	cookies := resp.Cookies()
+	if len(cookies) == 0 {
+		return
+	}
+	if r.cookies == nil {
+		r.cookies, _ = cookiejar.New(nil) // it never fails
+	}
+	r.cookies.SetCookies(r.url(), cookies)
+}
+
+// url returns the URL of the current request.
+func (r *attempt) url() *url.URL {
+	u := &url.URL{Scheme: string(r.c.Type), Host: r.authority()}
+	u.Path, u.RawQuery, _ = strings.Cut(r.c.Path, "?")
+	if decoded, err := url.PathUnescape(u.Path); err == nil {
+		u.RawPath = u.Path
+		u.Path = decoded
+	}
+	return u
+}
+
 // redirected returns the request that a redirect asks for, or nil if that request would not go to this node.
 func (r *attempt) redirected(location string) *steertxt.Check {
-	from := url.URL{Scheme: string(r.c.Type), Host: r.authority()}
-	from.Path, from.RawQuery, _ = strings.Cut(r.c.Path, "?")
-	if decoded, err := url.PathUnescape(from.Path); err == nil {
-		from.RawPath = from.Path
-		from.Path = decoded
-	}
-	to, err := from.Parse(location)
+	to, err := r.url().Parse(location)
 	if err != nil {
 		return nil
 	}

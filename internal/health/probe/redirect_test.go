@@ -138,7 +138,7 @@ func TestRedirectRestartsTheTimeout(t *testing.T) {
 		expire()
 		return true
 	}
-	wantOK(t, Probe(context.WithValue(limited, untimed{}, t.Context()), to), "200 OK")
+	wantOK(t, Probe(context.WithValue(limited, flightKey{}, &flight{task: &Task{}, untimed: t.Context()}), to), "200 OK")
 }
 
 func TestExpiredCertificate(t *testing.T) {

@@ -66,6 +66,9 @@ func (t *Target) permitted() error {
 // record's, which replace the defaults.
 func (r *attempt) header() http.Header {
 	h := http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}}
+	if r.c.AsksForPage() {
+		h.Set("Accept-Encoding", "gzip")
+	}
 	lines := r.c.Headers
 	if r.t.Entry != nil && !r.withholdsSecrets {
 		lines = slices.Concat(lines, r.t.Entry.Headers)
@@ -73,6 +76,12 @@ func (r *attempt) header() http.Header {
 	for _, line := range lines {
 		name, value, _ := strings.Cut(line, ": ")
 		h.Set(name, value)
+	}
+	if r.cookies != nil {
+		request := http.Request{Header: h}
+		for _, c := range r.cookies.Cookies(r.url()) {
+			request.AddCookie(c)
+		}
 	}
 	return h
 }

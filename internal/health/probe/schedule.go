@@ -25,6 +25,8 @@ type Task struct {
 	// Report receives each result and its start time. It may be called once more shortly after
 	// Remove.
 	Report func(r Result, began time.Time)
+	// Late, if set, lets a probe keep listening after its timeout, and is called if it then passes: see Overtime.
+	Late func()
 	// Zone is the first zone to use the task (see Share). The task counts towards that zone's limit
 	// on concurrent probes. If Zone is empty, no such limit applies.
 	Zone string
@@ -34,18 +36,24 @@ type Task struct {
 	// interval. They must have the same Every. The turns go to each Lane in rotation.
 	Rota string
 	Lane atomic.Uint32
+	// SkipsRedirects lets an HTTP probe start where the previous one was redirected to: see shortcut.go.
+	SkipsRedirects atomic.Bool
+	shortcut       atomic.Pointer[shortcut]
 
-	next    due.Item  // the next probe
-	zones   []account // zones that use the task; see Share
-	charged account   // account charged for the probe in flight
-	paces   [4]*pace  // rate limiters for the rota, address, network and server
-	passed  int       // number of rate limiters passed so far
-	queued  string    // the list in which it last waited at a rate limiter
-	started bool      // a probe has been sent
-	running bool      // a probe is in flight
-	again   bool      // probe again as soon as the current probe finishes
-	gone    bool
-	cancel  func() // cancels the probe in flight; nil if there is none
+	next     due.Item  // the next probe
+	zones    []account // zones that use the task; see Share
+	charged  account   // account charged for the probe in flight
+	paces    [4]*pace  // rate limiters for the rota, address, network and server
+	passed   int       // number of rate limiters passed so far
+	queued   string    // the list in which it last waited at a rate limiter
+	started  bool      // a probe has been sent
+	running  bool      // a probe is in flight
+	again    bool      // probe again as soon as the current probe finishes
+	parked   bool      // see Park
+	resting  bool      // it is parked, and no probe is due or in flight
+	gone     bool
+	overtime int    // see overtimeCount
+	cancel   func() // cancels the probe in flight; nil if there is none
 }
 
 // Schedule starts probes when they are due. It uses one goroutine, plus one per probe in flight.
@@ -62,6 +70,7 @@ type Schedule struct {
 	queue    due.Queue // of tasks, and of the gates of rate limiters
 	paces    map[paceKey]*pace
 	inFlight map[account]int
+	overtime int // the probes that listen beyond their timeout; they have no slot
 	loop     due.Loop
 	probing  sync.WaitGroup
 }
@@ -116,7 +125,8 @@ func (s *Schedule) Soon(t *Task) {
 	if !t.gone {
 		if t.running {
 			t.again = true
-		} else if t.next.Scheduled() {
+		} else if t.next.Scheduled() || t.resting {
+			t.resting = false
 			s.queue.Set(&t.next, time.Now())
 		} else if t.passed == 0 && t.Rota != "" {
 			t.paces[0].changeLane(t)
@@ -124,6 +134,34 @@ func (s *Schedule) Soon(t *Task) {
 	}
 	s.mu.Unlock()
 	s.loop.Wake()
+}
+
+// Park suspends or resumes a task's periodic probes, after the one that is already planned. Soon and Rouse still start one.
+func (s *Schedule) Park(t *Task, parked bool) {
+	s.mu.Lock()
+	t.parked = parked
+	s.mu.Unlock()
+	if !parked {
+		s.Rouse(t, time.Now())
+	}
+}
+
+// Rouse plans one probe of a parked task, unless one is planned or in flight already.
+func (s *Schedule) Rouse(t *Task, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.resting && !t.gone {
+		t.resting = false
+		s.queue.Set(&t.next, at)
+		s.loop.Wake()
+	}
+}
+
+// Rests reports whether a task is parked, and has no probe planned or in flight.
+func (s *Schedule) Rests(t *Task) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return t.resting
 }
 
 // Next returns when a task's next probe is due. The time is zero while a probe is in flight, and in
@@ -182,7 +220,7 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
-		s.probing.Go(func() { s.probe(removable, t, now) })
+		s.probing.Go(func() { s.probe(&flight{schedule: s, task: t, began: now, untimed: removable, running: ctx}) })
 	}
 }
 
@@ -190,17 +228,22 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 //
 // An HTTP probe only just fits into a stack of 8 KiB, and costs a tenth more CPU time if the stack must grow
 // while it connects. So the functions between here and the connection keep few copies of a Result.
-func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
+func (s *Schedule) probe(f *flight) {
+	t := f.task
 	if t.Prepare != nil {
-		t.Prepare(ctx)
-		began = time.Now()
+		t.Prepare(f.untimed)
+		f.began = time.Now()
 	}
-	limited, cancel := context.WithTimeout(ctx, t.Timeout)
-	stall := newStallDetector(limited)
-	r := t.Probe(context.WithValue(limited, untimed{}, ctx)) // with ctx, attempt.extend can move the deadline
-	late := stall.late()
-	cancel()
-	s.finish(ctx, t, &r, began, late)
+	f.untimed = context.WithValue(f.untimed, flightKey{}, f)
+	limited, cancel := context.WithTimeout(f.untimed, t.Timeout)
+	defer cancel()
+	f.stall = newStallDetector(limited)
+	r := t.Probe(limited)
+	if f.endOvertime != nil {
+		f.finishOvertime(r.OK)
+		return
+	}
+	s.finish(f.untimed, t, &r, f.began, f.stall.late())
 }
 
 // finish reports a probe's result and schedules the next probe. late is from the probe's stallDetector.
@@ -221,7 +264,8 @@ func (s *Schedule) finish(ctx context.Context, t *Task, r *Result, began time.Ti
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.running = false
-	if t.gone {
+	t.resting = t.parked && !t.again
+	if t.gone || t.resting {
 		return
 	}
 	early := time.Duration(rand.Int64N(int64(t.Every)/jitter + 1))

@@ -61,6 +61,7 @@ func (r *attempt) SMTP() (string, error) {
 func (r *attempt) smtpGreeting(d *dialog) (greeting string, cancel func(), err error) {
 	const doing = "waiting for the greeting"
 	cancel = func() {}
+	r.listenFor(doing)
 	start, err := d.br.Peek(len("220-"))
 	if err != nil && len(start) == 0 {
 		return "", cancel, r.failed(doing, err)
@@ -105,6 +106,9 @@ func (d *dialog) command(line, code, doing string) (string, error) {
 		}
 		if l[:3] != code {
 			err = fmt.Errorf("received %q while %s", l, doing)
+		}
+		if transient := l[0] == '4'; transient { // RFC 5321 4.2.1
+			err = &describedError{err.Error(), errShed}
 		}
 		return strings.Join(lines, " "), err
 	}

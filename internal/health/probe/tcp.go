@@ -19,6 +19,7 @@ func (r *attempt) TCP() (string, error) {
 	if r.c.Expect == "" {
 		return "connected", nil
 	}
+	r.listenFor("waiting for the banner")
 	// A prompt has no line ending, so look at the text as it arrives.
 	for {
 		_, err := d.br.Peek(d.br.Buffered() + 1) // wait for at least one more byte

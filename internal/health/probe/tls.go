@@ -67,6 +67,7 @@ func unreadableCertificate(err error) bool {
 // secure performs the TLS handshake.
 func (r *attempt) secure(c net.Conn, protos ...string) (*tls.Conn, error) {
 	t := tls.Client(c, r.tlsConfig(protos...))
+	r.listenFor("in the TLS handshake")
 	if err := t.Handshake(); err != nil {
 		return nil, r.setCause(r.failed("in the TLS handshake", err))
 	}

@@ -171,8 +171,10 @@ func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
 			state, troubled = health.Down, true
 		}
 		table.Set(state, troubled, agent)
-		table.SetFlaky(uint32(i), b.Slots != nil && m.World.Verdicts.Flaky(b.Slots[i]))
-		table.SetReached(uint32(i), !lost[i] && b.Slots != nil && m.World.Verdicts.Reached(b.Slots[i]))
+		for mark := range health.Marks {
+			stays := !lost[i] || mark == health.Flaky
+			table.SetMark(mark, uint32(i), stays && b.Slots != nil && m.World.Verdicts.Has(mark, b.Slots[i]))
+		}
 	}
 	return table.Verdicts()
 }

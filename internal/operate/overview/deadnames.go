@@ -227,6 +227,14 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 			stage = steer.AsIfUndrained
 		}
 	}
+	switch n.census.Narrowed {
+	case steer.Normal:
+	case steer.Late:
+		affected = users("Probably.", "The nodes that they get seem too busy: their right replies come late, or only now and then.")
+		did = done("It uses what still works.", "It returns the nodes that still give right replies.")
+	default:
+		did.Long = "It returns the nodes that accept connections, in case some of them work."
+	}
 	switch stage {
 	case steer.PartlyLive:
 		affected = users("Possibly.", "The nodes that they get work in part, and may be overloaded.")

@@ -47,7 +47,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 			for slot := range uint32(4) {
 				state := in.World.Verdicts.State(slot)
 				table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-				table.SetReached(slot, state == health.Down && (c.targets[slot%2].OK || c.targets[slot%2].Expired))
+				table.SetMark(health.Reached, slot, state == health.Down && (c.targets[slot%2].OK || c.targets[slot%2].Expired))
 			}
 			in.World.Verdicts = table.Verdicts()
 		}}.overview(t).Incidents)
@@ -69,7 +69,7 @@ func outageText(t *testing.T, records string, down map[string]control.Target) st
 				state = health.Down
 			}
 			table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-			table.SetReached(slot, target.OK || target.Expired)
+			table.SetMark(health.Reached, slot, target.OK || target.Expired)
 		}
 		in.World.Verdicts = table.Verdicts()
 	}}.overview(t).Incidents

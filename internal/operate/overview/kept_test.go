@@ -106,7 +106,7 @@ func flakyMX1(down string) func(*Input) {
 				state = health.Down
 			}
 			table.Set(state, isMX1(slot), health.AgentRequest{Slot: slot, Share: health.WholeShare})
-			table.SetFlaky(slot, isMX1(slot))
+			table.SetMark(health.Flaky, slot, isMX1(slot))
 		}
 		in.World.Verdicts = table.Verdicts()
 		in.Target = func(slot uint32) control.Target {

@@ -15,6 +15,7 @@ const (
 	kindSiteDown     = "site-down"
 	kindNodesDown    = "nodes-down"
 	kindFlaky        = "nodes-flaky"
+	kindBusy         = "nodes-busy"
 	kindNameDown     = "name-down"
 	kindNameRemoved  = "name-removed"
 	kindWriter       = "writer"
@@ -132,6 +133,7 @@ func kinds() map[string]kind {
 		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
 		kindNodesDown: {level: notice, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown)},
 		kindFlaky:     {level: warning, runbook: "health.md#nodes-that-half-fail", about: ofNodes, causes: networkOr()},
+		kindBusy:      {level: warning, runbook: "health.md#busy-nodes", about: ofNodes, causes: networkOr()},
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 		},

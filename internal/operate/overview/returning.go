@@ -88,6 +88,9 @@ func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) con
 	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
 	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is in progress.")
 	b.Users = usersOfRecovery()
+	if back := where(nodes, func(n *node) bool { return n.restarted }); len(back) > 0 {
+		b.Done = done("Added "+join(back)+" to the answers again.", "After a restart, a node first serves beside those that replaced it.")
+	}
 	b.Todo = todo("Wait.", "The other name servers only wait for more good probes.")
 	if own := where(nodes, (*node).recovering); len(own) > 0 {
 		b.Todo = waitFor(lists.Map(own, func(n *node) *control.Target { return n.failure }))

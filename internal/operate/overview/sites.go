@@ -81,6 +81,8 @@ func (s *survey) judgeNode(n *node) {
 		}
 	case n.unknown:
 		n.Health = control.HealthUnknown
+	case n.busy:
+		n.Health, n.Reason = control.HealthUp, busyReason
 	case n.flaky != nil:
 		n.Health = control.HealthUp
 		n.Reason = n.flaky.Flaky.String()

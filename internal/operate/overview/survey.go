@@ -122,6 +122,9 @@ type node struct {
 	probed, unknown bool
 	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
+	// busy is set if it stays in some answers only because of a cascade, and struggles if its last probe failed too.
+	busy, struggles bool
+	restarted       bool // it is down, but already back in some answers
 	// failures holds all of its probe targets that are down.
 	failures []*control.Target
 	// serving lists the names for which the node is neither down nor drained.
@@ -177,7 +180,7 @@ func (n *name) dead() bool {
 	if c.Stage == steer.OtherFamily {
 		return c.LostFamily && !c.Writer // a writer that works in one family is still the writer
 	}
-	return !c.Stage.IsLive() || c.Stranded != nil
+	return (!c.Stage.IsLive() && !c.Spread) || c.Stranded != nil
 }
 
 func newSurvey(in *Input) *survey {
@@ -278,7 +281,7 @@ func (n *name) level() control.Level {
 	switch {
 	case n.dead():
 		return control.LevelCritical
-	case len(n.failed) > 0:
+	case len(n.failed) > 0, n.census.Spread:
 		return control.LevelWarning
 	case n.Records.Drained > 0:
 		return control.LevelPlanned
@@ -366,7 +369,10 @@ func (s *survey) node(u *steer.Member) *node {
 
 // addUse records the state of a node for one name.
 func (s *survey) addUse(of *name, n *node, u *steer.Member) {
-	down := u.Health() == steer.Down
+	busy := of.census.Spread && u.Busy()
+	down := u.Health() == steer.Down && !busy
+	n.busy = n.busy || busy
+	n.restarted = n.restarted || (down && u.Added() && !of.rule.FailsOver())
 	drained := u.Drainer() != steer.NotDrained
 	of.nodes = append(of.nodes, n)
 	n.names = append(n.names, of)
@@ -383,7 +389,8 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
 		}
-		if t != nil && t.Flaky != nil && !isDead(t) && !drained {
+		n.struggles = n.struggles || (busy && t != nil && !passes(t))
+		if t != nil && t.Flaky != nil && !isDead(t) && !drained && !busy {
 			n.flaky = t
 		}
 		switch {

@@ -110,7 +110,7 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		it := itemOf(m)
 		members.In = append(members.In, it)
 		if why := ch.keptWhy(i); why != "" {
-			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because " + why
+			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m), "flaky") + ", but kept, because " + why
 			it.Kept = why
 			undrained.In = append(undrained.In, itemOf(m))
 			alive.In = append(alive.In, it)
@@ -163,13 +163,16 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 			alive.Note = "no eligible record is live and the fallbacks form a loop, so all eligible records count as live"
 		}
 	}
+	alive.Note += ch.narrowedNote()
 	return []Step{members, undrained, alive}, live
 }
 
-// keptWhy returns why an MX or SRV record is a candidate although it is not eligible, or "".
+// keptWhy returns why a record is a candidate although it is not eligible, or "".
 func (ch *chain) keptWhy(i int) string {
 	candidate := ch.r.Kind() == steer.Targets && slices.Contains(ch.choice.Candidates, uint16(i))
 	switch m := &ch.members[i]; {
+	case ch.added(i):
+		return widenings[ch.choice.Result.Widened].kept
 	case !candidate, m.At(ch.stage()) == steer.Eligible:
 		return ""
 	case m.At(steer.Reached) == steer.Eligible:
@@ -185,6 +188,9 @@ func (ch *chain) servedOverIPv4() bool {
 
 // standsIn reports whether a record that is not live counts as live at the answer's stage.
 func (ch *chain) standsIn(m *steer.Member) bool {
+	if narrowed := ch.choice.Result.Narrowed; narrowed != steer.Normal && m.At(narrowed) != steer.Eligible {
+		return false
+	}
 	switch stage := ch.stage(); stage {
 	case steer.BelowFloor, steer.PartlyLive, steer.Reached:
 		return m.At(stage) == steer.Eligible

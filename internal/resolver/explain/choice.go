@@ -24,6 +24,8 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		Stage: c.Result.Stage.String(), Site: c.Moment.SiteName(r, c.Result.Site), Ranking: []Ranked{},
 		sites: sitesByLabel(c),
 	}
+	out.Widened = widenings[c.Result.Widened].name
+	out.widenedWhy = widenings[c.Result.Widened].verdict
 	e.rank(c, &out)
 	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure, flaky: e.asked.Flaky}
 	ch.f, _ = steer.FamilyOf(c.Type)

@@ -162,7 +162,7 @@ func (d *Diagram) liveGate(l *Lane) Cell {
 	if len(in) == 0 {
 		return Cell{text, Down, "is down"}
 	}
-	if d.Stage != "normal" && !slices.ContainsFunc(in, func(it Item) bool { return it.Why == "" }) {
+	if (d.Stage != "normal" || d.Widened != "") && !slices.ContainsFunc(in, func(it Item) bool { return it.Why == "" }) {
 		return Cell{Text: "no, used anyway"}
 	}
 	for _, it := range l.out["sites"] {

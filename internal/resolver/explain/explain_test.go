@@ -133,7 +133,7 @@ func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 			state = health.Down
 		}
 		table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-		table.SetFlaky(slot, slices.Contains(s.flaky, target.Name()))
+		table.SetMark(health.Flaky, slot, slices.Contains(s.flaky, target.Name()))
 	}
 	w.Verdicts = table.Verdicts()
 	if s.active > 0 {

@@ -126,6 +126,9 @@ type Choice struct {
 	// "reached", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
 	// "invalid-policy" or "no-listed-site".
 	Stage string `json:"stage"`
+	// Widened is "busy" if clients are spread over all nodes that still serve, and "restarted" if the answer may have a
+	// node that is back from a restart.
+	Widened string `json:"widened,omitempty"`
 	// Site is the chosen site, or empty if there are several or none.
 	Site string `json:"site"`
 	// Active is the active failover step. It is null for other policies, or if none has been
@@ -150,8 +153,9 @@ type Choice struct {
 
 	sites map[string]steertxt.Site // the policy's sites, by label
 	// bypassed is the active failover step, if it has no live record of the type and another step answers.
-	bypassed string
-	overIPv4 bool // the AAAA answer goes without the fallback, because IPv4 works
+	bypassed   string
+	widenedWhy string // the end of the verdict, if Widened is set
+	overIPv4   bool   // the AAAA answer goes without the fallback, because IPv4 works
 }
 
 // Active describes a failover's active step: when and why it was chosen, and what would cause a

@@ -13,6 +13,9 @@ import (
 // sites returns a site selection step for each fallback stage that was tried and had candidates.
 // live is the number of live records.
 func (ch *chain) sites(live int) []Step {
+	if ch.choice.Result.Widened != steer.Normal {
+		return []Step{ch.widenedSites()}
+	}
 	var steps []Step
 	last := ch.stage()
 	for st := steer.Normal; st < min(last, steer.LastResort); st++ {

@@ -172,6 +172,9 @@ func (d *Diagram) result() string {
 	if len(names) == 0 {
 		return "the default " + d.Type + ", because no site was chosen"
 	}
+	if d.Widened != "" {
+		return chosen + d.widenedWhy
+	}
 	switch d.Stage {
 	case "partly-live":
 		return chosen + ", which works in part, because no eligible node is live" + only

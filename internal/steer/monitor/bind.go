@@ -94,6 +94,8 @@ func (m *Monitor) acquire(p *steer.Program, whole bool, arrivals func() []steer.
 			m.schedules.of(&t.check).Share(t.task, req.zone)
 		}
 	}
+	m.targets.noteWritten(p, slots)
+	m.machines.seatAll(p, slots, m.targets)
 	// This comes last, because new targets find their predecessors under the same names.
 	m.targets.name(p, slots)
 	return slots
@@ -186,6 +188,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.unsaved.note(t, health.Target{})
 		m.kept.keep(t) // before it leaves its trial, which changes savedKey
 		m.trials.leave(t)
+		m.machines.leave(t)
 		m.rotas.leave(t)
 		m.isolation.clearPending(t)
 		m.startup.cancelWait(t)

@@ -17,7 +17,7 @@ import (
 type Drills interface{ Touched(node string) bool }
 
 // election owns the questions on which the fleet votes, and the peers' answers. Each target is one
-// question, and whether it is flaky can be a second. vote.go has the vote on one target.
+// question, and whether it is flaky and its signs can be more. vote.go has the vote on one target.
 //
 // Invariant: a target is in targets under each of its nonzero IDs. Without a fleet, no target has an ID.
 type election struct {
@@ -66,6 +66,11 @@ func (e *election) enrol(t *target) {
 	if t.check.Flaky.Out {
 		t.flaky.id = health.IdentifyTarget(t.key.Addr, t.key.Check+flakyQuestion)
 	}
+	for i := range signs {
+		if signs[i].applies(t) {
+			t.signs[i].id = health.IdentifyTarget(t.key.Addr, t.key.Check+signs[i].question)
+		}
+	}
 	for _, id := range t.questions() {
 		e.targets[id] = append(e.targets[id], t)
 	}
@@ -85,7 +90,24 @@ func (e *election) withdraw(t *target) {
 
 // questions returns the IDs under which the fleet votes on a target.
 func (t *target) questions() []health.TargetID {
-	return slices.DeleteFunc([]health.TargetID{t.poll.id, t.flaky.id}, func(id health.TargetID) bool { return id == 0 })
+	ids := []health.TargetID{t.poll.id, t.flaky.id}
+	for _, sign := range t.signs {
+		ids = append(ids, sign.id)
+	}
+	return slices.DeleteFunc(ids, func(id health.TargetID) bool { return id == 0 })
+}
+
+// ballotOn returns the target's ballot on one of its questions.
+func (t *target) ballotOn(id health.TargetID) health.State {
+	for _, sign := range t.signs {
+		if id == sign.id {
+			return sign.ballot
+		}
+	}
+	if id == t.flaky.id {
+		return t.flaky.ballot
+	}
+	return t.poll.ballot
 }
 
 // roster returns the IDs of all questions. Sorting by address keeps the failures of one network in one run.
@@ -95,7 +117,7 @@ func (e *election) roster() []health.TargetID {
 	}
 	var distinct []*target
 	for id, same := range e.targets {
-		if id == same[0].poll.id { // skip the target's second entry, under its flaky.id
+		if id == same[0].poll.id { // skip the target's entries under its other questions
 			distinct = append(distinct, same[0])
 		}
 	}
@@ -110,6 +132,14 @@ func (e *election) roster() []health.TargetID {
 		}
 	}
 	e.cachedRoster = append(e.cachedRoster, flaky...)
+	// Signs take only the room that is left. Without a vote, each server goes by its own probes.
+	for i := range signs {
+		for _, t := range distinct {
+			if id := t.signs[i].id; id != 0 && len(e.cachedRoster) < health.MaxQuestions {
+				e.cachedRoster = append(e.cachedRoster, id)
+			}
+		}
+	}
 	return e.cachedRoster
 }
 
@@ -117,11 +147,7 @@ func (e *election) roster() []health.TargetID {
 func (e *election) ballot(id health.TargetID) health.State {
 	var c health.Count
 	for _, t := range e.targets[id] {
-		if id == t.poll.id {
-			c = c.With(t.poll.ballot)
-		} else {
-			c = c.With(t.flaky.ballot)
-		}
+		c = c.With(t.ballotOn(id))
 	}
 	return c.Majority()
 }
@@ -182,7 +208,9 @@ func (m *Monitor) setTallies(ids []health.TargetID, tallies []health.Tally) {
 	m.election.contact.noteSilence(now)
 	for i, id := range ids {
 		for _, t := range m.election.setTally(id, tallies[i]) {
+			was := t.poll.tally.Servers
 			m.recorder.record(t, now)
+			m.machines.followPeers(t, was, now)
 		}
 	}
 	if m.election.contact.regained() {

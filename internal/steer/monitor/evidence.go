@@ -69,7 +69,7 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 		return false
 	}
 	e.downSince = cmp.Or(e.downSince, now)
-	return lastingDissent || t.onlyDamped() || t.worksInPart() || t.onlyExpired(now)
+	return lastingDissent || t.onlyDamped() || t.worksInPart() || t.onlyExpired()
 }
 
 // noteExpiry is called before a result is judged. A node whose certificate is renewed was never unreliable, so it
@@ -97,8 +97,9 @@ func (t *target) successesNeeded(now time.Time) int {
 }
 
 // onlyExpired reports whether the target works, apart from its certificate. One lost probe does not change that.
-func (t *target) onlyExpired(now time.Time) bool {
-	return now.Sub(t.evidence.expiredAt) <= t.rule.Detection() && !t.judged.Stale
+func (t *target) onlyExpired() bool {
+	at := t.evidence.expiredAt
+	return !at.IsZero() && t.lastAt.Sub(at) <= t.rule.Detection() && !t.judged.Stale
 }
 
 // onlyDamped reports whether the target would be up here by now, were it not for flap damping or a long rise=.
@@ -117,7 +118,13 @@ func (t *target) worksInPart() bool {
 }
 
 // ballotAge returns how long after a change a peer's report can still be that of its previous probe.
-func (t *target) ballotAge() time.Duration { return t.rule.Every + t.rule.Timeout + reportAge }
+func (t *target) ballotAge() time.Duration {
+	between := t.rule.Every
+	if mc := t.seat.machine; mc.takesTurns() {
+		between *= time.Duration(mc.sharers)
+	}
+	return between + t.rule.Timeout + reportAge
+}
 
 // upForSome reports whether this server or a peer finds the target up. A writer that most sites cannot
 // reach does not count, because it may have been fenced off on purpose.

@@ -93,7 +93,7 @@ func TestFlakyNeedsMostSites(t *testing.T) {
 			b.m.EnableVoting(&drill{}, false)
 			slot := b.m.Bind(program(t, webCheck+"; flaky=out", addr(1)), nil)[0]
 			b.serve()
-			roster := b.m.Roster()
+			roster := b.m.Roster()[:2] // the signs follow
 			var tally health.Tally
 			for _, s := range c.peers {
 				tally = tally.WithSite(health.Count{}.With(s), false)

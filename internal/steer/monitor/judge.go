@@ -44,9 +44,13 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	t.lastBegan = began
 	t.outcome = outcomeOf(r.OK, wrongRole)
 	t.evidence.note(t.outcome, began)
+	if r.OK {
+		t.countFleetsProbes(began)
+	}
 	t.noteExpiry(&r, began, now)
 	if responded || !j.isolation.cutsOff(t) {
 		t.judgeFlaky(responded, r.Reason)
+		t.noteSymptoms(&r, now)
 	}
 	j.answerAsk(t, responded, began)
 	switch {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"geodns/internal/health"
-	"geodns/internal/health/probe"
 )
 
 // This file sums up the targets for the status. It only reads.
@@ -42,7 +41,7 @@ func (m *Monitor) Listing(limit int, fold bool) (list []Listed, all Counts) {
 		if len(list) == limit {
 			continue
 		}
-		if fold && g.rota != nil && len(g.rota.targets) > probe.Turns {
+		if fold && g.rota.isLarge() {
 			listedAt[g] = len(list)
 		}
 		list = append(list, Listed{Target: t.snapshot(m.schedules, now), SentName: t.sentName})

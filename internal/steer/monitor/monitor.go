@@ -11,7 +11,7 @@
 //
 // Monitor has the API, the lock and the probes' callbacks. The state belongs to the owners that its
 // fields list. A result passes through Monitor.report, trials.excuse, judge.apply and recorder.record,
-// and then rotas.share may lend it to other targets.
+// and then rotas.share may lend it to other targets, and machines.follow decides which probes come next.
 package monitor
 
 import (
@@ -113,6 +113,7 @@ type Monitor struct {
 	judge     *judge          // the step from a result to this server's own verdict
 	trials    *trials         // edited checks that no node has passed yet
 	rotas     *rotas          // the names that take turns at a node
+	machines  *machines       // the turns of the servers, and of a node's addresses
 }
 
 // New returns a Monitor with no targets.
@@ -151,6 +152,7 @@ func New(o Options) *Monitor {
 		byCheck: map[checkName]*trial{},
 	}
 	m.rotas = &rotas{judge: m.judge, trials: m.trials, recorder: m.recorder, byKey: map[string]*rota{}}
+	m.machines = &machines{schedule: m.schedules.network, rotas: m.rotas, byKey: map[string]*machine{}, loop: due.NewLoop()}
 	m.isolation.setAnchors(o.Anchors)
 	return m
 }

@@ -29,7 +29,7 @@ type Target struct {
 	Last   probe.Result
 	LastAt time.Time
 	// Next is when the next probe starts. It is zero if one is in flight or the target is not
-	// probed.
+	// probed. For a target that waits for its turn, it is the next turn at its machine.
 	Next time.Time
 	// Joining is true if the target is new and awaiting its first verdict.
 	Joining bool
@@ -192,6 +192,9 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)
+	}
+	if mc := t.seat.machine; mc.takesTurns() && s.network.Rests(t.task) {
+		out.Next = mc.next.At
 	}
 	return out
 }

@@ -75,6 +75,7 @@ func (r *recorder) record(t *target, now time.Time) {
 		Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.reduction,
 	})
 	r.recordReached(t, voted, now)
+	r.recordSigns(t, voted == health.Down || t.flaky.avoided, now)
 }
 
 // recordFlaky votes on whether a target is flaky, and copies the result to the table.
@@ -87,7 +88,7 @@ func (r *recorder) recordFlaky(t *target, now time.Time) {
 	avoided := mayAvoid && health.VoteFlaky(f.own.State, r.election.flakyTally(t))
 	if avoided != f.avoided {
 		f.avoided = avoided
-		r.table.SetFlaky(t.slot, avoided)
+		r.table.SetMark(health.Flaky, t.slot, avoided)
 		r.dirty.Wake()
 	}
 	wasFlaky := t.isFlaky()
@@ -110,7 +111,7 @@ func (r *recorder) recordReached(t *target, voted health.State, now time.Time) {
 	reached := t.weighEvidence(voted, r.startup.serving, now)
 	if reached != t.evidence.reached {
 		t.evidence.reached = reached
-		r.table.SetReached(t.slot, reached)
+		r.table.SetMark(health.Reached, t.slot, reached)
 		r.dirty.Wake()
 	}
 }
@@ -118,8 +119,9 @@ func (r *recorder) recordReached(t *target, voted health.State, now time.Time) {
 // clear resets a free slot, which another target may get.
 func (r *recorder) clear(slot uint32) {
 	r.table.Set(health.Unknown, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-	r.table.SetReached(slot, false)
-	r.table.SetFlaky(slot, false)
+	for mark := range health.Marks {
+		r.table.SetMark(mark, slot, false)
+	}
 }
 
 // Verdicts returns the current verdicts.

@@ -15,6 +15,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	probing.Go(func() { m.schedules.network.Run(ctx) })
 	probing.Go(func() { m.schedules.commands.Run(ctx) })
 	probing.Go(func() { m.isolation.anchors.schedule.Run(ctx) })
+	probing.Go(func() { m.machines.loop.Run(ctx, m.takeTurns) })
 	defer probing.Wait()
 	m.mu.Lock()
 	m.pauses.swept = time.Now()
@@ -60,6 +61,7 @@ func (m *Monitor) sweep() {
 	m.agents.publishShares()
 	m.kept.expire(now)
 	m.trials.review(now)
+	m.machines.review(now)
 	for t := range m.targets.all {
 		m.judge.age(t, before, now)
 		m.recorder.record(t, now)

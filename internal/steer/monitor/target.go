@@ -24,6 +24,8 @@ type target struct {
 	host     *hostProbe  // nil for an address
 	task     *probe.Task // nil if the target was refused from the start
 
+	written steertxt.Written // of the program that was bound last
+
 	// The probes' callbacks
 	addr       netip.Addr // the address that gave the last result
 	portClosed bool       // the last probe began while Prober.Closed was true
@@ -41,6 +43,7 @@ type target struct {
 	askedAt   time.Time      // when Ask requested a probe, or zero if no request is pending
 	evidence  evidence
 	flaky     flakiness
+	symptoms  symptoms
 
 	// startup
 	waitOver bool      // the wait for the first verdict is over
@@ -50,13 +53,15 @@ type target struct {
 	retries  atomic.Int32 // remaining back-to-back probes
 	lastDrop atomic.Int64 // when the held connection last dropped, in Unix nanoseconds
 
-	names    []nameKey     // targetSet: this target's keys in the index by name
-	missed   int           // keptVerdicts: probes missed while the server was stopped; see catchUp
-	noted    health.Target // unsavedKeys: judged, when it was last noted
-	request  agentRequest  // agents
-	poll     poll          // election
-	turn     turn          // rotas
-	fallback *fallback     // trials: nil unless the check is on trial
+	names    []nameKey           // targetSet: this target's keys in the index by name
+	missed   int                 // keptVerdicts: probes missed while the server was stopped; see catchUp
+	noted    health.Target       // unsavedKeys: judged, when it was last noted
+	request  agentRequest        // agents
+	poll     poll                // election
+	signs    [signCount]signPoll // election
+	turn     turn                // rotas
+	seat     seat                // machines
+	fallback *fallback           // trials: nil unless the check is on trial
 
 	// isolationGuard: the start time of the failed probe whose down verdict is deferred because this
 	// server may be isolated. It is zero if no verdict is pending.
@@ -104,6 +109,7 @@ func (t *target) inherit(old *target) bool {
 	t.judged.Successes = 0
 	t.judged.Stale = false
 	t.inheritVote(old)
+	t.symptoms = old.symptoms
 	t.flaky.own = old.flaky.own
 	t.flaky.reason = old.flaky.reason
 	t.flaky.since = old.flaky.since

@@ -28,6 +28,10 @@ func (m *Monitor) setTask(t *target, zone string) {
 		t.host = &hostProbe{}
 		t.task.Prepare = func(ctx context.Context) { t.host.resolve(ctx, m.o.Hosts, host) }
 	}
+	// The probe of a host has several connections, and a held connection belongs to the latest probe.
+	if t.check.FeelsLoad && t.host == nil && !t.check.Hold {
+		t.task.Late = func() { m.reportLate(t) }
+	}
 	if !m.o.Allowlisted(t.key.Addr) {
 		t.task.Addr = t.key.Addr // the schedule limits the rate of probes to this address
 	}
@@ -56,6 +60,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	}
 	now := time.Now()
 	defer m.recorder.record(t, now)
+	t.excuseThrottling(&r, now)
 	failed := !r.OK && !r.Refused
 	if failed && (t.portClosed || m.portClosed(t)) { // closed when the probe began, or closed now
 		return
@@ -70,9 +75,11 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 		t.addr = t.host.last
 	}
 	if !m.trials.excuse(t, &r) {
+		t.adoptFailures(&r, began)
 		m.judge.apply(t, r, began, now)
 	}
 	m.rotas.share(t, r, began, now)
+	m.machines.follow(t, &r, began, now)
 }
 
 // newFallbackTask returns the task that probes a target on trial with its previous check.

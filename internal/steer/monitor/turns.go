@@ -38,7 +38,8 @@ type rota struct {
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
-	proven                 bool // some name has passed a probe of its own
+	proven                 bool      // some name has passed a probe of its own
+	throttledSince         time.Time // since when all replies have been 429, or zero
 	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int
@@ -202,10 +203,13 @@ func (ro *rota) workedBeforeEdit() bool {
 	return false
 }
 
+// isLarge reports whether the names are too many for each to have a turn in every interval. ro may be nil.
+func (ro *rota) isLarge() bool { return ro != nil && len(ro.targets) > probe.Turns }
+
 // due yields the targets that need a result, because they have to wait for their turn.
 func (ro *rota) due(now time.Time) iter.Seq[*target] {
 	return func(yield func(*target) bool) {
-		if len(ro.targets) <= probe.Turns {
+		if !ro.isLarge() {
 			return
 		}
 		for t := range ro.targets {

@@ -44,8 +44,8 @@ func TestTrialBesideABrokenName(t *testing.T) {
 				h.edit(namesOf(t, "; path=/typo", 0, names))
 				for range 45 {
 					sleep(time.Second)
-					if down, v := h.in(health.Down), h.m.Verdicts(); !slices.Equal(down, []int{2}) || v.AnyFlaky() {
-						t.Fatalf("the names %v are down, and one is flaky: %t; want only name 2 down", down, v.AnyFlaky())
+					if down, v := h.in(health.Down), h.m.Verdicts(); !slices.Equal(down, []int{2}) || v.Any(health.Flaky) {
+						t.Fatalf("the names %v are down, and one is flaky: %t; want only name 2 down", down, v.Any(health.Flaky))
 					}
 				}
 			})

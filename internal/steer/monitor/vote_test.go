@@ -177,7 +177,9 @@ func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
 		}
 		b.m.Bind(program(t, webCheck, addr(9), netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("169.254.0.1"), netip.IPv6Loopback()), nil)
 		slots := b.m.Bind(program(t, webCheck, addr(3), addr(2)), nil)
-		if got, want := b.m.Roster(), []health.TargetID{b.m.Target(slots[1]).ID, b.m.Target(slots[0]).ID}; !slices.Equal(got, want) {
+		first, second := b.m.Target(slots[0]), b.m.Target(slots[1])
+		accepting := func(x Target) health.TargetID { return health.IdentifyTarget(x.Addr, x.Check+" accepting?") }
+		if got, want := b.m.Roster(), []health.TargetID{second.ID, first.ID, accepting(second), accepting(first)}; !slices.Equal(got, want) {
 			t.Errorf("roster %v, want %v", got, want)
 		}
 		if b.m.Unbind(slots); len(b.m.Roster()) > 0 {

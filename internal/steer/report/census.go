@@ -53,6 +53,9 @@ type Census struct {
 	// policy, it covers all sites together.
 	Stage steer.Stage
 	Count
+	// Spread is set if failures have cascaded, and answers have nodes that still serve. Narrowed is from steer.Result.
+	Spread   bool
+	Narrowed steer.Stage
 	// LostFamily is set at steer.OtherFamily if the failover step has records of this type, but none that works.
 	LostFamily bool
 	// Writer is set if only the writable node is returned (role=writable).
@@ -106,6 +109,8 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		one := count(b.Program, r, members, liveAt(res.Stage))
 		one.Type = t
 		one.Stage = res.Stage
+		one.Narrowed = res.Narrowed
+		one.Spread = !b.Cascade(r).Since.IsZero() && answerServes(members, &res)
 		if r.Kind() == steer.Targets {
 			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
 			one.noteKept(r, members, trace.Candidates)
@@ -119,6 +124,14 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 	return list
 }
 
+// answerServes reports whether an answer has a record that still gives right replies.
+func answerServes(members []steer.Member, res *steer.Result) bool {
+	if res.Pick != nil {
+		members = pick(members, res.Pick)
+	}
+	return res.Stage.HasOwnRecords() && slices.ContainsFunc(members, func(x steer.Member) bool { return x.At(steer.Serving) == steer.Eligible })
+}
+
 // liveAt returns the stage at which records count as live, given that of the answers. A host that has lost IPv6 counts
 // while there is no better one.
 func liveAt(answers steer.Stage) steer.Stage { return min(answers, steer.BelowFloor) }
@@ -128,7 +141,7 @@ func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []ui
 	best := slices.MinFunc(members, func(a, b steer.Member) int { return cmp.Compare(a.Priority, b.Priority) }).Priority
 	bestWorks := false
 	for _, x := range pick(members, candidates) {
-		if x.At(c.Stage) != steer.Eligible {
+		if !c.offers(&x) {
 			c.Kept = append(c.Kept, x.Host)
 		} else if x.Priority == best {
 			bestWorks = true
@@ -198,7 +211,7 @@ func stranded(r *steer.Rule, members []steer.Member) (groups [][]*steer.Member) 
 		if x.SiteID != steer.NoSite {
 			bySite[x.SiteID] = append(bySite[x.SiteID], x)
 		}
-		if x.At(steer.BelowFloor) == steer.Eligible {
+		if x.At(steer.BelowFloor) == steer.Eligible || (x.Busy() && r.Spec.Empty.KeepsRecords()) {
 			live[x.SiteID] = true
 		}
 	}

@@ -29,11 +29,14 @@ func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (l
 		return addressOffers(c, m, r, census, checked)
 	}
 	for _, x := range m.Members(r, census.Type) {
-		out := census.Stage == steer.Nothing || x.At(census.Stage) != steer.Eligible
+		out := census.Stage == steer.Nothing || !census.offers(&x)
 		list = append(list, Offer{Host: x.WireHost(), Out: out, Checked: checked && !x.Foreign})
 	}
 	return list
 }
+
+// offers reports whether a record's health and drains allow it in answers.
+func (c *Census) offers(x *steer.Member) bool { return x.At(c.Stage) == steer.Eligible || x.Added() }
 
 func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := steer.FamilyOf(census.Type)
@@ -45,7 +48,7 @@ func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Cen
 	}
 	for i := range members {
 		x := &members[i]
-		in := census.Stage.HasOwnRecords() && x.At(census.Stage) == steer.Eligible
+		in := census.Stage.HasOwnRecords() && census.offers(x)
 		if r.FailsOver() {
 			// A standby gets clients only if the active step can shed some.
 			getsShedClients := in && r.Spreads() && census.Stage.IsLive()
@@ -94,7 +97,7 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 		x := &members[i]
 		choosesHost := active != nil && res.Stage.HasOwnRecords()
 		standby := r.FailsOver() && !slices.Contains(t.Candidates, uint16(i))
-		in := choosesHost && !standby && x.At(census.Stage) == steer.Eligible
+		in := choosesHost && !standby && census.offers(x)
 		// Some clients still get a host that was not chosen, if it is also the fallback, or only=yes keeps them there.
 		getsClientsAnyway := bytes.Equal(x.WireHost(), fallback) || slices.Contains(dead, x)
 		out := !in && !getsClientsAnyway

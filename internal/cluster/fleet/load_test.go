@@ -1,0 +1,210 @@
+package fleet
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/tests/suite"
+)
+
+// loadSetting is a cluster whose nodes have a capacity.
+type loadSetting struct {
+	servers int
+	sites   []int // the number of nodes at each
+	workers int
+	queue   time.Duration
+	load    float64 // the usual demand, as a share of the capacity
+	policy  string
+	// Each of the names has all nodes. Visitors ask for the first name, over IPv4.
+	names     int
+	dualStack bool
+	records   string // further ones
+}
+
+const nearestSite = "policy=nearest; map=near"
+
+// guideSetting returns a small site with the guide's two names and two families.
+func guideSetting(servers int) *loadSetting {
+	return &loadSetting{servers: servers, sites: []int{1, 1}, workers: 3, queue: 5 * time.Second, policy: nearestSite, names: 2, dualStack: true}
+}
+
+func (s *loadSetting) addresses() (list []netip.Addr) {
+	for site, nodes := range s.sites {
+		for i := range nodes {
+			list = append(list, v4At(site, 1+i))
+		}
+	}
+	return list
+}
+
+func visitorAt(site, cache int) netip.Addr {
+	return netip.AddrFrom4([4]byte{100, byte(site), byte(cache), 0})
+}
+
+func (s *loadSetting) zone() string {
+	var text strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
+	sites := siteNames[:len(s.sites)]
+	for site, name := range sites {
+		line(`%s._site TXT "v=site1; net=%s/24; net=%s/120"`, name, v4At(site, 0), v6At(site, 0))
+		line(`near._map TXT "v=map1; net=%s/16; order=%s"`, visitorAt(site, 0), strings.Join(slices.Concat(sites[site:], sites[:site]), ","))
+	}
+	for i, a := range s.addresses() {
+		six := v6At(siteOf(a), int(a.As4()[3]))
+		line(`web%d._node TXT "v=node2; addr=%s; addr=%s"`, i, a, six)
+		for name := range s.names {
+			line("n%d A %s", name, a)
+			if s.dualStack {
+				line("n%d AAAA %s", name, six)
+			}
+		}
+	}
+	for name := range s.names {
+		line(`n%d._steer TXT "v=steer2; %s; check=http"`, name, s.policy)
+	}
+	return text.String() + s.records
+}
+
+// loadRun sends the same visitors to a steered farm, and to one with plain DNS.
+type loadRun struct {
+	*loadSetting
+	cluster        *cluster
+	truth          *truth
+	random         *rand.Rand
+	steered, plain *farm
+	ticks          int
+}
+
+func startLoadRun(t *testing.T, s *loadSetting, seed uint64) *loadRun {
+	x := &loadRun{loadSetting: s, random: rand.New(rand.NewPCG(seed, 2)), steered: newFarm(s, seed), plain: newFarm(s, seed)}
+	x.truth = newTruth(s.servers, false, nil)
+	x.truth.farm = x.steered
+	x.cluster = startCluster(t, x.truth, s.zone())
+	x.pass(cacheTime+time.Duration(x.random.Int64N(int64(rosterGap))), s.load)
+	return x
+}
+
+// lookUp returns a name's IPv4 addresses for a client.
+func (n *nameServer) lookUp(name int, client netip.Addr, draw uint64) (list []netip.Addr) {
+	w := n.keeper.World()
+	program := w.Zones.Get([]byte(simulatedApex)).Steering
+	in := &steer.Inputs{LiveProgram: program, Verdicts: w.Verdicts, Client: steer.ClientOf(client), Draw: draw}
+	label := fmt.Sprint("n", name)
+	owner := append([]byte{byte(len(label))}, label...)
+	rule := program.Find(program.Zone().Hash(owner), owner, wire.TypeA)
+	var trace steer.Trace
+	n.chooser.Reset()
+	n.chooser.Address(in, rule, steer.V4, &trace)
+	for _, i := range trace.Picked {
+		list = append(list, in.Member(rule, steer.V4, int(i)).Addr)
+	}
+	return list
+}
+
+const loadTick = 100 * time.Millisecond
+
+// pass lets time go by under a load.
+func (x *loadRun) pass(d time.Duration, load float64) {
+	const ticksPerCache = int(cacheTime / cachesPerSite / loadTick)
+	for range d / loadTick {
+		time.Sleep(loadTick)
+		x.ticks++
+		for site, nodes := range x.sites {
+			if x.ticks%ticksPerCache == 0 {
+				cache := x.ticks / ticksPerCache % cachesPerSite
+				asked := x.cluster.servers[x.random.IntN(x.servers)]
+				x.steered.caches[site][cache] = asked.lookUp(0, visitorAt(site, cache), x.random.Uint64())
+			}
+			expected := load * float64(nodes*x.workers) * loadTick.Seconds() / pageTime.Seconds()
+			for at := x.random.ExpFloat64(); at < expected; at += x.random.ExpFloat64() {
+				x.steered.visit(site)
+				x.plain.visit(site)
+			}
+		}
+	}
+}
+
+// suffer gives a node a defect for a while.
+func (x *loadRun) suffer(a netip.Addr, d defect, lasts time.Duration) {
+	x.setDefect(a, d)
+	x.pass(lasts, x.load)
+	x.setDefect(a, "")
+}
+
+func (x *loadRun) setDefect(a netip.Addr, d defect) {
+	for _, f := range []*farm{x.steered, x.plain} {
+		f.change(func() { f.servers[a].defect = d })
+	}
+}
+
+const (
+	eventTime = 2 * time.Minute
+	// Visitors are counted from the event's start, and the last afterTime counts again by itself.
+	judgedTime = 5 * time.Minute
+	afterTime  = 2 * time.Minute
+)
+
+var loadEvents = []struct {
+	name string
+	play func(x *loadRun)
+}{
+	{"peak", func(x *loadRun) { x.pass(eventTime, 1.05+0.15*x.random.Float64()) }},
+	{"death", func(x *loadRun) { x.suffer(v4At(0, 1), stopped, eventTime) }},
+	{"restart", func(x *loadRun) { x.suffer(v4At(0, 1), stopped, 10*time.Second) }},
+	{"burst", func(x *loadRun) { x.pass(20*time.Second, 1.5) }},
+	{"errors", func(x *loadRun) { x.suffer(v4At(0, 1), failing, eventTime) }},
+	{"hang", func(x *loadRun) { x.suffer(v4At(0, 1), hung, eventTime) }},
+	{"rolling restart", func(x *loadRun) {
+		for _, a := range x.addresses() {
+			x.suffer(a, stopped, 10*time.Second)
+			x.pass(8*time.Second, x.load)
+		}
+	}},
+}
+
+func drawLoadSetting(seed uint64) *loadSetting {
+	r := rand.New(rand.NewPCG(seed, 0))
+	layouts := [][]int{{3}, {4}, {2, 2}, {2, 2}, {3, 2}, {3, 3}, {2, 2, 2}}
+	policies := []string{nearestSite, nearestSite, "policy=all", nearestSite + "; empty=hold", "pick=weighted; answers=3"}
+	return &loadSetting{
+		servers: 1 + int(seed%3), sites: layouts[r.IntN(len(layouts))], policy: policies[r.IntN(len(policies))],
+		workers: 8 + r.IntN(8), queue: []time.Duration{time.Second, 5 * time.Second}[r.IntN(2)], load: 0.5 + 0.3*r.Float64(),
+		names: 1 + r.IntN(2), dualStack: r.IntN(2) == 0,
+	}
+}
+
+// judge plays an event, and returns by how many points steering is behind plain DNS, and its share afterwards.
+func (x *loadRun) judge(event func(*loadRun)) (behind, afterwards float64) {
+	began := time.Now()
+	steered, plain := x.steered.visits, x.plain.visits
+	event(x)
+	x.pass(judgedTime-afterTime-time.Since(began), x.load)
+	over := x.steered.visits
+	x.pass(afterTime, x.load)
+	return x.plain.percentSince(plain) - x.steered.percentSince(steered), x.steered.percentSince(over)
+}
+
+// Steering must serve about as many visitors as plain DNS, and the trouble must end with its cause.
+func TestSimulatedLoad(t *testing.T) {
+	for seed := range suite.Seeds(t, suite.Count(t, len(loadEvents), 3*len(loadEvents))) {
+		event := loadEvents[seed%uint64(len(loadEvents))]
+		s := drawLoadSetting(seed)
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				behind, afterwards := startLoadRun(t, s, seed).judge(event.play)
+				t.Logf("%.1f points behind, %.1f %% afterwards: %s with %+v", behind, afterwards, event.name, *s)
+				if behind > 4 || afterwards < 98 {
+					t.Errorf("steering is %.1f points behind plain DNS, and then serves %.1f %%; want at most 4, and 98 %%", behind, afterwards)
+				}
+			})
+		})
+	}
+}

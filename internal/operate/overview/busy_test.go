@@ -1,0 +1,52 @@
+package overview
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+)
+
+func TestBusyNodesAreOneIncident(t *testing.T) {
+	const shop = "shop A 10.0.1.5\nshop A 10.0.1.6\nshop A 10.0.2.7\nshop A 10.0.2.8\nshop._steer TXT \"v=steer2; policy=nearest; check=http\"\n"
+	// Each letter is a node: up, busy or dead.
+	for nodes, want := range map[string]string{
+		"bbbu": "warning nodes-busy; ",
+		"bbbb": "critical nodes-busy; ",
+		"dbbu": "warning nodes-busy; notice nodes-down; ",
+	} {
+		list := scene{records: shop, after: time.Hour, edit: func(in *Input) { makeBusy(in, nodes) }}.overview(t).Incidents
+		got := ""
+		for _, x := range list {
+			got += fmt.Sprintf("%s %s; ", x.Level, x.Kind)
+		}
+		text := fmt.Sprint(list[0])
+		if got != want || !strings.Contains(text, "shop.example seem too busy") || !strings.Contains(text, "Spread the users") {
+			t.Errorf("%s: the incidents are %q, want %q, with the cause and what geodns did:\n%v", nodes, got, want, list)
+		}
+	}
+}
+
+func makeBusy(in *Input, nodes string) {
+	b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+	var table health.Table
+	for slot, target := range b.Targets {
+		is := ("uuuuu" + nodes)[target.Addr.As4()[3]]
+		table.Set(health.StateOf(is == 'u'), false, health.AgentRequest{Slot: uint32(slot), Share: health.WholeShare})
+		table.SetMark(health.Serving, uint32(slot), is == 'b')
+		table.SetMark(health.Busy, uint32(slot), is == 'b')
+	}
+	in.World.Verdicts = table.Verdicts()
+	in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), Reason: "timeout"} }
+	b.States = b.States.Clone(len(b.Rules()))
+	b.Now = b.Now.Clone(len(b.Rules()))
+	for i, r := range b.Rules() {
+		state, now, _ := r.Next(&steer.Inputs{LiveProgram: b, Verdicts: in.World.Verdicts}, nil, onset())
+		b.States.Set(i, state)
+		b.Now.Set(i, now)
+	}
+}

@@ -1,0 +1,50 @@
+package explain
+
+import (
+	"slices"
+
+	"geodns/internal/steer"
+)
+
+// widenings describes the stages that add records to an answer.
+var widenings = map[steer.Stage]struct{ name, kept, note, verdict string }{
+	steer.Serving: {
+		name:    "busy",
+		kept:    "it still serves",
+		note:    "the nodes seem too busy, so clients are spread over all allowed nodes that still serve",
+		verdict: ", because the nodes seem too busy, and clients are spread over those that still serve",
+	},
+	steer.Restarted: {
+		name:    "restarted",
+		kept:    "it has only restarted",
+		note:    "a node that has restarted serves beside those that replaced it, until it has passed enough probes",
+		verdict: "; a node that has restarted serves beside those that replaced it",
+	},
+}
+
+// added reports whether record i is a candidate only because it is busy or has restarted.
+func (ch *chain) added(i int) bool {
+	return ch.choice.Result.Widened != steer.Normal && ch.members[i].Added() && slices.Contains(ch.choice.Candidates, uint16(i))
+}
+
+// widenedSites returns the site selection step of an answer that was widened.
+func (ch *chain) widenedSites() Step {
+	s := newStep("sites", "policy="+ch.r.PolicyName()+"; "+widenings[ch.choice.Result.Widened].note)
+	for id := range steer.SiteID(ch.r.Sites()) {
+		if slices.ContainsFunc(ch.choice.Candidates, func(i uint16) bool { return ch.members[i].SiteID == id }) {
+			s.In = append(s.In, Item{Name: ch.m.SiteName(ch.r, id)})
+		}
+	}
+	return s
+}
+
+// narrowedNote returns the end of the note on an answer that has only some of the records that are down, or "".
+func (ch *chain) narrowedNote() string {
+	switch ch.choice.Result.Narrowed {
+	case steer.Normal:
+		return ""
+	case steer.Late:
+		return ", if their nodes still give right replies; they seem too busy"
+	}
+	return ", if their nodes accept connections"
+}

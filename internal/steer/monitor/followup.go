@@ -1,0 +1,202 @@
+package monitor
+
+import (
+	"time"
+
+	"geodns/internal/health"
+	"geodns/internal/health/probe"
+)
+
+// Rare turns must not make verdicts slow. So a probe that fails is repeated until there is a verdict, and the machine's
+// other targets need only one probe each to share it. A target that is out goes back to its turns.
+
+// doubtProbes is the value of followUp.doubt after a target that is out has failed again.
+const doubtProbes = 4
+
+// followUp is what a machine's probes have shown across its targets.
+type followUp struct {
+	// examined is the one target that is probed in every interval until it is found flaky or steady, or nil.
+	examined *target
+	// doubt is how many more probes must pass before the targets that are out count each other's successes.
+	doubt int
+	// anyReply is the last right reply for any target. It shows sooner than a target's own turns that a busy node has died.
+	anyReply sighting
+}
+
+// needsQuickProbes reports whether a target is probed in every interval, instead of waiting for its turn.
+func (t *target) needsQuickProbes() bool {
+	awaited := !t.turn.probed || !t.waitOver || t.turn.asked
+	busy := t.outHere() && t.symptoms.strained
+	undecided := t.failsItself() && t.judged.Fails < t.rule.Fall && !busy
+	return !t.last.Local && (awaited || undecided || t == t.seat.machine.examined)
+}
+
+// failsItself reports whether the target's last own probe has failed, and counted.
+func (t *target) failsItself() bool { return !t.seat.failingAt.IsZero() && t.fallback == nil }
+
+// siblings yields the targets that are likely to share a target's fault. Among many names, rotas.share finds the
+// faults of the whole machine, so they are only the name's other addresses.
+func (t *target) siblings(yield func(*target) bool) {
+	mc := t.seat.machine
+	for other := range mc.targets {
+		related := !mc.hasManyNames() || other.key.Check == t.key.Check
+		if other != t && related && !yield(other) {
+			return
+		}
+	}
+}
+
+// adoptFailures is called before a result of a target's own probe is judged. A target that fails would also have
+// failed the probes that its siblings have failed since it last passed.
+func (t *target) adoptFailures(r *probe.Result, began time.Time) {
+	mc := t.seat.machine
+	if !mc.takesTurns() || r.OK || r.Local || t.seat.passedAt.IsZero() {
+		return
+	}
+	for other := range t.siblings {
+		// Probes that overlap can fail for one short cause, so the sibling's last one counts only if it came earlier.
+		earlier := other.judged.Fails
+		if began.Sub(other.lastBegan) < t.rule.Every/2 {
+			earlier--
+		}
+		if other.failsItself() && other.seat.failingAt.After(t.seat.passedAt) {
+			t.judged.Fails = max(t.judged.Fails, min(earlier, t.rule.Fall-1))
+		}
+	}
+}
+
+// countFleetsProbes is called before a success is judged. Between two successes, a target that takes turns has missed
+// probes that the fleet has made instead. They count too, so that a recovery takes as long as without turns.
+func (t *target) countFleetsProbes(began time.Time) {
+	s := &t.seat
+	every := t.rule.Every
+	intervals := int(began.Sub(s.countedTo).Round(every) / every)
+	if s.countedTo = s.countedTo.Add(time.Duration(intervals) * every); intervals > maxSharers {
+		s.countedTo = began
+	}
+	if !s.machine.takesTurns() || t.judged.Successes == 0 {
+		return
+	}
+	for range min(intervals, maxSharers) - 1 {
+		t.judged.Successes++
+		t.judgeFlaky(true, "")
+	}
+}
+
+// follow draws the consequences of a result of a target's own probe, which the target has judged.
+func (ms *machines) follow(t *target, r *probe.Result, began, now time.Time) {
+	mc := t.seat.machine
+	if mc == nil {
+		return
+	}
+	mc.arrangeIfChanged()
+	t.seat.startedAt = began
+	if !r.Local {
+		changed := t.seat.note(r.OK, began)
+		mc.anyReply.note(r.OK, now)
+		if mc.takesTurns() && t.fallback == nil {
+			ms.examine(t, r, now)
+			ms.informSiblings(t, r, changed, began, now)
+		}
+	}
+	ms.schedule.Park(t.task, mc.takesTurns() && !t.needsQuickProbes())
+}
+
+// note records a result, and reports whether it differs from the previous one.
+func (s *seat) note(ok bool, began time.Time) (changed bool) {
+	changed = ok != s.failingAt.IsZero()
+	if ok {
+		s.passedAt = began
+		s.failingAt = time.Time{}
+	} else if changed {
+		s.failingAt = began
+	}
+	return changed
+}
+
+// examine finds out whether a machine is flaky, with the probes of only one target. The siblings that fail meanwhile
+// share what that target finds.
+func (ms *machines) examine(t *target, r *probe.Result, now time.Time) {
+	mc := t.seat.machine
+	if mc.examined == nil && !r.OK && !t.judged.Dead() && !t.flaky.own.Flaky() {
+		mc.examined = t
+	}
+	if mc.examined != t {
+		return
+	}
+	found := t.flaky.own
+	if found.Failed == 0 || found.Flaky() || t.judged.Dead() {
+		mc.examined = nil
+	}
+	if scattered := !r.OK && found.Failed > t.judged.Fails; !scattered {
+		return
+	}
+	for other := range t.siblings {
+		switch {
+		case !other.isSound():
+		case other.flaky.own.Failed == 0:
+			ms.start(other, now)
+		case other.flaky.own.Failed < found.Failed:
+			other.flaky.own = found
+			other.symptoms.strained = t.symptoms.strained
+			ms.rotas.recorder.record(other, now)
+		}
+	}
+}
+
+// informSiblings lets the machine's other targets fail and return together with t. changed is from seat.note.
+func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, began, now time.Time) {
+	mc := t.seat.machine
+	if !r.OK && changed && (t.symptoms.relapsed || t.flaky.own.Flaky()) {
+		mc.doubt = doubtProbes
+	}
+	switch {
+	case !r.OK && t.judged.Fails == t.rule.Fall-1 && !t.judged.Dead(), !r.OK && t.judged.Since.Equal(now):
+		ms.callWitnesses(t, began, now)
+	case r.OK && t.outHere() && changed && !t.symptoms.strained:
+		// Each one that passes calls the next two, so even many names are soon back, and a lucky probe costs little.
+		stillFailing := func(other *target) bool { return other.failsItself() && other.seat.startedAt.Before(began) }
+		ms.start(mc.longestWaiting(stillFailing), now)
+		ms.start(mc.longestWaiting(stillFailing), now)
+	case r.OK && (t.outHere() || t.judged.Since.Equal(now)):
+		ms.lendSuccess(t, r, began, now)
+	}
+}
+
+// callWitnesses probes the siblings at the time of the probe that decides on t, or now if that is over.
+func (ms *machines) callWitnesses(t *target, began, now time.Time) {
+	at := now
+	if !t.judged.Dead() {
+		at = began.Add(t.rule.Every)
+	}
+	for other := range t.siblings {
+		if !other.judged.Dead() && other.seat.startedAt.Before(t.seat.failingAt) {
+			other.seat.startedAt = now
+			ms.schedule.Rouse(other.task, at)
+		}
+	}
+}
+
+// lendSuccess counts a success for the machine's targets that are on their way back too, unless its failures come and go.
+func (ms *machines) lendSuccess(from *target, r *probe.Result, began, now time.Time) {
+	mc := from.seat.machine
+	if mc.doubt > 0 {
+		mc.doubt--
+		return
+	}
+	for t := range mc.targets {
+		if t.isReturning() && !t.turn.asked && began.Sub(t.lastBegan) > t.rule.Every/2 {
+			ms.rotas.lendOwnCheck(t, t.borrowed(*r), began, now)
+		}
+	}
+}
+
+// followPeers probes a target out of turn if a peer has just reached another verdict than this server's last probe suggests.
+func (ms *machines) followPeers(t *target, was health.Count, now time.Time) {
+	is := t.poll.tally.Servers
+	failsThere := is.Down > was.Down && t.turn.own.OK
+	worksThere := is.Up > was.Up && t.failsItself()
+	if t.seat.machine.takesTurns() && (failsThere || worksThere) {
+		ms.start(t, now)
+	}
+}

@@ -1,0 +1,294 @@
+package monitor
+
+import (
+	"cmp"
+	"hash/fnv"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+)
+
+// A page is costly, so a machine gets one request for it in each interval from the whole fleet. The servers take turns,
+// and each spends its turns on the machine's names and addresses in rotation. This file has those routine turns, and
+// followup.go the probes that a failure adds.
+
+const (
+	// maxSharers limits the servers that share one rate. With more, each would need too long for its verdict.
+	maxSharers = 3
+	// suspectsTurn gives every so many turns at a machine with many names to the names that have failed.
+	suspectsTurn = 4
+)
+
+// machines owns the turns at each machine.
+//
+// Invariant: a target's task is parked only while its machine is in the queue.
+type machines struct {
+	schedule *probe.Schedule
+	rotas    *rotas
+
+	byKey map[string]*machine
+	queue due.Queue // of machines, by their next turn
+	loop  due.Loop
+}
+
+// machine is the targets of one node whose checks differ only in the name that they send.
+type machine struct {
+	key     string
+	targets map[*target]bool
+	next    due.Item
+
+	// arrange sets these. ring is the order of the turns, or nil if the targets have changed.
+	ring           []*target
+	names, sharers int
+	rank           int // this server's place among the sharers
+
+	turns, cursor int // the turns taken, and the last place in ring
+	followUp
+}
+
+// seat is a target's part in its machine.
+type seat struct {
+	machine   *machine
+	startedAt time.Time // its last turn or probe
+	passedAt  time.Time // the start of the last probe of its own that passed
+	failingAt time.Time // the start of the first one that has failed since
+	countedTo time.Time // its successes cover the time until then
+}
+
+// seatAll puts a program's targets at their machines. An edit of a _node or of every= moves targets that exist already.
+func (ms *machines) seatAll(p *steer.Program, slots []uint32, targets *targetSet) {
+	first := map[netip.Addr]netip.Addr{} // the lowest address of each address's node
+	for i := range p.Nodes {
+		for _, a := range p.Nodes[i].Addrs {
+			first[a] = slices.MinFunc(p.Nodes[i].Addrs, netip.Addr.Compare)
+		}
+	}
+	for _, slot := range slots {
+		t := targets.bySlot[slot]
+		if t.turn.rota == nil || !t.check.AsksForPage() {
+			continue
+		}
+		key := t.task.Rota
+		if a, ok := first[t.key.Addr]; ok {
+			key = a.String() + key[len(t.key.Node()):]
+		}
+		// An outdated shortcut fails one probe, which must not be enough for a verdict.
+		t.task.SkipsRedirects.Store(!t.written.Every && t.check.Fall > 1)
+		if t.written.Every {
+			ms.leave(t)
+		} else {
+			ms.join(t, key)
+		}
+	}
+}
+
+func (ms *machines) join(t *target, key string) {
+	mc := ms.byKey[key]
+	if mc == nil {
+		mc = &machine{key: key, sharers: 1, targets: map[*target]bool{}}
+		mc.next.Value = mc
+		ms.byKey[key] = mc
+	}
+	if mc.targets[t] {
+		return
+	}
+	ms.leave(t)
+	mc.targets[t] = true
+	mc.ring = nil
+	t.seat.machine = mc
+	if len(mc.targets) == 2 && !mc.takesTurns() { // without waiting for review, so that no first probe is repeated
+		ms.queue.Set(&mc.next, time.Now().Add(t.check.Every))
+		ms.loop.Wake()
+	}
+}
+
+// leave gives a target its own probes again.
+func (ms *machines) leave(t *target) {
+	mc := t.seat.machine
+	if mc == nil {
+		return
+	}
+	t.seat = seat{}
+	ms.schedule.Park(t.task, false)
+	delete(mc.targets, t)
+	mc.ring = nil
+	if mc.examined == t {
+		mc.examined = nil
+	}
+	if len(mc.targets) == 0 {
+		delete(ms.byKey, mc.key)
+		ms.queue.Set(&mc.next, time.Time{})
+	}
+}
+
+// takesTurns reports whether the machine's targets wait for their turns. mc may be nil.
+func (mc *machine) takesTurns() bool { return mc != nil && mc.next.Scheduled() }
+
+func (mc *machine) hasManyNames() bool { return mc.names > probe.Turns }
+
+// review follows changes of the targets and of the fleet. It is called once per sweep.
+func (ms *machines) review(now time.Time) {
+	for _, mc := range ms.byKey {
+		mc.arrange()
+		// The schedule keeps the rate by itself for a lone server's only target, or its many names at one address.
+		oneRota := len(mc.ring) == mc.names
+		needsTurns := mc.sharers > 1 || !oneRota || (mc.names > 1 && !mc.hasManyNames())
+		if !needsTurns {
+			ms.queue.Set(&mc.next, time.Time{})
+		} else if !mc.takesTurns() {
+			ms.queue.Set(&mc.next, mc.nextTurn(now))
+			ms.loop.Wake()
+		}
+		for _, t := range mc.ring {
+			ms.schedule.Park(t.task, mc.takesTurns() && !t.needsQuickProbes())
+			if waits := mc.takesTurns() && !t.last.Local && ms.schedule.Rests(t.task); waits && !t.lastBegan.IsZero() {
+				t.judged.Seen = now // no result is missing, so the verdict must not expire
+			}
+		}
+	}
+}
+
+// arrange updates the ring, and this server's share of the turns. The servers that vote on a target are those that probe it.
+func (mc *machine) arrange() {
+	if mc.ring == nil {
+		mc.buildRing()
+	}
+	mostVoters := slices.MaxFunc(mc.ring, func(a, b *target) int { return a.poll.tally.Servers.Total() - b.poll.tally.Servers.Total() })
+	tally := mostVoters.poll.tally
+	mc.sharers = min(1+tally.Servers.Total(), maxSharers)
+	mc.rank = int(tally.Before) % mc.sharers
+}
+
+func (mc *machine) arrangeIfChanged() {
+	if mc.ring == nil {
+		mc.arrange()
+	}
+}
+
+// buildRing orders the targets so that the addresses alternate, and each name comes once before any comes again.
+func (mc *machine) buildRing() {
+	byName := map[string][]*target{}
+	for t := range mc.targets {
+		byName[t.key.Check] = append(byName[t.key.Check], t)
+	}
+	for _, same := range byName {
+		slices.SortFunc(same, func(a, b *target) int { return a.key.Addr.Compare(b.key.Addr) })
+	}
+	// Similar names often break together. If their turns were adjacent, the machine would seem to fail.
+	names := slices.SortedFunc(maps.Keys(byName), func(a, b string) int { return cmp.Compare(scramble(a), scramble(b)) })
+	mc.names = len(names)
+	for round := 0; len(mc.ring) < len(mc.targets); round++ {
+		for i, name := range names {
+			if same := byName[name]; round < len(same) {
+				mc.ring = append(mc.ring, same[(i+round)%len(same)])
+			}
+		}
+	}
+}
+
+// scramble hashes a text, with the same result on every server.
+func scramble(text string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(text))
+	return h.Sum64()
+}
+
+// gap returns the time between this server's turns.
+func (mc *machine) gap() time.Duration {
+	gap := mc.ring[0].check.Every * time.Duration(mc.sharers)
+	if mc.hasManyNames() {
+		gap /= probe.Turns
+	}
+	return gap
+}
+
+// clock returns the wall clock, shifted so that this server's turns fall on multiples of gap. The servers' turns
+// then alternate without any message. If their clocks differ, the turns are less even, but no more frequent.
+func (mc *machine) clock(now time.Time) time.Duration {
+	ofMachine := time.Duration(scramble(mc.key) % uint64(time.Minute))
+	ofServer := mc.gap() * time.Duration(mc.rank) / time.Duration(mc.sharers)
+	return time.Duration(now.UnixNano()).Abs() + ofMachine + ofServer
+}
+
+func (mc *machine) nextTurn(now time.Time) time.Time {
+	return now.Add(mc.gap() - mc.clock(now)%mc.gap())
+}
+
+// takeTurns starts the probes whose turn has come, and returns the time until the next turn.
+func (m *Monitor) takeTurns() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ms := m.machines
+	now := time.Now()
+	for it := ms.queue.Take(now); it != nil; it = ms.queue.Take(now) {
+		mc := it.Value.(*machine)
+		mc.arrangeIfChanged()
+		if mc.hasManyNames() {
+			ms.start(mc.nextOfMany(now), now)
+		} else {
+			ms.startOfFew(mc, now)
+		}
+		// The wall clock can be a moment behind the timer, which must not repeat this turn.
+		ms.queue.Set(it, mc.nextTurn(now.Add(time.Millisecond)))
+	}
+	return ms.queue.Wait(now)
+}
+
+// start probes a target, unless a probe is under way. t may be nil.
+func (ms *machines) start(t *target, now time.Time) {
+	if t != nil {
+		t.seat.startedAt = now
+		ms.schedule.Rouse(t.task, now)
+	}
+}
+
+func (mc *machine) advance() *target {
+	mc.cursor = (mc.cursor + 1) % len(mc.ring)
+	return mc.ring[mc.cursor]
+}
+
+// startOfFew takes a turn at a machine with few names. If only some targets are out, the turn has a second probe, so
+// that they delay neither the verdict on the others nor their own return.
+func (ms *machines) startOfFew(mc *machine, now time.Time) {
+	t := mc.advance()
+	ms.start(t, now)
+	if t.isSound() {
+		ms.start(mc.longestWaiting((*target).isReturning), now)
+	} else {
+		ms.start(mc.longestWaiting((*target).isSound), now)
+	}
+}
+
+// nextOfMany returns the target whose turn it is at a machine with many names. The servers are at different places of
+// the ring, so together they visit all names as soon as a lone server does.
+func (mc *machine) nextOfMany(now time.Time) *target {
+	mc.turns++
+	suspect := mc.longestWaiting(func(t *target) bool { return t.turn.blamed || t.turn.probation > 0 })
+	switch {
+	case suspect == nil:
+		turn := mc.clock(now).Round(mc.gap()) / mc.gap()
+		mc.cursor = int(turn%time.Duration(len(mc.ring))) + mc.rank*mc.names/mc.sharers
+	case mc.turns%suspectsTurn == 0:
+		return suspect
+	}
+	return mc.advance()
+}
+
+// longestWaiting returns the matching target whose last probe is oldest, or nil.
+func (mc *machine) longestWaiting(matches func(*target) bool) (found *target) {
+	for _, t := range mc.ring {
+		if matches(t) && (found == nil || t.seat.startedAt.Before(found.seat.startedAt)) {
+			found = t
+		}
+	}
+	return found
+}
+
+func (t *target) isSound() bool { return !t.outHere() && !t.last.Local }
+
+func (t *target) isReturning() bool { return t.outHere() && t.turn.own.OK }

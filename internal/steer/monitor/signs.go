@@ -1,0 +1,204 @@
+package monitor
+
+import (
+	"time"
+
+	"geodns/internal/health"
+	"geodns/internal/health/probe"
+)
+
+// A verdict says that a target is out. Its signs say how it fails: whether it is busy, has only restarted, or still
+// accepts connections. The fleet votes on each sign, and answers see the outcome as a health.Mark.
+
+// signs lists the marks that follow from a target's symptoms.
+var signs = [signCount]struct {
+	mark health.Mark
+	// question follows the check in the text from which the ID of the vote is derived. It must not change.
+	question string
+	applies  func(*target) bool
+	// ballot is asked only while this server finds the target out.
+	ballot func(*target, time.Time) health.State
+}{
+	{health.Serving, " serving?", (*target).feelsLoad, (*target).servingBallot},
+	{health.Busy, " busy?", (*target).feelsLoad, (*target).busyBallot},
+	{health.Restarted, " restarted?", (*target).feelsLoad, (*target).restartedBallot},
+	{health.Accepting, " accepting?", (*target).connects, (*target).acceptingBallot},
+}
+
+const signCount = 4
+
+// signPoll is a target's part in the vote on one sign.
+type signPoll struct {
+	id     health.TargetID // zero if the fleet does not vote on it
+	ballot health.State
+}
+
+// sighting is when probes last showed something.
+type sighting struct {
+	at     time.Time
+	misses int // the probes since then
+}
+
+func (s *sighting) note(seen bool, now time.Time) {
+	if seen {
+		*s = sighting{at: now}
+	} else {
+		s.misses++
+	}
+}
+
+// holds reports whether the sighting still counts. To refute it takes as many probes, and as long, as a verdict.
+func (s *sighting) holds(r *health.Rule, now time.Time) bool {
+	return !s.at.IsZero() && (s.misses < r.Fall || now.Sub(s.at) <= r.Detection())
+}
+
+// symptoms is how a target has failed since it was last steady.
+type symptoms struct {
+	rightReply sighting // also a late one
+	connection sighting // of a probe that failed
+	// strained is set after a late reply, or if failures that load can cause come and go.
+	strained bool
+	// refusals counts the probes that found the port closed, and otherFailures the rest. relapsed is set if the target
+	// has failed again while it was waiting to return.
+	refusals, otherFailures int
+	relapsed                bool
+}
+
+// failuresAroundRestart is how many probes of a restart may fail otherwise than with a refusal: the one that the old
+// process cuts off, and the first one to the new process.
+const failuresAroundRestart = 2
+
+func (t *target) feelsLoad() bool { return t.check.FeelsLoad }
+
+func (t *target) connects() bool { return t.check.Connects() && !t.rule.Writer }
+
+// outHere reports whether this server's own probes would take the target out of the answers.
+func (t *target) outHere() bool {
+	return t.judged.Dead() || (t.check.Flaky.Out && t.flaky.own.Flaky())
+}
+
+// noteSymptoms is called for a result that counts, after judgeFlaky and before the verdict.
+func (t *target) noteSymptoms(r *probe.Result, now time.Time) {
+	s := &t.symptoms
+	steady := !t.outHere() && t.flaky.own.Failed == 0 && t.judged.Fails == 0
+	if steady {
+		*s = symptoms{}
+	}
+	s.rightReply.note(r.OK, now)
+	if r.OK {
+		return
+	}
+	failsAgain := s.refusals+s.otherFailures > 0 && t.judged.Successes > 0
+	s.relapsed = s.relapsed || (failsAgain && t.judged.Dead())
+	s.strained = s.strained || (failsAgain && r.MayBeLoad())
+	s.connection.note(r.Connected, now)
+	if r.Closed {
+		s.refusals++
+		s.connection = sighting{}
+	} else {
+		s.otherFailures++
+	}
+	if !r.MayBeLoad() {
+		s.rightReply = sighting{}
+	}
+}
+
+// noteLateReply records a right reply to a probe that has timed out.
+func (t *target) noteLateReply(now time.Time) {
+	if overtaken := !t.last.OK && !t.last.MayBeLoad(); !overtaken {
+		t.symptoms.rightReply.note(true, now)
+		t.symptoms.strained = true
+	}
+}
+
+// serves reports whether the target has given a right reply recently, and since its failures began.
+func (t *target) serves(now time.Time) bool {
+	s := &t.symptoms
+	if mc := t.seat.machine; mc.takesTurns() && !mc.anyReply.holds(&t.rule, now) {
+		return false
+	}
+	onlyBefore := !s.strained && t.judged.Fails >= t.rule.Fall
+	return s.rightReply.holds(&t.rule, now) && !onlyBefore
+}
+
+func (t *target) servingBallot(now time.Time) health.State { return health.StateOf(t.serves(now)) }
+
+// busyBallot never votes against the sign, because the probes of some servers miss a short peak.
+func (t *target) busyBallot(now time.Time) health.State {
+	if t.symptoms.strained && t.serves(now) {
+		return health.Up
+	}
+	return health.Unknown
+}
+
+func (t *target) restartedBallot(time.Time) health.State {
+	s := &t.symptoms
+	onlyRefused := s.refusals > 0 && s.otherFailures <= failuresAroundRestart
+	once := t.judged.Damping == 0 && !s.relapsed && !t.flaky.own.Flaky()
+	return health.StateOf(onlyRefused && once && !t.written.Rise && t.judged.Successes >= t.check.Comeback)
+}
+
+func (t *target) acceptingBallot(now time.Time) health.State {
+	return health.StateOf(t.symptoms.connection.holds(&t.rule, now))
+}
+
+// recordSigns votes on a target's signs, and copies the results to the table. out is the outcome of the other votes.
+func (r *recorder) recordSigns(t *target, out bool, now time.Time) {
+	knows := t.outHere() && !t.judged.Stale
+	for i := range signs {
+		sign := &signs[i]
+		own := health.Unknown
+		if knows && sign.applies(t) {
+			own = sign.ballot(t, now)
+		}
+		poll := &t.signs[i]
+		r.election.castSign(t, poll, own)
+		has := out && health.VoteMark(own, r.election.signTally(t, poll))
+		if r.table.SetMark(sign.mark, t.slot, has) {
+			r.dirty.Wake()
+		}
+	}
+}
+
+// castSign updates this server's ballot on a sign. Whenever it abstains on the target's health, it abstains here too.
+func (e *election) castSign(t *target, p *signPoll, ballot health.State) {
+	if t.poll.ballot == health.Unknown {
+		ballot = health.Unknown
+	}
+	if p.id != 0 && ballot != p.ballot {
+		p.ballot = ballot
+		e.ballotsChanged.Wake()
+	}
+}
+
+// signTally returns what the peers report on a sign, unless their verdicts do not count either, as in a drill.
+func (e *election) signTally(t *target, p *signPoll) health.Tally {
+	if t.poll.tally.Servers.Total() == 0 {
+		return health.Tally{}
+	}
+	return e.tallies[p.id]
+}
+
+// reportLate receives a right reply to a probe that has timed out. It also holds for the names that borrow timeouts.
+func (m *Monitor) reportLate(t *target) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.targets.has(t) {
+		return
+	}
+	now := time.Now()
+	if mc := t.seat.machine; mc != nil {
+		mc.anyReply.note(true, now)
+	}
+	t.noteLateReply(now)
+	m.recorder.record(t, now)
+	if !t.turn.rota.isLarge() {
+		return
+	}
+	for other := range t.turn.rota.targets {
+		if other.last.Silent {
+			other.noteLateReply(now)
+			m.recorder.record(other, now)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package monitor
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/health"
+	"geodns/internal/health/probe"
+)
+
+var (
+	portClosed   = probe.Result{Reason: "connection refused", Closed: true}
+	unauthorized = probe.Result{Reason: "status 401", Status: 401, Connected: true}
+	unavailable  = probe.Result{Reason: "status 503", Status: 503, Connected: true}
+	throttled    = probe.Result{Reason: "status 429", Status: 429, Connected: true}
+)
+
+func (b *bench) signsOf(slot uint32) (list []health.Mark) {
+	for _, sign := range signs {
+		if b.m.Verdicts().Has(sign.mark, slot) {
+			list = append(list, sign.mark)
+		}
+	}
+	return list
+}
+
+func TestSignsSayHowANodeFails(t *testing.T) {
+	type marks = []health.Mark
+	for _, c := range []struct {
+		name, tags string
+		replies    []probe.Result // each for five seconds
+		want       marks
+	}{
+		{"dead", "", []probe.Result{portClosed}, nil},
+		{"a login page", "", []probe.Result{unauthorized}, marks{health.Accepting}},
+		{"a login page dies", "", []probe.Result{unauthorized, portClosed}, nil},
+		{"a restart", "", []probe.Result{portClosed, fine}, marks{health.Serving, health.Restarted}},
+		{"a restart with rise=", "; rise=30", []probe.Result{portClosed, fine}, marks{health.Serving}},
+		{"two restarts", "", []probe.Result{portClosed, fine, portClosed, fine}, marks{health.Serving}},
+		{"a repair", "", []probe.Result{unavailable, fine}, marks{health.Serving, health.Accepting}},
+		{"errors come and go", "", []probe.Result{unavailable, fine, unavailable}, marks{health.Serving, health.Busy, health.Accepting}},
+		{"and then stay", "", []probe.Result{unavailable, fine, unavailable, unavailable}, marks{health.Accepting}},
+		{"and then the certificate expires", "", []probe.Result{timedOut, fine, timedOut, expired}, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := host(t, 1, always(fine))
+			h.m.Bind(namesOf(t, c.tags, 0, 1), nil)
+			for _, r := range c.replies {
+				h.change(always(r))
+				sleep(5 * time.Second)
+			}
+			if got := h.signsOf(h.slots[0]); !slices.Equal(got, c.want) {
+				t.Errorf("%s: the marks are %v, want %v", c.name, got, c.want)
+			}
+		})
+	}
+}
+
+// The server's own probes pass, so it knows only from its peers why the node is down.
+func TestSignsTravelInTheFleet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.m.EnableVoting(&drill{}, false)
+		slot := b.m.Bind(namesOf(t, "", 0, 1), nil)[0]
+		b.serve()
+		target := b.m.Target(slot)
+		for question, ballot := range map[string]health.State{"": health.Down, " serving?": health.Up, " busy?": health.Up, " restarted?": health.Down} {
+			site := health.Count{}.With(ballot)
+			tally := health.Tally{}.WithSite(site, false).WithSite(site, false)
+			b.m.SetTallies([]health.TargetID{health.IdentifyTarget(target.Addr, target.Check+question)}, []health.Tally{tally})
+		}
+		if got, want := b.signsOf(slot), []health.Mark{health.Serving, health.Busy}; !slices.Equal(got, want) {
+			t.Errorf("the marks are %v, want %v", got, want)
+		}
+	})
+}
+
+func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 2, always(fine))
+		oneIn := func(n int, r probe.Result) {
+			h.change(func(int) probe.Result {
+				if len(h.starts)%n == 0 {
+					return r
+				}
+				return throttled
+			})
+		}
+		oneIn(10, fine)
+		sleep(2 * throttledFor)
+		h.wantAll(health.Up, "while one probe in ten gets through")
+		oneIn(3, unavailable)
+		sleep(20 * time.Second)
+		h.wantAll(health.Down, "while the probes that get through fail")
+		oneIn(1, fine)
+		sleep(time.Minute)
+		h.change(always(throttled))
+		sleep(throttledFor + 10*time.Second)
+		h.wantAll(health.Down, "after minutes in which no probe got through")
+	})
+}

@@ -1,0 +1,142 @@
+package steer
+
+import (
+	"slices"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/health"
+)
+
+// The ladder finds the best records, but an answer with only those can overload them. So two stages widen what it has
+// found: Serving during a cascade, and otherwise Restarted. Neither moves a failover.
+
+// widens reports whether the rule's answers can be widened. A name has only one writer.
+func (r *Rule) widens() bool { return r.Spec.Widens && r.usesService && r.needsWriter == nil }
+
+// cascades reports whether the rule's clients are spread: see Cascade.
+func (in *Inputs) cascades(r *Rule) bool {
+	n := in.now(r)
+	return n != nil && n.Cascades
+}
+
+// widerStage returns the stage whose records join the rule's answers, or Normal if none do.
+func (in *Inputs) widerStage(r *Rule) Stage {
+	switch {
+	case in.cascades(r):
+		return Serving
+	// ramp= asks for a slow return.
+	case in.Verdicts.Any(health.Restarted) && in.Slots != nil && r.widens() && r.Spec.Ramp == 0:
+		return Restarted
+	}
+	return Normal
+}
+
+// widen replaces the candidates that the ladder has found with those of the wider stage. spread is as in pass.
+func (c *Chooser) widen(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res *Result) {
+	stage := in.widerStage(r)
+	if stage == Normal || len(c.candidates) == 0 || (stage == Restarted && !res.Stage.IsLive()) {
+		return
+	}
+	found := append(c.found[:0], c.candidates...)
+	wider := *res
+	p := pass{stage: stage, floors: stage == Restarted && res.Stage == Normal, spread: spread}
+	c.candidates = c.candidates[:0]
+	switch {
+	case r.steps != nil:
+		c.stepRecords(in, r, f, &r.steps[c.chosenStep], p, &wider, nil)
+	case stage == Restarted:
+		c.collect(in, r, f, p, order, &wider, nil)
+	default:
+		c.collectServing(in, r, f, spread, order, &wider)
+	}
+	if len(c.candidates) == 0 {
+		c.candidates = append(c.candidates, found...)
+		return
+	}
+	if stage == Restarted {
+		c.candidates = append(c.candidates, found...)
+	}
+	slices.Sort(c.candidates) // restore zone order, which rotation relies on
+	c.candidates = slices.Compact(c.candidates)
+	res.Scope = wider.Scope
+	if stage == Restarted && slices.Equal(c.candidates, found) {
+		return
+	}
+	res.Widened = stage
+	for _, i := range c.candidates {
+		if r.family[f].members[i].site != res.Site {
+			res.Site = NoSite
+		}
+	}
+}
+
+// collectServing collects the serving records of all sites that the client may use.
+func (c *Chooser) collectServing(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res *Result) {
+	switch {
+	case r.pick == steertxt.PickSticky && !in.NoClient && c.collectHome(in, r, f, spread, order, res):
+		return
+	case c.reach.Only:
+		if c.reach.Partial {
+			order = c.allSites(in, c.ranking, res)
+		}
+		for _, s := range order {
+			c.take(in, r, f, s, pass{stage: Serving}, res, nil)
+		}
+	default:
+		for i := range r.family[f].members {
+			// A located client gets records without a site only if no site is up.
+			if order == nil || r.family[f].members[i].site != NoSite {
+				c.candidate(in, r, f, i, Serving, nil)
+			}
+		}
+	}
+	if spread {
+		c.filterAdmitted(in, r, f, nil)
+	}
+}
+
+// collectHome keeps a sticky client on the node that it gets when all are up, and reports whether that node serves.
+// If only live nodes kept their clients, each node that returns would get more than its share, and fail again.
+func (c *Chooser) collectHome(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res *Result) bool {
+	if !c.collect(in, r, f, pass{stage: AsIfLive, floors: true, spread: spread}, order, res, nil) {
+		return false
+	}
+	c.sticky(in, &r.family[f], c.candidates, 1)
+	home := c.candidates
+	c.candidates = c.candidates[:0]
+	for _, i := range home {
+		c.candidate(in, r, f, int(i), Serving, nil)
+		if len(c.candidates) == 0 {
+			return false // the first is the client's own node
+		}
+	}
+	return true
+}
+
+// widenHosts adds the MX or SRV hosts of the wider stage to the candidates. It removes none, so every need stays met.
+func (c *Chooser) widenHosts(in *Inputs, r *Rule, res *Result) {
+	stage := in.widerStage(r)
+	if stage == Normal {
+		return
+	}
+	for i := range r.hosts {
+		if r.worksIn(in, &r.hosts[i], stage) == 0 {
+			continue
+		}
+		h := &c.graded[i]
+		if h.place == leftOut || stage == Serving {
+			res.Widened = stage
+		}
+		h.place = candidate
+		h.grade[bothFamilies] = Steady // a short answer draws among the best of each priority
+	}
+}
+
+// Added reports whether answers can have the member although it is out, because it is only busy or has restarted.
+func (x *Member) Added() bool {
+	stage := x.in.widerStage(x.rule)
+	return stage != Normal && x.At(Steady) == Down && x.At(stage) == Eligible
+}
+
+// Busy is like Added, but only during a cascade.
+func (x *Member) Busy() bool { return x.in.cascades(x.rule) && x.Added() }
