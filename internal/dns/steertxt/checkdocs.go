@@ -44,7 +44,9 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "every", Values: "DURATION from 200ms to 1d", Default: defaultByType,
-		Text: "geodns probes each node at this interval", Example: "every=5s",
+		Text: "Each name server probes each address at this interval. Without the tag, the probes of http and https " +
+			"[take turns](health.md#what-probes-cost)",
+		Example: "every=5s",
 	},
 	{
 		Record: check, Tag: "timeout", Values: "DURATION from 10ms to 1d", Default: defaultByType,

@@ -119,7 +119,9 @@ type situation struct {
 	flaky   []string // addresses
 	drained []string // sites
 	// active is the active step of the zone's first policy, counted from 1. Without it, no step is active.
-	active uint8
+	active   uint8
+	marks    map[string][]health.Mark // by address
+	cascades bool                     // the first policy's clients are spread
 }
 
 func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
@@ -134,10 +136,13 @@ func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 		}
 		table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
 		table.SetMark(health.Flaky, slot, slices.Contains(s.flaky, target.Name()))
+		for _, mark := range s.marks[target.Name()] {
+			table.SetMark(mark, slot, true)
+		}
 	}
 	w.Verdicts = table.Verdicts()
-	if s.active > 0 {
-		b.Now = paged.Of([]*steer.QueryState{{Active: s.active}})
+	if s.active > 0 || s.cascades {
+		b.Now = paged.Of([]*steer.QueryState{{Active: s.active, Cascades: s.cascades}})
 	}
 }
 
