@@ -239,7 +239,7 @@ func (m *Monitor) takeTurns() time.Duration {
 	return ms.queue.Wait(now)
 }
 
-// start probes a target, unless a probe is under way. t may be nil.
+// start probes a target, unless a probe is in flight. t may be nil.
 func (ms *machines) start(t *target, now time.Time) {
 	if t != nil {
 		t.seat.startedAt = now
