@@ -114,21 +114,28 @@ const loadTick = 100 * time.Millisecond
 // pass lets time go by under a load.
 func (x *loadRun) pass(d time.Duration, load float64) {
 	const ticksPerCache = int(cacheTime / cachesPerSite / loadTick)
+	nodes := x.addresses()
+	perSecond := load * float64(len(nodes)*x.workers) / pageTime.Seconds()
 	for range d / loadTick {
-		time.Sleep(loadTick)
-		x.ticks++
-		for site, nodes := range x.sites {
-			if x.ticks%ticksPerCache == 0 {
-				cache := x.ticks / ticksPerCache % cachesPerSite
-				asked := x.cluster.servers[x.random.IntN(x.servers)]
-				x.steered.caches[site][cache] = asked.lookUp(0, visitorAt(site, cache), x.random.Uint64())
-			}
-			expected := load * float64(nodes*x.workers) * loadTick.Seconds() / pageTime.Seconds()
-			for at := x.random.ExpFloat64(); at < expected; at += x.random.ExpFloat64() {
-				x.steered.visit(site)
-				x.plain.visit(site)
-			}
+		// Visitors arrive one by one. In batches, they would leave gaps in the queues that the probes could always hit.
+		began := time.Now()
+		for at := x.random.ExpFloat64() / perSecond; at < loadTick.Seconds(); at += x.random.ExpFloat64() / perSecond {
+			time.Sleep(time.Duration(at*float64(time.Second)) - time.Since(began))
+			site := siteOf(nodes[x.random.IntN(len(nodes))])
+			x.steered.visit(site)
+			x.plain.visit(site)
 		}
+		time.Sleep(loadTick - time.Since(began))
+		if x.ticks++; x.ticks%ticksPerCache == 0 {
+			x.refreshCache(x.ticks / ticksPerCache % cachesPerSite)
+		}
+	}
+}
+
+func (x *loadRun) refreshCache(cache int) {
+	for site := range x.sites {
+		asked := x.cluster.servers[x.random.IntN(x.servers)]
+		x.steered.caches[site][cache] = asked.lookUp(0, visitorAt(site, cache), x.random.Uint64())
 	}
 }
 

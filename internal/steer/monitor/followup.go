@@ -70,8 +70,9 @@ func (t *target) adoptFailures(r *probe.Result, began time.Time) {
 func (t *target) countFleetsProbes(began time.Time) {
 	s := &t.seat
 	every := t.rule.Every
-	intervals := int(began.Sub(s.countedTo).Round(every) / every)
-	if s.countedTo = s.countedTo.Add(time.Duration(intervals) * every); intervals > maxSharers {
+	intervals := max(1, int(began.Sub(s.countedTo).Round(every)/every))
+	s.countedTo = s.countedTo.Add(time.Duration(intervals) * every)
+	if farAhead := s.countedTo.Sub(began) > maxSharers*every; farAhead || t.judged.Successes == 0 {
 		s.countedTo = began
 	}
 	if !s.machine.takesTurns() || t.judged.Successes == 0 {
@@ -185,7 +186,7 @@ func (ms *machines) lendSuccess(from *target, r *probe.Result, began, now time.T
 		return
 	}
 	for t := range mc.targets {
-		if t.isReturning() && !t.turn.asked && began.Sub(t.lastBegan) > t.rule.Every/2 {
+		if t.isReturning() && !t.turn.asked && began.Sub(t.seat.countedTo) > t.rule.Every/2 {
 			ms.rotas.lendOwnCheck(t, t.borrowed(*r), began, now)
 		}
 	}
