@@ -62,7 +62,8 @@ func (p *parser) tag(key string) *Tag {
 func (p *parser) dropInapplicableTags(ct CheckType) {
 	p.tags = slices.DeleteFunc(p.tags, func(t Tag) bool {
 		types := typesWith(t.Key)
-		if types == nil || slices.Contains(types, ct) {
+		mayRedirectToTLS := t.Key == "verify" && ct == CheckHTTP && p.version.defaults().comparesNodes // see validateVerify
+		if types == nil || slices.Contains(types, ct) || mayRedirectToTLS {
 			return false
 		}
 		names := lists.Map(types, func(t CheckType) string { return string(t) })

@@ -44,7 +44,8 @@ func (p *parser) checkWhole(c *Check) {
 
 func (p *parser) validateTLS(c *Check) {
 	if c.TLS == TLSNone {
-		for _, key := range []string{"sni", "verify", "cert-days", "use"} {
+		p.validateVerify(c)
+		for _, key := range []string{"sni", "cert-days", "use"} {
 			if t := p.tag(key); t != nil && (key != "use" || c.Type.Knows("tls")) {
 				p.clash(t.At, key, key+"= requires TLS", "add tls=yes, or remove "+key+"=")
 			}

@@ -109,9 +109,10 @@ var checkDocs = []TagDoc{
 		Text: "The probe sends this server name in the TLS handshake", Example: "sni=www",
 	},
 	{
-		Record: check, Tag: "verify", Values: "yes|no", Default: "no",
+		Record: check, Tag: "verify", Values: "yes|no", Default: "[the nodes are compared](health.md#certificates)",
 		Text: "With verify=yes, the node's certificate must match the name in sni= and come from a trusted CA. To trust a private " +
-			"CA, set [ca-file](configuration.md#checksnameca-file) in geodns.yaml",
+			"CA, set [ca-file](configuration.md#checksnameca-file) in geodns.yaml. verify=no turns off the comparison, and is " +
+			"also valid with type=http",
 		Example: "verify=yes",
 	},
 	{
@@ -134,7 +135,7 @@ var checkDocs = []TagDoc{
 		Example: "expect=ESMTP",
 	},
 	{
-		Record: check, Tag: "helo", Values: "NAME", Default: "the name server's host name",
+		Record: check, Tag: "helo", Values: "NAME", Default: "the name server's host name, or its address if that name has no domain",
 		Text: "The probe sends this host name in EHLO", Example: "helo=ns1",
 	},
 	{

@@ -32,6 +32,8 @@ type defaults struct {
 	timings        [classes]timing
 	longTimeouts   bool // timeout= may exceed every=
 	flakyOut       bool
+	comparesNodes  bool
+	fullHelo       bool
 	sendsName      bool
 	follows        bool
 	demotesExpired bool
@@ -78,6 +80,8 @@ var (
 			},
 			longTimeouts:   true,
 			flakyOut:       true,
+			comparesNodes:  true,
+			fullHelo:       true,
 			sendsName:      true,
 			follows:        true,
 			demotesExpired: true,

@@ -125,6 +125,10 @@ type Result struct {
 	// Expired is true if the probe failed only because the target's certificate has expired:
 	// see steertxt.Check.DemotesExpired.
 	Expired bool
+	// Inferior is true if the probe passed, but the monitor has found a fault that another node of the name lacks.
+	Inferior bool
+	// Grade is what clients make of the target's certificate.
+	Grade Grade
 	// Unfollowed is true if the last HTTP response was a redirect that the probe did not follow, although the
 	// check does not ask for one.
 	Unfollowed bool

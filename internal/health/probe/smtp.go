@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,19 +42,33 @@ func (r *attempt) SMTP() (string, error) {
 		return "", err
 	}
 	if r.c.TLS == steertxt.TLSStart {
-		if _, err := d.command("STARTTLS", "220", "waiting for the reply to STARTTLS"); err != nil {
+		if err := d.upgradeSMTP(ehlo); err != nil {
 			return "", err
 		}
-		if err := d.startTLS(); err != nil {
-			return "", err
-		}
-		// RFC 3207 4.2: the session state is reset after the handshake.
-		if _, err := d.command(ehlo, "250", "waiting for the reply to EHLO over TLS"); err != nil {
-			return "", err
+	}
+	if r.c.TriesTLS {
+		r.recordRTT()                 // the probe has passed, whatever follows
+		defer r.extend(r.c.Timeout)() // a slow greeting must not look like a lack of TLS
+		if d.upgradeSMTP(ehlo) != nil {
+			r.res.Grade = NoTLS
+			r.noHoldReason = "STARTTLS has failed"
 		}
 	}
 	d.logout("QUIT")
 	return greeting, nil
+}
+
+// upgradeSMTP switches a session to TLS.
+func (d *dialog) upgradeSMTP(ehlo string) error {
+	if _, err := d.command("STARTTLS", "220", "waiting for the reply to STARTTLS"); err != nil {
+		return err
+	}
+	if err := d.startTLS(); err != nil {
+		return err
+	}
+	// RFC 3207 4.2: the session state is reset after the handshake.
+	_, err := d.command(ehlo, "250", "waiting for the reply to EHLO over TLS")
+	return err
 }
 
 // smtpGreeting reads the greeting. If it has several lines, as that of postscreen does, the probe gets
@@ -118,11 +133,23 @@ func (r *attempt) heloName(c net.Conn) string {
 	if r.c.Helo != "" {
 		return r.c.Helo
 	}
-	if name, err := os.Hostname(); err == nil && name != "" &&
-		strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789.-") == "" {
+	if name, err := os.Hostname(); err == nil && fitsHelo(name, r.c) {
 		return name
 	}
 	return literal(c)
+}
+
+// fitsHelo reports whether a check may send this machine's name in EHLO. Strict servers refuse a name
+// without a domain (RFC 5321 2.3.5), and fail2ban then blocks the name server.
+func fitsHelo(name string, c *steertxt.Check) bool {
+	name = strings.ToLower(name)
+	if name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" {
+		return false
+	}
+	labels := strings.Split(name, ".")
+	top := labels[len(labels)-1]
+	hasDomain := len(labels) > 1 && top != "local" && top != "localdomain" && strings.Trim(top, "0123456789") != ""
+	return !c.SendsFullHelo() || (hasDomain && !slices.Contains(labels, ""))
 }
 
 // literal formats the local address as an SMTP address literal, for use in EHLO when there is no

@@ -79,6 +79,10 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return nil
 	}
+	if r.c.TriesTLS { // only the TLSA records count, and they may match an expired certificate (RFC 7672 3.1.1)
+		r.res.Chain = &Chain{s.PeerCertificates}
+		return nil
+	}
 	var first *x509.Certificate // the first to expire in the chain that lasts longest
 	for _, chain := range r.chains(s) {
 		if c := slices.MinFunc(chain, byExpiry); first == nil || byExpiry(c, first) > 0 {
@@ -91,7 +95,9 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 		which = fmt.Sprintf("the CA certificate %.64q", first.Subject.CommonName)
 	}
 	left := time.Until(ends)
+	grade := r.gradeChain(s.PeerCertificates)
 	r.mu.Lock()
+	r.res.Grade = max(r.res.Grade, grade)
 	leaf := s.PeerCertificates[0]
 	// Of the certificates along a chain of redirects, the first to expire counts.
 	if earlier := r.res.Certificate.NotAfter; earlier.IsZero() || leaf.NotAfter.Before(earlier) {
