@@ -72,6 +72,7 @@ func TestDiffOfVersions(t *testing.T) {
 		`\n +web._check +every= +10s +1s\n`,
 		`\n +web._check +host name +the address +the steered name or host\n`,
 		`\n +web._check +redirects +not followed +followed\n +web._check +rise= +2 +30\n +www._steer `,
+		`web._check +wrong certificate +passes +ranks below a valid one\n`,
 		`\n +web._check +expired certificate +passes +used only if no node works\n`)
 	reviewed(t, "diff "+after+" "+before, exitFailure, `\n +web._check +every= +1s +10s\n`)
 }

@@ -212,6 +212,9 @@ type Target struct {
 	HTTPStatus int `json:"http-status,omitempty"`
 	// Expired is set if the last probe failed only because the certificate has expired.
 	Expired bool `json:"certificate-expired,omitempty"`
+	// Inferior is set if the node responds, but has a fault that another node of the name lacks: a certificate that
+	// clients refuse, or a 5xx for the name of a CNAME.
+	Inferior bool `json:"inferior,omitempty"`
 	// Next is the start of the next probe, or zero if one is in flight.
 	Next time.Time `json:"next"`
 	// Fails and Successes count consecutive results. Fall and Rise are the current thresholds.

@@ -88,7 +88,7 @@ var mayImport = map[string][]string{
 	"internal/operate/drill":    {"base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
 	"internal/cluster/fleet":    {"cluster/rollcall", "base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
-	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire"},
+	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire", "dns/zone"},
 	"internal/operate/check":    {"base/lists", "base/osfile", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias", "base/mistake"},
 	"internal/resolver/explain": {"control", "base/lists", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias", "dns/dnsclient"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out

@@ -107,6 +107,7 @@ func TargetOf(t *monitor.Target) control.Target {
 	out.AwaitsPeers = t.AwaitsPeers
 	out.HTTPStatus = t.Last.Status
 	out.Expired = t.Last.Expired
+	out.Inferior = t.Last.Inferior
 	out.Flaky = (*control.Flaky)(t.Flaky)
 	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused
 	if t.Joining {

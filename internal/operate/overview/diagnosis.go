@@ -22,6 +22,8 @@ func allAre(targets []*control.Target, is func(*control.Target) bool) bool {
 
 func isExpired(t *control.Target) bool { return t.Expired }
 
+func isInferior(t *control.Target) bool { return t.Inferior }
+
 // isRecovering reports whether a target that is down only waits for more good probes. A flaky one may never get them.
 func isRecovering(t *control.Target) bool { return t.OK && t.Own == "" && t.Flaky == nil }
 
@@ -186,7 +188,7 @@ func reachedAdvice(n *name) (affected, did control.Advice) {
 	case allAre(n.reached, isRecovering):
 		return users("Probably not.", "The nodes that they get pass their probes again."),
 			done(uses, "It returns those nodes, although they need more good probes to count as up.")
-	case slices.ContainsFunc(n.reached, isExpired), slices.ContainsFunc(n.reached, isRecovering):
+	case slices.ContainsFunc(n.reached, isExpired), slices.ContainsFunc(n.reached, isRecovering), slices.ContainsFunc(n.reached, isInferior):
 		return users("Possibly.", "The nodes that they get are down, but still respond."),
 			done(uses, "It returns the nodes that still respond.")
 	}

@@ -21,6 +21,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 	replies := func(code int) control.Target {
 		return control.Target{Verdict: "down", Since: onset(), Address: "10.0.1.1", HTTPStatus: code}
 	}
+	inferior := control.Target{Verdict: "down", Since: onset(), Reason: "the certificate is self-signed", Inferior: true}
 	const all, oneNode = "10.", "10.0.1.1"
 	for _, c := range []struct {
 		down      string
@@ -33,6 +34,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 		{all, [2]control.Target{recovering, recovering}, "needs 25 more good probes", "Most probes"},
 		{all, [2]control.Target{recovering, refused}, "Repair 10.0.1.2", "Wait."},
 		{all, [2]control.Target{recovering, expired}, "down, but still respond", "Most probes"},
+		{all, [2]control.Target{inferior, refused}, "down, but still respond", "Most probes"},
 		{all, [2]control.Target{outvoted, outvoted}, "some name server reaches", "pass again"},
 		{all, [2]control.Target{replies(404), replies(421)}, "reply 404 and 421", "Bring back"},
 		{all, [2]control.Target{replies(404), replies(404)}, "sends the address as its Host", "CDN"},
@@ -47,7 +49,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 			for slot := range uint32(4) {
 				state := in.World.Verdicts.State(slot)
 				table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-				table.SetMark(health.Reached, slot, state == health.Down && (c.targets[slot%2].OK || c.targets[slot%2].Expired))
+				table.SetMark(health.Reached, slot, state == health.Down && (c.targets[slot%2].OK || c.targets[slot%2].Expired || c.targets[slot%2].Inferior))
 			}
 			in.World.Verdicts = table.Verdicts()
 		}}.overview(t).Incidents)

@@ -194,6 +194,13 @@ func versionedCheck(c steertxt.Check) versioned {
 	case c.DemotesExpired:
 		expired = "used only if no node works"
 	}
+	refused := "passes"
+	switch {
+	case c.Verify:
+		refused = "fails"
+	case (c.ComparesSites() || c.ComparesTLSA()) && !c.AcceptsAnyCertificate():
+		refused = "ranks below a valid one"
+	}
 	recovering := "like a dead node"
 	if c.Comeback > 0 && c.Comeback < c.Rise {
 		recovering = fmt.Sprintf("above a dead node after %d probes", c.Comeback)
@@ -205,6 +212,7 @@ func versionedCheck(c steertxt.Check) versioned {
 			{"host name", host},
 			{"redirects", redirects},
 			{"expired certificate", expired},
+			{"wrong certificate", refused},
 			{"rank while recovering", recovering},
 			{"timeout=", c.Timeout.String()}, // its default depends on every=, so both versions may omit it
 		},

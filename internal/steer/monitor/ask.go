@@ -65,7 +65,7 @@ func (t *target) lastProbe(now time.Time) (began time.Time, outcome health.Outco
 	case provenDownByPeers:
 		return now, health.Failed
 
-	case t.last.Expired && t.evidence.reached:
+	case (t.last.Expired || t.last.Inferior) && t.evidence.reached:
 		return t.lastBegan, health.Expired
 	case t.last.Local && t.judged.State == health.Down:
 		return t.lastAt, health.Failed // no probe can change the verdict, so the caller must not wait

@@ -19,9 +19,9 @@ type evidence struct {
 	failedAt, passingSince time.Time
 	// passedAt is the start of the last probe that passed, here or for the peers that overrule this server.
 	passedAt time.Time
-	// expiredAt is the start of the last probe that failed only for an expired certificate.
+	// expiredAt is the start of the last probe that failed only for an expired certificate, or as inferior.
 	expiredAt time.Time
-	// awaitsRenewal is set while the target is down, and its last failure was an expired certificate.
+	// awaitsRenewal is set while the target is down, and its last failure was due to its certificate.
 	awaitsRenewal bool
 	// upSince is since when the target has been down in answers, but up for some server. Otherwise it is zero.
 	upSince time.Time
@@ -77,9 +77,9 @@ func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) 
 func (t *target) noteExpiry(r *probe.Result, began, now time.Time) {
 	e, j := &t.evidence, &t.judged
 	switch {
-	case r.Expired:
+	case r.Expired, r.Inferior:
 		e.expiredAt = began
-		e.awaitsRenewal = true
+		e.awaitsRenewal = r.Expired || r.Status == 0 // a node that gave a 5xx was unreliable
 	case !r.OK || !j.Dead():
 		e.awaitsRenewal = false
 	case e.awaitsRenewal && j.Successes+1 >= t.check.Comeback:

@@ -12,10 +12,10 @@ type Held interface{ Close() }
 // attempt probes a target once.
 func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 	if t.host != nil {
-		return t.host.probe(ctx, m.o.Prober, t.key, &t.check)
+		return t.host.probe(ctx, m.o.Prober, t.key, t.checkToRun())
 	}
 	if !t.check.Hold {
-		return m.o.Probe(ctx, t.key, &t.check)
+		return m.o.Probe(ctx, t.key, t.checkToRun())
 	}
 	return m.attemptAndHold(ctx, t)
 }
@@ -23,7 +23,7 @@ func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 // attemptAndHold keeps the connection open from a successful probe until the next probe finishes. If the
 // connection drops, the target is probed back to back until it is confirmed up or down.
 func (m *Monitor) attemptAndHold(ctx context.Context, t *target) probe.Result {
-	held, r := m.o.Hold(ctx, t.key, &t.check, func(string) { m.schedules.connectionDropped(t) })
+	held, r := m.o.Hold(ctx, t.key, t.checkToRun(), func(string) { m.schedules.connectionDropped(t) })
 	m.mu.Lock()
 	old := t.held
 	t.held = held

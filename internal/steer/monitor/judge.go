@@ -23,10 +23,13 @@ type judge struct {
 	agents    *agents
 	recorder  *recorder
 	isolation *isolationGuard
+
+	comparisons *comparisons
 }
 
 // apply updates a target with a result of the check that decides.
 func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
+	j.comparisons.failIfInferior(t, &r)
 	t.last, t.lastAt = r, now
 	j.updateRefusal(t, &r)
 	if r.Refused {

@@ -96,6 +96,9 @@ type Monitor struct {
 	dirty     due.Signal // wakes Run to publish the verdicts
 	schedules schedules  // when each target is probed
 
+	// comparisons has the nodes that are compared, and the probes of CNAMEs. mu guards its part of the targets.
+	comparisons *comparisons
+
 	// mu guards the owners below, and all targets. Only methods of Monitor take it, so the owners'
 	// methods run with it held. An owner calls only those above it.
 	mu        sync.Mutex
@@ -142,8 +145,9 @@ func New(o Options) *Monitor {
 		anchors: newAnchorSet(m.reportAnchor),
 		waiting: map[*target]bool{},
 	}
+	m.comparisons = newComparisons(o.Hosts, &tours{schedules: m.schedules, newTask: m.newTourTask, byKey: map[string]*tour{}})
 	m.judge = &judge{
-		log: o.Log, dirty: m.dirty,
+		log: o.Log, dirty: m.dirty, comparisons: m.comparisons,
 		schedules: m.schedules, pauses: m.pauses, agents: m.agents, recorder: m.recorder, isolation: m.isolation,
 	}
 	m.trials = &trials{

@@ -12,6 +12,7 @@ import (
 func (m *Monitor) Run(ctx context.Context) {
 	m.resumeTrials()
 	var probing sync.WaitGroup
+	probing.Go(func() { m.followWorld(ctx) })
 	probing.Go(func() { m.schedules.network.Run(ctx) })
 	probing.Go(func() { m.schedules.commands.Run(ctx) })
 	probing.Go(func() { m.isolation.anchors.schedule.Run(ctx) })
@@ -27,6 +28,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			return
 		case <-tick:
 			m.sweep()
+			m.comparisons.stale.Wake()
 		case <-m.dirty:
 			m.stats.publications.Add(1)
 			m.o.Changed()
@@ -64,6 +66,7 @@ func (m *Monitor) sweep() {
 	m.machines.review(now)
 	for t := range m.targets.all {
 		m.judge.age(t, before, now)
+		m.comparisons.hurryVerdict(t, now)
 		m.recorder.record(t, now)
 		if t.portClosed && !m.portClosed(t) { // the port has opened since the last probe
 			m.schedules.of(&t.check).Soon(t.task)

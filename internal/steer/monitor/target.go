@@ -45,6 +45,9 @@ type target struct {
 	flaky     flakiness
 	symptoms  symptoms
 
+	// comparisons
+	standing standing
+
 	// startup
 	waitOver bool      // the wait for the first verdict is over
 	joining  time.Time // a new target is excluded from answers until this deadline or its first verdict

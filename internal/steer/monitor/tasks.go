@@ -43,6 +43,7 @@ func (m *Monitor) prepare(t *target) {
 	defer m.mu.Unlock()
 	t.portClosed = m.portClosed(t)
 	m.isolation.probeAnchorsEarly(t)
+	m.comparisons.chooseTLSAHost(t)
 }
 
 // portClosed reports whether a target is a port of this server that is not open. Its failures don't
@@ -74,6 +75,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	if t.host != nil {
 		t.addr = t.host.last
 	}
+	t.standing.noteResult(&r)
 	if !m.trials.excuse(t, &r) {
 		t.adoptFailures(&r, began)
 		m.judge.apply(t, r, began, now)

@@ -81,7 +81,7 @@ func (m *Monitor) chains() map[netip.Addr][]presented {
 	all := map[netip.Addr][]presented{}
 	for t := range m.targets.all {
 		if t.last.Chain != nil && t.fallback == nil {
-			all[t.addr] = append(all[t.addr], presented{t.last.Chain, t.check.Port, t.check.SNI})
+			all[t.addr] = append(all[t.addr], presented{t.last.Chain, t.check.Port, t.checkToRun().SNI})
 		}
 	}
 	return all

@@ -1,0 +1,275 @@
+package monitor
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// comparisons owns the cohorts. It derives them from the World, and not from each program as it is bound, because the
+// CNAMEs and TLSA records of a name may be in any zone. compare.go has the rules.
+//
+// Invariant: a cohort is in byKey, and in the standing of its targets, exactly while some policy uses it.
+type comparisons struct {
+	hosts *Hosts
+	tours *tours
+	stale due.Signal // wakes followWorld
+
+	// Only followWorld uses these, so they need no lock.
+	world   *world.World
+	byKey   map[string]*cohort
+	byOwner map[steeredName][]*cohort
+	visited map[*cohort]bool // the cohorts with cnamesOf
+	cnames  cnameIndex       // nil while visited is empty
+}
+
+// steeredName is the owner of some policies, in wire form.
+type steeredName struct{ rel, apex string }
+
+func newComparisons(hosts *Hosts, tours *tours) *comparisons {
+	return &comparisons{
+		hosts: hosts, tours: tours, stale: due.NewSignal(), world: world.New(),
+		byKey: map[string]*cohort{}, byOwner: map[steeredName][]*cohort{}, visited: map[*cohort]bool{},
+	}
+}
+
+// followWorld keeps the cohorts up to date. It has a goroutine of its own, so that a large zone delays no verdict.
+func (m *Monitor) followWorld(ctx context.Context) {
+	if m.o.Hosts == nil {
+		return
+	}
+	cs := m.comparisons
+	for {
+		if w := cs.hosts.served.Load(); w.Zones != cs.world.Zones {
+			regrouped := m.updateCohorts(w)
+			m.updateVisits(w, regrouped)
+			cs.world = w
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-cs.stale:
+		}
+	}
+}
+
+// updateCohorts replaces the cohorts of the policies that have changed, and returns the new cohorts.
+func (m *Monitor) updateCohorts(w *world.World) (added map[*cohort]bool) {
+	cs := m.comparisons
+	added = map[*cohort]bool{}
+	w.Zones.EachChanged(cs.world.Zones, func(was, is *world.Served) {
+		if !comparesNodes(was) && !comparesNodes(is) {
+			return
+		}
+		owners := map[string]bool{}
+		steer.EachChanged(was.Steering, is.Steering, func(r *steer.Rule) { owners[string(r.Owner)] = true })
+		apex := string(is.Apex())
+		for rel := range owners {
+			m.mu.Lock()
+			cs.replaceCohorts(steeredName{rel, apex}, m.targets.formCohorts(is.Steering, []byte(rel)), added)
+			m.mu.Unlock()
+		}
+	})
+	return added
+}
+
+// comparesNodes reports whether a zone can have cohorts.
+func comparesNodes(s *world.Served) bool {
+	compares := func(c steer.Check) bool { return c.ComparesSites() || c.ComparesTLSA() }
+	return s.Program() != nil && slices.ContainsFunc(s.Program().Checks, compares)
+}
+
+// updateVisits chooses the CNAMEs to probe for the added cohorts, and for those whose CNAMEs have changed.
+func (m *Monitor) updateVisits(w *world.World, added map[*cohort]bool) {
+	cs := m.comparisons
+	if len(cs.visited) == 0 {
+		cs.cnames = nil
+		return
+	}
+	indexed := cs.world
+	if cs.cnames == nil {
+		cs.cnames = cnameIndex{}
+		indexed = world.New()
+	}
+	affected := cs.cnames.applyChanges(indexed, w)
+	if len(added)+len(affected) == 0 {
+		return
+	}
+	for c := range cs.visited {
+		if !added[c] && !affected[c.cnamesOf] {
+			continue
+		}
+		hosts := cs.cnames.chooseHosts(c)
+		www := steertxt.Name(wwwLabel + c.apex).Hostname()
+		steered := steertxt.Name(c.cnamesOf).Hostname()
+		m.mu.Lock()
+		for _, t := range c.targets {
+			if t.check.Host == steered { // check-host= may give a node another name
+				cs.tours.setVisits(t, hosts, www)
+			}
+		}
+		m.mu.Unlock()
+	}
+}
+
+// replaceCohorts gives a name its new cohorts before it releases the old ones, so that what stays keeps its evidence.
+func (cs *comparisons) replaceCohorts(name steeredName, list []*cohort, added map[*cohort]bool) {
+	for i, c := range list {
+		key := fmt.Appendf(nil, "%t %q %q", c.certificates, c.cnamesOf, c.mailHosts)
+		for _, t := range c.targets {
+			key = fmt.Appendf(key, " %p", t) // a slot may pass to another target
+		}
+		c.key = string(key)
+		if cs.byKey[c.key] == nil {
+			cs.addCohort(c)
+			added[c] = true
+		}
+		list[i] = cs.byKey[c.key]
+		list[i].uses++
+	}
+	for _, c := range cs.byOwner[name] {
+		if c.uses--; c.uses == 0 {
+			cs.removeCohort(c)
+		}
+	}
+	cs.byOwner[name] = list
+	if len(list) == 0 {
+		delete(cs.byOwner, name)
+	}
+}
+
+func (cs *comparisons) addCohort(c *cohort) {
+	cs.byKey[c.key] = c
+	if c.cnamesOf != "" {
+		cs.visited[c] = true
+	}
+	for i, t := range c.targets {
+		if t.standing.cohorts == nil {
+			t.standing.cohorts = map[*cohort]int{}
+		}
+		t.standing.cohorts[c] = i
+	}
+}
+
+func (cs *comparisons) removeCohort(c *cohort) {
+	delete(cs.byKey, c.key)
+	delete(cs.visited, c)
+	for _, t := range c.targets {
+		delete(t.standing.cohorts, c)
+		if t.standing.tour != nil && !t.standing.needsVisits() {
+			cs.tours.setVisits(t, nil, "")
+		}
+	}
+}
+
+func (s *standing) needsVisits() bool {
+	for c := range s.cohorts {
+		if c.cnamesOf != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// formCohorts returns the cohorts of the policies at a relative name. p may be nil.
+func (s *targetSet) formCohorts(p *steer.LiveProgram, owner []byte) (list []*cohort) {
+	if p == nil || p.Slots == nil {
+		return nil
+	}
+	in := &steer.Inputs{LiveProgram: p}
+	name := slices.Concat(owner, p.Zone().Apex())
+	for r := range p.RulesAt(owner) {
+		b := cohortBuilder{
+			targets: s, program: p, rule: r, name: steertxt.Name(name), host: steertxt.Name(name).Hostname(),
+			writer: r.Traits().Writer, byKind: map[cohortKind]*cohort{},
+		}
+		for _, t := range r.TypeList() {
+			for _, x := range in.Members(r, t) {
+				b.addMember(&x)
+			}
+		}
+		list = append(list, b.list...)
+	}
+	return list
+}
+
+// cohortBuilder sorts the targets of one rule into cohorts.
+type cohortBuilder struct {
+	targets *targetSet
+	program *steer.LiveProgram
+	rule    *steer.Rule
+	name    steertxt.Name
+	host    string // name as a host name
+	writer  bool
+
+	byKind map[cohortKind]*cohort
+	list   []*cohort
+}
+
+// cohortKind tells the cohorts of a rule apart. The families are apart so that a machine counts once.
+type cohortKind struct {
+	check string
+	ipv6  bool
+}
+
+func (b *cohortBuilder) addMember(x *steer.Member) {
+	if x.Stray() {
+		return
+	}
+	host := b.host
+	if x.Host != "" {
+		host = strings.ToLower(strings.TrimSuffix(x.Host, "."))
+	}
+	for _, part := range append(x.Addresses(), *x) {
+		for _, local := range part.Targets {
+			b.addTarget(local, host)
+		}
+	}
+}
+
+// addTarget adds a target, which clients know under the given host name.
+func (b *cohortBuilder) addTarget(local uint32, host string) {
+	spec := b.program.Targets[local]
+	check := &b.program.Checks[spec.Check]
+	if !check.ComparesSites() && !check.ComparesTLSA() {
+		return
+	}
+	// If the World has been replaced meanwhile, the slot may be free or reused. The next pass corrects the cohort.
+	t := b.targets.bySlot[b.program.Slots[local]]
+	if t == nil || t.task == nil || t.key.Node() != spec.Name() || t.check.Type != check.Type {
+		return
+	}
+	kind := cohortKind{check.Name, spec.Addr.Is6()}
+	c := b.byKind[kind]
+	if c == nil {
+		c = &cohort{}
+		// These failovers never move back by themselves. Their cohorts still exist, to protect shared targets.
+		c.certificates = !check.AcceptsAnyCertificate() && !b.rule.Shared() && !b.writer
+		b.byKind[kind] = c
+		b.list = append(b.list, c)
+	}
+	if slices.Contains(c.targets, t) {
+		return
+	}
+	c.targets = append(c.targets, t)
+	if check.ComparesTLSA() && !check.AcceptsAnyCertificate() {
+		c.mailHosts = append(c.mailHosts, host)
+	}
+	if len(c.targets) > 1 && b.probesCNAMEs(check) { // a single node has none to be compared with
+		c.cnamesOf = string(b.name)
+		c.apex = string(b.program.Zone().Apex())
+	}
+}
+
+// probesCNAMEs reports whether a check sends the steered name by default, although visitors may use other names.
+func (b *cohortBuilder) probesCNAMEs(check *steer.Check) bool {
+	visitorsUseName := len(b.rule.Owner) == 0 || bytes.HasPrefix(b.rule.Owner, []byte(wwwLabel))
+	return check.ComparesSites() && check.For != "" && check.For == b.host && !visitorsUseName && !b.writer
+}
