@@ -245,3 +245,16 @@ func TestWideningDoesNotAllocate(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartElsewhereWidensNothing(t *testing.T) {
+	s := &scene{second: true, nearest: true, floor: 2}
+	for n, is := range []condition{up, flaky, up, up, down} {
+		s.machines = append(s.machines, machine{number: n, site: n / 2, is: [2]condition{is, absent}})
+	}
+	s.machines[4].ailment = restarted
+	v := newView(t, s, rankings(tableOf(t, t.TempDir(), sceneWorld)))
+	v.apply()
+	if v.query(1); !v.answersOnly(func(m machine) bool { return m.site == 0 }) {
+		t.Errorf("the answer has another site, want only the nearest:\n%s", v)
+	}
+}

@@ -49,8 +49,8 @@ func (c *Chooser) widen(in *Inputs, r *Rule, f Family, spread bool, order []Site
 	default:
 		c.collectServing(in, r, f, spread, order, &wider)
 	}
-	if len(c.candidates) == 0 {
-		c.candidates = append(c.candidates, found...)
+	if len(c.candidates) == 0 || (stage == Restarted && c.hasOnlySteady(in, r, f)) {
+		c.candidates = append(c.candidates[:0], found...)
 		return
 	}
 	if stage == Restarted {
@@ -68,6 +68,16 @@ func (c *Chooser) widen(in *Inputs, r *Rule, f Family, spread bool, order []Site
 			res.Site = NoSite
 		}
 	}
+}
+
+// hasOnlySteady reports whether no candidate needs a wider stage.
+func (c *Chooser) hasOnlySteady(in *Inputs, r *Rule, f Family) bool {
+	for _, i := range c.candidates {
+		if r.eligible(in, &r.family[f].members[i], Steady) != Eligible {
+			return false
+		}
+	}
+	return true
 }
 
 // collectServing collects the serving records of all sites that the client may use.

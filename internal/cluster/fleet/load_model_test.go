@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net/http"
@@ -29,6 +30,9 @@ const (
 	stopped defect = "refuses connections"
 	hung    defect = "hangs"
 	failing defect = "replies 502"
+	// Only probes meet these.
+	unplugged defect = "drops all packets"
+	unrouted  defect = "is in a family that the name server lacks"
 )
 
 // webServer renders pages in the order of their arrival.
@@ -87,7 +91,7 @@ func (f *farm) request(w *webServer, d defect) (status int, takes time.Duration)
 	switch {
 	case d == stopped:
 		return 0, 0
-	case d == hung:
+	case d == hung, d == unplugged:
 		return http.StatusGatewayTimeout, time.Hour
 	case d == failing:
 		return http.StatusBadGateway, 0
@@ -120,15 +124,18 @@ func (f *farm) probe(ctx context.Context, a netip.Addr, name string) probe.Resul
 	w := f.servers[v4At(siteOf(a), int(a.As16()[15]))]
 	w.probes++
 	d := w.defect
-	if d == "" && f.broken != nil {
-		d = f.broken(name, a)
+	if f.broken != nil {
+		d = cmp.Or(f.broken(name, a), d)
 	}
 	status, takes := f.request(w, d)
 	f.mu.Unlock()
+	if d == unrouted {
+		return probe.Result{Reason: "no route", Local: true, NoRoute: true}
+	}
 
 	replyAt := time.Now().Add(takes + time.Millisecond)
 	if !due.Sleep(ctx, time.Until(replyAt)) {
-		timeout := probe.Result{Reason: "timeout", Silent: true, Connected: true}
+		timeout := probe.Result{Reason: "timeout", Silent: true, Connected: d != unplugged}
 		if longer, ok := probe.Overtime(ctx, &timeout); !ok || !due.Sleep(longer, time.Until(replyAt)) {
 			return timeout
 		}

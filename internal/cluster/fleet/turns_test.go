@@ -173,3 +173,47 @@ func TestSmallSiteBearsItsProbes(t *testing.T) {
 		x.await(t, firstNode, 10*time.Minute, 0, 1)
 	})
 }
+
+func TestFailedMachineWithManyNamesGetsNoBurst(t *testing.T) {
+	s := guideSetting(3)
+	s.names = 60
+	s.workers = 20
+	withLoadRun(t, "502", s, func(t *testing.T, x *loadRun) {
+		x.setDefect(firstNode, failing)
+		x.expectProbeRate(t, 3, 8)
+	})
+}
+
+func TestOnlyNameWithIPv6GetsItsTurns(t *testing.T) {
+	s := guideSetting(3)
+	s.names = 60
+	s.workers = 20
+	s.dualStack = false
+	s.records = fmt.Sprintf("n1 AAAA %s\nn1 AAAA %s\n", v6At(0, 1), v6At(1, 1))
+	withLoadRun(t, "family", s, func(t *testing.T, x *loadRun) {
+		x.breakPart(hung, func(_ string, a netip.Addr) bool { return a.Is6() })
+		x.await(t, v4At(1, 1), removalLimit(3), 1)
+		x.breakPart("", isSecondName)
+		x.await(t, firstNode, 40*time.Second, 1)
+	})
+}
+
+func TestLoginPageFailsOverInTime(t *testing.T) {
+	withLoadRun(t, "power cut", guideSetting(3), func(t *testing.T, x *loadRun) {
+		x.setDefect(firstNode, failing)
+		x.setDefect(v4At(1, 1), failing)
+		x.pass(time.Minute, 0)
+		x.await(t, firstNode, 0, 0, 1)
+		x.setDefect(firstNode, unplugged)
+		x.await(t, v4At(1, 1), 13*time.Second, 0, 1)
+	})
+}
+
+func TestUnroutedFamilyDelaysNoRecovery(t *testing.T) {
+	withLoadRun(t, "no IPv6", guideSetting(3), func(t *testing.T, x *loadRun) {
+		x.breakPart(unrouted, func(_ string, a netip.Addr) bool { return a.Is6() })
+		x.pass(time.Minute, 0)
+		x.suffer(firstNode, failing, 20*time.Second)
+		x.await(t, firstNode, 42*time.Second, 0, 1)
+	})
+}

@@ -34,7 +34,7 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 
 	part := *p
 	part.Targets = p.Targets[len(bound):]
-	slots := append(bound, m.acquire(&part, whole, arrivals)...)
+	slots := append(bound, m.acquire(&part, &b, whole, arrivals)...)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,7 +73,7 @@ func newBindRequest(p *steer.Program, prober Prober) *bindRequest {
 
 // acquire adds a reference to each of a program's targets and returns their slots. whole is false for a
 // revision, which edits no check.
-func (m *Monitor) acquire(p *steer.Program, whole bool, arrivals func() []steer.Arrival) []uint32 {
+func (m *Monitor) acquire(p *steer.Program, b *binding, whole bool, arrivals func() []steer.Arrival) []uint32 {
 	req := newBindRequest(p, m.o.Prober)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,7 +94,7 @@ func (m *Monitor) acquire(p *steer.Program, whole bool, arrivals func() []steer.
 			m.schedules.of(&t.check).Share(t.task, req.zone)
 		}
 	}
-	m.targets.noteWritten(p, slots)
+	b.noteWritten(p, slots, m.targets)
 	m.machines.seatAll(p, slots, m.targets)
 	// This comes last, because new targets find their predecessors under the same names.
 	m.targets.name(p, slots)

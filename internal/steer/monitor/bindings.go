@@ -22,6 +22,26 @@ type bindings struct {
 type binding struct {
 	nets    []netip.Prefix // networks of this server's site
 	retired []uint32       // local slots that have already been released
+	written []*int         // the counts in writtenCount that the program has raised
+}
+
+// writtenCount counts the bound checks of a target that spell out every= or rise=. If the value is the default, they
+// share the target with checks that do not.
+type writtenCount struct{ every, rise int }
+
+// noteWritten adds a program's checks to the writtenCount of their targets.
+func (b *binding) noteWritten(p *steer.Program, slots []uint32, targets *targetSet) {
+	raise := func(count *int, written bool) {
+		if written {
+			*count++
+			b.written = append(b.written, count)
+		}
+	}
+	for i, slot := range slots {
+		written := p.Checks[p.Targets[i].Check].Written()
+		raise(&targets.bySlot[slot].written.every, written.Every)
+		raise(&targets.bySlot[slot].written.rise, written.Rise)
+	}
 }
 
 func newBindings(site string) *bindings {
@@ -48,6 +68,9 @@ func (bs *bindings) take(slots []uint32) binding {
 func (bs *bindings) close(slots []uint32) binding {
 	b := bs.take(slots)
 	bs.vicinity.count(-1, b.nets...)
+	for _, count := range b.written {
+		*count--
+	}
 	return b
 }
 

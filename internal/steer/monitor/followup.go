@@ -3,6 +3,7 @@ package monitor
 import (
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
 )
@@ -19,16 +20,22 @@ type followUp struct {
 	examined *target
 	// doubt is how many more probes must pass before the targets that are out count each other's successes.
 	doubt int
-	// anyReply is the last right reply for any target. It shows sooner than a target's own turns that a busy node has died.
-	anyReply sighting
+	// anyReply is the last right reply for any target.
+	// anyConnection is the last connection. They show sooner than a target's own turns that a node that is out has died.
+	anyReply, anyConnection sighting
+	// recalledTo is when the last probe that recall has planned starts.
+	recalledTo time.Time
 }
 
 // needsQuickProbes reports whether a target is probed in every interval, instead of waiting for its turn.
 func (t *target) needsQuickProbes() bool {
+	if t.last.Local {
+		return !t.last.NoRoute && !t.last.Refused // the cause may be brief, and the verdict would expire before the next turn
+	}
 	awaited := !t.turn.probed || !t.waitOver || t.turn.asked
 	busy := t.outHere() && t.symptoms.strained
 	undecided := t.failsItself() && t.judged.Fails < t.rule.Fall && !busy
-	return !t.last.Local && (awaited || undecided || t == t.seat.machine.examined)
+	return awaited || undecided || t == t.seat.machine.examined
 }
 
 // failsItself reports whether the target's last own probe has failed, and counted.
@@ -39,7 +46,7 @@ func (t *target) failsItself() bool { return !t.seat.failingAt.IsZero() && t.fal
 func (t *target) siblings(yield func(*target) bool) {
 	mc := t.seat.machine
 	for other := range mc.targets {
-		related := !mc.hasManyNames() || other.key.Check == t.key.Check
+		related := !mc.manyNames || other.seat.name == t.seat.name
 		if other != t && related && !yield(other) {
 			return
 		}
@@ -95,6 +102,7 @@ func (ms *machines) follow(t *target, r *probe.Result, began, now time.Time) {
 	if !r.Local {
 		changed := t.seat.note(r.OK, began)
 		mc.anyReply.note(r.OK, now)
+		mc.anyConnection.note(r.OK || r.Connected, now)
 		if mc.takesTurns() && t.fallback == nil {
 			ms.examine(t, r, now)
 			ms.informSiblings(t, r, changed, began, now)
@@ -156,12 +164,27 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 		ms.callWitnesses(t, began, now)
 	case r.OK && t.outHere() && changed && !t.symptoms.strained:
 		// Each one that passes calls the next two, so even many names are soon back, and a lucky probe costs little.
-		stillFailing := func(other *target) bool { return other.failsItself() && other.seat.startedAt.Before(began) }
-		ms.start(mc.longestWaiting(stillFailing), now)
-		ms.start(mc.longestWaiting(stillFailing), now)
+		stillFailing := func(other *target) bool {
+			return other.failsItself() && !other.last.OK && other.seat.startedAt.Before(began)
+		}
+		ms.recall(mc.longestWaiting(stillFailing), now)
+		ms.recall(mc.longestWaiting(stillFailing), now)
 	case r.OK && (t.outHere() || t.judged.Since.Equal(now)):
 		ms.lendSuccess(t, r, began, now)
 	}
+}
+
+// recall probes a target out of turn. Many names take that at no more than twice the rate of their turns. t may be nil.
+func (ms *machines) recall(t *target, now time.Time) {
+	if t == nil {
+		return
+	}
+	mc := t.seat.machine
+	mc.arrangeIfChanged()
+	if mc.manyNames {
+		mc.recalledTo = due.Later(now, mc.recalledTo.Add(mc.gap()/2))
+	}
+	ms.start(t, due.Later(now, mc.recalledTo))
 }
 
 // callWitnesses probes the siblings at the time of the probe that decides on t, or now if that is over.
@@ -195,9 +218,14 @@ func (ms *machines) lendSuccess(from *target, r *probe.Result, began, now time.T
 // followPeers probes a target out of turn if a peer has just reached another verdict than this server's last probe suggests.
 func (ms *machines) followPeers(t *target, was health.Count, now time.Time) {
 	is := t.poll.tally.Servers
-	failsThere := is.Down > was.Down && t.turn.own.OK
-	worksThere := is.Up > was.Up && t.failsItself()
-	if t.seat.machine.takesTurns() && (failsThere || worksThere) {
-		ms.start(t, now)
+	if !t.seat.machine.takesTurns() {
+		return
+	}
+	failsThere := is.Down > was.Down && t.last.OK && t.turn.rota.streak == 0
+	worksThere := is.Up > was.Up && !t.last.OK && t.failsItself()
+	// If a peer's verdict on many names changes at once, the whole machine is concerned, and the turns show that.
+	backlog := t.seat.machine.recalledTo.Sub(now)
+	if (failsThere || worksThere) && backlog < t.rule.Every {
+		ms.recall(t, now)
 	}
 }

@@ -31,21 +31,28 @@ type machines struct {
 	schedule *probe.Schedule
 	rotas    *rotas
 
-	byKey map[string]*machine
+	byKey map[machineKey]*machine
 	queue due.Queue // of machines, by their next turn
 	loop  due.Loop
 }
 
+// machineKey identifies a machine. Its addresses with many names have turns of their own, because only those names
+// borrow results, and so can wait for minutes.
+type machineKey struct {
+	node      string // an address or host, and the check
+	manyNames bool
+}
+
 // machine is the targets of one node whose checks differ only in the name that they send.
 type machine struct {
-	key     string
+	machineKey
 	targets map[*target]bool
 	next    due.Item
 
 	// arrange sets these. ring is the order of the turns, or nil if the targets have changed.
-	ring           []*target
-	names, sharers int
-	rank           int // this server's place among the sharers
+	ring                      []*target
+	names, addresses, sharers int
+	rank                      int // this server's place among the sharers
 
 	turns, cursor int // the turns taken, and the last place in ring
 	followUp
@@ -53,6 +60,8 @@ type machine struct {
 
 // seat is a target's part in its machine.
 type seat struct {
+	node      string // see machineKey; "" if the check takes no turns
+	name      uint64 // a hash of the check, with the name that it sends
 	machine   *machine
 	startedAt time.Time // its last turn or probe
 	passedAt  time.Time // the start of the last probe of its own that passed
@@ -60,7 +69,7 @@ type seat struct {
 	countedTo time.Time // its successes cover the time until then
 }
 
-// seatAll puts a program's targets at their machines. An edit of a _node or of every= moves targets that exist already.
+// seatAll puts a program's targets at their machines. An edit of a _node moves targets that exist already.
 func (ms *machines) seatAll(p *steer.Program, slots []uint32, targets *targetSet) {
 	first := map[netip.Addr]netip.Addr{} // the lowest address of each address's node
 	for i := range p.Nodes {
@@ -73,31 +82,40 @@ func (ms *machines) seatAll(p *steer.Program, slots []uint32, targets *targetSet
 		if t.turn.rota == nil || !t.check.AsksForPage() {
 			continue
 		}
-		key := t.task.Rota
+		t.seat.node = t.task.Rota
 		if a, ok := first[t.key.Addr]; ok {
-			key = a.String() + key[len(t.key.Node()):]
+			t.seat.node = a.String() + t.task.Rota[len(t.key.Node()):]
 		}
-		// An outdated shortcut fails one probe, which must not be enough for a verdict.
-		t.task.SkipsRedirects.Store(!t.written.Every && t.check.Fall > 1)
-		if t.written.Every {
-			ms.leave(t)
-		} else {
-			ms.join(t, key)
-		}
+		ms.reseat(t)
 	}
 }
 
-func (ms *machines) join(t *target, key string) {
+// reseat moves a target to the machine that it belongs to now, if any.
+func (ms *machines) reseat(t *target) {
+	if t.seat.node == "" {
+		return
+	}
+	ownRate := t.written.every > 0
+	// An outdated shortcut fails one probe, which must not be enough for a verdict.
+	t.task.SkipsRedirects.Store(!ownRate && t.check.Fall > 1)
+	key := machineKey{node: t.seat.node, manyNames: t.turn.rota.isLarge()}
+	switch mc := t.seat.machine; {
+	case ownRate:
+		ms.leave(t)
+	case mc == nil || mc.machineKey != key:
+		ms.leave(t)
+		ms.join(t, key)
+	}
+}
+
+func (ms *machines) join(t *target, key machineKey) {
 	mc := ms.byKey[key]
 	if mc == nil {
-		mc = &machine{key: key, sharers: 1, targets: map[*target]bool{}}
+		mc = &machine{machineKey: key, sharers: 1, targets: map[*target]bool{}}
 		mc.next.Value = mc
 		ms.byKey[key] = mc
 	}
-	if mc.targets[t] {
-		return
-	}
-	ms.leave(t)
+	t.seat.name = scramble(t.key.Check)
 	mc.targets[t] = true
 	mc.ring = nil
 	t.seat.machine = mc
@@ -113,7 +131,7 @@ func (ms *machines) leave(t *target) {
 	if mc == nil {
 		return
 	}
-	t.seat = seat{}
+	t.seat.machine = nil
 	ms.schedule.Park(t.task, false)
 	delete(mc.targets, t)
 	mc.ring = nil
@@ -121,7 +139,7 @@ func (ms *machines) leave(t *target) {
 		mc.examined = nil
 	}
 	if len(mc.targets) == 0 {
-		delete(ms.byKey, mc.key)
+		delete(ms.byKey, mc.machineKey)
 		ms.queue.Set(&mc.next, time.Time{})
 	}
 }
@@ -129,15 +147,12 @@ func (ms *machines) leave(t *target) {
 // takesTurns reports whether the machine's targets wait for their turns. mc may be nil.
 func (mc *machine) takesTurns() bool { return mc != nil && mc.next.Scheduled() }
 
-func (mc *machine) hasManyNames() bool { return mc.names > probe.Turns }
-
 // review follows changes of the targets and of the fleet. It is called once per sweep.
 func (ms *machines) review(now time.Time) {
 	for _, mc := range ms.byKey {
 		mc.arrange()
 		// The schedule keeps the rate by itself for a lone server's only target, or its many names at one address.
-		oneRota := len(mc.ring) == mc.names
-		needsTurns := mc.sharers > 1 || !oneRota || (mc.names > 1 && !mc.hasManyNames())
+		needsTurns := mc.sharers > 1 || mc.addresses > 1 || (mc.names > 1 && !mc.manyNames)
 		if !needsTurns {
 			ms.queue.Set(&mc.next, time.Time{})
 		} else if !mc.takesTurns() {
@@ -172,15 +187,18 @@ func (mc *machine) arrangeIfChanged() {
 
 // buildRing orders the targets so that the addresses alternate, and each name comes once before any comes again.
 func (mc *machine) buildRing() {
-	byName := map[string][]*target{}
+	byName := map[uint64][]*target{}
+	rotas := map[*rota]bool{}
 	for t := range mc.targets {
-		byName[t.key.Check] = append(byName[t.key.Check], t)
+		byName[t.seat.name] = append(byName[t.seat.name], t)
+		rotas[t.turn.rota] = true
 	}
 	for _, same := range byName {
 		slices.SortFunc(same, func(a, b *target) int { return a.key.Addr.Compare(b.key.Addr) })
 	}
 	// Similar names often break together. If their turns were adjacent, the machine would seem to fail.
-	names := slices.SortedFunc(maps.Keys(byName), func(a, b string) int { return cmp.Compare(scramble(a), scramble(b)) })
+	names := slices.Sorted(maps.Keys(byName))
+	mc.addresses = len(rotas)
 	mc.names = len(names)
 	for round := 0; len(mc.ring) < len(mc.targets); round++ {
 		for i, name := range names {
@@ -201,8 +219,9 @@ func scramble(text string) uint64 {
 // gap returns the time between this server's turns.
 func (mc *machine) gap() time.Duration {
 	gap := mc.ring[0].check.Every * time.Duration(mc.sharers)
-	if mc.hasManyNames() {
-		gap /= probe.Turns
+	if mc.manyNames {
+		// Each address needs enough results of its own to lend.
+		gap /= time.Duration(max(probe.Turns, 2*mc.addresses))
 	}
 	return gap
 }
@@ -210,7 +229,7 @@ func (mc *machine) gap() time.Duration {
 // clock returns the wall clock, shifted so that this server's turns fall on multiples of gap. The servers' turns
 // then alternate without any message. If their clocks differ, the turns are less even, but no more frequent.
 func (mc *machine) clock(now time.Time) time.Duration {
-	ofMachine := time.Duration(scramble(mc.key) % uint64(time.Minute))
+	ofMachine := time.Duration(scramble(mc.node) % uint64(time.Minute))
 	ofServer := mc.gap() * time.Duration(mc.rank) / time.Duration(mc.sharers)
 	return time.Duration(now.UnixNano()).Abs() + ofMachine + ofServer
 }
@@ -228,7 +247,7 @@ func (m *Monitor) takeTurns() time.Duration {
 	for it := ms.queue.Take(now); it != nil; it = ms.queue.Take(now) {
 		mc := it.Value.(*machine)
 		mc.arrangeIfChanged()
-		if mc.hasManyNames() {
+		if mc.manyNames {
 			ms.start(mc.nextOfMany(now), now)
 		} else {
 			ms.startOfFew(mc, now)
@@ -257,6 +276,10 @@ func (mc *machine) advance() *target {
 func (ms *machines) startOfFew(mc *machine, now time.Time) {
 	t := mc.advance()
 	ms.start(t, now)
+	if t.last.NoRoute { // that sends nothing
+		t = cmp.Or(mc.longestWaiting(func(t *target) bool { return !t.last.NoRoute }), t)
+		ms.start(t, now)
+	}
 	if t.isSound() {
 		ms.start(mc.longestWaiting((*target).isReturning), now)
 	} else {

@@ -156,7 +156,7 @@ func New(o Options) *Monitor {
 		byCheck: map[checkName]*trial{},
 	}
 	m.rotas = &rotas{judge: m.judge, trials: m.trials, recorder: m.recorder, byKey: map[string]*rota{}}
-	m.machines = &machines{schedule: m.schedules.network, rotas: m.rotas, byKey: map[string]*machine{}, loop: due.NewLoop()}
+	m.machines = &machines{schedule: m.schedules.network, rotas: m.rotas, byKey: map[machineKey]*machine{}, loop: due.NewLoop()}
 	m.isolation.setAnchors(o.Anchors)
 	return m
 }

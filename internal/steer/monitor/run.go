@@ -65,6 +65,7 @@ func (m *Monitor) sweep() {
 	m.trials.review(now)
 	m.machines.review(now)
 	for t := range m.targets.all {
+		m.machines.reseat(t)
 		m.judge.age(t, before, now)
 		m.comparisons.hurryVerdict(t, now)
 		m.recorder.record(t, now)

@@ -135,10 +135,13 @@ func (t *target) restartedBallot(time.Time) health.State {
 	s := &t.symptoms
 	onlyRefused := s.refusals > 0 && s.otherFailures <= failuresAroundRestart
 	once := t.judged.Damping == 0 && !s.relapsed && !t.flaky.own.Flaky()
-	return health.StateOf(onlyRefused && once && !t.written.Rise && t.judged.Successes >= t.check.Comeback)
+	return health.StateOf(onlyRefused && once && t.written.rise == 0 && t.judged.Successes >= t.check.Comeback)
 }
 
 func (t *target) acceptingBallot(now time.Time) health.State {
+	if mc := t.seat.machine; mc.takesTurns() && !mc.anyConnection.holds(&t.rule, now) {
+		return health.Down
+	}
 	return health.StateOf(t.symptoms.connection.holds(&t.rule, now))
 }
 

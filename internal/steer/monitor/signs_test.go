@@ -101,3 +101,57 @@ func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
 		h.wantAll(health.Down, "after minutes in which no probe got through")
 	})
 }
+
+// after returns replies that begin with one result, and go on with another.
+func after(first, rest probe.Result) func(int) probe.Result {
+	return func(int) (r probe.Result) {
+		r, first = first, rest
+		return r
+	}
+}
+
+func TestRateLimitConfirmsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, always(fine))
+		h.change(after(timedOut, throttled))
+		sleep(20 * time.Second)
+		h.wantAll(health.Up, "after one lost probe, whose repeats were throttled")
+	})
+}
+
+func TestLocalFailureDoesNotWaitForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 4, always(fine))
+		sleep(5 * time.Second)
+		stall := probe.Result{Reason: "stalled", Local: true}
+		stalls := 3
+		h.change(func(name int) probe.Result {
+			if name > 0 || stalls == 0 {
+				return fine
+			}
+			stalls--
+			return stall
+		})
+		sleep(20 * time.Second)
+		h.wantAll(health.Up, "after three failures on this machine")
+	})
+}
+
+func TestWrittenIntervalHoldsWhileItsZoneIsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 2, always(fine))
+		written := h.m.Bind(namesOf(t, "; every=1s", 0, 2), nil)
+		h.m.Bind(namesOf(t, "", 0, 2), nil)
+		expectRate := func(want int) {
+			sleep(5 * time.Second)
+			before := h.m.Stats().Types[0].OK
+			sleep(10 * time.Second)
+			if got := int(h.m.Stats().Types[0].OK-before+5) / 10; got != want {
+				t.Errorf("the node gets %d probes a second, want %d", got, want)
+			}
+		}
+		expectRate(2)
+		h.m.Unbind(written)
+		expectRate(1)
+	})
+}

@@ -24,7 +24,7 @@ type target struct {
 	host     *hostProbe  // nil for an address
 	task     *probe.Task // nil if the target was refused from the start
 
-	written steertxt.Written // of the program that was bound last
+	written writtenCount // bindings
 
 	// The probes' callbacks
 	addr       netip.Addr // the address that gave the last result

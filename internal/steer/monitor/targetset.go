@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -80,19 +79,6 @@ func (s *targetSet) release(slots []uint32) (gone []*target) {
 		gone = append(gone, t)
 	}
 	return gone
-}
-
-// noteWritten updates target.written, because an edit that only spells out a default keeps the target.
-func (s *targetSet) noteWritten(p *steer.Program, slots []uint32) {
-	for _, slot := range slots {
-		s.bySlot[slot].written = steertxt.Written{}
-	}
-	for i, slot := range slots {
-		all := &s.bySlot[slot].written // checks with different names can share a target
-		one := p.Checks[p.Targets[i].Check].Written()
-		all.Every = all.Every || one.Every
-		all.Rise = all.Rise || one.Rise
-	}
 }
 
 // name indexes a program's targets by check name.

@@ -61,7 +61,9 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	}
 	now := time.Now()
 	defer m.recorder.record(t, now)
-	t.excuseThrottling(&r, now)
+	if t.fallback == nil && t.excuseThrottling(&r, now) { // a 429 does not prove that an edit works
+		return
+	}
 	failed := !r.OK && !r.Refused
 	if failed && (t.portClosed || m.portClosed(t)) { // closed when the probe began, or closed now
 		return
@@ -111,6 +113,9 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 		return // see portClosed
 	}
 	m.stats.probed(f.check.Type, &r, now.Sub(began))
+	if t.excuseThrottling(&r, now) {
+		return
+	}
 	r.Reason = "check before the edit: " + r.Reason
 	m.judge.apply(t, r, began, now)
 	m.recorder.record(t, now)
