@@ -187,10 +187,10 @@ bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and K
 	scripts/deps .ci/bench-packages
 	PATH=$$PATH:/usr/sbin $(GO) run ./tests/bench/peers -geodns '$(BIN)' $(PEERS)
 
-# Each case starts curl up to eight times a second, so running them all at once would overload two cores.
-bench-half: ## as root: the share of requests that succeed while nodes half fail, in 25 minutes
+# The cases mostly wait, so all run at once.
+bench-half: ## as root: the share of requests that succeed while nodes half fail, in 5 minutes
 	scripts/deps
-	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 2 -timeout 35m -run TestHalfFailures ./tests/lab
+	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 16 -timeout 15m -run TestHalfFailures ./tests/lab
 
 ##@ Release
 

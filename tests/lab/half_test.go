@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -97,6 +96,8 @@ type halfCluster struct {
 	london, all []*halfNode
 	expired     *tls.Certificate
 	prometheus  *os.Process
+	// trusted has the valid and the expired certificate, as PEM.
+	trusted string
 }
 
 // fenced returns the first block in a language below a heading of the health page.
@@ -121,7 +122,8 @@ func (h *halfCluster) startNodes(r *run) {
 	valid, validText := certificateUntil(r, time.Now().AddDate(0, 2, 0))
 	expired, expiredText := certificateUntil(r, time.Now().AddDate(0, 0, -1))
 	h.expired = expired
-	r.write("ca.pem", validText+expiredText)
+	h.trusted = validText + expiredText
+	r.write("ca.pem", h.trusted)
 	for _, addr := range addressesOf(r.records("www", dns.TypeA)) {
 		n := &halfNode{r: r, addr: addr.String()}
 		n.certificate.Store(valid)
@@ -158,8 +160,7 @@ func halfRequest(r *run) string {
 	return c.outcomes(output, 1)[0]
 }
 
-// browseFor starts four requests a second, however long each takes, and counts them. It reports when they
-// failed, because failures long after a fault may come from a busy machine.
+// browseFor starts four requests a second, however long each takes, and counts them.
 func browseFor(r *run, phase string, length time.Duration) {
 	const perSecond = 4
 	outcomes := make([]string, int(length.Seconds()*perSecond))
@@ -171,20 +172,6 @@ func browseFor(r *run, phase string, length time.Duration) {
 	}
 	requests.Wait()
 	r.countOutcomes(phase, r.clients[0].name, outcomes)
-
-	var failures []int
-	for part := range slices.Chunk(outcomes, 10*perSecond) {
-		failed := 0
-		for _, outcome := range part {
-			if _, ok := servedBy(outcome); !ok {
-				failed++
-			}
-		}
-		failures = append(failures, failed)
-	}
-	if r.steered {
-		r.report("%s, %s: failed requests in each 10 s: %v", r.scenario.name, phase, failures)
-	}
 }
 
 // recommended returns the manual's settings for four nodes at two sites.
@@ -260,6 +247,29 @@ func (h *halfCluster) cutOff(r *run) {
 	}
 }
 
+// halfMeasurement counts the requests during a fault. Ten caches make the mean wait for a new answer
+// exact to a twentieth of the TTL, whenever the verdict comes.
+func halfMeasurement(name string, settings halfSettings, length time.Duration, begin func(*halfCluster, *run)) scenario {
+	s := halfScenario(name, settings, func(r *run, h *halfCluster) {
+		users := &crowd{
+			r: r, trusted: h.trusted, patience: 3 * time.Second, ttl: 5 * time.Second, length: length,
+			pause: func(time.Duration) time.Duration { return time.Second },
+		}
+		if settings.defaultTTL {
+			users.ttl = defaultTTL
+		} else {
+			time.Sleep(defaultTTL - users.ttl) // the nodes have as many good probes as with the default TTL
+		}
+		users.start()
+		begin(h, r)
+		users.finish()
+		users.count("fault", 0, length)
+	})
+	s.resolvers = caches(10)
+	s.exceptions = []exception{{phase: "fault", why: "one site in each answer"}}
+	return s
+}
+
 // TestHalfFailures prints the share of requests that succeed while nodes half fail. It enforces no figure.
 func TestHalfFailures(t *testing.T) {
 	length := suite.Duration(t, 0)
@@ -273,24 +283,24 @@ func TestHalfFailures(t *testing.T) {
 		begin func(h *halfCluster, r *run)
 		// hidden is set if only real traffic shows the fault.
 		hidden bool
+		// repeats adds runs if chance decides when the probes notice the fault. The table has their sum.
+		repeats int
 	}{
 		{name: "dead site", begin: (*halfCluster).cutOff},
 		{name: "flapping site", begin: (*halfCluster).flap},
 		{name: "expired certificate", begin: (*halfCluster).expire},
-		{name: "slow replies", begin: func(h *halfCluster, _ *run) { h.london[0].slowShare.Store(40) }},
+		{name: "slow replies", begin: func(h *halfCluster, _ *run) { h.london[0].slowShare.Store(40) }, repeats: 3},
 		{name: "errors for users", begin: func(h *halfCluster, _ *run) { h.london[0].errorShare.Store(50) }, hidden: true},
 	} {
-		play := func(r *run, h *halfCluster) {
-			browseFor(r, "healthy", 15*time.Second)
-			fault.begin(h, r)
-			browseFor(r, "fault", length)
-		}
-		short := halfScenario(fault.name+", ttl=5", halfSettings{prometheus: fault.hidden}, play)
-		short.exceptions = []exception{{phase: "fault", why: "one site in each answer"}}
-		long := halfScenario(fault.name+", default TTL", halfSettings{prometheus: fault.hidden, defaultTTL: true}, play)
+		short := halfMeasurement(fault.name+", ttl=5", halfSettings{prometheus: fault.hidden}, length, fault.begin)
+		long := halfMeasurement(fault.name+", default TTL", halfSettings{prometheus: fault.hidden, defaultTTL: true}, length, fault.begin)
 		// The TTL does not matter to plain DNS.
 		long.steeredOnly = true
 		compare(t, short, long)
+		short.steeredOnly = true
+		for range fault.repeats {
+			compare(t, short, long)
+		}
 	}
 }
 

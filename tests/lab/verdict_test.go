@@ -130,17 +130,22 @@ func byPhase(sums, more counts) counts {
 	return sums
 }
 
+// cells returns two cells of the table: the requests that succeeded, and the share that failed.
+func (r row) cells() string {
+	return fmt.Sprintf("%d/%d\t%.1f %%", r.OK, r.Total, 100*(1-r.share()))
+}
+
 func (s *totals) table() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "scenario\tphase\tsteered\tplain\tfirst note with steering")
+	fmt.Fprintln(w, "scenario\tphase\tsteered\tfailed\tplain\tfailed\tfirst note with steering")
 	for _, name := range slices.Sorted(maps.Keys(s.steered)) {
 		for _, got := range s.steered[name] {
-			plain := "-"
+			plain := "-\t-"
 			if i := s.plain[name].index(got.Phase, ""); i >= 0 {
-				plain = fmt.Sprintf("%d/%d", s.plain[name][i].OK, s.plain[name][i].Total)
+				plain = s.plain[name][i].cells()
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%.70s\n", name, got.Phase, got.OK, got.Total, plain, got.Note)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.70s\n", name, got.Phase, got.cells(), plain, got.Note)
 		}
 	}
 	_ = w.Flush()
