@@ -17,18 +17,21 @@ import (
 	"geodns/tests/harness"
 )
 
-// proxyConfig takes a directory, an address and the application's port.
-const proxyConfig = `daemon off;
+// nginxHead takes a directory, and leaves the http block open.
+const nginxHead = `daemon off;
 user root;
 pid %[1]s/pid;
 events { worker_connections 1024; }
 http {
-  access_log off;
   client_body_temp_path %[1]s/body;
   proxy_temp_path %[1]s/proxy;
   fastcgi_temp_path %[1]s/fastcgi;
   uwsgi_temp_path %[1]s/uwsgi;
-  scgi_temp_path %[1]s/scgi;
+  scgi_temp_path %[1]s/scgi;`
+
+// proxyConfig takes a directory, an address and the application's port.
+const proxyConfig = nginxHead + `
+  access_log off;
   server {
     listen %[2]s:80;
     return 301 https://$host$request_uri;
@@ -52,9 +55,13 @@ type proxyNode struct {
 	// dir is relative to the run's directory.
 	dir   string
 	nginx *exec.Cmd
+	// certificate is the PEM text that nginx serves.
+	certificate string
 
 	application *http.Server
 	hanging     atomic.Bool
+	// pool, if set, limits the application's capacity.
+	pool atomic.Pointer[workerPool]
 }
 
 func (r *run) startProxyNode(addr netip.Addr) *proxyNode {
@@ -82,15 +89,24 @@ func (n *proxyNode) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		<-request.Context().Done()
 		return
 	}
+	if pool := n.pool.Load(); pool != nil {
+		w.WriteHeader(pool.renderPage())
+	}
 	fmt.Fprint(w, n.addr)
 }
 
 func (n *proxyNode) writeCertificate(end time.Time) {
-	_, text := certificateUntil(n.r, end)
+	n.certificate = chainUntil(n.r, end)
+	n.r.write(n.dir+"/www.pem", n.certificate)
+}
+
+// chainUntil returns a chain of certificates for www, followed by its key.
+func chainUntil(r *run, end time.Time) string {
+	_, text := certificateUntil(r, end)
 	// The copies make the chain as long as a real one, which takes three packets.
 	const copies = 10
 	certificate, _, _ := strings.Cut(text, "-----BEGIN PRIVATE KEY")
-	n.r.write(n.dir+"/www.pem", strings.Repeat(certificate, copies)+text)
+	return strings.Repeat(certificate, copies) + text
 }
 
 func (n *proxyNode) expire() {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"geodns/tests/harness"
 	"geodns/tests/needs"
@@ -33,6 +34,8 @@ type scenario struct {
 	uncached bool
 	// busy marks runs that keep a CPU busy, instead of mostly waiting.
 	busy bool
+	// waits is the length of a run that takes minutes, so that make conformance starts it in time.
+	waits time.Duration
 	// realTimes keeps the zones' own TTLs and probe intervals.
 	realTimes bool
 	// quick scenarios run in make test.
@@ -55,6 +58,7 @@ type exception struct {
 	phase   string  // a prefix
 	client  string  // a part of the client's name; empty for all clients
 	atLeast float64 // the share of requests that must still succeed
+	behind  float64 // if set, how far that share may be below plain DNS's
 	why     string
 	// warning, if set, is the rule of geodns check that must warn if any request fails.
 	warning string
@@ -108,6 +112,9 @@ func compare(t *testing.T, scenarios ...scenario) {
 			t.Run(s.name+"/"+v.String(), func(t *testing.T) {
 				if s.busy {
 					suite.Busy(t)
+				}
+				if s.waits > 0 {
+					suite.Waits(t, s.waits)
 				}
 				suite.Lab.Case(t, s.quick)
 				if insideRun() {

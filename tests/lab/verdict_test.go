@@ -89,6 +89,10 @@ func judge(s *scenario, steered, plain counts) (problems []string) {
 		case got.share() < s.exceptions[excepted].atLeast:
 			e := s.exceptions[excepted]
 			report("%s, %s: %v succeeded with steering, want at least %.0f %% (%s)", got.Phase, got.Client, got, 100*e.atLeast, e.why)
+		case s.exceptions[excepted].behind > 0 && got.share() < plain[i].share()-s.exceptions[excepted].behind:
+			e := s.exceptions[excepted]
+			report("%s, %s: %v succeeded with steering, want at most %.0f points behind plain DNS's %v (%s)",
+				got.Phase, got.Client, got, 100*e.behind, plain[i], e.why)
 		}
 	}
 	for _, prefix := range s.better {
@@ -156,6 +160,7 @@ func TestJudge(t *testing.T) {
 	t.Parallel()
 	of := func(ok int) counts { return counts{{Phase: "kill host", Client: "bind", OK: ok, Total: 10}} }
 	half := []exception{{phase: "kill", atLeast: 0.5}}
+	near := []exception{{phase: "kill", behind: 0.15}}
 	for _, c := range []struct {
 		name     string
 		scenario scenario
@@ -170,6 +175,8 @@ func TestJudge(t *testing.T) {
 		{name: "better in no phase", scenario: scenario{better: []string{"slow"}}, steered: of(9), plain: of(8), want: "want more than"},
 		{name: "within an exception", scenario: scenario{exceptions: half}, steered: of(5), plain: of(8)},
 		{name: "beyond an exception", scenario: scenario{exceptions: half}, steered: of(4), plain: of(8), want: "at least 50 %"},
+		{name: "close behind", scenario: scenario{exceptions: near}, steered: of(7), plain: of(8)},
+		{name: "far behind", scenario: scenario{exceptions: near}, steered: of(6), plain: of(8), want: "at most 15 points behind"},
 		{name: "unused exception", scenario: scenario{exceptions: []exception{{phase: "slow"}}}, steered: of(8), plain: of(8), want: "matches no phase"},
 		{name: "nothing works", steered: of(0), plain: of(0), want: "proves nothing"},
 		{name: "missing row", plain: of(8), want: "counted 0 rows"},
