@@ -12,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"geodns/tests/harness"
 
@@ -202,6 +203,18 @@ func (r *run) daemon(logName string, c *client, words ...string) *exec.Cmd {
 		r.must(startOrdinary(cmd, func() error { return nil }))
 	}
 	return cmd
+}
+
+// awaitOutput repeats a command until it succeeds, and prints a text.
+func (r *run) awaitOutput(want string, words ...string) {
+	r.Helper()
+	r.must(harness.Retry(time.Minute, time.Second/4, func() error {
+		output, err := exec.Command(words[0], words[1:]...).CombinedOutput()
+		if err != nil || !strings.Contains(string(output), want) {
+			return fmt.Errorf("%s printed %.500q (error: %v), want %q", words[0], output, err, want)
+		}
+		return nil
+	}))
 }
 
 // reviewLogs fails the run if geodns crashed, and prints the end of each log after a failure.
