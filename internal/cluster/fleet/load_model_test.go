@@ -31,6 +31,7 @@ const (
 	hung    defect = "hangs"
 	failing defect = "replies 502"
 	// Only probes meet these.
+	slow      defect = "replies after three seconds"
 	unplugged defect = "drops all packets"
 	unrouted  defect = "is in a family that the name server lacks"
 )
@@ -93,6 +94,8 @@ func (f *farm) request(w *webServer, d defect) (status int, takes time.Duration)
 		return 0, 0
 	case d == hung, d == unplugged:
 		return http.StatusGatewayTimeout, time.Hour
+	case d == slow:
+		return http.StatusOK, 3 * time.Second
 	case d == failing:
 		return http.StatusBadGateway, 0
 	case begins.Sub(now) > f.queue:

@@ -217,3 +217,65 @@ func TestUnroutedFamilyDelaysNoRecovery(t *testing.T) {
 		x.await(t, firstNode, 42*time.Second, 0, 1)
 	})
 }
+
+func TestOneLuckyProbeDoesNotFavourADeadNode(t *testing.T) {
+	withLoadRun(t, "errors, then death", guideSetting(3), func(t *testing.T, x *loadRun) {
+		x.setDefect(v4At(1, 1), failing)
+		x.suffer(firstNode, failing, 20*time.Second)
+		x.pass(time.Second, 0)
+		x.setDefect(firstNode, stopped)
+		x.pass(30*time.Second, 0)
+		for range 30 {
+			x.await(t, v4At(1, 1), 0, 0, 1)
+			x.pass(time.Second, 0)
+		}
+	})
+}
+
+func TestNodesThatShedHalfOfTheirLoadStayInAnswers(t *testing.T) {
+	s := guideSetting(3)
+	s.sites = []int{2, 2}
+	withLoadRun(t, "errors", s, func(t *testing.T, x *loadRun) {
+		x.steered.change(func() {
+			x.steered.broken = func(string, netip.Addr) defect { return []defect{"", failing}[x.steered.random.IntN(2)] }
+		})
+		x.pass(time.Minute, 0)
+		const answers = 200
+		whole := 0
+		for range answers {
+			x.pass(time.Second, 0)
+			if len(x.cluster.servers[0].lookUp(0, visitorAt(0, 0), 0)) == len(s.addresses()) {
+				whole++
+			}
+		}
+		if whole < answers*4/5 {
+			t.Errorf("%d of %d answers have all nodes, want four fifths", whole, answers)
+		}
+	})
+}
+
+func TestEditedCheckKeepsClientsSpread(t *testing.T) {
+	s := guideSetting(1)
+	s.names = 4
+	s.sites = []int{2, 2}
+	withLoadRun(t, "on trial", s, func(t *testing.T, x *loadRun) {
+		x.steered.change(func() {
+			x.steered.broken = func(name string, a netip.Addr) defect {
+				if name == "n0.sim.example" && siteOf(a) == 0 && a.As16()[15] == 1 {
+					return ""
+				}
+				return slow
+			}
+		})
+		x.pass(30*time.Second, 0)
+		x.cluster.records = parseZone(t, s.zone()+"http._check TXT \"v=check2; type=http; path=/new\"\n")
+		n := x.cluster.servers[0]
+		x.cluster.serve(n, nil)
+		for second := range 30 {
+			x.pass(time.Second, 0)
+			if got := n.lookUp(1, visitorAt(0, 0), 0); len(got) != len(s.addresses()) {
+				t.Fatalf("%d s after the edit, the answer is %v, want all nodes", second+1, got)
+			}
+		}
+	})
+}

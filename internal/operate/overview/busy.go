@@ -19,12 +19,13 @@ func busyNodes(s *survey) []control.Incident {
 	if len(names) == 0 {
 		return nil
 	}
-	// All working nodes count, because they take turns at failing, and that is no news.
 	nodes := where(s.nodes, func(n *node) bool {
 		return slices.ContainsFunc(n.serving, func(of *name) bool { return of.census.Spread })
 	})
+	// Nodes that are up again still count as failed, because they take turns at failing, and that is no news.
+	failed := where(nodes, func(n *node) bool { return n.troubled })
 	x := control.Incident{
-		Kind: kindBusy, Subjects: distinct(nodes), Failed: failedNodes(nodes),
+		Kind: kindBusy, Subjects: distinct(nodes), Failed: failedNodes(failed),
 		Headline: "The nodes of " + join(names) + " seem too busy.",
 		Detail:   "Most of them failed their probes, but still gave right replies, late or now and then.",
 	}
@@ -36,9 +37,12 @@ func busyNodes(s *survey) []control.Incident {
 		ends = due.Later(ends, cascade.Until)
 		signLasts = signLasts || cascade.Until.IsZero()
 	}
+	fix := todo("Check the nodes' load, and add capacity.", "Also look for a slow database, or for packet loss.")
 	affected := users("Probably.", "Requests may be slow, or fail.")
 	switch {
 	case !slices.ContainsFunc(nodes, func(n *node) bool { return n.struggles }):
+		x.Headline = "The nodes of " + join(names) + " seemed too busy, and pass their probes again."
+		fix.Short = "Find the cause before the next peak."
 		affected = users("Probably not now.", "These nodes passed their last probes. Some users may get a distant site.")
 	case slices.ContainsFunc(names, func(n *name) bool { return !n.census.Stage.IsLive() }):
 		x.Level = control.LevelCritical
@@ -53,7 +57,6 @@ func busyNodes(s *survey) []control.Incident {
 	case ends.After(s.Now):
 		did.Long += " This goes on until at least " + s.deadline(ends) + "."
 	}
-	fix := todo("Check the nodes' load, and add capacity.", "Also look for a slow database, or for packet loss.")
 	x.Advice = []control.Advice{affected, did, fix}
 	return []control.Incident{x}
 }

@@ -17,12 +17,16 @@ func TestBusyNodesAreOneIncident(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"bbbu": "warning nodes-busy; ",
 		"bbbb": "critical nodes-busy; ",
+		"dbbb": "critical nodes-busy; notice nodes-down; ",
 		"dbbu": "warning nodes-busy; warning nodes-down; ",
 	} {
 		list := scene{records: shop, after: time.Hour, edit: func(in *Input) { makeBusy(in, nodes) }}.overview(t).Incidents
 		got := ""
 		for _, x := range list {
 			got += fmt.Sprintf("%s %s; ", x.Level, x.Kind)
+		}
+		if strings.Contains(fmt.Sprint(list), "no health check") || len(list[0].Failed) != strings.Count(nodes, "b") {
+			t.Errorf("%s: got %v\nwant only the busy nodes as failed, and no claim that a check is missing", nodes, list)
 		}
 		text := fmt.Sprint(list[0])
 		if got != want || !strings.Contains(text, "shop.example seem too busy") || !strings.Contains(text, "Spread the users") {

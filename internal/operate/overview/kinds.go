@@ -206,7 +206,7 @@ func kinds() map[string]kind {
 		kindGeography:  {level: notice, runbook: server},
 		kindDispute: {
 			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
-			causes: []string{kindRelayed, kindSiteDown, kindNodesDown},
+			causes: []string{kindRelayed, kindSiteDown, kindNodesDown, kindBusy},
 		},
 		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
 		kindEtcdMember: {

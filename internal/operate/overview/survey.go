@@ -124,6 +124,7 @@ type node struct {
 	drained         bool // for at least one name
 	// busy is set if it stays in some answers only because of a cascade, and struggles if its last probe failed too.
 	busy, struggles bool
+	troubled        bool // it has failed probes in the last minutes
 	restarted       bool // it is down, but already back in some answers
 	// failures holds all of its probe targets that are down.
 	failures []*control.Target
@@ -389,6 +390,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
 		}
+		n.troubled = n.troubled || (t != nil && !t.Joining)
 		n.struggles = n.struggles || (busy && t != nil && !passes(t))
 		if t != nil && t.Flaky != nil && !isDead(t) && !drained && !busy {
 			n.flaky = t

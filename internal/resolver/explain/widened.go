@@ -11,8 +11,8 @@ var widenings = map[steer.Stage]struct{ name, kept, note, verdict string }{
 	steer.Serving: {
 		name:    "busy",
 		kept:    "it still serves",
-		note:    "the nodes seem too busy, so clients are spread over all allowed nodes that still serve",
-		verdict: ", because the nodes seem too busy, and clients are spread over those that still serve",
+		note:    "the nodes seem too busy, so those that still serve count as live, at all sites that this client may use",
+		verdict: "; the nodes seem too busy, so all that still serve stay in use",
 	},
 	steer.Restarted: {
 		name:    "restarted",

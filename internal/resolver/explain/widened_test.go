@@ -15,7 +15,7 @@ func TestAnswersWithNodesThatAreOut(t *testing.T) {
 		marks      []health.Mark
 		want       string
 	}{
-		{"busy", london + " 10.0.2.10", []health.Mark{health.Serving, health.Busy}, "gets a and c, because the nodes seem too busy"},
+		{"busy", london + " 10.0.2.10", []health.Mark{health.Serving, health.Busy}, "gets a and c; the nodes seem too busy"},
 		{"restarted", london, []health.Mark{health.Restarted}, "a node that has restarted serves beside those that replaced it."},
 		{"accepting", all, []health.Mark{health.Accepting}, "if their nodes accept connections"},
 	} {

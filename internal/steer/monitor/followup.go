@@ -91,6 +91,23 @@ func (t *target) countFleetsProbes(began time.Time) {
 	}
 }
 
+// countFleetsFailures is like countFleetsProbes for a target of a machine that has stopped replying. Otherwise it would
+// count as flaky, and so as better than dead, for minutes.
+func (t *target) countFleetsFailures(r *probe.Result, began time.Time) {
+	mc := t.seat.machine
+	if !mc.takesTurns() || r.OK || r.Local || !t.judged.Dead() || t.judged.Fails == 0 || t.lastBegan.IsZero() {
+		return
+	}
+	if mayShed := r.MayBeLoad() && mc.anyReply.misses < health.FlakyPatience; mayShed {
+		return
+	}
+	missed := int(began.Sub(t.lastBegan)/t.rule.Every) - 1
+	for range min(missed, probe.Turns*maxSharers) {
+		t.judged.Fails++
+		t.judgeFlaky(false, r.Reason)
+	}
+}
+
 // follow draws the consequences of a result of a target's own probe, which the target has judged.
 func (ms *machines) follow(t *target, r *probe.Result, began, now time.Time) {
 	mc := t.seat.machine
@@ -158,6 +175,11 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 	mc := t.seat.machine
 	if !r.OK && changed && (t.symptoms.relapsed || t.flaky.own.Flaky()) {
 		mc.doubt = doubtProbes
+	}
+	if r.OK && t.symptoms.strained { // the others need not wait for a lucky turn to show that they serve too
+		for other := range t.siblings {
+			other.symptoms.strained = other.symptoms.strained || (other.failsItself() && other.last.MayBeLoad())
+		}
 	}
 	switch {
 	case !r.OK && t.judged.Fails == t.rule.Fall-1 && !t.judged.Dead(), !r.OK && t.judged.Since.Equal(now):

@@ -63,6 +63,7 @@ type seat struct {
 	node      string // see machineKey; "" if the check takes no turns
 	name      uint64 // a hash of the check, with the name that it sends
 	machine   *machine
+	place     int       // in the ring
 	startedAt time.Time // its last turn or probe
 	passedAt  time.Time // the start of the last probe of its own that passed
 	failingAt time.Time // the start of the first one that has failed since
@@ -113,6 +114,9 @@ func (ms *machines) join(t *target, key machineKey) {
 	if mc == nil {
 		mc = &machine{machineKey: key, sharers: 1, targets: map[*target]bool{}}
 		mc.next.Value = mc
+		// After an edit of the check, the targets' inherited signs hold until probes refute them.
+		mc.anyReply.note(true, time.Now())
+		mc.anyConnection = mc.anyReply
 		ms.byKey[key] = mc
 	}
 	t.seat.name = scramble(t.key.Check)
@@ -203,7 +207,9 @@ func (mc *machine) buildRing() {
 	for round := 0; len(mc.ring) < len(mc.targets); round++ {
 		for i, name := range names {
 			if same := byName[name]; round < len(same) {
-				mc.ring = append(mc.ring, same[(i+round)%len(same)])
+				t := same[(i+round)%len(same)]
+				t.seat.place = len(mc.ring)
+				mc.ring = append(mc.ring, t)
 			}
 		}
 	}
@@ -236,6 +242,14 @@ func (mc *machine) clock(now time.Time) time.Duration {
 
 func (mc *machine) nextTurn(now time.Time) time.Time {
 	return now.Add(mc.gap() - mc.clock(now)%mc.gap())
+}
+
+// turnOf returns when a target's next routine turn comes.
+func (mc *machine) turnOf(t *target) time.Time {
+	mc.arrangeIfChanged()
+	n := len(mc.ring)
+	ahead := (t.seat.place + n - (mc.cursor+1)%n) % n
+	return mc.next.At.Add(time.Duration(ahead) * mc.gap())
 }
 
 // takeTurns starts the probes whose turn has come, and returns the time until the next turn.

@@ -29,7 +29,7 @@ type Target struct {
 	Last   probe.Result
 	LastAt time.Time
 	// Next is when the next probe starts. It is zero if one is in flight or the target is not
-	// probed. For a target that waits for its turn, it is the next turn at its machine.
+	// probed. For a target that waits for its turn, it is an estimate.
 	Next time.Time
 	// Joining is true if the target is new and awaiting its first verdict.
 	Joining bool
@@ -194,7 +194,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		out.Next = s.of(&t.check).Next(t.task)
 	}
 	if mc := t.seat.machine; mc.takesTurns() && s.network.Rests(t.task) {
-		out.Next = mc.next.At
+		out.Next = mc.turnOf(t)
 	}
 	return out
 }

@@ -3,6 +3,7 @@ package monitor
 import (
 	"time"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
 )
@@ -48,8 +49,11 @@ func (s *sighting) note(seen bool, now time.Time) {
 }
 
 // holds reports whether the sighting still counts. To refute it takes as many probes, and as long, as a verdict.
-func (s *sighting) holds(r *health.Rule, now time.Time) bool {
-	return !s.at.IsZero() && (s.misses < r.Fall || now.Sub(s.at) <= r.Detection())
+func (s *sighting) holds(r *health.Rule, now time.Time) bool { return s.survives(r.Fall, r, now) }
+
+// survives is like holds for another number of probes.
+func (s *sighting) survives(misses int, r *health.Rule, now time.Time) bool {
+	return !s.at.IsZero() && (s.misses < misses || now.Sub(s.at) <= r.Detection())
 }
 
 // symptoms is how a target has failed since it was last steady.
@@ -114,11 +118,15 @@ func (t *target) noteLateReply(now time.Time) {
 // serves reports whether the target has given a right reply recently, and since its failures began.
 func (t *target) serves(now time.Time) bool {
 	s := &t.symptoms
-	if mc := t.seat.machine; mc.takesTurns() && !mc.anyReply.holds(&t.rule, now) {
+	patience := t.rule.Fall
+	if !t.last.Silent { // a node that sheds load fails several probes in a row by chance
+		patience = max(patience, health.FlakyPatience)
+	}
+	if mc := t.seat.machine; mc.takesTurns() && (!mc.anyReply.survives(patience, &t.rule, now) || !mc.anyConnection.holds(&t.rule, now)) {
 		return false
 	}
 	onlyBefore := !s.strained && t.judged.Fails >= t.rule.Fall
-	return s.rightReply.holds(&t.rule, now) && !onlyBefore
+	return s.rightReply.survives(patience, &t.rule, now) && !onlyBefore
 }
 
 func (t *target) servingBallot(now time.Time) health.State { return health.StateOf(t.serves(now)) }
@@ -180,6 +188,15 @@ func (e *election) signTally(t *target, p *signPoll) health.Tally {
 		return health.Tally{}
 	}
 	return e.tallies[p.id]
+}
+
+// lateReporter returns probe.Task.Late for a check of a target. The probe of a host has several connections, and a held
+// connection belongs to the latest probe, so neither keeps listening.
+func (m *Monitor) lateReporter(t *target, c *steertxt.Check) func() {
+	if !c.FeelsLoad || t.host != nil || c.Hold {
+		return nil
+	}
+	return func() { m.reportLate(t) }
 }
 
 // reportLate receives a right reply to a probe that has timed out. It also holds for the names that borrow timeouts.

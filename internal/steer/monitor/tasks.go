@@ -28,10 +28,7 @@ func (m *Monitor) setTask(t *target, zone string) {
 		t.host = &hostProbe{}
 		t.task.Prepare = func(ctx context.Context) { t.host.resolve(ctx, m.o.Hosts, host) }
 	}
-	// The probe of a host has several connections, and a held connection belongs to the latest probe.
-	if t.check.FeelsLoad && t.host == nil && !t.check.Hold {
-		t.task.Late = func() { m.reportLate(t) }
-	}
+	t.task.Late = m.lateReporter(t, &t.check)
 	if !m.o.Allowlisted(t.key.Addr) {
 		t.task.Addr = t.key.Addr // the schedule limits the rate of probes to this address
 	}
@@ -79,6 +76,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	}
 	t.standing.noteResult(&r)
 	if !m.trials.excuse(t, &r) {
+		t.countFleetsFailures(&r, began)
 		t.adoptFailures(&r, began)
 		m.judge.apply(t, r, began, now)
 	}
@@ -92,6 +90,7 @@ func (m *Monitor) newFallbackTask(t *target, f *fallback) *probe.Task {
 		Every: f.check.Every, Timeout: f.check.Timeout, Zone: t.task.Zone, Addr: t.task.Addr,
 		Probe:  func(ctx context.Context) probe.Result { return m.o.Probe(ctx, f.key, &f.check) },
 		Report: func(r probe.Result, began time.Time) { m.reportFallback(t, f, r, began) },
+		Late:   m.lateReporter(t, &f.check),
 	}
 	if name := t.key.host(); name != "" {
 		var host hostProbe

@@ -56,6 +56,7 @@ type Census struct {
 	// Spread is set if failures have cascaded, and answers have nodes that still serve. Narrowed is from steer.Result.
 	Spread   bool
 	Narrowed steer.Stage
+	offered  steer.Stage // the stage of the records that some client can get
 	// LostFamily is set at steer.OtherFamily if the failover step has records of this type, but none that works.
 	LostFamily bool
 	// Writer is set if only the writable node is returned (role=writable).
@@ -111,6 +112,10 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		one.Stage = res.Stage
 		one.Narrowed = res.Narrowed
 		one.Spread = !b.Cascade(r).Since.IsZero() && answerServes(members, &res)
+		one.offered = res.Stage
+		if one.Spread && !r.Confines() && r.Kind() != steer.Targets {
+			one.offered = steer.Serving
+		}
 		if r.Kind() == steer.Targets {
 			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
 			one.noteKept(r, members, trace.Candidates)

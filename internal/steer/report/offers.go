@@ -21,7 +21,7 @@ type Offer struct {
 // Offers returns what a rule's answers of one type can point to, for any client. In doubt, it counts
 // a record as offered.
 func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (list []Offer) {
-	checked := len(r.Spec.Check) > 0 && census.Stage.IsLive()
+	checked := len(r.Spec.Check) > 0 && (census.Stage.IsLive() || census.Spread)
 	switch r.Kind() {
 	case steer.Aliases:
 		return aliasOffers(c, m, r, census, checked)
@@ -36,7 +36,7 @@ func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (l
 }
 
 // offers reports whether a record's health and drains allow it in answers.
-func (c *Census) offers(x *steer.Member) bool { return x.At(c.Stage) == steer.Eligible || x.Added() }
+func (c *Census) offers(x *steer.Member) bool { return x.At(c.offered) == steer.Eligible || x.Added() }
 
 func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := steer.FamilyOf(census.Type)
