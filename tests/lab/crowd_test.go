@@ -63,9 +63,10 @@ func (c *crowd) start() {
 	roots.AppendCertsFromPEM([]byte(c.trusted))
 	c.transport = &http.Transport{
 		// Like curl, a user gives one address half of the time.
-		DialContext:         (&net.Dialer{Timeout: c.patience / 2}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, ServerName: "www." + c.r.origin, CurvePreferences: []tls.CurveID{tls.X25519}},
-		MaxIdleConnsPerHost: 64,
+		DialContext:     (&net.Dialer{Timeout: c.patience / 2}).DialContext,
+		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "www." + c.r.origin, CurvePreferences: []tls.CurveID{tls.X25519}},
+		// Enough for a full backlog, so that a stall is not followed by a storm of handshakes.
+		MaxIdleConnsPerHost: 256,
 	}
 	// unbound still serves an answer during the second in which its TTL is 0.
 	life := c.ttl + time.Second
@@ -74,7 +75,7 @@ func (c *crowd) start() {
 		first := life*time.Duration(i)/time.Duration(len(c.r.clients)) - life
 		c.running.Go(func() {
 			for at := first; at < c.length; at += c.pause(at) {
-				time.Sleep(time.Until(zero.Add(at))) // the pace of the requests
+				time.Sleep(time.Until(zero.Add(at))) // paces the requests
 				c.running.Go(func() { c.record(visit{at, c.request(user)}) })
 			}
 		})

@@ -89,7 +89,7 @@ func peakScenario() scenario {
 	return scenario{
 		name: "busy nodes", zones: []source{zone},
 		places: []place{london, newYork, tokyo}, resolvers: caches(cachesPerPlace), variants: []variant{{}},
-		realTimes: true, waits: defaultTTL + peakRunLength,
+		realTimes: true, underLoad: true, waits: defaultTTL + peakRunLength,
 		setUp: func(r *run) {
 			users.r = r
 			for _, addr := range addressesOf(r.records("www", dns.TypeA)) {

@@ -130,7 +130,7 @@ func TestProbeCost(t *testing.T) {
 	guideWebZone().text(t) // fails in make test too, if the guide has changed
 	compare(t, scenario{
 		name: "WordPress", zones: []source{written("example.org")}, resolvers: []*resolverKind{unbound}, variants: []variant{{}},
-		steeredOnly: true, busy: true, waits: costWarmUp + costWindow,
+		steeredOnly: true, busy: true, underLoad: true, waits: costWarmUp + costWindow,
 		play: compareProbeCosts,
 	})
 }

@@ -55,6 +55,11 @@ func perform(t *testing.T, s *scenario, v variant) {
 		hosts:    map[netip.Addr]*host{},
 	}
 	t.Cleanup(r.reviewLogs)
+	if s.underLoad {
+		// Linux's automatic groups share the CPUs among process sessions, however many threads each has.
+		_, err := unix.Setsid()
+		r.must(err)
+	}
 	r.must(os.Chmod(r.dir, 0o755))
 	r.must(unix.Mount("proc", "/proc", "proc", 0, ""))
 	harness.MustRun(t, "ip", "link", "set", "lo", "up")

@@ -34,6 +34,8 @@ type scenario struct {
 	uncached bool
 	// busy marks runs that keep a CPU busy, instead of mostly waiting.
 	busy bool
+	// underLoad marks runs that must keep up with a rate of requests, even beside other tests.
+	underLoad bool
 	// waits is the length of a run that takes minutes, so that make conformance starts it in time.
 	waits time.Duration
 	// realTimes keeps the zones' own TTLs and probe intervals.
