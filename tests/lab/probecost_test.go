@@ -105,8 +105,8 @@ func compareProbeCosts(r *run) {
 
 func judgeProbeCosts(r *run, got, baseline usage) {
 	seconds := int(costWindow.Seconds())
-	if got.pages < seconds/2 || got.cpu == 0 || got.bytes == 0 {
-		r.Fatalf("in %v, check=http cost %v, want about a page a second", costWindow, got)
+	if got.pages < seconds/2 || got.failures > 0 || got.cpu == 0 || got.bytes == 0 {
+		r.Fatalf("in %v, check=http cost %v, want about a page a second and no failure; the machine may be too busy", costWindow, got)
 	}
 	if baseline.pages < seconds || baseline.failures > 0 {
 		r.Fatalf("the baseline cost %v, want about %d pages and no failure; the machine may be too busy", baseline, fullRatePages)
