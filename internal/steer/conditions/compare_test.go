@@ -34,6 +34,7 @@ type farm struct {
 }
 
 // faults holds the results that are not good. A key is a node's number, and may go on with the start of a host name.
+// It can also be a path.
 type faults map[string]probe.Result
 
 var (
@@ -67,6 +68,15 @@ func (f *farm) answerProbe(_ context.Context, k monitor.Key, check *steertxt.Che
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.probes++
+	if check.Role != steertxt.RoleAny { // node 1 is the writer
+		if k.Addr.As4()[3] == 1 {
+			return probe.Result{OK: true, Role: steertxt.RoleWritable}
+		}
+		return probe.Result{Role: steertxt.RoleReplica}
+	}
+	if r, ok := f.faults[check.Path]; ok && check.Path != "" {
+		return r
+	}
 	isMail := check.Type == steertxt.CheckSMTP
 	if isMail && check.TLS == steertxt.TLSNone && !check.TriesTLS {
 		return probe.Result{OK: true}
@@ -94,10 +104,21 @@ func (f *farm) setFaults(list faults) (probes int) {
 func (f *farm) serveZone(origin, records string) {
 	s := world.Steered(programOf(f.t, origin, records+"unused._check TXT \"v=check2; type=http\"\n"))
 	old := f.World().Zones.Get(s.Apex())
-	s.Steering.Slots = f.mon.Bind(s.Steering.Program, nil)
+	s.Steering.Slots = f.mon.Bind(s.Steering.Program, f.findArrivals(s))
 	f.Serve(world.Change{Put: []*world.Served{s}})
 	if old != nil {
 		f.mon.Unbind(old.Steering.Slots)
+	}
+}
+
+func (f *farm) findArrivals(s *world.Served) func() []steer.Arrival {
+	w := f.World()
+	old := w.Zones.Get(s.Apex())
+	if old == nil {
+		return nil
+	}
+	return func() []steer.Arrival {
+		return s.Program().Arrivals(old.Zone, &steer.Inputs{LiveProgram: old.Steering, Verdicts: w.Verdicts})
 	}
 }
 

@@ -1,0 +1,93 @@
+package conditions
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// reviseZone changes a.example as a dynamic update does.
+func (f *farm) reviseZone(records string) {
+	f.t.Helper()
+	wanted := programOf(f.t, "a.example.", records+"unused._check TXT \"v=check2; type=http\"\n").Zone()
+	old := f.World().Zones.Get(wanted.Apex())
+	change := zone.Diff(old.Zone, wanted)
+	z, err := old.Zone.Apply(change)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	p, _ := old.Program().Revise(z, slices.Concat(change.Del, change.Add), steer.Options{})
+	if p == nil {
+		f.t.Fatal("the change needs a full compilation, want a revision")
+	}
+	s := world.Steered(p)
+	s.Steering.Slots = f.mon.Extend(old.Steering.Slots, p, f.findArrivals(s))
+	f.Serve(world.Change{Put: []*world.Served{s}})
+	f.mon.Retire(s.Steering.Slots, p.RevisionOf(old.Program()).Retired)
+}
+
+// wantSteadyNodes checks the nodes of lb four times a second.
+func (f *farm) wantSteadyNodes(seconds int, want string) {
+	f.t.Helper()
+	for range 4 * seconds {
+		f.wantNodes(time.Second/4, "lb", want)
+	}
+}
+
+func TestComparisonsFollowRevisions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const www, fourth = "www CNAME lb\n", "lb A 192.0.2.4\n"
+		f := startFarm(t)
+		f.setFaults(faults{"1 www": badGateway, "4": selfSigned})
+		web := steerNodes("lb", "check=http") + repeatRecords(32, steerNodes("n#", "check=smtp")) // enough for revisions
+		f.serveZone("a.example.", web)
+		f.wantNodes(time.Minute, "lb", "1 2 3")
+		f.reviseZone(web + www)
+		f.wantNodes(time.Minute, "lb", "2 3")
+		f.reviseZone(web + www + fourth)
+		f.wantNodes(time.Minute, "lb", "2 3")
+		f.reviseZone(web + www)
+		f.reviseZone(web + www + fourth) // a new target in the same slot
+		f.wantNodes(time.Minute, "lb", "2 3")
+		f.reviseZone(strings.Replace(web, "lb A 192.0.2.2\n", "", 1) + www + fourth)
+		f.wantSteadyNodes(60, "3")
+		f.reviseZone(web + fourth)
+		f.wantNodes(5*time.Minute, "lb", "1 2 3")
+
+		last := f.World().Zones.Get([]byte("\x01a\x07example\x00"))
+		f.Serve(world.Change{Remove: [][]byte{last.Apex()}})
+		f.mon.Unbind(last.Steering.Slots)
+		sleep(time.Minute)
+		f.setFaults(nil)
+		sleep(time.Minute)
+		if got := f.setFaults(nil); got != 0 {
+			t.Errorf("got %d probes without a zone, want none", got)
+		}
+	})
+}
+
+func TestComparisonsLeaveWriterUp(t *testing.T) {
+	const rest = "sql._check TXT \"v=check2; type=mysql; use=db; role=writable\"\nwww CNAME lb\n_25._tcp.lb TLSA 3 0 0 01\n" + signedApex
+	for _, c := range []struct {
+		check  string
+		faults faults
+	}{{"http", faults{"1": selfSigned}}, {"http", faults{"1 www": badGateway}}, {"smtp", faults{"1": newKey}}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := startFarm(t)
+			f.serveZone("a.example.", steerNodes("lb", "policy=failover; order=192.0.2.1,192.0.2.2,192.0.2.3; check=sql,"+c.check)+rest)
+			f.wantNodes(time.Minute, "lb", "1")
+			want := f.mon.Counts().Up
+			f.setFaults(c.faults)
+			f.wantSteadyNodes(60, "1")
+			if got := f.mon.Counts().Up; got != want {
+				t.Errorf("with the faults %v: got %d targets up, want %d", c.faults, got, want)
+			}
+		})
+	}
+}
