@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/zone"
+	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -88,6 +89,30 @@ func TestComparisonsLeaveWriterUp(t *testing.T) {
 			if got := f.mon.Counts().Up; got != want {
 				t.Errorf("with the faults %v: got %d targets up, want %d", c.faults, got, want)
 			}
+		})
+	}
+}
+
+func TestRateLimitIsNoEvidence(t *testing.T) {
+	limited := probe.Result{Status: 429} // from port 80, before the redirect
+	for name, c := range map[string]struct {
+		records       string
+		before, after faults
+		want          string
+	}{
+		"shared fault": {"www CNAME lb\n", nil, faults{"1 www": badGateway, "2 www": badGateway, "3 www": limited}, "1 2 3"},
+		"broken www":   {"www CNAME lb\n", faults{"1 www": badGateway}, faults{"1 www": limited}, "2 3"},
+		"certificate":  {"", faults{"1": selfSigned}, faults{"1": selfSigned, "2": limited}, "2 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := startFarm(t)
+				f.setFaults(c.before)
+				f.serveZone("a.example.", steerNodes("lb", "check=http")+c.records)
+				sleep(time.Minute)
+				f.setFaults(c.after)
+				f.wantSteadyNodes(100, c.want)
+			})
 		})
 	}
 }

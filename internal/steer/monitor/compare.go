@@ -47,7 +47,8 @@ type standing struct {
 // noteResult records the result of a target's own probe.
 func (s *standing) noteResult(r *probe.Result) {
 	s.probed = true
-	if r.OK || r.Grade != probe.Ungraded {
+	// A rate limit can stop a probe before the redirect that leads to the certificate.
+	if (r.OK && r.Status != http.StatusTooManyRequests) || r.Grade != probe.Ungraded {
 		s.replied = true
 		s.grade = r.Grade
 		s.chain = r.Chain

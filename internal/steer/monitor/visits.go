@@ -143,9 +143,13 @@ func (to *tour) takeTurn(now time.Time) *visit {
 func (v *visit) noteResult(r *probe.Result, began time.Time) (turned bool) {
 	fall := v.target.check.Fall
 	v.triedAt = began
+	throttled := r.Status == http.StatusTooManyRequests
 	outcome := otherReply
 	switch {
-	case r.Status == 0:
+	case throttled && began.Sub(v.seenAt) < throttledFor: // it neither shows nor refutes a fault
+		v.urgent = false
+		return false
+	case r.Status == 0, throttled:
 		outcome = noReply
 	case r.Status >= http.StatusInternalServerError && !r.OK:
 		outcome = serverError
