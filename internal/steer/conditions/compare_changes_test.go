@@ -116,3 +116,25 @@ func TestRateLimitIsNoEvidence(t *testing.T) {
 		})
 	}
 }
+
+func TestNodesAreComparedDuringTrial(t *testing.T) {
+	for name, c := range map[string]struct {
+		records string
+		faults  faults
+	}{
+		"certificate": {"", faults{"1": selfSigned, "/typo": {Status: 404}}},
+		"www":         {"www CNAME lb\n", faults{"1 www": badGateway, "/typo": {Status: 404}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := startFarm(t)
+				f.setFaults(c.faults)
+				web := steerNodes("lb", "check=web") + c.records
+				f.serveZone("a.example.", web+"web._check TXT \"v=check2; type=http\"\n")
+				f.wantNodes(time.Minute, "lb", "2 3")
+				f.serveZone("a.example.", web+"web._check TXT \"v=check2; type=http; path=/typo\"\n")
+				f.wantSteadyNodes(200, "2 3")
+			})
+		})
+	}
+}

@@ -74,7 +74,9 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	if t.host != nil {
 		t.addr = t.host.last
 	}
-	t.standing.noteResult(&r)
+	if previousDecides := t.fallback != nil && t.fallback.task != nil; r.OK || !previousDecides {
+		t.standing.noteResult(&r)
+	}
 	if !m.trials.excuse(t, &r) {
 		t.countFleetsFailures(&r, began)
 		t.adoptFailures(&r, began)
@@ -115,6 +117,7 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 	if t.excuseThrottling(&r, now) {
 		return
 	}
+	t.standing.noteResult(&r)
 	r.Reason = "check before the edit: " + r.Reason
 	m.judge.apply(t, r, began, now)
 	m.recorder.record(t, now)

@@ -190,9 +190,13 @@ func (to *tour) hurryRelated(v *visit) {
 	}
 }
 
-// buildCheck returns the target's check with the visit's name.
+// buildCheck returns the target's check with the visit's name. During a trial, that is the previous check.
+// Monitor.mu must be held.
 func (v *visit) buildCheck() *steertxt.Check {
 	check := v.target.check
+	if f := v.target.fallback; f != nil && f.check.ComparesSites() && f.check.Host == check.Host {
+		check = f.check
+	}
 	if check.SNI == check.Host {
 		check.SNI = v.host
 	}
@@ -203,13 +207,16 @@ func (v *visit) buildCheck() *steertxt.Check {
 // newTourTask returns the task of a tour, given one of its targets. A run sends nothing unless a visit is due.
 func (m *Monitor) newTourTask(to *tour, t *target) *probe.Task {
 	var v *visit // the runs of a task never overlap
+	var check *steertxt.Check
 	var host hostProbe
 	name := t.key.host()
 	return &probe.Task{
 		Every: t.check.Every, Timeout: t.check.Timeout, Zone: t.task.Zone, Addr: t.task.Addr,
 		Prepare: func(ctx context.Context) {
 			m.mu.Lock()
-			v = to.takeTurn(time.Now())
+			if v = to.takeTurn(time.Now()); v != nil {
+				check = v.buildCheck()
+			}
 			m.mu.Unlock()
 			if v != nil && name != "" {
 				host.resolve(ctx, m.o.Hosts, name)
@@ -220,9 +227,9 @@ func (m *Monitor) newTourTask(to *tour, t *target) *probe.Task {
 			case v == nil:
 				return probe.Result{}
 			case name != "":
-				return host.probe(ctx, m.o.Prober, v.target.key, v.buildCheck())
+				return host.probe(ctx, m.o.Prober, v.target.key, check)
 			}
-			return m.o.Probe(ctx, v.target.key, v.buildCheck())
+			return m.o.Probe(ctx, v.target.key, check)
 		},
 		Report: func(r probe.Result, began time.Time) {
 			if v != nil {
