@@ -138,3 +138,32 @@ func TestNodesAreComparedDuringTrial(t *testing.T) {
 		})
 	}
 }
+
+func TestSelfSignedNodeNeverJoins(t *testing.T) {
+	for name, c := range map[string]struct {
+		records string
+		faults  faults
+		want    string
+	}{
+		"own name":      {"", faults{"4": selfSigned}, "1 2 3"},
+		"www":           {"www CNAME lb\n", faults{"4": selfSigned}, "1 2 3"},
+		"none is valid": {"www CNAME lb\n", faults{"": selfSigned}, "1 2 3 4"},
+		"default site":  {"www CNAME lb\n", faults{"4 lb": selfSigned}, "1 2 3 4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := startFarm(t)
+				f.setFaults(c.faults)
+				web := steerNodes("lb", "check=http") + c.records
+				f.serveZone("a.example.", web)
+				f.mon.AwaitFirstResults(t.Context(), time.Minute)
+				sleep(time.Minute)
+				f.serveZone("a.example.", web+"lb A 192.0.2.4\n")
+				if joins := strings.HasSuffix(c.want, "4"); joins {
+					sleep(4 * time.Second)
+				}
+				f.wantSteadyNodes(20, c.want)
+			})
+		})
+	}
+}

@@ -85,6 +85,16 @@ func (cs *comparisons) failIfInferior(t *target, r *probe.Result) {
 	}
 }
 
+// awaitsComparison reports whether a joining target has a suspect certificate that cannot be compared yet. Its first
+// probe comes before its cohorts and visits. The wait ends with target.joining.
+func (t *target) awaitsComparison(now time.Time) bool {
+	s := &t.standing
+	if !now.Before(t.joining) || s.grade.Fault() == "" || t.check.AcceptsAnyCertificate() {
+		return false
+	}
+	return len(s.cohorts) == 0 || (s.www != nil && s.www.triedAt.IsZero())
+}
+
 // hurryVerdict gives an inferior target a probe in each interval until it is down, however rare its turns are.
 func (cs *comparisons) hurryVerdict(t *target, now time.Time) {
 	suspect := t.last.Inferior || (t.last.OK && t.standing.tour != nil)

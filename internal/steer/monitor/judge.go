@@ -32,7 +32,7 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	j.comparisons.failIfInferior(t, &r)
 	t.last, t.lastAt = r, now
 	j.updateRefusal(t, &r)
-	if r.Refused {
+	if r.Refused || (r.OK && t.awaitsComparison(now)) {
 		return
 	}
 	wrongRole := t.check.Role != steertxt.RoleAny && r.Role != steertxt.RoleAny && r.Role != t.check.Role
