@@ -167,3 +167,33 @@ func TestSelfSignedNodeNeverJoins(t *testing.T) {
 		})
 	}
 }
+
+func TestInferiorNodeStaysOutAfterRestart(t *testing.T) {
+	web := steerNodes("lb", "check=http")
+	for name, c := range map[string]struct {
+		records string
+		faults  faults
+	}{
+		"certificate": {web, faults{"1": selfSigned}},
+		"www":         {web + "www CNAME lb\n", faults{"1 www": badGateway}},
+		"TLSA":        {steerNodes("lb", "check=smtp") + "_25._tcp.lb TLSA 3 0 0 01\n" + signedApex, faults{"1": newKey}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				old := startFarm(t)
+				old.setFaults(c.faults)
+				old.serveZone("a.example.", c.records)
+				old.wantNodes(time.Minute, "lb", "2 3")
+				saved := old.mon.Export()
+				sleep(2 * time.Minute)
+				f := startFarm(t)
+				sleep(0)
+				f.setFaults(c.faults)
+				f.mon.Restore(saved)
+				f.serveZone("a.example.", c.records)
+				f.mon.AwaitFirstResults(t.Context(), time.Minute)
+				f.wantSteadyNodes(60, "2 3")
+			})
+		})
+	}
+}

@@ -107,7 +107,13 @@ func (t *target) catchUp(responded bool) {
 		return
 	}
 	usedToRespond := t.judged.State == health.Up || t.judged.Demoted
+	mayBeInferior := t.judged.Dead() && t.judged.Successes == 0 && (t.check.ComparesSites() || t.check.ComparesTLSA())
 	switch {
+	case responded && t.judged.Fails == 0 && mayBeInferior:
+		// The comparisons are not saved, and need a few probes to find their fault again.
+		needed := t.judged.SuccessesNeeded(t.rule, t.lastAt)
+		most := needed - min(2*t.rule.Fall+1, (needed+1)/2)
+		t.judged.Successes = min(t.missed, most)
 	case responded && t.judged.Fails == 0:
 		t.judged.Successes += t.missed
 	case !responded && usedToRespond && !t.waitOver:
