@@ -68,7 +68,7 @@ func TestTurnsKeepTheTimesOfAMachine(t *testing.T) {
 				s.names = names
 				s.workers = 10
 				withLoadRun(t, string(d), s, func(t *testing.T, x *loadRun) {
-					x.expectProbeRate(t, 0.9*rate, 1.1*rate)
+					x.expectProbeRate(t, 0.8*rate, 1.1*rate)
 					x.setDefect(firstNode, d)
 					x.await(t, v4At(1, 1), removalLimit(servers), 0, 1, names-1)
 					x.pass(10*time.Second, 0)

@@ -85,7 +85,7 @@ func (t *target) countFleetsProbes(began time.Time) {
 	if !s.machine.takesTurns() || t.judged.Successes == 0 {
 		return
 	}
-	for range min(intervals, maxSharers) - 1 {
+	for range min(intervals, maxSharers+1) - 1 {
 		t.judged.Successes++
 		t.judgeFlaky(true, "")
 	}

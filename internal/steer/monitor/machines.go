@@ -20,6 +20,9 @@ import (
 const (
 	// maxSharers limits the servers that share one rate. With more, each would need too long for its verdict.
 	maxSharers = 3
+	// fleetSlack lengthens a fleet's gaps by this fraction, which its time for a verdict allows. A page often comes with
+	// a redirect that runs the application too.
+	fleetSlack = 8
 	// suspectsTurn gives every so many turns at a machine with many names to the names that have failed.
 	suspectsTurn = 4
 )
@@ -228,6 +231,8 @@ func (mc *machine) gap() time.Duration {
 	if mc.manyNames {
 		// Each address needs enough results of its own to lend.
 		gap /= time.Duration(max(probe.Turns, 2*mc.addresses))
+	} else if mc.sharers > 1 {
+		gap += gap / fleetSlack
 	}
 	return gap
 }
@@ -328,4 +333,4 @@ func (mc *machine) longestWaiting(matches func(*target) bool) (found *target) {
 
 func (t *target) isSound() bool { return !t.outHere() && !t.last.Local }
 
-func (t *target) isReturning() bool { return t.outHere() && t.turn.own.OK }
+func (t *target) isReturning() bool { return t.outHere() && t.turn.own.OK && !t.last.Inferior }
