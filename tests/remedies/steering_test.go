@@ -1,6 +1,9 @@
 package remedies
 
 import (
+	"net"
+	"net/http"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/problem"
@@ -117,6 +120,23 @@ var steeringCases = []remedy{
 		}
 		s := l.server().zone(records...).start()
 		s.edit(append(records, s.reports().find(`add "(.*)"`))...)
+	}},
+	{code: problem.NodeFaultKept, play: func(l *lab) {
+		var repaired atomic.Bool
+		web := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "www.shop.example" && !repaired.Load() {
+				w.WriteHeader(http.StatusBadGateway)
+			}
+		})}
+		l.Cleanup(func() { _ = web.Close() })
+		for _, node := range []string{l.node(1), l.node(2)} {
+			listener, err := net.Listen("tcp", node+":80")
+			l.must(err)
+			go web.Serve(listener)
+		}
+		s := l.server().zone("www CNAME lb", "lb A "+l.node(1), "lb A "+l.node(2), `lb._steer TXT "v=steer2; check=http"`).start()
+		s.reports().says("status 502 for www.shop.example")
+		repaired.Store(true)
 	}},
 	{code: problem.GeographyLoadFailed, play: func(l *lab) {
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv}")

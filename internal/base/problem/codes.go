@@ -170,7 +170,10 @@ var (
 	CertificateExpiring = OfSteering.present("node-certificate-expiring", "A node's certificate expires soon.")
 	CertificateExpired  = OfSteering.present("node-certificate-expired", "A node's certificate has expired.")
 	TLSAMismatch        = OfSteering.present("tlsa-mismatch", "A mail server's certificate matches no TLSA record.")
-	ClientsHidden       = OfSteering.remembered("clients-hidden",
+	NodeFaultKept       = OfSteering.present("node-fault-kept",
+		"Clients meet a fault on a node that [geodns does not remove](health.md#when-nodes-are-compared), "+
+			"because all nodes have it, or the failover is manual.")
+	ClientsHidden = OfSteering.remembered("clients-hidden",
 		"Nearly all queries for names that are steered by place come from a few private addresses. A proxy or a container's "+
 			"network probably [hides the clients' addresses](geo.md#when-all-clients-have-one-address).",
 		"Such queries stop or become a minority, or `geo.networks` or `proxy-allow` lists the addresses.")

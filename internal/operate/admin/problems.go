@@ -72,6 +72,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.Fleet.Status().Problems,
 		ad.routeProblems(),
 		ad.Monitor.TLSAProblems(w),
+		ad.Monitor.KeptFaults(),
 		ad.Monitor.CertificateProblems(time.Now()),
 		ad.clients.problems(time.Now(), ad.isKnownSource),
 		unmatchedTags(w),

@@ -37,7 +37,7 @@ func busyNodes(s *survey) []control.Incident {
 		ends = due.Later(ends, cascade.Until)
 		signLasts = signLasts || cascade.Until.IsZero()
 	}
-	fix := todo("Check the nodes' load, and add capacity.", "Also look for a slow database, or for packet loss.")
+	fix := todo("Check the nodes' load, and add capacity.", "Also look for a slow database, packet loss, or a rate limit on the probes.")
 	affected := users("Probably.", "Requests may be slow, or fail.")
 	switch {
 	case !slices.ContainsFunc(nodes, func(n *node) bool { return n.struggles }):

@@ -32,6 +32,7 @@ const (
 	kindDrill        = "drill"
 	kindCheckEdit    = "check-edit"
 	kindTLSA         = "tlsa-mismatch"
+	kindFaultKept    = "node-fault-kept"
 	kindExpired      = "node-certificate-expired"
 	kindExpiring     = "node-certificate-expiring"
 	kindWithdrawn    = "route-withdrawn"
@@ -158,6 +159,10 @@ func kinds() map[string]kind {
 		kindTLSA: {
 			level: warning, runbook: "health.md#tlsa-records", explains: []problem.Code{problem.TLSAMismatch},
 			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
+		},
+		kindFaultKept: {
+			level: warning, runbook: "health.md#when-nodes-are-compared", explains: []problem.Code{problem.NodeFaultKept},
+			headline: "A node counts as up, but clients would get an error there.", affected: "Yes, if they are sent to that node.",
 		},
 		kindExpired: {
 			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpired},

@@ -19,8 +19,8 @@ type cohort struct {
 	targets []*target
 	// mailHosts is parallel to targets, and holds the names whose TLSA records apply. It is nil for web servers.
 	mailHosts []string
-	// certificates is set if they are compared.
-	certificates bool
+	// certificates is set if they are compared, and staysPut if that only leads to a warning.
+	certificates, staysPut bool
 	// cnamesOf is the steered name if its CNAMEs are probed, or "". apex is then its zone. Both are in wire form.
 	cnamesOf, apex string
 
@@ -107,10 +107,11 @@ func (cs *comparisons) hurryVerdict(t *target, now time.Time) {
 	}
 }
 
-// hasSoundNode reports whether some node can take over, so that no comparison leaves a name without a live node.
+// hasSoundNode reports whether some node can take over, so that no comparison leaves a name without a working node.
 func (cs *comparisons) hasSoundNode(c *cohort) bool {
 	for i, t := range c.targets {
-		if t.voted() == health.Up && cs.findFault(c, i).reason == "" {
+		works := t.voted() == health.Up || (t.evidence.reached && t.last.OK)
+		if works && cs.findFault(c, i).reason == "" {
 			return true
 		}
 	}
@@ -119,9 +120,9 @@ func (cs *comparisons) hasSoundNode(c *cohort) bool {
 
 // findFault compares target i with the rest of its cohort.
 func (cs *comparisons) findFault(c *cohort, i int) fault {
-	if c.certificates {
+	if c.certificates && !c.staysPut {
 		if text := cs.gradeTarget(c, i).Fault(); text != "" && cs.expectsValid(c) {
-			return fault{reason: text + "; another node has a valid certificate"}
+			return fault{reason: text + ", unlike on another node"}
 		}
 	}
 	if c.cnamesOf == "" {
@@ -195,7 +196,7 @@ func (c *cohort) compareVisits(s *standing) fault {
 // failsAlone reports whether a name gets a 5xx that another node does not give. The two observations must overlap in
 // time, because a shared database fails on all nodes at once, but their probes notice that one by one.
 func (c *cohort) failsAlone(v *visit) bool {
-	if v.outcome != serverError || v.repeats > 0 {
+	if !v.keepsFailing() {
 		return false
 	}
 	return slices.ContainsFunc(c.targets, func(t *target) bool {

@@ -16,6 +16,9 @@ import (
 // calmIntervals is the number of a check's intervals in which the whole fleet visits an address once, while nothing changes.
 const calmIntervals = 2
 
+// restAfterScatter is how long a tour stays calm after a 5xx that did not last. Load or a rate limit causes such errors.
+const restAfterScatter = time.Minute
+
 // visitOutcome is the class of a visit's result.
 type visitOutcome uint8
 
@@ -48,7 +51,9 @@ type tour struct {
 	// calmAt is when the next calm turn is due. Every second one is for a www, which alone can remove the node.
 	calmAt  time.Time
 	wwwTurn bool
-	inARow  int // the probes that have followed each other without a pause
+	// hurriesFrom ends a time in which urgent visits wait for calm turns too: see restAfterScatter.
+	hurriesFrom time.Time
+	inARow      int // the probes that have followed each other without a pause
 }
 
 // tours owns the visits.
@@ -113,6 +118,9 @@ func (to *tour) findOldest(fits func(*visit) bool) (oldest *visit) {
 
 // findUrgent returns a visit that should run now, or nil. Its probes keep their distance, so that fall= spans some time.
 func (to *tour) findUrgent(now time.Time) *visit {
+	if now.Before(to.hurriesFrom) {
+		return nil
+	}
 	isDue := func(v *visit) bool { return v.urgent && now.Sub(v.triedAt) >= to.task.Every*7/8 }
 	if v := to.findOldest(func(v *visit) bool { return isDue(v) && v.isWWW() }); v != nil {
 		return v
@@ -127,9 +135,10 @@ func (to *tour) takeTurn(now time.Time) *visit {
 	if now.Before(to.calmAt) {
 		return to.findUrgent(now)
 	}
+	rests := now.Before(to.hurriesFrom)
 	for range 2 {
 		to.wwwTurn = !to.wwwTurn
-		if v := to.findOldest(func(v *visit) bool { return !v.urgent && v.isWWW() == to.wwwTurn }); v != nil {
+		if v := to.findOldest(func(v *visit) bool { return (rests || !v.urgent) && v.isWWW() == to.wwwTurn }); v != nil {
 			servers := 1 + v.target.poll.tally.Servers.Total()
 			// The task runs only once in each interval, so round to the nearest run.
 			to.calmAt = now.Add(time.Duration(calmIntervals*servers)*to.task.Every - to.task.Every/2)
@@ -243,7 +252,10 @@ func (m *Monitor) newTourTask(to *tour, t *target) *probe.Task {
 func (m *Monitor) reportVisit(to *tour, v *visit, r *probe.Result, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if v.noteResult(r, began) {
+	unconfirmed := v.outcome == serverError && v.repeats > 0
+	if turned := v.noteResult(r, began); turned && unconfirmed {
+		to.hurriesFrom = began.Add(restAfterScatter)
+	} else if turned && !began.Before(to.hurriesFrom) {
 		to.hurryRelated(v)
 	}
 	if to.inARow++; to.inARow < probe.Turns && to.findUrgent(time.Now()) != nil {
