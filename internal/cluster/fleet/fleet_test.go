@@ -60,7 +60,7 @@ func TestVerdictsAreCountedBySite(t *testing.T) {
 		ns[1].Reconfigure(ns[1].o.Config, "c")
 		time.Sleep(2 * time.Second)
 		got, other := ns[1].voter.tally(7), ns[6].voter.tally(7)
-		want := got
+		want = got
 		want.Before = 5 // the neighbour's name sorts last
 		if got.Here != (health.Count{Up: 1}) || other != want {
 			t.Errorf("after moving to site c: %+v there and %+v at its neighbour", got, other)

@@ -51,7 +51,7 @@ type tour struct {
 	// calmAt is when the next calm turn is due. Every second one is for a www, which alone can remove the node.
 	calmAt  time.Time
 	wwwTurn bool
-	// hurriesFrom ends a time in which urgent visits wait for calm turns too: see restAfterScatter.
+	// hurriesFrom ends a time in which only a www can be urgent: see restAfterScatter.
 	hurriesFrom time.Time
 	inARow      int // the probes that have followed each other without a pause
 }
@@ -118,11 +118,8 @@ func (to *tour) findOldest(fits func(*visit) bool) (oldest *visit) {
 
 // findUrgent returns a visit that should run now, or nil. Its probes keep their distance, so that fall= spans some time.
 func (to *tour) findUrgent(now time.Time) *visit {
-	if now.Before(to.hurriesFrom) {
-		return nil
-	}
 	isDue := func(v *visit) bool { return v.urgent && now.Sub(v.triedAt) >= to.task.Every*7/8 }
-	if v := to.findOldest(func(v *visit) bool { return isDue(v) && v.isWWW() }); v != nil {
+	if v := to.findOldest(func(v *visit) bool { return isDue(v) && v.isWWW() }); v != nil || now.Before(to.hurriesFrom) {
 		return v
 	}
 	return to.findOldest(isDue)
@@ -255,7 +252,7 @@ func (m *Monitor) reportVisit(to *tour, v *visit, r *probe.Result, began time.Ti
 	unconfirmed := v.outcome == serverError && v.repeats > 0
 	if turned := v.noteResult(r, began); turned && unconfirmed {
 		to.hurriesFrom = began.Add(restAfterScatter)
-	} else if turned && !began.Before(to.hurriesFrom) {
+	} else if turned && (v.isWWW() || !began.Before(to.hurriesFrom)) {
 		to.hurryRelated(v)
 	}
 	if to.inARow++; to.inARow < probe.Turns && to.findUrgent(time.Now()) != nil {
