@@ -134,7 +134,10 @@ func (in *Inputs) excuses(slot uint32, stage Stage) bool {
 	case stage < Reached:
 		return false
 	}
-	return v.Reached(slot) || (stage >= Late && v.Has(health.Busy, slot)) || (stage > Late && v.Has(health.Accepting, slot))
+	// From Reached on, each stage also accepts what the better ones do.
+	repliesLate := stage >= Late && v.Has(health.Busy, slot)
+	onlyAccepts := stage > Late && v.Has(health.Accepting, slot)
+	return v.Reached(slot) || repliesLate || onlyAccepts
 }
 
 // drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets

@@ -392,7 +392,8 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 		}
 		n.troubled = n.troubled || (t != nil && !t.Joining)
 		n.struggles = n.struggles || (busy && t != nil && !passes(t))
-		if t != nil && t.Flaky != nil && !isDead(t) && !drained && !busy {
+		flaky := t != nil && t.Flaky != nil && !isDead(t)
+		if flaky && !drained && !busy {
 			n.flaky = t
 		}
 		switch {

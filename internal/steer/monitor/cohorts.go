@@ -272,5 +272,6 @@ func (b *cohortBuilder) addTarget(local uint32, host string) {
 // probesCNAMEs reports whether a check sends the steered name by default, although visitors may use other names.
 func (b *cohortBuilder) probesCNAMEs(check *steer.Check) bool {
 	visitorsUseName := len(b.rule.Owner) == 0 || bytes.HasPrefix(b.rule.Owner, []byte(wwwLabel))
-	return check.ComparesSites() && check.For != "" && check.For == b.host && !visitorsUseName && !b.writer
+	sendsSteeredName := check.For != "" && check.For == b.host
+	return check.ComparesSites() && sendsSteeredName && !visitorsUseName && !b.writer
 }

@@ -201,7 +201,10 @@ func (c *cohort) failsAlone(v *visit) bool {
 	}
 	return slices.ContainsFunc(c.targets, func(t *target) bool {
 		other := t.standing.visits[v.host]
-		return other != nil && other.outcome == otherReply && t.servesPages() && other.seenAt.After(v.since) && v.seenAt.After(other.since)
+		if worksThere := other != nil && other.outcome == otherReply && t.servesPages(); !worksThere {
+			return false
+		}
+		return other.seenAt.After(v.since) && v.seenAt.After(other.since)
 	})
 }
 

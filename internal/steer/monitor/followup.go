@@ -95,7 +95,9 @@ func (t *target) countFleetsProbes(began time.Time) {
 // count as flaky, and so as better than dead, for minutes.
 func (t *target) countFleetsFailures(r *probe.Result, began time.Time) {
 	mc := t.seat.machine
-	if !mc.takesTurns() || r.OK || r.Local || !t.judged.Dead() || t.judged.Fails == 0 || t.lastBegan.IsZero() {
+	failsNow := !r.OK && !r.Local
+	failedBefore := t.judged.Dead() && t.judged.Fails > 0 && !t.lastBegan.IsZero()
+	if !mc.takesTurns() || !failsNow || !failedBefore {
 		return
 	}
 	if mayShed := r.MayBeLoad() && mc.anyReply.misses < health.FlakyPatience; mayShed {
@@ -181,8 +183,10 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 			other.symptoms.strained = other.symptoms.strained || (other.failsItself() && other.last.MayBeLoad())
 		}
 	}
+	nextProbeDecides := t.judged.Fails == t.rule.Fall-1 && !t.judged.Dead()
+	justTurned := t.judged.Since.Equal(now)
 	switch {
-	case !r.OK && t.judged.Fails == t.rule.Fall-1 && !t.judged.Dead(), !r.OK && t.judged.Since.Equal(now):
+	case !r.OK && (nextProbeDecides || justTurned):
 		ms.callWitnesses(t, began, now)
 	case r.OK && t.outHere() && changed && !t.symptoms.strained:
 		// Each one that passes calls the next two, so even many names are soon back, and a lucky probe costs little.
@@ -191,7 +195,7 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 		}
 		ms.recall(mc.longestWaiting(stillFailing), now)
 		ms.recall(mc.longestWaiting(stillFailing), now)
-	case r.OK && (t.outHere() || t.judged.Since.Equal(now)):
+	case r.OK && (t.outHere() || justTurned):
 		ms.lendSuccess(t, r, began, now)
 	}
 }

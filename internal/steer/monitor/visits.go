@@ -109,7 +109,9 @@ func (ts *tours) openTour(t *target) *tour {
 // findOldest returns the visit that has waited longest among those that fit, or nil. A node that is down gets no visits.
 func (to *tour) findOldest(fits func(*visit) bool) (oldest *visit) {
 	for _, v := range to.visits {
-		if (oldest == nil || v.triedAt.Before(oldest.triedAt)) && fits(v) && !v.target.gone && v.target.servesPages() {
+		older := oldest == nil || v.triedAt.Before(oldest.triedAt)
+		nodeWorks := !v.target.gone && v.target.servesPages()
+		if older && nodeWorks && fits(v) {
 			oldest = v
 		}
 	}
