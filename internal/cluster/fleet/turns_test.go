@@ -214,6 +214,7 @@ func TestUnroutedFamilyDelaysNoRecovery(t *testing.T) {
 		x.breakPart(unrouted, func(_ string, a netip.Addr) bool { return a.Is6() })
 		x.pass(time.Minute, 0)
 		x.suffer(firstNode, failing, 20*time.Second)
+		x.await(t, v4At(1, 1), 0, 0, 1)
 		x.await(t, firstNode, 42*time.Second, 0, 1)
 	})
 }

@@ -335,3 +335,16 @@ func TestInferiorNodeAmongFewNames(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentWWWHidesNoKeptFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFarm(t)
+		f.serveZone("a.example.", steerNodes("lb", "check=http")+"www CNAME lb\n")
+		sleep(time.Minute)
+		f.setFaults(faults{"1 www": badGateway, "2 www": badGateway, "3 www": {Silent: true}})
+		f.wantNodes(2*time.Minute, "lb", "1 2 3")
+		if got := f.mon.KeptFaults(); len(got) != 2 {
+			t.Errorf("got the warnings %v, want one for each of the two nodes that reply 502", got)
+		}
+	})
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // KeptFaults lists the nodes that are up, although clients meet a fault there. A comparison removes no node if all have
-// the fault, or if that would move a manual failover.
+// the fault, and a certificate moves no manual failover.
 func (m *Monitor) KeptFaults() (list []problem.Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -34,7 +34,7 @@ func (m *Monitor) KeptFaults() (list []problem.Problem) {
 
 // describeKeptFault returns the fault of target i that its cohort will not act on, or "".
 func (cs *comparisons) describeKeptFault(c *cohort, i int) string {
-	hasWorkingWWW := func(t *target) bool { return t.servesPages() && !t.standing.www.keepsFailing() }
+	hasWorkingWWW := func(t *target) bool { return t.servesPages() && t.standing.www.mayWork() }
 	if www := c.targets[i].standing.www; www.keepsFailing() && !slices.ContainsFunc(c.targets, hasWorkingWWW) {
 		return fmt.Sprintf("it replies with status %d for %s, and no other node does better", www.status, www.host)
 	}
@@ -52,3 +52,6 @@ func (cs *comparisons) describeKeptFault(c *cohort, i int) string {
 
 // keepsFailing reports whether the visit's 5xx is confirmed. v may be nil.
 func (v *visit) keepsFailing() bool { return v != nil && v.outcome == serverError && v.repeats == 0 }
+
+// mayWork reports whether the visit is neither unanswered nor a confirmed 5xx. v may be nil.
+func (v *visit) mayWork() bool { return v == nil || (v.outcome != noReply && !v.keepsFailing()) }
