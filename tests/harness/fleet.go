@@ -1,0 +1,218 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"geodns/tests/needs"
+)
+
+var networks atomic.Int32
+
+// NewNetwork returns a number N, so that no other running test has the addresses 10.N.0.0/16.
+func NewNetwork() int { return int(networks.Add(1)%250 + 1) }
+
+// Fleet is the fleet of the guide: an operator's clone that geodns init --git has filled, a bare repository, and
+// three members with their own checkouts and the built-in etcd. Each member has a routed site. No timer pulls.
+type Fleet struct {
+	Network  int      // see NewNetwork
+	Zone     string   // without the final dot
+	ZoneFile string   // relative to the clone or a checkout
+	Web      []string // the two addresses of www, which are down until ServeWeb
+	Origin   string   // the path of the bare repository
+	Clone    *Machine // the operator's machine, whose directory is the clone
+	Members  []*Machine
+
+	t testing.TB
+}
+
+// NewFleet runs geodns init for a signed zone, and adds LocalSettings. The test may change the clone before Start.
+// The package's TestMain must call Isolate.
+func NewFleet(t testing.TB, target Target, zone string) *Fleet {
+	t.Helper()
+	if target.Kind != Geodns {
+		t.Skip("only geodns has fleets")
+	}
+	NeedsNamespaces(t)
+	needs.Programs(t, "git")
+	f := &Fleet{t: t, Network: NewNetwork(), Zone: strings.TrimSuffix(zone, "."), Clone: NewMachine(t, "clone", target.Binary)}
+	f.ZoneFile = "zones/" + f.Zone + ".zone"
+	f.Web = []string{f.Address(1, 1), f.Address(2, 1)}
+	f.Origin = filepath.Join(f.Clone.home, "dns.git")
+	command := fmt.Sprintf("geodns init %s %s --dnssec --git", f.Zone, strings.Join(f.Web, " "))
+	for i, site := range []string{"lon", "nyc", "fra"} {
+		m := f.NewMachine(i + 1)
+		f.Members = append(f.Members, m)
+		command += fmt.Sprintf(" --server %s=%s@%s", m.Name, m.Addr, site)
+	}
+	f.Clone.MustShell("git init -qb main --template= --bare " + f.Origin + "\n" + f.prepareCheckout() + command)
+	f.Clone.Set(f.Clone.LocalSettings()...)
+	return f
+}
+
+// prepareCheckout returns a script that stands for git clone, in a directory that is not empty.
+func (f *Fleet) prepareCheckout() string {
+	return `git init -qb main --template=; mkdir .git/info; printf '/state\n/socket*\n' > .git/info/exclude
+git remote add origin ` + f.Origin + "\n"
+}
+
+// Address returns an address at a site. Host 1 is the test itself, and host 10 is the site's member.
+func (f *Fleet) Address(site, host int) string {
+	return fmt.Sprintf("10.%d.%d.%d", f.Network, site, host)
+}
+
+// NewMachine prepares the machine nsN at a new site N. It is not one of the Members.
+func (f *Fleet) NewMachine(number int) *Machine {
+	f.t.Helper()
+	site := NewRoutedSite(f.t, f.Network, number) // first, so that it outlasts the server
+	m := NewMachine(f.t, fmt.Sprint("ns", number), f.Clone.Binary)
+	m.Site = site
+	m.Addr = f.Address(number, 10)
+	return m
+}
+
+// UsePackagePaths makes the members see their files where Machine.Login shows them, which commands such as
+// geodns backup require. Call it before Start, and use Login instead of Shell on the members.
+func (f *Fleet) UsePackagePaths() {
+	f.Clone.Set("store:")
+	for _, m := range f.Members {
+		m.Launcher = []string{"unshare", "--mount", "bash", "-ec", mountAsInstalled + `exec "$0" "$@"`}
+		m.Config = "/etc/geodns/geodns.yaml"
+	}
+}
+
+// ServeWeb runs a healthy web server at one of the Web addresses, until stop is called or the test ends.
+func (f *Fleet) ServeWeb(address string) (stop func()) {
+	f.t.Helper()
+	listener, err := net.Listen("tcp", address+":80")
+	f.Clone.must(err)
+	server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ReadHeaderTimeout: Patience}
+	go func() { _ = server.Serve(listener) }()
+	stop = func() { _, _ = server.Close(), listener.Close() }
+	f.t.Cleanup(stop)
+	return stop
+}
+
+// AllowUpdates follows the comments that geodns init writes: it seals a TSIG key, and grants it the zone.
+func (f *Fleet) AllowUpdates(key, secret string) {
+	f.t.Helper()
+	f.Clone.Write("deploy.key", fmt.Sprintf("key %q { algorithm hmac-sha256; secret %q; };\n", key, secret))
+	f.Clone.MustShell("geodns seal deploy.key")
+	f.Clone.Replace("geodns.yaml", "#keys:", "keys:")
+	f.Clone.Replace("geodns.yaml", "#  "+f.Zone+": {updates: [{key: deploy.}]}", "  "+f.Zone+": {updates: [{key: "+key+"}]}")
+}
+
+// Push commits everything in the clone, and pushes it.
+func (f *Fleet) Push() {
+	f.t.Helper()
+	f.Clone.MustShell("git add .; git -c maintenance.auto=false commit -qm change --allow-empty; git push -qu origin main")
+}
+
+// Pull runs geodns pull on all running members, as their timers would. It must succeed.
+func (f *Fleet) Pull() {
+	f.t.Helper()
+	for _, m := range f.Running() {
+		_, err := m.RunWithConfig("pull")
+		m.must(err)
+	}
+}
+
+// Install gives machines a checkout and the fleet's key. It stands for geodns join, which needs systemd.
+func (f *Fleet) Install(machines ...*Machine) {
+	f.t.Helper()
+	for _, m := range machines {
+		m.Write("fleet.key", f.Clone.Read("fleet.key"))
+		m.MustShell(f.prepareCheckout() + "git fetch -q --no-auto-gc; git checkout -qf main; : > .git/geodns-joined")
+	}
+}
+
+// Start pushes the clone, installs and starts the members, and returns the primary once the fleet is protected.
+func (f *Fleet) Start() (primary *Machine) {
+	f.t.Helper()
+	f.Push()
+	f.Install(f.Members...)
+	for _, m := range f.Members {
+		m.Launch()
+	}
+	for _, m := range f.Members {
+		m.AwaitStart()
+	}
+	return f.AwaitProtected()
+}
+
+// Running returns the members that have been started, and not stopped or killed.
+func (f *Fleet) Running() (running []*Machine) {
+	for _, m := range f.Members {
+		if m.Group != 0 {
+			running = append(running, m)
+		}
+	}
+	return running
+}
+
+// AwaitPrimary waits until the running members follow one of them that accepts changes, and returns that one.
+func (f *Fleet) AwaitPrimary() *Machine {
+	f.t.Helper()
+	return f.awaitRoles("has a primary", func(role) bool { return true })
+}
+
+// AwaitProtected is like AwaitPrimary, but all running members must also report that a takeover is ready.
+func (f *Fleet) AwaitProtected() *Machine {
+	f.t.Helper()
+	return f.awaitRoles("is protected", func(r role) bool { return r.Takeover.Protected })
+}
+
+// role is a part of the status. The harness cannot import package control, whose own tests import the harness.
+type role struct {
+	Primary, Phase string
+	Takeover       struct{ Protected bool }
+}
+
+func (f *Fleet) awaitRoles(what string, ok func(role) bool) (primary *Machine) {
+	f.t.Helper()
+	err := Retry(longPatience, 200*time.Millisecond, func() (err error) {
+		primary, err = f.findPrimary(ok)
+		return err
+	})
+	if err != nil {
+		f.t.Fatalf("timed out waiting until the fleet %s: %v", what, err)
+	}
+	return primary
+}
+
+func (f *Fleet) findPrimary(ok func(role) bool) (primary *Machine, err error) {
+	var roles []role
+	agreed := true
+	for _, m := range f.Running() {
+		body, err := m.Get("status")
+		if err != nil {
+			return nil, err
+		}
+		var status struct{ Role role }
+		m.must(json.Unmarshal(body, &status))
+		roles = append(roles, status.Role)
+		agreed = agreed && ok(status.Role) && status.Role.Primary == roles[0].Primary
+		if status.Role.Phase == "writing" {
+			primary = m
+		}
+	}
+	if !agreed || primary == nil {
+		return nil, fmt.Errorf("%v report %+v", f.Running(), roles)
+	}
+	return primary, nil
+}
+
+// AwaitAnswer waits until Expect succeeds on all running members, for a label in the zone.
+func (f *Fleet) AwaitAnswer(label, want string) {
+	f.t.Helper()
+	for _, m := range f.Running() {
+		m.must(Retry(longPatience, 50*time.Millisecond, func() error { return m.Expect(label+"."+f.Zone, want) }))
+	}
+}
