@@ -16,8 +16,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// TestDNSSECManual types the commands of docs/dnssec.md. Comments in the page say what happens between
-// them. The waits themselves are tested on a simulated clock, in internal/owners/keys.
+// TestDNSSECManual types the commands of docs/dnssec.md on a single server. Comments in the page say what happens
+// between them. The waits themselves are tested on a simulated clock, in internal/owners/keys.
 func TestDNSSECManual(t *testing.T) {
 	term, ports := withBinary(t)(), freePorts(t)
 	dir, _ := term.start("pwd", exitMark)
@@ -29,12 +29,15 @@ func TestDNSSECManual(t *testing.T) {
 	m.write("geodns.yaml", m.base)
 	m.serve()
 	page := document(t, "docs/dnssec.md", strings.NewReplacer())
-	m.write("geodns.yaml", m.base+blocks(page, "yaml"))
 
 	commands := 0
-	for _, part := range regexp.MustCompile("(?s)<!-- test: (\\w+) -->|```console\n(.*?)```").FindAllStringSubmatch(page, -1) {
+	for _, part := range regexp.MustCompile("(?s)<!-- test: (\\w+) -->|```console\n(.*?)```|```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		m.happen(part[1])
-		for _, step := range strings.Split("\n"+part[2], "\n$ ")[1:] {
+		if settings := part[3]; settings != "" {
+			m.write("geodns.yaml", m.base+settings)
+			m.expect("geodns reload", "...")
+		}
+		for _, step := range strings.Split("\n"+part[2], "\nns1# ")[1:] {
 			command, output, _ := strings.Cut(step, "\n")
 			m.check(command, output)
 			commands++
@@ -105,8 +108,6 @@ func (m *signedManual) happen(event string) {
 		m.ds.Store(&ds)
 	case "bind":
 		m.expect("mkdir bind; dnssec-keygen -q -K bind -a 13 -f KSK example.net; dnssec-keygen -q -K bind -a 13 example.net", "...")
-	case "unset":
-		m.write("geodns.yaml", m.base+"zone: {example.org: {dnssec: off}}\n")
 	default:
 		m.t.Fatalf("docs/dnssec.md has a test comment with the unknown event %q", event)
 	}
