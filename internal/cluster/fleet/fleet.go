@@ -128,6 +128,7 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	}
 	f.transport = openTransport(o.Config.Listen, o.Config.Address(), inherited, &f.problems)
 	f.transport.members.Store(&o.Config)
+	f.transport.isMember = f.hasMemberAt
 	return f, nil
 }
 

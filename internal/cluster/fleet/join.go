@@ -157,6 +157,18 @@ func (f *Fleet) forgetGone() {
 	})
 }
 
+// hasMemberAt reports whether an address is that of a peer, or of a server to join. That includes all of fleet.servers.
+func (f *Fleet) hasMemberAt(address netip.Addr) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, list := range f.resolved {
+		if slices.ContainsFunc(list, func(a netip.AddrPort) bool { return a.Addr() == address }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.peers, func(p *peer) bool { return p.Address.Addr() == address })
+}
+
 // missingAddresses returns the addresses of fleet.join and of the peers, except those of peers that are both heard
 // and listed by the engine. f.mu is held.
 func (f *Fleet) missingAddresses() []netip.AddrPort {

@@ -23,7 +23,7 @@ import (
 )
 
 // The engine buffers what a connection sends before it checks the key, so these limits bound the memory
-// that a stranger can take.
+// that a stranger can take. Members and strangers are counted apart, so that strangers cannot lock members out.
 const (
 	maxConnections = 32
 	maxPerClient   = 8
@@ -62,6 +62,7 @@ type transport struct {
 	bound             atomic.Bool // udp and tcp are set
 	dialer            dialer
 	members           atomic.Pointer[config.Fleet] // for roll calls
+	isMember          func(netip.Addr) bool
 	problems          *problems
 	packets           chan *memberlist.Packet
 	streams           chan net.Conn
@@ -72,7 +73,13 @@ type transport struct {
 	readers sync.WaitGroup
 
 	mu      sync.Mutex
-	clients []netip.Prefix // one for each accepted connection that is open
+	clients []client // one for each accepted connection that is open
+}
+
+// client is where an accepted connection comes from.
+type client struct {
+	network netip.Prefix
+	member  bool
 }
 
 // openTransport binds the sockets, unless they are inherited. It does not read from them yet.
@@ -165,27 +172,36 @@ func (t *transport) accept() {
 			due.Sleep(t.ctx, 100*time.Millisecond) // such as too many open files
 			continue
 		}
-		client := limit.Client(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
-		if !t.admit(client) {
+		address := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		from := client{limit.Client(address), t.isMember(address)}
+		if !t.admit(from) {
 			_ = c.Close()
 			t.problems.reject(tooManyConnections, c.RemoteAddr().String())
 			continue
 		}
 		select {
-		case t.streams <- t.capped(c, client):
+		case t.streams <- t.capped(c, from):
 		case <-t.ctx.Done():
 		}
 	}
 }
 
-func (t *transport) admit(client netip.Prefix) bool {
+func (t *transport) admit(from client) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	others := slices.DeleteFunc(slices.Clone(t.clients), func(p netip.Prefix) bool { return p == client })
-	if len(t.clients) >= maxConnections || len(t.clients)-len(others) >= maxPerClient {
+	var ofKind, ofClient int
+	for _, open := range t.clients {
+		if open.member == from.member {
+			ofKind++
+		}
+		if open == from {
+			ofClient++
+		}
+	}
+	if ofKind >= maxConnections || ofClient >= maxPerClient {
 		return false
 	}
-	t.clients = append(t.clients, client)
+	t.clients = append(t.clients, from)
 	return true
 }
 
@@ -197,14 +213,14 @@ type stream struct {
 	release func()
 }
 
-// capped limits c, and closes it at Shutdown. client is zero for an outgoing connection.
-func (t *transport) capped(c net.Conn, client netip.Prefix) net.Conn {
+// capped limits c, and closes it at Shutdown. from is zero for an outgoing connection.
+func (t *transport) capped(c net.Conn, from client) net.Conn {
 	stop := context.AfterFunc(t.ctx, func() { _ = c.Close() })
 	return &stream{Conn: c, t: t, left: maxStream, release: sync.OnceFunc(func() {
 		stop()
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if i := slices.Index(t.clients, client); i >= 0 {
+		if i := slices.Index(t.clients, from); i >= 0 {
 			t.clients = slices.Delete(t.clients, i, i+1)
 		}
 	})}
@@ -267,7 +283,7 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return t.capped(c, netip.Prefix{}), nil
+	return t.capped(c, client{}), nil
 }
 
 func (t *transport) Shutdown() error {
