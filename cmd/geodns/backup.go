@@ -39,9 +39,10 @@ func runBackup(cmd *cobra.Command, r *remote, file string) error {
 		return fmt.Errorf("%s does not exist; specify the server's configuration with --config, since it names the files to save", r.config)
 	}
 	if file != "-" {
-		n, err := backup.Write(cmd.Context(), file, r.config, r.server)
-		return r.show(cmd, backupResult{file, n}, err, func(w *printer) {
-			w.printf("saved %d files and directories in %s; keep it secret\n", n, file)
+		saved, err := backup.Write(cmd.Context(), file, r.config, r.server)
+		warnOfEach(cmd, saved.Warnings)
+		return r.show(cmd, backupResult{file, saved.Entries}, err, func(w *printer) {
+			w.printf("saved %d files and directories in %s; keep it secret\n", saved.Entries, file)
 		})
 	}
 	switch {
@@ -50,9 +51,10 @@ func runBackup(cmd *cobra.Command, r *remote, file string) error {
 	case isTerminal(cmd.OutOrStdout()):
 		return usagef("the archive is binary and holds secrets; redirect standard output, or specify a file")
 	}
-	n, err := backup.Send(cmd.Context(), cmd.OutOrStdout(), r.config, r.server)
+	saved, err := backup.Send(cmd.Context(), cmd.OutOrStdout(), r.config, r.server)
+	warnOfEach(cmd, saved.Warnings)
 	if err == nil {
-		notef(cmd.ErrOrStderr(), "wrote %d files and directories to standard output; keep it secret\n", n)
+		notef(cmd.ErrOrStderr(), "wrote %d files and directories to standard output; keep it secret\n", saved.Entries)
 	}
 	return err
 }

@@ -39,11 +39,15 @@ func runSeal(cmd *cobra.Command, files []string) (result error) {
 			continue
 		}
 		w.printf("wrote %s; commit it, and name it in geodns.yaml\n", written)
-		for _, text := range warnings {
-			notef(cmd.ErrOrStderr(), "warning: %s\n", text)
-		}
+		warnOfEach(cmd, warnings)
 	}
 	return failedIf(result != nil, w.err)
+}
+
+func warnOfEach(cmd *cobra.Command, warnings []string) {
+	for _, text := range warnings {
+		notef(cmd.ErrOrStderr(), "warning: %s\n", text)
+	}
 }
 
 func newFleetPublic() *cobra.Command {

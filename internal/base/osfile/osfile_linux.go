@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -118,4 +119,25 @@ func unreliableName(magic int64) string {
 		return "overlayfs"
 	}
 	return ""
+}
+
+// OpenWithoutLinks opens an absolute path for reading. It fails if any part of the path is a link, and never waits for a pipe.
+func OpenWithoutLinks(path string) (*os.File, error) {
+	dir := unix.AT_FDCWD
+	names := append([]string{"/"}, strings.FieldsFunc(path, func(c rune) bool { return c == '/' })...)
+	for i, name := range names {
+		flags := unix.O_PATH | unix.O_DIRECTORY
+		if i == len(names)-1 {
+			flags = unix.O_RDONLY | unix.O_NONBLOCK
+		}
+		next, err := unix.Openat(dir, name, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if i > 0 {
+			_ = unix.Close(dir)
+		}
+		if err != nil {
+			return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+		}
+		dir = next
+	}
+	return os.NewFile(uintptr(dir), path), nil
 }

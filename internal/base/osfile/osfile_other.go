@@ -25,3 +25,6 @@ func Writing(*os.File) (open, known bool)       { return false, false }
 func Virtual(*os.File) (bool, error)            { return false, nil }
 func Unreliable(string) string                  { return "" }
 func DeletedMounts() []string                   { return nil }
+
+// OpenWithoutLinks is not supported, because only the backup of a server needs it.
+func OpenWithoutLinks(string) (*os.File, error) { return nil, errors.ErrUnsupported }

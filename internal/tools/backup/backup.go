@@ -18,18 +18,26 @@ import (
 	"slices"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/osfile"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
 
-// Write creates a backup that only its owner can read, and returns the number of entries. It never replaces a file.
-func Write(ctx context.Context, file, configFile string, server *control.Client) (entries int, err error) {
+// Summary describes a finished backup.
+type Summary struct {
+	Entries  int
+	Warnings []string
+}
+
+// Write creates a backup that only its owner can read. It never replaces a file.
+func Write(ctx context.Context, file, configFile string, server *control.Client) (Summary, error) {
 	if _, err := os.Lstat(file); err == nil {
-		return 0, fmt.Errorf("%s already exists; choose another name, or remove it", file)
+		return Summary{}, fmt.Errorf("%s already exists; choose another name, or remove it", file)
 	}
 	a, err := newArchive(configFile)
 	if err != nil {
-		return 0, err
+		return Summary{}, err
 	}
 	err = atomicfile.CreateAs(file, 0o600, func(f *os.File) (err error) {
 		if a.self, err = f.Stat(); err != nil {
@@ -38,17 +46,17 @@ func Write(ctx context.Context, file, configFile string, server *control.Client)
 		return a.fill(ctx, f, server)
 	})
 	if err != nil {
-		return 0, fmt.Errorf("cannot write the backup %s: %w", file, advise(err))
+		return Summary{}, fmt.Errorf("cannot write the backup %s: %w", file, advise(err))
 	}
-	return len(a.added), nil
+	return Summary{len(a.added), a.warnings}, nil
 }
 
-// Send writes a backup to out, and returns the number of entries. It completes the archive in a temporary file
+// Send writes a backup to out. It completes the archive in a temporary file
 // first, so that a slow reader cannot hold up updates, and gets nothing if the backup fails.
-func Send(ctx context.Context, out io.Writer, configFile string, server *control.Client) (entries int, err error) {
+func Send(ctx context.Context, out io.Writer, configFile string, server *control.Client) (Summary, error) {
 	a, err := newArchive(configFile)
 	if err != nil {
-		return 0, err
+		return Summary{}, err
 	}
 	if f, ok := out.(*os.File); ok {
 		if a.self, err = f.Stat(); err == nil && a.self.Mode().IsRegular() {
@@ -57,19 +65,19 @@ func Send(ctx context.Context, out io.Writer, configFile string, server *control
 	}
 	spool, err := os.CreateTemp("", "geodns-backup")
 	if err != nil {
-		return 0, fmt.Errorf("%w; set TMPDIR to a directory with room for the backup", err)
+		return Summary{}, fmt.Errorf("%w; set TMPDIR to a directory with room for the backup", err)
 	}
 	defer spool.Close()
 	if err := os.Remove(spool.Name()); err != nil { // so that not even a kill leaves secrets behind
-		return 0, err
+		return Summary{}, err
 	}
 	if err := a.fill(ctx, spool, server); err != nil {
-		return 0, fmt.Errorf("cannot prepare the backup in %s: %w", os.TempDir(), advise(err))
+		return Summary{}, fmt.Errorf("cannot prepare the backup in %s: %w", os.TempDir(), advise(err))
 	}
 	if _, err := io.Copy(out, io.NewSectionReader(spool, 0, math.MaxInt64)); err != nil {
-		return 0, fmt.Errorf("cannot write the backup: %w", err)
+		return Summary{}, fmt.Errorf("cannot write the backup: %w", err)
 	}
-	return len(a.added), nil
+	return Summary{len(a.added), a.warnings}, nil
 }
 
 func advise(err error) error {
@@ -131,34 +139,42 @@ type archive struct {
 	paths       []string // what to copy besides the store
 	self, store fs.FileInfo
 	added       map[string]bool
+	warnings    []string
 }
 
-func (a *archive) addStore(size int64, contents io.Reader) (err error) {
-	path := a.config.Store
-	a.store, err = os.Stat(path)
+func (a *archive) addStore(size int64, contents io.Reader) error {
+	dir, err := resolve(filepath.Dir(a.config.Store))
 	if err != nil {
 		return err
 	}
-	// Newer serials that a restore left in place would make the store look damaged.
-	return cmp.Or(a.addPath(filepath.Dir(path)), a.add(path, a.store, size, contents), a.add(path+".serials", a.store, 0, contents))
+	path := filepath.Join(dir.path, filepath.Base(a.config.Store))
+	store, err := resolve(path)
+	if err != nil {
+		return err
+	}
+	if a.store, err = os.Lstat(store.path); err != nil {
+		return err
+	}
+	return cmp.Or(
+		a.addEntry(filepath.Dir(a.config.Store)),
+		a.add(path, a.store, size, contents),
+		a.add(path+".serials", a.store, 0, contents), // newer serials that a restore left in place would make the store look damaged
+	)
 }
 
 // addTree adds a file or directory if it exists, and its target if it is a link.
 func (a *archive) addTree(path string) error {
-	before, err := os.Stat(path)
+	target, err := resolve(path)
 	if errors.Is(err, fs.ErrNotExist) || a.omits(path) {
 		return nil
 	} else if err != nil {
-		return err
+		return a.warnOfLink(err)
 	}
-	if !before.IsDir() {
-		err = a.addPath(filepath.Dir(path)) // its mode may be what protects a secret
+	before, err := os.Lstat(target.path)
+	if err == nil && !before.IsDir() {
+		err = a.addEntry(filepath.Dir(path)) // its mode may be what protects a secret
 	}
-	target, linkErr := filepath.EvalSymlinks(path)
-	if err = cmp.Or(err, linkErr, a.addPath(path)); err != nil {
-		return err
-	}
-	err = filepath.WalkDir(target, func(path string, _ fs.DirEntry, err error) error { return cmp.Or(err, a.addPath(path)) })
+	err = cmp.Or(err, a.addEntry(path), a.addRecursively(target))
 	after, _ := os.Stat(path)
 	keysChanged := path == a.config.KeyDirectory() && after != nil && !after.ModTime().Equal(before.ModTime())
 	if errors.Is(err, fs.ErrNotExist) || keysChanged {
@@ -175,39 +191,77 @@ func (a *archive) omits(path string) bool {
 	return slices.Contains(omitted, path)
 }
 
-// resolved resolves the links above a path, because tar does not unpack through links.
-func resolved(path string) string {
-	dir, _ := filepath.EvalSymlinks(filepath.Dir(path))
-	return filepath.Join(cmp.Or(dir, filepath.Dir(path)), filepath.Base(path))
-}
-
-func (a *archive) addPath(path string) error {
-	info, err := os.Lstat(path)
-	switch {
-	case a.added[resolved(path)] || a.omits(path) || os.SameFile(info, a.store):
-		return nil
-	case err != nil:
-		return err
-	case os.SameFile(info, a.self):
-		return fmt.Errorf("%s is part of the backup, and may be in git; choose another directory", filepath.Dir(path))
-	case info.IsDir() || info.Mode().Type() == fs.ModeSymlink:
-		return a.add(path, info, 0, nil)
-	case !info.Mode().IsRegular():
+// warnOfLink turns a linkError into a warning, because the rest of the backup is still worth having.
+func (a *archive) warnOfLink(err error) error {
+	if refused, ok := errors.AsType[linkError](err); ok {
+		a.warnings = lists.AppendNew(a.warnings, fmt.Sprintf("the backup omits %s: %v", refused.target, refused))
 		return nil
 	}
-	f, err := os.Open(path)
+	return err
+}
+
+// addEntry adds only the path itself. It resolves the links above the path, because tar does not unpack through links.
+func (a *archive) addEntry(path string) error {
+	dir, err := resolve(filepath.Dir(path))
+	if err == nil {
+		_, err = a.addPlace(dir.enter(filepath.Base(path)), false)
+	}
+	return a.warnOfLink(err)
+}
+
+func (a *archive) addRecursively(p place) error {
+	names, err := a.addPlace(p, true)
 	if err != nil {
-		return err
+		return a.warnOfLink(err)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		if err := a.addRecursively(p.enter(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPlace adds one entry. If list is true, it returns the names in a directory.
+func (a *archive) addPlace(p place, list bool) (names []string, err error) {
+	info, err := os.Lstat(p.path)
+	switch {
+	case a.omits(p.path) || os.SameFile(info, a.store):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case os.SameFile(info, a.self):
+		return nil, fmt.Errorf("%s is part of the backup, and may be in git; choose another directory", filepath.Dir(p.path))
+	case info.Mode().Type() == fs.ModeSymlink, info.IsDir() && !list:
+		return nil, a.add(p.path, info, 0, nil)
+	case !info.Mode().IsRegular() && !info.IsDir():
+		return nil, nil
+	}
+	// The file, or a directory above it, may have been replaced meanwhile.
+	f, err := osfile.OpenWithoutLinks(p.path)
+	if err != nil {
+		return nil, err
 	}
 	defer f.Close()
-	if info, err = f.Stat(); err != nil { // it may have been replaced
-		return err
+	if info, err = f.Stat(); err != nil {
+		return nil, err
 	}
-	return a.add(path, info, info.Size(), f)
+	if err := p.checkOwner(info); err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return nil, a.add(p.path, info, info.Size(), f)
+	}
+	names, err = f.Readdirnames(0)
+	return names, cmp.Or(err, a.add(p.path, info, 0, nil))
 }
 
+// add writes an entry, unless the archive has it. No directory above path is a link.
 func (a *archive) add(path string, info fs.FileInfo, size int64, contents io.Reader) error {
-	path = resolved(path)
+	if a.added[path] {
+		return nil
+	}
 	link, _ := os.Readlink(path)
 	h, err := tar.FileInfoHeader(info, link)
 	if err != nil {
