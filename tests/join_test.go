@@ -126,6 +126,74 @@ func TestJoinAfterTheRepositoryHasMoved(t *testing.T) {
 	term.says("move ssh://git@127.0.0.1:2222/other.git; join $url", "matches the key that geodns join has accepted before")
 }
 
+func TestJoinWithAToken(t *testing.T) {
+	needs.Programs(t, "perl")
+	term := newJoinTerminal(t)
+	// A web server around git http-backend. It accepts the login in /run/login, and notes what ps would show meanwhile.
+	term.expect(`push; url=http://127.0.0.1:81/dns.git; accept() { printf %s "$1" | base64 -w0 > /run/login; }
+		GIT_PROJECT_ROOT=/run/git GIT_HTTP_EXPORT_ALL=1 perl -MIO::Socket::INET -e '
+		$s = IO::Socket::INET->new(LocalAddr => "127.0.0.1:81", Listen => 5) or die; exit if fork;
+		for (; $c = $s->accept; close $c) {
+			$_ = do { local $/ = "\r\n\r\n"; <$c> }; $login = qx(cat /proc/[0-9]*/cmdline >> /run/ps 2>&1; cat /run/login);
+			if (!/Basic \Q$login\E\r/) { print $c "HTTP/1.0 401 No\r\nWWW-Authenticate: Basic realm=git\r\n\r\n"; next }
+			@ENV{qw(REQUEST_METHOD PATH_INFO QUERY_STRING)} = /^(\S+) ([^? ]+)\??(\S*)/; ($ENV{CONTENT_TYPE}) = /Content-Type: (\S+)/;
+			read $c, $body, /Content-Length: (\d+)/ ? $1 : 0; open F, ">/run/body"; print F $body; close F;
+			$_ = qx(git http-backend < /run/body 2> /dev/null); print $c "HTTP/1.0 ", /^Status: (\d+)/ ? $1 : 200, " Done\r\n", $_ }'`, "")
+	pullsInSecret := func() {
+		t.Helper()
+		term.says(": > /run/ps; echo >> zones/*.zone; push; geodns pull", "checked out")
+		term.expect("grep -rl SECRET /etc/geodns /run/ps | xargs stat -c '%a %U %n'", "600 root /etc/geodns/.git/geodns-login")
+	}
+	const withToken = "http://SECRET1@127.0.0.1:81/dns.git"
+	term.fails("accept SECRET1:; join $url", "check the URL, the network, and the token")
+	term.says("join "+withToken, "Only root can read it.\nCloned")
+	pullsInSecret()
+	term.changesNothing("join " + withToken)
+	term.changesNothing("join $url")
+
+	// The token expires.
+	term.refuses(`accept 'me:SECRET2"\#;'; geodns pull`, "if the token has expired")
+	term.fails("join $url --token-file <(echo wrong)", "cannot read the repository")
+	term.fails("join $url --token-file /dev/null", "expected a file with one line")
+	term.fails("join git@127.0.0.1:dns.git --token-file <(echo a)", "--token-file has no effect")
+	term.says(`join $url --token-file <(echo 'me:SECRET2"\#;')`, "Saved the login")
+	term.changesNothing("join http://me@127.0.0.1:81/dns.git")
+	pullsInSecret()
+	term.says("accept git:SECRET3; git -C /run/git/dns.git config http.receivepack true; join $url --token-file <(echo SECRET3)", "seems able to push")
+
+	// Release 1.3.0 left the login in the URL. That may also be a name, whose password root's own helper has.
+	const asBefore = "rm /etc/geodns/.git/geodns-login; git -C /etc/geodns remote set-url origin "
+	for _, command := range []string{"geodns pull", "join " + withToken} {
+		term.says("accept SECRET1:; "+asBefore+withToken+"; "+command, "was readable by all local users")
+		pullsInSecret()
+	}
+	term.says("accept me:own; git config --global credential.helper store; echo http://me:own@127.0.0.1:81 > ~/.git-credentials; "+
+		asBefore+"http://me@127.0.0.1:81/dns.git; geodns pull", "is now hidden")
+}
+
+func TestJoinFollowsTheDefaultBranch(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.says(`push; url=/run/git/dns.git; join $url`, "Cloned")
+	term.expect(`server() { git -C /etc/geodns "$@"; }
+		default() { echo "; $1" >> zones/*.zone; git commit -qam $1; git push -q $url HEAD:refs/heads/$1; git -C $url symbolic-ref HEAD refs/heads/$1; }`, "")
+	follows := func(command, branch string) {
+		t.Helper()
+		term.expect(command+"; geodns pull > /dev/null && server status -sbuno", "## "+branch+"...origin/"+branch)
+	}
+	const asRelease130 = "server config --unset geodns.defaultBranch; "
+	follows(asRelease130+"default second", "second")
+	follows(asRelease130+"server reflog expire --expire=all --all; default third; git push -q $url :second", "third")
+	term.refuses("echo 'bad A nonsense' >> zones/*.zone; default broken; geodns pull", "is rejected")
+	term.refuses("git reset -q --hard HEAD~2; default apart; geodns pull", "default branch is now apart, which lacks commit.*geodns.keepBranch true")
+
+	// The operator chooses.
+	follows("server config geodns.keepBranch true", "third")
+	follows("server config --unset geodns.keepBranch; server switch -q main", "main")
+	follows(asRelease130+"true", "main")
+	follows("rm -r /etc/geodns/{.git,zones/*}; join $url > /dev/null; "+asRelease130+"server switch -q main; server branch -qD apart", "main")
+	follows("server config geodns.defaultBranch main; rm /etc/geodns/.git/geodns-joined", "main")
+}
+
 func TestJoinDownloadsGeolocationData(t *testing.T) {
 	needs.Programs(t, "perl")
 	term := newJoinTerminal(t)

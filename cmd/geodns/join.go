@@ -9,12 +9,15 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/osfile"
 	"geodns/internal/config"
 	"geodns/internal/tools/geo/download"
 	"geodns/internal/tools/join"
@@ -25,7 +28,7 @@ const maxKeyInput = 64 << 10
 
 func newJoin() *cobra.Command {
 	job := join.Job{Config: defaultConfig, Downloads: joinDownloads}
-	var output, hostKey string
+	var output, hostKey, tokenFile string
 	cmd := &cobra.Command{
 		Use:   "join URL",
 		Short: "Make this machine a member of a fleet",
@@ -41,7 +44,10 @@ overwrites files of your own, and a failure leaves the machine as it was.
 Over SSH, join uses root's own keys and a deploy key that it derives from the fleet's key.
 That deploy key must be read-only. Join verifies the git server with --host-key, or else
 with root's known_hosts. Otherwise it prints the host key that it has accepted. Later pulls
-accept no other host key.`,
+accept no other host key.
+
+Over HTTPS, join takes a read-only token from --token-file or from the URL, and stores it
+for root alone. The checkout follows the repository's default branch. See docs/git.md.`,
 		Example: "  geodns join git@git.example:dns.git < fleet.key",
 		Args:    exactly(1, "expected the URL of the git repository"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -56,6 +62,9 @@ accept no other host key.`,
 				return usagef("--host-key is invalid: %w", err)
 			}
 			if job.KeyFile, err = readKeyInput(cmd.InOrStdin()); err != nil {
+				return err
+			}
+			if job.Token, err = readGitToken(tokenFile); err != nil {
 				return err
 			}
 			if os.Geteuid() != 0 {
@@ -83,6 +92,8 @@ accept no other host key.`,
 			"and no other member is running yet")
 	flags.StringVar(&hostKey, "host-key", "",
 		"accept only this SSH host `KEY` of the git server: a fingerprint such as SHA256:..., or a public key such as 'ssh-ed25519 AAAA...'")
+	flags.StringVar(&tokenFile, "token-file", "",
+		"log in to an HTTPS git server with the token in this `FILE`, which has one line: TOKEN or USER:TOKEN")
 	addOutputFlag(cmd, &output)
 	return cmd
 }
@@ -111,6 +122,25 @@ func readKeyInput(in io.Reader) ([]byte, error) {
 		return nil, usagef("standard input is too long for a key file; %s", usage)
 	}
 	return data, nil
+}
+
+// readGitToken returns the token in a file, or "" if no file is named.
+func readGitToken(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		// The name may be the token itself.
+		return "", usagef("cannot read --token-file: %w; specify a file on this machine", osfile.WithoutPath(err))
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxKeyInput))
+	words := strings.Fields(bulk.Decode(string(data)))
+	if err != nil || len(words) != 1 {
+		return "", usagef("--token-file is invalid: expected a file with one line, TOKEN or USER:TOKEN")
+	}
+	return words[0], nil
 }
 
 func printJoined(w *printer, r join.Result) error {

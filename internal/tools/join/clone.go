@@ -44,7 +44,7 @@ func (j *Job) clone(ctx context.Context) (pull.Checkout, error) {
 	}
 	if u, err := url.Parse(j.URL); err == nil && u.User != nil {
 		if _, has := u.User.Password(); has {
-			return c, errors.New("the URL has a password, which all local users could read; give it to root's git credential helper instead")
+			return c, errors.New("the URL has a password, which all local users could read; remove it, or use an HTTPS URL")
 		}
 	}
 	if err := os.Mkdir(c.Top, 0o755); err != nil {
@@ -56,6 +56,9 @@ func (j *Job) clone(ctx context.Context) (pull.Checkout, error) {
 	if err := gitdir.RecordJoin(c.GitDir); err != nil {
 		return c, err
 	}
+	if err := c.SaveLogin(ctx, j.login); err != nil {
+		return c, err
+	}
 	r, err := j.findRemote(ctx, c, filepath.Join(c.GitDir, pull.SSHDir))
 	if err != nil {
 		return c, err
@@ -63,13 +66,14 @@ func (j *Job) clone(ctx context.Context) (pull.Checkout, error) {
 	if err := j.connect(ctx, r, nil); err != nil {
 		return c, err
 	}
-	branch, err := r.refs.branch()
+	branch, err := chooseBranch(r.refs)
 	if err != nil {
 		return c, err
 	}
 	steps := [][]string{
 		{"fetch", "--quiet", "--no-tags", "origin"},
 		{"checkout", "--quiet", "--track", "-B", branch, "refs/remotes/origin/" + branch, "--"},
+		{"config", pull.DefaultBranchSetting, branch},
 	}
 	if r.overSSH() {
 		steps = append(steps, []string{"config", "core.sshCommand", r.command(filepath.Join(j.checkout().GitDir, pull.SSHDir))})
@@ -77,6 +81,7 @@ func (j *Job) clone(ctx context.Context) (pull.Checkout, error) {
 	if err := gitSteps(ctx, c, r.env(), steps...); err != nil {
 		return c, err
 	}
+	j.reportLogin(ctx, c)
 	j.result.Commit, err = c.Git(ctx, nil, "rev-parse", "HEAD")
 	return c, err
 }
@@ -97,46 +102,24 @@ func (j *Job) checkOrigin(ctx context.Context) (err error) {
 		return fmt.Errorf("%s has no usable commit (%w); move it away, and join again", c.GitDir, err)
 	}
 	// Neither URL is printed, because it may hold a token.
-	if origin, _ := c.Git(ctx, nil, "config", "remote.origin.url"); origin != j.origin() {
+	if origin, _ := c.ReadOrigin(ctx); origin != j.origin() {
 		return fmt.Errorf("%s is a checkout of another URL, which git -C %[1]s remote -v shows; "+
 			"use that URL, or change it with git remote set-url if the repository has moved", j.top)
 	}
 	return nil
 }
 
-// refs is what a repository offers.
-type refs struct {
-	head     string // the default branch, which may not exist
-	branches []string
-	commit   string // of any branch
-}
-
-// parseRefs parses the output of git ls-remote --symref.
-func parseRefs(out string) (r refs) {
-	for line := range strings.Lines(out) {
-		value, name, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		target, symbolic := strings.CutPrefix(value, "ref: refs/heads/")
-		if symbolic && name == "HEAD" {
-			r.head = target
-		} else if branch, ok := strings.CutPrefix(name, "refs/heads/"); ok && !symbolic {
-			r.branches = append(r.branches, branch)
-			r.commit = value
-		}
-	}
-	return r
-}
-
-// branch returns the branch to follow. After git init --bare, the default is often master, although only main was pushed.
-func (r refs) branch() (string, error) {
+// chooseBranch returns the branch to follow. After git init --bare, the default is often master, although only main was pushed.
+func chooseBranch(r pull.Refs) (string, error) {
 	switch {
-	case len(r.branches) == 0:
+	case len(r.Branches) == 0:
 		return "", errors.New("the repository is empty; run geodns init in your clone, commit the files, and push them")
-	case slices.Contains(r.branches, r.head):
-		return r.head, nil
-	case len(r.branches) == 1:
-		return r.branches[0], nil
-	case slices.Contains(r.branches, "main"):
+	case slices.Contains(r.Branches, r.Head):
+		return r.Head, nil
+	case len(r.Branches) == 1:
+		return r.Branches[0], nil
+	case slices.Contains(r.Branches, "main"):
 		return "main", nil
 	}
-	return "", fmt.Errorf("the repository has no default branch; on the git server, choose one of %s", plain.List(r.branches, 3))
+	return "", fmt.Errorf("the repository has no default branch; on the git server, choose one of %s", plain.List(r.Branches, 3))
 }

@@ -85,7 +85,7 @@ func (j *Job) checkKeyIsSecret(clone string, cfg *config.Config) error {
 	name, err := filepath.Rel(j.top, cfg.Fleet.KeyFile)
 	if err == nil && filepath.IsLocal(name) && exists(filepath.Join(clone, name)) {
 		return fmt.Errorf("%s is committed, so anyone who reads the repository controls all zones; "+
-			"remove it with git rm --cached, and replace the key as docs/fleet.md describes; if no server has joined yet, "+
+			"remove it with git rm --cached, and replace the key as docs/secrets.md describes; if no server has joined yet, "+
 			"start again with geodns init in a new repository", name)
 	}
 	return nil
@@ -161,6 +161,16 @@ func (j *Job) isInstalledWell(file string) bool {
 
 // write replaces a file at once, with one of the server's group.
 func (j *Job) write(file string, owner int, mode fs.FileMode, data []byte) error {
+	if err := j.restoreOnFailure(file); err != nil {
+		return err
+	}
+	return atomicfile.Secret(file, func(f *os.File) error {
+		return cmp.Or(f.Chown(owner, j.User[1]), f.Chmod(mode), atomicfile.Bytes(data)(f))
+	})
+}
+
+// restoreOnFailure registers the return of a file to its present state.
+func (j *Job) restoreOnFailure(file string) error {
 	undo := func() error { return os.RemoveAll(file) }
 	if info, err := os.Lstat(file); err == nil {
 		if !info.Mode().IsRegular() {
@@ -173,9 +183,7 @@ func (j *Job) write(file string, owner int, mode fs.FileMode, data []byte) error
 		undo = func() error { return atomicfile.Replace(file, info, atomicfile.Bytes(old)) }
 	}
 	j.onFailure(undo)
-	return atomicfile.Secret(file, func(f *os.File) error {
-		return cmp.Or(f.Chown(owner, j.User[1]), f.Chmod(mode), atomicfile.Bytes(data)(f))
-	})
+	return nil
 }
 
 // moveIn moves the contents of a directory into another, whose directories keep their modes.

@@ -29,6 +29,7 @@ type Job struct {
 	Config  string // the absolute path of geodns.yaml, at the top of the checkout
 	URL     string
 	KeyFile []byte // the contents of fleet.key
+	Token   string // TOKEN or USER:TOKEN, or "" if the URL has the login or needs none
 	Name    string // "" lets the machine find its entry
 	HostKey HostKey
 	User    []int // the server's user ID, followed by its group IDs
@@ -38,6 +39,7 @@ type Job struct {
 	top     string
 	scratch string // private, and on the file system of top
 	keys    [][]byte
+	login   pull.Login
 	undo    []func() error
 	hadKey  bool // whether the machine had the fleet's key before this run
 	hadEtcd bool // likewise for the directory of the built-in etcd
@@ -61,6 +63,9 @@ type Result struct {
 // Run joins the fleet. Once the server and the timer are running, the end of ctx only ends the wait for other members.
 func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	if j.keys, err = pull.ParseFleetKeys("standard input", j.KeyFile); err != nil {
+		return Result{}, err
+	}
+	if err := j.takeLogin(); err != nil {
 		return Result{}, err
 	}
 	j.top = filepath.Dir(j.Config)
@@ -217,6 +222,9 @@ func (j *Job) again(ctx context.Context) (*config.Config, error) {
 		}
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := j.renewLogin(ctx); err != nil {
 		return nil, err
 	}
 	if err := j.renewAccess(ctx, newKeys); err != nil {

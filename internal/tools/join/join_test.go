@@ -65,9 +65,9 @@ func FuzzParseHostKey(f *testing.F) {
 func FuzzParseRefs(f *testing.F) {
 	f.Add("ref: refs/heads/live\tHEAD\n1\tHEAD\n1\trefs/heads/live\n2\trefs/heads/main")
 	f.Fuzz(func(t *testing.T, out string) {
-		r := parseRefs(out)
-		if branch, err := r.branch(); err == nil && !slices.Contains(r.branches, branch) {
-			t.Errorf("the branch of %q is %q, want one of %q", out, branch, r.branches)
+		r := pull.ParseRefs(out)
+		if branch, err := chooseBranch(r); err == nil && !slices.Contains(r.Branches, branch) {
+			t.Errorf("the branch of %q is %q, want one of %q", out, branch, r.Branches)
 		}
 	})
 }

@@ -36,7 +36,7 @@ var routeSettings = []string{
 
 // canPush offers the git server a push that cannot succeed, with only the key in keyFile.
 func (r *remote) canPush(ctx context.Context, keyFile, scratch string) (bool, error) {
-	if r.refs.commit == "" {
+	if r.refs.Commit == "" {
 		return false, nil // an empty repository is refused anyway
 	}
 	// No option removes the keys that root's settings name. So those settings apply only to other hosts, such as a jump host.
@@ -61,7 +61,7 @@ func (r *remote) canPush(ctx context.Context, keyFile, scratch string) (bool, er
 		for _, option := range slices.Concat(first, options) {
 			args = append(args, "-o", option)
 		}
-		answer, err := run(ctx, futilePush(r.refs.commit), "ssh", append(args, "--", login, r.receivePack)...)
+		answer, err := run(ctx, futilePush(r.refs.Commit), "ssh", append(args, "--", login, r.receivePack)...)
 		failed, _ := errors.AsType[runError](err)
 		if len(answer) > 0 || (failed.code > 0 && failed.code != sshFailure) {
 			return answer, nil

@@ -25,7 +25,7 @@ const urlFile = "url"
 // remote is the git server.
 type remote struct {
 	checkout pull.Checkout
-	refs     refs
+	refs     pull.Refs
 
 	// The other fields are for SSH.
 	dir         string   // for the deploy keys and the host key
@@ -54,10 +54,7 @@ func (j *Job) connect(ctx context.Context, r *remote, known []byte) error {
 		if j.HostKey.given() {
 			return errors.New("--host-key has no effect, because the URL does not use SSH; remove the flag")
 		}
-		if err := r.list(ctx); err != nil {
-			return fmt.Errorf("cannot read the repository (%w); check the URL, the network, and root's credentials for git", err)
-		}
-		return nil
+		return r.listWithoutSSH(ctx)
 	}
 	if err := cmp.Or(os.Mkdir(r.dir, 0o700), pull.WriteDeployKeys(r.dir, j.keys)); err != nil {
 		return err
@@ -140,8 +137,16 @@ func (r *remote) env(options ...string) []string {
 // list reads the repository's branches.
 func (r *remote) list(ctx context.Context, options ...string) error {
 	out, err := r.checkout.Git(ctx, r.env(options...), "ls-remote", "--symref", "origin", "HEAD", "refs/heads/*")
-	r.refs = parseRefs(out)
+	r.refs = pull.ParseRefs(out)
 	return err
+}
+
+// listWithoutSSH is like list, with the remedy for a path or an HTTP URL.
+func (r *remote) listWithoutSSH(ctx context.Context) error {
+	if err := r.list(ctx); err != nil {
+		return fmt.Errorf("cannot read the repository (%w); check the URL, the network, and the token or root's credentials for git", err)
+	}
+	return nil
 }
 
 // renewAccess tries and stores new deploy keys, a new host key or a new URL, if join has set up SSH for the checkout.

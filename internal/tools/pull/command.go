@@ -78,9 +78,9 @@ func (r repository) run(ctx context.Context, env []string, args ...string) (stri
 // remoteAddress matches whole URLs and logins, because any part of them may be a password or a token.
 var remoteAddress = regexp.MustCompile(`\S*(://|@)\S*`)
 
-// credential matches where git's settings hold credentials: in the login or query of a URL, in the script of
-// a credential helper, and in a header.
-var credential = regexp.MustCompile(`(?im)://(.+)@|[?&][\w-]+=([^&\s]+)|password=["']?([^\s;"']+)|extraheader=.*[ :](\S+)$`)
+// credential matches where git's settings hold credentials: in the login or query of a URL, in LoginFile,
+// in the script of a credential helper, and in a header.
+var credential = regexp.MustCompile(`(?im)://(.+)@|[?&][\w-]+=([^&\s]+)|(?:password|username)=["']?([^\s;"']+)|extraheader=.*[ :](\S+)$`)
 
 // minCredential keeps user names such as "git" from being hidden wherever they occur.
 const minCredential = 6

@@ -66,18 +66,31 @@ func (r repository) readable() error {
 	return nil
 }
 
-// fetch returns the newest commit of the upstream branch.
-func (r repository) fetch(ctx context.Context) (string, error) {
+// fetch updates the remote's branches.
+func (r repository) fetch(ctx context.Context) error {
 	// Release 1.1 noted its last reload in this reference. If a power cut has emptied it, every fetch fails.
 	_ = os.Remove(filepath.Join(r.dir, "refs", "worktree", "geodns-reloaded"))
 	// systemd would kill a garbage collection in the background.
 	if _, err := r.git(ctx, "-c", "gc.autoDetach=false", "fetch", "--quiet", "--prune", "--no-tags"); err != nil {
-		remedy := "check the remote and the credentials with git fetch in " + r.top
-		if r.joined() {
-			remedy += "; if the git server has a new host key, run geodns join again with --host-key"
-		}
-		return "", failure{fmt.Sprintf("cannot fetch (%v)", err), remedy}
+		return r.explainFetch(err)
 	}
+	return nil
+}
+
+// explainFetch adds the remedy to a failure to read the remote.
+func (r repository) explainFetch(err error) error {
+	remedy := "check the remote and the credentials with git fetch in " + r.top
+	if r.has(LoginFile) {
+		remedy += "; if the token has expired, run geodns join again with --token-file"
+	}
+	if r.joined() {
+		remedy += "; if the git server has a new host key, run geodns join again with --host-key"
+	}
+	return failure{fmt.Sprintf("cannot fetch (%v)", err), remedy}
+}
+
+// resolveUpstream returns the newest commit of the upstream branch.
+func (r repository) resolveUpstream(ctx context.Context) (string, error) {
 	commit, err := r.git(ctx, "rev-parse", "--verify", "@{upstream}")
 	if failed, ok := errors.AsType[gitError](err); ok && !failed.timedOut {
 		return "", failure{r.top + " follows no remote branch", "there, run git switch BRANCH and git branch -u origin/BRANCH"}

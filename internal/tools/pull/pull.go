@@ -92,13 +92,26 @@ func (j *Job) settings() (*config.Config, error) {
 
 // update fetches, checks and fast-forwards.
 func (j *Job) update(ctx context.Context) error {
-	if err := j.followFleetKey(); err != nil {
+	if err := cmp.Or(j.followFleetKey(), j.hideLogin(ctx)); err != nil {
 		return err
 	}
-	commit, err := j.fetch(ctx)
+	if err := j.fetch(ctx); err != nil {
+		return err
+	}
+	if branch, err := j.findNewDefault(ctx); err != nil {
+		return err
+	} else if branch != "" {
+		return j.switchToDefault(ctx, branch)
+	}
+	commit, err := j.resolveUpstream(ctx)
 	if err != nil {
 		return err
 	}
+	return j.advanceTo(ctx, commit)
+}
+
+// advanceTo checks a commit, and fast-forwards to it.
+func (j *Job) advanceTo(ctx context.Context, commit string) error {
 	local, err := j.localEdits(ctx, commit)
 	if err != nil || commit == j.resolve(ctx, "HEAD") {
 		return err

@@ -4,6 +4,7 @@ package pull
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,12 +21,24 @@ func TestHideCredentials(t *testing.T) {
 		{"url.https://TOKEN123@forge.example/.insteadof=https://forge.example/", "bad TOKEN123", "bad (secret)"},
 		{"remote.origin.url=https://forge.example/dns?a=b&token=TOKEN123", "bad TOKEN123", "bad (secret)"},
 		{"credential.helper=!f() { echo password=TOKEN123; }; g", "echo password=TOKEN123; g: not found", "echo password=(secret); g: not found"},
+		{"credential.https://forge.example.username=TOKEN123", "bad TOKEN123", "bad (secret)"},
 		{"http.extraheader=Authorization: Bearer TOKEN123\ncore.bare=false", "bad TOKEN123", "bad (secret)"},
 	} {
 		if got := hideCredentials(tt.message, tt.settings); got != tt.want {
 			t.Errorf("with %q, hideCredentials(%q) = %q, want %q", tt.settings, tt.message, got, tt.want)
 		}
 	}
+}
+
+func FuzzSplitLogin(f *testing.F) {
+	f.Add("me", "a:b@c/d%")
+	f.Add("TOKEN", "")
+	f.Fuzz(func(t *testing.T, user, password string) {
+		address, got := SplitLogin("https://" + url.UserPassword(user, password).String() + "@forge.example:8443/@dns")
+		if want := (Login{"https://forge.example:8443", user, password}); got != want || address != want.Server+"/@dns" {
+			t.Errorf("got %q and %q, want the URL without its login, and %q", address, got, want)
+		}
+	})
 }
 
 func TestChecksTimeOut(t *testing.T) {
