@@ -126,6 +126,24 @@ func TestJoinAfterTheRepositoryHasMoved(t *testing.T) {
 	term.says("move ssh://git@127.0.0.1:2222/other.git; join $url", "matches the key that geodns join has accepted before")
 }
 
+// Package rotation has the fleet of three.
+func TestRotateAJoinedServer(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.says(`url=/run/git/dns.git; echo secret > a; geodns seal a; rm a; push; join $url`, "Cloned")
+	term.expect(`cp $home/fleet.key .; git remote add origin $url; git fetch -q`, "")
+	term.refuses("geodns fleet rotate", "(?s)ns1 .*Connection refused.*--without ns1")
+	term.expect(`cmp fleet.key $home/fleet.key; ssh-keygen -qN '' -t ed25519 -f ~/.ssh/id_ed25519; cp ~/.ssh/id_ed25519.pub /run/authorized_keys
+		echo "127.0.0.11 $(cat /run/host-ed25519.pub)" > ~/.ssh/known_hosts; echo 'root:*:::::::' > /etc/shadow
+		sed /^Listen/d /run/sshd_config > /run/own_config
+		$sshd -f /run/own_config -o ListenAddress=127.0.0.11:22 -o PidFile=/run/own.pid -o "SetEnv PATH=/run/bin:/usr/bin:/bin"
+		until [ -s /run/own.pid ]; do sleep 0.05; done`, "")
+	term.says("geodns fleet rotate", "geodns-deploy")
+	term.refuses("geodns fleet rotate", "commit and push")
+	term.says("push; git fetch -q; geodns fleet rotate && push && geodns pull", "ns1 refuses the old key")
+	term.expect("cmp fleet.key /etc/geodns/fleet.key && geodns unseal /etc/geodns/a.age; git ls-files fleet.key", "secret")
+	term.refuses("geodns unseal --key-file $home/fleet.key /etc/geodns/a.age", "sealed for a key that is not in")
+}
+
 func TestJoinWithAToken(t *testing.T) {
 	needs.Programs(t, "perl")
 	term := newJoinTerminal(t)
@@ -146,7 +164,7 @@ func TestJoinWithAToken(t *testing.T) {
 	}
 	const withToken = "http://SECRET1@127.0.0.1:81/dns.git"
 	term.fails("accept SECRET1:; join $url", "check the URL, the network, and the token")
-	term.says("join "+withToken, "Only root can read it.\nCloned")
+	term.says("join "+withToken, "Only root can read it.\nInstalled")
 	pullsInSecret()
 	term.changesNothing("join " + withToken)
 	term.changesNothing("join $url")

@@ -32,7 +32,7 @@ func TestSealedSecretTravelsWithGit(t *testing.T) {
 		echo "notifications: {receivers: [{name: chat, url-file: url.age}]}" >> geodns.yaml'`, "url.age is sealed for another fleet")
 	term.accepts(`push 'git checkout -q HEAD~2 geodns.yaml; rm url.age'`)
 
-	// This follows "Replace the fleet's key" in docs/fleet.md, without the plain file.
+	// A rotation by hand, as release 1.3.0 described it, without the plain file.
 	term.expect(`old=$(cat fleet.key) fresh=$(geodns fleet keygen)
 		step() { printf '%s\n' "$@" > ~/author/fleet.key; cp ~/author/fleet.key .; push 'geodns fleet public >> ~/deploy'; }`, "")
 	term.expect(`step $old $fresh && pull`, "sealed a.secret.age again; commit it\n"+
@@ -79,4 +79,61 @@ func TestSealRefusesAndWarns(t *testing.T) {
 		"warning: git does not ignore the plain file below/token; delete it, or add it to .gitignore\n...")
 	term.expect("echo below >> .gitignore; geodns seal below/token 2>&1 | grep -c 'git ignores below/token.age'", "1")
 	term.refuses("echo '<<<<<<<' >> fleet.recipients; geodns seal below/token", "fleet.recipients:3: expected a public key")
+}
+
+func TestUnseal(t *testing.T) {
+	term := newSealTerminal(t)
+	term.expect(`printf 'a\0\033\r' > zones/a.secret; geodns seal zones/a.secret > /dev/null; geodns unseal zones/a.secret.age | cmp - zones/a.secret`, "")
+	term.refuses("geodns unseal zones/a.secret", "is not sealed")
+	term.refuses("sed 3d zones/a.secret.age > b.age; geodns unseal b.age", "damaged")
+	term.refuses("cp ~/other/a.age .; geodns unseal a.age", "sealed for a key that is not in")
+	term.refuses("rm fleet.key; geodns unseal a.age", "found no fleet.key")
+	term.expect("geodns unseal a.age --key-file ~/other/fleet.key | cmp - ~/other/a", "")
+}
+
+// The clone has none of the patterns for copies, like one of release 1.3.0.
+func TestCopiesOfTheKeyStayOutOfGit(t *testing.T) {
+	term := newSealTerminal(t)
+	term.expect(`push true; new > a.secret; cp a.secret a.secret~; cp fleet.key 'zones/key [1]'; echo "KEY=$(cat fleet.key)" > env`, "")
+	for _, command := range []string{"geodns seal a.secret", "geodns fleet public"} {
+		term.expect("rm -r .git/info; "+command+" &> /dev/null; touch fleet.key{~,.bak,.1} .fleet.key.swp '#fleet.key#'; git add -n .", "add 'a.secret.age'")
+	}
+	term.expect("git check-ignore zones/{fleet.keys,my.key,top.secret}.example.zone | wc -l", "0")
+
+	// The hook needs no key.
+	term.expect(`rm fleet.key; printf '#!/bin/sh\ngeodns check -q --no-secrets --config geodns.yaml\n' > .git/hooks/pre-commit
+		chmod +x .git/hooks/pre-commit; git add -f env; rm env`, "")
+	term.refuses("git commit -m copy", "would publish the fleet's key in env")
+
+	// Once the copy is tracked, nothing fails.
+	const warns = ` &> ~/said && grep -c "holds the fleet's key" ~/said || cat ~/said`
+	term.expect("git commit -qnm copy; git checkout -q env; check --strict --no-secrets --ignore ns-single"+warns, "1")
+	term.expect("push 'git mv env moved'"+warns, "1")
+	term.accepts("cd ~/ns1")
+}
+
+func TestRotationStepByStep(t *testing.T) {
+	term := newSealTerminal(t)
+	term.expect(`step() { geodns fleet rotate --step $1 > /dev/null; }; keys() { grep -v '^#' fleet.key | sed "s|$old|old|; s|.*=|new|" | xargs; }
+		old=$(cat fleet.key); echo secret > a.secret; push 'geodns seal a.secret > /dev/null'`, "")
+	term.refuses("step 2", "no rotation is in progress")
+	term.refuses("step 4", "must be 1, 2 or 3")
+	term.refuses("git add -f fleet.key; step 1", "would publish the new key")
+	term.expect("git rm -q --cached fleet.key; git status -s; keys", "old")
+
+	// The first run ends after it has saved the key.
+	term.expect("step 1; cp fleet.key ~/middle; git checkout -q fleet.recipients a.secret.age; push 'step 1'; cmp fleet.key ~/middle; keys", "old new")
+	term.refuses("step 3", "is at step 1")
+	term.expect("git clone -q ~/remote ~/colleague; echo $old | tee ~/colleague/fleet.key{,~} > ~/old; git -C ~/colleague status -s", "")
+	term.refuses("(cd ~/colleague; step 1)", "a colleague may have replaced the key")
+	term.expect("step 2; step 2; git status -s; keys", "new old")
+	term.refuses("step 1", "is at step 2")
+	term.expect("push 'step 3'; keys; stat -c %a fleet.key; geodns unseal a.secret.age", "new\n600\nsecret")
+	term.refuses("step 3", "no rotation is in progress")
+	term.refuses("geodns unseal --key-file ~/old a.secret.age", "sealed for a key that is not in")
+
+	// No outdated file brings the old key back.
+	term.refuses("cd ~/colleague; git pull -q; step 1", "a colleague may have replaced the key")
+	term.refuses("cp ~/middle fleet.key; geodns fleet public", "a key that has been replaced")
+	term.expect("geodns fleet rotate > /dev/null; cmp fleet.key ~/author/fleet.key; git status -s", "")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/offline"
+	"geodns/internal/tools/clone"
 )
 
 type checkFlags struct {
@@ -88,6 +90,7 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 		report, err = offline.CheckRevision(f.revision, options)
 	} else if len(files) == 0 {
 		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}.Check(options)
+		err = cmp.Or(err, f.checkKeyCopies(cmd))
 	} else {
 		report, err = offline.Check("", files, options)
 	}
@@ -108,6 +111,15 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	}
 	failedStrictly := f.strict && report.Warnings() > 0
 	return failedIf(report.Errors() > 0 || len(report.Gaps) > 0 || failedStrictly, err)
+}
+
+// checkKeyCopies looks for the fleet's key in git. Its warnings are not findings, so --strict still passes.
+func (f *checkFlags) checkKeyCopies(cmd *cobra.Command) error {
+	warnings, err := clone.CheckIndex(filepath.Dir(f.config))
+	if f.warnings {
+		warnOfEach(cmd, warnings)
+	}
+	return err
 }
 
 // machine returns what the flags show about this machine.

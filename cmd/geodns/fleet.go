@@ -14,16 +14,14 @@ func newFleet() *cobra.Command {
 		Short: "Print a new key for fleet.key-file",
 		Long: `Print a new key for fleet.key-file. All servers of a fleet need the same key.
 
-To rotate it, edit the file and install it on every server three times: add the
-new key as the second line, move it to the first line, then remove the old key.
-After each edit, run geodns fleet public in your clone. See docs/fleet.md.`,
+To replace the key of a running fleet, use geodns fleet rotate.`,
 		Example: "  (umask 077; geodns fleet keygen > fleet.key)",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), config.NewFleetKey())
 			return err
 		},
-	}, newFleetPublic())
+	}, newFleetPublic(), newFleetRotate())
 	addEtcdServer(group)
 	return group
 }

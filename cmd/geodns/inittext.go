@@ -45,7 +45,7 @@ func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
 	if remote == "" {
 		join += " Replace URL with the repository's SSH address."
 	} else if !ssh {
-		join += " The deploy key works only with SSH, so use the repository's SSH address, or a token as in docs/git.md."
+		join += " The deploy key works only with SSH, so use the repository's SSH address, or a token as in docs/secrets.md."
 	}
 	step(join, lists.Map(s.Servers, func(x starter.Server) string {
 		return login(x) + "geodns join " + cmp.Or(remote, "URL") + " < fleet.key"

@@ -47,7 +47,7 @@ with root's known_hosts. Otherwise it prints the host key that it has accepted. 
 accept no other host key.
 
 Over HTTPS, join takes a read-only token from --token-file or from the URL, and stores it
-for root alone. The checkout follows the repository's default branch. See docs/git.md.`,
+for root alone. The checkout follows the repository's default branch.`,
 		Example: "  geodns join git@git.example:dns.git < fleet.key",
 		Args:    exactly(1, "expected the URL of the git repository"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

@@ -57,7 +57,7 @@ func newRoot() *cobra.Command {
 	addSection(root, "traffic", "Move traffic, and handle outages:",
 		newDrain(), newUndrain(), newFailback(), newPromote(), newRoute(), newDrill())
 	addSection(root, "keys", "Manage keys and tokens:",
-		newDNSSEC(), newTSIG(), newFleet(), newSeal(), newAPI())
+		newDNSSEC(), newTSIG(), newFleet(), newSeal(), newUnseal(), newAPI())
 	addSection(root, "places", "Locate clients:",
 		newGeo(), newMap())
 	addSection(root, "other", "Other commands:",

@@ -44,6 +44,27 @@ func runSeal(cmd *cobra.Command, files []string) (result error) {
 	return failedIf(result != nil, w.err)
 }
 
+func newUnseal() *cobra.Command {
+	var keyFile string
+	cmd := &cobra.Command{
+		Use:   "unseal FILE",
+		Short: "Print the secret in a sealed file",
+		Long: `Unseal prints the secret exactly as it was sealed, and writes no file. It needs the fleet's
+key, and looks for fleet.key in the directory of FILE and above it.`,
+		Example: "  geodns unseal acme.key.age",
+		Args:    exactly(1, "specify one sealed file, such as acme.key.age"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			secret, err := seal.Unseal(args[0], keyFile)
+			if err == nil {
+				_, err = cmd.OutOrStdout().Write(secret)
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&keyFile, "key-file", "", "read the fleet's key from this `FILE`")
+	return cmd
+}
+
 func warnOfEach(cmd *cobra.Command, warnings []string) {
 	for _, text := range warnings {
 		notef(cmd.ErrOrStderr(), "warning: %s\n", text)
@@ -79,6 +100,7 @@ exit code is 1 then, and also if a sealed file cannot be opened.`,
 				w.printf("%s\n", key)
 			}
 			adviseRotation(stderr, p)
+			warnOfEach(cmd, p.Warnings)
 			for _, err := range p.Unopened {
 				notef(stderr, "%s: %s\n", cmd.CommandPath(), err.Error())
 			}

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/summary", "cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
+	"cmd/geodns":      {"operate/summary", "cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "tools/clone", "tools/rotation", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
 	"internal/daemon": {"base/due", anything},
 
 	// These only describe their groups.
@@ -155,7 +155,9 @@ var mayImport = map[string][]string{
 	"internal/daemon/process":            {"base/due", "base/garbage", "config", "server"},
 	"internal/operate/admin":             {"operate/forecast", "operate/summary", "base/due", "base/osfile", "dns/dnsclient", "owners/risk", "change/gitdir", "base/guard", "base/plain", "base/problem", "owners", "owners/files", "owners/geography", "owners/persist", "owners/primary", "owners/secondary", "transfer", "owners/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/cached", "operate/overview", "resolver/explain", "server", "server/certs", "control", "steer", "steer/conditions", "steer/decision", "cluster/fleet", "steer/monitor", "steer/world", "owners/keys", "operate/querylog", "owners/member", "steer/advice", "steer/report", "operate/api", "cluster/role", "dns/steertxt"},
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "base/problem", "config", "control", "cluster/fleet", "base/trust", "base/child"},
-	"internal/tools/seal":                {"base/atomicfile", "base/bulk", "base/child", "base/fleetkey", "base/lists", "base/osfile", "base/sealed", "config"},
+	"internal/tools/seal":                {"base/atomicfile", "base/bulk", "base/child", "base/fleetkey", "base/lists", "base/osfile", "base/sealed", "config", "tools/clone"},
+	"internal/tools/clone":               {"base/atomicfile", "base/child", "base/fleetkey", "base/lists", "base/plain", "base/sealed"},
+	"internal/tools/rotation":            {"base/child", "base/due", "base/fleetkey", "base/sealed", "config", "control", "tools/clone", "tools/seal"},
 	"internal/tools/backup":              {"base/atomicfile", "base/lists", "base/osfile", "config", "control"},
 	"internal/operate/api":               {"base/limit", "base/handover", "base/plain", "base/problem", "config", "control"},
 	"internal/operate/offline":           {"operate/summary", "base/machine", "cluster/rollcall", "server", "change/update", "base/lists", "base/osfile", "cluster/etcd", "owners/keys", "base/guard", "owners/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog", "base/mistake", "base/child"},
@@ -184,7 +186,7 @@ var mayImport = map[string][]string{
 
 	// For new users.
 	"internal/tools/demo":    {"config", "control", "base/plain"},
-	"internal/tools/starter": {"base/child", "base/fleetkey", "base/plain", "change/gitdir", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "base/lists", "base/machine", "base/atomicfile", "config"},
+	"internal/tools/starter": {"tools/clone", "base/fleetkey", "base/plain", "change/gitdir", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "base/lists", "base/machine", "base/atomicfile", "config"},
 
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.
@@ -210,6 +212,7 @@ var mayImport = map[string][]string{
 	"tests/sync":        {"tests/harness"},
 	"tests/promotion":   {"tests/harness"},
 	"tests/remedies":    {"tests/harness"},
+	"tests/rotation":    {"tests/harness"},
 	"tests/takeover":    {"tests/harness"},
 	"tests/steering":    {"tests/harness"},
 	"tests/access":      {"tests/harness", "tests/zonegen"},

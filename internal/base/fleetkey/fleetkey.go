@@ -12,6 +12,9 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
+// KeyFile holds the fleet's keys in a clone.
+const KeyFile = "fleet.key"
+
 // RecipientsFile lies beside geodns.yaml in git. It has one Recipient on each line, as age -R expects.
 const RecipientsFile = "fleet.recipients"
 

@@ -2,6 +2,7 @@ package sealed
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -93,8 +94,26 @@ func (to Recipients) Check(file []byte) error {
 // Match reports whether a file is sealed for all the recipients, and for no others.
 func (to Recipients) Match(file []byte) bool {
 	tags, _ := tagsOf(file) // a damaged file has none
-	actual := Recipients{tags: tags}
-	return to.Includes(actual) && actual.Includes(to)
+	return to.Equal(Recipients{tags: tags})
+}
+
+// Equal reports whether others are the same recipients, in any order.
+func (to Recipients) Equal(others Recipients) bool { return to.Includes(others) && others.Includes(to) }
+
+// HaveKeyIn reports whether a text has the fleet key of a recipient. The form does not tell, since a TSIG secret looks the same.
+func (to Recipients) HaveKeyIn(text string) bool {
+	const digits = 43                           // of a key in base64, before its "="
+	text = strings.ReplaceAll(text, "\x00", "") // as in UTF-16
+	for before := range strings.SplitSeq(text, "=") {
+		if len(before) < digits {
+			continue
+		}
+		key, err := base64.RawStdEncoding.DecodeString(before[len(before)-digits:])
+		if err == nil && to.Includes(RecipientsOf([][]byte{key})) {
+			return true
+		}
+	}
+	return false
 }
 
 func tagsOf(file []byte) ([]string, error) {

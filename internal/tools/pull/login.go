@@ -105,7 +105,7 @@ func (c Checkout) SaveLogin(ctx context.Context, l Login) error {
 
 // ExposedLoginWarning follows the removal of a login from the remote's URL.
 const ExposedLoginWarning = "the login in the repository's URL was readable by all local users, and is now hidden; " +
-	"if it has a token, replace that token as in docs/git.md#pull-with-a-token"
+	"if it has a token, replace that token as in docs/secrets.md#pull-with-a-token"
 
 // hideLogin saves a login that release 1.3.0, or git remote set-url, has left in the URL of a joined checkout.
 func (j *Job) hideLogin(ctx context.Context) error {

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/sealed"
-	"geodns/internal/config"
+	"geodns/internal/tools/clone"
 )
 
 // Publication is the result of Publish.
@@ -23,37 +23,41 @@ type Publication struct {
 	Sealed, Resealed []string
 	// Unopened has an error for each file that none of the keys opens.
 	Unopened []error
+	Warnings []string
 }
 
 // Publish makes the recipients and the sealed files in and below the current directory follow the key file there.
 func Publish() (Publication, error) {
-	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
-		return Publication{}, errors.New("found no " + keyFile + " here; run this beside geodns.yaml in your clone, " +
-			"and copy the key there from a member of the fleet")
-	}
-	secrets, err := config.ReadFleetKeys(keyFile)
+	k, err := ReadKeyring()
 	if err != nil {
 		return Publication{}, err
 	}
-	keys := lists.Map(secrets, config.Secret.Reveal)
 	before, _ := sealed.ReadRecipients(fleetkey.RecipientsFile) // this command repairs a lost or damaged file
-	after := sealed.RecipientsOf(keys)
+	after := sealed.RecipientsOf(k.Keys)
 	if after.Excludes(before) { // each step of a rotation keeps a key
 		return Publication{}, fmt.Errorf("%s has none of the keys in %s, so it may be outdated; "+
-			"copy the current key from a server; for a new fleet, delete %[2]s", keyFile, fleetkey.RecipientsFile)
+			"copy the current key from a server; for a new fleet, delete %[2]s", fleetkey.KeyFile, fleetkey.RecipientsFile)
 	}
-	p := Publication{
-		DeployKeys: lists.Map(keys, fleetkey.DeployLine),
-		Retired:    !after.Includes(before),
+	if k.HasRetiredKeys(before) {
+		return Publication{}, errors.New("fleet.key still has a key that has been replaced; run geodns fleet rotate, which removes it")
 	}
-	err = filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+	p, err := PublishFor(k.Keys, k.Keys)
+	p.Retired = !after.Includes(before)
+	return p, err
+}
+
+// PublishFor is like Publish for any keys. It opens the sealed files with openers.
+func PublishFor(keys, openers [][]byte) (Publication, error) {
+	p := Publication{DeployKeys: lists.Map(keys, fleetkey.DeployLine)}
+	clone.Protect(".") // the copies of a key can only be found while it is among the recipients
+	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case entry.IsDir() && path != "." && isForeign(path):
 			return fs.SkipDir
 		case entry.Type().IsRegular() && strings.HasSuffix(path, sealed.Suffix):
-			return p.reseal(path, keys)
+			return p.reseal(path, keys, openers)
 		}
 		return nil
 	})
@@ -61,7 +65,9 @@ func Publish() (Publication, error) {
 		return Publication{}, err
 	}
 	// This comes last, so that a run after a failure still sees which key has left.
-	return p, replace(fleetkey.RecipientsFile, []byte(fleetkey.Recipients(keys...)))
+	err = replace(fleetkey.RecipientsFile, []byte(fleetkey.Recipients(keys...)))
+	p.Warnings = clone.Protect(".")
+	return p, err
 }
 
 // isForeign reports whether a directory belongs to git, or to another fleet.
@@ -71,18 +77,18 @@ func isForeign(dir string) bool {
 }
 
 // reseal seals a file for exactly these keys. It leaves alone a file that is, because each sealing gives other bytes.
-func (p *Publication) reseal(path string, keys [][]byte) error {
+func (p *Publication) reseal(path string, keys, openers [][]byte) error {
 	file, err := os.ReadFile(path)
 	if err != nil || !sealed.Is(file) {
 		return err
 	}
 	p.Sealed = append(p.Sealed, path)
 	to := sealed.RecipientsOf(keys)
-	secret, err := sealed.Open(file, keys)
+	secret, err := sealed.Open(file, openers)
 	switch {
 	case errors.Is(err, sealed.ErrForeign):
 		p.Unopened = append(p.Unopened, fmt.Errorf("%s is sealed for a key that is not in %s; "+
-			"add that key and run this again, or seal the plain file with geodns seal", path, keyFile))
+			"add that key and run this again, or seal the plain file with geodns seal", path, fleetkey.KeyFile))
 	case err != nil:
 		p.Unopened = append(p.Unopened, fmt.Errorf("%s %w", path, err))
 	case !to.Match(file):

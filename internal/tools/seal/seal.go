@@ -1,29 +1,23 @@
-// Package seal owns geodns seal and geodns fleet public, which write the sealed files and the recipients in a clone.
+// Package seal owns the key file, the recipients and the sealed files in a clone: geodns seal, unseal and fleet public.
 //
-// Invariant: it writes no plain secret.
+// Invariant: it writes no plain secret to disk, apart from the key file.
 package seal
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
 	"geodns/internal/base/child"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/sealed"
+	"geodns/internal/tools/clone"
 )
-
-// keyFile holds the fleet's keys in a clone.
-const keyFile = "fleet.key"
 
 // maxSecret keeps a sealed file below the size that a server reads.
 const maxSecret = 32 << 10
@@ -34,11 +28,16 @@ func File(path string) (written string, warnings []string, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	to, err := findRecipients(path)
+	top := findAbove(path, fleetkey.RecipientsFile)
+	if top == "" {
+		return "", nil, fmt.Errorf("found no %s in the directory of %s or above it; "+
+			"move the file into your clone, or run geodns fleet public there", fleetkey.RecipientsFile, path)
+	}
+	to, err := sealed.ReadRecipients(filepath.Join(top, fleetkey.RecipientsFile))
 	if err != nil {
 		return "", nil, err
 	}
-	if filepath.Base(path) == keyFile || hasFleetKey(secret, to) {
+	if filepath.Base(path) == fleetkey.KeyFile || to.HaveKeyIn(string(secret)) {
 		return "", nil, fmt.Errorf("%s holds the fleet's key, which opens sealed files; "+
 			"keep it out of git, and install it with geodns join", path)
 	}
@@ -46,6 +45,7 @@ func File(path string) (written string, warnings []string, err error) {
 	if err := write(written, secret, to); err != nil {
 		return "", nil, err
 	}
+	warnings = clone.Protect(top)
 	if ignored, known := gitIgnores(path); known && !ignored {
 		warnings = append(warnings, "git does not ignore the plain file "+path+"; delete it, or add it to .gitignore")
 	}
@@ -74,29 +74,16 @@ func readSecret(path string) ([]byte, error) {
 	return secret, err
 }
 
-// findRecipients reads the nearest recipients file in or above the directory of a file.
-func findRecipients(path string) (sealed.Recipients, error) {
+// findAbove returns the nearest directory above a path that has a file of this name, or "".
+func findAbove(path, name string) string {
 	at, err := filepath.Abs(path)
-	if err != nil {
-		return sealed.Recipients{}, err
-	}
-	for at != filepath.Dir(at) {
+	for err == nil && at != filepath.Dir(at) {
 		at = filepath.Dir(at)
-		to, err := sealed.ReadRecipients(filepath.Join(at, fleetkey.RecipientsFile))
-		if !errors.Is(err, fs.ErrNotExist) {
-			return to, err
+		if _, err := os.Stat(filepath.Join(at, name)); !errors.Is(err, fs.ErrNotExist) {
+			return at
 		}
 	}
-	return sealed.Recipients{}, fmt.Errorf("found no %s in the directory of %s or above it; "+
-		"move the file into your clone, or run geodns fleet public there", fleetkey.RecipientsFile, path)
-}
-
-// hasFleetKey reports whether a text has the key of a recipient. The form does not tell, since a TSIG secret looks the same.
-func hasFleetKey(text []byte, to sealed.Recipients) bool {
-	return slices.ContainsFunc(strings.Fields(bulk.Decode(string(text))), func(word string) bool {
-		key, err := base64.StdEncoding.DecodeString(word)
-		return err == nil && to.Includes(sealed.RecipientsOf([][]byte{key}))
-	})
+	return ""
 }
 
 func write(path string, secret []byte, to sealed.Recipients) error {

@@ -12,10 +12,9 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/child"
 	"geodns/internal/base/fleetkey"
-	"geodns/internal/base/plain"
 	"geodns/internal/config"
+	"geodns/internal/tools/clone"
 )
 
 // TakesOver reports whether the servers are at enough sites for automatic takeover.
@@ -68,7 +67,7 @@ func (s *Setup) WriteClone() (deployKey string, err error) {
 // checkClone requires Dir to be the top of a work tree, because the servers clone the repository as /etc/geodns.
 func (s *Setup) checkClone() error {
 	const remedy = "clone your repository, and run the command at the top of that clone"
-	out, err := s.git("rev-parse", "--is-inside-work-tree", "--show-prefix")
+	out, err := clone.Git(s.Dir, "rev-parse", "--is-inside-work-tree", "--show-prefix")
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("git is not installed; install it, and " + remedy)
@@ -83,12 +82,12 @@ func (s *Setup) checkClone() error {
 // checkIgnored asks git, because the operator's own patterns override those that ignore has added.
 func (s *Setup) checkIgnored() error {
 	// check-ignore also fails if it ignores none of the files.
-	if out, _ := s.git("check-ignore", "fleet.key"); out == "" {
+	if out, _ := clone.Git(s.Dir, "check-ignore", "fleet.key"); out == "" {
 		return errors.New("git would not ignore fleet.key, so nothing was written; " +
 			"remove the exception for it from .gitignore, or run git rm --cached fleet.key if git tracks it")
 	}
 	zone := "zones/" + s.Zone
-	hidden, _ := s.git("check-ignore", "geodns.yaml", fleetkey.RecipientsFile, zone+".zone", zone+".expect", "chat.secret.age", "deploy.key.age")
+	hidden, _ := clone.Git(s.Dir, "check-ignore", "geodns.yaml", fleetkey.RecipientsFile, zone+".zone", zone+".expect", "chat.secret.age", "deploy.key.age")
 	if hidden != "" {
 		name := strings.Fields(hidden)[0]
 		return fmt.Errorf("git would ignore %s, which the servers need, so nothing was written; "+
@@ -103,7 +102,7 @@ var needsNoQuotes = regexp.MustCompile(`^[\w/][\w/.:@~%+-]*$`)
 // Remote returns the address of the clone's origin without credentials, or "" if none can be shown.
 // ssh reports whether git reaches the address through SSH, which a deploy key requires.
 func (s *Setup) Remote() (address string, ssh bool) {
-	address, _ = s.git("remote", "get-url", "origin") // a clone may lack it
+	address, _ = clone.Git(s.Dir, "remote", "get-url", "origin") // a clone may lack it
 	if strings.Contains(address, "://") {
 		u, err := url.Parse(address)
 		if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // a password may have such characters
@@ -128,21 +127,5 @@ func (s *Setup) Remote() (address string, ssh bool) {
 	return address, ssh
 }
 
-// git runs git in Dir, and returns its output or its message.
-func (s *Setup) git(args ...string) (string, error) {
-	var stdout, stderr strings.Builder
-	cmd := exec.Command("git", append([]string{"-C", s.Dir}, args...)...)
-	cmd.Stdout = &stdout
-	cmd.Stderr = &stderr
-	err := child.Run(cmd)
-	if message := strings.TrimSpace(stderr.String()); err != nil && message != "" {
-		err = errors.New("git: " + plain.Text(message))
-	}
-	return strings.TrimSpace(stdout.String()), err
-}
-
 // InClone reports whether Dir is in a git work tree.
-func (s *Setup) InClone() bool {
-	out, _ := s.git("rev-parse", "--is-inside-work-tree") // it fails elsewhere
-	return out == "true"
-}
+func (s *Setup) InClone() bool { return clone.Contains(s.Dir) }

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/tools/rotation"
+)
+
+func newFleetRotate() *cobra.Command {
+	var job rotation.Job
+	var step rotation.Step
+	cmd := &cobra.Command{
+		Use:   "rotate",
+		Short: "Replace the fleet's key, in your clone and on the servers",
+		Long: `Run this twice in your clone, and commit and push after each run. The first run adds a new
+key to fleet.key, and prints its deploy key. The second run installs the new key on each
+server of fleet.servers with ssh, and removes the old key. Both seal the .age files again.
+
+After a failure or an interruption, run it again. See docs/secrets.md#replace-the-fleets-key.`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			w := newPrinter(cmd.OutOrStdout())
+			job.Installed = func(server string, step rotation.Step) { w.printf("%s %s.\n", server, describeRotationStep(step)) }
+			var result rotation.Result
+			byHand := cmd.Flags().Changed("step")
+			switch {
+			case !byHand:
+				result, err = job.Run(cmd.Context())
+			case step < rotation.Accept || step > rotation.Retire:
+				return usagef("--step must be 1, 2 or 3")
+			case cmd.Flags().Changed("login") || cmd.Flags().Changed("without"):
+				return usagef("--step contacts no server, so it cannot be combined with --login or --without")
+			default:
+				result, err = rotation.TakeStep(step)
+			}
+			if err != nil {
+				return err
+			}
+			warnOfEach(cmd, append(result.Warnings, lists.Map(result.Unopened, error.Error)...))
+			printRotation(w, &result, byHand)
+			return w.err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&job.Login, "login", "root", "log in to the servers as this `USER`. Any user but root needs sudo without a password")
+	flags.StringSliceVar(&job.Without, "without", nil,
+		"do not give the new key to the lost or stolen servers with these comma-separated `NAMES`. The second run remembers them")
+	flags.IntVar((*int)(&step), "step", 0,
+		"contact no server, and take only the step with this `NUMBER` in your clone: 1 adds a new key, 2 uses it, and 3 removes the old key. "+
+			"Install fleet.key on every server after each step")
+	return cmd
+}
+
+func describeRotationStep(step rotation.Step) string {
+	return map[rotation.Step]string{
+		rotation.Accept: "accepts the new key", rotation.Use: "uses the new key", rotation.Retire: "refuses the old key",
+	}[step]
+}
+
+// printRotation says what is left for a person to do.
+func printRotation(w *printer, r *rotation.Result, byHand bool) {
+	if r.Step == rotation.Retire {
+		w.printf("fleet.key now has only the new key. To finish:\n")
+	} else {
+		w.printf("fleet.key has a new key, and the old key is still valid. To continue:\n")
+	}
+	if r.Step == rotation.Accept {
+		w.printf("- Unless the servers pull with a token, give this deploy key read-only access to the repository:\n  %s\n", r.DeployKey)
+	}
+	if r.Step != rotation.Use || len(r.Resealed) > 0 {
+		w.printf("- Commit and push the changes.\n")
+	}
+	if byHand {
+		w.printf("- On every server, pull, install fleet.key, and reload.\n")
+	}
+	switch {
+	case r.Step == rotation.Retire:
+		printRetirement(w, r)
+	case byHand:
+		w.printf("- Run geodns fleet rotate --step %d.\n", int(r.Step+1))
+	default:
+		w.printf("- Run this command again.\n")
+	}
+}
+
+func printRetirement(w *printer, r *rotation.Result) {
+	w.printf("- Revoke every geodns-deploy key of the repository except this one:\n  %s\n", r.DeployKey)
+	w.printf("- Save fleet.key in your password manager. Colleagues who have the old key need the new one.\n")
+	if len(r.Without) > 0 {
+		w.printf("- Rebuild or retire %s, which did not get the new key.\n", plain.Join(r.Without, "and"))
+	}
+	if len(r.Sealed) > 0 {
+		w.printf("- If the old key was stolen, replace these secrets, because it still opens them in git's history:\n")
+	}
+	for _, file := range r.Sealed {
+		w.printf("  %s\n", file)
+	}
+}
