@@ -180,8 +180,8 @@ api:
 # geodns looks up the location of each client in these data sources. See geo.md.
 geo:
   # The geolocation database is an .mmdb file, or a list of up to 8 files, such as
-  # [city.mmdb, asn.mmdb]. The files must exist. If several files locate the same address, the
-  # earlier file wins. With "", geodns uses its built-in data.
+  # [city.mmdb, asn.mmdb]. A file must exist, unless geo.update downloads it. If several files
+  # locate the same address, the earlier file wins. With "", geodns uses its built-in data.
   database: ""
   # This file gives the locations of your own prefixes, as CSV or an RFC 8805 geofeed. It overrides
   # all other sources.
@@ -207,6 +207,7 @@ geo:
   # "geodns geo update" downloads the geolocation database from the source that you set here. Choose
   # one source: geo.update.maxmind, geo.update.db-ip or geo.update.url. If geo.database lists
   # several files, write geo.update as a list, with one source for each file, in the same order.
+  # A server that pulls from git runs the command by itself, once a day.
   update:
     # geodns downloads this MaxMind edition, such as GeoLite2-City.
     maxmind: ""
@@ -220,6 +221,9 @@ geo:
     url: ""
     # If the download has a SHA-256 checksum, give the checksum's URL here.
     checksum-url: ""
+    # If true, nothing is downloaded, not even geofeeds. Set this before you go back to a previous
+    # file.
+    paused: false
 
 # These TSIG keys (RFC 8945) sign transfers and updates. Each entry has one of these forms:
 #   {file: xfer.key}

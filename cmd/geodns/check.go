@@ -102,6 +102,8 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	} else {
 		if !f.quiet { // whatever may hide a zone is also a gap
 			printSkipped(cmd.ErrOrStderr(), report.Skipped)
+		} else {
+			printSkipped(cmd.ErrOrStderr(), report.Undownloaded)
 		}
 		printGaps(cmd.ErrOrStderr(), report.Gaps)
 		if !f.quiet {

@@ -16,8 +16,8 @@ import (
 func TestCheckConfiguration(t *testing.T) {
 	const twoSites = checkedTop + `www 60 A 192.0.2.10
     60 A 198.51.100.10
-nyc._site TXT "v=site1; net=192.0.2.0/24; at=40.71,-74.01"
-sfo._site TXT "v=site1; net=198.51.100.0/24; at=37.77,-122.42"
+fra._site TXT "v=site1; net=192.0.2.0/24; at=50.11,8.68"
+ber._site TXT "v=site1; net=198.51.100.0/24; at=52.52,13.40"
 www._steer TXT "v=steer1; policy=nearest"
 `
 	dir := zoneFiles(t, map[string]string{
@@ -26,7 +26,7 @@ www._steer TXT "v=steer1; policy=nearest"
 		"good.csv":         "prefix,country,lat,lon\n192.0.2.0/24,GB,51.5,-0.1\n",
 		"bad.csv":          "prefix,country,lat,lon\n192.0.2.0/24,GB,91,0\n198.51.100.0/33,GB,1,1\n",
 		"own.yaml":         "zones: .\ngeo: {networks: good.csv}\n",
-		"cities.csv":       "192.0.2.0/24,US,,Boston\n198.51.100.0/24,US,,Seattle\n",
+		"cities.csv":       "192.0.2.0/24,DE,,Bonn\n198.51.100.0/24,DE,,Potsdam\n",
 		"cities.yaml":      "zones: .\ngeo: {database: cities.mmdb}\n",
 		"badown.yaml":      "zones: .\ngeo: {networks: bad.csv}\n",
 		"bad.mmdb":         "no database",

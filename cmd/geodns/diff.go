@@ -33,6 +33,7 @@ that get another site, and the fallbacks that change.
 
 OLD and NEW are directories, configurations, or git revisions as REVISION or REVISION:PATH.
 To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
+"builtin-1.3" stands for the built-in data of geodns 1.3, which knew only countries.
 
 Without a query log, geodns estimates the percentages of clients. With "--weight users", it
 counts Internet users. With "--weight addresses", it counts IPv4 addresses.
@@ -122,6 +123,7 @@ func (f *diffFlags) compare(cmd *cobra.Command, before, after *offline.Version, 
 		}
 		gaps = append(gaps, log.Gaps...)
 	}
+	printSkipped(cmd.ErrOrStderr(), slices.Compact(append(before.Undownloaded(), after.Undownloaded()...)))
 	printGaps(cmd.ErrOrStderr(), gaps)
 	d := review.Compare(before.Model, after.Model, by, log)
 	d.Gaps = gaps

@@ -231,7 +231,11 @@ func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 	for _, m := range slices.Concat(firstOf(n.Moves, w.most), firstOf(n.Fallbacks, w.most)) {
 		var countries, networks []string
 		for _, c := range m.Countries {
-			countries = append(countries, cmp.Or(c.Country, "unknown")+" "+shareText(c.Percent))
+			name := cmp.Or(c.Country, "unknown")
+			if c.Partly && c.Country != "" {
+				name = "part of " + name
+			}
+			countries = append(countries, name+" "+shareText(c.Percent))
 		}
 		for _, p := range m.Networks {
 			networks = append(networks, p.String())

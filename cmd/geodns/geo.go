@@ -94,11 +94,15 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	}
 	if len(l.databases) > 0 {
 		cfg.Geo.Databases = l.databases
+		cfg.Geo.Update = config.GeoUpdate{} // no download brings the file of a flag
 	}
 	cfg.Geo.Networks = cmp.Or(l.networks, cfg.Geo.Networks)
 	t, err := geo.Load(geography.Options(cfg))
 	if err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
+	}
+	if files := t.Caveats().Awaited; files != nil {
+		notef(cmd.ErrOrStderr(), "warning: %s\n", config.DescribeAwaited(files))
 	}
 	world, err := builtin.Metadata()
 	if err != nil {

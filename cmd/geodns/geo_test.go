@@ -195,7 +195,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 	}
 	for _, f := range found[:2] {
 		if f.Country != "NL" || f.Lat == nil || f.Source == nil || f.Source.Kind != "built-in world" ||
-			f.Source.Licence != "CC BY-SA 4.0" || f.Source.Type != "IPFire Location Database" || !f.Source.Date.Equal(info.Date) {
+			f.Source.Licence != "CC BY-SA 4.0" || f.Source.Type != info.Source || !f.Source.Date.Equal(info.Date) {
 			t.Errorf("found %+v in %+v, want NL from the built-in data, with its licence and date", f, f.Source)
 		}
 		p, err := netip.ParsePrefix(f.Scope)

@@ -11,13 +11,16 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
 	"geodns/internal/geo/coverage"
 	"geodns/internal/geo/place"
 	"geodns/internal/geo/towns"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/offline"
+	"geodns/internal/owners/geography"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"
 
@@ -30,18 +33,18 @@ func newGeoReport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report [SITE...]",
 		Short: `Show which site would serve each country; for two sites, run "geodns geo report London,GB Tokyo,JP"`,
-		Long: `Report shows which site "policy=nearest" would choose for each country when only the
-client's country is known. It lists user counts and route lengths, and flags uncertain
-choices. All figures are estimates.
+		Long: `Report shows which site "policy=nearest" would choose for each country, and how it would split
+a large country. It lists user counts and route lengths, and flags uncertain choices.
+All figures are estimates.
 
 With --name, it reads the zones and applies that name's policy, with its map and its
-"country=" and "continent=" tags. All sites count as up.
+"subdivision=", "country=" and "continent=" tags. All sites count as up.
 
 A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivision.`,
 		Example: `  geodns geo report fra=50.11,8.68 iad=Ashburn,US-VA Singapore,SG
   geodns geo report -o svg London,GB Tokyo,JP > map.svg`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := geoReport(args, name, config)
+			r, err := geoReport(cmd.ErrOrStderr(), args, name, config)
 			if err != nil {
 				return err
 			}
@@ -66,22 +69,27 @@ A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivi
 }
 
 // geoReport returns the report for a list of sites, or for a steered name.
-func geoReport(args []string, name, config string) (*coverage.Report, error) {
-	if name == "" && config == "" {
+func geoReport(stderr io.Writer, args []string, name, configFile string) (*coverage.Report, error) {
+	if name == "" && configFile == "" {
 		sites, err := parseSites(args)
 		if err != nil {
 			return nil, usageError{err}
 		}
-		return coverage.New(sites), nil
+		table, err := geo.Load(geography.Options(config.Default()))
+		if err != nil {
+			return nil, err
+		}
+		return coverage.New(sites, coverage.RegionsOf(table)), nil
 	}
 	owner, err := zonefile.ParseName(name, []byte{0})
 	if err != nil || name == "" || len(args) > 0 {
 		return nil, usagef("specify either sites, or a steered name with --name www.example.org and optionally --config")
 	}
-	files, err := offline.Source{Path: cmp.Or(config, defaultConfig)}.Read()
+	files, err := offline.Source{Path: cmp.Or(configFile, defaultConfig), NoSecrets: true}.Read()
 	if err != nil {
 		return nil, err
 	}
+	printSkipped(stderr, files.Undownloaded())
 	return policyCoverage(files, owner)
 }
 
@@ -105,7 +113,7 @@ func policyCoverage(f *offline.Files, name []byte) (*coverage.Report, error) {
 			live, _, floor := p.AllUp().Floor(r, family, k.Site)
 			return live < max(floor, 1) && shares[sites[k.Site].Name] == 0
 		}
-		report := coverage.ForPolicy(sites, func(at *place.Place) []coverage.Choice {
+		report := coverage.ForPolicy(sites, coverage.RegionsOf(p.Rankings().Table()), func(at *place.Place) []coverage.Choice {
 			return choices(slices.DeleteFunc(r.RankAt(at), passedOver))
 		})
 		report.SetShares(shares)
@@ -193,8 +201,14 @@ func printGeoReport(out io.Writer, r *coverage.Report, all, policy bool) error {
 		w.printf("%s %s\t%6.1f M\t%s\t%5d km\t%s\t%s\t%s\n", c.Country, c.Name, c.Users, cmp.Or(c.Site, "none"),
 			c.Km, cmp.Or(c.Via, "-"), cmp.Or(c.Next, "-"), doubt)
 	})
+	split := slices.DeleteFunc(slices.Clone(r.Countries), func(c coverage.Country) bool {
+		return c.Parts == nil || (!all && c.Users < 5)
+	})
+	table(w, "SPLIT COUNTRY\tSITES", split, 0, "countries", func(c *coverage.Country) {
+		w.printf("%s %s\t%s\n", c.Country, c.Name, c.Parts.String())
+	})
 	if policy {
-		w.printf("\nUser counts and routes are estimates. net=, asn= and subdivision= are not applied; geodns explain shows one client.\n")
+		w.printf("\nUser counts and routes are estimates. net= and asn= are not applied; geodns explain shows one client.\n")
 		return w.err
 	}
 	w.printf("\nUser counts and routes are estimates. To override a choice, add country=CC:SITE to the policy.\n")

@@ -14,7 +14,7 @@ func TestGeoReportAndPoints(t *testing.T) {
 		code int
 		want string
 	}{
-		{"geo report" + sites, exitOK, `US United States +320.0 M +iad +\d+ km +- +pdx +split: \d\d % of its population is much closer to pdx`},
+		{"geo report" + sites, exitOK, `US United States +320.0 M +iad +\d+ km +- +pdx +-(?s).*US United States +iad [78]\d %, pdx [12]\d %`},
 		{"geo report" + sites, exitOK, `IR Iran .* fra .* Frankfurt .* cables: Mumbai is geographically closer(?s).*more countries; --all`},
 		{"geo report London,GB Tokyo,JP", exitOK, `IN India .* close: \w+ is almost as close`},
 		{"geo report --all 1.35,103.82", exitOK, `(?s)SG +251 .* 100.0 %.*Andorra`},
@@ -27,8 +27,8 @@ func TestGeoReportAndPoints(t *testing.T) {
 		{"geo report Paris,", exitUsage, "city not found"},
 		{"geo report London,GB London,CA", exitUsage, `two sites are named "London"`},
 		{"geo report -o png" + sites, exitUsage, "use text, json or svg"},
-		{"geo lookup --config DIR/a.yaml 192.0.2.1 162.158.0.1", exitOK, `(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Cloudflare.*geofeed`},
-		{"version", exitOK, `data: IPFire.*CC BY-SA 4.0.*\ndata: GeoNames.*CC BY 4.0`},
+		{"geo lookup --config DIR/a.yaml 192.0.2.1 74.80.88.1", exitOK, `(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Quad9.*geofeed`},
+		{"version", exitOK, `data: DB-IP.*IPFire.*CC BY-SA 4.0.*https://db-ip.com.*\ndata: GeoNames.*CC BY 4.0`},
 	} {
 		if code, out, errs := runGeo(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {
 			t.Errorf("%s: exit %d, want %d and %s\n%s%s", tt.line, code, tt.code, tt.want, out, errs)

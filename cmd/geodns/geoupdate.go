@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/guard"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
@@ -37,14 +38,16 @@ func newGeoUpdate() *cobra.Command {
 
 Each download is verified before it replaces the old file, which is kept as FILE.previous.
 A running server loads the new file automatically. If a download fails, the existing file
-is kept, the remaining downloads continue, and the exit code is 1.`,
+is kept, the remaining downloads continue, and the exit code is 1.
+
+A server that pulls from git runs this command by itself, once a day.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return u.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&u.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.BoolVar(&u.force, "force", false,
-		"download even unchanged files, and accept files that are older or much smaller than yours")
+		"download even unchanged files or while paused, and accept files that are older or much smaller than yours")
 	flags.DurationVar(&u.timeout, "timeout", downloadTimeout, "time limit for each download")
 	addUserFlag(cmd)
 	return cmd
@@ -58,6 +61,11 @@ func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 	if err != nil {
 		return err
 	}
+	if cfg.Geo.Update.Paused && !u.force {
+		notef(cmd.OutOrStdout(), "nothing was downloaded, because geo.update.paused is set\n")
+		return nil
+	}
+	defer garbage.Tighten()() // the server beside this command holds the same data
 	jobs, err := downloads(cfg, cmd.ErrOrStderr())
 	if err != nil {
 		result = printFileError(cmd.ErrOrStderr(), err)

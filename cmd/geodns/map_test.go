@@ -118,7 +118,9 @@ type simulated struct {
 // simulate places networks around their countries' centres. A route takes 1 ms for 70 km, and has a
 // detour of up to 80 ms for 3 in 10 countries, and again for 1 in 10 networks. Visits follow a power law.
 func simulate(t testing.TB, r *rand.Rand, n int) (list []simulated) {
-	table, err := geo.Load(geography.Options(config.Default()))
+	o := geography.Options(config.Default())
+	o.BuiltIn = o.Former // it is never renewed, so a seed keeps drawing the same networks
+	table, err := geo.Load(o)
 	if err != nil {
 		t.Fatal(err)
 	}

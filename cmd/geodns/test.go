@@ -106,7 +106,8 @@ func (f *testFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	r := testReport{count[review.Passed], count[review.Failed], count[review.Skipped], results, gaps, v.Untested()}
 	printGaps(cmd.ErrOrStderr(), r.Gaps)
-	if r.Skipped == len(results) {
+	printSkipped(cmd.ErrOrStderr(), v.Undownloaded())
+	if server != nil && r.Skipped == len(results) {
 		return errors.New("nothing was tested: --server skips lines with down= or drained=, and private networks without a location; " +
 			"add another line, or omit --server")
 	}
@@ -153,15 +154,21 @@ func gapResults(gaps plain.Gaps) (list []review.Result) {
 
 func (t *testReport) print(out io.Writer, server bool) error {
 	w := newPrinter(out)
+	var unjudged []string
 	for i := range t.Results {
 		if r := &t.Results[i]; r.Status == review.Failed {
 			w.printf("%s: %s\n%s\n", w.paint(bold, fmt.Sprintf("%s:%d", r.File, r.Line)),
 				w.paint(red, "failed: "+r.Text), failureText(r, w.colour))
+		} else if r.Status == review.Skipped && !server {
+			unjudged = append(unjudged, fmt.Sprintf("%s:%d", r.File, r.Line))
 		}
 	}
 	if server && t.Failed > 0 {
 		w.printf("Explanations show what the files would answer. " +
 			"The server may have other zones, nodes that are down, or no client subnet support.\n")
+	}
+	if unjudged != nil {
+		w.line(yellow, "not tested, for lack of the downloaded geolocation data: "+plain.List(unjudged, 5))
 	}
 	if len(t.Untested) > 0 {
 		w.line(yellow, "not tested, for lack of expectations: "+plain.List(t.Untested, 5))

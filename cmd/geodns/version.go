@@ -34,7 +34,7 @@ func features() []string {
 // details.
 func credits(world builtin.Info) []string {
 	return []string{
-		fmt.Sprintf("%s of %s (%s), https://location.ipfire.org/", world.Source, day(world.Date), world.Licence),
+		fmt.Sprintf("%s of %s (%s), https://db-ip.com and https://location.ipfire.org/", world.Source, day(world.Date), world.Licence),
 		fmt.Sprintf("%s (%s), https://www.geonames.org/", towns.Source(), towns.Licence),
 		"subdivisions from Unicode CLDR (Unicode-DFS-2016)",
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"geodns/internal/base/bulk"
@@ -35,6 +36,7 @@ func load(r *reader) (*Config, error) {
 		return nil, Errors{{File: r.name, Message: err.Error()}}
 	}
 	c := parseWith(r, data)
+	c.Geo.AllRequired = r.needsDownloads
 	if !r.unreadable {
 		readFleetKeys(r, &c.Fleet) // first, because they open the sealed files
 		r.checkFiles(c)
@@ -163,7 +165,9 @@ func (r *reader) checkFiles(c *Config) {
 	for _, f := range leaves("", schema(c)) {
 		if files, list := f.value.(*[]string); list && f.missing != "" {
 			for _, file := range *files {
-				r.checkFile(f.name, file, f.missing)
+				if !slices.Contains(c.Geo.Awaited(), file) {
+					r.checkFile(f.name, file, f.missing)
+				}
 			}
 		} else if f.missing != "" {
 			r.checkFile(f.name, *f.value.(*string), f.missing)

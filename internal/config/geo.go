@@ -34,6 +34,9 @@ type Geo struct {
 	// Whois is the optional file written by "geodns geo whois" (whois: "").
 	Whois  string
 	Update GeoUpdate
+
+	// AllRequired is set by LoadWithDownloads.
+	AllRequired bool
 }
 
 // Feed is an entry under geo.feeds.
@@ -58,6 +61,8 @@ type GeoUpdate struct {
 	// URL is a custom download source, and ChecksumURL points to its SHA-256 checksum. Both may
 	// contain a token.
 	URL, ChecksumURL []Secret
+	// Paused stops all downloads, including those of feeds (paused: false).
+	Paused bool
 }
 
 // HasFiles reports whether any geolocation files are configured.
@@ -97,11 +102,11 @@ func geoSection(g *Geo) field {
 	edition := func(dst *string) field { return text("", dst, 64) }
 	link := func(dst *Secret) field { return download("", dst) }
 	return section("geo",
-		atStart(databases),
-		atStart(file("networks", &g.Networks, `specify a CSV file or a geofeed, or leave the setting empty ("")`)),
-		atStart(boolean("skip-bad", &g.SkipBad)),
-		atStart(feeds("feeds", &g.Feeds)),
-		atStart(path("whois", &g.Whois, true)),
+		databases,
+		file("networks", &g.Networks, `specify a CSV file or a geofeed, or leave the setting empty ("")`),
+		boolean("skip-bad", &g.SkipBad),
+		feeds("feeds", &g.Feeds),
+		path("whois", &g.Whois, true),
 		section("update",
 			perDatabase("maxmind", &g.Update.MaxMind, edition),
 			integer("account", &g.Update.Account, 0, 1<<31-1),
@@ -109,6 +114,7 @@ func geoSection(g *Geo) field {
 			perDatabase("db-ip", &g.Update.DBIP, edition),
 			perDatabase("url", &g.Update.URL, link),
 			perDatabase("checksum-url", &g.Update.ChecksumURL, link),
+			boolean("paused", &g.Update.Paused),
 		),
 	).then(func(r *reader, _ string, _ ast.Node) {
 		r.checkGeoUpdate(g)

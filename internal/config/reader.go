@@ -14,6 +14,8 @@ type place struct{ line, column int }
 
 // reader reads a configuration and collects its errors.
 type reader struct {
+	needsDownloads bool // see LoadWithDownloads
+
 	locate func(string) string // see LoadCopy; may be nil
 
 	name string

@@ -45,6 +45,7 @@ type stage struct {
 	wildcard      bool // updates are granted by a wildcard
 	fleet         bool // the server is in a fleet whose other server never answers
 	listed        bool // it is the only entry of fleet.servers
+	geoSetting    int  // an index into geoSettings
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
 	resolvers     *actsResolvers
@@ -196,7 +197,7 @@ watch: off
 http: ""
 control: control.sock
 store: store/geodns.db
-geo: {database: world.mmdb, networks: networks.csv}
+geo: {database: world.mmdb, %[7]s}
 probe-allow: [127.0.0.0/8]
 dnssec: {keys: ., resolver: off}
 keys:
@@ -206,7 +207,7 @@ transfer: {allow: ["key:acts.", {peer: "key:others.", strip: %[3]t}]}
 catalog: {produce: own.cat, consume: [%[4]s]}
 zone:
 %[5]ssecondary:
-%[6]s`, x.at, actsSecret, x.strip, strings.Join(consume, ", "), zones, secondary))
+%[6]s`, x.at, actsSecret, x.strip, strings.Join(consume, ", "), zones, secondary, geoSettings[x.geoSetting]))
 }
 
 // switchFleet joins or leaves a fleet, which waits for a restart, or replaces the key.

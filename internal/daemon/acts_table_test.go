@@ -66,6 +66,7 @@ func acts() []act {
 		{"kill", func(x *stage, _ *actedZone, _ int) { x.server.kill(); x.start() }},
 		{"locked", (*stage).startLocked},
 		{"geography", (*stage).geography},
+		{"sources", (*stage).switchGeoSources},
 		{"resolver", (*stage).switchResolver},
 		{"mount", (*stage).mountLate},
 		{"full", (*stage).fillDisk},
@@ -161,15 +162,32 @@ func (x *stage) geography(_ *actedZone, n int) {
 	x.server.geography()
 	x.await("the clients are elsewhere", func() bool {
 		r, err := x.ask("www.plain.test.", "A")
-		return err != nil || r.Client.Place != nil && r.Client.Place.City == cities()[n%2]
+		return err != nil || r.Client.Place != nil && r.Client.Place.City == cities()[(n+x.geoSetting)%2]
 	})
+}
+
+// geoSettings are the ways to configure the clients' places. No download brings the feed.
+var geoSettings = []string{
+	"networks: networks.csv",
+	"networks: opposite.csv",
+	`networks: networks.csv, feeds: [{file: feed.csv, url: "http://127.0.0.1:1/"}]`,
+}
+
+// switchGeoSources configures other geolocation files.
+func (x *stage) switchGeoSources(_ *actedZone, n int) {
+	x.reload()
+	x.geoSetting = n % len(geoSettings)
+	x.configure()
+	x.reload()
 }
 
 func cities() []string { return []string{"London", "New York"} }
 
 func (x *stage) placeClients(n int) {
-	place := [...]string{"GB,,London,51.51,-0.13,", "US,NY,New York,40.71,-74.01,"}[n%2]
-	x.write(filepath.Join(x.dir, "networks.csv"), "prefix,country,subdivision,city,lat,lon,asn\n127.9.0.0/16,"+place+"\n")
+	for i, file := range []string{"networks.csv", "opposite.csv"} {
+		place := [...]string{"GB,,London,51.51,-0.13,", "US,NY,New York,40.71,-74.01,"}[(n+i)%2]
+		x.write(filepath.Join(x.dir, file), "prefix,country,subdivision,city,lat,lon,asn\n127.9.0.0/16,"+place+"\n")
+	}
 }
 
 // rollback goes back n+1 versions.

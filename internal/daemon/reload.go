@@ -83,6 +83,7 @@ func (d *instance) reload(force bool) control.Reload {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
 		r.Warnings = append(r.Warnings, p.String())
 	}
+	d.geography.Downloads.Retry()
 	if force {
 		d.member.ForgetLoss()
 	}
@@ -186,6 +187,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload, cause string) er
 		r.Warnings = append(r.Warnings, "api.listen: "+err.Error())
 	}
 	d.applyProbing(cfg, changed)
+	r.Warnings = append(r.Warnings, d.geography.ApplySettings(changed, d.Publisher.Programs.Rankings())...)
 	d.keys.Reconfigure()
 	if renewed && !slices.Contains(changed, "tls.certificate") {
 		changed = append(changed, "tls.certificate")

@@ -30,6 +30,7 @@ import (
 	"geodns/internal/operate/overview"
 	"geodns/internal/operate/web"
 	"geodns/internal/owners"
+	"geodns/internal/owners/downloads"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/geography"
 	"geodns/internal/owners/keys"
@@ -154,8 +155,9 @@ func (d *instance) prepare() (err error) {
 	d.gate = newGate()
 	d.upgrade.requests = make(chan process.Upgrade, 1)
 	d.upgrade.carried.Replays = update.NewReplays()
+	downloader := downloads.New(d.Settings.Config, func(ctx context.Context) error { return downloads.RunCommand(ctx, d.o.Config) }, d.Log)
 	if d.resumed != nil {
-		d.geography = &geography.Data{TableKeeper: d.shared.geography, Files: cfg.Geo, Log: d.Log, Config: d.Settings.Config}
+		d.geography = &geography.Data{TableKeeper: d.shared.geography, Log: d.Log, Config: d.Settings.Config, Downloads: downloader}
 		return nil
 	}
 	if err := d.shared.certificates.Open(cfg, d.Log); err != nil {
@@ -165,6 +167,7 @@ func (d *instance) prepare() (err error) {
 		d.Log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
 	d.geography.Config = d.Settings.Config
+	d.geography.Downloads = downloader
 	d.shared.geography = d.geography.TableKeeper
 	return d.fatalDuringUpgrade(err)
 }

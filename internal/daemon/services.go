@@ -31,6 +31,9 @@ func (d *instance) startServices(ctx context.Context) error {
 			process.ReleaseMemoryAfter(func() { d.reloadGeography(false) })
 		})
 	})
+	if !d.o.Embedded { // otherwise this program may not be geodns
+		d.work.Go(func() { d.geography.Downloads.Run(ctx) })
+	}
 	d.http.Sources = web.SourcesOf(d.admin)
 	strict := d.predecessor != nil && !d.predecessor.Force && d.resumed == nil
 	if err := d.http.Listen(d.Settings.Start.HTTP, d.inherited); err != nil && strict && d.predecessor.HTTP {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo/place"
 )
 
@@ -102,6 +103,10 @@ func layersOf(o Options) (list []*layer) {
 	return list
 }
 
+func (l *layer) hasSettingsOf(other *layer) bool {
+	return l.File == other.File && l.source == other.source && slices.Equal(l.Within, other.Within)
+}
+
 func (l *layer) stale() bool { return stampOf(l.File) != l.stamp }
 
 // reload rereads the file if it was modified, and reports whether the table changed.
@@ -109,11 +114,13 @@ func (l *layer) reload(o Options, g *guard) (changed bool) {
 	if !l.stale() {
 		return false
 	}
-	var content []byte
-	if content, l.stamp, l.err = readFile(l.File); l.err != nil {
-		return l.handleReadError(g)
+	var t *Table
+	var err error
+	l.stamp = stampOf(l.File) // read takes a feed's date from it
+	l.stamp, l.err = viewFile(l.File, func(content []byte) { t, err = l.read(content, o) })
+	if l.err != nil {
+		return l.handleReadError(o, g)
 	}
-	t, err := l.read(content, o)
 	l.err = err
 	if err != nil || !g.accepts(l.File, t.Describe()[0].Networks) {
 		return false
@@ -123,9 +130,11 @@ func (l *layer) reload(o Options, g *guard) (changed bool) {
 }
 
 // handleReadError adjusts l.err if the file is missing. A missing whois file is not an error,
-// because it is only a cache.
-func (l *layer) handleReadError(g *guard) (changed bool) {
+// because it is only a cache. Nor is a file that waits for its first download.
+func (l *layer) handleReadError(o Options, g *guard) (changed bool) {
 	switch _, err := os.Stat(l.File); {
+	case l.table == nil && slices.Contains(o.Downloaded, l.File) && osfile.IsAbsent(l.File):
+		l.err = nil
 	case !errors.Is(err, fs.ErrNotExist), l.source.IsDatabase():
 	case l.source == place.Whois:
 		l.err = nil
@@ -174,31 +183,6 @@ func (f *networksFile) info(source Source, name string, s stamp) Info {
 	}
 }
 
-// withLayers merges layers into base. It combines the small layers first, so that the large base is
-// processed only once. Ranges are rounded to /24 or /56 blocks last, so that a few addresses cannot
-// change the location of a whole block.
-func (o Options) withLayers(base *Table, layers []*layer) *Table {
-	all := o.merge(layers)
-	if all == nil {
-		return base
-	}
-	return base.Merge(all, o.hasExplicitPosition).ByBlock()
-}
-
-// merge combines the layers that have loaded, of which later ones win. It returns nil if none has.
-func (o Options) merge(layers []*layer) (all *Table) {
-	for _, l := range layers {
-		switch {
-		case l.table == nil:
-		case all == nil:
-			all = l.table
-		default:
-			all = all.Merge(l.table, o.hasExplicitPosition)
-		}
-	}
-	return all
-}
-
 // CheckFeed validates a feed with the server's parser. Built is zero in the result, because feeds
 // are undated.
 func (o Options) CheckFeed(f Feed, content []byte) (Info, error) {
@@ -213,6 +197,7 @@ func (o Options) CheckFeed(f Feed, content []byte) (Info, error) {
 
 // CheckDatabase validates a database with the server's parser.
 func (o Options) CheckDatabase(content []byte) (Info, error) {
+	o.withoutRanges = true
 	t, err := readDatabase("", Database, content, o)
 	if err != nil {
 		return Info{}, err

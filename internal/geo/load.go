@@ -1,24 +1,17 @@
 package geo
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
+	"geodns/internal/base/due"
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/osfile"
 	"geodns/internal/geo/place"
 )
-
-// maxFile is the maximum size of a source file, in bytes.
-const maxFile = 1 << 30
 
 // Load reads all sources and flattens them into a Table. Errors include the file, the position if
 // known, and a remedy.
@@ -32,14 +25,16 @@ func Load(o Options) (*Table, error) {
 
 // TableKeeper keeps a Table in sync with its source files. It is safe for concurrent use.
 type TableKeeper struct {
-	o Options
 	// last is atomic so that readers need not wait for Reload, which may hold mu for seconds.
 	last atomic.Pointer[outcome]
+	// moved tells Watch that other files are configured.
+	moved due.Signal
 
 	mu                sync.Mutex
+	o                 Options
+	reconfigured      bool // o has changed since the last Reload
 	table             *Table
-	base              *Table // the databases and the built-in data
-	networks          stamp  // file metadata at the last load attempt
+	networks          stamp // file metadata at the last load attempt
 	databases, layers []*layer
 	guard             guard
 	networksErr       error
@@ -55,9 +50,28 @@ type outcome struct {
 
 // NewTableKeeper returns an empty TableKeeper. Call Reload to load the sources.
 func NewTableKeeper(o Options) *TableKeeper {
-	k := &TableKeeper{o: o, databases: databasesOf(o), layers: layersOf(o)}
+	k := &TableKeeper{o: o, databases: databasesOf(o), layers: layersOf(o), moved: due.NewSignal()}
 	k.last.Store(&outcome{})
 	return k
+}
+
+// Reconfigure sets the sources for the next Reload. A file whose settings are the same is not read again.
+func (k *TableKeeper) Reconfigure(o Options) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	before := slices.Concat(k.databases, k.layers)
+	k.databases = databasesOf(o)
+	k.layers = layersOf(o)
+	for _, l := range slices.Concat(k.databases, k.layers) {
+		if i := slices.IndexFunc(before, l.hasSettingsOf); i >= 0 && before[i].table != nil {
+			*l = *before[i]
+		}
+	}
+	k.networksLoaded = k.networksLoaded && o.Networks == k.o.Networks
+	k.o = o
+	k.reconfigured = true
+	k.guard.keepOnly(o.files())
+	k.moved.Wake()
 }
 
 // Reload reads the files that have changed. It returns the current Table and whether it changed. An
@@ -79,41 +93,63 @@ func (k *TableKeeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, er
 	if (k.table != nil || k.err != nil) && !k.filesChanged() {
 		return k.table, false, k.err
 	}
-	fresh := networks != k.networks || k.table == nil
+	if k.o.hasLargeDatabase() {
+		defer garbage.Tighten()()
+	}
+	fresh := networks != k.networks || k.table == nil || k.reconfigured
+	k.reconfigured = false
+	k.networks = networks
 	var errs []error
-	rebase := k.base == nil
-	for _, l := range k.databases {
-		rebase = l.reload(k.o, &k.guard) || rebase
-		errs = append(errs, l.err)
-	}
-	if rebase {
-		base, err := k.o.baseOf(k.databases)
-		errs = append(errs, err)
-		if err == nil {
-			k.base = base
-			fresh = true
-		}
-	}
-	for _, l := range k.layers {
+	var awaited []string
+	for _, l := range slices.Concat(k.databases, k.layers) {
 		fresh = l.reload(k.o, &k.guard) || fresh
 		errs = append(errs, l.err)
+		if l.table == nil && slices.Contains(k.o.Downloaded, l.File) {
+			awaited = append(awaited, l.File)
+		}
 	}
-	k.networks = networks
-	if fresh && k.base != nil {
-		lower := k.o.withLayers(k.base, k.layers)
-		t, stamp, err := k.overlayNetworks(lower)
-		k.networks, k.networksErr = stamp, err
-		if t != nil {
-			k.table = t
-			k.networksLoaded = true
-			changed = true
-		} else if !k.networksLoaded {
-			k.table = lower
-			changed = true
+	if fresh {
+		t, err := k.combineSources()
+		errs = append(errs, err)
+		if changed = t != nil; changed {
+			k.table = t.WithCaveats(place.Caveats{Awaited: awaited, Former: k.o.formerOf(t)})
 		}
 	}
 	k.err = errors.Join(append(errs, k.networksErr)...)
 	return k.table, changed, k.err
+}
+
+// combineSources returns a Table of all sources, or nil if the one in use must stay.
+func (k *TableKeeper) combineSources() (*Table, error) {
+	lower, err := k.o.mergeLayers(k.databases, k.layers)
+	if err != nil {
+		return nil, err
+	}
+	var t *Table
+	t, k.networks, k.networksErr = k.overlayNetworks(lower)
+	if t == nil && !k.networksLoaded {
+		return lower, nil
+	}
+	k.networksLoaded = true
+	return t, nil
+}
+
+// hasLargeDatabase reports whether the garbage of a load would matter on a small machine.
+func (o Options) hasLargeDatabase() bool {
+	const large = 16 << 20
+	return slices.ContainsFunc(o.Databases, func(name string) bool { return stampOf(name).size > large })
+}
+
+// formerOf returns place.Caveats.Former for a Table that was loaded with o.
+func (o Options) formerOf(t *Table) func() *Table {
+	if o.Former == nil || !slices.ContainsFunc(t.Describe(), func(s Info) bool { return s.Source == BuiltIn }) {
+		return nil
+	}
+	o.BuiltIn = o.Former
+	return sync.OnceValue(func() *Table {
+		former, _, _ := NewTableKeeper(o).Reload() // the errors are those of t's own files
+		return former
+	})
 }
 
 // markChanged makes the next reload read some files again.
@@ -142,6 +178,9 @@ func (k *TableKeeper) stale() bool {
 }
 
 func (k *TableKeeper) filesChanged() bool {
+	if k.reconfigured {
+		return true
+	}
 	return stampOf(k.o.Networks) != k.networks || slices.ContainsFunc(slices.Concat(k.databases, k.layers), (*layer).stale)
 }
 
@@ -153,23 +192,45 @@ func databasesOf(o Options) (list []*layer) {
 	return list
 }
 
-// baseOf merges the databases. It adds the built-in data if they have only AS numbers and countries
-// of registration.
-func (o Options) baseOf(databases []*layer) (*Table, error) {
-	t := o.merge(databases)
-	if t == nil {
-		return readBuiltIn(o)
+// mergeLayers merges the databases, and puts the feeds and whois results on top. It adds the built-in data if the
+// databases have only AS numbers and countries of registration.
+func (o Options) mergeLayers(databases, feeds []*layer) (*Table, error) {
+	tables := tablesOf(databases)
+	if !slices.ContainsFunc(tables, hasLocations) {
+		world, err := readBuiltIn(o)
+		if err != nil {
+			return nil, err
+		}
+		tables = slices.Insert(tables, 0, world)
 	}
-	for _, p := range t.Each() {
-		if p.Placed() && !p.Registered {
-			return t, nil
+	b := o.builder()
+	if small := tablesOf(feeds); small != nil {
+		// Ranges are rounded to blocks last, so that a few addresses cannot change the location of a whole block.
+		tables = append(tables, place.NewBuilder().Merge(small, o.hasExplicitPosition))
+		b = place.NewBlockBuilder()
+	}
+	if len(tables) == 1 {
+		return tables[0], nil
+	}
+	return b.Merge(tables, o.hasExplicitPosition), nil
+}
+
+func tablesOf(layers []*layer) (loaded []*Table) {
+	for _, l := range layers {
+		if l.table != nil {
+			loaded = append(loaded, l.table)
 		}
 	}
-	world, err := readBuiltIn(o)
-	if err != nil {
-		return nil, err
+	return loaded
+}
+
+func hasLocations(t *Table) bool {
+	for _, p := range t.Each() {
+		if p.Placed() && !p.Registered {
+			return true
+		}
 	}
-	return world.Merge(t, o.hasExplicitPosition), nil
+	return false
 }
 
 func (o Options) builder() *place.Builder {
@@ -210,71 +271,4 @@ func (k *TableKeeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 		return nil, s, nil
 	}
 	return over.Table(list.four, list.six, info), s, nil
-}
-
-// stamp is the metadata used to detect changes to a file. The zero value means that no file is
-// configured.
-type stamp struct {
-	osfile.Identity
-	size  int64
-	mtime int64 // Unix time in nanoseconds
-}
-
-func stampOf(name string) stamp {
-	if name == "" {
-		return stamp{}
-	}
-	info, err := os.Stat(name)
-	if err != nil {
-		return stamp{size: -1}
-	}
-	return stampOfInfo(info)
-}
-
-func stampOfInfo(info fs.FileInfo) stamp {
-	return stamp{osfile.ID(info), info.Size(), info.ModTime().UnixNano()}
-}
-
-// readFile reads a file into memory. It avoids mmap, because overwriting or truncating a mapped
-// file would change live data or crash the server.
-func readFile(name string) (content []byte, s stamp, err error) {
-	fail := func(message string) ([]byte, stamp, error) { return nil, s, Error{File: name, Message: message} }
-	// Without O_NONBLOCK, opening a pipe would wait for a writer.
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		s = stampOf(name)
-		return fail("cannot read file: " + reason(err))
-	}
-	defer f.Close() //nolint:errcheck // It was only read.
-	info, err := f.Stat()
-	if err != nil {
-		return fail("cannot read file: " + reason(err))
-	}
-	s = stampOfInfo(info)
-	switch {
-	case !info.Mode().IsRegular():
-		return fail("not a regular file; correct the path")
-	case s.size > maxFile:
-		return fail(fmt.Sprintf("file size exceeds %d bytes; use a smaller file", maxFile))
-	}
-	var b bytes.Buffer
-	b.Grow(int(s.size) + bytes.MinRead)
-	if _, err := b.ReadFrom(io.LimitReader(f, maxFile+1)); err != nil {
-		return fail("cannot read file: " + reason(err))
-	}
-	if info, err = f.Stat(); err != nil || stampOfInfo(info) != s || int64(b.Len()) != s.size {
-		return fail("file changed while being read and will be reloaded; to avoid this, write a temporary file and rename it")
-	}
-	return b.Bytes(), s, nil
-}
-
-// reason describes a system error and suggests a remedy.
-func reason(err error) string {
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "file not found; correct the path or create the file"
-	case errors.Is(err, fs.ErrPermission):
-		return "permission denied; make the file and its directories accessible to the user running geodns"
-	}
-	return err.Error()
 }

@@ -2,6 +2,7 @@ package geo
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -95,6 +96,12 @@ func (g *guard) setPolicy(p mistake.Policy) (held []string) {
 	}
 	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !mistake.Shrinks(l.Had, l.Count, p.ShrinkLimit) })
 	return held
+}
+
+// keepOnly forgets the files that are no longer configured.
+func (g *guard) keepOnly(files []string) {
+	maps.DeleteFunc(g.inUse, func(file string, _ int) bool { return !slices.Contains(files, file) })
+	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !slices.Contains(files, l.Name) })
 }
 
 // HasLosses reports whether a file has exceeded the shrink limit, so that another policy may change something.

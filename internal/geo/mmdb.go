@@ -44,12 +44,11 @@ func readDatabase(name string, source Source, content []byte, o Options) (t *Tab
 		Options: o, Builder: o.builder(), source: source, data: mmdbdata.NewDecoder(section, 0, mmdbdata.WithStringCache()),
 		places: map[uint32]uint32{}, codes: codeCache{}, verifier: verifier{left: maxWorkPerByte * len(content)},
 	}
-	tree := tree{content: content, nodes: uint32(nodes), record: size, leaf: d.leaf}
-	if reader.Metadata.IPVersion == 4 {
-		err = tree.walk4()
-	} else {
-		err = tree.walk6()
+	tree := tree{content: content, nodes: uint32(nodes), record: size, onlyFour: reader.Metadata.IPVersion == 4}
+	if !o.withoutRanges {
+		d.Reserve(tree.countRanges())
 	}
+	err = tree.walk(d.leaf)
 	switch _, otherLayout := errors.AsType[mmdbdata.UnexpectedKindError](err); {
 	case otherLayout:
 		return nil, fmt.Errorf("the database (type %q) has an unknown record layout (%w)%s",
@@ -95,13 +94,15 @@ const noRecord = math.MaxUint32
 
 // leaf adds a network to the Table. offset locates its record in the data section.
 func (d *decoder) leaf(four bool, first place.Key, offset uint32) error {
-	if offset == noRecord {
-		d.Add(four, first, 0)
-		return nil
+	var at uint32
+	var err error
+	if offset != noRecord {
+		d.networks++
+		at, err = d.placeAt(offset)
 	}
-	d.networks++
-	at, err := d.placeAt(offset)
-	d.Add(four, first, at)
+	if !d.withoutRanges {
+		d.Add(four, first, at)
+	}
 	return err
 }
 

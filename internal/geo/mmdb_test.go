@@ -217,20 +217,26 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
+// Range is an inclusive address range within one family.
+type Range struct {
+	First, Last netip.Addr
+	Country     string
+}
+
 func worldOf(ranges ...Range) func() (World, error) {
-	w := World{Type: "test"}
+	w := World{Type: "test", Places: []Place{{}}}
 	for _, r := range ranges {
-		w.Countries = append(w.Countries, r.Country)
+		w.Places = append(w.Places, Place{Country: r.Country})
 	}
 	family := func(four bool) Segments {
-		return Segments{Starts: func(yield func(place.Key, byte) bool) {
+		return Segments{Starts: func(yield func(place.Key, uint16) bool) {
 			for i, r := range ranges {
 				if r.First.Is4() != four {
 					continue
 				}
 				next := r.Last.Next()
 				gap := next.IsValid() && (i+1 == len(ranges) || ranges[i+1].First != next)
-				if !yield(place.KeyOf(r.First), byte(i+1)) || gap && !yield(place.KeyOf(next), 0) {
+				if !yield(place.KeyOf(r.First), uint16(i+1)) || gap && !yield(place.KeyOf(next), 0) {
 					return
 				}
 			}

@@ -2,7 +2,7 @@ package geo
 
 import (
 	"iter"
-	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/geo/place"
@@ -23,11 +23,17 @@ type Options struct {
 	Feeds []Feed
 	// Whois is the optional path of the whois results. The file need not exist.
 	Whois string
+	// Downloaded lists the databases and feeds that may be absent, because a download will bring them.
+	Downloaded []string
+	// withoutRanges saves the memory of a database that is only validated.
+	withoutRanges bool
 	// verbatim disables merging ranges into blocks, so that tests can compare a Table with its
 	// source. See place.NewBlockBuilder.
 	verbatim bool
 	// BuiltIn returns the data to use if no database has locations. It may be nil.
 	BuiltIn func() (World, error)
+	// Former returns the built-in data of release 1.3.0, for place.Caveats. It may be nil.
+	Former func() (World, error)
 	// Centre returns a country's centre in degrees, as a fallback for places without coordinates.
 	// It may be nil. A country in Networks that Centre does not recognise is an error.
 	Centre func(country string) (lat, lon float64, ok bool)
@@ -38,26 +44,27 @@ type Options struct {
 	Continent func(country string) string
 }
 
-// World maps addresses to countries, as the built-in data does. It uses numbers instead of
-// netip.Addr and strings, because converting over 500,000 ranges would double the time of a load.
+// files returns the paths of all sources.
+func (o Options) files() []string {
+	names := append([]string{o.Networks, o.Whois}, o.Databases...)
+	for _, f := range o.Feeds {
+		names = append(names, f.File)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// World maps addresses to a few hundred places, as the built-in data does. It uses numbers instead of
+// netip.Addr and strings, because converting over a million ranges would double the time of a load.
 type World struct {
 	Type      string    // a description for display
 	Built     time.Time // when the data was generated
-	Countries []string  // at most 255 codes of ISO 3166-1 alpha-2
+	Places    []Place
 	Four, Six Segments
 }
 
 // Segments divides an address family. Each segment ends where the next one starts.
 type Segments struct {
 	Len int // the approximate number of segments
-	// Starts yields the first address of each segment, in ascending order, and its country: 0 for
-	// none, else a 1-based index into Countries.
-	Starts iter.Seq2[place.Key, byte]
-}
-
-// Range is an inclusive address range within one family. The ranges of a family must be disjoint
-// and sorted.
-type Range struct {
-	First, Last netip.Addr
-	Country     string // ISO 3166-1 alpha-2
+	// Starts yields the first address of each segment, in ascending order, and its index in World.Places.
+	Starts iter.Seq2[place.Key, uint16]
 }

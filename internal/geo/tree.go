@@ -11,10 +11,11 @@ import (
 // Tree Section"). The library's iterator is not used because it is unbounded on trees with shared
 // branches.
 type tree struct {
-	content []byte
-	nodes   uint32
-	record  uint // record size in bits; a node has two records
-	leaf    func(four bool, first place.Key, offset uint32) error
+	content  []byte
+	nodes    uint32
+	record   uint // record size in bits; a node has two records
+	onlyFour bool
+	leaf     func(four bool, first place.Key, offset uint32) error
 	// four is the root of the IPv4 subtree in a dual-stack tree. A value >= nodes means that there
 	// is no such subtree.
 	four uint32
@@ -26,6 +27,31 @@ var errShared = errors.New("the search tree has a cycle or too many shared branc
 // maxVisitsPerNode is the maximum average number of visits per node. A true tree needs one; the margin allows
 // for databases that deduplicate branches.
 const maxVisitsPerNode = 8
+
+// walk calls leaf for each network.
+func (t *tree) walk(leaf func(four bool, first place.Key, offset uint32) error) error {
+	t.leaf = leaf
+	if t.onlyFour {
+		return t.walk4()
+	}
+	return t.walk6()
+}
+
+// countRanges returns how often the record changes in each family. Growing a list of millions of ranges step by
+// step would need three times its memory.
+func (t *tree) countRanges() (four, six int) {
+	var previous uint32
+	_ = t.walk(func(isFour bool, _ place.Key, offset uint32) error { // the next walk reports an error
+		if offset != previous && isFour {
+			four++
+		} else if offset != previous {
+			six++
+		}
+		previous = offset
+		return nil
+	})
+	return four + 1, six + 1
+}
 
 func (t *tree) walk4() error {
 	t.four = t.nodes

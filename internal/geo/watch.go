@@ -33,9 +33,18 @@ func (k *TableKeeper) Watch(ctx context.Context, o WatchOptions, onChange func()
 	o.Sweep = cmp.Or(o.Sweep, time.Minute)
 	o.Interval = cmp.Or(o.Interval, 5*time.Second)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	for ctx.Err() == nil {
+		k.watchUntilMoved(ctx, o, onChange)
+	}
+}
+
+func (k *TableKeeper) watchUntilMoved(ctx context.Context, o WatchOptions, onChange func()) {
 	w := watcher{WatchOptions: o, files: k.files()}
 	if len(w.files) == 0 {
-		<-ctx.Done()
+		select {
+		case <-ctx.Done():
+		case <-k.moved:
+		}
 		return
 	}
 	w.open()
@@ -45,11 +54,13 @@ func (k *TableKeeper) Watch(ctx context.Context, o WatchOptions, onChange func()
 	for {
 		events, errs := w.channels()
 		look := o.Sweep
-		if events == nil {
+		if events == nil || w.lacksDirectory {
 			look = o.Interval
 		}
 		select {
 		case <-ctx.Done():
+			return
+		case <-k.moved:
 			return
 		case <-events:
 			settled.Reset(o.Settle)
@@ -67,19 +78,19 @@ func (k *TableKeeper) Watch(ctx context.Context, o WatchOptions, onChange func()
 }
 
 func (k *TableKeeper) files() []string {
-	names := []string{k.o.Networks}
-	for _, l := range slices.Concat(k.databases, k.layers) {
-		names = append(names, l.File)
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.o.files()
 }
 
 // watcher watches the directories of the files and of any symbolic links to them, because files are
 // often replaced rather than modified.
 type watcher struct {
 	WatchOptions
-	files  []string
-	events *fsnotify.Watcher // nil if file events are unavailable
+	files []string
+	// lacksDirectory is true while a directory cannot be watched, as before the first download creates it.
+	lacksDirectory bool
+	events         *fsnotify.Watcher // nil if file events are unavailable
 }
 
 func (w *watcher) open() {
@@ -123,10 +134,12 @@ func (w *watcher) updateWatches() {
 			_ = w.events.Remove(dir) // The watch may already be gone.
 		}
 	}
+	w.lacksDirectory = false
 	for _, dir := range want {
 		// Add does nothing for a directory that is already watched, but picks up a replacement with
 		// the same name.
 		err := w.events.Add(dir)
+		w.lacksDirectory = w.lacksDirectory || err != nil
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			w.fallBackToPolling(err)
 			return

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/summary", "cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "tools/clone", "tools/rotation", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
+	"cmd/geodns":      {"base/garbage", "operate/summary", "cluster/voter", "cluster/voter/embedded", "base/child", "base/due", "base/lists", "base/osfile", "tools/pull", "tools/backup", "tools/seal", "tools/clone", "tools/rotation", "base/fleetkey", "operate/check", "config", "control", "daemon", "tools/demo", "operate/drill", "resolver/explain", "geo", "tools/geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "tools/geo/download", "tools/geo/remote", "tools/geo/whois", "base/guard", "base/plain", "base/problem", "tools/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "owners/geography", "operate/offline", "base/atomicfile", "geo/place", "tools/migrate", "tools/migrate/bind", "tools/migrate/gdnsd", "tools/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "tools/learn", "operate/querylog", "operate/forecast", "cluster/role", "tools/join"},
 	"internal/daemon": {"base/due", anything},
 
 	// These only describe their groups.
@@ -54,23 +54,23 @@ var mayImport = map[string][]string{
 	// What is read of steering and of geography.
 	"internal/dns/steertxt":         {"base/lists", "base/plain", "dns/wire"},
 	"internal/steer/positions":      {"steer", "dns/wire", "dns/zonefile", "dns/steertxt", "steer/advice"},
-	"internal/geo":                  {"base/lists", "base/bulk", "base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain", "base/osfile", "base/mistake"},
+	"internal/geo":                  {"base/garbage", "base/due", "base/lists", "base/bulk", "base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain", "base/osfile", "base/mistake"},
 	"internal/geo/region":           {"geo/towns"},
 	"internal/geo/region/mkregions": {"geo/towns"},
 	"internal/tools/geo/build":      {"base/due", "base/osfile", "base/bulk", "base/atomicfile", "geo", "geo/anycast", "geo/country", "geo/place", "geo/towns", "base/plain"},
-	"internal/geo/builtin":          {"geo", "geo/place"},
+	"internal/geo/builtin":          {"base/lists", "geo", "geo/place"},
 	"internal/tools/mkmanual":       {},
-	"internal/tools/geo/mkworld":    {"geo", "tools/geo/build", "geo/builtin"},
+	"internal/tools/geo/mkworld":    {"geo/towns", "geo/place", "geo/country", "geo/anycast", "base/lists", "geo", "tools/geo/build", "geo/builtin"},
 	"internal/geo/country":          nil,
 	"internal/geo/anycast":          nil,
 	"internal/geo/towns":            {"geo/country", "geo/place"},
 	"internal/geo/towns/mktowns":    {"geo/towns"},
 	"internal/geo/route":            {"geo/country", "geo/place", "geo/towns"},
-	"internal/geo/coverage":         {"geo/country", "geo/route", "geo/towns", "geo/place"},
+	"internal/geo/coverage":         {"base/lists", "geo/country", "geo/route", "geo/towns", "geo/place"},
 
 	// What fetches geography, for commands only.
 	"internal/tools/geo/remote":   {"base/guard"},
-	"internal/tools/geo/download": {"geo", "tools/geo/remote"},
+	"internal/tools/geo/download": {"base/osfile", "geo", "tools/geo/remote"},
 	"internal/tools/geo/whois":    {"base/due", "geo", "geo/anycast", "geo/country", "geo/place", "tools/geo/remote", "base/guard", "base/osfile"},
 
 	// What changes the snapshot.
@@ -83,13 +83,13 @@ var mayImport = map[string][]string{
 	"internal/base/bulk":        nil,
 	"internal/operate/querylog": {"base/due", "base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
 	"internal/health/probe":     {"base/osfile", "base/bulk", "base/plain", "base/problem", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient", "base/trust", "base/child"},
-	"internal/operate/summary":  {"base/lists", "base/plain", "control", "dns/wire", "dns/zonefile", "geo/country", "operate/forecast", "resolver/explain"},
+	"internal/operate/summary":  {"geo/coverage", "base/lists", "base/plain", "control", "dns/wire", "dns/zonefile", "geo/country", "operate/forecast", "resolver/explain"},
 	"internal/operate/review":   {"base/lists", "dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias", "base/mistake", "dns/steertxt"},
 	"internal/operate/drill":    {"base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
 	"internal/cluster/fleet":    {"cluster/rollcall", "base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
 	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire", "dns/zone"},
-	"internal/operate/check":    {"base/lists", "base/osfile", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias", "base/mistake"},
+	"internal/operate/check":    {"geo/coverage", "base/lists", "base/osfile", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias", "base/mistake"},
 	"internal/resolver/explain": {"control", "base/lists", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias", "dns/dnsclient"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
@@ -144,7 +144,8 @@ var mayImport = map[string][]string{
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},
 	"internal/owners/member":             {"change/gitdir", "server", "cluster/voter", "owners/risk", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},
 	"internal/owners/files":              {"base/lists", "dns/alias", "change/gitdir", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "owners/primary", "change/publish", "owners/secondary", "owners/settings", "change/zonedir", "config", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd", "base/mistake", "base/garbage"},
-	"internal/owners/geography":          {"base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/problem", "base/mistake"},
+	"internal/owners/downloads":          {"config", "change/gitdir", "base/problem", "base/plain", "base/due", "base/child"},
+	"internal/owners/geography":          {"owners/downloads", "base/lists", "base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/problem", "base/mistake"},
 	"internal/owners/persist":            {"base/due", "base/plain", "base/problem", "owners", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
 	"internal/owners/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer", "transfer/converge", "transfer/fetch", "transfer/notify", "transfer/report", "transfer/send", "change/update", "owners/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer", "steer/world", "zonestore", "dns/dnssec"},
 	"internal/owners/secondary":          {"base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer/fetch", "transfer/refresh", "transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "cluster/role", "dns/lineage"},
@@ -204,6 +205,7 @@ var mayImport = map[string][]string{
 	"tests/lab":         {"tests/harness"},
 	"tests/packages":    {"tests/harness"},
 	"tests/page":        {"tests/harness"},
+	"tests/nearest":     nil,
 	"tests/upgrade":     nil,
 	"tests/xdp":         nil,
 	"tests/releases":    nil,

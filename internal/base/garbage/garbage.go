@@ -18,7 +18,8 @@ const (
 var pace struct {
 	sync.Mutex
 	postponed bool
-	percent   int // applies when the postponement ends
+	tightened int // the number of calls of Tighten that have not ended
+	percent   int // applies when the postponement or the tightening ends
 }
 
 // Postpone delays the first collection. A start with a few zones would otherwise collect three times while
@@ -26,7 +27,7 @@ var pace struct {
 func Postpone() {
 	pace.Lock()
 	defer pace.Unlock()
-	if pace.postponed || read("/gc/heap/live:bytes") > smallHeap {
+	if pace.postponed || pace.tightened > 0 || read("/gc/heap/live:bytes") > smallHeap {
 		return
 	}
 	pace.postponed, pace.percent = true, debug.SetGCPercent(firstPercent)
@@ -50,16 +51,39 @@ func resume() {
 	}
 }
 
-// SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward.
+// SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward, nor end Tighten.
 func SetPercent(percent int) (previous int) {
 	if percent < 0 {
 		resume() // the caller wants no collection at all
 	}
 	pace.Lock()
 	defer pace.Unlock()
-	if !pace.postponed {
+	if !pace.postponed && pace.tightened == 0 {
 		return debug.SetGCPercent(percent)
 	}
 	previous, pace.percent = pace.percent, percent
 	return previous
+}
+
+// tightPercent is cheap while the heap mostly holds large arrays without pointers.
+const tightPercent = 10
+
+// Tighten keeps garbage to a small part of the heap until end is called, which also returns it to the system.
+func Tighten() (end func()) {
+	pace.Lock()
+	defer pace.Unlock()
+	previous := debug.SetGCPercent(tightPercent)
+	if !pace.postponed && pace.tightened == 0 {
+		pace.percent = previous
+	}
+	pace.postponed = false
+	pace.tightened++
+	return func() {
+		debug.FreeOSMemory()
+		pace.Lock()
+		defer pace.Unlock()
+		if pace.tightened--; pace.tightened == 0 {
+			debug.SetGCPercent(pace.percent)
+		}
+	}
 }

@@ -45,3 +45,9 @@ func Control(c syscall.RawConn, f func(fd int) error) (err error) {
 	}
 	return err
 }
+
+// IsAbsent reports whether a file does not exist, or lies in a directory that is closed to this user.
+func IsAbsent(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
+}

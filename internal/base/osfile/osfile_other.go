@@ -25,6 +25,7 @@ func Writing(*os.File) (open, known bool)       { return false, false }
 func Virtual(*os.File) (bool, error)            { return false, nil }
 func Unreliable(string) string                  { return "" }
 func DeletedMounts() []string                   { return nil }
+func mapFile(*os.File, int) ([]byte, func())    { return nil, nil }
 
 // OpenWithoutLinks is not supported, because only the backup of a server needs it.
 func OpenWithoutLinks(string) (*os.File, error) { return nil, errors.ErrUnsupported }

@@ -179,6 +179,7 @@ var (
 		"Such queries stop or become a minority, or `geo.networks` or `proxy-allow` lists the addresses.")
 	GeographyLoadFailed = OfSteering.remembered("geography-load-failed", "The configured geolocation data cannot be loaded.",
 		"The data is loaded.")
+	GeographyAwaited = OfSteering.present("geography-awaited", "A configured geolocation file has not been downloaded yet.")
 	GeographyWarning = OfSteering.present("geography-warning", "The geolocation data is in use, but is old or has flaws.")
 )
 

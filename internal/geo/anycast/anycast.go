@@ -2,7 +2,7 @@
 // used worldwide.
 //
 // Invariant: the list is constant, sorted and disjoint. It is maintained by hand and is incomplete.
-// Locations for these networks come from the operators' geofeeds.
+// The built-in data locates a part of these networks. The operators' geofeeds locate the rest.
 package anycast
 
 import (
@@ -58,6 +58,11 @@ var networks = [...]Network{
 
 // All yields the networks in address order.
 func All() iter.Seq[Network] { return slices.Values(networks[:]) }
+
+// Contains reports whether an address is in one of the networks.
+func Contains(a netip.Addr) bool {
+	return slices.ContainsFunc(networks[:], func(n Network) bool { return n.Prefix.Contains(a) })
+}
 
 // Note explains why a public resolver's address has no location. It returns "" for addresses
 // outside the listed networks.

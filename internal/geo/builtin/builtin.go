@@ -1,5 +1,6 @@
 // Package builtin owns the built-in geolocation data and its file format. The data maps addresses
-// to countries, so that geolocation works without a database.
+// to countries, and to the states of large ones, so that
+// geolocation works without a database.
 //
 // Invariant: the file records its date, source and licence, and its ranges are disjoint and sorted.
 // A file that breaks these rules is rejected entirely.
@@ -12,10 +13,15 @@ import (
 	"geodns/internal/geo"
 )
 
-// "make world" generates the file from Debian's tor-geoipdb package.
+// "make world" generates the file as README.md describes.
 //
 //go:embed world.bin
 var world []byte
+
+// The data of release 1.3.0, which knew only countries. It is never renewed.
+//
+//go:embed world-1.3.bin
+var former []byte
 
 // Info describes the origin of the built-in data.
 type Info struct {
@@ -37,6 +43,10 @@ func Metadata() (Info, error) {
 	return info, err
 }
 
-// World returns the built-in data for geo.Options.BuiltIn. Each call unpacks about 2 MiB, which
+// World returns the built-in data for geo.Options.BuiltIn. Each call unpacks about 6 MiB, which
 // stays in memory as long as the World is referenced.
 func World() (geo.World, error) { return decode(world) }
+
+// Former is like World for the data of release 1.3.0. No query is answered with it. It shows which clients an upgrade
+// moves, and which expectations were true when they were written.
+func Former() (geo.World, error) { return decode(former) }

@@ -8,180 +8,135 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
+	"math"
 	"math/bits"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/geo"
 	"geodns/internal/geo/place"
 )
 
-// The file layout is:
+// The file consists of the magic and three parts. Each part begins with its length, as a uvarint.
 //
-//	magic
-//	header length, uvarint; header, a JSON-encoded Info
-//	the rest, deflated (RFC 1951):
-//	    number of countries, a byte; their codes, two bytes each
-//	    for IPv4, then IPv6: number of segments, uvarint, and three columns:
-//	        the country of each segment, a byte: 0 for none, else a 1-based index
-//	        the trailing zero bits of its length, a byte
-//	        the length without these and the 1 that follows them, uvarint of 128 bits
+//	the Info, as JSON
+//	the list of areas, as JSON
+//	the segments: their unpacked size, as a uvarint, and then, deflated (RFC 1951), for IPv4 and for IPv6:
+//	    the number of segments, as a uvarint
+//	    a column with the high byte of each segment's area, and one with the low byte
+//	    a column with the number of trailing zero bits in each segment's length
+//	    a column with each length without these bits and the 1 before them, as a uvarint
 //
-// Segments are contiguous from address 0, so a length is all that is
-// needed; most lengths are powers of two, so their third column is 0. Each
-// column holds similar values, so it compresses better than whole segments.
-const magic = "geodns world 1\n"
+// Segments are contiguous from address 0. Most lengths are powers of two, so the last column is mostly 0.
+// Each column holds similar values, so it compresses better than whole segments.
+const magic = "geodns world 2\n"
 
-// maxBody limits the decompressed size of the body. It allows twice as many segments as the
-// Internet has today, at 12 bytes each.
-const maxBody = 16 << 20
+// maxBody limits the unpacked size of the segments. It is several times what the Internet needs today.
+const maxBody = 32 << 20
 
-// zeros returns the number of trailing zero bits in a 128-bit segment length.
-
-func zeros(a place.Key) uint {
-	if a.Lo != 0 {
-		return uint(bits.TrailingZeros64(a.Lo))
-	}
-	return 64 + uint(bits.TrailingZeros64(a.Hi))
+// Area is a country, or a state of a large one.
+type Area struct {
+	Country string `json:"c"`
+	State   string `json:"s,omitempty"` // ISO 3166-2, without the country
+	// Lat and Lon are 0 if package towns knows the position.
+	Lat float64 `json:"lat,omitempty"`
+	Lon float64 `json:"lon,omitempty"`
 }
 
-// right returns a >> n, and left returns a << n. n may be 0, because in Go a shift by 64 or more
-// yields 0.
-func right(a place.Key, n uint) place.Key {
-	if n >= 64 {
-		return place.Key{Lo: a.Hi >> (n - 64)}
-	}
-	return place.Key{Hi: a.Hi >> n, Lo: a.Lo>>n | a.Hi<<(64-n)}
+func (a Area) toPlace() geo.Place {
+	return geo.Place{Country: a.Country, Subdivision: a.State, Lat: a.Lat, Lon: a.Lon, Located: a.Lat != 0}
 }
 
-func left(a place.Key, n uint) place.Key {
-	if n >= 64 {
-		return place.Key{Hi: a.Lo << (n - 64)}
-	}
-	return place.Key{Hi: a.Hi<<n | a.Lo>>(64-n), Lo: a.Lo << n}
+// Segment is a run of addresses in one area. It begins where the previous segment ends.
+type Segment struct {
+	Blocks uint64 // the length, in blocks of its Family
+	Area   uint16 // an index into the areas, of which the first is the unknown one
 }
 
-func appendNumber(b []byte, a place.Key) []byte {
-	for a.Hi != 0 || a.Lo >= 0x80 {
-		b = append(b, byte(a.Lo)|0x80)
-		a = right(a, 7)
+// Family is an address family, given as the prefix length of its blocks. All addresses of a block have one area.
+type Family int
+
+// The values of Family.
+const (
+	IPv4 Family = 24
+	IPv6 Family = 48
+)
+
+// Blocks returns the number of blocks in the family.
+func (f Family) Blocks() uint64 { return 1 << f }
+
+// Start returns the first address of a block.
+func (f Family) Start(block uint64) place.Key {
+	if f == IPv4 {
+		return place.Key{Lo: block << (32 - IPv4)}
 	}
-	return append(b, byte(a.Lo))
+	return place.Key{Hi: block << (64 - IPv6)}
 }
 
-// uvarint decodes a number written by appendNumber. n is its length, or 0 if it is malformed.
-func uvarint(b []byte) (a place.Key, n int) {
-	for i, c := range b {
-		if i == 19 || (i == 18 && c > 3) { // overflow: 128 bits are 18 groups of 7 bits, plus 2
-			return place.Key{}, 0
-		}
-		part := left(place.Key{Lo: uint64(c & 0x7f)}, uint(7*i))
-		a.Hi |= part.Hi
-		a.Lo |= part.Lo
-		if c < 0x80 {
-			return a, i + 1
-		}
+// Encode returns the content of a file. The segments of each family must cover all of its blocks.
+func Encode(info Info, areas []Area, four, six []Segment) ([]byte, error) {
+	if len(areas) > math.MaxUint16 {
+		return nil, fmt.Errorf("there are %d areas, but the limit is %d", len(areas), math.MaxUint16)
 	}
-	return place.Key{}, 0
-}
-
-// columns stores one address family's segments in columnar form.
-type columns struct {
-	countries, zeros, lengths []byte
-	segments                  uint64
-	at                        place.Key // where the next segment begins
-}
-
-func (c *columns) add(length place.Key, country byte) {
-	trailing := zeros(length)
-	c.countries = append(c.countries, country)
-	c.zeros = append(c.zeros, byte(trailing))
-	c.lengths = appendNumber(c.lengths, right(right(length, trailing), 1))
-	c.segments++
-}
-
-// Encode writes a file from ranges, which must be disjoint and sorted, IPv4 first. Ranges without a
-// country are omitted.
-func Encode(w io.Writer, info Info, ranges iter.Seq[geo.Range]) error {
-	var codes []byte
-	known := map[string]byte{}
-	var families [2]columns
-	for r := range ranges {
-		if r.Country == "" {
-			continue
-		}
-		if len(r.Country) != 2 {
-			return fmt.Errorf("%q is not a two-letter country code", r.Country)
-		}
-		c, ok := known[r.Country]
-		if !ok {
-			if len(known) == 255 {
-				return errors.New("too many countries; the limit is 255")
-			}
-			codes = append(codes, r.Country...)
-			c = byte(len(known) + 1)
-			known[r.Country] = c
-		}
-		if err := families[r.First.BitLen()/128].put(r, c); err != nil {
-			return err
-		}
-	}
-	return write(w, info, append([]byte{byte(len(known))}, codes...), families[:])
-}
-
-// put appends a range, preceded by a segment with no country if there is a gap.
-func (c *columns) put(r geo.Range, country byte) error {
-	first, last := place.KeyOf(r.First), place.KeyOf(r.Last)
-	if first.Less(c.at) || last.Less(first) || r.First.Is4() != r.Last.Is4() {
-		return fmt.Errorf("the range from %s to %s is out of order", r.First, r.Last)
-	}
-	if first != c.at {
-		c.add(first.Minus(c.at), 0)
-	}
-	length := last.Minus(first).Next()
-	if length == (place.Key{}) {
-		return errors.New("this format cannot store a range that covers all addresses")
-	}
-	c.add(length, country)
-	c.at = last.Next()
-	return nil
-}
-
-func write(w io.Writer, info Info, codes []byte, families []columns) error {
-	head, err := json.Marshal(info)
+	file, err := packFile(info, areas, appendColumns(appendColumns(nil, four), six))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if _, err := w.Write(append(binary.AppendUvarint([]byte(magic), uint64(len(head))), head...)); err != nil {
-		return err
+	if _, err := decode(file); err != nil {
+		return nil, errors.New("the description is incomplete, or the segments do not fit the addresses and areas")
 	}
-	z, err := flate.NewWriter(w, flate.BestCompression)
-	if err != nil {
-		return err
+	return file, nil
+}
+
+func appendColumns(body []byte, segments []Segment) []byte {
+	var c columns
+	for _, s := range segments {
+		zeros := bits.TrailingZeros64(s.Blocks)
+		c.high = append(c.high, byte(s.Area>>8))
+		c.low = append(c.low, byte(s.Area))
+		c.zeros = append(c.zeros, byte(zeros))
+		c.lengths = binary.AppendUvarint(c.lengths, s.Blocks>>(zeros+1))
 	}
-	parts := [][]byte{codes}
-	for _, c := range families {
-		parts = append(parts, binary.AppendUvarint(nil, c.segments), c.countries, c.zeros, c.lengths)
+	body = binary.AppendUvarint(body, uint64(len(segments)))
+	return bytes.Join([][]byte{body, c.high, c.low, c.zeros, c.lengths}, nil)
+}
+
+func packFile(info Info, areas []Area, body []byte) ([]byte, error) {
+	packed := bytes.NewBuffer(binary.AppendUvarint(nil, uint64(len(body))))
+	z, _ := flate.NewWriter(packed, flate.BestCompression) // the level is valid, and a Buffer accepts every write
+	_, _ = z.Write(body)
+	_ = z.Close()
+	head, badInfo := json.Marshal(info)
+	list, badAreas := json.Marshal(areas)
+	file := []byte(magic)
+	for _, part := range [][]byte{head, list, packed.Bytes()} {
+		file = binary.AppendUvarint(file, uint64(len(part)))
+		file = append(file, part...)
 	}
-	if _, err := z.Write(bytes.Join(parts, nil)); err != nil {
-		return err
-	}
-	return z.Close()
+	return file, errors.Join(badInfo, badAreas)
 }
 
 var errCorrupt = errors.New("the built-in geolocation data is corrupt; reinstall geodns")
 
-// readHead parses the header and returns the rest of the file.
+// cutPart splits off the first part. A part that is cut short is returned as nil, which no reader accepts.
+func cutPart(data []byte) (part, rest []byte) {
+	length, n := binary.Uvarint(data)
+	if n <= 0 || length > uint64(len(data)-n) {
+		return nil, nil
+	}
+	return data[n:][:length], data[n:][length:]
+}
+
+// readHead parses the Info and returns the rest of the file.
 func readHead(file []byte) (info Info, rest []byte, err error) {
 	rest, ok := bytes.CutPrefix(file, []byte(magic))
-	length, n := binary.Uvarint(rest)
-	if !ok || n <= 0 || length > uint64(len(rest)-n) {
-		return info, nil, errCorrupt
-	}
-	rest = rest[n:]
-	if json.Unmarshal(rest[:length], &info) != nil || info.Date.IsZero() || info.Source == "" || info.Licence == "" {
+	head, rest := cutPart(rest)
+	if !ok || json.Unmarshal(head, &info) != nil {
 		return Info{}, nil, errCorrupt
 	}
-	return info, rest[length:], nil
+	if info.Date.IsZero() || info.Source == "" || info.Licence == "" {
+		return Info{}, nil, errCorrupt
+	}
+	return info, rest, nil
 }
 
 func decode(file []byte) (geo.World, error) {
@@ -189,104 +144,88 @@ func decode(file []byte) (geo.World, error) {
 	if err != nil {
 		return geo.World{}, err
 	}
-	unpacked := bytes.NewBuffer(make([]byte, 0, 4*len(rest))) // enough for the real data, so nothing is copied
-	_, err = unpacked.ReadFrom(io.LimitReader(flate.NewReader(bytes.NewReader(rest)), maxBody+1))
-	body := unpacked.Bytes()
-	if err != nil || len(body) > maxBody || len(body) == 0 || len(body) < 1+2*int(body[0]) {
+	list, rest := cutPart(rest)
+	packed, rest := cutPart(rest)
+	var areas []Area
+	if json.Unmarshal(list, &areas) != nil || len(rest) > 0 {
 		return geo.World{}, errCorrupt
 	}
-	codes := body[1 : 1+2*int(body[0])]
-	names := make([]string, len(codes)/2)
-	for i := range names {
-		names[i] = string(codes[2*i : 2*i+2])
-	}
-	body = body[1+len(codes):]
-	var families [2]columns
-	for i := range families {
-		if body, err = families[i].read(body, i == 0, 1+len(names)); err != nil {
+	body := unpackBody(packed)
+	var families [2]geo.Segments
+	for i, family := range []Family{IPv4, IPv6} {
+		c := columns{family: family}
+		if body, err = c.readFrom(body, len(areas)); err != nil {
 			return geo.World{}, err
 		}
+		families[i] = geo.Segments{Len: len(c.zeros), Starts: c.yieldStarts}
 	}
 	if len(body) > 0 {
 		return geo.World{}, errCorrupt
 	}
-	return geo.World{Type: info.Source, Built: info.Date, Countries: names, Four: families[0].starts(true), Six: families[1].starts(false)}, nil
+	return geo.World{Type: info.Source, Built: info.Date, Places: lists.Map(areas, Area.toPlace), Four: families[0], Six: families[1]}, nil
 }
 
-// lastAddress returns the highest address of a family.
-func lastAddress(four bool) place.Key {
-	if four {
-		return place.Key{Lo: 1<<32 - 1}
+// unpackBody returns nil if the data is damaged.
+func unpackBody(packed []byte) []byte {
+	size, n := binary.Uvarint(packed)
+	if n <= 0 || size > maxBody {
+		return nil
 	}
-	return place.Key{Hi: ^uint64(0), Lo: ^uint64(0)}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(flate.NewReader(bytes.NewReader(packed[n:])), body); err != nil {
+		return nil
+	}
+	return body
 }
 
-// starts returns the segments that read has validated, and one without a country for the remaining addresses.
-func (c *columns) starts(four bool) geo.Segments {
-	return geo.Segments{Len: int(c.segments) + 1, Starts: func(yield func(place.Key, byte) bool) {
-		used := c.each(func(first, _ place.Key, country byte) bool { return yield(first, country) })
-		if used >= 0 && c.segments > 0 && c.at.Minus(place.Key{Lo: 1}) != lastAddress(four) {
-			yield(c.at, 0)
-		}
-	}}
+// columns holds the segments of one family.
+type columns struct {
+	family                    Family
+	high, low, zeros, lengths []byte
 }
 
-// read parses and validates one address family. countries is the number of valid country indexes,
-// including 0 for no country.
-func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err error) {
-	n, length := binary.Uvarint(body)
-	if length <= 0 || n > uint64(len(body)-length)/3 {
+func (c *columns) areaOf(segment int) uint16 {
+	return uint16(c.high[segment])<<8 | uint16(c.low[segment])
+}
+
+// readFrom takes the columns from the start of body, and validates them.
+func (c *columns) readFrom(body []byte, areas int) (rest []byte, err error) {
+	count, n := binary.Uvarint(body)
+	if n <= 0 || count > uint64(len(body)-n)/4 {
 		return nil, errCorrupt
 	}
-	body = body[length:]
-	c.segments = n
-	c.countries = body[:n]
-	c.zeros = body[n : 2*n]
-	c.lengths = body[2*n:]
-	limit := lastAddress(four)
-	begun := false
-	done := place.Key{}
-	used := c.each(func(first, last place.Key, country byte) bool {
-		validRange := !last.Less(first) && !limit.Less(last)
-		ascending := !begun || done.Less(first)
-		ok := validRange && ascending && int(country) < countries
-		begun = true
-		done = last
-		return ok
-	})
-	if used < 0 {
+	body = body[n:]
+	c.high = body[:count]
+	c.low = body[count : 2*count]
+	c.zeros = body[2*count : 3*count]
+	c.lengths = body[3*count:]
+	rest = c.lengths
+	uncovered := c.family.Blocks()
+	for i, zeros := range c.zeros {
+		half, n := binary.Uvarint(rest)
+		fits := half < uncovered && 2*half+1 <= uncovered>>zeros
+		if n <= 0 || !fits || int(c.areaOf(i)) >= areas {
+			return nil, errCorrupt
+		}
+		rest = rest[n:]
+		uncovered -= (2*half + 1) << zeros
+	}
+	if uncovered > 0 {
 		return nil, errCorrupt
 	}
-	c.lengths = c.lengths[:used]
-	c.at = done.Next()
-	return body[2*n+uint64(used):], nil
+	return rest, nil
 }
 
-// each yields all segments and returns the number of bytes consumed from c.lengths. It returns -1
-// if yield returns false or a length is malformed.
-func (c *columns) each(yield func(first, last place.Key, country byte) bool) int {
-	at := place.Key{}
-	used := 0
-	for i := range c.segments {
-		var m place.Key
-		var n int
-		if b := c.lengths[used:]; len(b) > 0 && b[0] < 0x80 { // fast path for a one-byte length
-			m = place.Key{Lo: uint64(b[0])}
-			n = 1
-		} else {
-			m, n = uvarint(b)
+// yieldStarts implements geo.Segments.Starts for validated columns.
+func (c *columns) yieldStarts(yield func(place.Key, uint16) bool) {
+	var block uint64
+	lengths := c.lengths
+	for i, zeros := range c.zeros {
+		if !yield(c.family.Start(block), c.areaOf(i)) {
+			return
 		}
-		if n == 0 || c.zeros[i] > 127 {
-			return -1
-		}
-		used += n
-		odd := left(m, 1)
-		odd.Lo |= 1
-		end := at.Plus(left(odd, uint(c.zeros[i])))
-		if !yield(at, end.Minus(place.Key{Lo: 1}), c.countries[i]) {
-			return -1
-		}
-		at = end
+		half, n := binary.Uvarint(lengths)
+		lengths = lengths[n:]
+		block += (2*half + 1) << zeros
 	}
-	return used
 }

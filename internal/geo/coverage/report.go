@@ -1,7 +1,7 @@
 // Package coverage owns the report and map that show which site serves each country.
 //
-// Invariant: each country is assigned the site that policy=nearest would choose, assuming that only
-// the client's country is known, sites set only at=, and all sites are up. ForPolicy takes the
+// Invariant: each region of a country is assigned the site that policy=nearest would choose, assuming that
+// sites set only at=, and all sites are up. ForPolicy takes the
 // order from a policy instead.
 package coverage
 
@@ -49,10 +49,20 @@ type Country struct {
 	Why     string  `json:"why"`
 	// Tag is the tag that chose Site, if any. Site and Next may then be several sites, as in a+b.
 	Tag string `json:"tag,omitempty"`
+	// Parts is set if the country's regions get different sites. The other fields then describe the largest part.
+	Parts Split `json:"parts,omitempty"`
+
+	regions []servedRegion
+}
+
+// servedRegion is a region and its site.
+type servedRegion struct {
+	Region
+	site string
 }
 
 // New builds a report for one or more sites. Each site needs a unique name and coordinates.
-func New(sites []Site) *Report { return ForPolicy(sites, nil) }
+func New(sites []Site, regions Regions) *Report { return ForPolicy(sites, regions, nil) }
 
 // Choice is a site in a policy's order for one place.
 type Choice struct {
@@ -62,7 +72,7 @@ type Choice struct {
 }
 
 // ForPolicy is like New, but rank, if not nil, orders the sites.
-func ForPolicy(sites []Site, rank func(*place.Place) []Choice) *Report {
+func ForPolicy(sites []Site, regions Regions, rank func(*place.Place) []Choice) *Report {
 	r := &Report{Sites: slices.Clone(sites)}
 	net := route.New()
 	targets := make([]*route.Site, len(sites))
@@ -72,13 +82,10 @@ func ForPolicy(sites []Site, rank func(*place.Place) []Choice) *Report {
 			r.Sites[i].Country = targets[i].Country()
 		}
 	}
+	s := survey{r, net, targets, rank}
 	total := 0.0
 	for c := range country.All() {
-		if rank == nil {
-			r.add(net, targets, c)
-		} else {
-			r.addRanked(net, targets, c, rank)
-		}
+		s.addCountry(c, regions[c.Code])
 		total += c.Users
 	}
 	for i := range r.Sites {
@@ -109,54 +116,118 @@ type option struct {
 	cost  float64
 }
 
-func (r *Report) add(net *route.Network, targets []*route.Site, c country.Country) {
-	p := net.PlaceOf(c)
-	from := net.From(&p)
-	order := make([]option, len(targets))
-	for i, t := range targets {
-		order[i] = option{&r.Sites[i], from.To(t), i, from.Cost(t)}
+// survey fills a Report.
+type survey struct {
+	*Report
+	net     *route.Network
+	targets []*route.Site
+	rank    func(*place.Place) []Choice // nil if the routes decide
+}
+
+// addCountry adds a country's row, and its users to the sites.
+func (s *survey) addCountry(c country.Country, regions []Region) {
+	whole := s.net.PlaceOf(c)
+	if len(regions) < 2 {
+		regions = []Region{{whole, 1}}
+	}
+	total := 0.0
+	for i := range regions {
+		total += regions[i].Addresses
+	}
+	var served []servedRegion
+	weights := map[string]float64{}
+	for _, region := range regions {
+		row, sites := s.chooseSites(&region.Place)
+		served = append(served, servedRegion{region, row.Site})
+		weights[row.Site] += region.Addresses
+		for _, site := range sites {
+			s.Sites[site].Users += c.Users * region.Addresses / total / float64(len(sites))
+		}
+	}
+	parts := SplitOf(weights)
+	// The country's centre describes the route best, unless most regions get another site.
+	row, sites := s.chooseSites(&whole)
+	if parts != nil && row.Site != parts[0].Site {
+		row, sites = s.chooseSites(largestPlace(served, parts[0].Site))
+	}
+	for _, site := range sites {
+		s.Sites[site].Countries++
+	}
+	if len(parts) > 1 {
+		row.Parts = parts
+		row.regions = served
+	}
+	if s.rank == nil && len(regions) == 1 {
+		s.doubtUndivided(&row, c, sites[0])
+	}
+	row.Country = c.Code
+	row.Name = c.Name
+	row.Users = c.Users
+	s.Countries = append(s.Countries, row)
+}
+
+// largestPlace returns the place of the largest region that a site serves.
+func largestPlace(regions []servedRegion, site string) *place.Place {
+	var largest Region
+	for _, r := range regions {
+		if r.site == site && r.Addresses > largest.Addresses {
+			largest = r.Region
+		}
+	}
+	return &largest.Place
+}
+
+// doubtUndivided marks a country that the data does not divide, although it should be split.
+func (s *survey) doubtUndivided(row *Country, c country.Country, chosen int) {
+	if share, better := s.net.MisroutedShare(c, s.targets, chosen); share >= 0.1 {
+		row.Doubt = "split"
+		row.Why = fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, s.Sites[better].Name)
+	}
+}
+
+// chooseSites returns the sites that a place gets, and a row that describes the choice.
+func (s *survey) chooseSites(p *place.Place) (row Country, sites []int) {
+	if s.rank != nil {
+		return s.chooseByPolicy(p)
+	}
+	from := s.net.From(p)
+	order := make([]option, len(s.targets))
+	for i, t := range s.targets {
+		order[i] = option{&s.Sites[i], from.To(t), i, from.Cost(t)}
 	}
 	slices.SortStableFunc(order, func(a, b option) int { return cmp.Compare(a.cost, b.cost) })
-	best := order[0]
-	best.Countries++
-	best.Users += c.Users
-	row := Country{Country: c.Code, Name: c.Name, Users: c.Users, Site: best.Name, Km: 10 * int(math.Round(best.Km/10)), Via: best.Via}
+	row.Site = order[0].Name
+	row.setRoute(order[0].Route)
 	if len(order) > 1 {
 		row.Next = order[1].Name
 	}
-	if share, better := net.MisroutedShare(c, targets, best.index); share >= 0.1 {
-		row.Doubt = "split"
-		row.Why = fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, r.Sites[better].Name)
-	} else {
-		row.Doubt, row.Why = doubt(order)
-	}
-	r.Countries = append(r.Countries, row)
+	row.Doubt, row.Why = doubt(order)
+	return row, []int{order[0].index}
 }
 
-func (r *Report) addRanked(net *route.Network, targets []*route.Site, c country.Country, rank func(*place.Place) []Choice) {
-	p := net.PlaceOf(c)
-	order := rank(&p)
-	row := Country{Country: c.Code, Name: c.Name, Users: c.Users}
+func (s *survey) chooseByPolicy(p *place.Place) (row Country, sites []int) {
 	var steps [2][]string
-	for _, x := range order {
+	for _, x := range s.rank(p) {
 		if x.Step < len(steps) {
-			steps[x.Step] = append(steps[x.Step], r.Sites[x.Site].Name)
+			steps[x.Step] = append(steps[x.Step], s.Sites[x.Site].Name)
+		}
+		if x.Step == 0 {
+			sites = append(sites, x.Site)
+			row.Tag = x.Tag
 		}
 	}
-	row.Site, row.Next = strings.Join(steps[0], "+"), strings.Join(steps[1], "+")
-	for i, x := range order[:len(steps[0])] {
-		s := &r.Sites[x.Site]
-		s.Countries = s.Countries + 1
-		s.Users = s.Users + c.Users/float64(len(steps[0]))
-		row.Tag = x.Tag
-		from := net.From(&p)
-		if i == 0 && !s.Unplaced {
-			way := from.To(targets[x.Site])
-			row.Km = 10 * int(math.Round(way.Km/10))
-			row.Via = way.Via
-		}
+	row.Site = strings.Join(steps[0], "+")
+	row.Next = strings.Join(steps[1], "+")
+	if sites != nil && !s.Sites[sites[0]].Unplaced {
+		from := s.net.From(p)
+		row.setRoute(from.To(s.targets[sites[0]]))
 	}
-	r.Countries = append(r.Countries, row)
+	return row, sites
+}
+
+func (c *Country) setRoute(way route.Route) {
+	c.Km = 10 * int(math.Round(way.Km/10))
+	c.Via = way.Via
 }
 
 // doubt explains why the top-ranked site may be the wrong choice. It returns empty strings unless

@@ -6,6 +6,7 @@ import (
 	"html"
 	"image"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -41,8 +42,12 @@ func colour(site int) string {
 func (r *Report) SVG() []byte {
 	var marks []mark
 	for _, c := range r.Countries {
-		stroke := colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == c.Site || strings.HasPrefix(c.Site, s.Name+"+") }))
-		m := mark{c.Country, stroke, stroke, fmt.Sprintf("%s: %s, about %d km", c.Name, c.Site, c.Km)}
+		stroke := r.colourOf(c.Site)
+		m := mark{code: c.Country, fill: stroke, stroke: stroke, title: fmt.Sprintf("%s: %s, about %d km", c.Name, c.Site, c.Km)}
+		if c.Parts != nil {
+			m.title = c.Name + ": " + c.Parts.String()
+			m.colourAt = func(dot image.Point) string { return r.colourOf(c.siteNear(dot)) }
+		}
 		if c.Doubt != "" {
 			m.fill = "#fff"
 			m.title = m.title + "; " + c.Why
@@ -52,28 +57,54 @@ func (r *Report) SVG() []byte {
 	return r.draw("Which site serves each country", "Rings mark uncertain choices. Routes and user shares are estimates.", marks)
 }
 
+// colourOf returns the colour of a site, or of the first one in a step such as a+b.
+func (r *Report) colourOf(step string) string {
+	return colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == step || strings.HasPrefix(step, s.Name+"+") }))
+}
+
+// siteNear returns the site of the state whose centre is nearest to a dot. The map has no borders of states.
+func (c *Country) siteNear(dot image.Point) (site string) {
+	least := math.MaxInt
+	for _, r := range c.regions {
+		gap := project(towns.Point{Lat: r.Place.Lat, Lon: r.Place.Lon}).Sub(dot)
+		across := min(max(gap.X, -gap.X), width-max(gap.X, -gap.X)) // the shorter way around the world
+		if square := across*across + gap.Y*gap.Y; square < least && r.Place.Subdivision != "" {
+			site = r.site
+			least = square
+		}
+	}
+	return site
+}
+
 // Shade describes where a country's clients move.
 type Shade struct {
-	Site int // index of the site that gains them
-	Note string
+	Site   int // index of the site that gains them
+	Note   string
+	Partly bool // some of the clients do not move there
 }
 
 // MovesSVG renders a world map in which the countries in moved, by code, have their sites' colours.
 func MovesSVG(title string, sites []Site, moved map[string]Shade) []byte {
 	var marks []mark
 	for c := range country.All() {
-		m := mark{c.Code, "#ddd", "#ddd", c.Name + ": few or no clients move"}
+		m := mark{code: c.Code, fill: "#ddd", stroke: "#ddd", title: c.Name + ": few or no clients move"}
 		if s, ok := moved[c.Code]; ok {
-			m = mark{c.Code, colour(s.Site), colour(s.Site), c.Name + ": " + s.Note}
+			m = mark{code: c.Code, fill: colour(s.Site), stroke: colour(s.Site), title: c.Name + ": " + s.Note}
+		}
+		if moved[c.Code].Partly {
+			m.fill = "#fff"
 		}
 		marks = append(marks, m)
 	}
 	return (&Report{Sites: sites}).draw(title,
-		"A country has the colour of the site that its clients move to. It is grey if few or none move.", marks)
+		"A country has the colour of the site that its clients move to. Rings: only a part moves. Grey: few or none move.", marks)
 }
 
 // mark is how a country is drawn.
-type mark struct{ code, fill, stroke, title string }
+type mark struct {
+	code, fill, stroke, title string
+	colourAt                  func(dot image.Point) string // nil unless the country is split
+}
 
 func (r *Report) draw(title, note string, marks []mark) []byte {
 	longest := 0
@@ -87,7 +118,7 @@ func (r *Report) draw(title, note string, marks []mark) []byte {
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="14">
 <rect width="100%%" height="100%%" fill="#fff"/>
 <text x="%d" y="34" font-size="20" font-weight="bold">%s</text>
-<text x="%[3]d" y="56" fill="#555">%[5]s Towns: GeoNames (%s).</text>
+<text x="%[3]d" y="56" fill="#555">%[5]s Towns: GeoNames (%s). <a href="https://db-ip.com">IP Geolocation by DB-IP</a>.</text>
 `, width, height, margin, html.EscapeString(title), note, towns.Licence)
 	drawCountries(&b, marks)
 	r.drawSites(&b)
@@ -133,7 +164,11 @@ func drawCountries(b *bytes.Buffer, marks []mark) {
 		fmt.Fprintf(b, `<g id="%s" fill="%s" stroke="%s" stroke-width="1.2"><title>%s</title>`,
 			m.code, m.fill, m.stroke, html.EscapeString(m.title))
 		for _, p := range all[m.code] {
-			fmt.Fprintf(b, `<circle cx="%d" cy="%d" r="2.1"/>`, p.X, p.Y)
+			own := ""
+			if m.colourAt != nil && m.colourAt(p) != m.stroke {
+				own = fmt.Sprintf(` fill="%s" stroke="%[1]s"`, m.colourAt(p))
+			}
+			fmt.Fprintf(b, `<circle cx="%d" cy="%d" r="2.1"%s/>`, p.X, p.Y, own)
 		}
 		b.WriteString("</g>\n")
 	}

@@ -85,18 +85,3 @@ func (b *blocks) flush() {
 	b.split = false
 	b.votes = b.votes[:0]
 }
-
-// ByBlock returns a copy of t in which each block (/24 or /56) has a single place.
-func (t *Table) ByBlock() *Table {
-	b := NewBlockBuilder()
-	for c := t.all.walk(false); c.more; c.next() {
-		b.AddIPv4(uint32(c.start.Lo), c.class)
-	}
-	for c := t.all.walk(true); c.more; c.next() {
-		if c.class == embedded {
-			c.class = 0
-		}
-		b.AddIPv6(c.start, c.class)
-	}
-	return &Table{all: b.Table().all, places: t.places, cities: t.cities, codes: t.codes, infos: t.infos}
-}

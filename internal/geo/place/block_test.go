@@ -34,7 +34,7 @@ func TestBlocksByCounting(t *testing.T) {
 			}
 			places[i] = now
 		}
-		table := b.Table().ByBlock()
+		table := NewBlockBuilder().Merge([]*Table{b.Table()}, nil)
 		checkShape(t, table.all)
 		for i := range size / 128 {
 			a := key(i*128 + r.IntN(128)).Addr(four)
@@ -63,7 +63,7 @@ func commonest(places []uint32) (best uint32) {
 // In and around the embedded ranges, all addresses within a scope return the same class and scope.
 func TestEmbeddedScopes(t *testing.T) {
 	r := suite.Rand(t, 4)
-	table := largeTable(2000, 20).ByBlock()
+	table := NewBlockBuilder().Merge([]*Table{largeTable(2000, 20)}, nil)
 	v := table.View(fourClasses(table))
 	for _, text := range []string{"2002::/15", "2000::/13", "2001::/31", "64:ff9b::/95", "64:ff9b::/63"} {
 		for range 2000 {

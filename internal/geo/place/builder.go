@@ -185,10 +185,13 @@ func newBuilder(bits4, bits6 int, edges []Key) *Builder {
 
 // Reserve makes room for a number of ranges in each family, so that adding them copies nothing.
 func (b *Builder) Reserve(four, six int) {
-	v := &b.bounds.v
-	v.four.bounds = append(make([]bound4, 0, four), v.four.bounds...)
-	v.six.starts = append(make([]uint64, 0, six), v.six.starts...)
-	v.six.classes = append(make([]uint32, 0, six), v.six.classes...)
+	b.bounds.reserve(four, six+2*len(b.edges)) // the prefixes that embed IPv4 add ranges of their own
+}
+
+func (b *builder) reserve(four, six int) {
+	b.v.four.bounds = slices.Grow(b.v.four.bounds, four)
+	b.v.six.starts = slices.Grow(b.v.six.starts, six)
+	b.v.six.classes = slices.Grow(b.v.six.classes, six)
 }
 
 // Len returns the number of places, including the unknown place.

@@ -13,7 +13,7 @@ func TestContents(t *testing.T) {
 	if got := table.Place(n); got != want || !got.Source.Global() {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	has := &Contents{map[string]bool{"EU": true}, map[string]bool{"GB": true}, map[string]bool{"GB-ENG": true, "GB-WBK": true}, map[uint32]bool{64500: true}}
+	has := &Contents{map[string]bool{"EU": true}, map[string]bool{"GB": true}, map[string]bool{"GB-ENG": true, "GB-WBK": true}, map[string]bool{"GB": true}, map[uint32]bool{64500: true}}
 	if got := table.Contents(); !reflect.DeepEqual(got, has) || got != table.Contents() {
 		t.Errorf("%+v, want %+v, computed once", got, has)
 	}

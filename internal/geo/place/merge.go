@@ -8,34 +8,77 @@ import (
 // Placed reports whether the place has any location data. An AS number does not count.
 func (p *Place) Placed() bool { return p.Country != "" || p.Continent != "" || p.Located }
 
-// Merge returns a Table that uses the location and AS number from upper where known, and from t
-// elsewhere. A more precise place in t is kept if upper only confirms its continent, country or
-// subdivision, and a known location is kept if upper has only a country of registration.
+// Merge returns a Table of the given ones, of which each overrides those before it where it has a location or an AS
+// number. A more precise place is kept if a later table only confirms its continent, country or subdivision, and a
+// known location is kept if a later table has only a country of registration. b must be empty, and decides whether
+// the ranges are rounded to blocks.
+//
 // ownPoint reports whether a place has explicit coordinates rather than ones derived from its city,
 // subdivision or country.
-func (t *Table) Merge(upper *Table, ownPoint func(Place) bool) *Table {
-	g := extend(t.places, t.cities, t.codes)
-	numbers := map[[2]uint32]uint32{}
-	both := func(below, above uint32) uint32 {
-		if above == 0 || above == embedded || below == embedded {
-			return below
-		}
-		n, known := numbers[[2]uint32{below, above}]
+//
+// All tables are read in one pass, because each intermediate result would be as large as a database.
+func (b *Builder) Merge(tables []*Table, ownPoint func(Place) bool) *Table {
+	b.gazetteer = extend(tables[0].places, tables[0].cities, tables[0].codes)
+	var four, six int
+	var infos []Info
+	for _, t := range slices.Backward(tables) {
+		four += len(t.all.four.bounds)
+		six += len(t.all.six.starts)
+		infos = append(infos, t.infos...)
+	}
+	b.Reserve(four, six)
+	type pair struct{ below, above, table uint32 }
+	numbers := map[pair]uint32{}
+	override := func(p pair) uint32 {
+		n, known := numbers[p]
 		if !known {
-			n = g.Place(merged(t.Place(below), upper.Place(above), ownPoint))
-			numbers[[2]uint32{below, above}] = n
+			below := b.places[p.below].unpack(b.cities, b.codes)
+			n = b.Place(merged(below, tables[p.table].Place(p.above), ownPoint))
+			numbers[p] = n
 		}
 		return n
 	}
-	var b builder
-	b.v.four.bounds = make([]bound4, 0, len(t.all.four.bounds)+len(upper.all.four.bounds))
-	layers := Layers{t.all, upper.all}
-	layers.each(false, func(start Key, below, above uint32) { b.add4(uint32(start.Lo), both(below, above)) })
-	layers.each(true, func(start Key, below, above uint32) { b.add6(start, both(below, above)) })
-	return g.table(b.finish(), slices.Concat(upper.infos, t.infos))
+	for _, isSix := range []bool{false, true} {
+		walkTogether(tables, isSix, func(start Key, places []uint32) {
+			n := places[0]
+			for i := 1; i < len(places); i++ {
+				if places[i] != 0 {
+					n = override(pair{n, places[i], uint32(i)})
+				}
+			}
+			b.Add(!isSix, start, n)
+		})
+	}
+	return b.Table(infos...)
 }
 
-// merged returns the place for addresses that have one in each table: see Table.Merge.
+// walkTogether calls visit wherever a range of any table starts, with the place that each table has there.
+func walkTogether(tables []*Table, six bool, visit func(start Key, places []uint32)) {
+	cursors := make([]cursor, len(tables))
+	for i, t := range tables {
+		cursors[i] = t.all.walk(six)
+	}
+	places := make([]uint32, len(tables))
+	for start, more := (Key{}), true; more; {
+		var next Key
+		more = false
+		for i := range cursors {
+			c := &cursors[i]
+			if c.more && c.start == start {
+				places[i] = c.class % embedded // a Builder marks these ranges itself
+				c.next()
+			}
+			if c.more && (!more || c.start.Less(next)) {
+				next = c.start
+				more = true
+			}
+		}
+		visit(start, places)
+		start = next
+	}
+}
+
+// merged returns the place for addresses that have one in each table: see Builder.Merge.
 func merged(below, above Place, ownPoint func(Place) bool) Place {
 	p := above
 	aboveIsWeaker := !above.Placed() || (above.Registered && !below.Registered)

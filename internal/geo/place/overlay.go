@@ -156,11 +156,10 @@ func (c *cursor) next() {
 // over returns a copy of v in which the given networks override the existing ranges.
 func (v *View) over(four, six []Network) *View {
 	var b builder
-	b.v.four.bounds = make([]bound4, 0, len(v.four.bounds)+len(four))
+	// A network adds a range at each of its ends.
+	b.reserve(len(v.four.bounds)+2*len(four), len(v.six.starts)+2*len(six))
 	o := overlay{family: ipv4(), lower: v.walk(false), add: func(start Key, class uint32) { b.add4(uint32(start.Lo), class) }}
 	o.run(four)
-	b.v.six.starts = make([]uint64, 0, len(v.six.starts)+len(six))
-	b.v.six.classes = make([]uint32, 0, len(v.six.starts)+len(six))
 	o = overlay{family: ipv6(), lower: v.walk(true), add: b.add6}
 	o.run(six)
 	return b.finish()

@@ -11,13 +11,30 @@ import (
 
 // Table maps every address to a place. It is immutable.
 type Table struct {
-	all    *View // maps addresses to place numbers
-	places []packed
-	cities []locality
-	codes  codes
-	infos  []Info
+	all     *View // maps addresses to place numbers
+	places  []packed
+	cities  []locality
+	codes   codes
+	infos   []Info
+	caveats Caveats
 
 	contents atomic.Pointer[Contents] // computed on first use
+}
+
+// Caveats says how a Table may differ from the data that an operator has in mind.
+type Caveats struct {
+	// Awaited lists the configured files that have not been downloaded yet.
+	Awaited []string
+	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. It may return nil.
+	Former func() *Table
+}
+
+// Caveats returns what WithCaveats has set.
+func (t *Table) Caveats() Caveats { return t.caveats }
+
+// WithCaveats returns a Table that shares the data of t.
+func (t *Table) WithCaveats(c Caveats) *Table {
+	return &Table{all: t.all, places: t.places, cities: t.cities, codes: t.codes, infos: t.infos, caveats: c}
 }
 
 // Info describes one of a Table's data sources.
@@ -58,6 +75,7 @@ func (t *Table) Describe() []Info { return slices.Clone(t.infos) }
 // Contents holds the codes and numbers that occur in a Table. A subdivision is "US-CA".
 type Contents struct {
 	Continents, Countries, Subdivisions map[string]bool
+	Divided                             map[string]bool // the countries that have subdivisions
 	ASNs                                map[uint32]bool
 }
 
@@ -66,11 +84,12 @@ func (t *Table) Contents() *Contents {
 	if c := t.contents.Load(); c != nil {
 		return c
 	}
-	c := &Contents{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[uint32]bool{}}
+	c := &Contents{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}, map[uint32]bool{}}
 	for _, p := range t.Each() {
 		c.Continents[p.Continent], c.Countries[p.Country] = true, true
 		for _, code := range p.Subdivisions() {
 			c.Subdivisions[p.Country+"-"+code] = true
+			c.Divided[p.Country] = true
 		}
 		c.ASNs[p.ASN] = true
 	}
@@ -96,6 +115,17 @@ func (t *Table) Each() iter.Seq2[uint32, Place] {
 			}
 		}
 	}
+}
+
+// CountAddresses returns the number of IPv4 addresses at each place.
+func (t *Table) CountAddresses() []float64 {
+	counts := make([]float64, t.Len())
+	end := float64(1 << 32)
+	for _, b := range slices.Backward(t.all.four.bounds) {
+		counts[b.class] += end - float64(b.start)
+		end = float64(b.start)
+	}
+	return counts
 }
 
 // Find returns an address's place number and scope. The scope is the length of the widest prefix
@@ -140,9 +170,7 @@ func (t *Table) View(class []uint32) *View {
 		return class[place]
 	}
 	s := &t.all.six
-	// Most ranges merge with a neighbour, so preallocate for half of them. Excess capacity is
-	// trimmed later.
-	b.v.six.starts, b.v.six.classes = make([]uint64, 0, len(s.starts)/2+1), make([]uint32, 0, len(s.starts)/2+1)
+	b.reserve(0, s.countMerged(classOf))
 	for i, c := range s.classes {
 		if c&divided == 0 {
 			if c = classOf(c); c != b.last || i == 0 {
@@ -156,6 +184,22 @@ func (t *Table) View(class []uint32) *View {
 		}
 	}
 	return b.seal()
+}
+
+// countMerged returns at least the number of ranges that remain if neighbours of one class are merged. Counting
+// first is cheaper than trimming a guess, which would need the memory twice.
+func (s *six) countMerged(classOf func(place uint32) uint32) (n int) {
+	last := uint32(divided)
+	for _, c := range s.classes {
+		if c&divided == 0 {
+			c = classOf(c)
+		}
+		if c != last {
+			n++
+		}
+		last = c
+	}
+	return n + 1
 }
 
 // mergeFour maps places to classes and merges adjacent ranges of the same class. It makes two

@@ -20,6 +20,8 @@ const (
 	kmPerMs = 75
 	// foreignPenalty is the penalty in km for foreign sites when ranking sites for a whole country.
 	foreignPenalty = 1000
+	// statePenalty is the same for a state of the built-in data. Providers rarely cross a border on the shortest way.
+	statePenalty = 500
 	// MuchFarther is the extra distance in km that triggers a warning. It corresponds to about 30
 	// ms.
 	MuchFarther = 30 * kmPerMs
@@ -157,6 +159,7 @@ type From struct {
 	at     towns.Vector
 	land   *land // nil if the country is unknown; all routes are then straight lines
 	whole  bool
+	abroad float64 // the penalty for foreign sites
 	toExit [maxExits]float64
 }
 
@@ -166,13 +169,18 @@ type From struct {
 func (n *Network) From(p *place.Place) From {
 	l := n.land(p.Country)
 	at := towns.Point{Lat: p.Lat, Lon: p.Lon}.Vector()
+	builtIn := p.Source == place.BuiltIn // even a remote state, such as Alaska, uses its country's cables
 	switch {
-	case l == nil || l.middle.RoughKm(at) > l.reach:
+	case l == nil, !builtIn && l.middle.RoughKm(at) > l.reach:
 		return From{at: at}
 	case l.centre.Is(p.Lat, p.Lon):
-		return From{at: at, land: l, whole: true, toExit: l.toExit}
+		return From{at: at, land: l, whole: true, abroad: foreignPenalty, toExit: l.toExit}
 	}
-	return n.fromPoint(l, at)
+	f := n.fromPoint(l, at)
+	if builtIn {
+		f.abroad = statePenalty
+	}
+	return f
 }
 
 // PlaceOf returns the place to use when only a client's country is known.
@@ -205,7 +213,7 @@ func (f *From) shortest(onward *[hubCount]float64) (km float64, via hub) {
 func (f *From) direct(s *Site) bool { return f.land == nil || f.land.region == s.land.region }
 
 // Cost returns the metric used to rank sites: the route length in km, plus a penalty for foreign
-// sites if the origin is a whole country.
+// sites if the origin is a whole country or state.
 func (f *From) Cost(s *Site) (km float64) {
 	switch {
 	case !f.direct(s):
@@ -213,10 +221,10 @@ func (f *From) Cost(s *Site) (km float64) {
 	case f.whole:
 		km = f.land.meanKm(s.at)
 	default:
-		return f.at.RoughKm(s.at)
+		km = f.at.RoughKm(s.at)
 	}
-	if f.whole && f.land != s.land {
-		km += foreignPenalty
+	if f.land != s.land {
+		km += f.abroad
 	}
 	return km
 }
@@ -232,7 +240,7 @@ type Route struct {
 // To returns the route to a site.
 func (f *From) To(s *Site) Route {
 	km := f.at.Km(s.at)
-	r := Route{Km: km, Straight: km, Home: f.whole && f.land == s.land}
+	r := Route{Km: km, Straight: km, Home: f.abroad > 0 && f.land == s.land}
 	if !f.direct(s) {
 		km, via := f.shortest(&s.fromHub)
 		r.Km = km

@@ -86,6 +86,8 @@ type Report struct {
 	Cited map[string][]netip.Addr
 	// Skipped lists the parts of the configuration that were not checked.
 	Skipped []string
+	// Undownloaded is the part of Skipped that can change answers, so even a quiet check shows it.
+	Undownloaded []string
 	// Gaps lists the zone data that could not be checked.
 	Gaps plain.Gaps
 	// Version describes the files for mistake.Decide. It omits the warnings that the options suppress.
@@ -341,7 +343,7 @@ func (c *checker) summary() Summary {
 }
 
 func reportOf(checks []*checker) Report {
-	r := Report{Cited: map[string][]netip.Addr{}}
+	r := Report{Cited: map[string][]netip.Addr{}, Notes: noteSplits(checks)}
 	for _, c := range checks {
 		for use, addrs := range c.steering.cited {
 			r.Cited[use] = append(r.Cited[use], addrs...)

@@ -30,6 +30,8 @@ type steering struct {
 	probes []Probe
 	// program is nil if the zone has no steering, or it has errors.
 	program *steer.Program
+	// lenders holds the with= zones of program, by apex.
+	lenders map[string]*zone.Zone
 }
 
 // steer compiles the steering records of all zones in parallel, as the server would.
@@ -91,10 +93,13 @@ func (c *checker) firstText(name []byte) []byte {
 }
 
 func (c *checker) compileSteering(zs *zoneSet, o *Options) {
-	s := steering{incomplete: c.broken || c.aliasUse.failed}
+	s := steering{incomplete: c.broken || c.aliasUse.failed, lenders: map[string]*zone.Zone{}}
 	program, problems := steer.Compile(c.zone, steer.Options{
 		Rankings: o.Rankings, Advise: advice.Check, Dynamic: o.Dynamic != nil && o.Dynamic(wire.NameString(c.zone.Apex())),
-		With: func(apex []byte) *zone.Zone { return zs.with(c, &s, apex, o) },
+		With: func(apex []byte) *zone.Zone {
+			s.lenders[string(apex)] = zs.with(c, &s, apex, o)
+			return s.lenders[string(apex)]
+		},
 	})
 	for i := range problems {
 		p := &problems[i]

@@ -141,7 +141,7 @@ var embedding = []netip.Prefix{
 type cellKey struct{ before, after, net uint32 }
 
 // blocks calls f for prefixes that cover both address families, and each lie within one cell.
-func blocks(before, after *place.Table, nets *place.View, f func(netip.Prefix, cellKey)) {
+func blocks(before, after, nets *place.View, f func(netip.Prefix, cellKey)) {
 	for _, at := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		for at.IsValid() {
 			var p netip.Prefix
@@ -169,14 +169,13 @@ func Cells(before, after *Model, by Weighting) (list []*Client) {
 	nets, view := mapNets(rankings)
 	tables := [...]*place.Table{before.Table(), after.Table()}
 	// A city database has far more places than the sites have orders.
-	alike := [2][]uint32{ranking.AlikePlaces(rankings, tables[0])}
+	alike := [2]*place.View{tables[0].View(ranking.AlikePlaces(rankings, tables[0]))}
 	alike[1] = alike[0]
 	if tables[1] != tables[0] {
-		alike[1] = ranking.AlikePlaces(rankings, tables[1])
+		alike[1] = tables[1].View(ranking.AlikePlaces(rankings, tables[1]))
 	}
 	known, best := map[cellKey]*Client{}, map[*Client]int{}
-	blocks(tables[0], tables[1], view, func(p netip.Prefix, key cellKey) {
-		key.before, key.after = alike[0][key.before], alike[1][key.after]
+	blocks(alike[0], alike[1], view, func(p netip.Prefix, key cellKey) {
 		c, a := known[key], p.Addr()
 		if c == nil {
 			old, now := tables[0].Place(key.before), tables[1].Place(key.after)

@@ -15,7 +15,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/operate/check"
-	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review"
 	"geodns/internal/owners"
@@ -26,7 +25,7 @@ import (
 type Inspector struct {
 	*owners.Parts
 	files owners.Notes[*expectFile]
-	cells forecast.CellCache
+	cells review.Cells
 }
 
 type expectFile struct {

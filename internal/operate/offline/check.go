@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/etcd"
@@ -116,6 +117,7 @@ func CheckRevision(arg string, o check.Options) (report check.Report, err error)
 	for i, text := range report.Skipped {
 		report.Skipped[i] = v.Display(text)
 	}
+	report.Undownloaded = lists.Map(report.Undownloaded, v.Display)
 	report.Gaps = v.displayGaps(gaps)
 	return report, nil
 }
@@ -141,6 +143,7 @@ type configCheck struct {
 	found    []zonefile.Finding // findings outside zone files
 	notes    []string           // see check.Report.Notes
 	checkout *checkout          // nil unless a git revision is checked
+	table    *geo.Table         // the geolocation data, once run has loaded it
 
 	foreignKeys bool // see Source.keysAreForeign
 }
@@ -163,6 +166,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	if err != nil && c.checkout != nil {
 		return check.Report{}, c.checkout.conceal(err)
 	}
+	c.table = table
 	c.geography(cfg, zonefile.Error, geoErrors(err))
 	if c.checkout == nil {
 		c.certificate(cfg)
@@ -193,6 +197,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		report.Version.Sizes = append(report.Version.Sizes, geo.Sizes(table.Describe())...)
 	}
 	report.Skipped = skipped(cfg)
+	report.Undownloaded = undownloaded(cfg)
 	c.sharing(cfg, report.Zones)
 	c.found = append(c.found, otherFiles(c.config, o.Finder, &report)...)
 	served := func(yield func([]byte) bool) {
@@ -210,7 +215,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		line, column := config.Position(c.config, "zone")
 		c.warn(line, column, p.String())
 	}
-	report.Notes = slices.Concat(c.notes, c.unprobed(cfg, report.Probes))
+	report.Notes = slices.Concat(report.Notes, c.notes, c.unprobed(cfg, report.Probes))
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil

@@ -106,6 +106,9 @@ func (v *Version) Record() (written []string, err error) {
 	if v.checkout != nil {
 		return nil, errors.New("--record cannot write to a git revision; specify a directory or a configuration")
 	}
+	if files := v.config.Geo.Awaited(); files != nil {
+		return nil, fmt.Errorf("--record needs %s, or the servers would not meet the lines; run geodns geo update", plain.Join(files, "and"))
+	}
 	files, err := v.expectFiles()
 	if err != nil {
 		return nil, err

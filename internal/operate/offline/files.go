@@ -17,6 +17,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/geo"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/querylog"
@@ -37,6 +38,7 @@ type Files struct {
 	config   *config.Config
 	world    *world.Current
 	rankings *steer.Rankings
+	ownTable bool // the rankings use Source.table
 }
 
 // Machine is what the caller knows of the machine that it runs on.
@@ -65,14 +67,15 @@ type Source struct {
 	// Like, if not nil, supplies the geolocation data if its files have the same content.
 	Like *Files
 
-	onDemand bool // see steer.Rankings.RankOnDemand
+	onDemand bool       // see steer.Rankings.RankOnDemand
+	table    *geo.Table // if not nil, it stands for the configured geolocation data
 }
 
 func (s Source) load() (*config.Config, error) {
 	if s.NoSecrets {
 		return config.LoadWithoutSecrets(s.Path)
 	}
-	cfg, err := config.Load(s.Path)
+	cfg, err := config.LoadWithDownloads(s.Path)
 	if list, ok := errors.AsType[config.Errors](err); ok {
 		if _, other := config.LoadWithoutSecrets(s.Path); other == nil {
 			err = append(list, config.Error{
@@ -87,7 +90,21 @@ func layoutOf(cfg *config.Config) zonedir.Layout {
 	return zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}
 }
 
-func skipped(cfg *config.Config) []string { return lists.Map(cfg.Skipped, config.Error.Error) }
+func skipped(cfg *config.Config) []string {
+	return append(lists.Map(cfg.Skipped, config.Error.Error), undownloaded(cfg)...)
+}
+
+// Undownloaded returns the part of Skipped that can change answers.
+func (f *Files) Undownloaded() []string { return undownloaded(f.config) }
+
+// undownloaded says what cannot be judged without the files that servers download.
+func undownloaded(cfg *config.Config) []string {
+	files := cfg.Geo.Awaited()
+	if files == nil {
+		return nil
+	}
+	return []string{"skipped geolocation data: " + config.DescribeAwaited(files) + "; the servers may choose other sites for them"}
+}
 
 // Skipped lists the parts of the configuration that were not checked.
 func (f *Files) Skipped() []string { return skipped(f.config) }
@@ -119,7 +136,7 @@ func geoFiles(g *config.Geo) []*string {
 
 // geoIdentity returns a text that is equal for settings that load the same geolocation data.
 func geoIdentity(g *config.Geo) string {
-	text := fmt.Sprintln(g.SkipBad, len(g.Databases))
+	text := fmt.Sprintln(g.SkipBad, len(g.Databases), len(g.Awaited()))
 	for _, feed := range g.Feeds {
 		text += fmt.Sprintln(feed.Within)
 	}
@@ -141,8 +158,10 @@ func fileIdentity(name string) string {
 }
 
 func (s Source) read(cfg *config.Config) (f *Files, err error) {
-	f = &Files{config: cfg, world: world.NewCurrent()}
-	if s.Like != nil && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
+	f = &Files{config: cfg, world: world.NewCurrent(), ownTable: s.table != nil}
+	if s.table != nil {
+		f.rankings = steer.NewRankings(func() *geo.Table { return s.table })
+	} else if s.Like != nil && !s.Like.ownTable && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
 		f.rankings = s.Like.rankings
 	} else if g, err := geography.Open(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		return nil, err

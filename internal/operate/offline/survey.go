@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/mistake"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/geo"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/review"
 )
@@ -21,23 +22,24 @@ type Survey struct {
 
 // TakeSurvey runs the checks. configuration is the path of cfg. The expectations are tested only if tests is true.
 func TakeSurvey(configuration string, cfg *config.Config, tests bool) (Survey, error) {
-	report, err := (&configCheck{config: configuration}).run(cfg, check.Options{})
+	c := configCheck{config: configuration}
+	report, err := c.run(cfg, check.Options{})
 	s := Survey{Version: report.Version, Policy: cfg.Mistakes()}
 	unloadable := slices.ContainsFunc(s.Flaws, func(f mistake.Flaw) bool { return f.RefusedFrom == mistake.Always })
 	if err != nil || unloadable || !tests {
 		return s, err
 	}
-	failures, err := failuresOf(cfg)
+	failures, err := failuresOf(cfg, c.table)
 	s.Flaws = append(s.Flaws, failures...)
 	return s, err
 }
 
-func failuresOf(cfg *config.Config) ([]mistake.Flaw, error) {
+func failuresOf(cfg *config.Config, table *geo.Table) ([]mistake.Flaw, error) {
 	if names, err := zonedir.NewFinder(cfg.Zones, layoutOf(cfg)).Expectations(); len(names) == 0 {
 		return nil, err
 	}
 	v := &Version{}
-	if err := v.load(Source{onDemand: true}, cfg, cfg.Zones); err != nil || v.Broken != nil {
+	if err := v.load(Source{onDemand: true, table: table}, cfg, cfg.Zones); err != nil || v.Broken != nil {
 		return nil, cmp.Or(err, v.Broken)
 	}
 	results, err := v.Test(nil)

@@ -16,15 +16,22 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/review"
+	"geodns/internal/owners/geography"
 )
 
-// BuiltIn is the argument that stands for the built-in geolocation data.
-const BuiltIn = "builtin"
+// The arguments that stand for the built-in geolocation data, and for that of release 1.3.0.
+const (
+	BuiltIn       = "builtin"
+	FormerBuiltIn = "builtin-1.3"
+)
 
 // IsDatabase reports whether an argument names geolocation data.
-func IsDatabase(arg string) bool { return arg == BuiltIn || strings.HasSuffix(arg, ".mmdb") }
+func IsDatabase(arg string) bool {
+	return arg == BuiltIn || arg == FormerBuiltIn || strings.HasSuffix(arg, ".mmdb")
+}
 
 // Version is one version of the zones, for geodns test and geodns diff.
 type Version struct {
@@ -47,6 +54,13 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 	cfg, gaps, err := v.configure(s, arg, within)
 	if err != nil {
 		return v, err
+	}
+	if arg == FormerBuiltIn {
+		o := geography.Options(cfg)
+		o.BuiltIn = o.Former
+		if s.table, err = geo.Load(o); err != nil {
+			return v, err
+		}
 	}
 	if err = v.load(s, cfg, arg); err == nil {
 		v.gaps = gaps
@@ -134,12 +148,16 @@ func (v *Version) Uncopied() []string {
 	return lists.Map(v.checkout.skipped, config.Error.Error)
 }
 
+// Undownloaded is like Files.Undownloaded, with the paths of a revision.
+func (v *Version) Undownloaded() []string { return lists.Map(undownloaded(v.config), v.Display) }
+
 // settings returns the configuration that a path stands for, and adds what it has to guess to gaps.
 func (s Source) settings(path string, c *checkout, gaps *plain.Gaps) (cfg *config.Config, err error) {
 	if IsDatabase(path) {
 		if cfg, err = (Source{Path: cmp.Or(s.Path, configName), NoSecrets: s.NoSecrets}).load(); err == nil {
 			cfg.Geo.Databases = nil
-			if path != BuiltIn {
+			cfg.Geo.Update = config.GeoUpdate{} // no download brings the file of an argument
+			if path != BuiltIn && path != FormerBuiltIn {
 				cfg.Geo.Databases = []string{path}
 			}
 		}

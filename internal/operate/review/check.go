@@ -36,6 +36,8 @@ type Result struct {
 	// Why is the reason for failing or skipping.
 	Why      string    `json:"why,omitempty"`
 	Failures []Failure `json:"failures,omitempty"`
+	// Outdated marks a failed line that holds with the built-in data of release 1.3.0.
+	Outdated bool `json:"outdated,omitempty"`
 	// Explanation shows how the files answer the first failure's client.
 	Explanation *explain.Report `json:"explanation,omitempty"`
 }
@@ -62,6 +64,7 @@ type Tester struct {
 
 	m      *forecast.Model
 	crowds *forecast.Crowds
+	cells  *Cells
 	limits map[*steer.Ranking][]string // caches limitsOf
 }
 
@@ -69,7 +72,7 @@ type Tester struct {
 func NewTester(m *forecast.Model) *Tester {
 	m = m.WithQueryAllow()
 	crowds := &forecast.Crowds{Cells: forecast.Cells(m, m, forecast.ByUsers)}
-	return &Tester{m: m, crowds: crowds, limits: map[*steer.Ranking][]string{}}
+	return &Tester{m: m, crowds: crowds, cells: new(Cells), limits: map[*steer.Ranking][]string{}}
 }
 
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
@@ -88,6 +91,8 @@ func (t *Tester) run(s Suite) (results []Result, err error) {
 		r := Result{File: s.file, Line: x.line, Text: x.text, Status: Passed}
 		if t.Server != nil && x.Outage != (forecast.Outage{}) {
 			r.Status, r.Why = Skipped, "a running server cannot simulate "+x.Outage.String()
+		} else if why := t.lackedData(x); why != "" {
+			r.Status, r.Why = Skipped, why
 		} else if err := t.check(x, s.apex, &r); err != nil {
 			r.Status, r.Why = Failed, plain.Text(err.Error())
 		} else if r.Failures != nil {
@@ -98,6 +103,7 @@ func (t *Tester) run(s Suite) (results []Result, err error) {
 		}
 		results = append(results, r)
 	}
+	t.markOutdated(s, results)
 	return results, nil
 }
 

@@ -94,10 +94,15 @@ type Move struct {
 	gains     string // the place that gains the most
 }
 
+// nearlyAll is the fraction of a country's clients from which it counts as moving whole.
+const nearlyAll = 0.95
+
 // CountryShare is a country's part of Move.Percent. Country is empty for clients of unknown location.
 type CountryShare struct {
 	Country string  `json:"country"`
 	Percent float64 `json:"percent"`
+	// Partly is set if a noticeable part of the country does not make this move.
+	Partly bool `json:"partly,omitempty"`
 
 	part float64 // the fraction of the country's clients
 }
@@ -385,7 +390,8 @@ func (n *NameDiff) summarise(moves []*Move, loads map[string][2]float64, total f
 	for _, m := range moves {
 		m.Countries = make([]CountryShare, 0, len(m.countries))
 		for code, weight := range m.countries {
-			m.Countries = append(m.Countries, CountryShare{code, percent(weight / total), weight / countries[code]})
+			part := weight / countries[code]
+			m.Countries = append(m.Countries, CountryShare{code, percent(weight / total), part < nearlyAll, part})
 		}
 		slices.SortFunc(m.Countries, func(a, b CountryShare) int {
 			return cmp.Or(cmp.Compare(b.Percent, a.Percent), cmp.Compare(a.Country, b.Country))

@@ -33,10 +33,10 @@ func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
 }
 
 // Flaws returns the lines that m fails. m must apply query-allow.
-func (s Suite) Flaws(m *forecast.Model, cells *forecast.CellCache) []mistake.Flaw {
+func (s Suite) Flaws(m *forecast.Model, cells *Cells) []mistake.Flaw {
 	var results []Result
-	cells.Use(m, func(crowds *forecast.Crowds) {
-		results, _ = (&Tester{m: m, crowds: crowds}).run(s) // only a server can cause an error
+	cells.current.Use(m, func(crowds *forecast.Crowds) {
+		results, _ = (&Tester{m: m, crowds: crowds, cells: cells}).run(s) // only a server can cause an error
 	})
 	return Flaws(results)
 }
@@ -44,12 +44,19 @@ func (s Suite) Flaws(m *forecast.Model, cells *forecast.CellCache) []mistake.Fla
 // Flaws returns the failed results, for mistake.Decide.
 func Flaws(results []Result) (list []mistake.Flaw) {
 	for i := range results {
-		if r := &results[i]; r.Status == Failed {
-			list = append(list, mistake.Flaw{
-				Summary: mistake.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: mistake.Refuse,
-				Text: fmt.Sprintf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why),
-			})
+		r := &results[i]
+		if r.Status != Failed {
+			continue
 		}
+		flaw := mistake.Flaw{
+			Summary: mistake.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: mistake.Refuse,
+			Text: fmt.Sprintf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why),
+		}
+		if r.Outdated {
+			flaw.RefusedFrom = mistake.Never // release 1.3.0 accepted it
+			flaw.ID += " (outdated)"         // so that a change that really breaks the line adds a flaw
+		}
+		list = append(list, flaw)
 	}
 	return list
 }

@@ -38,7 +38,8 @@ func (d *Diff) SVG(after *forecast.Model) []byte {
 		for _, c := range m.Countries {
 			if c.part >= minShaded && c.part > largest[c.Country] {
 				largest[c.Country] = c.part
-				shades[c.Country] = coverage.Shade{Site: at, Note: fmt.Sprintf("%s → %s (%.0f %%)", m.From, m.To, 100*c.part)}
+				note := fmt.Sprintf("%s → %s (%.0f %%)", m.From, m.To, 100*c.part)
+				shades[c.Country] = coverage.Shade{Site: at, Note: note, Partly: c.Partly}
 			}
 		}
 	}

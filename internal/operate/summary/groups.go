@@ -13,6 +13,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/geo/country"
+	"geodns/internal/geo/coverage"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/resolver/explain"
 )
@@ -64,9 +65,23 @@ func (s *summariser) survey(t wire.Type, out *Type) {
 		for i := range out.Groups {
 			out.Groups[i].Clients = describeClients(out.Groups[i].clients, world, policy.MapName != "")
 		}
+		out.Notes = append(out.Notes, describeSplits(out.Groups)...)
 	}
 	out.Headline = headline(policy, out.Type)
 	out.Report = s.report(s.asked.Name, t, out.Groups[0].clients[0].Prefix.Addr())
+}
+
+// describeSplits returns a sentence for each large country whose clients get different sites.
+func describeSplits(groups []Group) []string {
+	ofGroups := lists.Map(groups, func(g Group) weights { return weightsOf(g.clients) })
+	splits := coverage.DescribeSplits(func(code string) map[string]float64 {
+		bySite := map[string]float64{}
+		for i, g := range groups {
+			bySite[cmp.Or(strings.Join(g.Sites, "+"), "no site")] += ofGroups[i].countries[code]
+		}
+		return bySite
+	})
+	return lists.Map(splits, func(text string) string { return text + "." })
 }
 
 // add merges clients into the group with the same answer, or begins a new group.

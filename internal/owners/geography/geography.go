@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
+	"geodns/internal/owners/downloads"
 	"geodns/internal/steer"
 )
 
@@ -24,18 +26,20 @@ func Options(cfg *config.Config) geo.Options {
 	feeds := lists.Map(cfg.Geo.Feeds, func(f config.Feed) geo.Feed { return geo.Feed{File: f.File, Within: f.Within} })
 	return geo.Options{
 		Feeds: feeds, Whois: cfg.Geo.Whois, SkipBad: cfg.Geo.SkipBad,
-		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks,
-		BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent,
+		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks, Downloaded: cfg.Geo.Downloaded(),
+		BuiltIn: builtin.World, Former: builtin.Former,
+		Centre: country.Centre, Towns: true, Continent: country.Continent,
 	}
 }
 
 // Data locates clients. Its files are read at startup and whenever they change.
 type Data struct {
 	*geo.TableKeeper
-	Files config.Geo
-	Log   *slog.Logger
+	Log *slog.Logger
 	// Config returns the configuration in force.
 	Config func() *config.Config
+	// Downloads is nil outside a server.
+	Downloads *downloads.Downloader
 
 	identity identity
 }
@@ -43,7 +47,7 @@ type Data struct {
 // Open loads any configured geolocation files. The built-in data is loaded lazily, when a
 // policy first needs it. The result is usable even with an error.
 func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
-	g := &Data{TableKeeper: geo.NewTableKeeper(Options(cfg)), Files: cfg.Geo, Log: log, Config: func() *config.Config { return cfg }}
+	g := &Data{TableKeeper: geo.NewTableKeeper(Options(cfg)), Log: log, Config: func() *config.Config { return cfg }}
 	if !cfg.Geo.HasFiles() {
 		return g, nil
 	}
@@ -86,6 +90,18 @@ func (g *Data) logSources(t *geo.Table) {
 			"type", s.Type, "built", s.Built.Format(time.DateOnly), "networks", s.Networks)
 	}
 	g.logWarnings(g.Warnings(time.Now()))
+	if files := g.Awaited(); files != nil {
+		g.Log.Warn("geolocation files not downloaded yet: using the built-in or remaining data", "event", "geography-awaited",
+			"files", strings.Join(files, ", "))
+	}
+}
+
+// Awaited returns the downloaded files that the data in use lacks.
+func (g *Data) Awaited() []string {
+	if t := g.Loaded(); t != nil {
+		return t.Caveats().Awaited
+	}
+	return nil
 }
 
 func (g *Data) logWarnings(list []geo.Error) {
@@ -103,6 +119,9 @@ func (g *Data) Problems() (list []problem.Problem) {
 	for _, w := range g.Warnings(time.Now()) {
 		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: w.Error()})
 	}
+	if g.Downloads != nil {
+		list = append(list, g.Downloads.Problems(g.Awaited())...)
+	}
 	return list
 }
 
@@ -112,18 +131,16 @@ func (g *Data) Lines() []string { return lists.Map(g.Losses(time.Now()), geo.Err
 // WarnIfStale warns if the built-in geolocation data is out of date.
 func (g *Data) WarnIfStale() {
 	about, err := builtin.Metadata()
-	if err == nil && len(g.Files.Databases) == 0 && about.Stale(time.Now()) {
+	if err == nil && len(g.Config().Geo.Databases) == 0 && about.Stale(time.Now()) {
 		g.Log.Warn("built-in geolocation data is more than a year old: some locations may be out of date", "event", "geography-stale",
 			"made", about.Date.Format(time.DateOnly),
-			"remedy", "upgrade geodns, or create a database with geodns geo build and set geo.database")
+			"remedy", "upgrade geodns, or add a database as docs/geo-sources.md describes")
 	}
 }
 
 // Follow calls changed whenever the files may have changed.
 func (g *Data) Follow(ctx context.Context, changed func()) {
-	if g.Files.HasFiles() {
-		g.Watch(ctx, geo.WatchOptions{Log: g.Log}, changed)
-	}
+	g.Watch(ctx, geo.WatchOptions{Log: g.Log}, changed)
 }
 
 // Update reloads the files, and ranks the sites again if they changed. force overrides the shrink limit.
@@ -141,4 +158,22 @@ func (g *Data) Update(r *steer.Rankings, force bool) {
 		g.logSources(t)
 		r.SetTable(t, run)
 	}
+}
+
+// ApplySettings follows the changed keys of the configuration in force. It returns when the files are loaded, because
+// the zone files of the same commit may have been written for them.
+func (g *Data) ApplySettings(changed []string, r *steer.Rankings) (warnings []string) {
+	if !slices.ContainsFunc(changed, func(key string) bool { return strings.HasPrefix(key, "geo.") }) {
+		return nil
+	}
+	g.Downloads.Reconfigure()
+	g.Reconfigure(Options(g.Config()))
+	g.Update(r, false)
+	if err := g.Err(); err != nil {
+		warnings = append(warnings, "cannot load geolocation data: "+err.Error())
+	}
+	if files := g.Awaited(); files != nil {
+		warnings = append(warnings, config.DescribeAwaited(files)+"; see geodns status")
+	}
+	return warnings
 }

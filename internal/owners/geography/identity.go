@@ -21,7 +21,7 @@ type identity struct {
 // database, and with files also a digest. It does not load the built-in data.
 func (g *Data) Identity() string {
 	t := g.Loaded()
-	if t == nil || !g.Files.HasFiles() {
+	if t == nil || !g.Config().Geo.HasFiles() {
 		about, _ := builtin.Metadata() // the embedded data is valid
 		return "built-in " + about.Date.UTC().Format(time.DateOnly)
 	}

@@ -142,6 +142,9 @@ func (a *adviser) undivided() map[string]bool {
 		return a.onePoint
 	}
 	a.onePoint = map[string]bool{}
+	if a.draft.Rankings().Table().Caveats().Awaited != nil {
+		return a.onePoint // the download may divide any country
+	}
 	first := map[string][2]float64{}
 	for _, p := range a.draft.Rankings().Table().Each() {
 		if !p.Source.Global() || !p.Located {

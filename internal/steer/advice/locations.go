@@ -27,7 +27,7 @@ func Unmatched(programs iter.Seq[*steer.Program]) (warnings []string) {
 			if !known {
 				list = last.Unmatched()
 				if r.Map() != nil {
-					list = append(list, r.Map().Unmatched(last.Table.Contents())...)
+					list = append(list, r.Map().Unmatched(last.Table)...)
 				}
 				found[last] = list
 			}

@@ -143,7 +143,7 @@ func (a *adviser) adviseSelectors() {
 			continue
 		}
 		m := &mapAdvice{Map: it.Map, name: it.Label, table: a.draft.Rankings().Table(), seen: map[string]bool{}}
-		for _, u := range m.Unmatched(m.table.Contents()) {
+		for _, u := range m.Unmatched(m.table) {
 			a.draft.WarnMap(m.Map, u.Record, steer.RuleNoMatch, u.Tag, u.Value, u.Text(m.name), u.Remedy)
 		}
 		if m.Confines {

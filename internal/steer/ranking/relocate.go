@@ -1,6 +1,7 @@
 package ranking
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -63,19 +64,37 @@ func (n *relocation) rank(sets []*Current) {
 		if n.made[s] != nil {
 			continue
 		}
-		r := *s.Load()
-		r.Table = n.table
-		r.Places = n.table.ByPlace()
-		r.View = nil
-		r.orders = nil
+		r := s.Load().withTable(n.table)
 		if n.views > 0 && n.octets > 0 {
 			r.compute()
 			n.views = n.views - 1
 			n.octets = n.octets - r.viewSize()
 		}
-		n.made[s] = &r
+		n.made[s] = r
 	}
 }
+
+func (r *Ranking) withTable(t *place.Table) *Ranking {
+	n := *r
+	n.Table = t
+	n.Places = t.ByPlace()
+	n.View = nil
+	n.orders = nil
+	return &n
+}
+
+// Relocate returns a ranking of the same sites that locates clients with another table, for a few questions.
+func (c *Current) Relocate(t *place.Table) *Current {
+	original := c.Load()
+	r := original.withTable(t)
+	r.original = original
+	relocated := new(Current)
+	relocated.Store(r)
+	return relocated
+}
+
+// Original returns the ranking that r was relocated from, or else r.
+func (r *Ranking) Original() *Ranking { return cmp.Or(r.original, r) }
 
 // viewSize returns the memory used by the precomputed orders, in bytes.
 func (r *Ranking) viewSize() int {

@@ -32,6 +32,9 @@ func (u *UnmatchedTag) Text(site string) string {
 
 // Unmatched returns the tags that match no place in the ranking's table, in a stable order.
 func (r *Ranking) Unmatched() (list []UnmatchedTag) {
+	if r.Table.Caveats().Awaited != nil {
+		return nil // the download may bring their clients
+	}
 	for w, sites := range r.named {
 		if u, matches := examineSelector(w, r.Table.Contents()); !matches {
 			for _, u.Site = range sites {
@@ -47,13 +50,16 @@ func (r *Ranking) Unmatched() (list []UnmatchedTag) {
 
 // Unmatched returns selectors that match no client, one for each cause. A map may list countries
 // that have no clients, so those are left out.
-func (m *Map) Unmatched(has *place.Contents) (list []UnmatchedTag) {
+func (m *Map) Unmatched(t *place.Table) (list []UnmatchedTag) {
+	if t.Caveats().Awaited != nil {
+		return nil
+	}
 	causes := map[string]bool{}
 	for _, w := range m.SortedSelectors() {
 		if w.Class != ByASN && w.Class != BySubdivision {
 			continue
 		}
-		u, matches := examineSelector(w, has)
+		u, matches := examineSelector(w, t.Contents())
 		u.Record = m.Selectors[w]
 		if !matches && !causes[u.Tag+u.Remedy] {
 			causes[u.Tag+u.Remedy] = true
@@ -84,8 +90,8 @@ func examineSelector(w Selector, has *place.Contents) (u UnmatchedTag, matches b
 			u.Remedy = "use country=" + c.Code
 		} else if !region.Known(w.Name, w.Subdivision) {
 			u.Remedy = "check the code against ISO 3166-2"
-		} else if len(has.Subdivisions) == 0 {
-			u.lacks = "no subdivisions"
+		} else if !has.Divided[w.Name] {
+			u.lacks = "no subdivisions of " + w.Name
 			u.Remedy = "list a city database in geo.database, " + add
 		}
 	default:

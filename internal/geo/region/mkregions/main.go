@@ -143,4 +143,9 @@ IR-08=Kerman;IR-09=Razavi Khorasan;IR-10=Isfahan;IR-11=Sistan and Baluchestan;IR
 IR-15=Lorestan;IR-16=Ilam;IR-17=Kohgiluyeh and Boyer-Ahmad;IR-18=Bushehr;IR-19=Zanjan;IR-20=Semnan;IR-21=Yazd;IR-22=Hormozgan;IR-23=Tehran
 IR-24=Ardabil;IR-25=Qom;IR-26=Qazvin;IR-27=Golestan;IR-28=North Khorasan;IR-29=South Khorasan;IR-30=Alborz
 MA-01=Tanger-Tetouan-Al Hoceima;MA-02=Oriental;MA-03=Fes-Meknes;MA-04=Rabat-Sale-Kenitra;MA-05=Beni Mellal-Khenifra;MA-06=Casablanca-Settat
-MA-07=Marrakesh-Safi;MA-08=Draa-Tafilalet;MA-09=Souss-Massa;MA-10=Guelmim-Oued Noun;MA-11=Laayoune-Sakia El Hamra;MA-12=Dakhla-Oued Ed-Dahab`
+MA-07=Marrakesh-Safi;MA-08=Draa-Tafilalet;MA-09=Souss-Massa;MA-10=Guelmim-Oued Noun;MA-11=Laayoune-Sakia El Hamra;MA-12=Dakhla-Oued Ed-Dahab
+RU-AD=Adygeya;RU-ALT=Altay Kray;RU-ARK=Arkhangelskaya;RU-BU=Buryatiya;RU-CE=Chechnya;RU-CHU=Chukotka;RU-CU=Chuvashia;RU-IN=Ingushetiya
+RU-KB=Kabardino-Balkariya;RU-KC=Karachayevo-Cherkesiya;RU-KDA=Krasnodarskiy;RU-KEM=Kuzbass;RU-KHM=Khanty-Mansia;RU-KK=Khakasiya
+RU-KL=Kalmykiya;RU-KYA=Krasnoyarskiy;RU-LEN=Leningradskaya;RU-ME=Mariy-El;RU-MO=Mordoviya;RU-ORL=Orel;RU-PRI=Primorye
+RU-PRI=Primorskiy (Maritime);RU-SAR=Saratovskaya;RU-SE=North Ossetia;RU-SMO=Smolenskaya;RU-TY=Tyva;RU-UD=Udmurtiya;RU-VOR=Voronezj
+RU-YAN=Yamalo-Nenets;RU-YAR=Jaroslavl;RU-ZAB=Transbaikal;RU-ZAB=Zabaykalskiy (Transbaikal);IN-AN=Andaman and Nicobar`

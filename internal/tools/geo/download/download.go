@@ -6,6 +6,7 @@ package download
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -13,9 +14,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"time"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo"
 	"geodns/internal/tools/geo/remote"
 )
@@ -49,18 +52,42 @@ type receipt struct {
 func sum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 // Run updates the file and returns its new metadata, or nil if the file was already up to date.
-func (j *Job) Run(ctx context.Context, c *remote.Client, now time.Time) (*geo.Info, error) {
-	old, err := os.ReadFile(j.File)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (j *Job) Run(ctx context.Context, c *remote.Client, now time.Time) (info *geo.Info, err error) {
+	f, err := os.Open(j.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err := prepareDirectory(filepath.Dir(j.File)); err != nil {
+			return nil, err
+		}
+		return j.replaceFile(ctx, c, nil, now)
+	} else if err != nil {
 		return nil, err
 	}
+	defer f.Close()
+	stat, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	unread := osfile.View(f, int(stat.Size()), func(old []byte) { info, err = j.replaceFile(ctx, c, old, now) })
+	return info, cmp.Or(unread, err)
+}
+
+// prepareDirectory fails before a first download that could not be saved.
+func prepareDirectory(dir string) error {
+	if err := cmp.Or(os.MkdirAll(dir, 0o755), osfile.Writable(dir)); err != nil {
+		return fmt.Errorf("cannot write to %s: %w; correct the path (the package's server can only write below /var/lib/geodns)",
+			dir, osfile.WithoutPath(err))
+	}
+	return nil
+}
+
+func (j *Job) replaceFile(ctx context.Context, c *remote.Client, old []byte, now time.Time) (*geo.Info, error) {
 	content, next, err := j.fetch(ctx, c, j.lastReceipt(old))
 	if errors.Is(err, errUnchanged) {
 		return nil, nil
 	}
 	var info *geo.Info
 	if err == nil && (len(old) == 0 || !bytes.Equal(content, old)) {
-		info, err = j.install(old, content, now)
+		info, err = j.install(ctx, old, content, now)
 	}
 	if err == nil {
 		text, _ := json.Marshal(next)
@@ -79,7 +106,7 @@ func (j *Job) lastReceipt(content []byte) (r receipt) {
 	return r
 }
 
-func (j *Job) install(old, content []byte, now time.Time) (*geo.Info, error) {
+func (j *Job) install(ctx context.Context, old, content []byte, now time.Time) (*geo.Info, error) {
 	info, err := j.Check(content)
 	if err != nil {
 		// Redact quoted content, because an error page may echo the token.
@@ -92,6 +119,9 @@ func (j *Job) install(old, content []byte, now time.Time) (*geo.Info, error) {
 	was, _ := j.Check(old) // An invalid old file is neither compared nor backed up.
 	if why := suspicious(was, info, now); why != "" && !j.Force {
 		return nil, fmt.Errorf("the download %s; use --force to accept it", why)
+	}
+	if err := ctx.Err(); errors.Is(err, context.Canceled) {
+		return nil, err // downloads may have been paused during the checks
 	}
 	if was.Networks > 0 {
 		if err := geo.Replace(j.File+".previous", j.File, old); err != nil {

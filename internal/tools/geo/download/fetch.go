@@ -3,6 +3,7 @@ package download
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -113,11 +114,8 @@ func remedy(status int) string {
 // detected by their magic numbers.
 func unpack(data []byte, limit int64) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		z, err := gzip.NewReader(bytes.NewReader(data))
-		if err != nil {
-			return nil, err
-		}
-		if data, err = remote.ReadAll(z, limit); err != nil {
+		var err error
+		if data, err = gunzip(data, limit); err != nil {
 			return nil, err
 		}
 	}
@@ -131,7 +129,27 @@ func unpack(data []byte, limit int64) ([]byte, error) {
 		case err != nil:
 			return nil, err
 		case h.Typeflag == tar.TypeReg && path.Ext(h.Name) == ".mmdb" && path.Base(h.Name)[0] != '.':
-			return remote.ReadAll(archive, limit)
+			if h.Size > int64(len(data)) {
+				return nil, io.ErrUnexpectedEOF
+			}
+			// The file moves to the front of the archive's memory, over what has been read already.
+			_, err := io.ReadFull(archive, data[:h.Size])
+			return data[:h.Size], err
 		}
 	}
+}
+
+// gunzip unpacks data twice, first only for its size. A growing buffer would need twice the memory of a database.
+func gunzip(data []byte, limit int64) ([]byte, error) {
+	z, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	size, err := io.Copy(io.Discard, io.LimitReader(z, limit+1))
+	if err = cmp.Or(remote.CheckSize(size, limit), err, z.Reset(bytes.NewReader(data))); err != nil {
+		return nil, err
+	}
+	content := make([]byte, size)
+	_, err = io.ReadFull(z, content)
+	return content, err
 }

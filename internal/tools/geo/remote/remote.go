@@ -166,8 +166,16 @@ var ErrTooLarge = errors.New("too large")
 // ReadAll reads r until EOF. It returns ErrTooLarge if the input exceeds limit bytes.
 func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("%w (the limit is %d MiB)", ErrTooLarge, limit>>20)
+	if tooLarge := CheckSize(int64(len(data)), limit); tooLarge != nil {
+		return nil, tooLarge
 	}
 	return data, err
+}
+
+// CheckSize returns ErrTooLarge if size exceeds limit.
+func CheckSize(size, limit int64) error {
+	if size > limit {
+		return fmt.Errorf("%w (the limit is %d MiB)", ErrTooLarge, limit>>20)
+	}
+	return nil
 }

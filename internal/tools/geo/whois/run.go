@@ -50,7 +50,7 @@ type Result struct {
 func PoorlyLocated(t *place.Table, queries map[netip.Addr]uint64, countries []string) []netip.Addr {
 	public := guard.New(nil)
 	list := slices.DeleteFunc(slices.Collect(maps.Keys(queries)), func(a netip.Addr) bool {
-		if anycast.Note(place.Unwrap(a)) != "" {
+		if anycast.Contains(place.Unwrap(a)) {
 			return true // The registry would only return the operator's head office.
 		}
 		return !imprecise(placeOf(t, a), countries...) || public.CheckRange(place.Unwrap(a)) != nil

@@ -1,0 +1,48 @@
+package config
+
+import (
+	"geodns/internal/base/osfile"
+	"geodns/internal/base/plain"
+)
+
+// LoadWithDownloads is like Load for a command that judges answers, and so needs all geolocation files.
+func LoadWithDownloads(path string) (*Config, error) {
+	return load(&reader{name: path, needsDownloads: true})
+}
+
+// Downloaded returns the files that "geodns geo update" writes, and that may therefore be absent.
+func (g *Geo) Downloaded() (files []string) {
+	if g.AllRequired {
+		return nil
+	}
+	u := &g.Update
+	for i, file := range g.Databases {
+		fromMaxMind := i < len(u.MaxMind) && u.MaxMind[i] != ""
+		fromDBIP := i < len(u.DBIP) && u.DBIP[i] != ""
+		fromURL := i < len(u.URL) && u.URL[i].Reveal() != nil
+		if fromMaxMind || fromDBIP || fromURL {
+			files = append(files, file)
+		}
+	}
+	for _, feed := range g.Feeds {
+		if feed.URL.Reveal() != nil {
+			files = append(files, feed.File)
+		}
+	}
+	return files
+}
+
+// Awaited returns the downloaded files that are absent.
+func (g *Geo) Awaited() (files []string) {
+	for _, file := range g.Downloaded() {
+		if osfile.IsAbsent(file) {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// DescribeAwaited says what the absence of downloaded files means.
+func DescribeAwaited(files []string) string {
+	return "this machine has not downloaded " + plain.Join(files, "and") + ", so clients are located with the built-in or remaining data"
+}
