@@ -16,6 +16,9 @@ import (
 // Load reads all sources and flattens them into a Table. Errors include the file, the position if
 // known, and a remedy.
 func Load(o Options) (*Table, error) {
+	if o.hasLargeDatabase() {
+		defer garbage.Tighten()() // the layers become garbage only when Reload has returned
+	}
 	t, _, err := NewTableKeeper(o).Reload()
 	if err != nil {
 		return nil, err

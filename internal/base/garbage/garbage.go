@@ -68,8 +68,9 @@ func SetPercent(percent int) (previous int) {
 // tightPercent is cheap while the heap mostly holds large arrays without pointers.
 const tightPercent = 10
 
-// Tighten keeps garbage to a small part of the heap until end is called, which also returns it to the system.
+// Tighten keeps garbage to a small part of the heap until end is called. Both return the garbage so far to the system.
 func Tighten() (end func()) {
+	debug.FreeOSMemory()
 	pace.Lock()
 	defer pace.Unlock()
 	previous := debug.SetGCPercent(tightPercent)
