@@ -213,6 +213,7 @@ var mayImport = map[string][]string{
 	"tests/fleet":       {"tests/harness"},
 	"tests/sync":        {"tests/harness"},
 	"tests/promotion":   {"tests/harness"},
+	"tests/recipes":     {"tests/harness"},
 	"tests/remedies":    {"tests/harness"},
 	"tests/rotation":    {"tests/harness"},
 	"tests/takeover":    {"tests/harness"},

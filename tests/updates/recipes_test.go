@@ -64,7 +64,7 @@ func TestRecipes(t *testing.T) {
 	}
 	seen, last := map[string]int{}, ""
 	for i, m := range recipe.FindAllStringSubmatch(string(page), -1) {
-		kind, text := m[1], m[2]
+		kind, text := m[1], forSingleServer(m[2])
 		c, known := checkers[kind]
 		if !known {
 			t.Errorf("there is no checker for %q", kind)
@@ -114,9 +114,10 @@ func recipeDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	write(t, strings.ReplaceAll(base, "zone.example", "example.org"), dir, "zones", "example.org.zone")
-	for _, name := range []string{"xfer", "plain", "acme", "kubernetes", "terraform"} {
-		k := newKey(name+".example.", "hmac-sha256.", name[0])
-		write(t, fmt.Sprintf("key %q {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", name+".example", k.secret), dir, name+".key")
+	for _, name := range []string{"xfer.example", "plain.example", "acme", "kubernetes", "terraform"} {
+		k := newKey(name+".", "hmac-sha256.", name[0])
+		file := strings.TrimSuffix(name, ".example") + ".key"
+		write(t, fmt.Sprintf("key %q {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", name, k.secret), dir, file)
 	}
 	certificate(t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 	return dir

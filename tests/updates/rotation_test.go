@@ -22,8 +22,17 @@ control: control.sock
 http: ""
 `
 
+const firstKeyOnly = `keys: [{file: acme.key}]
+zone: {example.org: {updates: [{key: acme., names: [_acme-challenge], types: [TXT]}]}}
+`
+
 // codeBlock matches a block of commands or settings in the manual.
 var codeBlock = regexp.MustCompile("(?s)```(?:sh|yaml)\n(.*?)```\n")
+
+// forSingleServer adapts examples as "Without git" in docs/apply.md says. tests/recipes follows them on a fleet.
+func forSingleServer(text string) string {
+	return regexp.MustCompile(`(?m)^(git|geodns seal) .*\n|\.age\b`).ReplaceAllString(text, "")
+}
 
 // rotation is a server whose operator follows docs/update.md.
 type rotation struct {
@@ -37,14 +46,14 @@ type rotation struct {
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	r := startRotation(t)
-	steps := r.blocks("## Rotate an update key", 6)
-	create, bothKeys, try, history, newKeyOnly, finish := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5]
+	steps := r.blocks("## Rotate an update key", 4)
+	create, bothKeys, try, history := steps[0], steps[1], steps[2], steps[3]
 
 	r.run(create)
 	r.configure(bothKeys)
 	r.refuses("acme2.key", "BADKEY")
 
-	if out := r.run(try); !strings.Contains(out, "keys") {
+	if out := r.run("geodns reload\n" + try); !strings.Contains(out, "keys") {
 		t.Errorf("the reload printed %q, want it to name the changed keys", out)
 	}
 	if left := r.challenges(); len(left) != 0 {
@@ -54,32 +63,26 @@ func TestKeyRotation(t *testing.T) {
 	r.accepts("acme2.key")
 
 	out := r.run(history)
-	for _, want := range []string{" BY ", " acme.example. ", " acme2.example. "} {
+	for _, want := range []string{" BY ", " acme. ", " acme2. "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the history lacks %q:\n%s", want, out)
 		}
 	}
 
-	r.configure(newKeyOnly)
-	r.run(finish)
+	r.configure(strings.ReplaceAll(firstKeyOnly, " acme.", " acme2."))
+	r.run("rm acme.key; geodns reload")
 	r.refuses("client.key", "BADKEY")
 	r.accepts("acme2.key")
 	if got := r.challenges(); !slices.Contains(got, byOldKey) {
 		t.Errorf("after the rotation, the name has %v, want it to keep the old key's %s", got, byOldKey)
 	}
-	r.run("geodns reload") // nothing refers to the deleted file
 }
 
 // A replaced key file takes effect at the reload, and not before.
 func TestLeakedKey(t *testing.T) {
 	t.Parallel()
 	r := startRotation(t)
-	replace, reloads := strings.CutSuffix(r.blocks("### Replace a leaked key", 1)[0], "geodns reload\n")
-	if !reloads {
-		t.Fatalf("the recipe does not end with a reload:\n%s", replace)
-	}
-
-	r.run(replace)
+	r.run(r.blocks("### Replace a leaked key", 1)[0])
 	r.accepts("client.key")
 	r.refuses("acme.key", "BADSIG")
 
@@ -96,11 +99,9 @@ func startRotation(t *testing.T) *rotation {
 		t.Fatal(err)
 	}
 	zone := strings.ReplaceAll(base, "zone.example", "example.org")
-	r := &rotation{server: startWith(t, rotationSettings, 0, map[string]string{"example.org": zone}), page: string(page)}
-	r.run(r.blocks("## Who may change what", 2)[0] + "cp acme.key client.key")
-	r.configure(`keys: [{file: acme.key}]
-zone: {example.org: {updates: [{key: acme.example., names: [_acme-challenge], types: [TXT]}]}}
-`)
+	r := &rotation{server: startWith(t, rotationSettings, 0, map[string]string{"example.org": zone}), page: forSingleServer(string(page))}
+	r.run("geodns tsig keygen acme acme.key; cp acme.key client.key")
+	r.configure(firstKeyOnly)
 	r.run("geodns reload")
 	return r
 }
@@ -125,13 +126,13 @@ func (r *rotation) configure(settings string) {
 	write(r.t, strings.ReplaceAll(rotationSettings, "@PORT@", fmt.Sprint(r.Port))+settings, r.dir, "geodns.yaml")
 }
 
-// shell runs commands of the manual, with the test's directory and server in place of the manual's.
+// shell runs commands of the manual, with the test's server in place of the manual's.
 func (r *rotation) shell(script string) (string, error) {
 	host, port, err := net.SplitHostPort(r.Addr())
 	if err != nil {
 		return "", err
 	}
-	script = strings.NewReplacer("/etc/geodns/", "", "192.0.2.53", host+" "+port).Replace(script)
+	script = strings.ReplaceAll(script, "192.0.2.53", host+" "+port)
 	// nsupdate uses TCP, because it would send a slow update again over UDP.
 	const commands = `geodns() { if [ "$1" = tsig ]; then "$0" "$@"; else "$0" "$@" --socket control.sock; fi; }
 nsupdate() { command nsupdate -v "$@"; }
