@@ -151,7 +151,7 @@ page-allow: [127.0.0.0/8, "::1"]
 
 api:
   # geodns accepts remote commands (for example "geodns status") on these addresses, such as
-  # "192.0.2.53:8443". To use an address other than loopback, also set tls.certificate. See
+  # "0.0.0.0:8443". To use an address other than loopback, also set tls.certificate. See
   # access.md.
   listen: []
   # These tokens may send remote commands. "geodns api token NAME" prints a new token, and the entry
@@ -229,7 +229,7 @@ geo:
 #   {file: xfer.key}
 #   {name: xfer., algorithm: hmac-sha256, secret-file: xfer.secret}
 #   {name: xfer., algorithm: hmac-sha256, secret: "c2VjcmV0IHNlY3JldCBzZWNyZXQ="}
-# After you change a key, run geodns reload.
+# A changed key takes effect at the next pull or reload.
 #
 # file: geodns reads TSIG keys from this file, which comes from "geodns tsig keygen" or from BIND.
 # It may hold several keys.
@@ -629,7 +629,7 @@ notifications:
 
 tls:
   # geodns serves transfers, queries and updates over TLS 1.3 (RFC 9103, RFC 7858) on these
-  # addresses, such as "192.0.2.53:853". A secondary must be in transfer.allow, and must offer the
+  # addresses, such as "0.0.0.0:853". A secondary must be in transfer.allow, and must offer the
   # ALPN protocol "dot". TLS connections count towards the TCP limits.
   listen: []
   # This PEM file holds the server's certificate, followed by any intermediates. Run geodns reload

@@ -218,11 +218,12 @@ func TestJoinDownloadsGeolocationData(t *testing.T) {
 	term.expect(`url=/run/git/dns.git; sed -i /^geo:/d geodns.yaml
 		echo 'geo: {database: /var/lib/geodns/geo/city.mmdb, update: {url: "http://127.0.0.1:81/city.mmdb"}, networks: /run/own.csv}' >> geodns.yaml
 		push`, "")
-	term.fails("join $url", "cannot download /var/lib/geodns/geo/city.mmdb")
+	term.fails("join $url", "(?s)own.csv: file not found.*copy it from another member, and join again")
+	term.says("echo 192.0.2.0/24,DE > /run/own.csv; join $url", "(?s)Cannot download /var/lib/geodns/geo/city.mmdb.*This is ns1")
+	term.expect("systemctl stop geodns.service", "") // or the server might download first
 	term.expect(`perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(LocalAddr => "127.0.0.1:81", Listen => 5) or die; exit if fork;
 		while ($c = $s->accept) { while (<$c>) { last if /^\r$/ } print $c "HTTP/1.0 200 OK\r\n\r\n", qx(cat /run/geo.mmdb); close $c }'`, "")
-	term.fails("join $url", "(?s)own.csv: file not found.*copy it from another member, and join again")
-	term.says("echo 192.0.2.0/24,DE > /run/own.csv; join $url", "(?s)Downloaded /var/lib/geodns/geo/city.mmdb.*This is ns1")
+	term.says("join $url", "(?s)Downloaded /var/lib/geodns/geo/city.mmdb.*This is ns1")
 	term.expect("stat -c %U /var/lib/geodns/geo{,/city.mmdb}", "geodns\ngeodns")
 	term.changesNothing("join $url")
 }

@@ -18,7 +18,7 @@ is. For certbot and other programs, copy the name, the algorithm and the secret 
 
 Keygen never overwrites a file, and only you can read the new one. If root creates the file
 below /etc/geodns, the service's group geodns can read it too.`,
-		Example: "  geodns tsig keygen acme.example /etc/geodns/acme.key",
+		Example: "  geodns tsig keygen acme.example acme.key\n  geodns seal acme.key    # if your servers pull from git",
 		Args:    exactly(2, "specify the key's name and a new file, such as acme.example acme.key"),
 		RunE:    runTSIGKeygen,
 	})

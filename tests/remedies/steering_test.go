@@ -3,6 +3,7 @@ package remedies
 import (
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"time"
 
@@ -144,6 +145,14 @@ var steeringCases = []remedy{
 		s.start().write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0/16,US,,,\n")
 		s.reports().says("networks.csv:2")
 		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
+	}},
+	{code: problem.GeographyAwaited, play: func(l *lab) {
+		vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write([]byte("81.2.69.0/24,DE,,,\n"))
+		}))
+		defer vendor.Close()
+		s := l.server(`geo: {feeds: [{file: feed.csv, url: "` + vendor.URL + `"}]}`)
+		s.start().reports().run("geodns geo update")
 	}},
 	{code: problem.GeographyWarning, play: func(l *lab) {
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv, skip-bad: true}")

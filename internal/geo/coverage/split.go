@@ -85,14 +85,14 @@ func (s Split) String() string {
 // majority. weigh returns a country's clients by site.
 func DescribeSplits(weigh func(code string) map[string]float64) []string {
 	const mostCountries = 3
-	const leastPercent = 5
+	const largestPercent = 90
 	type description struct {
 		text     string
 		minority float64
 	}
 	var list []description
 	for c := range country.All() {
-		if s := SplitOf(weigh(c.Code)); len(s) > 1 && s[1].Percent >= leastPercent {
+		if s := SplitOf(weigh(c.Code)); len(s) > 1 && s[0].Percent <= largestPercent {
 			text := fmt.Sprintf("%s (%s) is split between sites: %s", c.Name, c.Code, s)
 			list = append(list, description{text, c.Users * (100 - s[0].Percent)})
 		}

@@ -140,7 +140,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 		case cfg.Geo.Update.Paused:
 			p.Remedy = "remove geo.update.paused from the configuration"
 		case !followsGit(cfg):
-			p.Remedy = "run geodns geo update as the server's user"
+			p.Remedy = "as the server's user, run geodns geo update"
 		case last.err != nil:
 			p.Text += "; the download failed: " + last.err.Error()
 			p.Remedy = retryRemedy

@@ -47,13 +47,13 @@ func (j *Job) adviseCopy(failed error, from pull.Checkout, cfg *config.Config) e
 	return errors.New(failed.Error() + "\nif a file is missing that git does not hold, " + copyRemedy)
 }
 
-// download fetches the missing geolocation data. geodns geo update cannot, until the configuration is installed.
+// download fetches the missing geolocation data, so that the server's first answers equal those of the other members.
 func (j *Job) download(ctx context.Context, from pull.Checkout, cfg *config.Config) error {
 	files := slices.Clone(cfg.Geo.Databases)
 	for _, feed := range cfg.Geo.Feeds {
 		files = append(files, feed.File)
 	}
-	if !slices.ContainsFunc(files, func(file string) bool { return j.lacks(from, file) }) {
+	if cfg.Geo.Update.Paused || !slices.ContainsFunc(files, func(file string) bool { return j.lacks(from, file) }) {
 		return nil
 	}
 	var all []Download
@@ -73,11 +73,13 @@ func (j *Job) download(ctx context.Context, from pull.Checkout, cfg *config.Conf
 			continue
 		}
 		if err := j.fetch(ctx, d); err != nil {
-			return fmt.Errorf("cannot download %s (%w); try again, or %s", d.File, err, copyRemedy)
+			// A vendor's outage must not hold up a rebuild.
+			j.note(fmt.Sprintf("Cannot download %s (%v). The server will try again, and works without it until then.", d.File, err))
+			continue
 		}
-		j.note("Downloaded " + d.File + ". Run geodns geo update --user geodns daily, to keep it fresh.")
+		j.note("Downloaded " + d.File + ". The server keeps it fresh.")
 	}
-	return nil
+	return ctx.Err()
 }
 
 // fetch runs a download as the server's user, because that user can place links in the directory.
