@@ -2,7 +2,10 @@ package tests
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"geodns/tests/harness"
 )
 
 func TestInitServers(t *testing.T) {
@@ -43,10 +46,17 @@ func TestServers(t *testing.T) {
 	run := func(command, want string) { t.Helper(); term.expect(ports.Replace(command), want) }
 	run(`PATH=$PWD/bin:$PATH; geodns init --dir ns1 --dnssec --server ns1=127.0.0.1:5301@fra --server ns2=127.0.0.2:5301@dub `+
 		`--server ns3=127.0.0.3:5301@iad && echo 'dnssec: {resolver: off}' >> ns1/geodns.yaml`, "...")
-	run(`echo 'a._node TXT "v=node1; addr=127.0.0.1"' >> ns1/zones/example.org.zone; cp -a ns1 ns2; cp -a ns1 ns3`, "")
+	run(`echo 'a._node TXT "v=node2; addr=127.0.0.1"' >> ns1/zones/example.org.zone; cp -a ns1 ns2; cp -a ns1 ns3`, "")
+	var members []*harness.Machine
 	for i := 1; i <= 3; i++ {
-		run(fmt.Sprintf("geodns serve --config ns%d/geodns.yaml --name ns%[1]d --http 127.0.0.%[1]d:8001 2> ns%[1]d/log &", i), "")
+		m := harness.NewMachine(t, fmt.Sprint("ns", i), target.Binary)
+		dir, _ := term.start("pwd", exitMark)
+		m.Dir = strings.TrimSpace(dir)
+		m.Config = m.Name + "/geodns.yaml"
+		m.Start("--name", m.Name, "--http", ports.Replace(fmt.Sprintf("127.0.0.%d:8001", i)))
+		members = append(members, m)
 	}
+	term.patient = true
 	const ns1, ns2 = " --socket ns1/control.sock", " --socket ns2/control.sock"
 	run("geodns status"+ns1+" | grep -o '3 of 3 servers heard, 3 sites'", "3 of 3 servers heard, 3 sites")
 	run("geodns status"+ns1+" | grep -v '^ \\|^!' | grep 'primary\\|catalog\\|degraded\\.'",
@@ -70,7 +80,7 @@ func TestServers(t *testing.T) {
 
 	// The keys travel apart from the zone, and may arrive later.
 	run("geodns status"+ns2+" >/dev/null; find ns2 -name '*.private' | wc -l", "1")
-	run("kill %1", "")
+	members[0].Stop()
 	run("geodns status"+ns2, "The name server ns1 is silent.\n- The primary is lost: ns1 is silent.\ngeodns promote"+ns2+"\n...")
 	run("curl 127.0.0.2:8001/metrics", "geodns_primary_term{primary=\"ns1\"} 1\ngeodns_is_primary 0\ngeodns_role_problems{problem=\"primary-silent\"} 1\n...")
 	run("geodns promote"+ns2, "ns2 is the primary now (term 2), in place of ns1\n...")

@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 	"geodns/tests/suite"
 )
 
@@ -24,9 +23,10 @@ const (
 	idleLimit = 20 * time.Minute
 )
 
-// Release 1.0.0 has neither of these features.
+// Release 1.0.0 has none of these features.
 var (
 	withEtcd     = flag.Bool("etcd", false, "add fleet.etcd to BenchmarkIdleFleet")
+	withBuiltIn  = flag.Bool("built-in", false, "add the built-in etcd to BenchmarkIdleFleet")
 	withReceiver = flag.Bool("receiver", false, "add a notification receiver to BenchmarkIdleFleet")
 )
 
@@ -62,7 +62,7 @@ func BenchmarkIdleFleet(b *testing.B) {
 func startLone(b *testing.B, binary, config string, n int) (cpu float64) {
 	at := harness.FreePort(b).String()
 	s := startSigner(b, binary, fmt.Sprintf("%slisten: [%q]\n", config, at), at)
-	defer s.stop()
+	defer s.Kill()
 	s.awaitZones(n)
 	time.Sleep(idleTail) // part of the measurement
 	return s.cpu()
@@ -76,7 +76,7 @@ func measureFleets(b *testing.B, binaries map[string]string, config string, n in
 	}
 	for _, members := range fleets {
 		for _, s := range members {
-			defer s.stop()
+			defer s.Kill()
 			s.awaitZones(n)
 		}
 	}
@@ -120,61 +120,37 @@ func startFleet(b *testing.B, binary, config string) (members [3]*signer) {
 	}
 	if *withEtcd {
 		config += fmt.Sprintf("  etcd: {servers: [%q]}\n", startLoneEtcd(b))
+	} else if *withBuiltIn {
+		config += "  etcd: {built-in: true}\n"
 	}
 	for i, at := range addresses {
 		members[i] = startSigner(b, binary, config, at, "--name", fmt.Sprint("ns", i+1))
-		b.Cleanup(members[i].stop)
 	}
-	var out []byte
 	if err := harness.Retry(startLimit, time.Second, func() (err error) {
-		out, err = exec.Command(binary, "promote", "--config", filepath.Join(members[0].dir, "geodns.yaml")).CombinedOutput()
+		_, err = members[0].RunWithConfig("promote")
 		return err
 	}); err != nil {
-		b.Fatalf("cannot promote ns1: %v\n%s\n%s", err, out, members[0].log())
+		b.Fatalf("cannot promote ns1: %v", err)
 	}
 	return members
 }
 
 // signer is a running server that must get all zones and their keys.
 type signer struct {
-	b            *testing.B
-	cmd          *exec.Cmd
-	dir, address string
+	b *testing.B
+	*harness.Machine
+	address string
 }
 
 func startSigner(b *testing.B, binary, config, address string, flags ...string) *signer {
-	s := &signer{b: b, dir: b.TempDir(), address: address}
-	path := filepath.Join(s.dir, "geodns.yaml")
-	write(b, path, config)
-	key := base64.StdEncoding.AppendEncode(nil, fmt.Appendf(nil, "%032d", 0))
-	if err := os.WriteFile(filepath.Join(s.dir, "fleet.key"), key, 0o600); err != nil {
-		b.Fatal(err)
-	}
-	log, err := os.Create(filepath.Join(s.dir, "log"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer log.Close()
-	s.cmd = exec.Command(binary, append([]string{"serve", "--config", path}, flags...)...)
-	s.cmd.Stderr = log
-	if err := s.cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
+	s := &signer{Machine: harness.NewMachine(b, "signer", binary), b: b, address: address}
+	s.Write("geodns.yaml", config)
+	s.Write("fleet.key", base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 0)))
+	s.Launch(flags...)
 	return s
 }
 
-func (s *signer) stop() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
-}
-
-func (s *signer) cpu() float64 { return cpuTime(s.b, s.cmd.Process.Pid).Seconds() }
-
-// log returns the end of the server's log.
-func (s *signer) log() []byte {
-	text, _ := os.ReadFile(filepath.Join(s.dir, "log"))
-	return text[max(0, len(text)-2000):]
-}
+func (s *signer) cpu() float64 { return cpuTime(s.b, s.Pid()).Seconds() }
 
 // awaitZones waits until the server answers for n zones with signatures, and has their keys.
 func (s *signer) awaitZones(n int) {
@@ -187,22 +163,19 @@ func (s *signer) awaitZones(n int) {
 				return false
 			}
 		}
-		keys, _ = filepath.Glob(filepath.Join(s.dir, "*", "*.private"))
+		keys, _ = filepath.Glob(filepath.Join(s.Dir, "*", "*.private"))
 		return len(keys) >= n
 	}) {
-		s.b.Fatalf("%s has %d signed zones and %d keys after %v, want %d\n%s", s.address, signed, len(keys), idleLimit, n, s.log())
+		s.b.Fatalf("%s has %d signed zones and %d keys after %v, want %d", s.address, signed, len(keys), idleLimit, n)
 	}
 }
 
 // startLoneEtcd starts a cluster of one member, and returns its client URL.
 func startLoneEtcd(b *testing.B) string {
+	needs.Programs(b, "etcd")
 	url, peer := fmt.Sprint("http://", harness.FreePort(b)), fmt.Sprint("http://", harness.FreePort(b))
-	cmd := exec.CommandContext(b.Context(), "etcd", "--data-dir", b.TempDir(), "--listen-client-urls", url, "--advertise-client-urls", url,
+	harness.NewMachine(b, "etcd", "").LaunchProgram("env", "ETCD_UNSUPPORTED_ARCH=arm64", "etcd", "--data-dir", "state",
+		"--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
-	cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=arm64"}
-	if err := cmd.Start(); err != nil {
-		b.Fatalf("%v; install the packages in .ci/packages", err)
-	}
-	b.Cleanup(func() { _ = cmd.Wait() })
 	return url
 }

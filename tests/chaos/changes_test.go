@@ -46,19 +46,22 @@ func zoneText(zone string, version int) string {
 		return text
 	}
 	for site := range sites {
-		text += fmt.Sprintf("s%d._site 60 TXT \"v=site1; net=10.0.%[1]d.0/24\"\nwww 60 A %[2]s\ndb 60 A %[2]s\n", site, nodeAddress(site))
-		text += fmt.Sprintf("p%d._node 60 TXT \"v=node1; addr=%s\"\npool 60 A %[2]s\n", site, poolAddress(site))
+		text += fmt.Sprintf("s%d._site 60 TXT \"v=site1; net=%[3]s/24\"\nwww 60 A %[2]s\ndb 60 A %[2]s\n", site, nodeAddress(site), addressAt(site, 0))
+		text += fmt.Sprintf("p%d._node 60 TXT \"v=node2; addr=%s\"\npool 60 A %[2]s\n", site, poolAddress(site))
 	}
-	return text + fmt.Sprintf(`web._check 60 TXT "v=check1; type=http; port=80; path=/; every=%v; timeout=%[1]v; fall=3; rise=1"
-pool._steer 60 TXT "v=steer1; policy=all"
-www._steer 60 TXT "v=steer1; check=web; empty=none"
-db._steer 60 TXT "v=steer1; policy=failover; order=s0,s1,s2; failback=manual; lead=self; check=web"
+	// The checker counts probes, so both names share theirs, and packet loss must not keep a node out.
+	return text + fmt.Sprintf(`web._check 60 TXT "v=check2; type=http; port=80; host=www; every=%v; timeout=%[1]v; fall=3; rise=1; flaky=report"
+pool._steer 60 TXT "v=steer2; check=none; policy=all"
+www._steer 60 TXT "v=steer2; check=web; empty=none"
+db._steer 60 TXT "v=steer2; policy=failover; order=s0,s1,s2; failback=manual; lead=self; check=web"
 `, every)
 }
 
 // The pool has addresses of its own, so that drains and health are judged separately.
-func poolAddress(site int) string { return fmt.Sprintf("10.0.%d.12", site) }
-func poolBut(site int) string     { return strings.ReplaceAll(nodesBut(site), ".11", ".12") }
+func poolAddress(site int) string { return addressAt(site, 12) }
+func poolBut(site int) string {
+	return strings.TrimSpace(strings.ReplaceAll(nodesBut(site)+" ", ".11 ", ".12 "))
+}
 
 func records(zone, text string) (list []dns.RR) {
 	p := dns.NewZoneParser(strings.NewReader(text), zone, "")
@@ -121,7 +124,7 @@ func (r *run) edit(n int) (err error) {
 	}
 	defer r.file.Unlock()
 	for _, s := range r.checkouts() {
-		err = errors.Join(err, s.write(zoneFile(fileZone), zoneText(fileZone, n)))
+		err = errors.Join(err, s.TryWrite(zoneFile(fileZone), zoneText(fileZone, n)))
 	}
 	return err
 }

@@ -42,13 +42,23 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m, &target))
 }
 
+// setUp is how the servers choose their primary.
+type setUp string
+
+const (
+	fixedRoles  setUp = "fixed roles"
+	promotions  setUp = "fleet.servers"
+	builtInEtcd setUp = "fleet.servers with the built-in etcd"
+)
+
 // run is the state of a chaos test.
 type run struct {
 	*checker
 	t             *testing.T
 	random        *rand.Rand
 	duration      time.Duration // zero for the short run
-	listed        bool          // the servers share one file
+	setUp         setUp
+	fleet         *harness.Fleet
 	servers       [sites]*server
 	clock         func() (int64, error)
 	versions      [probed]int
@@ -59,7 +69,7 @@ type run struct {
 }
 
 func TestChaos(t *testing.T) {
-	r := newRun(t, false)
+	r := newRun(t, fixedRoles)
 	began := time.Now()
 	// Each of these faults occurs once, whatever the duration.
 	order := r.random.Perm(len(outages))
@@ -90,8 +100,7 @@ func TestChaos(t *testing.T) {
 	r.report()
 	r.plantFaults()
 	for _, s := range r.servers {
-		s.stop(syscall.SIGTERM)
-		s.checkLog()
+		s.Stop()
 	}
 }
 
@@ -103,44 +112,38 @@ func (r *run) current() (s *server) {
 
 // checkouts returns the servers that have the zone files.
 func (r *run) checkouts() []*server {
-	if r.listed {
+	if r.setUp != fixedRoles {
 		return r.servers[:]
 	}
 	return r.servers[:1]
 }
 
-func newRun(t *testing.T, listed bool) *run {
-	if target.Kind != harness.Geodns {
-		t.Skip("only geodns steers")
-	}
-	harness.NeedsNamespaces(t)
+func newRun(t *testing.T, how setUp) *run {
+	t.Log("the set-up is", how)
 	must(t, harness.NoteSources("../.."))
-	r := &run{checker: newChecker(), t: t, listed: listed, random: suite.Rand(t, 0)}
+	r := &run{t: t, setUp: how, fleet: harness.NewFleet(t, target, fileZone), random: suite.Rand(t, 0)}
 	r.clock = sync.OnceValues(func() (int64, error) { return findClock(target.Binary) })
 	if suite.Random.Chosen() {
 		r.duration = suite.Duration(t, time.Minute)
 	}
 	t.Cleanup(r.background.Wait)
-	must(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
-	for id := range sites {
-		r.servers[id] = newServer(t, id)
+	network = r.fleet.Network
+	r.checker = newChecker()
+	for id, m := range r.fleet.Members {
+		r.servers[id] = newServer(t, id, m)
 		r.servers[id].startNode(r.checker)
-		if listed {
-			must(t, r.servers[id].write("geodns.yaml", listedConfiguration(id)))
-		}
 	}
-	for _, zone := range []string{updateZone, fileZone} {
-		for _, s := range r.checkouts() {
-			must(t, s.write(zoneFile(zone), zoneText(zone, 0)))
-		}
-	}
+	r.configure()
 	for _, s := range r.servers {
 		r.excuse(s.id, unavailable)
-		s.start()
+		s.Launch()
 		r.background.Go(func() { s.watch(r.checker) })
 	}
-	if listed {
+	switch how {
+	case promotions:
 		r.promote(r.current())
+	case builtInEtcd:
+		r.follow(r.fleet.AwaitProtected())
 	}
 	r.settle()
 	return r
@@ -149,8 +152,7 @@ func newRun(t *testing.T, listed bool) *run {
 // round has an outage begin and end during another fault, more often than not at the same site.
 func (r *run) round(surrounding, outage fault) {
 	for _, s := range r.servers {
-		s.checkLog()
-		s.log.Reset()
+		s.roundStart = len(s.WholeLog())
 	}
 	finish := r.startChanges()
 	s := pick(r, r.servers[:]...)
@@ -191,7 +193,7 @@ func (r *run) awaitCount(n int) {
 	r.locked(func() { before = r.views })
 	for _, s := range r.servers {
 		r.await("running servers answer", func() error {
-			return unless(s.exited == nil || s.frozen || r.view(s.id).answers >= before[s.id].answers+n, s)
+			return unless(s.Group == 0 || s.frozen || r.view(s.id).answers >= before[s.id].answers+n, s)
 		})
 	}
 }
@@ -246,7 +248,7 @@ func (r *run) await(what string, try func() error) {
 			r.t.Fatalf("wrong answers:\n%s", problems)
 		}
 		for _, s := range r.servers {
-			if len(s.exited) > 0 {
+			if s.HasExited() {
 				r.t.Fatalf("%s has crashed", s)
 			}
 		}

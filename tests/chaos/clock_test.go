@@ -50,7 +50,7 @@ func findClock(program string) (int64, error) {
 // setClock sets the offset of the process's wall clock, from zero or back to zero. Only a single
 // octet changes in code that may be running.
 func (s *server) setClock(ret int64, offset time.Duration) error {
-	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", s.process.Pid), os.O_WRONLY, 0)
+	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", s.Pid()), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}

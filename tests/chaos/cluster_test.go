@@ -8,14 +8,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -33,9 +28,14 @@ const (
 	secret       = "bm90aGluZyB0aGF0IGFueWJvZHkgc2hvdWxkIGtub3c="
 )
 
-func serverAddress(site int) string { return fmt.Sprintf("10.0.%d.10", site) }
-func nodeAddress(site int) string   { return fmt.Sprintf("10.0.%d.11", site) }
-func isNode(s string) bool          { return slices.Contains(strings.Fields(nodesBut(-1)), s) }
+// network is that of the running test's fleet. The tests run one at a time.
+var network int
+
+// addressAt returns the address of a host. Sites count from 0 here, and from 1 in addresses.
+func addressAt(site, host int) string { return fmt.Sprintf("10.%d.%d.%d", network, site+1, host) }
+func serverAddress(site int) string   { return addressAt(site, 10) }
+func nodeAddress(site int) string     { return addressAt(site, 11) }
+func isNode(s string) bool            { return slices.Contains(strings.Fields(nodesBut(-1)), s) }
 
 func nodesBut(omitted int) string {
 	var list []string
@@ -58,149 +58,77 @@ func must(t *testing.T, err error) {
 
 // server is a name server with a disk of its own, and the node at its site.
 type server struct {
+	*harness.Machine
 	t       *testing.T
 	id      int
-	site    *harness.Site
-	dir     string
 	control *http.Client
-	log     harness.Output
-	logging sync.WaitGroup
 
-	process      *os.Process
-	exited       chan error // nil while it is stopped
+	roundStart   int // where the current round begins in the log
 	frozen, full bool
-	samples      map[string][]float64 // metrics of the current process
+	samples      map[string][]float64 // metrics of the process sampledPid
+	sampledPid   int
 
 	node     net.Listener
 	response atomic.Value // the node's HTTP status, or "" if it hangs
 }
 
-func newServer(t *testing.T, id int) *server {
-	dir, err := os.MkdirTemp("", "chaos") // Unix socket paths must be short
-	must(t, err)
-	prefix := fmt.Sprint("10.0.", id)
-	s := &server{t: t, id: id, dir: dir, site: harness.NewSite(t, prefix, fmt.Sprint("site", id), "uplink")}
-	t.Cleanup(s.remove)
-	s.site.IP("route add 10.0.0.0/16 via " + prefix + ".1")
-	must(t, os.Mkdir(s.path("zones"), 0o700))
-	must(t, os.Mkdir(s.path("disk"), 0o700))
-	must(t, syscall.Mount("none", s.path("disk"), "tmpfs", 0, "size=1g"))
-	// Loading the built-in geolocation data would dominate the startup time.
-	harness.WriteTinyDatabase(t, s.path("world.mmdb"))
-	must(t, s.write("geodns.yaml", configuration(id)))
-	must(t, s.write("fleet.key", fleetKeys(0)))
+func newServer(t *testing.T, id int, m *harness.Machine) *server {
+	s := &server{Machine: m, t: t, id: id}
+	must(t, syscall.Mount("none", s.Path("state"), "tmpfs", 0, "size=1g"))
+	t.Cleanup(func() { _ = syscall.Unmount(s.Path("state"), syscall.MNT_DETACH) })
 	s.control = &http.Client{Timeout: patience, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.path("socket")) },
+		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.Socket) },
 	}}
 	return s
 }
 
-func configuration(id int) string {
-	text := fmt.Sprintf(`listen: ["%[1]s:53"]
-http: "%[1]s:8053"
-zones: zones
-store: disk/geodns.db
-control: socket
-start-wait: 1s
-geo: {database: world.mmdb}
-identity: {id-server: ns%[2]d}
-site: s%[3]d
-fleet: {listen: "%[1]s:7946", join: ["10.0.0.10:7946", "10.0.1.10:7946"], key-file: fleet.key}
-probe-allow: [10.0.0.0/16]
-keys: [{name: chaos., algorithm: hmac-sha256, secret: %[4]q}]
-transfer:
+// configure changes the files of geodns init for the checker, which knows only its own unsigned zones.
+func (r *run) configure() {
+	clone := r.fleet.Clone
+	clone.Remove("zones")
+	for _, zone := range []string{updateZone, fileZone} {
+		clone.Write(zoneFile(zone), zoneText(zone, 0))
+	}
+	clone.Write("fleet.key", fleetKeys(0))
+	for id, site := range []string{"lon", "nyc", "fra"} {
+		clone.Replace("geodns.yaml", "site: "+site, fmt.Sprint("site: s", id))
+	}
+	if r.setUp != builtInEtcd {
+		clone.Replace("geodns.yaml", "etcd: {built-in: true}", "")
+	}
+	clone.Set("workers:", "risky-changes:", "start-wait: 1s", "probe-allow: [10.0.0.0/8]",
+		fmt.Sprintf("keys: [{name: chaos., algorithm: hmac-sha256, secret: %q}]", secret),
+		"zone: {update.example: {updates: [{key: chaos.}]}}", `transfer: {allow: ["key:chaos."]}`)
+	r.fleet.Copy(r.fleet.Members...)
+	for _, s := range r.servers {
+		s.Set("http: " + s.Addr + ":8053")
+		if r.setUp == fixedRoles {
+			s.fixRole()
+		}
+	}
+}
+
+// fixRole replaces fleet.servers by the settings of a primary or a secondary.
+func (s *server) fixRole() {
+	first, second, third := serverAddress(0), serverAddress(1), serverAddress(2)
+	s.Set("zone-files:", `listen: ["`+s.address()+`"]`, "identity: {id-server: "+s.Name+"}", fmt.Sprint("site: s", s.id),
+		fmt.Sprintf(`fleet: {listen: "%s:7946", join: ["%s:7946", "%s:7946"], key-file: fleet.key}`, s.Addr, first, second))
+	if s.id == firstPrimary {
+		s.Set(fmt.Sprintf(`transfer:
   allow: ["key:chaos."]
-`, serverAddress(id), id+1, id, secret)
-	if id == firstPrimary {
-		return text + `  notify: [{to: "10.0.1.10:53", key: chaos.}, {to: "10.0.2.10:53", key: chaos.}]
-  decisions: [chaos.]
-zone: {update.example: {updates: [{key: chaos.}]}}
-`
+  notify: [{to: "%s:53", key: chaos.}, {to: "%s:53", key: chaos.}]
+  decisions: [chaos.]`, second, third))
+		return
 	}
-	return text + `secondary:
-  - {zone: file.example, primaries: ["10.0.0.10:53"], key: chaos.}
-  - {zone: update.example, primaries: ["10.0.0.10:53"], key: chaos.}
-`
+	s.Remove(zoneFile(updateZone))
+	s.Remove(zoneFile(fileZone))
+	s.Set("zone:", fmt.Sprintf(`secondary:
+  - {zone: file.example, primaries: ["%[1]s:53"], key: chaos.}
+  - {zone: update.example, primaries: ["%[1]s:53"], key: chaos.}`, first))
 }
 
-func (s *server) String() string          { return fmt.Sprint("ns", s.id+1) }
-func (s *server) address() string         { return serverAddress(s.id) + ":53" }
-func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
-
-// write replaces a file atomically.
-func (s *server) write(name, text string) error {
-	next := s.path("new." + filepath.Base(name))
-	if err := os.WriteFile(next, []byte(text), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(next, s.path(name))
-}
-
-func (s *server) start() {
-	words := append(s.site.Enter(), target.Binary, "serve", "--config", s.path("geodns.yaml"))
-	r, w, err := os.Pipe()
-	must(s.t, err)
-	defer w.Close()
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = w, w, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(s.t, cmd.Start())
-	s.logging.Go(func() { // upgrades pass the pipe on
-		defer r.Close()
-		_, _ = io.Copy(&s.log, r)
-	})
-	s.follow(cmd.Process)
-}
-
-// follow makes p the server's current process.
-func (s *server) follow(p *os.Process) {
-	exited := make(chan error, 1)
-	s.process, s.exited, s.samples = p, exited, map[string][]float64{}
-	go func() {
-		state, err := p.Wait()
-		if err == nil {
-			err = unless(state.Success(), state)
-		}
-		exited <- err
-	}()
-}
-
-func (s *server) stop(signal syscall.Signal) {
-	must(s.t, s.process.Signal(signal))
-	s.awaitExit(signal == syscall.SIGKILL)
-	s.logging.Wait()
-}
-
-func (s *server) awaitExit(killed bool) {
-	select {
-	case err := <-s.exited:
-		if s.exited = nil; err != nil && !killed {
-			s.t.Fatalf("%s exited with %v", s, err)
-		}
-	case <-time.After(patience):
-		s.t.Fatalf("%s does not exit", s)
-	}
-}
-
-// remove cleans up. After a failure, it prints the log of the last round.
-func (s *server) remove() {
-	if s.exited != nil {
-		_ = s.process.Kill()
-		<-s.exited
-	}
-	if s.t.Failed() {
-		s.t.Logf("log of %s:\n%s", s, &s.log)
-	}
-	_, _ = syscall.Unmount(s.path("disk"), syscall.MNT_DETACH), os.RemoveAll(s.dir)
-}
-
-var panicked = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
-
-func (s *server) checkLog() {
-	if panicked.MatchString(s.log.String()) {
-		s.t.Fatalf("%s panicked", s)
-	}
-}
+func (s *server) address() string { return serverAddress(s.id) + ":53" }
 
 // body reads an HTTP response. Any status but 200 is an error.
 func body(r *http.Response, err error) (string, error) {
@@ -225,6 +153,10 @@ func (s *server) get(path string) (string, error) {
 func (s *server) measure() {
 	text, err := s.get("/metrics")
 	must(s.t, err)
+	if s.sampledPid != s.Pid() {
+		s.sampledPid = s.Pid()
+		s.samples = map[string][]float64{}
+	}
 	for metric := range slack {
 		_, rest, _ := strings.Cut(text, "\n"+metric+" ")
 		number, _, _ := strings.Cut(rest, "\n")
@@ -274,7 +206,7 @@ func summarise(r *dns.Msg) answer {
 // startNode starts the site's web server, which reports the probes that it passes to the checker.
 func (s *server) startNode(c *checker) {
 	s.response.Store("200 OK")
-	s.site.Within(func() (err error) {
+	s.Site.Within(func() (err error) {
 		s.node, err = net.Listen("tcp", nodeAddress(s.id)+":80")
 		return err
 	})
@@ -299,6 +231,6 @@ func (s *server) answerProbe(c *checker, conn net.Conn) {
 	}
 	_, err := fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status)
 	if err == nil && status == "200 OK" {
-		c.probe(int(conn.RemoteAddr().(*net.TCPAddr).IP.To4()[2]), s.id, time.Now())
+		c.probe(int(conn.RemoteAddr().(*net.TCPAddr).IP.To4()[2])-1, s.id, time.Now())
 	}
 }

@@ -17,7 +17,7 @@ import (
 // fault breaks something at a server's site, and returns the repair.
 type fault func(*run, *server) (repair func())
 
-const store = "disk/geodns.db"
+const store = "state/geodns.db"
 
 var (
 	// surroundings leave the process running.
@@ -51,7 +51,8 @@ func (r *run) losePackets(*server) func() {
 }
 
 func (r *run) partition(s *server) func() {
-	from, to := fmt.Sprint("iifname site", s.id), fmt.Sprint("oifname site", s.id)
+	link := fmt.Sprint("c", network, s.Name)
+	from, to := "iifname "+link, "oifname "+link
 	matches := pick(r, []string{from, to}, []string{from}, []string{to})
 	r.note("partition", s, matches)
 	return r.drop(matches...)
@@ -84,20 +85,20 @@ func (r *run) failNode(s *server) func() {
 func (r *run) fillDisk(s *server) func() {
 	r.note("full disk", s)
 	resize := func(size uint64) {
-		must(r.t, syscall.Mount("none", s.path("disk"), "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", size)))
+		must(r.t, syscall.Mount("none", s.Path("state"), "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", size)))
 	}
 	var disk syscall.Statfs_t
-	must(r.t, syscall.Statfs(s.path("disk"), &disk))
+	must(r.t, syscall.Statfs(s.Path("state"), &disk))
 	resize((disk.Blocks-disk.Bfree)*uint64(disk.Bsize) + 4<<20) // less to fill
-	harness.Fill(r.t, s.path("disk/filler"))
+	harness.Fill(r.t, s.Path("state/filler"))
 	s.full = true
 	return func() {
-		must(r.t, os.Remove(s.path("disk/filler")))
+		must(r.t, os.Remove(s.Path("state/filler")))
 		resize(1 << 30)
 		// A store that could not be created or rebuilt at startup stays closed until a restart.
-		if log := s.log.String(); strings.Contains(log, "store-open-failed") && r.view(s.id).excuses[updated]&unavailable != 0 {
+		if log := s.WholeLog()[s.roundStart:]; strings.Contains(log, "store-open-failed") && r.view(s.id).excuses[updated]&unavailable != 0 {
 			r.note("restart to open the store", s)
-			r.halt(s, syscall.SIGTERM)()
+			r.halt(s, (*server).Stop)()
 		}
 		s.full = false
 	}
@@ -113,7 +114,7 @@ func (r *run) drainWithSlowClocks() {
 	for r.startChanges()(); drainedIn(r.versions[drained]) < 0; {
 		r.startChanges()()
 	}
-	r.halt(r.current(), syscall.SIGKILL)() // the drain now comes from the store
+	r.halt(r.current(), (*server).Kill)() // the drain now comes from the store
 	r.settle()
 	defer r.stepClockBy(r.current(), -2*time.Minute)()
 	defer r.stepClockBy(r.servers[2], -2*time.Minute)()
@@ -148,10 +149,10 @@ func (r *run) stepClockBy(s *server, offset time.Duration) func() {
 // holdFile suspends edits, and returns the zone file's text and a function that restores it.
 func (r *run) holdFile() (string, func()) {
 	r.file.Lock()
-	text, err := os.ReadFile(r.current().path(zoneFile(fileZone)))
+	text, err := os.ReadFile(r.current().Path(zoneFile(fileZone)))
 	must(r.t, err)
 	return string(text), func() {
-		must(r.t, r.current().write(zoneFile(fileZone), string(text)))
+		r.current().Write(zoneFile(fileZone), string(text))
 		r.file.Unlock()
 	}
 }
@@ -161,7 +162,7 @@ func (r *run) deleteFile(*server) func() {
 	r.note("deleted zone file")
 	_, restore := r.holdFile()
 	r.excuse(r.current().id, unavailable, edited, drained, probed, failover)
-	must(r.t, os.Remove(r.current().path(zoneFile(fileZone))))
+	must(r.t, os.Remove(r.current().Path(zoneFile(fileZone))))
 	return restore
 }
 
@@ -169,21 +170,21 @@ func (r *run) damageFile(*server) func() {
 	text, restore := r.holdFile()
 	text = pick(r, "", text[:strings.Index(text, "entry")], text+"log 60 A 192.0.2.1\nlog 60 A 192.0.\x00\x00")
 	r.note("damaged zone file", len(text), "octets")
-	must(r.t, r.current().write(zoneFile(fileZone), text))
+	r.current().Write(zoneFile(fileZone), text)
 	return restore
 }
 
 // halt stops a server and returns the function that starts it.
-func (r *run) halt(s *server, signal syscall.Signal) func() {
+func (r *run) halt(s *server, stop func(*server)) func() {
 	// On a full disk, edits and transfers are served without being stored. Updates are not.
 	if s.full && s == r.current() {
 		r.excuse(r.current().id, older|renumbered, edited, drained, probed, failover)
 	} else if s.full {
 		r.excuse(s.id, older|renumbered)
 	}
-	s.stop(signal)
+	stop(s)
 	r.locked(func() { r.views[s.id].streaks = [sites]streak{} })
-	return s.start
+	return func() { s.Launch() }
 }
 
 // mortal returns s, or the primary in place of ns3. That runs throughout, so that leaks add up.
@@ -191,12 +192,12 @@ func (r *run) mortal(s *server) *server { return r.servers[s.id%2] }
 
 func (r *run) kill(s *server) func() {
 	r.note("kill", r.mortal(s))
-	return r.halt(r.mortal(s), syscall.SIGKILL)
+	return r.halt(r.mortal(s), (*server).Kill)
 }
 
 func (r *run) terminate(s *server) func() {
 	r.note("restart", r.mortal(s))
-	return r.halt(r.mortal(s), syscall.SIGTERM)
+	return r.halt(r.mortal(s), (*server).Stop)
 }
 
 // upgrade replaces a server's process. Unlike a restart, it may lose nothing even on a full disk, so
@@ -213,20 +214,18 @@ func (r *run) upgrade(s *server) func() {
 	r.note("upgrade", s)
 	var result struct{ PID int }
 	must(r.t, json.Unmarshal([]byte(text), &result))
-	next, err := os.FindProcess(result.PID)
-	must(r.t, err)
-	defer s.follow(next) // the test becomes its parent when the old process exits
-	s.awaitExit(false)
+	defer s.Follow(result.PID) // the test becomes its parent when the old process exits
+	must(r.t, s.AwaitExit())
 	return func() {}
 }
 
 func (r *run) freeze(s *server) func() {
 	r.note("freeze", s)
 	s.frozen = true
-	must(r.t, s.process.Signal(syscall.SIGSTOP))
+	s.Signal(syscall.SIGSTOP)
 	return func() {
 		s.frozen = false
-		must(r.t, s.process.Signal(syscall.SIGCONT))
+		s.Signal(syscall.SIGCONT)
 	}
 }
 
@@ -237,21 +236,21 @@ func (r *run) deleteCopy(*server) func() {
 	r.deleteStore(s)
 	return func() {
 		r.excuse(s.id, older|renumbered|unavailable)
-		r.halt(s, syscall.SIGKILL)()
+		r.halt(s, (*server).Kill)()
 	}
 }
 
 func (r *run) damageCopy(*server) func() {
 	s := r.servers[1]
 	r.note("damaged store", s)
-	start := r.halt(s, syscall.SIGKILL)
+	start := r.halt(s, (*server).Kill)
 	r.excuse(s.id, older|renumbered|unavailable)
 	r.damageStore(s)
 	return start
 }
 
 func (r *run) deleteStore(s *server) {
-	files, _ := filepath.Glob(s.path(store + "*"))
+	files, _ := filepath.Glob(s.Path(store + "*"))
 	for _, file := range files {
 		must(r.t, os.RemoveAll(file))
 	}
@@ -260,14 +259,14 @@ func (r *run) deleteStore(s *server) {
 // damageStore truncates the store, or flips bits all over it.
 func (r *run) damageStore(s *server) {
 	stride, truncate := 500+r.random.IntN(20000), pick(r, true, false, false)
-	f, err := os.OpenFile(s.path(store), os.O_RDWR, 0)
+	f, err := os.OpenFile(s.Path(store), os.O_RDWR, 0)
 	must(r.t, err)
 	defer f.Close()
 	if truncate {
 		must(r.t, f.Truncate(int64(stride)))
 		return
 	}
-	data, err := os.ReadFile(s.path(store))
+	data, err := os.ReadFile(s.Path(store))
 	must(r.t, err)
 	for at := stride; at < len(data); at += stride {
 		if data[at] != 0 { // a hole can't be written on a full disk
@@ -283,15 +282,15 @@ func (r *run) losePrimaryStore(how string) {
 	s := r.current()
 	r.note(how + " store on the primary")
 	if how == "older" {
-		start := r.halt(s, syscall.SIGKILL)
-		harness.MustRun(r.t, "cp", "-aT", s.path("disk"), s.path("backup"))
+		start := r.halt(s, (*server).Kill)
+		harness.MustRun(r.t, "cp", "-aT", s.Path("state"), s.Path("backup"))
 		start()
 		finish := r.startChanges()
 		r.progress()
 		finish()
 		r.settle()
 	}
-	start := r.halt(s, syscall.SIGKILL)
+	start := r.halt(s, (*server).Kill)
 	r.excuse(r.current().id, older|renumbered|unavailable)
 	r.excuseAll(older, drained)
 	if how == "damaged" {
@@ -300,8 +299,8 @@ func (r *run) losePrimaryStore(how string) {
 		r.deleteStore(s)
 	}
 	if how == "older" {
-		harness.MustRun(r.t, "cp", "-aT", s.path("backup"), s.path("disk"))
-		must(r.t, os.RemoveAll(s.path("backup")))
+		harness.MustRun(r.t, "cp", "-aT", s.Path("backup"), s.Path("state"))
+		must(r.t, os.RemoveAll(s.Path("backup")))
 	}
 	start()
 	r.progress()
@@ -312,7 +311,7 @@ func (r *run) losePrimaryStore(how string) {
 // A drain comes back only if a secondary responds within start-wait, so it is cancelled either way.
 func (r *run) rebuildPrimary() {
 	s := r.current()
-	start := r.halt(s, syscall.SIGTERM)
+	start := r.halt(s, (*server).Stop)
 	export, err := body(r.servers[2].control.Get("http://geodns/v1/zones/" + updateZone + "/export"))
 	must(r.t, err)
 	var text strings.Builder
@@ -322,7 +321,7 @@ func (r *run) rebuildPrimary() {
 		}
 		fmt.Fprintln(&text, rr)
 	}
-	must(r.t, s.write(zoneFile(updateZone), text.String()))
+	s.Write(zoneFile(updateZone), text.String())
 	r.deleteStore(s)
 	last := r.versions[drained]
 	r.versions[drained] = 0

@@ -57,7 +57,7 @@ func (r *run) rotateKeys(s *server) func() {
 	r.note("key rotation", s)
 	install := func(text string, servers ...*server) {
 		for _, s := range servers {
-			must(r.t, s.write("fleet.key", text))
+			s.Write("fleet.key", text)
 			_, err := body(s.control.Post("http://geodns/v1/reload", "application/json", strings.NewReader("{}")))
 			must(r.t, err)
 		}

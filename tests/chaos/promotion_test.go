@@ -2,18 +2,29 @@ package chaos
 
 import (
 	"encoding/json"
-	"fmt"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"geodns/tests/harness"
+	"geodns/tests/suite"
 )
 
 // TestChaosWithPromotions runs the servers from one list, and moves the primary between the faults.
 func TestChaosWithPromotions(t *testing.T) {
-	r := newRun(t, true)
+	how := promotions
+	if suite.Random.Chosen() && suite.Rand(t, 1).IntN(2) == 0 {
+		how = builtInEtcd
+	}
+	r := newRun(t, how)
 	surroundings := []fault{(*run).losePackets, (*run).partition, (*run).failNode}
 	outages := []fault{(*run).kill, (*run).terminate, (*run).upgrade, (*run).freeze}
+	if how == builtInEtcd {
+		// The checker must know the primary, so only takeOver may cost it its lease. TestNights has the other faults.
+		surroundings = []fault{(*run).failNode}
+		outages = []fault{(*run).upgrade}
+	}
 	for began, first := time.Now(), true; first || time.Since(began) < r.duration; first = false {
 		r.switchOver()
 		r.round(pick(r, surroundings...), pick(r, outages...))
@@ -21,24 +32,8 @@ func TestChaosWithPromotions(t *testing.T) {
 	}
 	r.report()
 	for _, s := range r.servers {
-		s.stop(syscall.SIGTERM)
-		s.checkLog()
+		s.Stop()
 	}
-}
-
-// listedConfiguration replaces the settings of a server's role by fleet.servers.
-func listedConfiguration(id int) string {
-	var text strings.Builder
-	for line := range strings.Lines(configuration(firstPrimary)) {
-		if key, _, _ := strings.Cut(strings.TrimSpace(line), ":"); !strings.Contains(" listen http identity site fleet notify decisions ", " "+key+" ") {
-			text.WriteString(line)
-		}
-	}
-	fmt.Fprintf(&text, "http: \"%s:8053\"\nfleet:\n  key-file: fleet.key\n  servers:\n", serverAddress(id))
-	for site := range sites {
-		fmt.Fprintf(&text, "    - {name: ns%d, address: %s, site: s%d}\n", site+1, serverAddress(site), site)
-	}
-	return text.String()
 }
 
 // promote makes a server the primary. A switchover may fail while the servers find each other again.
@@ -52,7 +47,11 @@ func (r *run) promote(s *server) {
 		must(r.t, json.Unmarshal([]byte(text), &result))
 		return unless(result.Refused == "", text)
 	})
-	r.locked(func() { r.primary = s.id })
+	r.follow(s.Machine)
+}
+
+func (r *run) follow(primary *harness.Machine) {
+	r.locked(func() { r.primary = slices.Index(r.fleet.Members, primary) })
 }
 
 func (r *run) secondary() *server { return r.servers[(r.current().id+1+r.random.IntN(sites-1))%sites] }
@@ -73,10 +72,16 @@ func (r *run) switchOver() {
 
 // takeOver kills the primary, and brings it back after another has made changes.
 func (r *run) takeOver() {
-	from, to := r.current(), r.secondary()
-	r.note("takeover", from, "to", to)
-	start := r.halt(from, syscall.SIGKILL)
-	r.promote(to)
+	if r.setUp == builtInEtcd {
+		r.follow(r.fleet.AwaitProtected())
+	}
+	r.note("takeover from", r.current())
+	start := r.halt(r.current(), (*server).Kill)
+	if r.setUp == builtInEtcd {
+		r.follow(r.fleet.AwaitPrimary())
+	} else {
+		r.promote(r.secondary())
+	}
 	r.startChanges()()
 	start()
 	r.settle()

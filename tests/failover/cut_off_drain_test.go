@@ -28,7 +28,7 @@ site: lon
 anchors: ["tcp://%s:%d", "tcp://%s:%d"]
 `, r.two.addr, nyc.at(10), r.port, nyc.at(11), r.port))
 	r.two.configure(r, fmt.Sprintf("secondary: [{zone: cluster.example, primaries: [%q], key: xfer.}]\n", r.one.addr.String()))
-	r.cluster.dir = r.one.dir
+	r.cluster.dir = r.one.Dir
 	zone := strings.NewReplacer("LON", lon.prefix, "NYC", nyc.prefix).Replace(`
 www 30 A LON.10
 www 30 A NYC.10
@@ -38,8 +38,8 @@ web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
 www._steer TXT "v=steer1; check=web"
 `)
 	r.zone(zone)
-	r.one.boot()
-	r.two.boot()
+	r.one.Start()
+	r.two.Start()
 	begin := time.Now()
 	here, there := r.one.watch("www."+origin, dns.TypeA, 14), r.two.watch("www."+origin, dns.TypeA, 14)
 	both, london := only(lon.at(10), nyc.at(10)), only(lon.at(10))
@@ -59,7 +59,7 @@ www._steer TXT "v=steer1; check=web"
 	}
 	isolated(`"isolated": true`)
 	drained := time.Now()
-	r.one.command("drain", "nyc", "--for", "2h")
+	r.one.MustRun("drain", "nyc", "--for", "2h")
 	here.until("names London alone", drained, london)
 
 	// The next version of the zone includes all of the primary's commands.
@@ -71,6 +71,6 @@ www._steer TXT "v=steer1; check=web"
 	}
 	there.until("names both sites", back, both)
 	here.until("names both sites again", back, both)
-	r.one.finish()
-	r.two.finish()
+	r.one.Stop()
+	r.two.Stop()
 }

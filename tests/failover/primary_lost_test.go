@@ -65,19 +65,19 @@ func newLostPrimary(t *testing.T) *lostPrimary {
   - {zone: short.example, primaries: ["%[1]s"], key: xfer.}
 `, x.one.addr))
 	x.writeZone("")
-	write(t, filepath.Join(x.one.dir, "zones"), "short.example.zone", `$ORIGIN short.example.
+	write(t, filepath.Join(x.one.Dir, "zones"), "short.example.zone", `$ORIGIN short.example.
 @ 60 SOA ns1.cluster.example. hostmaster.cluster.example. 1 1 1 5 60
 @ 60 NS  ns1.cluster.example.
 `)
-	write(t, filepath.Join(x.one.dir, "zones"), "alone.example.zone", strings.NewReplacer("LON", lon.prefix, "NYC", nyc.prefix).Replace(`$ORIGIN alone.example.
+	write(t, filepath.Join(x.one.Dir, "zones"), "alone.example.zone", strings.NewReplacer("LON", lon.prefix, "NYC", nyc.prefix).Replace(`$ORIGIN alone.example.
 @ 60 SOA ns1.cluster.example. hostmaster.cluster.example. 1 3600 600 604800 60
 @ 60 NS  ns1.cluster.example.
 @ 60 A   LON.10
 @ 60 A   NYC.10
 _steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; lead=self; check=web; with=cluster.example."
 `))
-	x.one.boot()
-	x.two.boot()
+	x.one.Start()
+	x.two.Start()
 	return x
 }
 
@@ -85,7 +85,7 @@ _steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; lead=s
 // minutes between polls.
 func (x *lostPrimary) writeZone(more string) {
 	x.t.Helper()
-	x.cluster.dir = x.one.dir
+	x.cluster.dir = x.one.Dir
 	x.zone(strings.NewReplacer("LON", x.lon.prefix, "NYC", x.nyc.prefix).Replace(`
 www 30 A LON.10
 www 30 A LON.11
@@ -185,8 +185,8 @@ func TestPrimaryLost(t *testing.T) {
 	x.crashed(cut)
 	x.changed()
 	x.returned(cut)
-	x.one.finish()
-	x.two.finish()
+	x.one.Stop()
+	x.two.Stop()
 }
 
 // reached checks that the secondary applies a drain and a failover requested on the primary.
@@ -200,13 +200,13 @@ func (x *lostPrimary) reached() {
 	x.until(x.begin, "names London's nodes", of(x.lon, 10, 11), "one www", "two far")
 
 	since := time.Now()
-	x.one.command("drain", "nyc3", "--for", "10m")
+	x.one.MustRun("drain", "nyc3", "--for", "10m")
 	figure(x.t, "a drain reached the secondary", x.until(since, "names all but the drained one", of(x.nyc, 10, 11, 15), "two www"), commanded)
 	since = time.Now()
-	x.one.command("failback", "moved."+origin, "--to", "nyc")
+	x.one.MustRun("failback", "moved."+origin, "--to", "nyc")
 	figure(x.t, "a failover reached the secondary", x.until(since, "names New York's node", of(x.nyc, 10), "one moved", "two moved"), commanded)
 	since = time.Now()
-	x.one.command("drain", "nyc2", "--for", "10s")
+	x.one.MustRun("drain", "nyc2", "--for", "10s")
 	figure(x.t, "another drain reached the secondary", x.until(since, "names those that are not drained", of(x.nyc, 10, 15), "two www"), commanded)
 	x.tells(x.two, map[string]bool{"nyc2": true, "nyc3": true})
 }
@@ -235,7 +235,7 @@ func (x *lostPrimary) apart(cut time.Time) {
 	x.until(cut, "names who is no longer drained: the primary's drain has ended by itself", of(x.nyc, 10, 11, 15), "two www")
 	x.tells(x.two, map[string]bool{"nyc3": true})
 	since := time.Now()
-	x.two.command("drain", "nyc2", "--for", "10m", "--reason", "a command to the secondary")
+	x.two.MustRun("drain", "nyc2", "--for", "10m", "--reason", "a command to the secondary")
 	figure(x.t, "a drain of the secondary's own", x.until(since, "names who is not drained", of(x.nyc, 10, 15), "two www"), commanded)
 	x.tells(x.two, map[string]bool{"nyc2": false, "nyc3": true})
 }
@@ -244,8 +244,8 @@ func (x *lostPrimary) apart(cut time.Time) {
 func (x *lostPrimary) changed() {
 	x.t.Helper()
 	since := time.Now()
-	x.one.command("undrain", "nyc3")
-	x.one.command("drain", "lon2", "--for", "10m")
+	x.one.MustRun("undrain", "nyc3")
+	x.one.MustRun("drain", "lon2", "--for", "10m")
 	x.writeZone("late 30 A 192.0.2.77\n")
 	x.until(since, "has what is new", only(netip.MustParseAddr("192.0.2.77")), "one late")
 	x.until(since, "names who is not drained", of(x.lon, 10), "one www")
@@ -260,10 +260,10 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	x.t.Logf("a copy with an expiry of 5s was served for %v after the cut", expired.got.Sub(cut).Round(time.Millisecond))
 	x.judgeSecondary(cut, expired.got)
 	killed := time.Now()
-	x.two.kill()
+	x.two.Kill()
 	x.observe(x.two)
 	began := time.Now()
-	x.two.boot()
+	x.two.Start()
 	x.restarted = began
 	first := x.until(began, "is answered", func(*sighting) bool { return true }, "two www")
 	x.t.Logf("the secondary answered %v after its start", first)
@@ -355,7 +355,7 @@ func (x *lostPrimary) returned(cut time.Time) {
 	x.tells(x.two, map[string]bool{"nyc2": false, "lon2": true})
 
 	since := time.Now()
-	x.two.command("undrain", "nyc2")
+	x.two.MustRun("undrain", "nyc2")
 	// Both databases are writable. Each server keeps its previous answer, and neither returns both.
 	x.agree(since, "without the local drain all but the writers are the same", func(name string) bool { return !isDB(name) })
 	x.lonDB.readOnly(true)

@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -116,37 +113,36 @@ func (s *site) dial(to netip.AddrPort, from netip.Addr) net.Conn {
 
 // nameServer is a geodns process at a site.
 type nameServer struct {
-	t      *testing.T
-	site   *site
-	addr   netip.AddrPort
-	dir    string
-	socket string
-	*process
+	t    *testing.T
+	site *site
+	addr netip.AddrPort
+	*harness.Machine
 }
 
 func newNameServer(t *testing.T, at *site) *nameServer {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "gdns") // Unix socket paths must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Mkdir(filepath.Join(dir, "zones"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	n := &nameServer{t: t, site: at, addr: netip.AddrPortFrom(at.at(18), 5300)}
+	n.Machine = harness.NewMachine(t, at.at(18).String(), target.Binary)
+	n.Site = at.Site
 	// Loading the built-in geolocation data would dominate the startup time.
-	harness.WriteTinyDatabase(t, filepath.Join(dir, "world.mmdb"))
-	return &nameServer{t: t, site: at, addr: netip.AddrPortFrom(at.at(18), 5300), dir: dir, socket: filepath.Join(dir, "socket")}
+	harness.WriteTinyDatabase(t, n.Path("world.mmdb"))
+	t.Cleanup(func() {
+		if t.Failed() {
+			status, _ := n.try("status", "--all")
+			t.Logf("the status of %s was\n%s", n.addr, status)
+		}
+	})
+	return n
 }
 
 // configure writes the region's common configuration, followed by more.
 func (n *nameServer) configure(r *region, more string) {
 	n.t.Helper()
-	write(n.t, n.dir, "networks.csv", networks+fmt.Sprintf(`%s.0/24,GB,,London,51.51,-0.13,
+	write(n.t, n.Dir, "networks.csv", networks+fmt.Sprintf(`%s.0/24,GB,,London,51.51,-0.13,
 %s.0/24,US,NY,New York,40.71,-74.01,
 %s/32,GB,,London,51.51,-0.13,
 `, r.lon.prefix, r.nyc.prefix, r.nyc.at(traveller)))
-	write(n.t, n.dir, "geodns.yaml", fmt.Sprintf(`listen: ["%s"]
+	write(n.t, n.Dir, "geodns.yaml", fmt.Sprintf(`listen: ["%s"]
 zones: zones
 store: geodns.db
 control: socket
@@ -161,67 +157,8 @@ keys: [{name: xfer., algorithm: hmac-sha256, secret: "bm90aGluZyB0aGF0IGFueWJvZH
 // traveller is the last octet of a client at the New York site that is geolocated in London.
 const traveller = 19
 
-// launch starts the server. Unlike boot, it does not wait for the server to be ready.
-func (n *nameServer) launch() {
-	n.t.Helper()
-	words := append(n.site.Enter(), target.Binary, "serve", "--config", filepath.Join(n.dir, "geodns.yaml"))
-	p := start(n.t, command{name: words[0], args: words[1:]})
-	n.process = p
-	n.t.Cleanup(func() {
-		if !p.ended() { // the test has failed
-			status, _ := n.try("status", "--all")
-			p.kill()
-			n.t.Logf("the name server %s printed:\n%s\nand its status was\n%s", n.addr, p.out, status)
-		}
-	})
-}
-
-func (n *nameServer) boot() {
-	n.t.Helper()
-	n.launch()
-	started := false
-	harness.Within(patience, 10*time.Millisecond, func() bool {
-		if conn, err := net.Dial("unix", n.socket); err == nil { // cheaper than a command
-			_ = conn.Close()
-			_, err = n.try("status")
-			started = err == nil
-		}
-		return started || n.ended()
-	})
-	if !started {
-		n.process.kill()
-		n.t.Fatalf("the name server does not start:\n%s", n.out)
-	}
-}
-
-// finish stops the server gracefully and checks that it exited cleanly.
-func (n *nameServer) finish() {
-	n.t.Helper()
-	n.signal(syscall.SIGTERM)
-	select {
-	case <-n.done:
-	case <-time.After(patience):
-		n.t.Errorf("the name server does not end")
-		n.process.kill()
-	}
-	text := n.out.String()
-	if code := n.cmd.ProcessState.ExitCode(); code != 0 || strings.Contains(text, "panic") {
-		n.t.Errorf("the name server ended with %d, and printed:\n%s", code, text)
-	} else if n.t.Failed() {
-		n.t.Logf("the name server %s printed:\n%s", n.addr, text)
-	}
-}
-
-// command runs a control command, which must succeed.
-func (n *nameServer) command(words ...string) {
-	n.t.Helper()
-	if _, err := n.try(words...); err != nil {
-		n.t.Fatal(err)
-	}
-}
-
 func (n *nameServer) try(words ...string) ([]byte, error) {
-	cmd := exec.Command(target.Binary, append(words, "--socket", n.socket)...)
+	cmd := exec.Command(target.Binary, append(words, "--socket", n.Socket)...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -83,9 +83,9 @@ func TestTrioFreshStart(t *testing.T) {
 	x.shows(" 18 up", x.servers...)
 	for range 2 {
 		for _, n := range x.secondaries {
-			n.kill()
+			n.Kill()
 			n.loseStore()
-			n.launch()
+			n.Launch()
 		}
 		x.settle(x.servers...)
 	}

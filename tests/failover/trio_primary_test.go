@@ -46,7 +46,7 @@ func (x *trio) powerOn(name, place string) time.Time {
 	x.t.Helper()
 	at := x.mend()
 	w := observe(x.t, x.lon.dial(x.one.addr, x.lon.at(14)), name+"."+origin, dns.TypeA, gap/2)
-	x.one.boot()
+	x.one.Start()
 	w.until("is answered", time.Now(), func(*sighting) bool { return true })
 	w.stop()
 	w.always(at, func(s *sighting) string {
@@ -108,7 +108,7 @@ func TestTrioPartition(t *testing.T) {
 	x.writeZone(threeSites, steered("self", leadSelf, 10), steered("held", manual, 10))
 	x.start("self", "held")
 	figure(x.t, "dead step, lead=self without the primary", x.reaches("self", "nyc", x.cut(), x.secondaries...), deadStepAlone)
-	x.three.command("failback", "held."+origin, "--to", "tyo")
+	x.three.MustRun("failback", "held."+origin, "--to", "tyo")
 	x.went("self", "lon", x.one)
 	mended := x.mend()
 	x.settle(x.servers...)
@@ -133,7 +133,7 @@ func TestTrioWithoutGrant(t *testing.T) {
 	x.went("self", "lon nyc lon", x.secondaries...)
 	x.finish()
 	for _, n := range x.secondaries {
-		if log := n.out.String(); !strings.Contains(log, "primary did not adopt this server's failover decisions") || !strings.Contains(log, "--to nyc") {
+		if log := n.Log(); !strings.Contains(log, "primary did not adopt this server's failover decisions") || !strings.Contains(log, "--to nyc") {
 			t.Errorf("%s did not log that its decision was refused:\n%s", x.id(n), log)
 		}
 	}
@@ -147,7 +147,7 @@ func TestTrioPromotion(t *testing.T) {
 	x.writeZone(threeSites, steered("self", leadSelf, 10), steered("moved", manual, 10),
 		steered("drained", automatic, 11), "spare._node TXT \"v=node1; addr=NYC.11\"\n")
 	x.start("self", "moved", "drained")
-	x.one.command("drain", "spare", "--for", "1h")
+	x.one.MustRun("drain", "spare", "--for", "1h")
 	x.failback("moved", "tyo", x.servers...)
 	x.inSync(x.servers...)
 	x.reaches("self", "nyc", x.blackout(), x.secondaries...)
@@ -158,12 +158,12 @@ func TestTrioPromotion(t *testing.T) {
 		t.Fatal(err)
 	}
 	x.assign(xfer, x.two, x.three)
-	run(t, "mv", write(t, x.two.dir, "cluster.example.zone", string(exported)), filepath.Join(x.two.dir, "zones"))
-	x.two.command("reload")
+	run(t, "mv", write(t, x.two.Dir, "cluster.example.zone", string(exported)), filepath.Join(x.two.Dir, "zones"))
+	x.two.MustRun("reload")
 	if after := x.two.serial(); after <= before {
 		t.Errorf("the promotion changed the serial from %d to %d, want a higher one", before, after)
 	}
-	x.three.command("reload")
+	x.three.MustRun("reload")
 	x.inSync(x.secondaries...)
 	for _, n := range x.secondaries {
 		if _, kept := n.drains()["spare"]; !kept {

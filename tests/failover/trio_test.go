@@ -51,7 +51,7 @@ func newTrio(t *testing.T) *trio {
 	needsNamespaces(t)
 	x := &trio{region: newRegion(t), logs: map[query]*watcher{}}
 	x.three = x.addSite()
-	x.tyo, x.secondaries, x.dir = x.three.site, x.servers[1:], x.one.dir
+	x.tyo, x.secondaries, x.dir = x.three.site, x.servers[1:], x.one.Dir
 	x.fleet, x.fleetFile = fleet{WebPort: x.port + 1, AgentPort: x.port + 2}, filepath.Join(t.TempDir(), "fleet")
 	x.save()
 	for _, n := range x.servers {
@@ -107,7 +107,7 @@ func (x *trio) writeZone(records ...string) {
 func (x *trio) boot() {
 	x.t.Helper()
 	for _, n := range x.servers {
-		n.boot()
+		n.Start()
 	}
 }
 
@@ -134,8 +134,8 @@ func (x *trio) record(names ...string) {
 func (x *trio) finish() {
 	x.t.Helper()
 	for _, n := range x.servers {
-		if !n.ended() {
-			n.finish()
+		if n.Group != 0 {
+			n.Stop()
 		}
 	}
 }
@@ -149,14 +149,14 @@ func (x *trio) fail(nodes ...netip.Addr) time.Time {
 
 // blackout takes London down, including its name server, and returns the time of the failure.
 func (x *trio) blackout() time.Time {
-	x.one.kill()
+	x.one.Kill()
 	return x.cut()
 }
 
 // loseStore deletes the store of a stopped server, and the files that it would be repaired from.
 func (n *nameServer) loseStore() {
 	n.t.Helper()
-	files, _ := filepath.Glob(filepath.Join(n.dir, "geodns.db*"))
+	files, _ := filepath.Glob(filepath.Join(n.Dir, "geodns.db*"))
 	run(n.t, "rm", append([]string{"-r"}, files...)...)
 }
 
@@ -253,6 +253,6 @@ func (x *trio) went(name, pattern string, servers ...*nameServer) {
 func (x *trio) failback(name, to string, servers ...*nameServer) time.Duration {
 	x.t.Helper()
 	at := time.Now()
-	servers[0].command("failback", name+"."+origin, "--to", to)
+	servers[0].MustRun("failback", name+"."+origin, "--to", to)
 	return x.reaches(name, to, at, servers...)
 }

@@ -8,36 +8,33 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/harness"
 )
 
 const anycastAddr = "192.0.2.53"
 
 // spawn runs a program until the test ends.
 func (w *world) spawn(words ...string) {
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	w.must(cmd.Start())
-	w.Cleanup(func() { _, _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL), cmd.Wait() })
+	harness.NewMachine(w.T, "routing", "").LaunchProgram(words...)
 }
 
 // announce runs BIRD and the script of the manual beside a server.
 func (s *server) announce() {
 	manual, err := os.ReadFile("../../docs/balancer.md")
 	s.w.must(err)
-	local := strings.NewReplacer("198.51.100.10", s.addr, "198.51.100.1", s.w.prefix(s.site)+".1", "birdc", "/usr/sbin/birdc -s "+s.path("bird.ctl"),
-		"/var/lib/geodns", s.dir)
+	local := strings.NewReplacer("198.51.100.10", s.Addr, "198.51.100.1", s.w.prefix(s.site)+".1", "birdc", "/usr/sbin/birdc -s "+s.Path("bird.ctl"),
+		"/var/lib/geodns", s.Dir)
 	for _, block := range regexp.MustCompile("(?s)```(bird|sh)\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
-		s.write(block[1], local.Replace(block[2]))
+		s.Write(block[1], local.Replace(block[2]))
 	}
 	site := s.w.sites[s.site]
-	s.w.spawn(append(site.Enter(), "/usr/sbin/bird", "-f", "-c", s.path("bird"), "-s", s.path("bird.ctl"))...)
-	s.w.await("BIRD has started", func() error { return exec.Command("/usr/sbin/birdc", "-s", s.path("bird.ctl"), "show status").Run() })
-	s.w.spawn(append(site.Enter(), s.path("sh"))...)
+	s.w.spawn(append(site.Enter(), "/usr/sbin/bird", "-f", "-c", s.Path("bird"), "-s", s.Path("bird.ctl"))...)
+	s.w.await("BIRD has started", func() error { return exec.Command("/usr/sbin/birdc", "-s", s.Path("bird.ctl"), "show status").Run() })
+	s.w.spawn(append(site.Enter(), s.Path("sh"))...)
 }
 
 // newAnycast starts three servers that announce one address to the router. The anchors are at a fourth site.
@@ -48,21 +45,21 @@ func newAnycast(t *testing.T) *world {
 	for site := range 3 {
 		s := w.add(site)
 		s.settings = fmt.Sprintf("anchors: [\"tcp://%s.17:443\", \"tcp://%[1]s.18:443\"]\n", w.prefix(3))
-		s.flags = []string{"--http", "127.0.0.1:8053", "--listen", s.addr + ":53", "--listen", anycastAddr + ":53"}
+		s.flags = []string{"--http", "127.0.0.1:8053", "--listen", s.Addr + ":53", "--listen", anycastAddr + ":53"}
 		w.sites[site].IP("address add " + anycastAddr + "/32 dev lo")
 		router += fmt.Sprintf("protocol bgp %s { local %s.1 as 64496; neighbor %s as 64512; connect delay time 1; "+
-			"ipv4 { import all; export none; }; }\n", s.name, w.prefix(site), s.addr)
+			"ipv4 { import all; export none; }; }\n", s.Name, w.prefix(site), s.Addr)
 		s.announce()
 	}
 	first := w.servers[0]
-	first.write("router", router)
-	w.spawn("/usr/sbin/bird", "-f", "-c", first.path("router"), "-s", first.path("router.ctl"))
+	first.Write("router", router)
+	w.spawn("/usr/sbin/bird", "-f", "-c", first.Path("router"), "-s", first.Path("router.ctl"))
 	w.start()
 	return w
 }
 
 func (w *world) router(command string) string {
-	out, _ := exec.Command("/usr/sbin/birdc", "-s", w.servers[0].path("router.ctl"), command).CombinedOutput()
+	out, _ := exec.Command("/usr/sbin/birdc", "-s", w.servers[0].Path("router.ctl"), command).CombinedOutput()
 	return string(out)
 }
 
@@ -71,7 +68,7 @@ func (w *world) awaitRoutes(want string) time.Time {
 	w.Helper()
 	return w.await("the router has routes from "+want, func() error {
 		text := w.router("show route")
-		names := slices.Sorted(slices.Values(regexp.MustCompile(`ns\d`).FindAllString(text, -1)))
+		names := slices.Sorted(slices.Values(regexp.MustCompile(`\bns\d`).FindAllString(text, -1)))
 		return unless(strings.Join(names, " ") == want, text)
 	})
 }
@@ -112,7 +109,7 @@ func TestAnycast(t *testing.T) {
 	w := newAnycast(t)
 	ns0, ns1, ns2 := w.servers[0], w.servers[1], w.servers[2]
 	w.awaitRoutes("ns0 ns1 ns2")
-	w.awaitAnswer("ns0", anycastAddr, &server{name: "anycast", addr: anycastAddr})
+	w.awaitAnswer("ns0", anycastAddr, &server{Machine: &harness.Machine{Name: "anycast", Addr: anycastAddr}})
 
 	cut := w.firewall(w.cut(2)...) // the BGP session stays up
 	w.figure("a cut-off server loses its route", w.awaitRoutes("ns0 ns1").Sub(cut), 10*time.Second)
@@ -137,9 +134,9 @@ func TestAnycast(t *testing.T) {
 	own := fmt.Sprintf("ip saddr 10.%d.0.0/16 ", w.id)
 	w.firewall(own+"th dport 7946", own+"tcp dport 80")
 	for _, s := range w.servers {
-		s.write("zones/typo.example.zone", "x A 192.0.2\n")
+		s.Write("zones/typo.example.zone", "x A 192.0.2\n")
 		if s.run("reload") == nil {
-			t.Errorf("%s accepted a broken zone file", s.name)
+			t.Errorf("%s accepted a broken zone file", s.Name)
 		}
 	}
 	w.await("all are alone, and find the remote nodes dead", w.each(func(s *server) error {
@@ -155,7 +152,7 @@ func TestAnycast(t *testing.T) {
 	if err := ns0.run("route", "out"); err == nil || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("route out on a server that hears no other: got %v, want a refusal", err)
 	}
-	ns2.kill()
+	ns2.Kill()
 	w.awaitRoutes("ns0 ns1")
 	w.must(ns0.run("route", "out", "--force"))
 	status, err := ns0.status()

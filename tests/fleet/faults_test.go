@@ -76,7 +76,7 @@ func TestLostMajority(t *testing.T) {
 			w.start()
 			began := w.firewall(w.cut(last)...)
 			for _, s := range w.servers[:len(lost)] {
-				s.kill()
+				s.Kill()
 			}
 			var times [2]time.Time
 			w.await("both servers have failed over", func() (err error) {
@@ -117,7 +117,7 @@ func TestPartition(t *testing.T) {
 func TestOneWayBlock(t *testing.T) {
 	w := newTrio(t)
 	sender, deaf := w.servers[0], w.servers[2]
-	w.firewall(w.blind(2, 0), "ip saddr "+sender.addr+" ip daddr "+deaf.addr+" th dport 7946")
+	w.firewall(w.blind(2, 0), "ip saddr "+sender.Addr+" ip daddr "+deaf.Addr+" th dport 7946")
 	w.await("both know the broken direction", func() error {
 		return cmp.Or(sender.has(deaf, control.FleetDeaf), deaf.has(sender, control.FleetRelayed))
 	})

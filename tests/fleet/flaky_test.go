@@ -23,7 +23,7 @@ func TestFlakyByVote(t *testing.T) {
 	w.start()
 	w.steady("a lossy link", "www", w.nodesAt(0, 1, 2), func() { w.firewall() }, func() {
 		w.firewall(w.lossy(2, 1))
-		w.await(far.name+" finds the node flaky, and is outvoted", func() error {
+		w.await(far.Name+" finds the node flaky, and is outvoted", func() error {
 			status, err := far.status()
 			for _, t := range status.Nodes.Targets {
 				if t.Address == w.node(1) && t.Flaky != nil && t.Flaky.Outvoted {

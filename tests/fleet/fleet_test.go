@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +34,6 @@ const (
 var (
 	target    harness.Target
 	measuring = suite.Timings.Chosen()
-	networks  atomic.Int32
 )
 
 func TestMain(m *testing.M) {
@@ -83,13 +81,10 @@ func newWorld(t *testing.T, sites int) *world {
 	}
 	harness.NeedsNamespaces(t)
 	parallel(t)
-	w := &world{T: t, id: int(networks.Add(1)%250 + 1)}
+	w := &world{T: t, id: harness.NewNetwork()}
 	w.must(harness.NoteSources("../.."))
-	w.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 	for i := range sites {
-		site := harness.NewSite(t, w.prefix(i), w.link(i), "uplink")
-		site.IP("route add 10.0.0.0/8 via " + w.prefix(i) + ".1")
-		w.sites = append(w.sites, site)
+		w.sites = append(w.sites, harness.NewRoutedSite(t, w.id, i))
 		w.nodes = append(w.nodes, w.listen(i, w.node(i)+":80"))
 	}
 	w.firewall()
@@ -108,7 +103,7 @@ func newTrio(t *testing.T) *world {
 }
 
 func (w *world) prefix(site int) string { return fmt.Sprintf("10.%d.%d", w.id, site) }
-func (w *world) link(site int) string   { return fmt.Sprintf("w%ds%d", w.id, site) }
+func (w *world) link(site int) string   { return fmt.Sprintf("c%dns%d", w.id, site) }
 func (w *world) node(site int) string   { return w.prefix(site) + ".19" }
 
 // nodesAt returns the answer that has the nodes of the given sites.
@@ -170,11 +165,11 @@ func (w *world) zone() string {
 	for i := range w.sites {
 		text += fmt.Sprintf("s%d._site TXT \"v=site1; net=%s.0/24\"\nwww A %s\n", i, w.prefix(i), w.node(i))
 	}
-	return text + fmt.Sprintf(`web._check TXT "v=check1; type=tcp; port=80; %s"
-www._steer TXT "v=steer1; check=web"
+	return text + fmt.Sprintf(`web._check TXT "v=check2; type=tcp; port=80; %s"
+www._steer TXT "v=steer2; check=web"
 db A %s
 db A %s
-db._steer TXT "v=steer1; policy=failover; order=s1,s0; failback=manual; check=web"
+db._steer TXT "v=steer2; policy=failover; order=s1,s0; failback=manual; check=web"
 `, timing, w.node(0), w.node(1))
 }
 
@@ -208,7 +203,7 @@ func (w *world) each(try func(*server) error, servers ...*server) func() error {
 	return func() error {
 		for _, s := range servers {
 			if err := try(s); err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
+				return fmt.Errorf("%s: %w", s.Name, err)
 			}
 		}
 		return nil
@@ -235,7 +230,7 @@ func (w *world) awaitHeard() time.Time {
 // awaitOverruled waits until a server answers by the vote, against its own verdict on a site's node.
 func (w *world) awaitOverruled(s *server, site int) time.Time {
 	w.Helper()
-	return w.await(s.name+" is overruled", func() error {
+	return w.await(s.Name+" is overruled", func() error {
 		status, err := s.status()
 		for _, t := range status.Nodes.Targets {
 			if t.Address == w.node(site) && t.Own != "" {
@@ -261,7 +256,7 @@ func (w *world) sample(name, want string, act func(), servers ...*server) (answe
 	ask := w.each(func(s *server) error {
 		answers++
 		if err := s.expect(name, want); err != nil {
-			wrong = append(wrong, fmt.Errorf("%s %s: %w", time.Now().Format(time.StampMilli), s.name, err))
+			wrong = append(wrong, fmt.Errorf("%s %s: %w", time.Now().Format(time.StampMilli), s.Name, err))
 		}
 		return nil
 	}, servers...)

@@ -30,9 +30,9 @@ func TestManyTargets(t *testing.T) {
 	// Each name has eight targets, of which six will fail. The gaps are for targets that are added later.
 	address := func(name, i int) string { return fmt.Sprintf("10.%d.%d.%d", w.id, 128+name/16, name%16*16+i) }
 	var zone strings.Builder
-	fmt.Fprintf(&zone, "%sfarm._check TXT \"v=check1; type=tcp; port=81; %s\"\n", w.zone(), check)
+	fmt.Fprintf(&zone, "%sfarm._check TXT \"v=check2; type=tcp; port=81; %s\"\n", w.zone(), check)
 	for name := range names {
-		fmt.Fprintf(&zone, "n%d._steer TXT \"v=steer1; check=farm\"\n", name)
+		fmt.Fprintf(&zone, "n%d._steer TXT \"v=steer2; check=farm\"\n", name)
 		for i := range 8 {
 			fmt.Fprintf(&zone, "n%d A %s\n", name, address(name, i))
 		}
@@ -56,7 +56,7 @@ func TestManyTargets(t *testing.T) {
 	changeRosters := func() {
 		for i, s := range w.servers {
 			edits++
-			text := zone.String() + "more._steer TXT \"v=steer1; check=farm\"\n"
+			text := zone.String() + "more._steer TXT \"v=steer2; check=farm\"\n"
 			for n := range min(names, i+1) {
 				text += "more A " + address((edits+n)%names, 8) + "\n"
 			}
@@ -87,7 +87,7 @@ func TestOverload(t *testing.T) {
 	}
 	w := newWorld(t, 3)
 	zone := strings.NewReplacer(".0.0/24", fmt.Sprint(".0.0/24; at=51,0; fleet-capacity=", capacity), ".1.0/24", ".1.0/24; at=48,2").Replace(w.zone())
-	zone += fmt.Sprintf("near A %s\nnear A %s\nnear._steer TXT \"v=steer1; policy=nearest; default=s0\"\n", w.node(0), w.node(1))
+	zone += fmt.Sprintf("near A %s\nnear A %s\nnear._steer TXT \"v=steer2; check=none; policy=nearest; default=s0\"\n", w.node(0), w.node(1))
 	for site := range 3 {
 		w.add(site).serve(zone) // a zone that arrives after startup is measured one interval later
 	}

@@ -17,7 +17,7 @@ func (s *server) has(peer *server, problem control.FleetProblem) error {
 		return err
 	}
 	return unless(slices.ContainsFunc(status.Fleet.Servers, func(x control.FleetServer) bool {
-		return x.Name == peer.name && slices.Contains(x.Problems, problem)
+		return x.Name == peer.Name && slices.Contains(x.Problems, problem)
 	}), status.Fleet.Servers)
 }
 

@@ -38,12 +38,12 @@ func newNATWorld(t *testing.T, sites int) *natWorld {
 		w.gateway(site, w.portForward(site))
 		w.nodes[site] = w.listen(w.machine(site, privateNode(site)), ":80")
 		s.site = w.machine(site, privateNet(site)+".53")
-		s.addr = w.node(site)
+		s.Addr = w.node(site)
 	}
 	for _, s := range w.servers {
 		s.serve(w.natZone())
-		s.write("shared.yaml", w.sharedConfig())
-		s.flags = []string{"--config", s.path("shared.yaml"), "--name", s.name}
+		s.Write("shared.yaml", w.sharedConfig())
+		s.flags = []string{"--config", s.Path("shared.yaml"), "--name", s.Name}
 		s.start()
 	}
 	w.awaitHeard()
@@ -104,7 +104,7 @@ fleet:
   servers:
 `
 	for site, s := range w.servers {
-		text += fmt.Sprintf("    - {name: %s, address: %s, site: s%d}\n", s.name, s.addr, site)
+		text += fmt.Sprintf("    - {name: %s, address: %s, site: s%d}\n", s.Name, s.Addr, site)
 	}
 	return text
 }
@@ -140,8 +140,8 @@ func (w *natWorld) followManual() {
 		w.Fatalf("docs/health.md has no recipe, want a match for %q", natRecipe)
 	}
 	for site, s := range w.servers[:natSites] {
-		local := strings.NewReplacer("192.0.2.10", w.node(site), "192.168.1.10", privateNode(site), "/etc/", s.dir+"/")
-		s.write("geodns-nat.nft", local.Replace(recipe[1]))
+		local := strings.NewReplacer("192.0.2.10", w.node(site), "192.168.1.10", privateNode(site), "/etc/", s.Dir+"/")
+		s.Write("geodns-nat.nft", local.Replace(recipe[1]))
 		w.sites[s.site].Run("sh", "-ec", local.Replace(recipe[2]))
 	}
 }
@@ -153,7 +153,7 @@ func (w *natWorld) awaitSites(when string, want [natSites]int, servers ...*serve
 		for home, site := range want {
 			from := &net.UDPAddr{IP: net.ParseIP(w.client(home))}
 			client := dns.Client{Dialer: &net.Dialer{LocalAddr: from}}
-			r, _, err := client.Exchange(question("www"), s.addr+":53")
+			r, _, err := client.Exchange(question("www"), s.Addr+":53")
 			if err != nil {
 				return err
 			}
@@ -214,7 +214,7 @@ func TestFaultsBehindNAT(t *testing.T) {
 		},
 		"a name server is down": func(w *natWorld) {
 			survivor := w.servers[1]
-			w.servers[0].kill()
+			w.servers[0].Kill()
 			w.await("the survivor has no votes left", func() error { return survivor.hears(1) })
 			w.awaitSites("with one server", [natSites]int{0, 1}, survivor)
 			w.must(w.nodes[1].Close())

@@ -5,13 +5,8 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -25,34 +20,30 @@ const (
 	zoneFile = "zones/" + origin + "zone"
 )
 
-// server is a name server. It is started through a symbolic link, which selects the next binary.
+// server is a name server.
 type server struct {
-	w               *world
-	name, addr, dir string
-	site            int
-	alone           bool // its configuration has no fleet
-	ownZone         bool // it is a primary
-	group           int  // the process group, which outlasts upgrades
-	control         *control.Client
-	settings        string   // added to geodns.yaml
-	flags           []string // added to geodns serve
+	*harness.Machine
+	w        *world
+	site     int
+	alone    bool // its configuration has no fleet
+	ownZone  bool // it is a primary
+	control  *control.Client
+	settings string   // added to geodns.yaml
+	flags    []string // added to geodns serve
 }
 
 // add prepares a server at a site. The first one is the primary of the others.
 func (w *world) add(site int) *server {
-	dir, err := os.MkdirTemp("", "fleet") // Unix socket paths must be short
-	w.must(err)
 	n := len(w.servers)
-	s := &server{w: w, name: fmt.Sprint("ns", n), addr: fmt.Sprintf("%s.%d", w.prefix(site), 10+n), dir: dir, site: site}
-	s.control = control.NewClient(s.path("socket"))
+	s := &server{Machine: harness.NewMachine(w.T, fmt.Sprint("ns", n), target.Binary), w: w, site: site}
+	s.Addr = fmt.Sprintf("%s.%d", w.prefix(site), 10+n)
+	s.control = control.NewClient(s.Socket)
 	s.control.Timeout = patience
 	w.servers = append(w.servers, s)
-	w.Cleanup(s.remove)
-	w.must(os.Mkdir(s.path("zones"), 0o700))
 	// Loading the built-in geolocation data would dominate the startup time.
-	harness.WriteTinyDatabase(w.T, s.path("world.mmdb"))
-	s.write("fleet.key", keys(0))
-	s.install(target.Binary)
+	harness.WriteTinyDatabase(w.T, s.Path("world.mmdb"))
+	s.Write("fleet.key", keys(0))
+	s.InstallBinary(target.Binary)
 	if n == 0 {
 		s.serve(w.zone())
 	}
@@ -81,91 +72,41 @@ identity: {id-server: %s}
 site: s%d
 probe-allow: [10.0.0.0/8]
 keys: [{name: key., algorithm: hmac-sha256, secret: %q}]
-`, s.addr, s.name, s.site, strings.TrimSpace(keys(-1)))
+`, s.Addr, s.Name, s.site, strings.TrimSpace(keys(-1)))
 	if !s.alone {
-		text += fmt.Sprintf("fleet: {listen: \"%s:7946\", join: [\"%s:7946\"], key-file: fleet.key}\n", s.addr, first.addr)
+		text += fmt.Sprintf("fleet: {listen: \"%s:7946\", join: [\"%s:7946\"], key-file: fleet.key}\n", s.Addr, first.Addr)
 	}
 	switch {
 	case s == first:
 		text += "transfer:\n  allow: [\"key:key.\"]\n  decisions: [key.]\n  notify:\n"
 		for _, other := range s.w.servers[1:] {
 			if !other.ownZone {
-				text += fmt.Sprintf("    - {to: \"%s:53\", key: key.}\n", other.addr)
+				text += fmt.Sprintf("    - {to: \"%s:53\", key: key.}\n", other.Addr)
 			}
 		}
 	case !s.ownZone:
-		text += fmt.Sprintf("secondary: [{zone: %s, primaries: [\"%s:53\"], key: key.}]\n", origin, first.addr)
+		text += fmt.Sprintf("secondary: [{zone: %s, primaries: [\"%s:53\"], key: key.}]\n", origin, first.Addr)
 	}
-	s.write("geodns.yaml", text+s.settings)
+	s.Write("geodns.yaml", text+s.settings)
 }
 
 // serve gives the server a zone file of its own.
 func (s *server) serve(zone string) {
 	s.ownZone = true
-	s.write(zoneFile, zone)
-}
-
-func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
-
-// write replaces a file atomically.
-func (s *server) write(name, text string) {
-	// A concurrent fork would inherit the descriptor, and running the file would fail with ETXTBSY.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	s.w.must(os.WriteFile(s.path("new"), []byte(text), 0o700))
-	s.w.must(os.Rename(s.path("new"), s.path(name)))
-}
-
-func (s *server) install(binary string) {
-	binary, err := filepath.Abs(binary)
-	s.w.must(err)
-	_ = os.Remove(s.path("geodns"))
-	s.w.must(os.Symlink(binary, s.path("geodns")))
+	s.Write(zoneFile, zone)
 }
 
 // start returns when the server answers queries.
 func (s *server) start(flags ...string) {
 	s.configure()
-	log, err := os.Create(s.path("log"))
-	s.w.must(err)
-	defer log.Close()
-	words := append(s.w.sites[s.site].Enter(), s.path("geodns"), "serve", "--config", s.path("geodns.yaml"))
-	cmd := exec.Command(words[0], slices.Concat(words[1:], s.flags, flags)...)
-	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	s.w.must(cmd.Start())
-	s.group = cmd.Process.Pid
-	go func() { _ = cmd.Wait() }()
-	s.w.await(s.name+" has started", func() error { return unless(strings.Contains(s.log(), "server-started"), "see its log") })
-}
-
-func (s *server) kill() {
-	if s.group != 0 {
-		_ = syscall.Kill(-s.group, syscall.SIGKILL)
-		s.group = 0
-	}
-}
-
-var panicked = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
-
-func (s *server) remove() {
-	s.kill()
-	if log := s.log(); s.w.Failed() || panicked.MatchString(log) {
-		s.w.Errorf("log of %s:\n%s", s.name, log[max(0, len(log)-4000):])
-	}
-	_ = os.RemoveAll(s.dir)
-}
-
-func (s *server) log() string {
-	text, _ := os.ReadFile(s.path("log"))
-	return string(text)
+	s.Site = s.w.sites[s.site]
+	s.Start(slices.Concat(s.flags, flags)...)
 }
 
 // run runs a command against the server. An error includes its output.
 func (s *server) run(args ...string) error {
-	if out, err := exec.Command(target.Binary, append(args, "--socket", s.path("socket"))...).CombinedOutput(); err != nil {
-		return fmt.Errorf("geodns %s on %s: %w: %s", args[0], s.name, err, out)
-	}
-	return nil
+	_, err := s.Run(args...)
+	return err
 }
 
 func (s *server) status() (control.Status, error) {
@@ -184,7 +125,7 @@ func (s *server) hears(n int) error {
 // exchange returns the sorted addresses in the response to a query.
 func (s *server) exchange(m *dns.Msg) (string, error) {
 	client := dns.Client{Timeout: 10 * time.Second}
-	r, _, err := client.Exchange(m, s.addr+":53")
+	r, _, err := client.Exchange(m, s.Addr+":53")
 	if err != nil {
 		return "", err
 	}

@@ -13,16 +13,16 @@ func TestOutageDuringUpgrade(t *testing.T) {
 	w.must(err)
 	s := w.servers[2]
 	// The subshell keeps the link open, so the upgrade hangs from the crash on until the file is removed.
-	s.write("faulty", `#!/bin/sh
+	s.Write("faulty", `#!/bin/sh
 (until grep -q '^State:.Z' /proc/$$/status; do [ -e /proc/$$ ] || exit; sleep 0.1; done
-touch `+s.path("hanging")+`
-while [ -e `+s.path("hanging")+` ]; do sleep 0.1; done) &
+touch `+s.Path("hanging")+`
+while [ -e `+s.Path("hanging")+` ]; do sleep 0.1; done) &
 exec `+self+" faulty\n")
-	s.install(s.path("faulty"))
+	s.InstallBinary(s.Path("faulty"))
 	ended := make(chan error, 1)
 	go func() { ended <- s.run("upgrade", "--timeout", "10m") }()
 	w.await("the upgrade to hang", func() error {
-		_, err := os.Stat(s.path("hanging"))
+		_, err := os.Stat(s.Path("hanging"))
 		return err
 	})
 	w.firewall("ip daddr " + w.node(0))
@@ -30,7 +30,7 @@ exec `+self+" faulty\n")
 	if len(ended) > 0 {
 		t.Fatalf("the upgrade ended too soon: %v", <-ended)
 	}
-	w.must(os.Remove(s.path("hanging")))
+	w.must(os.Remove(s.Path("hanging")))
 	if <-ended == nil {
 		t.Error("the upgrade should have failed")
 	}

@@ -43,7 +43,7 @@ func newDispute(t *testing.T) (w *world, steady func(what string, act func())) {
 func TestUpgrade(t *testing.T) {
 	w, steady := newDispute(t)
 	for _, s := range []*server{w.servers[2], w.servers[0]} {
-		steady("upgrading "+s.name, func() { w.must(s.run("upgrade")) })
+		steady("upgrading "+s.Name, func() { w.must(s.run("upgrade")) })
 	}
 	// Neither a stored vote nor a report of the old process may outlive the facts.
 	w.firewall("ip daddr " + w.node(0))
@@ -55,9 +55,9 @@ func TestFailedUpgrade(t *testing.T) {
 	self, err := os.Executable()
 	w.must(err)
 	for _, s := range []*server{w.servers[2], w.servers[0]} {
-		s.write("faulty", "#!/bin/sh\nexec "+self+" faulty\n")
-		s.install(s.path("faulty"))
-		steady("a failed upgrade of "+s.name, func() {
+		s.Write("faulty", "#!/bin/sh\nexec "+self+" faulty\n")
+		s.InstallBinary(s.Path("faulty"))
+		steady("a failed upgrade of "+s.Name, func() {
 			if err := s.run("upgrade"); err == nil || !strings.Contains(err.Error(), "exit status 7") {
 				t.Fatalf("the upgrade should fail after the pause: %v", err)
 			}
@@ -74,7 +74,7 @@ func TestKeyRotation(t *testing.T) {
 	steady("rotating the key", func() {
 		for _, text := range []string{keys(old, old+1), keys(old+1, old), keys(old + 1)} {
 			for _, s := range w.servers {
-				s.write("fleet.key", text)
+				s.Write("fleet.key", text)
 				w.must(s.run("reload"))
 			}
 			w.hold()
@@ -83,7 +83,7 @@ func TestKeyRotation(t *testing.T) {
 	})
 	// The old key is really gone: a server that goes back to it is shut out, and judges alone.
 	back := w.servers[2]
-	back.write("fleet.key", keys(0))
+	back.Write("fleet.key", keys(0))
 	w.must(back.run("reload"))
 	w.await("the old key is refused", func() error { return cmp.Or(back.hears(1), w.servers[0].hears(2)) })
 	w.awaitAnswer("www", w.nodesAt(1, 2), back)
@@ -97,12 +97,12 @@ func TestMixedReleases(t *testing.T) {
 	w.add(1)
 	late := w.add(2)
 	late.alone = true
-	late.install(cmp.Or(suite.Previous(t), target.Binary))
+	late.InstallBinary(cmp.Or(suite.Previous(t), target.Binary))
 	w.start()
 	w.steady("joining by an upgrade", "www", w.nodesAt(0, 1, 2), func() {}, func() {
 		late.alone = false
 		late.configure()
-		late.install(target.Binary)
+		late.InstallBinary(target.Binary)
 		w.must(late.run("upgrade"))
 		w.awaitHeard()
 	})
@@ -116,7 +116,7 @@ func TestReplacedServer(t *testing.T) {
 	w := newTrio(t)
 	moved, address := w.servers[1], w.prefix(1)+".15"
 	w.firewall(w.blind(2, 0))
-	moved.kill()
+	moved.Kill()
 	began := time.Now()
 	moved.start("--fleet-address", address)
 	w.await("the new address is known", w.each(func(s *server) error {
@@ -125,13 +125,13 @@ func TestReplacedServer(t *testing.T) {
 			return err
 		}
 		return unless(slices.ContainsFunc(status.Fleet.Servers, func(p control.FleetServer) bool {
-			return p.Name == moved.name && p.Address == address+":7946" && p.Heard && p.HearsUs
+			return p.Name == moved.Name && p.Address == address+":7946" && p.Heard && p.HearsUs
 		}), status.Fleet.Servers)
 	}))
 	w.figure("the replaced server votes", w.awaitOverruled(w.servers[2], 0).Sub(began), 10*time.Second)
 	for _, s := range w.servers {
-		if strings.Contains(s.log(), "fleet-duplicate-name") {
-			t.Errorf("%s reports the moved server as a duplicate", s.name)
+		if strings.Contains(s.Log(), "fleet-duplicate-name") {
+			t.Errorf("%s reports the moved server as a duplicate", s.Name)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 // awaitOutput waits until a command's output on the server matches all patterns at once.
 func (s *server) awaitOutput(command string, patterns ...string) {
 	s.w.Helper()
-	s.w.await(s.name+" shows "+strings.Join(patterns, " and "), func() error {
-		out, err := exec.Command(target.Binary, append(strings.Fields(command), "--socket", s.path("socket"))...).CombinedOutput()
+	s.w.await(s.Name+" shows "+strings.Join(patterns, " and "), func() error {
+		out, err := exec.Command(target.Binary, append(strings.Fields(command), "--socket", s.Path("socket"))...).CombinedOutput()
 		for _, p := range patterns {
 			err = cmp.Or(err, unless(regexp.MustCompile(p).Match(out), string(out)))
 		}
@@ -25,8 +25,8 @@ func (s *server) awaitOutput(command string, patterns ...string) {
 func TestOneView(t *testing.T) {
 	w := newWorld(t, 3)
 	primary, secondary, third := w.add(0), w.add(1), w.add(2)
-	primary.serve(strings.NewReplacer("192.0.2.53", primary.addr, "$TTL 60", "$TTL 1").Replace(w.zone()))
-	third.write("zones/extra.example.zone", "$TTL 60\n@ SOA ns hostmaster 7 3600 600 604800 60\n@ NS ns.example.\n")
+	primary.serve(strings.NewReplacer("192.0.2.53", primary.Addr, "$TTL 60", "$TTL 1").Replace(w.zone()))
+	third.Write("zones/extra.example.zone", "$TTL 60\n@ SOA ns hostmaster 7 3600 600 604800 60\n@ NS ns.example.\n")
 	w.start()
 	w.firewall(w.blind(1, 0))
 	w.must(primary.run("drain", "s2"))
@@ -40,7 +40,7 @@ func TestOneView(t *testing.T) {
 	w.firewall(w.blind(1, 0), w.blind(2, 0))
 	secondary.awaitOutput("status", `^s0 is down. Users are served from s1.\n +Are users affected\? +No`, `switch it off\? +Yes`)
 
-	third.kill()
+	third.Kill()
 	secondary.awaitOutput("status", `2 of 3 servers heard, 2 sites`, `\nns2 +s2 .* silent\n`, `switch it off\? +Unknown. The name server ns2 is silent`,
 		`As seen from here: s0 is down. Other name servers disagree`)
 }

@@ -50,7 +50,7 @@ func followWriter(t *testing.T, checkType string, open func(w *world, site int) 
 	}
 	primary := w.servers[0]
 	primary.serve(w.writerZone(checkType))
-	w.servers[2].install(cmp.Or(suite.Previous(t), target.Binary))
+	w.servers[2].InstallBinary(cmp.Or(suite.Previous(t), target.Binary))
 	w.start()
 	w.awaitAnswer("db", w.node(writer))
 
@@ -66,7 +66,7 @@ func followWriter(t *testing.T, checkType string, open func(w *world, site int) 
 		writer, standby = standby, writer
 		promoted := time.Now()
 		followed := w.awaitAnswer("db", w.node(writer))
-		w.figure("all follow the new writer, with "+blind.name+" blind", followed.Sub(promoted), deadline+borrowedProof)
+		w.figure("all follow the new writer, with "+blind.Name+" blind", followed.Sub(promoted), deadline+borrowedProof)
 	}
 
 	// The old writer comes back writable, and the primary alone loses the active one.
@@ -91,14 +91,14 @@ func (w *world) writerZone(checkType string) string {
 ns0 A 192.0.2.53
 db A %[1]s
 db A %[2]s
-sql._check TXT "v=check1; type=%[3]s; use=db; role=writable; %[4]s"
-db._steer TXT "v=steer1; policy=failover; order=%[1]s,%[2]s; failback=manual; check=sql"
+sql._check TXT "v=check2; type=%[3]s; use=db; role=writable; %[4]s"
+db._steer TXT "v=steer2; policy=failover; order=%[1]s,%[2]s; failback=manual; check=sql"
 `, w.node(firstDatabase), w.node(secondDatabase), checkType, timing)
 }
 
 func (w *world) awaitVerdict(s *server, site int, want string) {
 	w.Helper()
-	w.await(s.name+" finds "+w.node(site)+" "+want, func() error { return s.finds(w.node(site), want) })
+	w.await(s.Name+" finds "+w.node(site)+" "+want, func() error { return s.finds(w.node(site), want) })
 }
 
 // finds returns an error unless the server's own verdict on an address is the given one.

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,9 +22,7 @@ func NewRoutedSite(t testing.TB, cluster, number int) *Site {
 		t.Fatal(err)
 	}
 	prefix := fmt.Sprintf("10.%d.%d", cluster, number)
-	s := NewSite(t, prefix, fmt.Sprintf("c%dns%d", cluster, number), "uplink")
-	s.IP("route add 10.0.0.0/8 via " + prefix + ".1")
-	return s
+	return NewSite(t, prefix, fmt.Sprintf("c%dns%d", cluster, number), "uplink", "route add 10.0.0.0/8 via "+prefix+".1")
 }
 
 // SetLink drops the packets between two addresses at routed sites, or lets them pass again.
@@ -35,30 +31,6 @@ func SetLink(t testing.TB, a, b string, up bool) {
 	rule := map[bool]string{true: "del", false: "add"}[up]
 	MustRun(t, "ip", "rule", rule, "from", a, "to", b, "blackhole")
 	MustRun(t, "ip", "rule", rule, "from", b, "to", a, "blackhole")
-}
-
-// StartGroup starts a program in dir, and returns its process group, which outlasts upgrades.
-func StartGroup(t testing.TB, dir string, log *os.File, words ...string) int {
-	t.Helper()
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = cmd.Wait() }()
-	return cmd.Process.Pid
-}
-
-// KillGroup kills a process group, and waits until it has released its files. It ignores group 0.
-func KillGroup(t testing.TB, group int) {
-	t.Helper()
-	if group == 0 {
-		return
-	}
-	_ = syscall.Kill(-group, syscall.SIGKILL)
-	if err := AwaitGroup(group); err != nil {
-		t.Fatal(err)
-	}
 }
 
 var crashed = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)

@@ -3,8 +3,10 @@ package harness
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -109,10 +111,10 @@ func (f *Fleet) AllowUpdates(key, secret string) {
 	f.Clone.Replace("geodns.yaml", "#  "+f.Zone+": {updates: [{key: deploy.}]}", "  "+f.Zone+": {updates: [{key: "+key+"}]}")
 }
 
-// Push commits everything in the clone, and pushes it.
+// Push commits any changes in the clone, and pushes them.
 func (f *Fleet) Push() {
 	f.t.Helper()
-	f.Clone.MustShell("git add .; git -c maintenance.auto=false commit -qm change --allow-empty; git push -qu origin main")
+	f.Clone.MustShell("git add .; git diff --cached --quiet || git -c maintenance.auto=false commit -qm change; git push -qu origin main")
 }
 
 // Pull runs geodns pull on all running members, as their timers would. It must succeed.
@@ -130,6 +132,23 @@ func (f *Fleet) Install(machines ...*Machine) {
 	for _, m := range machines {
 		m.Write("fleet.key", f.Clone.Read("fleet.key"))
 		m.MustShell(f.prepareCheckout() + "git fetch -q --no-auto-gc; git checkout -qf main; : > .git/geodns-joined")
+	}
+}
+
+// Copy gives machines the clone's files and key, for the older set-up without git.
+func (f *Fleet) Copy(machines ...*Machine) {
+	f.t.Helper()
+	for _, pattern := range []string{"fleet.key", "*.age", "geodns.yaml", "zones/*"} {
+		names, err := fs.Glob(os.DirFS(f.Clone.Dir), pattern)
+		f.Clone.must(err)
+		for _, name := range names {
+			text := f.Clone.Read(name)
+			for _, m := range machines {
+				if m.Read(name) != text {
+					m.Write(name, text)
+				}
+			}
+		}
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // longPatience is for a start, an exit or an election, while many fleets share a busy machine.
@@ -38,6 +40,7 @@ type Machine struct {
 
 	t        testing.TB
 	home     string // the parent of Dir, for files that the server must not see
+	link     string // the symbolic link of InstallBinary, or ""
 	process  *process
 	logStart int // where the last run begins in the log
 }
@@ -100,6 +103,15 @@ func (m *Machine) must(err error) {
 
 func (m *Machine) String() string { return m.Name }
 
+// InstallBinary chooses the server of the next start or upgrade. Call it also before the first start. Commands
+// keep using Binary.
+func (m *Machine) InstallBinary(path string) {
+	m.t.Helper()
+	path, err := filepath.Abs(path)
+	m.link = filepath.Join(m.home, "geodns")
+	m.must(cmp.Or(err, os.RemoveAll(m.link), os.Symlink(path, m.link)))
+}
+
 // Start starts the server with additional flags, and returns when it takes queries and commands.
 func (m *Machine) Start(flags ...string) {
 	m.t.Helper()
@@ -110,7 +122,7 @@ func (m *Machine) Start(flags ...string) {
 // Launch is like Start, but does not wait.
 func (m *Machine) Launch(flags ...string) {
 	m.t.Helper()
-	m.LaunchProgram(slices.Concat(m.Launcher, []string{m.findBinary(), "serve", "--config", m.Config}, flags)...)
+	m.LaunchProgram(slices.Concat(m.Launcher, []string{cmp.Or(m.link, m.findBinary()), "serve", "--config", m.Config}, flags)...)
 }
 
 // LaunchProgram starts any server in place of geodns, such as etcd or BIND.
@@ -193,15 +205,24 @@ func (m *Machine) AwaitExit() error {
 // Stop ends the server as systemd would, and requires the exit code 0.
 func (m *Machine) Stop() {
 	m.t.Helper()
-	if m.Group == 0 || m.HasExited() {
-		m.t.Fatalf("%s has exited, want it to run until it is stopped", m.Name)
+	StopTogether(m)
+}
+
+// StopTogether is like Stop, but all servers get the signal before any has exited.
+func StopTogether(machines ...*Machine) {
+	for _, m := range machines {
+		if m.Group == 0 || m.HasExited() {
+			m.t.Fatalf("%s has exited, want it to run until it is stopped", m.Name)
+		}
+		if m.process.Signal(syscall.SIGTERM) != nil { // an upgrade has replaced that process
+			m.Signal(syscall.SIGTERM)
+		}
 	}
-	if m.process.Signal(syscall.SIGTERM) != nil { // an upgrade has replaced that process
-		m.Signal(syscall.SIGTERM)
+	for _, m := range machines {
+		m.must(m.AwaitExit())
+		m.must(AwaitGroup(m.Group))
+		m.Group = 0
 	}
-	m.must(m.AwaitExit())
-	m.must(AwaitGroup(m.Group))
-	m.Group = 0
 }
 
 // Kill returns when the server has released its files. It does nothing if the server is stopped.
@@ -220,6 +241,15 @@ func (m *Machine) Restart() {
 	m.t.Helper()
 	m.Stop()
 	m.Start()
+}
+
+// FailWrites makes each write of the server to a file fail, until repair is called.
+func (m *Machine) FailWrites() (repair func()) {
+	limit := func(size uint64) {
+		m.must(unix.Prlimit(m.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: unix.RLIM_INFINITY}, nil))
+	}
+	limit(0)
+	return func() { limit(unix.RLIM_INFINITY) }
 }
 
 func (m *Machine) logPath() string { return filepath.Join(m.home, "log") }

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -164,8 +163,8 @@ type Site struct {
 }
 
 // NewSite creates a site with the addresses prefix.10 to prefix.19. The test is at prefix.1.
-// outside and inside name the two ends of the link.
-func NewSite(t testing.TB, prefix, outside, inside string) *Site {
+// outside and inside name the two ends of the link. more are further commands for Site.IP.
+func NewSite(t testing.TB, prefix, outside, inside string, more ...string) *Site {
 	t.Helper()
 	holder := exec.Command("sleep", "1d")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
@@ -174,27 +173,32 @@ func NewSite(t testing.TB, prefix, outside, inside string) *Site {
 	}
 	t.Cleanup(func() { _, _ = holder.Process.Kill(), holder.Wait() })
 	s := &Site{t: t, PID: holder.Process.Pid}
-	MustRun(t, "ip", "link", "add", outside, "type", "veth", "peer", "name", inside, "netns", strconv.Itoa(s.PID))
+	MustRun(t, "ip", "-batch", s.writeBatch(
+		fmt.Sprintf("link add %s type veth peer name %s netns %d", outside, inside, s.PID),
+		fmt.Sprintf("address add %s.1/24 dev %s", prefix, outside),
+		"link set "+outside+" up"))
 	// The namespace outlives its processes while it has sockets, and would keep the link and its route.
 	t.Cleanup(func() { MustRun(t, "ip", "link", "delete", outside) })
-	MustRun(t, "ip", "address", "add", prefix+".1/24", "dev", outside)
-	MustRun(t, "ip", "link", "set", outside, "up")
 	commands := []string{"link set lo up", "link set " + inside + " up"}
 	for last := 10; last < 20; last++ {
 		commands = append(commands, fmt.Sprintf("address add %s.%d/24 dev %s", prefix, last, inside))
 	}
-	s.IP(commands...)
+	s.IP(append(commands, more...)...)
 	return s
 }
 
 // IP runs a batch of ip(8) commands at the site.
 func (s *Site) IP(commands ...string) {
 	s.t.Helper()
+	s.Run("ip", "-batch", s.writeBatch(commands...))
+}
+
+func (s *Site) writeBatch(commands ...string) string {
 	file := filepath.Join(s.t.TempDir(), "commands")
 	if err := os.WriteFile(file, []byte(strings.Join(commands, "\n")+"\n"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	s.Run("ip", "-batch", file)
+	return file
 }
 
 // Enter returns the command prefix for running a program at the site.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -62,19 +61,21 @@ func (r *run) startFleet(name, binary string, z *zone) {
 	key, err := exec.Command(binary, "fleet", "keygen").Output()
 	r.must(err)
 	addrs := addressesOf(r.delegation(z))
-	config := commonConfig + "probe-allow: [0.0.0.0/0, \"::/0\"]\ngeo: {database: ../world.mmdb}\nfleet:\n  key-file: fleet.key\n  servers:\n"
+	config := commonConfig + "probe-allow: [0.0.0.0/0, \"::/0\"]\n" + harness.TinyGeography(r) + "fleet:\n  key-file: fleet.key\n  servers:\n"
 	for i, site := range []string{"lon", "nyc", "fra"} {
 		config += fmt.Sprintf("    - {name: ns%d, address: %s, site: %s}\n", i+1, addrs[i], site)
 	}
+	var members []*harness.Machine
 	for i, addr := range addrs {
 		server := fmt.Sprint("ns", i+1)
-		dir := name + "-" + server
-		r.must(os.Chmod(r.write(dir+"/fleet.key", string(key)), 0o600))
-		r.write(dir+"/zones/"+z.apex+"zone", z.String())
-		path := r.write(dir+"/geodns.yaml", fmt.Sprintf("listen: [\"%s:53\"]\n%s", addr, config))
-		r.daemon(dir, nil, binary, "serve", "--config", path, "--name", server)
+		m := harness.NewMachine(r, name+"-"+server, binary)
+		m.Write("fleet.key", string(key))
+		m.Write("zones/"+z.apex+"zone", z.String())
+		m.Write("geodns.yaml", fmt.Sprintf("listen: [\"%s:53\"]\n%s", addr, config))
+		m.Launch("--name", server)
+		members = append(members, m)
 	}
-	r.awaitOutput("ns1", binary, "promote", "--socket", filepath.Join(r.dir, name+"-ns1", "control.sock"))
+	r.awaitOutput("ns1", binary, "promote", "--socket", members[0].Path("control.sock"))
 	for _, addr := range addrs {
 		r.awaitRecord(addr, z.apex, dns.TypeA)
 	}

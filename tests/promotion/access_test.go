@@ -17,7 +17,7 @@ const apiAddress = "127.0.0.1:8443"
 
 // asDeploy runs a command with the token "deploy", at the server's site.
 func (s *server) asDeploy(command string) (string, error) {
-	words := append(append(s.site.Enter(), target.Binary), strings.Fields(command)...)
+	words := append(append(s.Site.Enter(), target.Binary), strings.Fields(command)...)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = append(os.Environ(), "GEODNS_SERVER=http://"+apiAddress, "GEODNS_TOKEN=deploy")
 	out, err := cmd.CombinedOutput()
@@ -32,14 +32,14 @@ func TestGrantsOutlastASwitchover(t *testing.T) {
 	c.begin()
 	out, err := ns1.asDeploy("drain fra --for 2h")
 	c.must(unless(err == nil, out))
-	ns1.must("drain", "fra", "--for", "1h", "--reason", "disk")
-	ns2.must("promote")
+	ns1.MustRun("drain", "fra", "--for", "1h", "--reason", "disk")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
 
 	// Terraform reads back what it wrote from the server that relays its updates.
 	query := new(dns.Msg).SetQuestion(absolute("www._steer"), dns.TypeTXT).SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
 	client := dns.Client{Net: "tcp", Timeout: patience, TsigSecret: map[string]string{keyName: secret(-1)}}
-	if r, _, err := client.Exchange(query, ns1.addr+":53"); err != nil || len(r.Answer) != 1 {
+	if r, _, err := client.Exchange(query, ns1.Addr+":53"); err != nil || len(r.Answer) != 1 {
 		t.Errorf("the former primary hides the key's own record: %v\n%v", err, r)
 	}
 

@@ -34,7 +34,7 @@ var acts = map[string]func(*history, *server){
 	"pull":           (*history).pull,
 	"update":         (*history).update,
 	"backup":         (*history).backUp,
-	"restart":        func(h *history, s *server) { s.kill(); h.boot(s) },
+	"restart":        func(h *history, s *server) { s.Kill(); h.boot(s) },
 	"restart-all":    (*history).restartAll,
 	"upgrade":        (*history).upgrade,
 	"wipe":           (*history).wipe,
@@ -116,10 +116,10 @@ func (h *history) work() {
 // upgrade restarts each server of another release with the binary under test.
 func (h *history) upgrade(*server) {
 	for _, s := range h.servers {
-		if s.program() != target.Binary {
-			s.kill()
-			s.binary = target.Binary
-			s.start()
+		if s.Binary != target.Binary {
+			s.Kill()
+			s.Binary = target.Binary
+			s.Start()
 			h.compare()
 		}
 	}
@@ -127,16 +127,16 @@ func (h *history) upgrade(*server) {
 
 // boot starts a server, which may get a new commit first.
 func (h *history) boot(s *server) {
-	if h.sometimes(s.name + " pulls a new commit before it starts") {
+	if h.sometimes(s.Name + " pulls a new commit before it starts") {
 		h.record(h.head().edited(h.random))
 		h.fetch(s)
 	}
-	s.start()
+	s.Start()
 }
 
 func (h *history) restartAll(*server) {
 	for _, s := range h.servers {
-		s.kill()
+		s.Kill()
 	}
 	for _, i := range h.random.Perm(len(h.servers)) {
 		h.boot(h.servers[i])
@@ -145,26 +145,27 @@ func (h *history) restartAll(*server) {
 
 // backUp takes a snapshot of a running server's disk.
 func (h *history) backUp(s *server) {
-	h.must(cmp.Or(os.RemoveAll(s.path("backup")), syscall.Kill(-s.group, syscall.SIGSTOP)))
-	harness.MustRun(h.T, "cp", "-a", s.path("state"), s.path("backup"))
-	h.must(syscall.Kill(-s.group, syscall.SIGCONT))
+	s.Remove("backup")
+	s.Signal(syscall.SIGSTOP)
+	harness.MustRun(h.T, "cp", "-a", s.Path("state"), s.Path("backup"))
+	s.Signal(syscall.SIGCONT)
 	h.backedUp[s] = h.checkouts[s]
 }
 
 func (h *history) wipe(s *server) {
-	s.kill()
-	h.must(os.RemoveAll(s.path("state")))
+	s.Kill()
+	s.Remove("state")
 	h.boot(s)
 }
 
 func (h *history) restore(s *server) {
-	s.kill()
-	h.must(os.RemoveAll(s.path("state")))
-	harness.MustRun(h.T, "cp", "-a", s.path("backup"), s.path("state"))
+	s.Kill()
+	s.Remove("state")
+	harness.MustRun(h.T, "cp", "-a", s.Path("backup"), s.Path("state"))
 	if h.sometimes("the checkout is restored too") {
 		h.fetchCommit(s, h.backedUp[s])
 	}
-	s.start()
+	s.Start()
 }
 
 // damage corrupts the last update in a store, or the records of the files, or the whole store.
@@ -174,18 +175,18 @@ func (h *history) damage(s *server) {
 	h.Logf("  damaging %s", cmp.Or(label, "everything"))
 	h.compare()
 	h.await("the store has "+label, func(s *server) error {
-		data, err := os.ReadFile(s.path(store))
+		data, err := os.ReadFile(s.Path(store))
 		return cmp.Or(err, unless(bytes.Contains(data, []byte(label)), "not found"))
 	}, s)
-	s.kill()
-	data, err := os.ReadFile(s.path(store))
+	s.Kill()
+	data, err := os.ReadFile(s.Path(store))
 	h.must(err)
 	if label == "" {
 		clear(data)
 	} else {
 		data = bytes.ReplaceAll(data, []byte(label), []byte("x"+label[1:]))
 	}
-	s.write(store, string(data))
+	s.Write(store, string(data))
 	h.boot(s)
 }
 
@@ -210,8 +211,8 @@ func (h *history) restoreAlone(s *server) {
 	h.isolate(s, func() {
 		h.restore(s)
 		for range 2 {
-			s.kill()
-			s.start()
+			s.Kill()
+			s.Start()
 		}
 	})
 }
@@ -227,7 +228,7 @@ func (h *history) fork(afterBackup, afterRestore func()) {
 	afterBackup()
 	h.isolate(s, func() {
 		h.restore(s)
-		s.must("promote", "--force")
+		s.MustRun("promote", "--force")
 		afterRestore()
 	})
 }
@@ -315,7 +316,7 @@ func (h *history) deleteExports(zones ...string) {
 
 // promote repeats the command, because it is refused while another server still hears a lost primary.
 func (h *history) promote(s *server) {
-	h.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, s)
+	h.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, s)
 	h.primary = s
 	h.awaitRoles()
 	h.load()
@@ -338,7 +339,7 @@ func (h *history) promoteNewer(s *server) {
 
 // replace promotes s in place of a lost primary. The operator may forget to pull first.
 func (h *history) replace(s *server) {
-	if h.sometimes(s.name + " pulls") {
+	if h.sometimes(s.Name + " pulls") {
 		h.fetch(s)
 	}
 	h.promote(s)
@@ -347,29 +348,29 @@ func (h *history) replace(s *server) {
 
 func (h *history) takeOver(s *server) {
 	former := h.primary
-	former.kill()
+	former.Kill()
 	h.replace(s)
-	if h.sometimes(former.name + " returns from its backup") {
+	if h.sometimes(former.Name + " returns from its backup") {
 		h.restore(former)
 	} else {
-		former.start()
+		former.Start()
 	}
 }
 
 // takeOverLate promotes a server that was down, so that only the third one has the last changes.
 func (h *history) takeOverLate(s *server) {
 	former := h.primary
-	s.kill()
+	s.Kill()
 	h.work()
-	former.kill()
+	former.Kill()
 	third := h.connected()[0]
-	s.start()
-	h.await("it hears "+third.name, func(s *server) error {
+	s.Start()
+	h.await("it hears "+third.Name, func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(hears(status.Role, third), status.Role))
 	}, s)
 	h.replace(s)
-	former.start()
+	former.Start()
 }
 
 // cutOffAfterCommit replaces a primary that is cut off, and has loaded a commit since. Nothing is lost: git has the
@@ -378,7 +379,7 @@ func (h *history) cutOffAfterCommit(s *server) {
 	h.isolate(h.primary, func() {
 		h.commitAlone()
 		if h.withEtcd && h.primary.send(h.addition("unacknowledged", origin)) == nil {
-			h.Fatalf("%s acknowledged an update while it was cut off, want SERVFAIL", h.primary.name)
+			h.Fatalf("%s acknowledged an update while it was cut off, want SERVFAIL", h.primary.Name)
 		}
 		h.replace(s)
 	})

@@ -18,8 +18,8 @@ func (c *cluster) parent() {
 	key, err := c.servers[0].key()
 	c.must(err)
 	binary, _ := exec.LookPath("unbound")
-	s := c.newServer("unbound", c.address(2, 1))
-	s.write("unbound.conf", fmt.Sprintf(`server:
+	s := c.newServer("unbound", c.fleet.Address(2, 1))
+	s.Write("unbound.conf", fmt.Sprintf(`server:
   interface: %s
   access-control: 10.0.0.0/8 allow
   do-ip6: no
@@ -31,15 +31,15 @@ func (c *cluster) parent() {
   module-config: iterator
   local-zone: "." static
   local-data: "%s"
-`, s.addr, s.dir, key.ToDS(dns.SHA256)))
-	s.launch(cmp.Or(binary, "/usr/sbin/unbound"), "-d", "-c", "unbound.conf")
+`, s.Addr, s.Dir, key.ToDS(dns.SHA256)))
+	s.LaunchProgram(cmp.Or(binary, "/usr/sbin/unbound"), "-d", "-c", "unbound.conf")
 	c.await("it has the DS", func(s *server) error {
 		r, err := s.ask(origin, dns.TypeDS)
 		return cmp.Or(err, unless(r != nil && len(r.Answer) == 1, r))
 	}, s)
-	c.write("geodns.yaml", strings.Replace(c.common(), "resolver: off", "resolver: "+s.addr+":53", 1)+c.list())
+	c.write("geodns.yaml", strings.Replace(c.common(), "resolver: off", "resolver: "+s.Addr+":53", 1)+c.list())
 	for _, s := range c.servers {
-		s.must("reload")
+		s.MustRun("reload")
 	}
 }
 
@@ -47,7 +47,7 @@ func (c *cluster) parent() {
 func (c *cluster) awaitSigning(s *server, text string) {
 	c.Helper()
 	c.await("the DNSSEC status has "+text, func(s *server) error {
-		out, _ := s.run("dnssec", "status", origin)
+		out, _ := s.Run("dnssec", "status", origin)
 		return unless(strings.Contains(out, text), out)
 	}, s)
 }
@@ -56,7 +56,7 @@ func (c *cluster) awaitSigning(s *server, text string) {
 func (s *server) setFleetLink(up bool) {
 	rule := map[bool]string{true: "del", false: "add"}[up]
 	for _, direction := range []string{"from", "to"} {
-		harness.MustRun(s.c.T, "ip", "rule", rule, direction, s.addr, "dport", "7946", "blackhole")
+		harness.MustRun(s.c.T, "ip", "rule", rule, direction, s.Addr, "dport", "7946", "blackhole")
 	}
 }
 
@@ -66,28 +66,28 @@ func TestBackupFromBeforeRollOver(t *testing.T) {
 	c.begin()
 	c.parent()
 	c.awaitSigning(ns1, origin+": secure")
-	ns1.kill()
-	harness.MustRun(t, "cp", "-a", ns1.path("state"), ns1.path("backup"))
-	ns1.start()
+	ns1.Kill()
+	harness.MustRun(t, "cp", "-a", ns1.Path("state"), ns1.Path("backup"))
+	ns1.Start()
 	ns1.add("before")
-	ns3.kill()
-	ns1.must("dnssec", "roll", origin)
+	ns3.Kill()
+	ns1.MustRun("dnssec", "roll", origin)
 	c.awaitSigning(ns1, "wait for ns3 or, if it is retired, remove it from fleet.servers")
-	ns3.start()
+	ns3.Start()
 	bothKeys := func(s *server) error {
 		r, err := s.ask(origin, dns.TypeDNSKEY)
 		return cmp.Or(err, unless(r != nil && strings.Count(r.String(), "\tDNSKEY\t257 ") == 2, r))
 	}
 	c.await("the new key is published", bothKeys)
 	ns1.add("rolled")
-	ns1.must("drain", "fra")
+	ns1.MustRun("drain", "fra")
 	c.awaitAnswer("www", "192.0.2.17")
 
-	ns1.kill()
-	c.must(os.RemoveAll(ns1.path("state")))
-	c.must(os.Rename(ns1.path("backup"), ns1.path("state")))
+	ns1.Kill()
+	ns1.Remove("state")
+	c.must(os.Rename(ns1.Path("backup"), ns1.Path("state")))
 	ns1.setFleetLink(false) // so that it compares the keys before the versions
-	ns1.start()
+	ns1.Start()
 	c.awaitAnswer("www", "SERVFAIL", ns1)
 	ns1.setFleetLink(true)
 	ns1.add("restored")

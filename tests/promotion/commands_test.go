@@ -24,26 +24,26 @@ func TestDrainDuringASlowSwitchover(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
 	transfers := func(verb string) {
-		harness.MustRun(t, "ip", "rule", verb, "from", ns2.addr, "to", ns1.addr, "ipproto", "tcp", "dport", "53", "blackhole")
+		harness.MustRun(t, "ip", "rule", verb, "from", ns2.Addr, "to", ns1.Addr, "ipproto", "tcp", "dport", "53", "blackhole")
 	}
 	transfers("add")
 	promoted := make(chan error, 1)
 	go func() {
-		_, err := ns2.run("promote")
+		_, err := ns2.Run("promote")
 		promoted <- err
 	}()
 	c.await("it hands over", func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(status.Role != nil && status.Role.Phase == "handing-over", status.Role))
 	}, ns1)
-	out, refused := ns1.run("drain", "fra", "--for", "1h")
+	out, refused := ns1.Run("drain", "fra", "--for", "1h")
 	transfers("del")
 	c.must(<-promoted)
 	if refused == nil || !strings.Contains(out, "the primary is changing") {
 		t.Errorf("the drain must be refused: %s", out)
 	}
 	c.awaitPrimary(ns2, 2)
-	ns2.must("drain", "fra", "--for", "1h")
+	ns2.MustRun("drain", "fra", "--for", "1h")
 	c.awaitAnswer("www", "192.0.2.17")
 }
 
@@ -51,24 +51,24 @@ func TestDrainDuringASlowSwitchover(t *testing.T) {
 func TestRemoteCommandsGoToTheHighestTerm(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	harness.MustRun(t, "openssl", "req", "-x509", "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-subj", "/CN=ns",
-		"-addext", fmt.Sprintf("subjectAltName=IP:%s,IP:%s,IP:%s", ns1.addr, ns2.addr, ns3.addr),
-		"-keyout", ns1.path("key.pem"), "-out", ns1.path("cert.pem"))
-	certificate, err := os.ReadFile(ns1.path("cert.pem"))
+		"-addext", fmt.Sprintf("subjectAltName=IP:%s,IP:%s,IP:%s", ns1.Addr, ns2.Addr, ns3.Addr),
+		"-keyout", ns1.Path("key.pem"), "-out", ns1.Path("cert.pem"))
+	certificate, err := os.ReadFile(ns1.Path("cert.pem"))
 	c.must(err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	c.write("geodns.yaml", c.common()+c.list()+fmt.Sprintf("tls: {certificate: %s, key: %s}\n"+
 		"api: {listen: [\"0.0.0.0:8443\"], tokens: {deploy: {sha256: \"%x\", drain: [fra]}}}\n",
-		ns1.path("cert.pem"), ns1.path("key.pem"), sha256.Sum256([]byte("deploy"))))
+		ns1.Path("cert.pem"), ns1.Path("key.pem"), sha256.Sum256([]byte("deploy"))))
 	drain := func(a, b *server) error {
-		client, err := control.NewRemoteClient([]string{"https://" + a.addr + ":8443", "https://" + b.addr + ":8443"}, "deploy", roots)
+		client, err := control.NewRemoteClient([]string{"https://" + a.Addr + ":8443", "https://" + b.Addr + ":8443"}, "deploy", roots)
 		c.must(err)
 		_, err = client.Drain(context.Background(), control.DrainRequest{Name: "fra", Seconds: 3600})
 		return err
 	}
 	c.begin()
 	ns1.setLink(false)
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.await("it follows", func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(status.Role != nil && status.Role.Term == 2, status.Role))
@@ -101,16 +101,16 @@ func TestCommandsOnAPrimaryWithoutKeys(t *testing.T) {
 func TestDrainWaitsForTheKeys(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
-	ns2.kill()
-	ns1.kill()
-	c.must(os.RemoveAll(ns1.path("state")))
-	ns1.start()
+	ns2.Kill()
+	ns1.Kill()
+	ns1.Remove("state")
+	ns1.Start()
 	c.await("it writes", func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(err == nil && status.Role.Phase == "writing", status.Role))
 	}, ns1)
 	ns1.says("drain fra --for 1h", "until another signer sends them")
-	ns2.start()
+	ns2.Start()
 	c.awaitAnswer("www", "192.0.2.17", ns1, ns2, ns3)
 }
 
@@ -118,15 +118,15 @@ func TestDrainWaitsForTheKeys(t *testing.T) {
 func TestDrainOnARestoredPrimary(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
 	c.begin()
-	ns1.kill()
-	harness.MustRun(t, "cp", "-a", ns1.path("state"), ns1.path("backup"))
-	ns1.start()
+	ns1.Kill()
+	harness.MustRun(t, "cp", "-a", ns1.Path("state"), ns1.Path("backup"))
+	ns1.Start()
 	ns1.add("later")
-	ns1.kill()
-	c.must(cmp.Or(os.RemoveAll(ns1.path("state")), os.Rename(ns1.path("backup"), ns1.path("state"))))
+	ns1.Kill()
+	c.must(cmp.Or(os.RemoveAll(ns1.Path("state")), os.Rename(ns1.Path("backup"), ns1.Path("state"))))
 	ns1.setLink(false)
-	ns1.start()
-	ns1.must("drain", "fra", "--for", "1h")
+	ns1.Start()
+	ns1.MustRun("drain", "fra", "--for", "1h")
 	ns1.setLink(true)
 	c.awaitAnswer("later", added, ns1)
 	c.awaitPrimary(ns1, 2)
@@ -137,10 +137,10 @@ func TestDrainOnARestoredPrimary(t *testing.T) {
 func TestDrainOnReturningPrimaryWarns(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
-	ns1.kill()
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	ns1.Kill()
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
-	ns1.launchServer()
+	ns1.Launch()
 	ns1.warnsUntilDrainsAreLocal()
 }
 
@@ -150,7 +150,7 @@ func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
 	c.begin()
 	ns1.setLink(false)
 	c.awaitOutput("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
-	before := ns1.must("zone", "export", origin)
+	before := ns1.MustRun("zone", "export", origin)
 	c.must(ns1.update("cut-off"))
 	serial := regexp.MustCompile(`serial (\d+)`).FindStringSubmatch(before)[1]
 	for _, command := range []string{"zone rollback " + origin + " " + serial, "drain fra", "undrain fra", "failback db." + origin + " --to dub"} {
@@ -161,7 +161,7 @@ func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
 // warnsUntilDrainsAreLocal tries drains on a former primary until it has stepped down.
 func (s *server) warnsUntilDrainsAreLocal() {
 	s.c.must(harness.Retry(patience, time.Millisecond, func() error {
-		out, err := s.run("drain", "fra", "--dry-run")
+		out, err := s.Run("drain", "fra", "--dry-run")
 		local := strings.Contains(out, "this drain is local")
 		if err == nil && !local && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
 			s.c.Errorf("the command succeeded without a warning that this server may be cut off:\n%s", out)

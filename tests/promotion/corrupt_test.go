@@ -36,10 +36,10 @@ func (c *cluster) damageStore(primary *server) {
 
 // corruptLabel stops the server, and damages its store wherever that has a text.
 func (s *server) corruptLabel(text string) {
-	s.kill()
-	stored, err := os.ReadFile(s.path("state/geodns.db"))
+	s.Kill()
+	stored, err := os.ReadFile(s.Path("state/geodns.db"))
 	s.c.must(cmp.Or(err, unless(bytes.Contains(stored, []byte(text)), "the store lacks "+text)))
-	s.write("state/geodns.db", strings.ReplaceAll(string(stored), text, strings.ToUpper(text)))
+	s.Write("state/geodns.db", strings.ReplaceAll(string(stored), text, strings.ToUpper(text)))
 }
 
 // loseUpdate restarts the primary with a damaged update that has reached no other server.
@@ -49,7 +49,7 @@ func (c *cluster) loseUpdate(primary *server) {
 	c.must(primary.update("damaged"))
 	primary.corruptLabel("damaged")
 	primary.setLink(true)
-	primary.start()
+	primary.Start()
 	c.awaitProblem(primary, problem.UpdatesLost, true)
 	c.await("the primary writes, and all hear it", func(s *server) error {
 		status, err := s.status()
@@ -63,13 +63,13 @@ func TestDamagedZonesComeFromMembers(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
 	c.write("zones/a.example.zone", plainZone+"damaged 60 A "+added+"\n")
 	c.begin()
-	ns1.must("drain", "fra", "--for", "1h")
+	ns1.MustRun("drain", "fra", "--for", "1h")
 	c.awaitAnswer("www", "192.0.2.17")
 	c.awaitAnswer("damaged.a.example.", added)
 	c.damageStore(ns1)
-	ns1.write("zones/a.example.zone", plainZone)
+	ns1.Write("zones/a.example.zone", plainZone)
 	ns1.setLink(false)
-	ns1.start()
+	ns1.Start()
 	c.must(cmp.Or(ns1.expect("damaged", "SERVFAIL"), ns1.expect("damaged.a.example.", "SERVFAIL")))
 	ns1.setLink(true)
 	ns3.add("later")
@@ -88,7 +88,7 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 	ns1.says("status", "The store has lost its latest version.", "run geodns promote on another server")
 	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
 	c.awaitProblem(ns2, problem.PrimaryDamaged, true)
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")
 	c.awaitAnswer("shared", added)
@@ -101,14 +101,14 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 func TestLostZoneIsNotGone(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
 	c.begin()
-	ns1.must("drain", "fra", "--for", "1h")
+	ns1.MustRun("drain", "fra", "--for", "1h")
 	c.loseUpdate(ns1)
-	if out, err := ns1.run("undrain", "fra"); err == nil || !strings.Contains(out, "nothing was changed") {
+	if out, err := ns1.Run("undrain", "fra"); err == nil || !strings.Contains(out, "nothing was changed") {
 		t.Errorf("an undrain that reaches no zone gave %v, want an error that nothing was changed:\n%s", err, out)
 	}
 	ns1.says("status", "The drain of fra cannot be checked while a zone is not being served.")
-	if strings.Contains(ns1.log(), "no such zone is served") {
-		t.Errorf("the zone was missing at the start:\n%s", ns1.log())
+	if strings.Contains(ns1.Log(), "no such zone is served") {
+		t.Errorf("the zone was missing at the start:\n%s", ns1.Log())
 	}
 }
 
@@ -118,7 +118,7 @@ func TestCommandsMissLostZone(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
 	c.write("zones/a.example.zone", c.zone())
 	c.begin()
-	ns1.must("drain", "fra", "--for", "1h")
+	ns1.MustRun("drain", "fra", "--for", "1h")
 	c.loseUpdate(ns1)
 	c.note(ns1.shows("undrain fra", "no longer drained", warning))
 	c.note(ns1.shows("drain dub --dry-run", "would be drained", warning))
@@ -133,14 +133,14 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 	c.begin()
 	c.damageStore(ns1)
 	ns1.setLink(false)
-	ns1.start()
+	ns1.Start()
 	c.awaitProblem(ns1, problem.UpdatesLost, true)
-	if out, err := ns1.run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
+	if out, err := ns1.Run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
 		t.Errorf("zone restore gave %v, want a refusal because the server accepts no changes:\n%s", err, out)
 	}
 	c.note(ns1.shows("promote", "with a store from a backup"))
-	ns1.must("promote", "--force")
-	ns1.must("zone", "restore", origin)
+	ns1.MustRun("promote", "--force")
+	ns1.MustRun("zone", "restore", origin)
 	c.awaitProblem(ns1, problem.UpdatesLost, false)
 }
 
@@ -152,20 +152,20 @@ func TestLostZoneIsRemovedElsewhere(t *testing.T) {
 	c.write("zones/b.example.zone", plainZone)
 	c.begin()
 	c.damageStore(ns1)
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
-	c.must(os.Remove(ns2.path(zoneFile)))
+	c.must(os.Remove(ns2.Path(zoneFile)))
 	c.awaitAnswer("www", "REFUSED")
-	ns1.start()
+	ns1.Start()
 	c.awaitAnswer("www", "REFUSED")
 	c.awaitProblem(ns1, problem.UpdatesLost, false)
 
 	// Its checkout still has the file, with which the zone can come back.
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns1)
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns1)
 	c.awaitProblem(ns1, problem.FileHeld, true)
-	_, _ = ns1.run("zone", "reload", origin) // this accepts the file, and finds the damage
+	_, _ = ns1.Run("zone", "reload", origin) // this accepts the file, and finds the damage
 	c.awaitProblem(ns1, problem.UpdatesLost, true)
-	ns1.must("zone", "restore", origin)
+	ns1.MustRun("zone", "restore", origin)
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1, ns3) // ns2 protects the updates of the zone that it removed
 }
 
@@ -176,11 +176,11 @@ func (c *cluster) promoteWithLostZone() (theirs uint32) {
 	c.begin()
 	ns1.add("salvaged")
 	c.damageStore(ns1)
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
 	theirs = ns2.serial(origin)
-	ns2.kill()
-	ns1.start()
+	ns2.Kill()
+	ns1.Start()
 	awaitPhase := func(phase string, alone bool) {
 		c.await("it is "+phase, func(s *server) error {
 			status, err := s.status()
@@ -188,9 +188,9 @@ func (c *cluster) promoteWithLostZone() (theirs uint32) {
 		}, ns1)
 	}
 	awaitPhase("following", false)
-	ns3.kill()
+	ns3.Kill()
 	awaitPhase("following", true)
-	ns1.must("promote")
+	ns1.MustRun("promote")
 	awaitPhase("writing", true)
 	return theirs
 }
@@ -199,11 +199,11 @@ func (c *cluster) promoteWithLostZone() (theirs uint32) {
 func TestLostZoneSurvivesPromotion(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
 	theirs := c.promoteWithLostZone()
-	ns1.must("zone", "restore", origin)
+	ns1.MustRun("zone", "restore", origin)
 	if ours := ns1.serial(origin); ours <= theirs {
 		t.Errorf("restored as serial %d, which an outside secondary with %d ignores", ours, theirs)
 	}
-	ns3.start()
+	ns3.Start()
 	ns1.add("later")
 	c.awaitAnswer("salvaged", added)
 }
@@ -211,11 +211,12 @@ func TestLostZoneSurvivesPromotion(t *testing.T) {
 // Regression: deleting the held file of a lost zone left the server degraded.
 func TestLostZoneLeavesWithHeldFile(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
+	c.omitGuards() // a deleted file removes its zone
 	c.write("zones/a.example.zone", plainZone) // for the shrink limit
 	c.write("zones/b.example.zone", plainZone)
 	c.promoteWithLostZone()
-	c.must(os.Remove(ns1.path(zoneFile)))
-	ns1.must("reload")
+	c.must(os.Remove(ns1.Path(zoneFile)))
+	ns1.MustRun("reload")
 	c.must(ns1.expect("www", "REFUSED"))
 	c.awaitProblem(ns1, problem.UpdatesLost, false)
 }
@@ -223,8 +224,8 @@ func TestLostZoneLeavesWithHeldFile(t *testing.T) {
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.
 func TestCorruptPrimaryIsRestored(t *testing.T) {
 	c, ns1, _ := corruptPrimary(t)
-	ns1.must("zone", "restore", origin)
-	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	ns1.MustRun("zone", "restore", origin)
+	ns1.Write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, problem.FileHeld, false)
@@ -234,10 +235,10 @@ func TestCorruptPrimaryIsRestored(t *testing.T) {
 // version together with the edit exported its copy, although it had nothing more.
 func TestCorruptPrimaryMergesEdits(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
-	ns2.kill()
+	ns2.Kill()
 	c.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
 	ns1.says("zone restore "+origin, "added: edited.")
-	ns2.start()
+	ns2.Start()
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, problem.FileHeld, false)
@@ -251,13 +252,13 @@ func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
 	suite.Extra.Case(t, measuring) // TestPartitionedPrimary exports a lost update
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
-	ns3.kill()
+	ns3.Kill()
 	c.damageStore(ns1)
-	ns2.kill()
-	ns1.start()
-	ns3.start()
+	ns2.Kill()
+	ns1.Start()
+	ns3.Start()
 	c.awaitOutput("the zone is restored", func(s *server) error { return s.shows("zone restore "+origin, "saves it in a file") }, ns1)
-	ns2.start()
+	ns2.Start()
 	ns1.add("later")
 	c.awaitAnswer("damaged", "NXDOMAIN")
 	c.await("the status names the update", func(s *server) error {
@@ -269,9 +270,9 @@ func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
 // Regression: the file was held once it was repaired, and accepting it brought back what updates had deleted.
 func TestCorruptPrimaryWithBrokenFile(t *testing.T) {
 	c, ns1, _ := corruptPrimary(t)
-	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 1"))
+	ns1.Write(zoneFile, c.zone("old A 192.0.2.100", "edited A 1"))
 	ns1.says("zone restore "+origin, "the zone's file is not loaded")
-	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	ns1.Write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 }
@@ -281,9 +282,9 @@ func TestCorruptPrimaryWithStaleFile(t *testing.T) {
 	suite.Extra.Case(t, measuring) // a variant of TestCorruptPrimaryMergesEdits
 	c, ns1, ns2, _ := newCluster(t)
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
-	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns1.Write(zoneFile, c.zone("second A 192.0.2.102"))
 	c.begin()
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
 	c.awaitProblem(ns2, problem.FileHeld, true)
 	c.loseUpdate(ns2)
@@ -306,7 +307,7 @@ func TestCorruptPrimaryWithStrictSerial(t *testing.T) {
 		ns1.says(command+origin, "the zone's file is not loaded", "raise the serial")
 	}
 	c.awaitAnswer("damaged", "NXDOMAIN")
-	ns1.kill() // it may still be comparing versions, and would then take the next term itself
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	ns1.Kill() // it may still be comparing versions, and would then take the next term itself
+	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.awaitProblem(ns2, problem.FileHeld, true)
 }

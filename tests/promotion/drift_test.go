@@ -30,7 +30,7 @@ func TestUpdatesAcrossPromotion(t *testing.T) {
 	c.awaitProblem(ns3, problem.RecordsMissing, true)
 
 	c.await("the second of the signature is over", func(*server) error { return unless(time.Now().Unix() > signed, "it is not") }, ns2)
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	if rcode := ns2.sendPacket(packet); rcode != dns.RcodeServerFailure {
 		t.Errorf("the new primary answered a copy of an applied update with %s, want SERVFAIL", dns.RcodeToString[rcode])
 	}
@@ -45,7 +45,7 @@ func TestUpdatesAcrossPromotion(t *testing.T) {
 // sendPacket sends a message as it is, and returns the response code.
 func (s *server) sendPacket(packet []byte) int {
 	s.c.Helper()
-	conn, err := dns.DialTimeout("tcp", s.addr+":53", harness.Patience)
+	conn, err := dns.DialTimeout("tcp", s.Addr+":53", harness.Patience)
 	s.c.must(err)
 	defer conn.Close()
 	_, err = conn.Write(packet)
@@ -58,21 +58,21 @@ func (s *server) sendPacket(packet []byte) int {
 // Regression: a new member answered from the unsigned version that the package's first process had loaded.
 func TestNewMemberWaitsForTheFleet(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
-	c.must(os.Remove(ns1.path(zoneFile)))
-	ns1.write("geodns.yaml", "listen: [\"127.0.0.1:53\"]\nhttp: \"\"\nstore: state/geodns.db\ncontrol: socket\ngeo: {database: world.mmdb}\n")
-	ns1.start()
-	ns1.write(zoneFile, c.zone())
-	ns1.must("reload")
-	ns1.must("zone", "history", origin) // waits for the store
-	ns1.kill()
-	ns1.write("geodns.yaml", c.common()+c.list())
+	c.must(os.Remove(ns1.Path(zoneFile)))
+	ns1.Write("geodns.yaml", c.bare()+"listen: [\"127.0.0.1:53\"]\n")
+	ns1.Start()
+	ns1.Write(zoneFile, c.zone())
+	ns1.MustRun("reload")
+	ns1.MustRun("zone", "history", origin) // waits for the store
+	ns1.Kill()
+	ns1.Write("geodns.yaml", c.common()+c.list())
 	for range 2 {
-		ns1.start()
+		ns1.Start()
 		c.must(ns1.expect("www", "REFUSED"))
-		ns1.kill()
+		ns1.Kill()
 	}
-	ns1.start()
-	ns1.must("promote", "--force")
+	ns1.Start()
+	ns1.MustRun("promote", "--force")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1)
 }
 
@@ -84,14 +84,14 @@ func TestPullRemovesDeletedZones(t *testing.T) {
 	}
 	c.begin()
 	c.awaitAnswer("ns1.z11.example.", "192.0.2.53")
-	const commit = "git add -A zones; git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main; "
-	c.inCheckout(ns2, "git init -qb main; git init -q --bare remote; git remote add origin ~/remote; "+commit+"rm zones/z*; "+commit)
-	ns2.must("promote")
-	c.inCheckout(ns2, `"$geodns" pull --config geodns.yaml`)
+	const commit = "git add -A zones; git commit -qm change; git push -qu origin main; "
+	ns2.MustShell("git init -qb main; git init -q --bare ~/remote; git remote add origin ~/remote; " + commit + "rm zones/z*; " + commit)
+	ns2.MustRun("promote")
+	ns2.MustShell(`geodns pull --config geodns.yaml`)
 	for i := range 12 {
 		c.note(ns2.expect(fmt.Sprintf("ns1.z%d.example.", i), "192.0.2.53"))
 	}
-	ns2.must("reload", "--force")
+	ns2.MustRun("reload", "--force")
 	c.must(ns2.expect("ns1.z0.example.", "REFUSED"))
 }
 
@@ -101,24 +101,24 @@ func TestPromotionWithInvalidCommit(t *testing.T) {
 	c.begin()
 	valid := c.common() + c.list()
 	breakCommit := func() {
-		ns2.write("geodns.yaml", valid+"typo: 1\n")
-		c.inCheckout(ns2, "git init -qb main; git add geodns.yaml")
+		ns2.Write("geodns.yaml", valid+"typo: 1\n")
+		ns2.MustShell("git init -qb main; git add geodns.yaml")
 	}
-	ns2.write("zones/removed.example.zone", plainZone)
+	ns2.Write("zones/removed.example.zone", plainZone)
 	breakCommit()
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitProblem(ns2, problem.ReloadFailed, true)
 	c.awaitProblem(ns2, problem.FileMissing, false)
-	ns2.write("geodns.yaml", valid)
+	ns2.Write("geodns.yaml", valid)
 	ns2.reload()
 	c.must(ns2.expect("ns1.removed.example.", "REFUSED"))
 
 	// The failure must not outlast its cause on a server that no longer reads files.
 	breakCommit()
-	ns2.write(zoneFile, c.zone("new A "+added))
+	ns2.Write(zoneFile, c.zone("new A "+added))
 	c.awaitProblem(ns2, problem.ReloadFailed, true)
-	ns1.must("promote")
-	ns2.write("geodns.yaml", valid)
+	ns1.MustRun("promote")
+	ns2.Write("geodns.yaml", valid)
 	ns2.reload()
 	c.awaitProblem(ns2, problem.ReloadFailed, false)
 }

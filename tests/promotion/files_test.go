@@ -17,6 +17,7 @@ import (
 // A promoted server has a stale checkout: one file is older, one is missing, and one was deleted in git.
 func TestStaleCheckout(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
+	c.omitGuards() // a deleted file removes its zone
 	c.write("geodns.yaml", strings.Replace(c.common(), `http: ""`, "http: 127.0.0.1:8053", 1)+c.list())
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
 	c.write("zones/deleted.example.zone", plainZone)
@@ -26,9 +27,9 @@ func TestStaleCheckout(t *testing.T) {
 	c.awaitAnswer("ns1.deleted.example.", "192.0.2.53")
 	ns2.says("promote --dry-run", "ns2 would be the primary") // it has compared its files now
 
-	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
-	ns1.write("zones/new.example.zone", plainZone)
-	c.must(os.Remove(ns1.path("zones/deleted.example.zone")))
+	ns1.Write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns1.Write("zones/new.example.zone", plainZone)
+	c.must(os.Remove(ns1.Path("zones/deleted.example.zone")))
 	served := func() {
 		c.Helper()
 		c.awaitAnswer("old", "NXDOMAIN")
@@ -42,10 +43,10 @@ func TestStaleCheckout(t *testing.T) {
 		"deleted.example.zone is not loaded", "served without a file: new.example.")
 
 	// The files stay held through an edit and a restart.
-	ns2.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
-	ns2.must("reload")
-	ns2.kill()
-	ns2.start()
+	ns2.Write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	ns2.MustRun("reload")
+	ns2.Kill()
+	ns2.Start()
 	ns2.add("later")
 	c.awaitPrimary(ns2, 2)
 	served()
@@ -53,21 +54,21 @@ func TestStaleCheckout(t *testing.T) {
 	c.awaitProblem(ns2, problem.FileHeld, true)
 	c.awaitProblem(ns2, problem.FileMissing, true)
 	const held = `geodns_role_problems{problem="zone-file-held"} 2`
-	scrape := slices.Concat(ns2.site.Enter(), []string{"curl", "-sS", "http://127.0.0.1:8053/metrics"})
+	scrape := slices.Concat(ns2.Site.Enter(), []string{"curl", "-sS", "http://127.0.0.1:8053/metrics"})
 	if out, err := exec.Command(scrape[0], scrape[1:]...).CombinedOutput(); !strings.Contains(string(out), held+"\n") {
 		t.Errorf("no %s in the metrics: %v\n%s", held, err, out)
 	}
-	if out, _ := ns2.run("zone", "rollback", "new.example", "1"); !strings.Contains(out, "it has no file here") {
+	if out, _ := ns2.Run("zone", "rollback", "new.example", "1"); !strings.Contains(out, "it has no file here") {
 		t.Errorf("a rollback without a file printed %q, want a message that the file is missing", out)
 	}
 
 	// git pull brings the file that the former primary loaded, and then a later one.
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102"))
-	ns2.write("zones/new.example.zone", plainZone)
-	c.must(os.Remove(ns2.path("zones/deleted.example.zone")))
+	ns2.Write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns2.Write("zones/new.example.zone", plainZone)
+	c.must(os.Remove(ns2.Path("zones/deleted.example.zone")))
 	c.awaitProblem(ns2, problem.FileHeld, false)
 	c.awaitProblem(ns2, problem.FileMissing, false)
-	ns2.write(zoneFile, c.zone("third A 192.0.2.103"))
+	ns2.Write(zoneFile, c.zone("third A 192.0.2.103"))
 	c.awaitAnswer("third", "192.0.2.103")
 	c.awaitAnswer("second", "NXDOMAIN")
 	c.awaitAnswer("later", added)
@@ -77,18 +78,18 @@ func TestStaleCheckout(t *testing.T) {
 // No file has ever matched on the promoted server. It still merges as the former primary would, with a rollback too.
 func TestAcceptedFileMergesFromTheBaseline(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.103"))
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "moved A 192.0.2.105"))
+	ns1.Write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.103"))
+	ns2.Write(zoneFile, c.zone("second A 192.0.2.102", "moved A 192.0.2.105"))
 	c.begin()
 	ns1.add("dynamic")
 	good := ns1.serial(origin)
-	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.104"))
+	ns1.Write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.104"))
 	c.awaitAnswer("moved", "192.0.2.104")
-	ns1.must("zone", "rollback", origin, fmt.Sprint(good))
+	ns1.MustRun("zone", "rollback", origin, fmt.Sprint(good))
 	ns2.says("promote", "shop.example.zone is not loaded")
 	ns2.add("later")
 	c.awaitAnswer("second", "NXDOMAIN")
-	if out, err := ns2.run("zone", "export", "--write", origin); err == nil || !strings.Contains(out, "would lose its edits") {
+	if out, err := ns2.Run("zone", "export", "--write", origin); err == nil || !strings.Contains(out, "would lose its edits") {
 		t.Errorf("exporting over a held file: got %q, want a refusal", out)
 	}
 	ns2.accept()
@@ -103,7 +104,7 @@ func TestAcceptedFileMergesFromTheBaseline(t *testing.T) {
 func (s *server) accept() {
 	s.c.Helper()
 	s.c.awaitOutput("it has the baseline", func(s *server) error { return s.shows("status", "keeps dynamic records") }, s)
-	s.must("zone", "reload", origin)
+	s.MustRun("zone", "reload", origin)
 }
 
 // The next primary neither undoes a rollback nor forgets it.
@@ -115,9 +116,9 @@ func TestRollbackSurvivesPromotion(t *testing.T) {
 	good := ns1.serial(origin)
 	c.write(zoneFile, c.zone("app A 192.0.2.102"))
 	c.awaitAnswer("app", "192.0.2.102")
-	ns1.must("zone", "rollback", origin, fmt.Sprint(good))
+	ns1.MustRun("zone", "rollback", origin, fmt.Sprint(good))
 	c.awaitAnswer("app", "192.0.2.101")
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitProblem(ns2, "zone-file-differs", true)
 	c.awaitAnswer("app", "192.0.2.101")
 	c.write(zoneFile, c.zone("app A 192.0.2.103"))
@@ -127,13 +128,13 @@ func TestRollbackSurvivesPromotion(t *testing.T) {
 // Regression: the log said that a held file had put a drained site back in service.
 func TestHeldFileEndsNoDrain(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns2.Write(zoneFile, c.zone("second A 192.0.2.102"))
 	c.begin()
-	ns1.must("drain", "fra", "--for", "1h")
+	ns1.MustRun("drain", "fra", "--for", "1h")
 	c.awaitAnswer("www", "192.0.2.17")
 	ns2.says("promote", "shop.example.zone is not loaded")
 	c.awaitPrimary(ns2, 2)
-	if strings.Contains(ns2.log(), "back in service") {
+	if strings.Contains(ns2.Log(), "back in service") {
 		t.Error("the log warns of a drain that still holds")
 	}
 }
@@ -145,7 +146,7 @@ func TestAcceptedFileRestoresRecords(t *testing.T) {
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
 	c.begin()
 	ns2.says("promote --dry-run", "ns2 would be the primary") // it has compared its files now
-	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns1.Write(zoneFile, c.zone("second A 192.0.2.102"))
 	c.awaitAnswer("old", "NXDOMAIN")
 	ns2.says("promote", "only in the file: old."+origin)
 	ns2.accept()
@@ -163,15 +164,15 @@ func TestNewerCheckout(t *testing.T) {
 	ns1.add("dynamic")
 	c.awaitAnswer("old.static.example.", "192.0.2.100")
 	ns2.says("promote --dry-run", "ns2 would be the primary") // it has compared its files now
-	ns2.write(zoneFile, c.zone("new A 192.0.2.101"))
-	ns2.write(static, plainZone+"\nnew A 192.0.2.101\n")
+	ns2.Write(zoneFile, c.zone("new A 192.0.2.101"))
+	ns2.Write(static, plainZone+"\nnew A 192.0.2.101\n")
 	c.awaitOutput("it has compared the edits", func(s *server) error {
 		return s.shows("status", "shop.example.zone differs", "static.example.zone differs")
 	}, ns2)
 	ns2.says("promote", "if it is newer, accept", "old."+origin+" 0 IN A 192.0.2.100\n", added+" (kept if you accept the file)")
 	c.note(ns2.shows("status", "if it is newer, accept", "keeps dynamic records"))
 	for _, zone := range []string{origin, "static.example."} {
-		if out := ns2.must("zone", "reload", zone); strings.Contains(out, "rollback") {
+		if out := ns2.MustRun("zone", "reload", zone); strings.Contains(out, "rollback") {
 			t.Errorf("accepting the file of %s printed %q, want no mention of a rollback", zone, out)
 		}
 		c.awaitAnswer("old."+zone, "NXDOMAIN")
@@ -184,15 +185,15 @@ func TestNewerCheckout(t *testing.T) {
 // A primary and its secondaries change to the list one at a time, and keep their state.
 func TestChangeToTheList(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
-	listen := func(s *server) string { return fmt.Sprintf("listen: [\"%s:53\"]\n", s.addr) }
+	listen := func(s *server) string { return fmt.Sprintf("listen: [\"%s:53\"]\n", s.Addr) }
 	transfer := fmt.Sprintf("transfer: {allow: [\"key:%s\"], notify: [{to: \"%s:53\", key: %[1]s}, {to: \"%[3]s:53\", key: %[1]s}]}\n",
-		keyName, ns2.addr, ns3.addr)
-	ns1.write("geodns.yaml", c.common()+listen(ns1)+transfer)
-	ns1.start()
+		keyName, ns2.Addr, ns3.Addr)
+	ns1.Write("geodns.yaml", c.common()+listen(ns1)+transfer)
+	ns1.Start()
 	for _, s := range c.servers[1:] {
-		s.write("geodns.yaml", c.common()+listen(s)+fmt.Sprintf("secondary: [{zone: %s, primaries: [\"%s:53\"], key: %s}]\n", origin, ns1.addr, keyName))
-		c.must(os.Rename(s.path(zoneFile), s.path("aside")))
-		s.start()
+		s.Write("geodns.yaml", c.common()+listen(s)+fmt.Sprintf("secondary: [{zone: %s, primaries: [\"%s:53\"], key: %s}]\n", origin, ns1.Addr, keyName))
+		c.must(os.Rename(s.Path(zoneFile), s.Path("aside")))
+		s.Start()
 	}
 	c.await("the zone is signed", func(s *server) error {
 		_, err := s.key()
@@ -200,24 +201,24 @@ func TestChangeToTheList(t *testing.T) {
 	})
 	key, _ := ns1.key()
 	ns1.add("before")
-	ns1.must("drain", "fra")
+	ns1.MustRun("drain", "fra")
 	c.awaitAnswer("www", "192.0.2.17")
 
 	for _, s := range c.servers {
-		s.kill()
-		s.write("geodns.yaml", c.common()+c.list()+transfer)
-		s.write(zoneFile, c.zone())
-		s.start()
+		s.Kill()
+		s.Write("geodns.yaml", c.common()+c.list()+transfer)
+		s.Write(zoneFile, c.zone())
+		s.Start()
 		c.must(s.expect("before", added))
 		c.must(s.expect("www", "192.0.2.17"))
 		if s == ns1 {
 			s.says("promote", "ns1 is the primary now (term 1)")
 		}
-		ns1.add("with-" + s.name)
+		ns1.add("with-" + s.Name)
 	}
 	c.write("geodns.yaml", c.common()+c.list())
 	for _, s := range c.servers {
-		s.must("reload")
+		s.MustRun("reload")
 	}
 	c.awaitKeys()
 	ns2.says("promote", "handed over by ns1")
@@ -238,13 +239,13 @@ func TestUpgradeAndRotation(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
 	for _, s := range c.servers {
-		s.must("upgrade")
-		ns2.add("upgraded-" + s.name)
+		s.MustRun("upgrade")
+		ns2.add("upgraded-" + s.Name)
 	}
 	for i, text := range []string{secret(0) + "\n" + secret(1), secret(1) + "\n" + secret(0), secret(1)} {
 		c.write("fleet.key", text)
 		for _, s := range c.servers {
-			s.must("reload")
+			s.MustRun("reload")
 		}
 		ns3.add(fmt.Sprint("rotated", i))
 	}
@@ -252,8 +253,8 @@ func TestUpgradeAndRotation(t *testing.T) {
 	if status, err := ns2.status(); err != nil || len(status.SecondariesNeed) > 0 {
 		t.Errorf("a secondary asks to upgrade its secondaries for %q: %v", status.SecondariesNeed, err)
 	}
-	ns2.kill()
-	ns3.kill()
-	ns1.must("upgrade")
+	ns2.Kill()
+	ns3.Kill()
+	ns1.MustRun("upgrade")
 	c.must(ns1.update("alone")) // an upgrade misses nothing, so it holds nothing
 }

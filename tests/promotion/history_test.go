@@ -125,9 +125,12 @@ type history struct {
 // newHistory starts the servers, by default with the binary under test. All are signers, and have a backup.
 func newHistory(t *testing.T, withEtcd bool, binaries ...string) *history {
 	c, ns1, _, _ := newCluster(t)
-	c.relative = true
+	c.omitGuards() // random commits look like mistakes
+	for _, s := range c.servers {
+		s.Config = "geodns.yaml" // so that the paths that they report are relative too
+	}
 	for i, binary := range binaries {
-		c.servers[i].binary = binary
+		c.servers[i].Binary = binary
 	}
 	var content zoneContent
 	for host := range content.hosts {
@@ -166,7 +169,7 @@ func newHistory(t *testing.T, withEtcd bool, binaries ...string) *history {
 // beginWithEtcd starts the servers, which choose their first primary themselves.
 func (h *history) beginWithEtcd() {
 	for _, s := range h.servers {
-		s.start()
+		s.Start()
 	}
 	h.awaitRoles()
 	h.await("the zone is signed", func(s *server) error { _, err := s.key(); return err })
@@ -192,7 +195,7 @@ func (h *history) perform(text string) {
 		}
 		s := h.servers[(slices.Index(h.servers, h.primary)+offset)%len(h.servers)]
 		h.Logf("%s on %s, which has commit %d; the primary %s has %d, and serves %d",
-			act, s.name, h.checkouts[s], h.primary.name, h.checkouts[h.primary], h.loaded)
+			act, s.Name, h.checkouts[s], h.primary.Name, h.checkouts[h.primary], h.loaded)
 		h.random = rand.New(rand.NewPCG(uint64(seed), 0))
 		h.played[name]++
 		acts[name](h, s)
@@ -212,22 +215,22 @@ func (h *history) sometimes(variant string) bool {
 
 // connected returns the servers that run, and are not cut off.
 func (h *history) connected() []*server {
-	return slices.DeleteFunc(slices.Clone(h.servers), func(s *server) bool { return s.group == 0 || s == h.cutOff })
+	return slices.DeleteFunc(slices.Clone(h.servers), func(s *server) bool { return s.Group == 0 || s == h.cutOff })
 }
 
 // awaitRoles waits until the connected servers hear each other, follow the primary, and have the keys.
 func (h *history) awaitRoles() {
 	h.Helper()
-	h.await(h.primary.name+" is the primary", func(s *server) error {
+	h.await(h.primary.Name+" is the primary", func(s *server) error {
 		status, err := s.status()
 		if err != nil {
 			return err
 		}
 		r := status.Role
-		if anotherTookOver := h.withEtcd && r.Primary != h.primary.name && r.Term > 0; anotherTookOver {
-			_, _ = h.primary.run("promote") // the next attempt shows the result
+		if anotherTookOver := h.withEtcd && r.Primary != h.primary.Name && r.Term > 0; anotherTookOver {
+			_, _ = h.primary.Run("promote") // the next attempt shows the result
 		}
-		ok := r.Primary == h.primary.name && r.Phase == map[bool]string{true: "writing", false: "following"}[s == h.primary]
+		ok := r.Primary == h.primary.Name && r.Phase == map[bool]string{true: "writing", false: "following"}[s == h.primary]
 		for _, other := range h.connected() {
 			ok = ok && (other == s || hears(r, other))
 		}
@@ -251,7 +254,7 @@ func (h *history) hasKeys(s *server) error {
 }
 
 func hears(r *control.Role, s *server) bool {
-	return r != nil && slices.ContainsFunc(r.Servers, func(other control.RoleServer) bool { return other.Name == s.name && other.Heard })
+	return r != nil && slices.ContainsFunc(r.Servers, func(other control.RoleServer) bool { return other.Name == s.Name && other.Heard })
 }
 
 // agree returns an error unless the connected servers have the wanted records under one serial.
@@ -263,9 +266,9 @@ func (h *history) agree(zone string, want []dns.RR) error {
 			err = signedBy(h.key, got)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
+			return fmt.Errorf("%s: %w", s.Name, err)
 		}
-		versions[got[0].String()] = s.name
+		versions[got[0].String()] = s.Name
 	}
 	return unless(len(versions) == 1, fmt.Sprintf("the SOA records differ: %q", versions))
 }
@@ -304,8 +307,8 @@ func (h *history) runPull() {
 		held = s.problems(problem.FileHeld)
 		return unless(!slices.ContainsFunc(held, func(p problem.Problem) bool { return strings.Contains(p.Remedy, "no server has sent") }), held)
 	}, h.primary)
-	if h.primary.program() == target.Binary {
-		h.Log("  " + h.inCheckout(h.primary, `"$geodns" pull --config geodns.yaml`))
+	if h.primary.Binary == target.Binary {
+		h.Log("  " + h.primary.MustShell(`geodns pull --config geodns.yaml`))
 	} else {
 		h.loadWithoutPull()
 	}
@@ -327,14 +330,14 @@ func (h *history) loadWithoutPull() {
 	h.fetchCommit(h.primary, h.checkouts[h.primary])
 	h.primary.reload()
 	for _, p := range h.primary.problems(problem.FileHeld) {
-		h.primary.must("zone", "reload", p.Zone)
+		h.primary.MustRun("zone", "reload", p.Zone)
 	}
 }
 
 func (s *server) reload() {
 	s.c.Helper()
 	result, err := s.control.Reload(context.Background(), false)
-	s.c.must(cmp.Or(err, unless(result.OK(), fmt.Sprintf("the reload on %s failed: %+v", s.name, result))))
+	s.c.must(cmp.Or(err, unless(result.OK(), fmt.Sprintf("the reload on %s failed: %+v", s.Name, result))))
 }
 
 // mark adds a new name to the dynamic zones of some servers, and returns its label. The label sorts before all hosts.

@@ -21,16 +21,16 @@ import (
 func (c *cluster) bind() *server {
 	named, err := harness.Peer(harness.BIND)
 	c.must(err)
-	s := c.newServer("bind", c.address(1, 1))
-	s.write("named.conf", fmt.Sprintf(`key %q { algorithm hmac-sha256; secret %q; };
+	s := c.newServer("bind", c.fleet.Address(1, 1))
+	s.Write("named.conf", fmt.Sprintf(`key %q { algorithm hmac-sha256; secret %q; };
 options {
  directory %q; listen-on { %s; }; listen-on-v6 { none; }; pid-file none; session-keyfile "session.key"; lock-file none;
  recursion no; dnssec-validation no; notify no; min-refresh-time 1; max-refresh-time 2; min-retry-time 1; max-retry-time 1;
 };
 controls { };
 zone %q { type secondary; file "copy"; primaries { %s key %[1]s; %[7]s key %[1]s; }; };
-`, keyName, secret(-1), s.dir, s.addr, origin, c.servers[0].addr, c.servers[1].addr))
-	s.launch(named.Binary, "-4", "-g", "-n", "1", "-c", "named.conf")
+`, keyName, secret(-1), s.Dir, s.Addr, origin, c.servers[0].Addr, c.servers[1].Addr))
+	s.LaunchProgram(named.Binary, "-4", "-g", "-n", "1", "-c", "named.conf")
 	return s
 }
 
@@ -42,7 +42,7 @@ func (c *cluster) unbound(upstream ...*server) *server {
 	if err != nil {
 		binary = "/usr/sbin/unbound"
 	}
-	s := c.newServer("unbound", c.address(2, 1))
+	s := c.newServer("unbound", c.fleet.Address(2, 1))
 	text := fmt.Sprintf(`server:
   interface: %s
   access-control: 10.0.0.0/8 allow
@@ -59,12 +59,12 @@ func (c *cluster) unbound(upstream ...*server) *server {
   trust-anchor: "%s DNSKEY %d 3 %d %s"
 stub-zone:
   name: %[3]s
-`, s.addr, s.dir, origin, key.Flags, key.Algorithm, key.PublicKey)
+`, s.Addr, s.Dir, origin, key.Flags, key.Algorithm, key.PublicKey)
 	for _, ns := range upstream {
-		text += "  stub-addr: " + ns.addr + "\n"
+		text += "  stub-addr: " + ns.Addr + "\n"
 	}
-	s.write("unbound.conf", text)
-	s.launch(binary, "-d", "-c", "unbound.conf")
+	s.Write("unbound.conf", text)
+	s.LaunchProgram(binary, "-d", "-c", "unbound.conf")
 	c.await("it validates", (*server).validates, s)
 	return s
 }
@@ -114,9 +114,9 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	c.write("geodns.yaml", c.common()+c.list()+c.outside())
 	c.begin()
 	bind, resolver := c.bind(), c.unbound(ns1, ns3) // its timeouts for a dead server are not the subject
-	c.awaitAnswer("ns1", ns1.addr, bind)
-	ns1.must("failback", "db."+origin, "--to", "dub")
-	ns1.must("drain", "192.0.2.1")
+	c.awaitAnswer("ns1", ns1.Addr, bind)
+	ns1.MustRun("failback", "db."+origin, "--to", "dub")
+	ns1.MustRun("drain", "192.0.2.1")
 	steered := func() {
 		c.Helper()
 		c.awaitAnswer("www", "192.0.2.17")
@@ -131,7 +131,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	stopComparing := c.repeat(func(i int) {
 		s := []*server{ns1, ns3}[i%2]
 		if err := cmp.Or(s.expect("www", "192.0.2.17"), s.expect("db", "192.0.2.18")); err != nil {
-			t.Errorf("an answer of %s changed: %v", s.name, err)
+			t.Errorf("an answer of %s changed: %v", s.Name, err)
 		}
 	})
 
@@ -139,7 +139,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	ns3.add("relayed")
 	var loads []func() harness.SteadyResult
 	for _, s := range c.servers {
-		loads = append(loads, harness.Steady(t, s.addr+":53", "www."+origin, 100))
+		loads = append(loads, harness.Steady(t, s.Addr+":53", "www."+origin, 100))
 	}
 	ns2.says("promote", "ns2 is the primary now (term 2), handed over by ns1")
 	ns1.add("after-switchover")
@@ -161,7 +161,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 
 	stopUpdates = c.updates("sudden")
 	ns1.add("before-loss")
-	ns2.kill()
+	ns2.Kill()
 	lost := time.Now()
 	ns1.says("promote", "ns1 is the primary now (term 3), in place of ns2", "not heard: ns2")
 	ns3.add("after-loss")
@@ -171,7 +171,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	if measuring && took > 15*time.Second {
 		t.Errorf("changes were back %v after the loss, want at most 15 s", took)
 	}
-	ns2.start()
+	ns2.Start()
 	ns2.add("after-return")
 	acked = stopUpdates()
 	c.awaitPrimary(ns1, 3)
@@ -188,10 +188,10 @@ func TestSwitchoverAndLoss(t *testing.T) {
 		t.Errorf("ns3 is no signer, but has %q", files)
 	}
 	c.await("all secondaries are in sync", func(s *server) error {
-		_, err := s.run("status", "--peers")
+		_, err := s.Run("status", "--peers")
 		return err
 	}, ns1)
-	ns1.must("undrain", "192.0.2.1")
+	ns1.MustRun("undrain", "192.0.2.1")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17")
 }
 
@@ -202,15 +202,15 @@ func TestPartitionedPrimary(t *testing.T) {
 	ns3.says("promote --dry-run", "not changed; ns3 would be the primary (term 2)", "lacks the signing keys of "+origin)
 	ns1.setLink(false)
 	c.must(ns1.update("cut-off"))
-	ns1.must("drain", "dub")
+	ns1.MustRun("drain", "dub")
 	ns2.says("promote", "in place of ns1")
 	c.awaitOutput("a drain warns that it is alone", func(s *server) error { return s.shows("drain dub --dry-run", "hears no other server") }, ns1)
 	c.awaitOutput("a drain does not warn", func(s *server) error { return s.shows("drain dub --dry-run", "would be", "!hears no other") }, ns2)
 	c.must(ns2.update("promoted"))
 
 	// After a restart it answers, but takes no updates.
-	ns1.kill()
-	ns1.start()
+	ns1.Kill()
+	ns1.Start()
 	c.must(ns1.expect("cut-off", added))
 	c.awaitProblem(ns1, problem.PrimaryWaiting, true)
 	if ns1.update("held") == nil {
@@ -223,7 +223,7 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.awaitAnswer("cut-off", "NXDOMAIN")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17")
 	c.awaitProblem(ns1, problem.DrainsEnded, true)
-	ns2.must("drain", "dub") // as the remedy says
+	ns2.MustRun("drain", "dub") // as the remedy says
 	c.awaitProblem(ns1, problem.DrainsEnded, false)
 	c.awaitProblem(ns1, problem.Exported, true)
 	files := ns1.files("state/exported/*")
@@ -231,14 +231,14 @@ func TestPartitionedPrimary(t *testing.T) {
 		t.Fatalf("the exports are %q, want one file with the cut-off update:\n%s", files, c.exports())
 	}
 	c.awaitOutput("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
-	ns1.kill()
+	ns1.Kill()
 	c.await("the status misses ns1", func(s *server) error {
 		status, err := s.status()
 		return cmp.Or(err, unless(err == nil && !status.Role.Servers[0].Heard, status.Role))
 	}, ns2)
 	ns2.says("status", files[0])
 	c.must(os.Remove(files[0]))
-	ns1.start()
+	ns1.Start()
 	c.awaitProblem(ns2, problem.MemberExported, false)
 	c.awaitProblem(ns1, problem.Exported, false)
 }
@@ -249,17 +249,17 @@ func TestUnknownZoneOutlastsARestart(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
 	ns1.setLink(false)
-	ns1.write(file, plainZone)
-	ns1.must("reload")
+	ns1.Write(file, plainZone)
+	ns1.MustRun("reload")
 	c.awaitAnswer("ns1."+zone, "192.0.2.53", ns1)
 	ns2.says("promote", "in place of ns1")
 
-	ns1.write("state/exported", "") // a file in place of the directory holds the export back
+	ns1.Write("state/exported", "") // a file in place of the directory holds the export back
 	ns1.setLink(true)
-	c.await("the export fails", func(s *server) error { return unless(strings.Contains(s.log(), "cannot export them"), "see its log") }, ns1)
-	ns1.kill()
-	c.must(os.Remove(ns1.path("state/exported")))
-	ns1.start()
+	c.await("the export fails", func(s *server) error { return unless(strings.Contains(s.Log(), "cannot export them"), "see its log") }, ns1)
+	ns1.Kill()
+	c.must(os.Remove(ns1.Path("state/exported")))
+	ns1.Start()
 	c.awaitAnswer("ns1."+zone, "REFUSED")
 	c.awaitProblem(ns1, problem.Exported, true)
 	if text := c.exports(); !strings.Contains(text, "$ORIGIN "+zone) {
@@ -269,8 +269,8 @@ func TestUnknownZoneOutlastsARestart(t *testing.T) {
 		t.Errorf("got the settled exports %q, want none while the zone is missing", files)
 	}
 
-	ns2.write(file, plainZone)
-	ns2.must("reload")
+	ns2.Write(file, plainZone)
+	ns2.MustRun("reload")
 	c.awaitAnswer("ns1."+zone, "192.0.2.53")
 	c.awaitProblem(ns1, problem.Exported, false)
 }
@@ -280,23 +280,23 @@ func TestFormerPrimaryWithoutTransfers(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
 	ns1.add("before")
-	ns1.kill()
-	ns2.must("promote")
+	ns1.Kill()
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2) // only ns3 can tell ns1 later
-	ns2.kill()
+	ns2.Kill()
 	for range 2 {
-		ns1.start()
+		ns1.Start()
 		c.await("it follows", func(s *server) error {
 			status, err := s.status()
-			return cmp.Or(err, unless(status.Role != nil && status.Role.Primary == ns2.name && len(status.Reasons) == 0, status.Problems))
+			return cmp.Or(err, unless(status.Role != nil && status.Role.Primary == ns2.Name && len(status.Reasons) == 0, status.Problems))
 		}, ns1)
 		c.must(ns1.expect("before", added))
-		ns1.kill()
+		ns1.Kill()
 	}
-	ns1.start()
+	ns1.Start()
 	ns1.says("promote", "in place of ns2")
 	ns1.add("after")
-	ns2.start()
+	ns2.Start()
 	c.awaitPrimary(ns1, 3)
 }
 
@@ -307,21 +307,21 @@ func TestRestoredAndLostDisk(t *testing.T) {
 	c.begin()
 	key, err := ns1.key()
 	c.must(err)
-	ns1.kill()
-	harness.MustRun(t, "cp", "-a", ns1.path("state"), ns1.path("backup"))
-	ns1.start()
+	ns1.Kill()
+	harness.MustRun(t, "cp", "-a", ns1.Path("state"), ns1.Path("backup"))
+	ns1.Start()
 	ns1.add("before")
 	c.awaitPrimary(ns1, 1)
-	ns1.must("drain", "fra")
+	ns1.MustRun("drain", "fra")
 	c.awaitAnswer("www", "192.0.2.17")
 
 	for term := uint64(2); term <= 3; term++ {
-		ns1.kill()
-		c.must(os.RemoveAll(ns1.path("state")))
+		ns1.Kill()
+		ns1.Remove("state")
 		if term == 2 {
-			c.must(os.Rename(ns1.path("backup"), ns1.path("state")))
+			c.must(os.Rename(ns1.Path("backup"), ns1.Path("state")))
 		}
-		ns1.start()
+		ns1.Start()
 		ns1.add(fmt.Sprint("term", term))
 		c.awaitPrimary(ns1, term)
 		c.awaitAnswer("before", added)
@@ -330,7 +330,7 @@ func TestRestoredAndLostDisk(t *testing.T) {
 			t.Errorf("in term %d, the key is %v (%v), want the original key", term, now, err)
 		}
 	}
-	for line := range strings.Lines(ns1.log()) {
+	for line := range strings.Lines(ns1.Log()) {
 		if first, _, found := strings.Cut(line, "dnssec import"); found && !strings.Contains(first, "another signer (ns2)") {
 			t.Errorf("after the loss of the disk, the log advises an import, want it to name the other signer first: %s", line)
 		}

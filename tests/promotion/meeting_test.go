@@ -23,7 +23,7 @@ func (c *cluster) withZones(entries string) string {
 
 // outside returns the settings for the secondary that bind starts.
 func (c *cluster) outside() string {
-	return fmt.Sprintf("transfer: {allow: [\"key:%s\"], notify: [{to: \"%s:53\", key: %[1]s}]}\n", keyName, c.address(1, 1))
+	return fmt.Sprintf("transfer: {allow: [\"key:%s\"], notify: [{to: \"%s:53\", key: %[1]s}]}\n", keyName, c.fleet.Address(1, 1))
 }
 
 func (s *server) serial(name string) uint32 {
@@ -37,22 +37,22 @@ func (s *server) serial(name string) uint32 {
 func TestLateZonesJoinTheCatalog(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.write("geodns.yaml", c.withZones("signed.example: {dnssec: on}"))
-	ns2.write("zones/held.example.zone", plainZone)
+	ns2.Write("zones/held.example.zone", plainZone)
 	c.begin()
-	ns1.write("zones/signed.example.zone", plainZone)
+	ns1.Write("zones/signed.example.zone", plainZone)
 	c.awaitAnswer("ns1.signed.example.", "192.0.2.53")
 	c.await("the keys of both zones are here", func(s *server) error {
 		files := s.files("state/keys/*.private")
 		return unless(len(files) == 2, files)
 	}, ns2)
 
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.says("reload", "held.example. is not loaded")
 	ns1.says("reload", "only the primary, ns2, loads")
-	ns2.must("zone", "reload", "held.example")
+	ns2.MustRun("zone", "reload", "held.example")
 	c.awaitAnswer("ns1.held.example.", "192.0.2.53")
-	if strings.Contains(ns2.log(), "the primary is changing") {
+	if strings.Contains(ns2.Log(), "the primary is changing") {
 		t.Error("the switchover was logged as a failed refresh")
 	}
 }
@@ -61,15 +61,16 @@ func TestLateZonesJoinTheCatalog(t *testing.T) {
 func TestStrictSerial(t *testing.T) {
 	const name, file = "strict.example.", "zones/strict.example.zone"
 	c, ns1, ns2, ns3 := newCluster(t)
+	c.omitGuards() // a deleted file removes its zone
 	c.write("geodns.yaml", c.withZones(name+": {serial: strict}"))
 	c.write(file, plainZone)
 	c.write("zones/kept.example.zone", plainZone)
 	c.begin()
 	c.awaitAnswer("ns1."+name, "192.0.2.53")
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
-	ns2.kill()
-	ns2.start()
+	ns2.Kill()
+	ns2.Start()
 	ns2.add("restarted")
 	if serial := ns2.serial(name); serial != 1 {
 		t.Fatalf("the serial is %d after a switchover", serial)
@@ -77,14 +78,14 @@ func TestStrictSerial(t *testing.T) {
 	c.write(file, strings.Replace(plainZone, " 1 3600", " 2 3600", 1)+"new 60 A 192.0.2.2\n")
 	c.awaitAnswer("new."+name, "192.0.2.2")
 
-	ns2.kill()
+	ns2.Kill()
 	ns1.says("promote", "the serial cannot be raised for "+name)
-	ns2.start()
+	ns2.Start()
 	c.awaitPrimary(ns1, 3)
 	if serial := ns3.serial(name); serial != 2 {
 		t.Errorf("the serial is %d after a takeover", serial)
 	}
-	c.must(os.Remove(ns1.path(file)))
+	c.must(os.Remove(ns1.Path(file)))
 	c.awaitAnswer("new."+name, "REFUSED")
 	if text := c.exports(); text != "" {
 		t.Errorf("nothing was lost, but this was exported:\n%s", text)
@@ -99,7 +100,7 @@ func TestDigestInTheFile(t *testing.T) {
 	c.begin()
 	c.awaitAnswer("ns1."+name, "192.0.2.53")
 	ns1.says("zone reload "+name, "serial 1")
-	if !strings.Contains(ns1.log(), "zonemd: make") {
+	if !strings.Contains(ns1.Log(), "zonemd: make") {
 		t.Error("the log does not say how to keep a digest")
 	}
 }
@@ -114,7 +115,7 @@ func TestOutsideSecondaryInAPartition(t *testing.T) {
 	awaitBIND := func(what string, is func(control.Peer) bool) {
 		c.await("BIND is "+what, func(s *server) error {
 			all, err := s.control.Peers(context.Background(), true)
-			found := slices.ContainsFunc(all.Peers, func(p control.Peer) bool { return p.Address == bind.addr+":53" && is(p) })
+			found := slices.ContainsFunc(all.Peers, func(p control.Peer) bool { return p.Address == bind.Addr+":53" && is(p) })
 			return cmp.Or(err, unless(found, all))
 		}, ns1)
 	}

@@ -86,17 +86,17 @@ func newObserver(t *testing.T, servers int, seed uint64) *observer {
 			o.toggle(node)
 		}
 	}
-	hook, err := net.Listen("tcp", c.address(1, 1)+":0")
+	hook, err := net.Listen("tcp", c.fleet.Address(1, 1)+":0")
 	c.must(err)
 	receiver := &http.Server{Handler: http.HandlerFunc(o.receive)}
 	go func() { _ = receiver.Serve(hook) }()
 	t.Cleanup(func() { _ = receiver.Close() })
 
 	c.servers = c.servers[:servers]
-	config := "http: \"\"\nworkers: 1\nstore: state/geodns.db\ncontrol: socket\ngeo: {database: world.mmdb}\nprobe-allow: [10.0.0.0/8]\n" +
+	config := c.bare() +
 		"notifications: {wait: 1s, receivers: [{name: chat, url-file: hook.secret}]}\n"
 	if servers == 1 {
-		config += fmt.Sprintf("listen: [\"%s:53\"]\n", c.servers[0].addr)
+		config += fmt.Sprintf("listen: [\"%s:53\"]\n", c.servers[0].Addr)
 	} else {
 		config += strings.ReplaceAll(c.list(), "signer: true", "signer: false")
 	}
@@ -104,23 +104,23 @@ func newObserver(t *testing.T, servers int, seed uint64) *observer {
 	c.write("hook.secret", "http://"+hook.Addr().String()+"/\n")
 	c.write(zoneFile, o.zone())
 	for _, s := range c.servers {
-		s.start()
+		s.Start()
 	}
 	if servers > 1 {
-		c.servers[0].must("promote")
+		c.servers[0].MustRun("promote")
 	}
 	return o
 }
 
-func (o *observer) nodeAddress(node int) string { return o.address(10+min(node/2, 2), node+1) }
+func (o *observer) nodeAddress(node int) string { return o.fleet.Address(10+min(node/2, 2), node+1) }
 
 func (o *observer) zone() string {
-	text := plainZone + "$TTL 0\n" + `up._check TXT "v=check1; type=tcp; port=80; every=300ms; timeout=300ms; fall=2; rise=1"` + "\n"
+	text := plainZone + "$TTL 0\n" + `up._check TXT "v=check2; type=tcp; port=80; every=300ms; timeout=300ms; fall=2; rise=1"` + "\n"
 	for i, label := range []string{"fra", "dub"} {
-		text += fmt.Sprintf("%s._site TXT \"v=site1; net=%s/24\"\n", label, o.address(10+i, 0))
+		text += fmt.Sprintf("%s._site TXT \"v=site1; net=%s/24\"\n", label, o.fleet.Address(10+i, 0))
 	}
 	for name, nodes := range observedNames() {
-		text += fmt.Sprintf("%s._steer TXT \"v=steer1; policy=all; check=up; empty=%s\"\n", name, lastResort)
+		text += fmt.Sprintf("%s._steer TXT \"v=steer2; policy=all; check=up; empty=%s\"\n", name, lastResort)
 		for _, node := range nodes {
 			text += name + " A " + o.nodeAddress(node) + "\n"
 		}
@@ -164,8 +164,8 @@ func (o *observer) play(rounds int) {
 		}
 		if len(o.servers) > 1 && o.random.IntN(3) == 0 {
 			s := o.servers[o.random.IntN(len(o.servers))]
-			s.kill()
-			s.start()
+			s.Kill()
+			s.Start()
 		}
 		o.judge()
 	}

@@ -105,8 +105,8 @@ func (c commit) writeZones(s *server) {
 	}
 	for zone, z := range c {
 		name := "zones/" + zone + "zone"
-		if text, _ := os.ReadFile(s.path(name)); string(text) != z.file() { // like git, leave the others untouched
-			s.write(name, z.file())
+		if text, _ := os.ReadFile(s.Path(name)); string(text) != z.file() { // like git, leave the others untouched
+			s.Write(name, z.file())
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (c commit) config(of *cluster) string {
 
 // giveToLone writes a commit's files for the lone server.
 func (c commit) giveToLone(s *server) {
-	s.write("geodns.yaml", c.config(s.c)+fmt.Sprintf("listen: [\"%s:53\"]\nwatch: off\n", s.addr))
+	s.Write("geodns.yaml", c.config(s.c)+fmt.Sprintf("listen: [\"%s:53\"]\nwatch: off\n", s.Addr))
 	c.writeZones(s)
 }
 
@@ -177,19 +177,16 @@ func (c *cluster) apply(m *dns.Msg, servers ...*server) {
 
 // startLone starts a server without a fleet. The members cannot reach it, because its other keys would stop their transfers.
 func (c *cluster) startLone(files commit) *server {
-	s := c.newServer("lone", fmt.Sprintf("127.0.%d.1", c.id))
-	binary, err := filepath.Abs(target.Binary)
-	c.must(cmp.Or(err, os.Mkdir(s.path("zones"), 0o700), os.Mkdir(s.path("state"), 0o700)))
-	harness.WriteTinyDatabase(c.T, s.path("world.mmdb"))
+	s := c.newServer("lone", fmt.Sprintf("127.0.%d.1", c.fleet.Network))
 	files.giveToLone(s)
-	s.launch(binary, "serve", "--config", s.path("geodns.yaml"))
+	s.Launch()
 	return s
 }
 
 // transfer returns a zone's records, beginning with the SOA.
 func (s *server) transfer(zone string) (list []dns.RR, err error) {
 	client := dns.Transfer{ReadTimeout: harness.Patience, TsigSecret: map[string]string{keyName: secret(-1)}}
-	parts, err := client.In(new(dns.Msg).SetAxfr(zone).SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.addr+":53")
+	parts, err := client.In(new(dns.Msg).SetAxfr(zone).SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.Addr+":53")
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +194,7 @@ func (s *server) transfer(zone string) (list []dns.RR, err error) {
 		list, err = append(list, part.RR...), cmp.Or(err, part.Error)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("AXFR of %s from %s: %w", zone, s.name, err)
+		return nil, fmt.Errorf("AXFR of %s from %s: %w", zone, s.Name, err)
 	}
 	return list[:len(list)-1], nil
 }
@@ -260,7 +257,7 @@ func (c *cluster) awaitNamed(primary *server, zone, owner string, records []dns.
 				files = append(files, path)
 				if slices.ContainsFunc(problems, func(p problem.Problem) bool {
 					has := func(part string) bool { return strings.Contains(p.String(), part) }
-					return has(filepath.Base(path)) && (s == primary || has(s.name) && has(strings.TrimSuffix(owner, "."+zone)))
+					return has(filepath.Base(path)) && (s == primary || has(s.Name) && has(strings.TrimSuffix(owner, "."+zone)))
 				}) {
 					return nil
 				}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"geodns/internal/base/problem"
-	"geodns/tests/harness"
 )
 
 // A commit that the former primary never pulled is served without a person. That proves nothing about a file
@@ -15,23 +14,20 @@ func TestPullAcceptsHeldFiles(t *testing.T) {
 	c.begin()
 	ns1.add("updated")
 	c.awaitAnswer("h1.shrunk.example.", added)
-	ns2.write(zoneFile, c.zone("pushed A 192.0.2.101"))
-	ns2.write("zones/new.example.zone", plainZone)
-	ns2.write("zones/shrunk.example.zone", plainZone)
-	inCheckout := func(script string) {
-		harness.MustRun(t, "bash", "-ec", `unset ${!GIT_@}; export HOME=$0 GIT_CONFIG_NOSYSTEM=1; geodns=$(realpath "$1"); cd ~/zones; `+script,
-			ns2.dir, ns2.program())
-	}
+	ns2.Write(zoneFile, c.zone("pushed A 192.0.2.101"))
+	ns2.Write("zones/new.example.zone", plainZone)
+	ns2.Write("zones/shrunk.example.zone", plainZone)
+	inCheckout := func(script string) { ns2.MustShell("cd zones; " + script) }
 	inCheckout(`git init -qb main; git init -q --bare ~/remote; git remote add origin ~/remote; git add .
-		git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main`)
-	ns2.write("zones/untracked.example.zone", plainZone)
-	ns2.must("promote")
+		git commit -qm change; git push -qu origin main`)
+	ns2.Write("zones/untracked.example.zone", plainZone)
+	ns2.MustRun("promote")
 	c.awaitProblem(ns2, problem.FileHeld, true)
 
-	ns2.write("zones/shop.example.expect", "DE pushed A gets 192.0.2.9\n")
-	inCheckout(`! "$geodns" pull --config ~/geodns.yaml`)
+	ns2.Write("zones/shop.example.expect", "DE pushed A gets 192.0.2.9\n")
+	inCheckout(`! geodns pull --config ../geodns.yaml`)
 	c.must(ns2.expect("pushed", "NXDOMAIN"))
-	inCheckout(`rm shop.example.expect; "$geodns" pull --config ~/geodns.yaml`)
+	inCheckout(`rm shop.example.expect; geodns pull --config ../geodns.yaml`)
 	c.must(ns2.expect("pushed", "192.0.2.101"))
 	c.note(ns2.expect("updated", added))
 	c.note(ns2.expect("ns1.new.example.", "192.0.2.53"))

@@ -26,7 +26,7 @@ func (c *cluster) relaying() string { return c.common() + c.list() + "  relay-co
 // streams runs a command, and returns its standard output, standard error and exit code.
 func (s *server) streams(command string) (stdout, stderr string, code int) {
 	var out, errs bytes.Buffer
-	cmd := exec.Command(s.program(), append(strings.Fields(command), "--socket", s.path("socket"))...)
+	cmd := exec.Command(s.Binary, append(strings.Fields(command), "--socket", s.Path("socket"))...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	_ = cmd.Run() // the exit code says it
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
@@ -38,7 +38,7 @@ func (s *server) refuses(command string, parts ...string) {
 	_, stderr, code := s.streams(command)
 	for _, part := range parts {
 		if code != 1 || !strings.Contains(stderr, part) {
-			s.c.Errorf("geodns %s on %s exits with %d, want 1 and %q:\n%s", command, s.name, code, part, stderr)
+			s.c.Errorf("geodns %s on %s exits with %d, want 1 and %q:\n%s", command, s.Name, code, part, stderr)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 	ns3.says("drain fra --wait 90s", passed, "switched off")
 	c.awaitAnswer("www", onlyDub)
-	if want := fmt.Sprintf(`"via":"ns3","uid":%d`, os.Getuid()); !strings.Contains(ns1.log(), want) {
+	if want := fmt.Sprintf(`"via":"ns3","uid":%d`, os.Getuid()); !strings.Contains(ns1.Log(), want) {
 		t.Errorf("the primary's log lacks %q", want)
 	}
 	ns3.refuses("drain dub", passed, "no live nodes left")
@@ -77,20 +77,20 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 	ns3.says(fmt.Sprint("zone rollback shop.example ", before), passed, "rolled back")
 	c.awaitAnswer("new", "NXDOMAIN")
 	before = ns1.serial(origin)
-	ns1.write("zones/shop.example.zone", c.zone("edited A 192.0.2.9"))
-	ns1.must("reload")
+	ns1.Write("zones/shop.example.zone", c.zone("edited A 192.0.2.9"))
+	ns1.MustRun("reload")
 	ns3.says(fmt.Sprint("zone rollback shop.example ", before), "zone reload shop.example. on ns1", "--write shop.example. on ns1")
 	ns3.says("zone history shop.example", fmt.Sprintf("uid %d on ns3", os.Getuid()))
 
 	// ns3 is no signer, and gets no keys by asking.
-	ns3.refuses("dnssec export shop.example "+ns3.path("copies"), "geodns dnssec export:")
-	client := control.NewClient(ns3.path("socket"))
+	ns3.refuses("dnssec export shop.example "+ns3.Path("copies"), "geodns dnssec export:")
+	client := control.NewClient(ns3.Path("socket"))
 	client.FollowPrimary(func(string, bool) { t.Error("the export of keys was passed to the primary") })
 	if files, err := client.ExportKeys(context.Background(), origin); err == nil {
 		t.Errorf("got %d key files, want an error", len(files))
 	}
 
-	ns2.must("promote")
+	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
 	ns1.says("undrain fra", "passed to the primary, ns2")
 	c.awaitAnswer("www", bothSites)
@@ -107,11 +107,11 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 		return unless(strings.Contains(out, "undrain fra --local"), out)
 	}, ns2, ns3)
 	ns3.refuses("undrain fra", "local drain on ns3; run geodns undrain fra --local there")
-	ns3.must("undrain", "fra", "--local")
+	ns3.MustRun("undrain", "fra", "--local")
 	c.awaitAnswer("www", bothSites)
 
-	ns2.kill()
-	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.path("socket")+" --local")
+	ns2.Kill()
+	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.Path("socket")+" --local")
 	c.note(ns3.shows("zone rollback shop.example 1", "Nothing was changed", "!--local"))
 	c.awaitAnswer("www", bothSites)
 }
@@ -120,16 +120,16 @@ func TestRelayNeedsAWillingPrimary(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
 	c.begin()
 	ns3.says("drain fra --dry-run", "this drain is local")
-	ns3.write("geodns.yaml", c.relaying())
-	ns3.must("reload")
+	ns3.Write("geodns.yaml", c.relaying())
+	ns3.MustRun("reload")
 	ns3.refuses("drain fra", `lacks "relay-commands: true"`, "--local")
-	ns1.write("geodns.yaml", c.relaying())
-	ns1.must("reload")
+	ns1.Write("geodns.yaml", c.relaying())
+	ns1.MustRun("reload")
 	ns3.says("drain fra --dry-run", "passed to the primary, ns1")
 
 	// The primary's letters are lost. A release without the relay is just as silent.
 	replies := func(verb string) {
-		harness.MustRun(t, "ip", "rule", verb, "from", ns1.addr, "to", ns3.addr, "ipproto", "tcp", "dport", "7946", "blackhole")
+		harness.MustRun(t, "ip", "rule", verb, "from", ns1.Addr, "to", ns3.Addr, "ipproto", "tcp", "dport", "7946", "blackhole")
 	}
 	replies("add")
 	ns3.refuses("drain fra", "does not respond", "release after 1.2.0", "Nothing was changed", "--local")
@@ -144,27 +144,27 @@ func TestForcedReloadNeedsTheSameCommit(t *testing.T) {
 	c.begin()
 	ns3.refuses("reload --force", "no git checkout", "run the command on ns1")
 
-	const commit = "git -c user.name=author -c user.email=author@example.org commit -qm change"
-	c.inCheckout(ns1, "git init -qb main; git add zones; "+commit)
-	pull := "git fetch -q " + ns1.dir + " main; git reset -q --hard FETCH_HEAD"
-	c.inCheckout(ns3, "git init -qb main; "+pull)
-	c.inCheckout(ns1, commit+" --allow-empty")
+	const commit = "git commit -qm change"
+	ns1.MustShell("git init -qb main; git add zones; " + commit)
+	pull := "git fetch -q " + ns1.Dir + " main; git reset -q --hard FETCH_HEAD"
+	ns3.MustShell("git init -qb main; " + pull)
+	ns1.MustShell(commit + " --allow-empty")
 	ns3.refuses("reload --force", "run geodns pull on both", "geodns reload --force --socket")
-	ns3.must("reload")
-	ns3.must("reload", "--force", "--local")
+	ns3.MustRun("reload")
+	ns3.MustRun("reload", "--force", "--local")
 	const forced = `"command":"reload","force":true`
-	if strings.Contains(ns1.log(), `"command":"reload"`) {
+	if strings.Contains(ns1.Log(), `"command":"reload"`) {
 		t.Error("the primary has reloaded, although its commit differs")
 	}
 
-	c.inCheckout(ns3, pull)
+	ns3.MustShell(pull)
 	ns3.says("reload --force", "passed to the primary, ns1", "on this server:")
-	if onPrimary, here := strings.Count(ns1.log(), forced), strings.Count(ns3.log(), forced); onPrimary != 1 || here != 2 {
+	if onPrimary, here := strings.Count(ns1.Log(), forced), strings.Count(ns3.Log(), forced); onPrimary != 1 || here != 2 {
 		t.Errorf("got %d forced reloads on the primary and %d on the secondary, want 1 and 2", onPrimary, here)
 	}
 
 	// What only this server refuses is accepted without the primary.
 	closed := strings.Replace(c.relaying(), "dnssec: on,", "dnssec: on, query-allow: [192.0.2.0/24],", 1)
-	ns3.write("geodns.yaml", closed+"risky-changes: refuse\n")
+	ns3.Write("geodns.yaml", harness.WithSettings(closed, "risky-changes: refuse"))
 	ns3.refuses("reload", "accept it with geodns reload --force --local")
 }

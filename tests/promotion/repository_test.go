@@ -10,7 +10,6 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/problem"
-	"geodns/tests/harness"
 )
 
 // This file has the git repository of TestOneHistory, and the acts in which checkouts differ when the primary changes.
@@ -21,19 +20,12 @@ var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollbac
 // lateChanges has each of those faults, so that every run tries them.
 const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 restore-zone@2.66"
 
-// inCheckout runs a script in a server's directory. It finds the program in $geodns.
-func (c *cluster) inCheckout(s *server, script string) string {
-	c.Helper()
-	const prelude = `unset ${!GIT_@}; export HOME=$0 GIT_CONFIG_NOSYSTEM=1; geodns=$(realpath "$1"); cd; `
-	return strings.TrimSpace(harness.MustRun(c.T, "bash", "-ec", prelude+script, s.dir, s.program()))
-}
-
 func (h *history) createRepository() {
 	h.repository = h.newServer("repository", "")
-	h.inCheckout(h.repository, "git init -qb main; mkdir zones")
+	h.repository.MustShell("git init -qb main")
 	for _, s := range h.servers {
-		h.inCheckout(s, fmt.Sprintf(`git init -qb main; git remote add origin %[1]s; echo %[1]s/.git/objects >.git/objects/info/alternates
-			git config branch.main.remote origin; git config branch.main.merge refs/heads/%[2]s`, h.repository.dir, s.name))
+		s.MustShell(fmt.Sprintf(`git init -qb main; git remote add origin %[1]s; echo %[1]s/.git/objects >.git/objects/info/alternates
+			git config branch.main.remote origin; git config branch.main.merge refs/heads/%[2]s`, h.repository.Dir, s.Name))
 	}
 }
 
@@ -43,10 +35,9 @@ func (h *history) record(next commit) {
 		h.logChanges(h.head(), next)
 	}
 	next.writeZones(h.repository)
-	h.repository.write("geodns.yaml", next.config(h.cluster)+h.fleetSection())
-	id := h.inCheckout(h.repository,
-		"git add -A; git -c user.name=author -c user.email=author@example.org commit -qm change --allow-empty; git rev-parse HEAD")
-	h.ids = append(h.ids, id)
+	h.repository.Write("geodns.yaml", next.config(h.cluster)+h.fleetSection())
+	id := h.repository.MustShell("git add -A; git commit -qm change --allow-empty; git rev-parse HEAD")
+	h.ids = append(h.ids, strings.TrimSpace(id))
 	h.commits = append(h.commits, next)
 }
 
@@ -75,14 +66,14 @@ func (h *history) logChanges(before, next commit) {
 
 // offer moves a server's branch to a commit, which its next pull brings.
 func (h *history) offer(s *server, index int) {
-	h.must(os.WriteFile(h.repository.path(".git/refs/heads/"+s.name), []byte(h.ids[index]+"\n"), 0o600))
+	h.must(os.WriteFile(h.repository.Path(".git/refs/heads/"+s.Name), []byte(h.ids[index]+"\n"), 0o600))
 	h.checkouts[s] = index
 }
 
 // fetchCommit checks out a commit with git alone, so a running server is not told.
 func (h *history) fetchCommit(s *server, index int) {
 	h.offer(s, index)
-	h.inCheckout(s, "git reset -q --hard "+h.ids[index])
+	s.MustShell("git reset -q --hard " + h.ids[index])
 }
 
 func (h *history) fetch(s *server) { h.fetchCommit(s, len(h.commits)-1) }
@@ -177,7 +168,7 @@ func (h *history) restoreZone(successor *server) {
 // confirmRemoval follows docs/domains.md, and waits until the members know. Otherwise one of them would keep the
 // warning if the primary were lost in the next second.
 func (h *history) confirmRemoval() {
-	h.primary.must("reload", "--force")
+	h.primary.MustRun("reload", "--force")
 	for _, s := range h.connected() {
 		h.awaitProblem(s, problem.RiskyChange, false)
 	}
@@ -212,7 +203,7 @@ func (h *history) rollBack(missing ...*server) {
 			serial := fmt.Sprint(s.serial(zone))
 			h.overridden[zone] = true
 			h.rolledBack[zone] = true
-			undo = append(undo, func() { s.must("zone", "rollback", zone, serial) })
+			undo = append(undo, func() { s.MustRun("zone", "rollback", zone, serial) })
 		}
 	}
 	h.push(h.head().edited(h.random), slices.DeleteFunc(missing, func(s *server) bool { return s == h.primary })...)

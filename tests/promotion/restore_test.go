@@ -19,28 +19,28 @@ import (
 func (s *server) backUp() (file string) {
 	s.c.Helper()
 	file = filepath.Join(s.c.TempDir(), "backup.tar")
-	s.must("backup", file, "--config", s.path("geodns.yaml"))
+	s.MustRun("backup", file, "--config", s.Path("geodns.yaml"))
 	return file
 }
 
 // restoreFrom replaces all of the server's files.
 func (s *server) restoreFrom(file string) {
 	s.c.Helper()
-	s.kill()
-	s.c.must(os.RemoveAll(s.dir))
-	harness.MustRun(s.c, "tar", "-C", "/", "-xf", file, s.dir[1:])
-	s.start()
+	s.Kill()
+	s.c.must(os.RemoveAll(s.Dir))
+	harness.MustRun(s.c, "tar", "-C", "/", "-xf", file, s.Dir[1:])
+	s.Start()
 }
 
 // The server is alone, so that no other can supply what the backup lacks.
 func TestBackupDuringUpdates(t *testing.T) {
 	c, s, _, _ := newCluster(t)
-	s.write("geodns.yaml", c.common()+fmt.Sprintf("listen: [\"%s:53\"]\nlimits: {tcp-per-client: 512}\n", s.addr)) // all clients share an address
-	s.start()
+	s.Write("geodns.yaml", c.common()+fmt.Sprintf("listen: [\"%s:53\"]\nlimits: {tcp-per-client: 512}\n", s.Addr)) // all clients share an address
+	s.Start()
 	c.await("the zone is signed", func(s *server) error { _, err := s.key(); return err })
 	key, err := s.key()
 	c.must(err)
-	s.must("drain", "fra")
+	s.MustRun("drain", "fra")
 	clients, before := 10, int64(50)
 	if measuring {
 		clients, before = 200, 10_000
@@ -67,10 +67,10 @@ func TestBackupDuringUpdates(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 {
 		t.Errorf("the backup is %+v (%v), want mode 600", info, err)
 	}
-	s.fails("backup --config "+s.path("geodns.yaml")+" "+file, "already exists")
-	s.fails("backup --config "+s.path("geodns.yaml")+" "+s.path("zones/b.tar"), "is part of the backup")
-	s.write("other.yaml", "store: other.db\n")
-	s.fails("backup --config "+s.path("other.yaml")+" "+file+"2", "is not the store that this server has open")
+	s.fails("backup --config "+s.Path("geodns.yaml")+" "+file, "already exists")
+	s.fails("backup --config "+s.Path("geodns.yaml")+" "+s.Path("zones/b.tar"), "is part of the backup")
+	s.Write("other.yaml", "store: other.db\n")
+	s.fails("backup --config "+s.Path("other.yaml")+" "+file+"2", "is not the store that this server has open")
 
 	s.restoreFrom(file)
 	c.awaitAnswer("www", "192.0.2.17")
@@ -83,8 +83,8 @@ func TestBackupDuringUpdates(t *testing.T) {
 	restored, err := s.key()
 	c.must(cmp.Or(err, unless(fmt.Sprint(restored) == key.String(), restored), unless(s.files("state/*corrupt*") == nil, "the store is corrupt")))
 	hidden := regexp.MustCompile(`(?m)^\S*_.*\n`) // steering records are not signed
-	s.write("export", hidden.ReplaceAllString(s.must("zone", "export", "--all", origin), ""))
-	harness.MustRun(t, "dnssec-verify", "-z", "-o", origin, s.path("export"))
+	s.Write("export", hidden.ReplaceAllString(s.MustRun("zone", "export", "--all", origin), ""))
+	harness.MustRun(t, "dnssec-verify", "-z", "-o", origin, s.Path("export"))
 }
 
 func TestRestoreFromBeforeKeyRotation(t *testing.T) {
@@ -94,7 +94,7 @@ func TestRestoreFromBeforeKeyRotation(t *testing.T) {
 	for _, keys := range []string{secret(0) + "\n" + secret(1), secret(1) + "\n" + secret(0), secret(1)} {
 		c.write("fleet.key", keys+"\n")
 		for _, s := range c.servers {
-			s.must("reload")
+			s.MustRun("reload")
 		}
 	}
 	ns1.add("later")
@@ -107,8 +107,8 @@ func TestRestoreFromBeforeKeyRotation(t *testing.T) {
 		outages := control.Outages(status.Incidents)
 		return unless(len(outages) > 0 && strings.Contains(fmt.Sprint(outages[0].Next), "key rotation"), status.Incidents)
 	}, ns1)
-	ns1.write("fleet.key", secret(1)+"\n")
-	ns1.must("reload")
+	ns1.Write("fleet.key", secret(1)+"\n")
+	ns1.MustRun("reload")
 	ns1.add("restored")
 	c.awaitAnswer("later", added)
 }

@@ -15,7 +15,7 @@ const silentWithin = time.Minute
 func (h *history) awaitSilence() {
 	h.Helper()
 	for _, s := range h.servers {
-		if s.program() != target.Binary {
+		if s.Binary != target.Binary {
 			return // the rule is about this release
 		}
 	}
@@ -38,7 +38,7 @@ func (h *history) awaitSilence() {
 
 func describeProblems(s *server, list []problem.Problem) (lines []string) {
 	for _, p := range list {
-		lines = append(lines, "\n"+s.name+" has "+string(p.Code)+": "+p.String())
+		lines = append(lines, "\n"+s.Name+" has "+string(p.Code)+": "+p.String())
 	}
 	return lines
 }

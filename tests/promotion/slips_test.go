@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/harness"
 	"geodns/tests/suite"
 
 	"github.com/miekg/dns"
@@ -81,18 +82,16 @@ func slips() []slip {
 		{name: "final-dot", do: edit("example.net.", "example.net"), says: "mx.example.net.shop.example."},
 		{name: "glue", do: edit("ns.sub A 192.0.2.54", ""), says: "no glue"},
 		{name: "order", do: edit("fra,dub", "dub,fra"), says: "shop.example.expect:2"},
-		{name: "quotes", do: edit(`"v=steer1; policy=all"`, "v=steer1; policy=all"), says: "shop.example.zone"},
-		{name: "deleted-file", says: "other.example.zone", do: func(c *cluster) { c.must(os.Remove(c.servers[0].path(otherFile))) }},
+		{name: "quotes", do: edit(`"v=steer2; check=none; policy=all"`, "v=steer2; check=none; policy=all"), says: "shop.example.zone"},
+		{name: "deleted-file", says: "other.example.zone", do: func(c *cluster) { c.must(os.Remove(c.servers[0].Path(otherFile))) }},
 		{name: "origin", says: "other.example.zone", do: func(c *cluster) { c.write(otherFile, "$ORIGIN ohter.example.\n"+plainZone) }},
 		{name: "rollback", says: "removes 20 of 23 records", do: func(c *cluster) {
-			_, _ = c.servers[0].run("zone", "rollback", "other.example", "1")
+			_, _ = c.servers[0].Run("zone", "rollback", "other.example", "1")
 		}},
 		{name: "query-allow", says: "query-allow", do: func(c *cluster) {
 			for _, s := range c.servers {
-				text, err := os.ReadFile(s.path("geodns.yaml"))
-				c.must(err)
-				s.write("geodns.yaml", strings.Replace(string(text), "dnssec: on", "dnssec: on, query-allow: []", 1))
-				_, _ = s.run("reload")
+				s.Replace("geodns.yaml", "dnssec: on", "dnssec: on, query-allow: []")
+				_, _ = s.Run("reload")
 			}
 		}},
 		{name: "wrong-address", do: edit("192.0.2.25", "192.0.2.52")},
@@ -102,21 +101,21 @@ func slips() []slip {
 
 func newSlipCluster(t *testing.T, mode string) *cluster {
 	c, ns1, _, _ := newCluster(t)
-	c.write("geodns.yaml", c.common()+c.list()+"risky-changes: "+mode+"\n")
+	c.write("geodns.yaml", harness.WithSettings(c.common()+c.list(), "risky-changes: "+mode))
 	c.write(zoneFile, c.slipZone())
 	c.write("zones/shop.example.expect", "world www A gets fra dub\nworld db A gets fra\n")
 	c.write(otherFile, plainZone)
 	c.begin()
 	c.write(otherFile, plainZone+"$GENERATE 1-20 h$ 60 A 192.0.2.100\n")
-	ns1.must("reload")
+	ns1.MustRun("reload")
 	c.awaitAnswer("h20.other.example.", "192.0.2.100")
 	return c
 }
 
 // authored returns the records that people have written, and two answers.
 func (s *server) authored() string {
-	shop, _ := s.run("zone", "export", origin)
-	other, _ := s.run("zone", "export", "other.example")
+	shop, _ := s.Run("zone", "export", origin)
+	other, _ := s.Run("zone", "export", "other.example")
 	lines := regexp.MustCompile(`(?m)^\S*\s+(\d+\s+)?(IN\s+)?(A|NS|MX|CNAME|TXT)\s.*`).FindAllString(shop+other, -1)
 	slices.Sort(lines)
 	return fmt.Sprint(strings.Join(lines, "\n"), s.expect("db", "192.0.2.2"), s.expect("h1.other.example.", "192.0.2.100"))
@@ -178,9 +177,9 @@ func (x slip) try(c *cluster, refuse bool) {
 	c.Logf("after %.1f s: %s", time.Since(begin).Seconds(), headline)
 	if refuse && !x.partial {
 		c.await("the zones are as before", unchanged)
-	} else if undo := regexp.MustCompile(`zone (rollback \S+ \d+|restore [^;]+)`).FindString(ns1.log()); undo != "" {
-		out := ns1.must(strings.Fields(undo)...)
-		if want := strings.Contains(ns1.log(), "an edit of shop."); strings.Contains(out, "edits will return") != want {
+	} else if undo := regexp.MustCompile(`zone (rollback \S+ \d+|restore [^;]+)`).FindString(ns1.Log()); undo != "" {
+		out := ns1.MustRun(strings.Fields(undo)...)
+		if want := strings.Contains(ns1.Log(), "an edit of shop."); strings.Contains(out, "edits will return") != want {
 			c.Errorf("%s printed %q; want a warning about the file's edits: %t", undo, out, want)
 		}
 		c.await(undo+" has undone the slip", unchanged)
@@ -195,25 +194,25 @@ func TestRefusedFileStaysOut(t *testing.T) {
 	// A deleted name does not exist, although its signatures go only after the review.
 	c.write("zones/shop.example.expect", "world h40 A gets NXDOMAIN\n")
 	c.write(zoneFile, strings.Replace(c.slipZone(), "1-40", "1-39", 1))
-	ns1.must("reload")
+	ns1.MustRun("reload")
 	c.awaitAnswer("h40", "NXDOMAIN")
 	ns1.add("stored") // waits for the file's version to be written
 	c.write(zoneFile, strings.Replace(c.slipZone(), "mail A", "mial A", 1))
 	refuses := func(s *server, command ...string) {
 		t.Helper()
-		s.add("by-" + s.name)
-		if out, err := s.run(command...); err == nil || !strings.Contains(out, "fails geodns check") {
-			t.Fatalf("%s on %s: got %q, want a refusal", command, s.name, out)
+		s.add("by-" + s.Name)
+		if out, err := s.Run(command...); err == nil || !strings.Contains(out, "fails geodns check") {
+			t.Fatalf("%s on %s: got %q, want a refusal", command, s.Name, out)
 		}
 		c.must(s.expect("mail", "192.0.2.25"))
 	}
-	ns1.kill()
-	ns1.start()
+	ns1.Kill()
+	ns1.Start()
 	refuses(ns1, "reload")
-	ns1.kill()
-	ns2.must("promote", "--force")
+	ns1.Kill()
+	ns2.MustRun("promote", "--force")
 	refuses(ns2, "zone", "reload", origin)
-	ns2.must("zone", "reload", "--force", origin)
+	ns2.MustRun("zone", "reload", "--force", origin)
 	c.awaitAnswer("mail", "NXDOMAIN")
 }
 
@@ -228,27 +227,27 @@ func TestRiskyAdviceWorks(t *testing.T) {
 			return cmp.Or(err, unless(strings.Contains(fmt.Sprint(status.Problems), text), status.Problems))
 		}, servers...)
 	}
-	ns3.must("promote", "--force", "--dry-run") // reads the files
-	c.must(os.Remove(ns3.path(otherFile)))
+	ns3.MustRun("promote", "--force", "--dry-run") // reads the files
+	c.must(os.Remove(ns3.Path(otherFile)))
 	ns3.says("promote --force --dry-run", "served without a file: other.example.")
 
 	relay("mail")(c)
 	advises("stop or correct the program", ns1)
 	advises(`set "risky-changes: warn"`, ns1)
-	c.write("geodns.yaml", c.common()+c.list()+"risky-changes: warn\n")
+	c.write("geodns.yaml", harness.WithSettings(c.common()+c.list(), "risky-changes: warn"))
 	for _, s := range c.servers {
-		s.must("reload")
+		s.MustRun("reload")
 	}
 	relay("mail")(c)
 	c.awaitAnswer("mail", "NXDOMAIN")
 	const accept = "zone reload " + origin + " --force"
 	advises(accept + " on ns1")
 
-	ns1.kill()
-	ns2.must("promote", "--force")
+	ns1.Kill()
+	ns2.MustRun("promote", "--force")
 	advises(accept+" on ns2", ns2, ns3)
-	ns2.write(otherFile, plainZone)
-	ns2.must(strings.Fields(accept)...)
+	ns2.Write(otherFile, plainZone)
+	ns2.MustRun(strings.Fields(accept)...)
 	c.awaitProblem(ns3, "risky-change", false)
 	c.must(cmp.Or(ns2.expect("mail", "NXDOMAIN"), ns2.expect("h20.other.example.", "192.0.2.100")))
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"geodns/internal/change/gitdir"
-	"geodns/tests/harness"
 )
 
 // awaitReady waits until all running servers give these verdicts on ns1, ns2 and ns3.
@@ -34,31 +33,28 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	c.write("geodns.yaml", strings.Replace(c.common(), `http: ""`, "http: 127.0.0.1:8053", 1)+strings.ReplaceAll(c.list(), "signer: false", "signer: true"))
 	c.begin()
 	c.awaitReady("primary", "yes", "yes")
-	ns1.write(zoneFile, c.zone("new A 192.0.2.100"))
-	ns3.write(zoneFile, c.zone("new A 192.0.2.100"))
+	ns1.Write(zoneFile, c.zone("new A 192.0.2.100"))
+	ns3.Write(zoneFile, c.zone("new A 192.0.2.100"))
 	c.awaitAnswer("new", "192.0.2.100")
 	c.awaitReady("primary", "no: its zone files differ", "yes")
 	c.awaitOutput("it explains what differing files mean", func(s *server) error {
 		return cmp.Or(s.shows("status --peers", "do not prevent a takeover"), ns2.shows("status", "run geodns pull here and on ns1"))
 	})
 
-	harness.MustRun(t, "git", "init", "-q", ns2.dir)
-	harness.MustRun(t, "git", "-C", ns2.dir, "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false",
-		"commit", "-qm", "first", "--allow-empty")
-	commit, err := exec.Command("git", "-C", ns2.dir, "rev-parse", "HEAD").Output()
-	c.must(cmp.Or(err, gitdir.Record(ns2.path(".git"), "cannot fetch"+strings.Repeat(" <", 500), time.Now())))
+	commit := ns2.MustShell("git init -qb main; git commit -qm first --allow-empty; git rev-parse HEAD")
+	c.must(gitdir.Record(ns2.Path(".git"), "cannot fetch"+strings.Repeat(" <", 500), time.Now()))
 	c.awaitOutput("it sees the failing pull of ns2", func(s *server) error {
 		return cmp.Or(s.shows("status --peers", string(commit[:8])+" (pull fails)"), s.shows("status", "been failing on ns2", "cannot fetch"))
 	}, ns1, ns3)
-	scrape := append(ns2.site.Enter(), "curl", "-sS", "http://127.0.0.1:8053/metrics")
+	scrape := append(ns2.Site.Enter(), "curl", "-sS", "http://127.0.0.1:8053/metrics")
 	if out, err := exec.Command(scrape[0], scrape[1:]...).CombinedOutput(); !strings.Contains(string(out), "geodns_pull_failing 1\n") {
 		t.Errorf("the metrics of ns2 lack its failing pull: %v\n%s", err, out)
 	}
 
-	ns1.kill()
+	ns1.Kill()
 	c.awaitOutput("it recommends ns3", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns2)
 	c.awaitOutput("it recommends itself", func(s *server) error { return s.shows("status", "Run this here, on ns3") }, ns3)
-	ns3.kill()
+	ns3.Kill()
 	c.awaitOutput("it warns of the only choice", func(s *server) error {
 		return s.shows("status", "so it may be cut off", "If they are lost, run geodns promote on ns2", "is ns2, but its zone files differ")
 	})
@@ -69,12 +65,12 @@ func TestUnreloadedConfiguration(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
 	c.write("geodns.yaml", strings.Replace(c.common(), `names: ["*"]`, "steering: true", 1)+c.list())
-	ns1.must("reload")
-	ns3.must("reload")
+	ns1.MustRun("reload")
+	ns3.MustRun("reload")
 	const keyless = "no: it lacks signing keys"
 	c.awaitReady("primary", "no: its configuration differs in zone; its configuration file was changed but not reloaded", keyless)
 	ns2.says("promote --dry-run --force", "differs from that of ns1 in zone;", "not reloaded; run geodns reload")
-	ns2.must("reload")
+	ns2.MustRun("reload")
 	c.note(ns2.shows("promote --dry-run --force", "would be the primary", "!configuration"))
 	c.awaitReady("primary", "yes", keyless)
 }
@@ -89,13 +85,13 @@ func TestRevokedTokenIsNamed(t *testing.T) {
 	revoked := c.common() + c.list() + fmt.Sprintf("api:\n  listen: [%q]\n  tokens:\n", apiAddress) + token("monitor")
 	c.write("geodns.yaml", revoked+token("deploy"))
 	c.begin()
-	ns2.kill()
-	ns1.write("geodns.yaml", revoked)
-	ns1.must("reload")
+	ns2.Kill()
+	ns1.Write("geodns.yaml", revoked)
+	ns1.MustRun("reload")
 	const unheard, differs = "unknown: it is not heard", "no: its configuration differs in api"
 	c.awaitReady("primary", unheard, differs+"; it lacks signing keys")
-	ns1.kill()
-	ns2.start()
+	ns1.Kill()
+	ns2.Start()
 	c.awaitReady(unheard, differs, differs+"; it lacks signing keys")
 	for _, command := range []string{"promote --dry-run", "promote"} {
 		ns2.says(command, "differs from that of ns1 in api;", "ns1 had revoked or never had: the token deploy\n")
@@ -103,8 +99,8 @@ func TestRevokedTokenIsNamed(t *testing.T) {
 
 	out, err := ns2.asDeploy("status")
 	c.must(unless(err == nil, "the token must work, as promote said: "+out))
-	ns2.write("geodns.yaml", revoked)
-	ns2.must("reload")
+	ns2.Write("geodns.yaml", revoked)
+	ns2.MustRun("reload")
 	out, err = ns2.asDeploy("status")
 	c.must(unless(err != nil, "the token still works after the remedy: "+out))
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,17 +14,10 @@ import (
 	"geodns/tests/harness"
 )
 
-// stop ends the server as systemd does.
-func (s *server) stop() {
-	s.c.must(syscall.Kill(-s.group, syscall.SIGTERM))
-	s.c.must(harness.AwaitGroup(s.group))
-	s.kill()
-}
-
 // listenForMessages configures a webhook on all servers, and returns the events and IDs that it gets.
 func (c *cluster) listenForMessages() *harness.Output {
 	var got harness.Output
-	l, err := net.Listen("tcp", c.address(1, 1)+":0")
+	l, err := net.Listen("tcp", c.fleet.Address(1, 1)+":0")
 	c.must(err)
 	hook := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var m struct {
@@ -46,13 +38,13 @@ func (c *cluster) listenForMessages() *harness.Output {
 
 func (c *cluster) awaitStopOf(stopped *server, seenBy ...*server) {
 	c.Helper()
-	c.await(stopped.name+" is silent, and only its stop is reported", func(s *server) error {
+	c.await(stopped.Name+" is silent, and only its stop is reported", func(s *server) error {
 		status, err := s.status()
 		if err != nil {
 			return err
 		}
 		list := control.Outages(status.Incidents)
-		calm := len(list) == 1 && list[0].ID == "fleet-stopped:"+stopped.name && list[0].Level == control.LevelPlanned
+		calm := len(list) == 1 && list[0].ID == "fleet-stopped:"+stopped.Name && list[0].Level == control.LevelPlanned
 		return unless(calm && status.Fleet.Heard == 2, list)
 	}, seenBy...)
 }
@@ -63,18 +55,18 @@ func TestStopIsQuiet(t *testing.T) {
 	c.begin()
 	got := c.listenForMessages()
 	for _, s := range c.servers {
-		s.must("reload") // only now, because a slow start would be reported
+		s.MustRun("reload") // only now, because a slow start would be reported
 	}
-	ns2.stop()
+	ns2.Stop()
 	c.awaitStopOf(ns2, ns1, ns3)
 	ns3.says("status --short", "The name server ns2 was stopped at ", "This becomes a warning at ")
-	ns3.stop()
-	ns3.start()
+	ns3.Stop()
+	ns3.Start()
 	c.awaitStopOf(ns2, ns1, ns3)
 	ns3.fails("status --wait-safe=1s", "not safe to stop a server: ns2 was stopped, and is not back yet")
 
 	// A message about the stop would have been due before this one.
-	ns3.kill()
+	ns3.Kill()
 	c.await("the crash is reported", func(*server) error { return unless(got.String() != "", "no message") }, ns1)
 	if want := "started cut-off:ns1;"; got.String() != want {
 		t.Errorf("the webhook got %q, want %q", got.String(), want)
@@ -85,12 +77,12 @@ func TestStopIsQuiet(t *testing.T) {
 func TestWaitSafe(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
-	ns3.stop()
+	ns3.Stop()
 	var work sync.WaitGroup
 	safe := make(chan struct{})
 	work.Go(func() {
 		defer close(safe)
-		out, err := ns3.run("status", "--wait-safe="+patience.String())
+		out, err := ns3.Run("status", "--wait-safe="+patience.String())
 		if err != nil || !strings.HasSuffix(out, "It is safe to stop one server.\n") {
 			t.Errorf("got %v with %q, want that it is safe", err, out)
 		}
@@ -106,9 +98,9 @@ func TestWaitSafe(t *testing.T) {
 		}
 	})
 	defer work.Wait()
-	ns3.start()
+	ns3.Start()
 	work.Wait()
 
-	ns2.kill()
+	ns2.Kill()
 	ns3.fails("status --wait-safe=1s", "not safe to stop a server")
 }

@@ -7,10 +7,10 @@ import (
 
 func TestWaitWithASilentServer(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
-	c.write(zoneFile, c.zone("slow 3600 A 192.0.2.101", "slow 3600 A 192.0.2.102", `slow._steer TXT "v=steer1; policy=all"`,
-		"@ 60 NS ns3", "ns3 60 A "+ns3.addr))
+	c.write(zoneFile, c.zone("slow 3600 A 192.0.2.101", "slow 3600 A 192.0.2.102", `slow._steer TXT "v=steer2; check=none; policy=all"`,
+		"@ 60 NS ns3", "ns3 60 A "+ns3.Addr))
 	c.begin()
-	ns3.kill()
+	ns3.Kill()
 	ns1.fails("drain fra --ignore-silent", "requires --wait")
 	ns1.says("drain fra --wait "+patience.String()+" --ignore-silent", "no client gets answers from ns3", "fra can be switched off")
 	c.must(ns2.expect("www", "192.0.2.17"))

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"geodns/tests/harness"
@@ -50,8 +49,8 @@ func reopenMembers(t *testing.T, fixture string) {
 	if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
 		t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
 	}
-	former.stop(syscall.SIGTERM)
-	promoted.stop(syscall.SIGTERM)
+	former.Stop()
+	promoted.Stop()
 }
 
 // role returns the primary, the term and the phase.
@@ -73,11 +72,11 @@ func (s *server) awaitRole(want string) {
 func recordMembers(t *testing.T, name, binary string) {
 	both := newPair(t, binary)
 	first, second := both.primary, both.secondary
-	second.write("zones/deleted.example.zone", head)
+	second.Write("zones/deleted.example.zone", head)
 	for _, s := range []*server{first, second} {
-		s.write("fleet.key", secret+"\n")
-		s.write("zones/dyn.example.zone", head)
-		s.write("template.yaml", fmt.Sprintf(`http: ""
+		s.Write("fleet.key", secret+"\n")
+		s.Write("zones/dyn.example.zone", head)
+		s.Write("template.yaml", fmt.Sprintf(`http: ""
 store: geodns.db
 control: control.sock
 workers: 1
@@ -89,7 +88,7 @@ fleet:
   servers:
     - {name: primary, address: "PRIMARY", site: a, fleet: 127.28.9.1}
     - {name: secondary, address: "SECONDARY", site: b, fleet: 127.28.9.2}
-`, filepath.Base(s.dir), keyName, secret))
+`, s.Name, keyName, secret))
 		both.start(s)
 	}
 	first.command("promote")
@@ -97,7 +96,7 @@ fleet:
 	second.awaitRole("primary 1 following")
 	second.command("promote")
 	first.until("it has the new version", func() bool { return first.serials()["dyn.example."] == second.serials()["dyn.example."] })
-	first.stop(syscall.SIGTERM)
-	second.stop(syscall.SIGTERM)
+	first.Stop()
+	second.Stop()
 	harness.MustRun(t, "tar", "czf", "testdata/members-"+name+".tar.gz", "--owner=0", "--group=0", "--exclude=geodns.yaml", "-C", both.dir, ".")
 }

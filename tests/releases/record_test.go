@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"geodns/tests/harness"
@@ -79,17 +78,17 @@ func recordFixture(t *testing.T, name, binary string) {
 	}
 	edit := func(address string, zones ...string) {
 		for _, z := range zones {
-			p.write("zones/"+z+".example.zone", head+"a A "+address+"\n")
+			p.Write("zones/"+z+".example.zone", head+"a A "+address+"\n")
 		}
-		if p.cmd != nil {
+		if p.Group != 0 {
 			p.command("reload")
 			everywhere("a."+zones[0]+".example.", address)
 		}
 	}
-	p.write("zones/steer.example.zone", steeredZone)
-	p.write("zones/untouched.example.zone", steeredZone)
+	p.Write("zones/steer.example.zone", steeredZone)
+	p.Write("zones/untouched.example.zone", steeredZone)
 	if signs {
-		p.write("zones/signed.example.zone", signedZone)
+		p.Write("zones/signed.example.zone", signedZone)
 	}
 	edit("192.0.2.1", "file", "digest", "dyn", "still")
 	for _, x := range servers {
@@ -100,8 +99,8 @@ func recordFixture(t *testing.T, name, binary string) {
 	if full {
 		p.command("failback moved.steer.example --to nyc --reason test")
 		// These two commands are older than the history of a release that lacks the file's old records.
-		p.stop(syscall.SIGTERM)
-		p.write("zones/steer.example.zone", steeredZone+"late A 192.0.2.7\n")
+		p.Stop()
+		p.Write("zones/steer.example.zone", steeredZone+"late A 192.0.2.7\n")
 		both.start(p)
 		everywhere("late.steer.example.", "192.0.2.7")
 		nodes["127.28.1.20"]()
@@ -136,10 +135,10 @@ func recordFixture(t *testing.T, name, binary string) {
 			return !strings.Contains(x.addresses("www.steer.example."), "127.28.3.10") && maps.Equal(x.serials(), p.serials()) &&
 				!slices.ContainsFunc(x.nodes().Targets, func(n probed) bool { return n.Verdict != "up" && !strings.HasPrefix(n.Address, "127.28.1.12") })
 		})
-		want[filepath.Base(x.dir)] = x.state(full)
+		want[x.Name] = x.state(full)
 	}
 	for _, x := range servers {
-		x.stop(syscall.SIGTERM)
+		x.Stop()
 	}
 	text, err := json.MarshalIndent(want, "", " ")
 	must(t, err)
@@ -160,6 +159,6 @@ func configure(both *pair, full, signs bool) {
 	if signs {
 		primary = strings.Replace(primary, "zone: {", "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on}, ", 1)
 	}
-	both.primary.write("template.yaml", primary)
-	both.secondary.write("template.yaml", secondary)
+	both.primary.Write("template.yaml", primary)
+	both.secondary.Write("template.yaml", secondary)
 }

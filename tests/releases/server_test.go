@@ -11,11 +11,9 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -43,12 +41,9 @@ var secrets = map[string]string{keyName: secret}
 
 // server is one geodns. Its configuration is template.yaml, with addresses filled in.
 type server struct {
-	t      *testing.T
-	dir    string
-	at     netip.AddrPort
-	binary string
-	cmd    *exec.Cmd
-	log    harness.Output
+	*harness.Machine
+	t  *testing.T
+	at netip.AddrPort
 }
 
 // pair is a primary and its secondary.
@@ -64,9 +59,11 @@ func newPair(t *testing.T, binary string) *pair {
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	one := func(role string) *server {
-		s := &server{t: t, dir: filepath.Join(dir, role), at: harness.FreePort(t), binary: binary}
-		must(t, os.MkdirAll(filepath.Join(s.dir, "zones"), 0o755))
-		t.Cleanup(func() { s.stop(syscall.SIGKILL) })
+		s := &server{Machine: harness.NewMachine(t, role, binary), t: t, at: harness.FreePort(t)}
+		s.Dir = filepath.Join(dir, role) // a fixture has both directories
+		s.Config = "geodns.yaml"
+		s.Socket = s.Path("control.sock")
+		must(t, os.MkdirAll(s.Path("zones"), 0o755))
 		return s
 	}
 	return &pair{dir: dir, primary: one("primary"), secondary: one("secondary")}
@@ -79,53 +76,35 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (s *server) write(name, text string) {
-	s.t.Helper()
-	next := filepath.Join(s.dir, "next")
-	must(s.t, os.WriteFile(next, []byte(text), 0o600))
-	must(s.t, os.Rename(next, filepath.Join(s.dir, name)))
-}
-
 func (p *pair) start(s *server) {
 	s.t.Helper()
-	template, err := os.ReadFile(filepath.Join(s.dir, "template.yaml"))
+	template, err := os.ReadFile(filepath.Join(s.Dir, "template.yaml"))
 	must(s.t, err)
-	s.write("geodns.yaml", strings.NewReplacer("PRIMARY", p.primary.at.String(), "SECONDARY", p.secondary.at.String()).Replace(string(template))+p.settings)
-	s.cmd = exec.Command(s.binary, "serve", "--config", "geodns.yaml")
-	s.cmd.Dir, s.cmd.Stderr = s.dir, &s.log
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(s.t, s.cmd.Start())
+	s.Write("geodns.yaml", strings.NewReplacer("PRIMARY", p.primary.at.String(), "SECONDARY", p.secondary.at.String()).Replace(string(template))+p.settings)
+	s.Launch()
 	s.until("the server answers", func() bool {
 		_, err := s.exchange(new(dns.Msg).SetQuestion("invalid.", dns.TypeSOA))
 		return err == nil
 	})
 }
 
-func (s *server) stop(signal syscall.Signal) {
-	if s.cmd != nil {
-		_ = s.cmd.Process.Signal(signal)
-		_ = s.cmd.Wait()
-		s.cmd = nil
-	}
-}
-
 func (s *server) until(what string, is func() bool) {
 	s.t.Helper()
 	if !harness.Within(3*harness.Patience, 100*time.Millisecond, is) {
-		s.t.Fatalf("%s: timed out waiting until %s\n%s", filepath.Base(s.dir), what, &s.log)
+		s.t.Fatalf("%s: timed out waiting until %s", s.Name, what)
 	}
 }
 
 func (s *server) command(line string) {
 	s.t.Helper()
-	harness.MustRun(s.t, s.binary, append(strings.Fields(line), "--config", filepath.Join(s.dir, "geodns.yaml"))...)
+	harness.MustRun(s.t, s.Binary, append(strings.Fields(line), "--config", filepath.Join(s.Dir, "geodns.yaml"))...)
 }
 
 // get returns the response of the control socket, or "" if it is an error.
 func (s *server) get(path string) string {
 	s.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("unix", filepath.Join(s.dir, "control.sock"))
+		return net.Dial("unix", filepath.Join(s.Dir, "control.sock"))
 	}}}
 	res, err := client.Get("http://localhost/v1/" + path)
 	must(s.t, err)
@@ -190,7 +169,7 @@ func (s *server) transfer(zone string, from uint32) (list []string) {
 	must(s.t, err)
 	for e := range envelopes {
 		if e.Error != nil {
-			s.t.Errorf("%s: transfer of %s: %v", filepath.Base(s.dir), zone, e.Error)
+			s.t.Errorf("%s: transfer of %s: %v", s.Name, zone, e.Error)
 		}
 		for _, rr := range e.RR {
 			list = append(list, strings.Join(strings.Fields(rr.String()), " "))

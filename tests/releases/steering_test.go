@@ -5,12 +5,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"geodns/tests/harness"
 	"geodns/tests/suite"
 )
 
@@ -23,11 +23,11 @@ func zoneWithPolicy(version int, address string) string {
 // startMembers starts a fleet of two with a zone file, and promotes the primary.
 func startMembers(t *testing.T, secondary, zone string) *pair {
 	both := newPair(t, target.Binary)
-	both.secondary.binary = secondary
+	both.secondary.Binary = secondary
 	for _, s := range []*server{both.primary, both.secondary} {
-		s.write("fleet.key", secret+"\n")
-		s.write("zones/dyn.example.zone", zone)
-		s.write("template.yaml", fmt.Sprintf(`http: ""
+		s.Write("fleet.key", secret+"\n")
+		s.Write("zones/dyn.example.zone", zone)
+		s.Write("template.yaml", fmt.Sprintf(`http: ""
 store: geodns.db
 control: control.sock
 workers: 1
@@ -40,7 +40,7 @@ fleet:
   servers:
     - {name: primary, address: "PRIMARY", site: a, fleet: 127.28.10.1}
     - {name: secondary, address: "SECONDARY", site: b, fleet: 127.28.10.2}
-`, filepath.Base(s.dir), keyName, secret))
+`, s.Name, keyName, secret))
 		both.start(s)
 	}
 	both.primary.command("promote")
@@ -75,8 +75,8 @@ func TestVersion2WaitsForUpgrade(t *testing.T) {
 	both := startMembers(t, previous, zoneWithPolicy(1, "192.0.2.1"))
 	primary, secondary := both.primary, both.secondary
 	restart := func(s *server, binary string) {
-		s.stop(syscall.SIGTERM)
-		s.binary = binary
+		s.Stop()
+		s.Binary = binary
 		both.start(s)
 	}
 	expectRefusal := func(when string) {
@@ -86,7 +86,7 @@ func TestVersion2WaitsForUpgrade(t *testing.T) {
 		}
 	}
 	secondary.awaitAddress("192.0.2.1")
-	primary.write("zones/dyn.example.zone", zoneWithPolicy(2, "192.0.2.2"))
+	primary.Write("zones/dyn.example.zone", zoneWithPolicy(2, "192.0.2.2"))
 	expectRefusal("after the edit")
 
 	check, err := dns.NewRR(`web._check.dyn.example. 60 TXT "v=check2; type=http"`)
@@ -111,13 +111,13 @@ func TestVersion2WaitsForUpgrade(t *testing.T) {
 	restart(primary, target.Binary)
 	primary.awaitRole("primary 1 writing")
 	primary.until("the status asks for the upgrade", func() bool { return strings.Contains(primary.upgradeNote(), "(upgrade secondary)") })
-	primary.write("zones/dyn.example.zone", zoneWithPolicy(2, "192.0.2.3"))
+	primary.Write("zones/dyn.example.zone", zoneWithPolicy(2, "192.0.2.3"))
 	secondary.awaitAddress("192.0.2.3")
 	primary.update(check.String())
 }
 
 func readsVersion2(t *testing.T, binary string) bool {
-	s := &server{t: t, dir: t.TempDir()}
-	s.write("dyn.example.zone", zoneWithPolicy(2, "192.0.2.1"))
-	return exec.Command(binary, "check", filepath.Join(s.dir, "dyn.example.zone")).Run() == nil
+	s := harness.NewMachine(t, "check", binary)
+	s.Write("dyn.example.zone", zoneWithPolicy(2, "192.0.2.1"))
+	return exec.Command(binary, "check", filepath.Join(s.Dir, "dyn.example.zone")).Run() == nil
 }

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"geodns/internal/health"
@@ -89,7 +88,7 @@ func reopen(t *testing.T, fixture, settings string) {
 				return !slices.ContainsFunc(s.nodes().Targets, func(n probed) bool { return (n.Verdict == "up") == strings.HasPrefix(n.Address, "127.28.1.12") })
 			})
 			compare(t, fmt.Sprintf("%s, start %d", role, start+1), want, s.state(len(want.Zones) > 0))
-			s.stop(syscall.SIGTERM)
+			s.Stop()
 		}
 	}
 	if _, ok := shown["secondary"]; !ok {
@@ -113,7 +112,7 @@ func reopen(t *testing.T, fixture, settings string) {
 // compareVerdicts reads a copy of the store itself, because a server replaces old verdicts at once.
 func compareVerdicts(t *testing.T, s *server, want []probed) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
-	harness.MustRun(t, "cp", filepath.Join(s.dir, "geodns.db"), path)
+	harness.MustRun(t, "cp", filepath.Join(s.Dir, "geodns.db"), path)
 	store, err := zonestore.Open(path, slog.New(slog.DiscardHandler))
 	must(t, err)
 	defer store.Close()

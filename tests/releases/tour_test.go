@@ -31,12 +31,12 @@ func tour(t *testing.T, binary string) (lines []string) {
 	both, web := newPair(t, binary), harness.FreePort(t).String()
 	p := both.primary
 	configure(both, true, false)
-	template, err := os.ReadFile(filepath.Join(p.dir, "template.yaml"))
+	template, err := os.ReadFile(filepath.Join(p.Dir, "template.yaml"))
 	must(t, err)
-	p.write("template.yaml", strings.Replace(string(template), `http: ""`, "http: "+web, 1))
+	p.Write("template.yaml", strings.Replace(string(template), `http: ""`, "http: "+web, 1))
 	// Without checks, no outcome depends on a probe.
-	p.write("zones/steer.example.zone", strings.ReplaceAll(steeredZone, "; check=tcp", ""))
-	p.write("zones/dyn.example.zone", head)
+	p.Write("zones/steer.example.zone", strings.ReplaceAll(steeredZone, "; check=tcp", ""))
+	p.Write("zones/dyn.example.zone", head)
 	both.start(p)
 	p.update("a.dyn.example. 60 A 192.0.2.1")
 	p.update("b.dyn.example. 60 A 192.0.2.1")
@@ -47,14 +47,14 @@ func tour(t *testing.T, binary string) (lines []string) {
 		step = strings.TrimSpace(step)
 		switch words := strings.SplitN(step, " ", 3); words[0] {
 		case "geodns":
-			lines = append(lines, fmt.Sprintf("exit %d %s", exitCode(t, p.dir, binary, strings.Fields(step)[1:]...), step))
+			lines = append(lines, fmt.Sprintf("exit %d %s", exitCode(t, p.Dir, binary, strings.Fields(step)[1:]...), step))
 		case "GET", "POST":
 			lines = append(lines, fmt.Sprintf("route %d %s", p.request(web, append(words, "")), step))
 		case "edit":
-			text, err := os.ReadFile(filepath.Join(p.dir, words[1]))
+			text, err := os.ReadFile(filepath.Join(p.Dir, words[1]))
 			must(t, err)
 			from, to, _ := strings.Cut(words[2], " => ")
-			p.write(words[1], strings.Replace(string(text), from, to, 1))
+			p.Write(words[1], strings.Replace(string(text), from, to, 1))
 		}
 	}
 	return lines
@@ -75,7 +75,7 @@ func (s *server) request(web string, words []string) int {
 	host, path, _ := strings.Cut(words[1], "/")
 	network, address := "tcp", web
 	if strings.HasPrefix(path, "v1/") {
-		network, address = "unix", filepath.Join(s.dir, "control.sock")
+		network, address = "unix", filepath.Join(s.Dir, "control.sock")
 	}
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial(network, address)

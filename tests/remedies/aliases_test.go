@@ -15,7 +15,7 @@ var aliasCases = []remedy{
 		s := l.server().otherZone("far.example", "www A 192.0.2.1").zone("www ALIAS www.far.example.").start()
 		s.otherZone("far.example", longPolicy()...).reload()
 		s.reports().says("shorten it")
-		s.otherZone("far.example", "www A 192.0.2.1", `www._steer TXT "v=steer1; answers=1"`).sh("geodns reload --force")
+		s.otherZone("far.example", "www A 192.0.2.1", `www._steer TXT "v=steer2; check=none; answers=1"`).sh("geodns reload --force")
 	}},
 	{code: problem.AliasLoop, play: func(l *lab) {
 		s := l.server().otherZone("far.example", "www A 192.0.2.1").zone("www ALIAS www.far.example.").start()
@@ -29,10 +29,10 @@ var aliasCases = []remedy{
 		s.edit("www ALIAS web", "web A 192.0.2.1")
 	}},
 	{code: problem.AliasPartial, play: func(l *lab) {
-		const hosts = "a A 192.0.2.1\nb A 192.0.2.2\n" + `n1._node TXT "v=node1; target=a"` + "\n" + `n2._node TXT "v=node1; target=b"`
-		s := l.server().zone(hosts, "cdn CNAME a", `cdn._steer TXT "v=steer1; pool=n1,n2"`, "www ALIAS cdn").start()
+		const hosts = "a A 192.0.2.1\nb A 192.0.2.2\n" + `n1._node TXT "v=node2; target=a"` + "\n" + `n2._node TXT "v=node2; target=b"`
+		s := l.server().zone(hosts, "cdn CNAME a", `cdn._steer TXT "v=steer2; check=none; pool=n1,n2"`, "www ALIAS cdn").start()
 		s.reports().says("write one ALIAS for each host, and a policy for this name")
-		s.edit(hosts, "www ALIAS a", "www ALIAS b", `www._steer TXT "v=steer1; answers=1"`)
+		s.edit(hosts, "www ALIAS a", "www ALIAS b", `www._steer TXT "v=steer2; check=none; answers=1"`)
 	}},
 	{code: problem.AliasTargetGone, play: func(l *lab) {
 		s := l.server(l.resolver("10.0.0.1")).zone("www ALIAS gone.example.").start()
@@ -59,11 +59,11 @@ var aliasCases = []remedy{
 
 // longPolicy returns records for www with a policy that nearly fills its TXT record.
 func longPolicy() (records []string) {
-	policy := `www._steer TXT "v=steer1;pick=weighted;answers=1"`
+	policy := `www._steer TXT "v=steer2; check=none;pick=weighted;answers=1"`
 	for i := range 868 {
 		address := fmt.Sprintf("10.0.%d.%d", 100+i/100, 100+i%100)
 		node := fmt.Sprintf("n%062d", i)
-		records = append(records, "www A "+address, node+`._node TXT "v=node1; addr=`+address+`"`)
+		records = append(records, "www A "+address, node+`._node TXT "v=node2; addr=`+address+`"`)
 		if i%3 == 0 {
 			policy += ` ""`
 		}

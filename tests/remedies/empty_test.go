@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	farmPolicy = `www._steer TXT "v=steer1; answers=1"`
-	poolOfWeb  = "www CNAME web\n" + `n1._node TXT "v=node1; target=web"` + "\n" + `www._steer TXT "v=steer1; pool=n1"`
+	farmPolicy = `www._steer TXT "v=steer2; check=none; answers=1"`
+	poolOfWeb  = "www CNAME web\n" + `n1._node TXT "v=node2; target=web"` + "\n" + `www._steer TXT "v=steer2; check=none; pool=n1"`
 	webAddress = "web A 192.0.2.1"
 	wwwAddress = "www A 192.0.2.1"
 )
@@ -26,7 +26,7 @@ const (
 // emptyCases has the ways in which a name loses its last address. Each must cause one message, and one about its end.
 var emptyCases = []remedy{
 	{code: problem.PolicyIdle, variant: "emptied by an update", quick: true, play: func(l *lab) {
-		s := l.paged(acceptsUpdates, "risky-changes: strict").zone(farmPolicy, `prepared._steer TXT "v=steer1; answers=1"`).start()
+		s := l.paged(acceptsUpdates, "risky-changes: strict").zone(farmPolicy, `prepared._steer TXT "v=steer2; check=none; answers=1"`).start()
 		l.must(s.add(wwwAddress))
 		s.awaitEmpty()
 		l.must(s.remove(wwwAddress))
@@ -63,7 +63,7 @@ var emptyCases = []remedy{
 	}},
 	{code: problem.PolicyIdle, variant: "without its last MX record", play: func(l *lab) {
 		const route = "post MX 10 web.shop.example."
-		s := l.paged(acceptsUpdates).zone(`post._steer TXT "v=steer1; type=MX"`, "post A 192.0.2.2", webAddress).start()
+		s := l.paged(acceptsUpdates).zone(`post._steer TXT "v=steer2; check=none; type=MX"`, "post A 192.0.2.2", webAddress).start()
 		l.must(s.add(route))
 		l.must(s.remove(route))
 		s.awaitEmpty("post.shop.example")
@@ -97,7 +97,7 @@ var emptyCases = []remedy{
 	{code: problem.AliasEmpty, variant: "emptied in a fleet", play: func(l *lab) {
 		primary, _, _ := l.members(acceptsUpdates)
 		for _, s := range l.servers {
-			s.zone("@ ALIAS www", farmPolicy, wwwAddress).set(s.pager("5s")...)
+			s.zone("@ ALIAS www", farmPolicy, wwwAddress).Set(s.pager("5s")...)
 		}
 		l.begin()
 		l.await("the primary accepts the update", func() error { return primary.remove(wwwAddress) })
@@ -150,7 +150,7 @@ func TestEmptyIsWorseThanDown(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, remedy{})
 	dead := "www A " + l.node(1)
-	s := l.paged(acceptsUpdates).zone(`www._steer TXT "v=steer1; check=web"`, tcpCheck).start()
+	s := l.paged(acceptsUpdates).zone(`www._steer TXT "v=steer2; check=web"`, tcpCheck).start()
 	l.must(s.add(dead))
 	s.awaitMessages("started name-down")
 	l.must(s.remove(dead))
@@ -164,11 +164,11 @@ func TestCheckTakesEmptyHostOut(t *testing.T) {
 	l.listen(l.node(2)+":80", "")
 	s := l.server(acceptsUpdates, "risky-changes: strict").zone(
 		tcpCheck, "www CNAME us", "eu A "+l.node(1), "us A "+l.node(2),
-		`eu._node TXT "v=node1; target=eu"`, `us._node TXT "v=node1; target=us"`,
-		`www._steer TXT "v=steer1; policy=failover; pool=eu,us; order=eu,us; check=web"`).start()
+		`eu._node TXT "v=node2; target=eu"`, `us._node TXT "v=node2; target=us"`,
+		`www._steer TXT "v=steer2; policy=failover; pool=eu,us; order=eu,us; check=web"`).start()
 	awaitHost := func(host string) {
 		l.await("www points to "+host, func() error {
-			r, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeCNAME), s.addr+":53")
+			r, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeCNAME), s.Addr+":53")
 			if err == nil && (len(r.Answer) == 0 || dns.Field(r.Answer[0], 1) != host+"."+origin) {
 				return fmt.Errorf("got %v", r.Answer)
 			}
@@ -184,10 +184,10 @@ func TestCheckTakesEmptyHostOut(t *testing.T) {
 func TestRemovedWhileAskedFor(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, remedy{})
-	s := l.server().zone(farmPolicy, wwwAddress, `quiet._steer TXT "v=steer1; answers=1"`, "quiet A 192.0.2.2").start()
+	s := l.server().zone(farmPolicy, wwwAddress, `quiet._steer TXT "v=steer2; check=none; answers=1"`, "quiet A 192.0.2.2").start()
 	s.awaitName("quiet")
 	for range 50 {
-		_, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeA), s.addr+":53")
+		_, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeA), s.Addr+":53")
 		l.must(err)
 	}
 	s.edit()
@@ -200,15 +200,15 @@ func TestRemovedWhileAskedFor(t *testing.T) {
 // paged is like server, with the settings of pager.
 func (l *lab) paged(settings ...string) *server {
 	s := l.server(settings...)
-	s.set(s.pager("1s")...)
+	s.Set(s.pager("1s")...)
 	return s
 }
 
 // pager returns the settings for metrics, and for a receiver that appends its messages to a file that all servers share.
 func (s *server) pager(wait string) []string {
 	return []string{
-		`http: "` + s.addr + `:8053"`,
-		"notifications: {wait: " + wait + ", receivers: [{name: pager, command: [/bin/sh, -c, 'cat >>" + s.path("../messages") + "']}]}",
+		`http: "` + s.Addr + `:8053"`,
+		"notifications: {wait: " + wait + ", receivers: [{name: pager, command: [/bin/sh, -c, 'cat >>" + s.lab.dir + "/messages']}]}",
 	}
 }
 
@@ -216,7 +216,7 @@ func (s *server) pager(wait string) []string {
 func (s *server) awaitMessages(want ...string) {
 	s.lab.Helper()
 	s.lab.await(fmt.Sprintf("the receiver has got %q", want), func() error {
-		text, _ := os.ReadFile(s.path("../messages"))
+		text, _ := os.ReadFile(s.lab.dir + "/messages")
 		var got []string
 		for messages := json.NewDecoder(strings.NewReader(string(text))); ; {
 			var m struct {
@@ -238,7 +238,7 @@ func (s *server) awaitMessages(want ...string) {
 // awaitSubjects waits until the incidents of a kind are about exactly these names.
 func (s *server) awaitSubjects(kind string, want ...string) {
 	s.lab.Helper()
-	s.lab.await(fmt.Sprintf("%s reports %s for %q", s.name, kind, want), func() error {
+	s.lab.await(fmt.Sprintf("%s reports %s for %q", s.Name, kind, want), func() error {
 		status, err := s.status()
 		var got []string
 		for _, x := range status.Incidents {
@@ -258,8 +258,8 @@ func (s *server) awaitEmpty(names ...string) {
 	s.lab.Helper()
 	s.awaitSubjects("name-down", names...)
 	want := fmt.Sprintf(`geodns_steered_names{state="nothing-live"} %d`, len(names))
-	s.lab.await(s.name+" has the metric "+want, func() error {
-		r, err := http.Get("http://" + s.addr + ":8053/metrics")
+	s.lab.await(s.Name+" has the metric "+want, func() error {
+		r, err := http.Get("http://" + s.Addr + ":8053/metrics")
 		if err != nil {
 			return err
 		}

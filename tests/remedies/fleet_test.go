@@ -17,29 +17,29 @@ const (
 	otherSecret = "MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDI="
 
 	limitedSite = `site2._site TXT "v=site1; net=192.0.2.128/25; at=40.7,-74; fleet-capacity=100"`
-	nearest     = `www._steer TXT "v=steer1; policy=nearest"`
+	nearest     = `www._steer TXT "v=steer2; check=none; policy=nearest"`
 )
 
 var fleetCases = []remedy{
 	{code: problem.FleetCannotListen, play: func(l *lab) {
 		s := l.server().joins()
-		free := l.listen(s.addr+":7946", "")
+		free := l.listen(s.Addr+":7946", "")
 		s.start().keepsReporting().says("a port that is free")
 		free()
 	}},
 	{code: problem.FleetWrongKey, play: func(l *lab) {
 		ns1, ns2 := l.server(), l.server()
-		ns2.write("fleet.key", otherSecret+"\n")
+		ns2.Write("fleet.key", otherSecret+"\n")
 		ns1.joins(ns2).start()
 		ns2.joins(ns1).start()
 		ns1.keepsReporting().says("give both the same fleet.key-file and reload")
-		ns2.write("fleet.key", secret+"\n")
+		ns2.Write("fleet.key", secret+"\n")
 		ns2.reload()
 	}},
 	{code: problem.FleetFormatUnknown, play: func(l *lab) {
 		ns1, ns2 := l.server(), l.server()
 		ns1.joins(ns2).start()
-		stop := l.foreignMember(ns2.name, ns2.addr, ns1)
+		stop := l.foreignMember(ns2.Name, ns2.Addr, ns1)
 		ns1.keepsReporting().says("upgrade")
 		stop()
 		ns2.joins(ns1).start()
@@ -67,7 +67,7 @@ var fleetCases = []remedy{
 			l.foreignMember(fmt.Sprint("other", i), fmt.Sprintf("127.%d.%d.%d", l.id, 100+i/200, 1+i%200), s)
 		}
 		s.reports().says("split the fleet, and give each part its own key")
-		s.write("fleet.key", otherSecret+"\n")
+		s.Write("fleet.key", otherSecret+"\n")
 		s.restart()
 	}},
 	{code: problem.FleetCapacityLocal, play: func(l *lab) {
@@ -93,25 +93,25 @@ func (s *server) keepsReporting() report {
 		return errors.Is(err, errNotReported)
 	}
 	if harness.Within(70*time.Second, time.Second, ended) {
-		s.lab.Fatalf("%s no longer reports %s, want it while the cause lasts", s.name, s.lab.remedy.code)
+		s.lab.Fatalf("%s no longer reports %s, want it while the cause lasts", s.Name, s.lab.remedy.code)
 	}
 	return r
 }
 
 // joins puts the server into a fleet without fleet.servers.
 func (s *server) joins(others ...*server) *server {
-	addresses := []string{s.addr}
+	addresses := []string{s.Addr}
 	for _, other := range others {
-		addresses = append(addresses, other.addr)
+		addresses = append(addresses, other.Addr)
 	}
-	s.set("site: at-"+s.name, fmt.Sprintf(`fleet: {listen: "%s:7946", join: %s, key-file: fleet.key}`, s.addr, endpoints(7946, addresses...)))
+	s.Set("site: at-"+s.Name, fmt.Sprintf(`fleet: {listen: "%s:7946", join: %s, key-file: fleet.key}`, s.Addr, endpoints(7946, addresses...)))
 	return s
 }
 
 // awaitHeard waits until the server hears so many servers, itself included.
 func (s *server) awaitHeard(want int) {
 	s.lab.Helper()
-	s.lab.await(s.name+" hears the fleet", func() error {
+	s.lab.await(s.Name+" hears the fleet", func() error {
 		status, err := s.status()
 		if err == nil && status.Fleet.Heard != want {
 			return fmt.Errorf("it hears %d servers, want %d", status.Fleet.Heard, want)
@@ -137,7 +137,7 @@ func (l *lab) foreignMember(name, addr string, of *server) (stop func()) {
 	stop = func() { _ = member.Shutdown() }
 	l.Cleanup(stop)
 	l.await(name+" has joined", func() error {
-		_, err := member.Join([]string{of.addr + ":7946"})
+		_, err := member.Join([]string{of.Addr + ":7946"})
 		return err
 	})
 	return stop

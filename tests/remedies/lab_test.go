@@ -7,16 +7,11 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sys/unix"
 
 	"geodns/internal/control"
 	"geodns/tests/harness"
@@ -34,14 +29,13 @@ const (
 	acceptsUpdates = "zone: {shop.example: {updates: [{key: key.}]}}"
 )
 
-var labs atomic.Int32
-
 // lab is the machines of one case. It has the addresses 127.ID.0.0/16 and 10.ID.0.0/16.
 type lab struct {
 	*testing.T
 	remedy   remedy
 	id       int
-	dir      string
+	dir      string // for files that the machines share; their commands have it as HOME
+	parent   string // the directory for the machines that are added from now on
 	servers  []*server
 	followed bool // the case has read a remedy
 }
@@ -51,18 +45,9 @@ func newLab(t *testing.T, c remedy) *lab {
 		t.Skip("only geodns has a status")
 	}
 	harness.NeedsNamespaces(t)
-	l := &lab{T: t, remedy: c, id: int(labs.Add(1)%250 + 1)}
+	l := &lab{T: t, remedy: c, id: harness.NewNetwork(), dir: t.TempDir(), parent: os.TempDir()}
 	l.must(harness.NoteSources("../.."))
-	l.workBelow(os.TempDir())
 	return l
-}
-
-// workBelow makes the directory for the servers that are added from now on.
-func (l *lab) workBelow(parent string) {
-	dir, err := os.MkdirTemp(parent, "remedy") // Unix socket paths must be short
-	l.must(err)
-	l.Cleanup(func() { _ = os.RemoveAll(dir) })
-	l.dir = dir
 }
 
 func (l *lab) must(err error) {
@@ -146,39 +131,28 @@ func greet(conn net.Conn, secure *tls.Config) {
 
 // server is a machine with geodns. It has a small zone, shop.example, and loads files only on a reload.
 type server struct {
-	lab        *lab
-	name, addr string
-	site       *harness.Site // nil on the loopback interface
-	settings   []string      // the lines of geodns.yaml
-	launcher   []string      // the command that starts the server's, if any
-	control    *control.Client
-	log        harness.Output
-	group      int // the process group, or 0
+	*harness.Machine
+	lab     *lab
+	control *control.Client
 }
 
 // server prepares a server. Each setting is a top-level key of geodns.yaml with its value, in one line.
 func (l *lab) server(settings ...string) *server {
 	number := len(l.servers) + 1
-	s := &server{lab: l, name: fmt.Sprint("ns", number), addr: fmt.Sprintf("127.%d.%d.10", l.id, number)}
-	s.control = control.NewClient(s.path("socket"))
+	s := &server{lab: l, Machine: harness.NewMachineBelow(l, l.parent, fmt.Sprint("ns", number), target.Binary)}
+	s.Addr = fmt.Sprintf("127.%d.%d.10", l.id, number)
+	s.PipesLog = true
+	s.control = control.NewClient(s.Socket)
 	s.control.Timeout = patience
 	l.servers = append(l.servers, s)
-	l.must(os.MkdirAll(s.path("zones"), 0o755))
-	harness.WriteTinyDatabase(l, s.path("world.mmdb")) // the built-in data would dominate the startup time
-	s.write("fleet.key", secret+"\n")
+	harness.WriteTinyDatabase(l, s.Path("world.mmdb")) // the built-in data would dominate the startup time
+	s.Write("fleet.key", secret+"\n")
 	s.zone()
-	s.set("listen: "+endpoints(53, s.addr), "workers: 1", `http: ""`, "watch: off", "start-wait: 0s",
+	s.Set("listen: "+endpoints(53, s.Addr), "workers: 1", `http: ""`, "watch: off", "start-wait: 0s",
 		"store: state/geodns.db", "control: socket", "geo: {database: world.mmdb}", "dnssec: {resolver: off}",
-		"probe-allow: [127.0.0.0/8, 10.0.0.0/8]", "identity: {id-server: "+s.name+"}",
+		"probe-allow: [127.0.0.0/8, 10.0.0.0/8]", "identity: {id-server: "+s.Name+"}",
 		"keys: [{name: "+keyName+", algorithm: hmac-sha256, secret: "+secret+"}]")
-	s.set(settings...)
-	l.Cleanup(func() {
-		s.kill()
-		log := s.log.String()
-		if harness.CheckLog(l, s.name, log); l.Failed() {
-			l.Logf("the log of %s ends with:\n%s", s.name, log[max(0, len(log)-2000):])
-		}
-	})
+	s.Set(settings...)
 	return s
 }
 
@@ -186,36 +160,17 @@ func (l *lab) server(settings ...string) *server {
 func (l *lab) remoteServer(settings ...string) *server {
 	s := l.server()
 	number := len(l.servers)
-	s.site = harness.NewRoutedSite(l, l.id, number)
-	s.addr = fmt.Sprintf("10.%d.%d.10", l.id, number)
-	s.set("listen: " + endpoints(53, s.addr))
-	s.set(settings...)
+	s.Site = harness.NewRoutedSite(l, l.id, number)
+	s.Addr = fmt.Sprintf("10.%d.%d.10", l.id, number)
+	s.Set("listen: " + endpoints(53, s.Addr))
+	s.Set(settings...)
 	return s
 }
 
 // setLink connects or disconnects a remote server.
 func (s *server) setLink(state string) {
 	s.lab.Helper()
-	harness.MustRun(s.lab, "ip", "link", "set", fmt.Sprintf("c%d%s", s.lab.id, s.name), state)
-}
-
-func (s *server) path(name string) string { return filepath.Join(s.lab.dir, s.name, name) }
-
-func (s *server) write(name, text string) {
-	s.lab.Helper()
-	s.lab.must(os.WriteFile(s.path(name), []byte(text), 0o600))
-}
-
-// set replaces top-level keys in geodns.yaml. A key without a value is removed.
-func (s *server) set(settings ...string) {
-	for _, line := range settings {
-		key, value, _ := strings.Cut(line, ":")
-		s.settings = slices.DeleteFunc(s.settings, func(old string) bool { return strings.HasPrefix(old, key+":") })
-		if value != "" {
-			s.settings = append(s.settings, line)
-		}
-	}
-	s.write("geodns.yaml", strings.Join(s.settings, "\n")+"\n")
+	harness.MustRun(s.lab, "ip", "link", "set", fmt.Sprintf("c%d%s", s.lab.id, s.Name), state)
 }
 
 func zoneText(serial string, records ...string) string {
@@ -227,7 +182,7 @@ func zoneText(serial string, records ...string) string {
 func (s *server) zone(records ...string) *server { return s.otherZone("shop.example", records...) }
 
 func (s *server) otherZone(name string, records ...string) *server {
-	s.write("zones/"+name+".zone", zoneText("1", records...))
+	s.Write("zones/"+name+".zone", zoneText("1", records...))
 	return s
 }
 
@@ -240,61 +195,22 @@ func (s *server) edit(records ...string) {
 // reload changes any settings, and reloads the server.
 func (s *server) reload(settings ...string) {
 	s.lab.Helper()
-	s.set(settings...)
+	s.Set(settings...)
 	s.sh("geodns reload")
 }
 
-// launch starts a program on the machine, and returns its process group.
-func (s *server) launch(log *harness.Output, words ...string) int {
-	s.lab.Helper()
-	r, w, err := os.Pipe() // a file would suffer from fillDisk
-	s.lab.must(err)
-	defer w.Close()
-	go func() {
-		defer r.Close()
-		_, _ = io.Copy(log, r)
-	}()
-	return harness.StartGroup(s.lab, s.path(""), w, slices.Concat(s.enter(), words)...)
-}
-
-func (s *server) enter() []string {
-	if s.site == nil {
-		return nil
-	}
-	return s.site.Enter()
-}
-
-// start starts the server, and waits for its status.
+// start is Start for chains of calls.
 func (s *server) start() *server {
 	s.lab.Helper()
-	s.group = s.launch(&s.log, slices.Concat(s.launcher, []string{target.Binary, "serve", "--config", s.path("geodns.yaml")})...)
-	s.lab.await(s.name+" has started", func() error {
-		if unix.Kill(-s.group, 0) != nil {
-			s.lab.Fatalf("%s has exited, want it to serve", s.name)
-		}
-		_, err := s.status()
-		return err
-	})
+	s.Start()
 	return s
-}
-
-func (s *server) stop() {
-	s.lab.Helper()
-	s.lab.must(unix.Kill(-s.group, unix.SIGTERM))
-	s.lab.must(harness.AwaitGroup(s.group))
-	s.group = 0
-}
-
-func (s *server) kill() {
-	harness.KillGroup(s.lab, s.group)
-	s.group = 0
 }
 
 // restart changes any settings, and restarts the server.
 func (s *server) restart(settings ...string) {
 	s.lab.Helper()
-	s.stop()
-	s.set(settings...)
+	s.Stop()
+	s.Set(settings...)
 	s.start()
 }
 
@@ -303,10 +219,8 @@ func (s *server) status() (control.Status, error) { return s.control.Status(s.la
 // try runs a shell command in the machine's directory, where geodns finds this server's configuration.
 func (s *server) try(command string) (output string, err error) {
 	const define = `program=$0 config=$1; geodns() { "$program" "$@" --config "$config"; }; `
-	words := append(s.enter(), "sh", "-ec", define+command, target.Binary, s.path("geodns.yaml"))
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Dir = s.path("")
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.lab.dir, "GIT_CONFIG_NOSYSTEM=1"}
+	cmd := s.Command("sh", "-ec", define+command, target.Binary, s.Config)
+	cmd.Env = append(cmd.Env, "HOME="+s.lab.dir)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -316,7 +230,7 @@ func (s *server) sh(command string) string {
 	s.lab.Helper()
 	out, err := s.try(command)
 	if err != nil {
-		s.lab.Fatalf("%s on %s: %v, want success:\n%s", command, s.name, err, out)
+		s.lab.Fatalf("%s on %s: %v, want success:\n%s", command, s.Name, err, out)
 	}
 	return out
 }
@@ -324,21 +238,12 @@ func (s *server) sh(command string) string {
 // eventually repeats a command until it succeeds.
 func (s *server) eventually(command string) {
 	s.lab.Helper()
-	s.lab.await(command+" succeeds on "+s.name, func() error {
+	s.lab.await(command+" succeeds on "+s.Name, func() error {
 		if out, err := s.try(command); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
 	})
-}
-
-// fillDisk makes the server's writes to its files fail, until free is called.
-func (s *server) fillDisk() (free func()) {
-	limit := func(size uint64) {
-		s.lab.must(unix.Prlimit(s.group, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: unix.RLIM_INFINITY}, nil))
-	}
-	limit(0)
-	return func() { limit(unix.RLIM_INFINITY) }
 }
 
 func (s *server) records(lines []string) (list []dns.RR) {
@@ -365,14 +270,14 @@ func (s *server) remove(records ...string) error {
 }
 
 func (s *server) send(m *dns.Msg) error {
-	return harness.SendUpdate(m, "tcp", s.addr+":53", keyName, secret)
+	return harness.SendUpdate(m, "tcp", s.Addr+":53", keyName, secret)
 }
 
 // awaitName waits until a name in shop.example has an address.
 func (s *server) awaitName(label string) {
 	s.lab.Helper()
-	s.lab.await(s.name+" answers for "+label, func() error {
-		r, err := dns.Exchange(new(dns.Msg).SetQuestion(label+"."+origin, dns.TypeA), s.addr+":53")
+	s.lab.await(s.Name+" answers for "+label, func() error {
+		r, err := dns.Exchange(new(dns.Msg).SetQuestion(label+"."+origin, dns.TypeA), s.Addr+":53")
 		if err == nil && len(r.Answer) == 0 {
 			return fmt.Errorf("got %s without an answer", dns.RcodeToString[r.Rcode])
 		}
@@ -385,14 +290,14 @@ func (s *server) awaitName(label string) {
 func (l *lab) checkOut(servers ...*server) (push func(records ...string)) {
 	l.Helper()
 	harness.MustRun(l, "git", "--version")
-	const commit = "git add .; git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main"
+	const commit = "git add .; git commit -qm change; git push -qu origin main"
 	author := servers[0]
-	author.sh("git init -qb main --bare ../remote; cp -r zones work; cd work; git init -qb main; git remote add origin ../../remote; " + commit)
+	author.sh("git init -qb main --bare ~/remote; cp -r zones work; cd work; git init -qb main; git remote add origin ~/remote; " + commit)
 	for _, s := range servers {
-		s.sh("rm -r zones; git clone -q ../remote zones")
+		s.sh("rm -r zones; git clone -q ~/remote zones")
 	}
 	return func(records ...string) {
-		author.write("work/shop.example.zone", zoneText("1", records...))
+		author.Write("work/shop.example.zone", zoneText("1", records...))
 		author.sh("cd work; " + commit)
 	}
 }

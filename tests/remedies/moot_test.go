@@ -60,7 +60,7 @@ var mootCases = []remedy{
 		primary.reportsOther(problem.SecondaryAhead)
 		primary.edit("other A 192.0.2.2")
 		primary.reports().ignore()
-		secondary.stop()
+		secondary.Stop()
 		primary.removeZone()
 	}},
 	{code: problem.SecondaryReplaced, variant: "secondary for a while", play: func(l *lab) {
@@ -77,19 +77,19 @@ var mootCases = []remedy{
 	{code: problem.SecondaryAhead, variant: "zone removed", play: func(l *lab) {
 		primary, secondary := l.restoredPair()
 		primary.reports().ignore()
-		secondary.stop()
+		secondary.Stop()
 		primary.removeZone()
 	}},
 	{code: problem.SecondaryAhead, variant: "secondary removed", play: func(l *lab) {
 		primary, secondary := l.restoredPair()
 		primary.reports().ignore()
-		secondary.stop()
+		secondary.Stop()
 		primary.reload("transfer:")
 	}},
 	{code: problem.ZoneDiverged, variant: "zone removed", play: func(l *lab) {
 		primary, secondary := l.divergedPair()
 		primary.reports().ignore()
-		secondary.stop()
+		secondary.Stop()
 		primary.removeZone()
 		l.awaitNoProblems()
 		primary.restart()
@@ -110,7 +110,7 @@ var mootCases = []remedy{
 	{code: problem.TakeoverConfig, variant: "former primary agrees", play: func(l *lab) {
 		former, primary := l.withChangedConfiguration()
 		primary.reports().ignore()
-		former.set("zone:")
+		former.Set("zone:")
 		former.start()
 	}},
 }

@@ -14,11 +14,11 @@ func (s *server) reloadSays(want string, unwanted ...string) {
 	s.lab.Helper()
 	out, _ := s.try("geodns reload") // it fails while a file is refused
 	if !strings.Contains(out, want) {
-		s.lab.Errorf("the reload on %s prints %q, want %q in it", s.name, out, want)
+		s.lab.Errorf("the reload on %s prints %q, want %q in it", s.Name, out, want)
 	}
 	for _, text := range unwanted {
 		if strings.Contains(out, text) {
-			s.lab.Errorf("the reload on %s prints %q, want nothing about %q", s.name, out, text)
+			s.lab.Errorf("the reload on %s prints %q, want nothing about %q", s.Name, out, text)
 		}
 	}
 }
@@ -30,7 +30,7 @@ func TestEntryOfWaitingZoneIsNoMistake(t *testing.T) {
 	l.begin()
 	ns2.otherZone("new.example").eventually("geodns promote")
 	ns2.reportsOther(problem.FileHeld)
-	ns2.set("zone: {new.example: {drift: refuse}, typo.example: {drift: refuse}}")
+	ns2.Set("zone: {new.example: {drift: refuse}, typo.example: {drift: refuse}}")
 	ns2.reloadSays("zone.typo.example.: no such zone", "zone.new.example")
 }
 
@@ -41,7 +41,7 @@ func TestRemovalOfSignedZoneIsOneWarning(t *testing.T) {
 	l.begin()
 	ns2.eventually("ls state/keys/*")
 	ns2.eventually("geodns promote")
-	ns2.set("zone:")
+	ns2.Set("zone:")
 	ns2.reloadSays("still signed")
 	ns2.sh("rm zones/shop.example.zone")
 	ns2.reloadSays("is missing", "still signed")
@@ -58,6 +58,6 @@ func TestReloadNamesAliasWithoutAddress(t *testing.T) {
 	s.zone("www ALIAS wbe", "web A 192.0.2.1").reload()
 	s.reloadSays("wbe.shop.example. has no A or AAAA records")
 
-	s.set("probe-resolver: " + l.node(2) + ":53") // nothing listens there
+	s.Set("probe-resolver: " + l.node(2) + ":53") // nothing listens there
 	s.zone("new ALIAS " + outsideHost).eventually("geodns reload 2>&1 | grep 'gets SERVFAIL'")
 }

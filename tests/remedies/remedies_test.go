@@ -81,11 +81,11 @@ func (s *server) reports() report {
 func (s *server) reportsOther(code problem.Code) report {
 	s.lab.Helper()
 	var p problem.Problem
-	s.lab.awaitFor(patience+s.lab.remedy.delay, fmt.Sprintf("%s reports %s", s.name, code), func() (err error) {
+	s.lab.awaitFor(patience+s.lab.remedy.delay, fmt.Sprintf("%s reports %s", s.Name, code), func() (err error) {
 		p, err = s.problem(code)
 		return err
 	})
-	s.lab.Logf("%s reports %s: %s", s.name, code, p)
+	s.lab.Logf("%s reports %s: %s", s.Name, code, p)
 	return report{from: s, line: p.String()}
 }
 
@@ -141,7 +141,7 @@ func (r report) runFailing(s *server, beginning, cause string) {
 	command := r.command(beginning)
 	out, err := s.try(command)
 	if _, failed := err.(*exec.ExitError); !failed || !strings.Contains(out, cause) {
-		s.lab.Fatalf("%s on %s: %v, with the output %q; want a failure that shows %q", command, s.name, err, out, cause)
+		s.lab.Fatalf("%s on %s: %v, with the output %q; want a failure that shows %q", command, s.Name, err, out, cause)
 	}
 }
 
@@ -155,7 +155,7 @@ func (l *lab) awaitNoProblems() {
 	l.Helper()
 	l.await("no server reports a problem", func() error {
 		for _, s := range l.servers {
-			if s.group == 0 {
+			if s.Group == 0 {
 				continue
 			}
 			status, err := s.status()
@@ -163,7 +163,7 @@ func (l *lab) awaitNoProblems() {
 				return err
 			}
 			if len(status.Problems) > 0 {
-				return fmt.Errorf("%s reports %s", s.name, describe(status.Problems))
+				return fmt.Errorf("%s reports %s", s.Name, describe(status.Problems))
 			}
 		}
 		return nil

@@ -21,15 +21,15 @@ var roleCases = []remedy{
 	{code: problem.PrimarySilent, play: func(l *lab) {
 		ns1, ns2, _ := l.members()
 		l.begin()
-		ns1.kill()
+		ns1.Kill()
 		ns2.reports().run("geodns promote")
 	}},
 	{code: problem.PrimaryCutOff, play: func(l *lab) {
 		ns1, ns2, _ := l.members()
 		l.begin()
-		harness.SetLink(l, ns1.addr, ns2.addr, false)
+		harness.SetLink(l, ns1.Addr, ns2.Addr, false)
 		ns2.reports().says("repair the network between the two")
-		harness.SetLink(l, ns1.addr, ns2.addr, true)
+		harness.SetLink(l, ns1.Addr, ns2.Addr, true)
 	}},
 	{code: problem.PrimaryWaiting, variant: "forced", play: func(l *lab) {
 		l.lonePrimary().reports().run("geodns promote")
@@ -178,11 +178,11 @@ var roleCases = []remedy{
 	}},
 	{code: problem.MemberDrifted, delay: 10 * time.Minute, play: func(l *lab) {
 		ns1, ns2, _ := l.members()
-		ns2.set(acceptsUpdates)
+		ns2.Set(acceptsUpdates)
 		l.begin()
 		r := ns1.reports()
 		r.says("give ns2 and ns1 the same geodns.yaml")
-		ns2.set("zone:")
+		ns2.Set("zone:")
 		r.run("geodns reload")
 		r.runOn(ns2, "geodns reload")
 	}},
@@ -221,15 +221,15 @@ func (l *lab) members(settings ...string) (ns1, ns2, ns3 *server) {
 // list writes the fleet section of all servers, with any further keys.
 func (l *lab) list(signers string, more ...string) {
 	for _, s := range l.servers {
-		s.set(l.fleetSection(signers, more...))
+		s.Set(l.fleetSection(signers, more...))
 	}
 }
 
 func (l *lab) fleetSection(signers string, more ...string) string {
 	var entries []string
 	for _, s := range l.servers {
-		signer := strings.Contains(signers, s.name)
-		entries = append(entries, fmt.Sprintf("{name: %s, address: %s, site: at-%[1]s, signer: %[3]t}", s.name, s.addr, signer))
+		signer := strings.Contains(signers, s.Name)
+		entries = append(entries, fmt.Sprintf("{name: %s, address: %s, site: at-%[1]s, signer: %[3]t}", s.Name, s.Addr, signer))
 	}
 	keys := append([]string{"key-file: fleet.key", "servers: [" + strings.Join(entries, ", ") + "]"}, more...)
 	return "fleet: {" + strings.Join(keys, ", ") + "}"
@@ -258,7 +258,7 @@ func (l *lab) begin() {
 // awaitRole waits until the server's view of the primary is as wanted, and returns it.
 func (s *server) awaitRole(what string, ok func(*control.Role) bool) (role *control.Role) {
 	s.lab.Helper()
-	s.lab.await(s.name+" reports that "+what, func() error {
+	s.lab.await(s.Name+" reports that "+what, func() error {
 		status, err := s.status()
 		if role = status.Role; err == nil && !ok(role) {
 			return fmt.Errorf("it reports %+v with %+v", role, role.Takeover)
@@ -273,7 +273,7 @@ func (l *lab) setLinks(one *server, up bool) {
 	l.Helper()
 	for _, s := range l.servers {
 		if s != one {
-			harness.SetLink(l, one.addr, s.addr, up)
+			harness.SetLink(l, one.Addr, s.Addr, up)
 		}
 	}
 }
@@ -282,8 +282,8 @@ func (l *lab) setLinks(one *server, up bool) {
 func (l *lab) lonePrimary() *server {
 	ns1, ns2, ns3 := l.members()
 	l.begin()
-	ns2.stop()
-	ns3.stop()
+	ns2.Stop()
+	ns3.Stop()
 	ns1.restart()
 	return ns1
 }

@@ -26,21 +26,21 @@ var serverCases = []remedy{
 	{code: problem.NotServing, play: func(l *lab) {
 		s := l.server().start()
 		s.stallResponses()
-		l.must(unix.Kill(s.group, unix.SIGTERM))
+		l.must(unix.Kill(s.Group, unix.SIGTERM))
 		s.reports().says("restart the server")
 		s.restart()
 	}},
 	{code: problem.UpgradeFailed, quick: true, play: func(l *lab) {
 		s := l.server().start()
-		s.set("workers: many")
+		s.Set("workers: many")
 		s.sh("! geodns upgrade")
 		r := s.reports()
-		s.set("workers: 1")
+		s.Set("workers: 1")
 		r.run("geodns upgrade")
 	}},
 	{code: problem.ResumeFailed, play: func(l *lab) {
 		s := l.server()
-		s.set(`http: "` + s.addr + `:8053"`)
+		s.Set(`http: "` + s.Addr + `:8053"`)
 		release := s.start().takeStoreNext()
 		s.sh("! geodns upgrade")
 		s.unready("cannot resume").says("the log")
@@ -49,17 +49,17 @@ var serverCases = []remedy{
 	}},
 	{code: problem.ReloadFailed, quick: true, play: func(l *lab) {
 		s := l.server().start()
-		s.set("workers: many")
+		s.Set("workers: many")
 		s.sh("! geodns reload")
 		r := s.reports()
-		s.set("workers: 1")
+		s.Set("workers: 1")
 		r.run("geodns reload")
 	}},
 	{code: problem.Isolated, play: func(l *lab) {
 		s, other := l.remoteServer(), l.remoteServer()
 		l.listen(s.router()+":80", "")
 		l.listen(other.router()+":80", "")
-		s.set(fmt.Sprintf(`anchors: ["tcp://%s:80", "tcp://%s:80"]`, s.router(), other.router()))
+		s.Set(fmt.Sprintf(`anchors: ["tcp://%s:80", "tcp://%s:80"]`, s.router(), other.router()))
 		s.zone("www A "+other.router(), tcpCheck, checked).start()
 		s.setLink("down")
 		s.reports().says("check this server's network")
@@ -67,7 +67,7 @@ var serverCases = []remedy{
 	}},
 	{code: problem.QueryLogFailed, play: func(l *lab) {
 		s := l.server("dnstap: {file: queries}").start()
-		free := s.fillDisk()
+		free := s.FailWrites()
 		harness.Repeat(l, time.Second/2, func(int) { _ = s.datagram(plainQuery) })
 		s.reports().says("disk")
 		free()
@@ -91,7 +91,7 @@ var serverCases = []remedy{
 	}},
 	{code: problem.TLSReloadFailed, play: func(l *lab) {
 		s := l.server().withTLS(30 * day).start()
-		s.write("tls.pem", "truncated")
+		s.Write("tls.pem", "truncated")
 		_, _ = s.try("geodns reload")
 		r := s.reports()
 		s.withTLS(60 * day)
@@ -111,9 +111,9 @@ var serverCases = []remedy{
 	}},
 	{code: problem.MountReplaced, quick: true, play: func(l *lab) {
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv}", "cookies: {secret-file: link}").zone("$INCLUDE hosts.inc")
-		s.write("zones/hosts.inc", "www A 192.0.2.1\n")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n")
-		s.write("cookie", strings.Repeat("0123", 8))
+		s.Write("zones/hosts.inc", "www A 192.0.2.1\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n")
+		s.Write("cookie", strings.Repeat("0123", 8))
 		s.sh("ln -s cookie link; touch zones/unused")
 		used := []string{"zones/shop.example.zone", "zones/hosts.inc", "geodns.yaml", "networks.csv", "cookie"}
 		s.startWithMounts(append(used, "zones/unused")...)
@@ -127,25 +127,25 @@ var serverCases = []remedy{
 				l.Errorf("geodns reload says %q, want one warning about %s, and none about the unused file", said, file)
 			}
 		}
-		s.launcher = nil
+		s.Launcher = nil
 		s.restart()
 	}},
 	{code: problem.MountReplaced, variant: "directory", play: func(l *lab) {
 		s := l.server().startWithMounts("zones")
 		s.sh("rm -r host/zones; cp -rp zones host")
 		s.reports().says("mount its parent directory")
-		s.launcher = nil
+		s.Launcher = nil
 		s.restart()
 	}},
 	{code: problem.SecretExposed, quick: true, play: func(l *lab) {
-		l.workBelow("/tmp") // a private TMPDIR would hide the file from other users
+		l.parent = "/tmp" // a private TMPDIR would hide the file from other users
 		s := l.server()
 		s.sh("chmod o+rx .. . geodns.yaml")
 		s.start().reports().run("chmod")
 	}},
 	{code: problem.NotificationFailed, play: func(l *lab) {
 		s := l.server()
-		s.set("notifications: {receivers: [{name: mail, command: [" + s.path("send") + "]}]}")
+		s.Set("notifications: {receivers: [{name: mail, command: [" + s.Path("send") + "]}]}")
 		s.sh("cp /bin/false send")
 		s.start().sh("! geodns notifications test")
 		r := s.reports()
@@ -172,7 +172,7 @@ func (s *server) startWithMounts(files ...string) *server {
 	}
 	list := strings.Join(files, " ")
 	s.sh("mkdir host; cp -rp " + list + " host")
-	s.launcher = []string{"unshare", "--mount", "sh", "-ec", "for f in " + list + `; do mount --bind host/${f##*/} $f; done; exec "$@"`, "sh"}
+	s.Launcher = []string{"unshare", "--mount", "sh", "-ec", "for f in " + list + `; do mount --bind host/${f##*/} $f; done; exec "$@"`, "sh"}
 	return s.start()
 }
 
@@ -181,7 +181,7 @@ func (s *server) unready(reason string) report {
 	s.lab.Helper()
 	r := report{from: s}
 	s.lab.await("/readyz reports "+reason, func() error {
-		r.line = s.sh("curl -s http://" + s.addr + ":8053/readyz")
+		r.line = s.sh("curl -s http://" + s.Addr + ":8053/readyz")
 		if !strings.Contains(r.line, reason) {
 			return fmt.Errorf("it reports %q", r.line)
 		}
@@ -191,17 +191,17 @@ func (s *server) unready(reason string) report {
 }
 
 // router returns the test's own address on the link to a remote server.
-func (s *server) router() string { return s.addr[:len(s.addr)-1] }
+func (s *server) router() string { return s.Addr[:len(s.Addr)-1] }
 
 // withTLS writes a certificate that expires after the given time.
 func (s *server) withTLS(left time.Duration) *server {
-	s.write("tls.pem", harness.SelfSigned(s.lab, "ns1.shop.example", time.Now().Add(left)))
-	s.set("tls: {listen: " + endpoints(853, s.addr) + ", certificate: tls.pem, key: tls.pem}")
+	s.Write("tls.pem", harness.SelfSigned(s.lab, "ns1.shop.example", time.Now().Add(left)))
+	s.Set("tls: {listen: " + endpoints(853, s.Addr) + ", certificate: tls.pem, key: tls.pem}")
 	return s
 }
 
 func (s *server) datagram(data string) error {
-	conn, err := net.Dial("udp", s.addr+":53")
+	conn, err := net.Dial("udp", s.Addr+":53")
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (s *server) datagram(data string) error {
 
 // stallResponses sends queries over TCP and reads no response, until the server stops reading too. A shutdown then waits.
 func (s *server) stallResponses() {
-	conn, err := net.Dial("tcp", s.addr+":53")
+	conn, err := net.Dial("tcp", s.Addr+":53")
 	s.lab.must(err)
 	s.lab.Cleanup(func() { _ = conn.Close() })
 	queries := []byte(strings.Repeat("\x00\x11"+plainQuery, 1000))
@@ -226,7 +226,7 @@ func (s *server) stallResponses() {
 
 // takeStoreNext locks the store as soon as the server lets go of it, as another program might.
 func (s *server) takeStoreNext() (release func()) {
-	f, err := os.Open(s.path("state/geodns.db"))
+	f, err := os.Open(s.Path("state/geodns.db"))
 	s.lab.must(err)
 	fd := int(f.Fd())
 	go func() {

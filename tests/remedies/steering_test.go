@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	tcpCheck = `web._check TXT "v=check1; type=tcp; port=80; every=2s; fall=2; rise=1"`
-	tlsCheck = `web._check TXT "v=check1; type=smtp; tls=starttls; every=2s"`
-	checked  = `www._steer TXT "v=steer1; check=web"`
+	tcpCheck = `web._check TXT "v=check2; type=tcp; port=80; every=2s; fall=2; rise=1"`
+	tlsCheck = `web._check TXT "v=check2; type=smtp; tls=starttls; every=2s"`
+	checked  = `www._steer TXT "v=steer2; check=web"`
 
 	twoNodes = "www A 192.0.2.1\nwww A 192.0.2.129"
 	site1    = `site1._site TXT "v=site1; net=192.0.2.0/25; at=51.5,0"`
 	site2    = `site2._site TXT "v=site1; net=192.0.2.128/25; at=40.7,-74"`
-	failover = `www._steer TXT "v=steer1; policy=failover; order=site1,site2"`
+	failover = `www._steer TXT "v=steer2; check=none; policy=failover; order=site1,site2"`
 	// borrowing is a policy that takes its sites from the zone infra.example.
-	borrowing = `www._steer TXT "v=steer1; policy=failover; order=site1,site2; with=infra.example"`
+	borrowing = `www._steer TXT "v=steer2; check=none; policy=failover; order=site1,site2; with=infra.example"`
 )
 
 var twoSites = []string{twoNodes, site1, site2, failover}
 
 var steeringCases = []remedy{
 	{code: problem.Unsteered, quick: true, play: func(l *lab) {
-		s := l.server().zone(twoNodes, `www._steer TXT v=steer1; answers=1`).start()
+		s := l.server().zone(twoNodes, `www._steer TXT v=steer1; answers=1`).start() // version 2 would lack check=, which is an error
 		s.reports().says("quotes")
-		s.edit(twoNodes, `www._steer TXT "v=steer1; answers=1"`)
+		s.edit(twoNodes, `www._steer TXT "v=steer2; check=none; answers=1"`)
 	}},
 	{code: problem.PolicyOutdated, play: func(l *lab) {
 		s := l.server().otherZone("infra.example", site1, site2).zone(twoNodes, borrowing).start()
@@ -39,7 +39,7 @@ var steeringCases = []remedy{
 		s.otherZone("infra.example", site1, site2).reload()
 	}},
 	{code: problem.PolicyIdle, play: func(l *lab) {
-		const policy = `www._steer TXT "v=steer1; answers=1"`
+		const policy = `www._steer TXT "v=steer2; check=none; answers=1"`
 		s := l.server(acceptsUpdates).zone(policy).start()
 		s.reports().says("add")
 		l.must(s.add("www A 192.0.2.1"))
@@ -47,20 +47,20 @@ var steeringCases = []remedy{
 	{code: problem.TagUnmatched, play: func(l *lab) {
 		const tagged = `site2._site TXT "v=site1; net=192.0.2.128/25; at=40.7,-74; country=US"`
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv}")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n")
-		s.zone(twoNodes, site1, tagged, `www._steer TXT "v=steer1; policy=nearest"`).start()
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n")
+		s.zone(twoNodes, site1, tagged, `www._steer TXT "v=steer2; check=none; policy=nearest"`).start()
 		s.reports().says("add its networks to geo.networks")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
 	}},
 	{code: problem.ClientsHidden, play: func(l *lab) {
 		s := l.remoteServer("geo: {database: world.mmdb, networks: networks.csv}")
-		s.write("networks.csv", "192.168.0.0/16,DE,,,\n")
-		s.zone(twoNodes, site1, site2, `www._steer TXT "v=steer1; policy=nearest"`).start()
+		s.Write("networks.csv", "192.168.0.0/16,DE,,,\n")
+		s.zone(twoNodes, site1, site2, `www._steer TXT "v=steer2; check=none; policy=nearest"`).start()
 		for range 1000 { // the server samples them, so leave a margin
 			s.awaitName("www")
 		}
 		source := s.reports().find(`private address ([\d.]+),.* add them to geo.networks`)
-		s.write("networks.csv", "192.168.0.0/16,DE,,,\n"+source+",DE,,,\n")
+		s.Write("networks.csv", "192.168.0.0/16,DE,,,\n"+source+",DE,,,\n")
 	}},
 	{code: problem.TagIgnored, quick: true, play: func(l *lab) {
 		const limited = `site2._site TXT "v=site1; net=192.0.2.128/25; capacity=100"`
@@ -70,9 +70,9 @@ var steeringCases = []remedy{
 	}},
 	{code: problem.MXBackupUnknown, play: func(l *lab) {
 		hosts := "@ MX 10 a\n@ MX 20 b\na A " + l.node(1) + "\nb A " + l.node(2) + "\n" + tcpCheck
-		s := l.server().zone(hosts, `_steer TXT "v=steer1; type=MX; check=web"`).start()
+		s := l.server().zone(hosts, `_steer TXT "v=steer2; type=MX; check=web"`).start()
 		tag := s.reports().find(`add (backup=\w+)`)
-		s.edit(hosts, `_steer TXT "v=steer1; type=MX; check=web; `+tag+`"`)
+		s.edit(hosts, `_steer TXT "v=steer2; type=MX; check=web; `+tag+`"`)
 	}},
 	{code: problem.WithZoneMissing, play: func(l *lab) {
 		primary, s := l.pair()
@@ -105,18 +105,18 @@ var steeringCases = []remedy{
 	}},
 	{code: problem.StatusFileUnmatched, play: func(l *lab) {
 		s := l.server("checks: {state: {file: app.state, unlisted: up}}")
-		s.write("app.state", "wbe1 => down\n")
-		s.zone("www A "+l.node(1), checked, `web._check TXT "v=check1; type=file; use=state; every=1s"`).start()
+		s.Write("app.state", "wbe1 => down\n")
+		s.zone("www A "+l.node(1), checked, `web._check TXT "v=check2; type=file; use=state; every=1s"`).start()
 		s.reports().says("correct or remove them")
-		s.write("app.state", l.node(1)+" => up\n")
+		s.Write("app.state", l.node(1)+" => up\n")
 	}},
 	{code: problem.CertificateExpiring, play: renewCertificate(2 * day)},
 	{code: problem.CertificateExpired, play: renewCertificate(-day)},
 	{code: problem.TLSAMismatch, play: func(l *lab) {
 		l.listen(l.node(1)+":25", harness.SelfSigned(l, "mail.shop.example", time.Now().Add(60*day)))
 		records := []string{
-			"@ MX 10 mail", "mail A " + l.node(1), `_steer TXT "v=steer1; type=MX; check=smtp"`,
-			`smtp._check TXT "v=check1; type=smtp; tls=starttls; every=2s"`,
+			"@ MX 10 mail", "mail A " + l.node(1), `_steer TXT "v=steer2; type=MX; check=smtp"`,
+			`smtp._check TXT "v=check2; type=smtp; tls=starttls; every=2s"`,
 			"_25._tcp.mail TLSA 3 1 1 0000000000000000000000000000000000000000000000000000000000000000",
 		}
 		s := l.server().zone(records...).start()
@@ -141,10 +141,10 @@ var steeringCases = []remedy{
 	}},
 	{code: problem.GeographyLoadFailed, play: func(l *lab) {
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv}")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n")
-		s.start().write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0/16,US,,,\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n")
+		s.start().Write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0/16,US,,,\n")
 		s.reports().says("networks.csv:2")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
 	}},
 	{code: problem.GeographyAwaited, play: func(l *lab) {
 		vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -156,9 +156,9 @@ var steeringCases = []remedy{
 	}},
 	{code: problem.GeographyWarning, play: func(l *lab) {
 		s := l.server("geo: {database: world.mmdb, networks: networks.csv, skip-bad: true}")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0/16,US,,,\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0/16,US,,,\n")
 		s.start().reports().says("networks.csv:2")
-		s.write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
+		s.Write("networks.csv", "10.1.0.0/16,DE,,,\n10.2.0.0/16,US,,,\n")
 	}},
 }
 
@@ -167,7 +167,7 @@ func (l *lab) withMistypedCheck() *server {
 	l.listen(l.node(1)+":80", "")
 	s := l.server().zone("www A "+l.node(1), tcpCheck, checked).start()
 	s.eventually(`geodns status -o json | grep -q '"up": 1'`)
-	s.edit("www A "+l.node(1), `web._check TXT "v=check1; type=tcp; port=81; every=2s; fall=2; rise=1"`, checked)
+	s.edit("www A "+l.node(1), `web._check TXT "v=check2; type=tcp; port=81; every=2s; fall=2; rise=1"`, checked)
 	return s
 }
 

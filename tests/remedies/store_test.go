@@ -14,22 +14,22 @@ var unprivileged = []string{"setpriv", "--bounding-set=-dac_override,-dac_read_s
 var storeCases = []remedy{
 	{code: problem.StoreOpenFailed, quick: true, play: func(l *lab) {
 		s := l.server(acceptsUpdates)
-		s.launcher = unprivileged
-		s.sh("mkdir state; touch state/geodns.db; chmod 0 state/geodns.db")
+		s.Launcher = unprivileged
+		s.sh("touch state/geodns.db; chmod 0 state/geodns.db")
 		s.start().reports().says(`set "store" to another path, then restart the server`)
 		s.restart("store: state/other.db")
 	}},
 	// TestRollingUpdate in internal/daemon stays in make test.
 	{code: problem.StoreOpenFailed, variant: "locked", play: func(l *lab) {
 		s := l.server(acceptsUpdates)
-		s.start().stop()
+		s.start().Stop()
 		s.startLocked()
 	}},
 	{code: problem.StoreOpenFailed, variant: "locked primary", play: func(l *lab) {
 		ns1, ns2, _ := l.members(acceptsUpdates)
 		l.begin()
 		l.await("an update is accepted", func() error { return ns1.add("before 60 A 192.0.2.1") })
-		ns1.stop()
+		ns1.Stop()
 		ns1.startLocked()
 		l.await("an update is accepted again", func() error { return ns1.add("after 60 A 192.0.2.2") })
 		ns2.awaitName("after")
@@ -37,8 +37,8 @@ var storeCases = []remedy{
 	}},
 	{code: problem.StoreReadOnly, play: func(l *lab) {
 		s := l.server()
-		s.launcher = unprivileged
-		s.start().stop()
+		s.Launcher = unprivileged
+		s.start().Stop()
 		s.sh("chmod a-w state/geodns.db")
 		s.start().reports().says("make the store file writable and restart the server")
 		s.sh("chmod u+w state/geodns.db")
@@ -46,14 +46,14 @@ var storeCases = []remedy{
 	}},
 	{code: problem.StoreRebuilt, play: func(l *lab) {
 		s := l.server()
-		s.start().stop()
+		s.start().Stop()
 		s.sh("dd if=/dev/zero of=state/geodns.db bs=4096 count=2 conv=notrunc")
 		s.start().reports().says("restart")
 		s.restart()
 	}},
 	{code: problem.StoreFailed, play: func(l *lab) {
 		s := l.server().start()
-		free := s.fillDisk()
+		free := s.FailWrites()
 		_, _ = s.zone("new A 192.0.2.1").try("geodns reload")
 		s.reports().says("disk")
 		free()
@@ -61,7 +61,7 @@ var storeCases = []remedy{
 	{code: problem.StoreRefusesChanges, play: func(l *lab) {
 		s := l.server(acceptsUpdates).start()
 		l.must(s.add("first A 192.0.2.1"))
-		free := s.fillDisk()
+		free := s.FailWrites()
 		_ = s.add("second A 192.0.2.2")
 		s.reports().says("free some space and try again")
 		free()
@@ -69,7 +69,7 @@ var storeCases = []remedy{
 	}},
 	{code: problem.StoreLosesState, play: func(l *lab) {
 		s := l.server().zone(twoSites...).start()
-		free := s.fillDisk()
+		free := s.FailWrites()
 		_, _ = s.try("geodns drain site1")
 		s.reports().says("disk")
 		free()
@@ -93,13 +93,13 @@ func (s *server) loseUpdate() {
 
 func (s *server) damageUpdate() {
 	s.lab.Helper()
-	s.stop()
+	s.Stop()
 	s.sh("LC_ALL=C sed -i s/damaged/damageD/g state/geodns.db")
 }
 
 // startLocked starts the server while another process has its store, and follows the remedy.
 func (s *server) startLocked() {
-	other, err := os.Open(s.path("state/geodns.db"))
+	other, err := os.Open(s.Path("state/geodns.db"))
 	s.lab.must(err)
 	s.lab.must(unix.Flock(int(other.Fd()), unix.LOCK_EX))
 	s.start().reports().says("stop the other process, and this server opens the store by itself")

@@ -18,7 +18,7 @@ var takeoverCases = []remedy{
 	{code: problem.EtcdUnusable, play: func(l *lab) {
 		e := l.withEtcd()
 		l.begin()
-		e.kill(2)
+		e.members[2].Kill()
 		// A call that the kill interrupts sees a reset, like one to a TLS port. The next call sees the lasting cause.
 		l.await("the port of the killed member is closed", func() error {
 			p, err := l.servers[0].problem(problem.EtcdUnusable)
@@ -42,8 +42,8 @@ var takeoverCases = []remedy{
 		e := l.withEtcd()
 		l.begin()
 		ns1 := l.awaitProtected()
-		e.kill(2)
-		ns1.reports().runFailing(ns1, "geodns check", l.servers[2].addr)
+		e.members[2].Kill()
+		ns1.reports().runFailing(ns1, "geodns check", l.servers[2].Addr)
 		e.start(2)
 		l.awaitProtected()
 	}},
@@ -51,8 +51,8 @@ var takeoverCases = []remedy{
 		l.withEtcd()
 		l.begin()
 		ns1 := l.awaitProtected()
-		l.servers[1].stop()
-		l.servers[2].stop()
+		l.servers[1].Stop()
+		l.servers[2].Stop()
 		ns1.reports().says("start or reconnect another server")
 		l.servers[1].start()
 	}},
@@ -69,7 +69,7 @@ var takeoverCases = []remedy{
 		former, primary := l.withChangedConfiguration()
 		r := primary.reports()
 		r.says("if this geodns.yaml is older, update it")
-		primary.set(acceptsUpdates)
+		primary.Set(acceptsUpdates)
 		r.run("geodns reload")
 		former.start()
 	}},
@@ -80,17 +80,17 @@ var takeoverCases = []remedy{
 	{code: problem.UpdatesUnrecovered, play: func(l *lab) {
 		l.withEtcd()
 		for _, s := range l.servers {
-			s.set(acceptsUpdates)
+			s.Set(acceptsUpdates)
 		}
 		l.begin()
 		lone := l.awaitProtected()
 		for _, s := range l.servers {
 			if s != lone {
-				s.stop()
+				s.Stop()
 			}
 		}
 		l.await("the primary goes on alone", func() error { return lone.add("lost A 192.0.2.1") })
-		lone.kill()
+		lone.Kill()
 		lone.sh("rm -r state/*")
 		lone.start()
 		lone.reports() // no other server is needed to find the loss
@@ -112,8 +112,8 @@ var takeoverCases = []remedy{
 
 // etcd is a cluster with one member on each server's machine.
 type etcd struct {
-	lab    *lab
-	groups [3]int
+	lab     *lab
+	members [3]*harness.Machine
 }
 
 // withEtcd prepares the members of a fleet with fleet.etcd, and starts etcd.
@@ -123,9 +123,10 @@ func (l *lab) withEtcd() *etcd {
 	e := &etcd{lab: l}
 	var urls []string
 	for i, s := range l.servers {
-		urls = append(urls, `"http://`+s.addr+`:2379"`)
+		urls = append(urls, `"http://`+s.Addr+`:2379"`)
+		e.members[i] = harness.NewMachine(l, "etcd-"+s.Name, "")
+		e.members[i].Site = s.Site
 		e.start(i)
-		l.Cleanup(func() { e.kill(i) })
 	}
 	l.list("ns1 ns2 ns3", "etcd: {servers: ["+strings.Join(urls, ", ")+"]}")
 	l.servers[0].eventually("etcdctl --endpoints " + strings.Join(urls, ",") + " endpoint health")
@@ -135,32 +136,27 @@ func (l *lab) withEtcd() *etcd {
 func (e *etcd) start(i int) {
 	var peers []string
 	for _, s := range e.lab.servers {
-		peers = append(peers, s.name+"=http://"+s.addr+":2380")
+		peers = append(peers, s.Name+"=http://"+s.Addr+":2380")
 	}
 	s := e.lab.servers[i]
-	client, peer := "http://"+s.addr+":2379", "http://"+s.addr+":2380"
-	e.groups[i] = s.launch(new(harness.Output), "env", "GOMAXPROCS=1", "etcd", "--name", s.name, "--data-dir", "etcd",
+	client, peer := "http://"+s.Addr+":2379", "http://"+s.Addr+":2380"
+	e.members[i].LaunchProgram("env", "GOMAXPROCS=1", "etcd", "--name", s.Name, "--data-dir", "etcd",
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", strings.Join(peers, ","))
-}
-
-func (e *etcd) kill(i int) {
-	harness.KillGroup(e.lab, e.groups[i])
-	e.groups[i] = 0
 }
 
 // control runs etcdctl.
 func (e *etcd) control(arguments string) string {
 	e.lab.Helper()
 	s := e.lab.servers[0]
-	return s.sh("etcdctl --command-timeout 1m --endpoints http://" + s.addr + ":2379 " + arguments)
+	return s.sh("etcdctl --command-timeout 1m --endpoints http://" + s.Addr + ":2379 " + arguments)
 }
 
 // ageTakeovers stands for a quiet time, by moving the recorded takeovers into the past.
 func (e *etcd) ageTakeovers(by time.Duration) {
 	l := e.lab
 	for _, s := range l.servers {
-		s.kill()
+		s.Kill()
 	}
 	var record map[string]json.RawMessage
 	var times []int64
@@ -187,16 +183,16 @@ func (l *lab) awaitProtected() *server {
 }
 
 func (l *lab) named(name string) *server {
-	return l.servers[slices.IndexFunc(l.servers, func(s *server) bool { return s.name == name })]
+	return l.servers[slices.IndexFunc(l.servers, func(s *server) bool { return s.Name == name })]
 }
 
 // losePrimary kills the primary and waits for a takeover. It returns its argument.
 func (l *lab) losePrimary(primary *server) *server {
 	l.Helper()
-	primary.kill()
+	primary.Kill()
 	for _, s := range l.servers {
 		if s != primary {
-			s.awaitRole("another server has taken over", func(r *control.Role) bool { return r.Primary != primary.name && r.Heard })
+			s.awaitRole("another server has taken over", func(r *control.Role) bool { return r.Primary != primary.Name && r.Heard })
 		}
 	}
 	return primary

@@ -10,7 +10,7 @@ import (
 const (
 	allowsTransfers = "transfer: {allow: [127.0.0.0/8]}"
 	// sticky is a failover that makes secondaries watch their primary.
-	sticky = `www._steer TXT "v=steer1; policy=failover; order=site1,site2; failback=manual`
+	sticky = `www._steer TXT "v=steer2; check=none; policy=failover; order=site1,site2; failback=manual`
 )
 
 var primaryCases = []remedy{
@@ -29,7 +29,7 @@ var primaryCases = []remedy{
 		r := primary.reports()
 		r.runOn(secondary, "geodns zone export")
 		r.says("raise the serials in the zone files here")
-		primary.write("zones/shop.example.zone", zoneText("100", "newer A 192.0.2.1"))
+		primary.Write("zones/shop.example.zone", zoneText("100", "newer A 192.0.2.1"))
 		primary.reload()
 		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
 	}},
@@ -39,14 +39,14 @@ var primaryCases = []remedy{
 		primary.edit("other A 192.0.2.2")
 		secondary.awaitName("other")
 		r := primary.reports()
-		primary.write("zones/shop.example.zone", r.runOn(secondary, "geodns zone export")+"other.shop.example. 60 A 192.0.2.2\n")
+		primary.Write("zones/shop.example.zone", r.runOn(secondary, "geodns zone export")+"other.shop.example. 60 A 192.0.2.2\n")
 		r.run("geodns zone reload")
 		secondary.awaitName("newer")
 	}},
 	{code: problem.SecondaryDiffers, play: func(l *lab) {
 		_, secondary := l.pair()
 		primary := l.server(allowsTransfers).zone("ours A 192.0.2.1").start()
-		l.servers[0].stop()
+		l.servers[0].Stop()
 		secondary.reload(primary.feeds("shop.example"))
 		primary.reload(secondary.notified())
 		r := primary.reports()
@@ -57,7 +57,7 @@ var primaryCases = []remedy{
 		primary, secondary := l.divergedPair()
 		r := primary.reports()
 		r.runOn(secondary, "geodns zone export")
-		primary.write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
+		primary.Write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
 		primary.reload()
 	}},
 	{code: problem.CatalogUpdateFailed, play: func(l *lab) {
@@ -81,10 +81,10 @@ var secondaryCases = []remedy{
 	}},
 	{code: problem.ZoneExpired, play: func(l *lab) {
 		primary, s := l.pair()
-		primary.write("zones/shop.example.zone", strings.Replace(zoneText("2", "www A 192.0.2.1"), "3600 600 604800", "5 5 15", 1))
+		primary.Write("zones/shop.example.zone", strings.Replace(zoneText("2", "www A 192.0.2.1"), "3600 600 604800", "5 5 15", 1))
 		primary.reload()
 		s.awaitName("www")
-		primary.stop()
+		primary.Stop()
 		r := s.reports()
 		primary.start()
 		r.run("geodns zone retransfer")
@@ -93,7 +93,7 @@ var secondaryCases = []remedy{
 		primary := l.server()
 		s := l.secondary(primary.feeds(primary.manyZones(25)...)).start()
 		s.reports().run("geodns zone status")
-		primary.set(s.notified())
+		primary.Set(s.notified())
 		primary.start()
 	}},
 	{code: problem.RefreshFailed, play: func(l *lab) {
@@ -108,7 +108,7 @@ var secondaryCases = []remedy{
 		primary, s := l.pair()
 		primary.edit(twoNodes, site1, site2, sticky+`"`)
 		s.awaitName("www")
-		primary.stop()
+		primary.Stop()
 		r := s.reports()
 		r.says("check that the primary is running")
 		r.says("catches up by itself")
@@ -151,7 +151,7 @@ func (l *lab) secondary(settings ...string) *server {
 func (l *lab) pair(settings ...string) (primary, secondary *server) {
 	primary = l.server(settings...)
 	secondary = l.secondary(primary.feeds("shop.example"))
-	primary.set(secondary.notified())
+	primary.Set(secondary.notified())
 	primary.start()
 	secondary.start().awaitName("ns1")
 	return primary, secondary
@@ -160,8 +160,8 @@ func (l *lab) pair(settings ...string) (primary, secondary *server) {
 // catalogPair is like pair, but the secondary consumes the primary's catalog.
 func (l *lab) catalogPair() (primary, secondary *server) {
 	primary = l.server("catalog: {produce: catalog.example}")
-	secondary = l.secondary("catalog: {consume: [{zone: catalog.example, primaries: " + endpoints(53, primary.addr) + "}]}")
-	primary.set(secondary.notified())
+	secondary = l.secondary("catalog: {consume: [{zone: catalog.example, primaries: " + endpoints(53, primary.Addr) + "}]}")
+	primary.Set(secondary.notified())
 	primary.start()
 	secondary.start().awaitName("ns1")
 	return primary, secondary
@@ -170,11 +170,11 @@ func (l *lab) catalogPair() (primary, secondary *server) {
 // restoredPair returns a primary that was restored from a backup, so only its secondary has the name newer.
 func (l *lab) restoredPair() (primary, secondary *server) {
 	primary, secondary = l.pair()
-	primary.stop()
+	primary.Stop()
 	primary.sh("cp -a state backup")
 	primary.start().edit("newer A 192.0.2.1")
 	secondary.awaitName("newer")
-	primary.stop()
+	primary.Stop()
 	primary.sh("rm -r state; mv backup state")
 	return primary.zone().start(), secondary
 }
@@ -184,7 +184,7 @@ func (l *lab) divergedPair() (primary, secondary *server) {
 	primary, secondary = l.pair(acceptsUpdates)
 	l.must(primary.add("dynamic A 192.0.2.1"))
 	secondary.awaitName("dynamic")
-	primary.stop()
+	primary.Stop()
 	primary.sh("rm -r state")
 	return primary.start(), secondary
 }
@@ -193,14 +193,14 @@ func (l *lab) divergedPair() (primary, secondary *server) {
 func (s *server) feeds(zones ...string) string {
 	var entries []string
 	for _, zone := range zones {
-		entries = append(entries, "{zone: "+zone+", primaries: "+endpoints(53, s.addr)+"}")
+		entries = append(entries, "{zone: "+zone+", primaries: "+endpoints(53, s.Addr)+"}")
 	}
 	return "secondary: [" + strings.Join(entries, ", ") + "]"
 }
 
 // notified returns the setting with which a primary serves and notifies this server.
 func (s *server) notified() string {
-	return "transfer: {allow: [127.0.0.0/8], notify: " + endpoints(53, s.addr) + "}"
+	return "transfer: {allow: [127.0.0.0/8], notify: " + endpoints(53, s.Addr) + "}"
 }
 
 // manyZones writes the zones z0.example, z1.example and so on, and returns their names.

@@ -34,9 +34,9 @@ var zoneCases = []remedy{
 		l.begin()
 		ns2.eventually("geodns zone export new.example")
 		ns2.eventually("geodns promote")
-		ns2.write("zones/new.example.zone", ns2.reports().run("geodns zone export"))
+		ns2.Write("zones/new.example.zone", ns2.reports().run("geodns zone export"))
 		ns2.reload()
-		ns1.sh("cp ../ns2/zones/new.example.zone zones; cp zones/new.example.zone ../ns3/zones")
+		ns2.sh("cp zones/new.example.zone " + ns1.Path("zones") + "; cp zones/new.example.zone " + l.servers[2].Path("zones"))
 	}},
 	{code: problem.UpdatesConflict, play: func(l *lab) {
 		s := l.server(acceptsUpdates).start()
@@ -141,7 +141,7 @@ func (l *lab) withKeptRecords() *server {
 	l.must(member.add("dynamic A 192.0.2.3"))
 	s := l.secondary(member.feeds("shop.example")).start()
 	s.awaitName("dynamic")
-	member.stop()
+	member.Stop()
 	s.zone("new A 192.0.2.2").restart("secondary:", acceptsUpdates)
 	return s
 }
@@ -149,8 +149,8 @@ func (l *lab) withKeptRecords() *server {
 // loseKeys restarts a server without its signing keys, which it moves to the directory backup.
 func (s *server) loseKeys() *server {
 	s.lab.Helper()
-	s.eventually("dig +dnssec @" + s.addr + " shop.example SOA | grep -q RRSIG")
-	s.stop()
+	s.eventually("dig +dnssec @" + s.Addr + " shop.example SOA | grep -q RRSIG")
+	s.Stop()
 	s.sh("mv state/keys backup")
 	return s.start()
 }

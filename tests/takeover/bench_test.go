@@ -32,8 +32,10 @@ func benchCluster(b *testing.B, setup string, roundTrip time.Duration) *cluster 
 	}
 	c := newCluster(b, layout)
 	if setup == "baseline" {
-		if c.binary = os.Getenv("GEODNS_BENCH_BASELINE"); c.binary == "" {
-			b.Skip("GEODNS_BENCH_BASELINE is not set")
+		for _, s := range c.servers {
+			if s.Binary = os.Getenv("GEODNS_BENCH_BASELINE"); s.Binary == "" {
+				b.Skip("GEODNS_BENCH_BASELINE is not set")
+			}
 		}
 	}
 	if roundTrip > 0 {
@@ -43,9 +45,7 @@ func benchCluster(b *testing.B, setup string, roundTrip time.Duration) *cluster 
 		c.begin()
 		return c
 	}
-	for _, s := range c.servers {
-		s.configure(withoutEtcd)
-	}
+	c.omitEtcd()
 	c.startServers()
 	return c
 }
@@ -55,7 +55,7 @@ func (m *machine) updateDelay() time.Duration {
 	var times []time.Duration
 	for i := range 21 {
 		began := time.Now()
-		m.c.must(m.update("udp", fmt.Sprintf("%s-%d.%s", m.name, i, origin), true))
+		m.c.must(m.update("udp", fmt.Sprintf("%s-%d.%s", m.Name, i, origin), true))
 		times = append(times, time.Since(began))
 	}
 	return median(times)

@@ -26,9 +26,9 @@ func TestNewFleet(t *testing.T) {
 func (c *cluster) loseVoter(load *clients, victim *machine) {
 	c.Helper()
 	c.await("the loss meets a protected fleet", func() error {
-		if c.awaitProtected().Primary != victim.name {
+		if c.awaitProtected().Primary != victim.Name {
 			c.promote(victim)
-			return fmt.Errorf("%s was not the primary", victim.name)
+			return fmt.Errorf("%s was not the primary", victim.Name)
 		}
 		if err := load.update(victim); err != nil { // the last update before a loss is the most likely to be lost
 			return err
@@ -36,7 +36,7 @@ func (c *cluster) loseVoter(load *clients, victim *machine) {
 		victim.kill()
 		if victim.wasAlone() {
 			victim.start()
-			return fmt.Errorf("a stall had removed the standby of %s", victim.name)
+			return fmt.Errorf("a stall had removed the standby of %s", victim.Name)
 		}
 		return nil
 	})
@@ -45,7 +45,7 @@ func (c *cluster) loseVoter(load *clients, victim *machine) {
 	c.servers = without(c.servers, victim)
 	load.start()
 	pause := load.awaitAny(killed, c.servers...)
-	c.Logf("changes were back %.1f s after the loss of %s", pause.Seconds(), victim.name)
+	c.Logf("changes were back %.1f s after the loss of %s", pause.Seconds(), victim.Name)
 	// The election, the takeover and the first update take about twenty round trips.
 	if limit := backWithin + 20*c.roundTrip; measuring && pause > limit {
 		c.Errorf("changes paused for %v, want at most %v", pause, limit)
@@ -60,9 +60,7 @@ func TestTurnOnByReload(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			suite.Extra.Case(t, name == "primary-first")
 			c := newCluster(t, builtIn)
-			for _, s := range c.servers {
-				s.configure(withoutEtcd)
-			}
+			c.omitEtcd()
 			c.startServers()
 			load := c.startClients()
 			for _, i := range order {
@@ -82,7 +80,7 @@ func TestWipedVoter(t *testing.T) {
 	ranked := c.ranked(c.begin())
 	wiped := ranked[2]
 	wiped.kill()
-	wiped.remove(storeDir)
+	wiped.Remove(storeDir)
 	wiped.start()
 	wiped.awaitAnswers()
 	c.loseVoter(c.startClients(), ranked[0])
@@ -95,8 +93,7 @@ func TestRetireAVoter(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, builtIn)
 	c.begin()
-	added, running := c.newMachine(4), c.servers
-	c.machines = append(c.machines, added)
+	added, running := c.addMachine(c.fleet.NewMachine(4)), c.servers
 	c.servers = slices.Clone(c.machines)
 	c.reloadList(running)
 	added.joinWithFilesOf(running[0])
@@ -133,7 +130,7 @@ func TestLostMajority(t *testing.T) {
 			load := c.startClients()
 			survivor, wiped := c.killMajority(load, loss.survivor, loss.wiped)
 			for _, m := range wiped {
-				m.remove(loss.dir)
+				m.Remove(loss.dir)
 			}
 			restart := func() {
 				for _, m := range wiped {
@@ -166,7 +163,7 @@ func TestLostEtcd(t *testing.T) {
 	load := c.startClients()
 	primary, all := c.killMajority(load, 0, []int{0, 1, 2})
 	for _, m := range all {
-		m.remove(builtInDir)
+		m.Remove(builtInDir)
 		m.start()
 		m.awaitAnswers()
 	}
@@ -189,7 +186,7 @@ func (c *cluster) killMajority(load *clients, survivor int, victims []int) (left
 			for _, m := range killed {
 				m.start()
 			}
-			return fmt.Errorf("a stall had removed the standby of %s", ranked[0].name)
+			return fmt.Errorf("a stall had removed the standby of %s", ranked[0].Name)
 		}
 		return nil
 	})
@@ -208,7 +205,7 @@ func killTogether(machines []*machine) {
 // foundEtcdByForce follows the status of a server that hears no other. Without --force, the command must be refused.
 func (m *machine) foundEtcdByForce() {
 	m.c.Helper()
-	m.c.await(m.name+" hears no other server", func() error {
+	m.c.await(m.Name+" hears no other server", func() error {
 		status, err := m.status()
 		if err == nil && !status.Role.HearsNoOther() {
 			return fmt.Errorf("it reports %+v", status.Role.Servers)
@@ -217,13 +214,13 @@ func (m *machine) foundEtcdByForce() {
 	})
 	m.awaitOutput("status", "promote --new-etcd")
 	m.c.await("the short status has the command", func() error {
-		return hasAll(m.statusOnTerminal(), []string{"permanently lost, run geodns promote --new-etcd --force on " + m.name})
+		return hasAll(m.statusOnTerminal(), []string{"permanently lost, run geodns promote --new-etcd --force on " + m.Name})
 	})
-	if out, err := m.geodns("promote", "--new-etcd"); err == nil || hasAll(out, []string{"--force"}) != nil {
+	if out, err := m.RunWithConfig("promote", "--new-etcd"); err == nil || hasAll(out, []string{"--force"}) != nil {
 		m.c.Fatalf("promote --new-etcd gives %v and prints %q, want a refusal that names --force", err, out)
 	}
 	m.c.await("promote --new-etcd --force succeeds, and names the next step", func() error {
-		out, err := m.geodns("promote", "--new-etcd", "--force")
+		out, err := m.RunWithConfig("promote", "--new-etcd", "--force")
 		if err == nil && hasAll(out, []string{"next, rebuild", "geodns join"}) != nil {
 			m.c.Fatalf("promote --new-etcd --force prints %q, want the advice to rebuild the lost servers", out)
 		}
@@ -235,7 +232,7 @@ func (m *machine) foundEtcdByForce() {
 func (m *machine) awaitSuccess(args ...string) {
 	m.c.Helper()
 	m.c.await(fmt.Sprint("geodns ", args, " succeeds"), func() error {
-		_, err := m.geodns(args...)
+		_, err := m.RunWithConfig(args...)
 		return err
 	})
 }

@@ -30,7 +30,7 @@ func keepPrimary(t *testing.T, layout int) {
 			c.etcdOutage(load, (*machine).restoreEtcd)
 		}
 		for _, s := range c.servers {
-			_, err := s.geodns("upgrade")
+			_, err := s.RunWithConfig("upgrade")
 			c.must(err)
 		}
 		load.awaitChanges(time.Now().Add(pastLease), c.servers)

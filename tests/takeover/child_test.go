@@ -65,8 +65,8 @@ func childrenOf(group int) (pids []int) {
 // signalChild waits until the server runs its built-in etcd, and signals that.
 func (m *machine) signalChild(sig syscall.Signal) {
 	m.c.Helper()
-	m.c.await(m.name+" runs etcd", func() error {
-		if !signalChildren(m.server, sig) {
+	m.c.await(m.Name+" runs etcd", func() error {
+		if !signalChildren(m.Group, sig) {
 			return errors.New("its process group has no etcd-server")
 		}
 		return nil
@@ -75,7 +75,7 @@ func (m *machine) signalChild(sig syscall.Signal) {
 
 // freezeChild freezes the built-in etcd, and each one that the running server starts instead, until releaseChild.
 func (m *machine) freezeChild() {
-	group := m.server
+	group := m.Group
 	signalChildren(group, syscall.SIGSTOP)
 	m.stopFreezing = harness.Repeat(m.c, 100*time.Millisecond, func(int) { signalChildren(group, syscall.SIGSTOP) })
 }
@@ -87,7 +87,7 @@ func (m *machine) releaseChild(sig syscall.Signal) {
 	}
 	m.stopFreezing()
 	m.stopFreezing = nil
-	signalChildren(m.server, sig)
+	signalChildren(m.Group, sig)
 }
 
 var setEvent = regexp.MustCompile(`"event":"(in-sync-set-changed|standby-late|primary-changed)".*`)
@@ -95,12 +95,12 @@ var setEvent = regexp.MustCompile(`"event":"(in-sync-set-changed|standby-late|pr
 // loggedBeingAlone is wasAlone for the built-in etcd, which a test cannot read. A late standby counts as removed,
 // because the server may have been lost between its write to etcd and its next log line.
 func (m *machine) loggedBeingAlone() bool {
-	events := setEvent.FindAllStringSubmatch(m.read("geodns.log"), -1)
+	events := setEvent.FindAllStringSubmatch(m.WholeLog(), -1)
 	if len(events) == 0 {
 		return false
 	}
 	last := events[len(events)-1]
-	return last[1] == "standby-late" || strings.Contains(last[0], `"set":["`+m.name+`"]`)
+	return last[1] == "standby-late" || strings.Contains(last[0], `"set":["`+m.Name+`"]`)
 }
 
 // awaitSettled is awaitProtected after a change that the status may not have noticed yet. It also returns how long

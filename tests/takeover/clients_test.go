@@ -22,18 +22,18 @@ const (
 )
 
 func (m *machine) ask(name string, t uint16) (*dns.Msg, error) {
-	r, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion(name, t).SetEdns0(1232, true), m.addr+":53")
+	r, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion(name, t).SetEdns0(1232, true), m.Addr+":53")
 	return r, err
 }
 
-// signedAnswer returns an error unless www has its address and a signature. key, if not nil, must have made that.
+// signedAnswer returns an error unless fixedRecord is served with its address and a signature. key, if not nil, must have made that.
 func (m *machine) signedAnswer(key *dns.DNSKEY) error {
-	r, err := m.ask("www."+origin, dns.TypeA)
+	r, err := m.ask("fixed."+origin, dns.TypeA)
 	if err != nil {
 		return err
 	}
 	if len(r.Answer) != 2 || dns.Field(r.Answer[0], 1) != "192.0.2.1" || r.Answer[1].Header().Rrtype != dns.TypeRRSIG {
-		return fmt.Errorf("www is %s %v, want 192.0.2.1 with a signature", dns.RcodeToString[r.Rcode], r.Answer)
+		return fmt.Errorf("fixed is %s %v, want 192.0.2.1 with a signature", dns.RcodeToString[r.Rcode], r.Answer)
 	}
 	if key == nil {
 		return nil
@@ -44,7 +44,7 @@ func (m *machine) signedAnswer(key *dns.DNSKEY) error {
 // awaitAnswers waits for a server's first answer. From then on, no query to it may fail.
 func (m *machine) awaitAnswers() {
 	m.c.Helper()
-	m.c.await(m.name+" answers", func() error { return m.signedAnswer(nil) })
+	m.c.await(m.Name+" answers", func() error { return m.signedAnswer(nil) })
 	m.liveSince.CompareAndSwap(nil, new(time.Now()))
 }
 
@@ -58,7 +58,7 @@ func (m *machine) update(network, name string, add bool) error {
 	} else {
 		msg.RemoveName(records)
 	}
-	return harness.SendUpdate(msg, network, m.addr+":53", keyName, secret)
+	return harness.SendUpdate(msg, network, m.Addr+":53", keyName, secret)
 }
 
 // ack is an acknowledged update.
@@ -125,7 +125,7 @@ func (l *clients) query(s *machine, key *dns.DNSKEY) {
 	}
 	l.queries.Add(1)
 	if err := s.signedAnswer(key); err != nil && s.liveSince.Load() == live && l.failures.Add(1) <= 5 {
-		l.c.Errorf("%s a query to %s failed: %v", clock(time.Now()), s.name, err)
+		l.c.Errorf("%s a query to %s failed: %v", clock(time.Now()), s.Name, err)
 	}
 }
 
@@ -217,11 +217,11 @@ func (l *clients) awaitServed(acks []ack) {
 	l.c.Helper()
 	for _, s := range l.c.servers {
 		for _, a := range acks {
-			l.c.await(s.name+" serves an acknowledged update", func() error {
+			l.c.await(s.Name+" serves an acknowledged update", func() error {
 				r, err := s.ask(a.name, dns.TypeA)
 				if err == nil && (!r.Authoritative || len(r.Answer) > 0 != a.added) {
 					return fmt.Errorf("%s is %s %v, but %s acknowledged added=%t at %s",
-						a.name, dns.RcodeToString[r.Rcode], r.Answer, a.by.name, a.added, clock(a.at))
+						a.name, dns.RcodeToString[r.Rcode], r.Answer, a.by.Name, a.added, clock(a.at))
 				}
 				return err
 			})

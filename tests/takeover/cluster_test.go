@@ -1,5 +1,5 @@
-// Package takeover owns the drills of fleet.etcd: real servers and etcd members in network namespaces, set up by the
-// commands in docs/servers.md, and the same drills with the built-in etcd. TestLayouts runs a fleet without etcd
+// Package takeover owns the drills of fleet.etcd: on the fleet of the guide with its built-in etcd, and with
+// real etcd members that the commands in docs/servers.md set up. TestLayouts runs a fleet without etcd
 // behind NAT, with only IPv6, and with anycast.
 //
 // Invariant: only the measuring run enforces a time limit. Any other waits for effects.
@@ -11,7 +11,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -32,15 +31,17 @@ const (
 @ SOA ns1 hostmaster 1 3600 600 604800 60
 @ NS ns1
 ns1 A 192.0.2.53
-www A 192.0.2.1
-`
+` + fixedRecord + "\n"
+	// fixedRecord is what the clients ask for. No fault may change that answer.
+	fixedRecord = "fixed A 192.0.2.1"
 )
 
 // A layout is the number of name servers beside an outside etcd, which always has three members.
+// Such a fleet has the older set-up, without git.
 const (
 	threeSites  = 3
 	withWitness = 2
-	// builtIn is three name servers that run etcd themselves.
+	// builtIn is the fleet of the guide.
 	builtIn = 0
 )
 
@@ -48,7 +49,7 @@ var (
 	target        harness.Target
 	measuring     = suite.Timings.Chosen()
 	playsRandomly = measuring || suite.Random.Chosen()
-	networks      atomic.Int32
+	siteNames     = []string{"lon", "nyc", "fra", "tyo"}
 	secret        = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", 1))
 )
 
@@ -72,9 +73,9 @@ func TestMain(m *testing.M) {
 // cluster is three machines at three sites.
 type cluster struct {
 	testing.TB
-	id        int
-	dir       string
-	binary    string
+	fleet     *harness.Fleet
+	clone     *harness.Machine
+	dir       string // has the certificates of an outside etcd
 	builtIn   bool
 	recipe    recipe
 	roundTrip time.Duration // between the sites
@@ -85,37 +86,58 @@ type cluster struct {
 
 // newCluster prepares the machines, and starts nothing.
 func newCluster(t testing.TB, layout int) *cluster {
-	if target.Kind != harness.Geodns {
-		t.Skip("only geodns has fleet.etcd")
+	f := harness.NewFleet(t, target, origin)
+	c := &cluster{TB: t, fleet: f, clone: f.Clone, dir: t.TempDir(), builtIn: layout == builtIn}
+	c.must(harness.NoteSources("../.."))
+	for _, m := range f.Members {
+		c.addMachine(m)
 	}
-	harness.NeedsNamespaces(t)
-	c := &cluster{TB: t, id: int(networks.Add(1)%250 + 1), builtIn: layout == builtIn}
-	var err error
-	c.binary, err = filepath.Abs(target.Binary)
-	c.must(cmp.Or(err, harness.NoteSources("../..")))
-	c.dir, err = os.MkdirTemp("", "takeover") // Unix socket paths must be short
-	c.must(err)
-	t.Cleanup(func() {
-		if t.Failed() && playsRandomly {
-			t.Logf("the logs and stores are in %s", c.dir)
-			return
-		}
-		_ = os.RemoveAll(c.dir)
-	})
-	for number := 1; number <= 3; number++ {
-		c.machines = append(c.machines, c.newMachine(number))
-	}
+	f.AllowUpdates(keyName, secret)
+	c.clone.Set("store: " + storeDir + "/geodns.db") // the manual copies /etc/geodns without the store
 	if c.builtIn {
 		c.servers = slices.Clone(c.machines)
 		c.recipe.fleet = withBuiltIn
+		c.clone.Append(zoneFile, fixedRecord)
+		for _, address := range f.Web {
+			f.ServeWeb(address)
+		}
 	} else {
 		c.servers = c.machines[:layout]
 		c.followRecipe()
+		c.clone.Set(c.listServers(c.recipe.fleet), "risky-changes:", "zone-files:")
+		c.clone.Write(zoneFile, zoneText+"www A 192.0.2.1\n")
 	}
-	for _, s := range c.servers {
-		s.writeFiles(secret + "\n")
-	}
+	c.deliver(c.servers...)
 	return c
+}
+
+// deliver brings the clone's files to machines, and reloads the servers that are running.
+func (c *cluster) deliver(machines ...*machine) {
+	c.Helper()
+	if c.builtIn {
+		c.fleet.Push()
+	}
+	for _, m := range machines {
+		switch {
+		case !c.builtIn:
+			c.fleet.Copy(m.Machine)
+			if m.Group != 0 {
+				m.MustRun("reload")
+			}
+		case m.Group != 0:
+			_, err := m.RunWithConfig("pull")
+			c.must(err)
+		default:
+			m.Remove(".git")
+			c.fleet.Install(m.Machine)
+		}
+	}
+}
+
+// omitEtcd removes fleet.etcd from a fleet that has not started.
+func (c *cluster) omitEtcd() {
+	c.clone.Set(c.listServers(withoutEtcd))
+	c.deliver(c.servers...)
 }
 
 // withEachEtcd runs a drill with an outside etcd in the given layout, and with the built-in etcd. make test runs
@@ -191,8 +213,8 @@ func (c *cluster) startServers() {
 // promote repeats the command while a server or etcd is not ready for it.
 func (c *cluster) promote(s *machine) {
 	c.Helper()
-	c.await(s.name+" is promoted", func() error {
-		_, err := s.geodns("promote")
+	c.await(s.Name+" is promoted", func() error {
+		_, err := s.RunWithConfig("promote")
 		return err
 	})
 }
@@ -216,18 +238,18 @@ func (c *cluster) protectedRole() (role *control.Role, err error) {
 		}
 		r := status.Role
 		if r == nil || r.Takeover == nil {
-			return nil, fmt.Errorf("%s reports the role %+v, without takeover", s.name, r)
+			return nil, fmt.Errorf("%s reports the role %+v, without takeover", s.Name, r)
 		}
 		role = cmp.Or(role, r)
 		if !r.Takeover.Protected || r.Term != role.Term || !slices.Equal(r.Takeover.Set, role.Takeover.Set) {
-			return nil, fmt.Errorf("%s reports %+v with %+v; %s has term %d", s.name, r, r.Takeover, role.Self, role.Term)
+			return nil, fmt.Errorf("%s reports %+v with %+v; %s has term %d", s.Name, r, r.Takeover, role.Self, role.Term)
 		}
 	}
 	return role, nil
 }
 
 func (c *cluster) named(name string) *machine {
-	return c.machines[slices.IndexFunc(c.machines, func(m *machine) bool { return m.name == name })]
+	return c.machines[slices.IndexFunc(c.machines, func(m *machine) bool { return m.Name == name })]
 }
 
 func without(list []*machine, gone ...*machine) []*machine {

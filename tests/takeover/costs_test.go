@@ -42,7 +42,7 @@ var memoryLine = regexp.MustCompile(`(?m)^Rss(Anon|File):\s+(\d+) kB`)
 // with at most its size.
 func (m *machine) memory() float64 {
 	mib := map[string]float64{}
-	for _, pid := range append(childrenOf(m.server), m.server) {
+	for _, pid := range append(childrenOf(m.Group), m.Group) {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		m.c.must(err)
 		for _, line := range memoryLine.FindAllStringSubmatch(string(status), -1) {
@@ -50,7 +50,7 @@ func (m *machine) memory() float64 {
 			mib[line[1]] += float64(kib) / 1024
 		}
 	}
-	return mib["Anon"] + min(mib["File"], sizeOf(m.c.binary))
+	return mib["Anon"] + min(mib["File"], sizeOf(m.Binary))
 }
 
 // BenchmarkEtcdDisk writes to the built-in etcd 100,000 times, and reports the largest directory in each fifth.
@@ -76,7 +76,7 @@ func BenchmarkEtcdDisk(b *testing.B) {
 		var most float64
 		for ; written.Load() < int64(each) && !b.Failed(); time.Sleep(time.Second / 2) { // the pace of the samples
 			for _, s := range c.servers {
-				most = max(most, sizeOf(s.path(builtInDir)))
+				most = max(most, sizeOf(s.Path(builtInDir)))
 			}
 		}
 		writers.Wait()
@@ -87,14 +87,14 @@ func BenchmarkEtcdDisk(b *testing.B) {
 
 // etcdClient connects to the member's built-in etcd with that member's own certificate.
 func (m *machine) etcdClient() *clientv3.Client {
-	dirs, _ := filepath.Glob(m.path(builtInDir + "/data-*"))
+	dirs, _ := filepath.Glob(m.Path(builtInDir + "/data-*"))
 	if len(dirs) != 1 {
 		m.c.Fatalf("%s has the data directories %q, want one", m, dirs)
 	}
 	pair, err := tls.LoadX509KeyPair(dirs[0]+"/cert.pem", dirs[0]+"/key.pem")
 	m.c.must(err)
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{"https://" + m.addr + ":7948"}, Logger: zap.NewNop(),
+		Endpoints: []string{"https://" + m.Addr + ":7948"}, Logger: zap.NewNop(),
 		TLS: &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true},
 	})
 	m.c.must(err)

@@ -39,7 +39,7 @@ func TestFarApart(t *testing.T) {
 // delay adds a round-trip time between the sites. Packets take a detour through a TUN device, because some kernels lack netem.
 func (c *cluster) delay(roundTrip time.Duration) {
 	c.roundTrip = roundTrip
-	name, table := fmt.Sprint("delay", c.id), strconv.Itoa(1000+c.id)
+	name, table := fmt.Sprint("delay", c.fleet.Network), strconv.Itoa(1000+c.fleet.Network)
 	device := c.openTUN(name)
 	harness.MustRun(c, "ip", "link", "set", name, "up", "txqueuelen", "10000")
 	harness.MustRun(c, "ip", "route", "add", "default", "dev", name, "table", table)
@@ -47,7 +47,7 @@ func (c *cluster) delay(roundTrip time.Duration) {
 		c.must(os.WriteFile("/proc/sys/net/ipv4/conf/"+link+"/rp_filter", []byte("0"), 0))
 	}
 	for _, m := range c.machines {
-		harness.MustRun(c, "ip", "rule", "add", "iif", fmt.Sprintf("c%d%s", c.id, m.name), "table", table)
+		harness.MustRun(c, "ip", "rule", "add", "iif", fmt.Sprintf("c%d%s", c.fleet.Network, m.Name), "table", table)
 	}
 	type packet struct {
 		data []byte

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"geodns/tests/harness"
 )
 
 // startEtcd starts the member with its environment file, as Debian's unit does. For the built-in etcd, it ends killEtcd.
@@ -20,8 +18,8 @@ func (m *machine) startEtcd() {
 		m.releaseChild(syscall.SIGKILL)
 		return
 	}
-	words := append([]string{"env", "GOMAXPROCS=1"}, strings.Fields(m.read("etc/default/etcd"))...) // idle threads cost CPU
-	m.etcd = m.launch("etcd.log", append(words, "etcd")...)
+	words := append([]string{"env", "GOMAXPROCS=1"}, strings.Fields(m.Read(etcdOptions))...) // idle threads cost CPU
+	m.etcd.LaunchProgram(append(words, "etcd")...)
 }
 
 // killEtcd stops the member until startEtcd. A server would restart its built-in etcd at once, so that is kept frozen.
@@ -30,16 +28,14 @@ func (m *machine) killEtcd() {
 		m.freezeChild()
 		return
 	}
-	harness.KillGroup(m.c, m.etcd)
-	m.etcd = 0
+	m.etcd.Kill()
 }
 
-func (m *machine) wipeEtcd() { m.remove(etcdDir) }
+func (m *machine) wipeEtcd() { m.Remove(etcdDir) }
 
 func (m *machine) backUpEtcd() {
 	m.c.await("etcd is backed up", func() error {
-		_, err := m.run("etcdctl", "--endpoints=https://"+m.addr+":2379", "--cacert=ca.pem", "--cert=ns1.pem", "--key=ns1.key", "snapshot", "save", "snapshot")
-		return err
+		return m.shell("-ec", "etcdctl --endpoints=https://"+m.Addr+":2379 --cacert=ca.pem --cert=ns1.pem --key=ns1.key snapshot save snapshot")
 	})
 }
 
@@ -61,16 +57,16 @@ type record struct {
 // It uses etcd's JSON gateway, because etcdctl takes seconds to start on a busy machine.
 func (m *machine) awaitRecord() (r record) {
 	m.c.Helper()
-	pair, err := tls.LoadX509KeyPair(m.path("etc/geodns/etcd.pem"), m.path("etc/geodns/etcd.key"))
+	pair, err := tls.LoadX509KeyPair(m.Path("etcd.pem"), m.Path("etcd.key"))
 	m.c.must(err)
 	secure := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool()}
-	secure.RootCAs.AppendCertsFromPEM([]byte(m.read("etc/etcd/ca.pem")))
+	secure.RootCAs.AppendCertsFromPEM([]byte(m.Read("../etc/etcd/ca.pem")))
 	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: secure}}
 	defer client.CloseIdleConnections()
 	request, _ := json.Marshal(map[string][]byte{"key": []byte("/geodns/state")})
 	var found struct{ Kvs []struct{ Value []byte } }
-	m.c.await("etcd answers on "+m.name, func() error {
-		res, err := client.Post("https://"+m.addr+":2379/v3/kv/range", "application/json", bytes.NewReader(request))
+	m.c.await("etcd answers on "+m.Name, func() error {
+		res, err := client.Post("https://"+m.Addr+":2379/v3/kv/range", "application/json", bytes.NewReader(request))
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func (c *cluster) keyPair(name string) tls.Certificate {
 // certify returns a certificate from the cluster's CA, for a user and the key of a machine.
 func (c *cluster) certify(user string, m *machine, until time.Time) tls.Certificate {
 	ca := c.keyPair("ca")
-	own := c.keyPair(m.name)
+	own := c.keyPair(m.Name)
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: user}, NotBefore: time.Now().Add(-time.Hour), NotAfter: until}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, own.Leaf.PublicKey, ca.PrivateKey)
 	c.must(err)
@@ -41,14 +41,14 @@ func (c *cluster) certify(user string, m *machine, until time.Time) tls.Certific
 
 // expireCertificate restarts the server with an expired certificate, because only new connections check it.
 func (m *machine) expireCertificate() (renew func()) {
-	const file = "etc/geodns/etcd.pem"
-	valid := m.read(file)
-	expired := m.c.certify(m.name, m, time.Now().Add(-time.Minute))
-	m.write(file, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: expired.Certificate[0]})))
+	const file = "etcd.pem"
+	valid := m.Read(file)
+	expired := m.c.certify(m.Name, m, time.Now().Add(-time.Minute))
+	m.Write(file, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: expired.Certificate[0]})))
 	m.killServer()
 	m.startServer()
 	m.awaitAnswers()
-	return func() { m.write(file, valid) }
+	return func() { m.Write(file, valid) }
 }
 
 // administer repeats requests to the machine's etcd member, as root, until they succeed.
@@ -57,7 +57,7 @@ func (m *machine) administer(what string, requests func(context.Context, *client
 	root := m.c.certify(etcdRoot, m, time.Now().Add(time.Hour))
 	secure := &tls.Config{Certificates: []tls.Certificate{root}, RootCAs: x509.NewCertPool()}
 	secure.RootCAs.AddCert(m.c.keyPair("ca").Leaf)
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + m.addr + ":2379"}, TLS: secure, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + m.Addr + ":2379"}, TLS: secure, Logger: zap.NewNop()})
 	m.c.must(err)
 	defer client.Close()
 	m.c.await(what, func() error {
@@ -125,7 +125,7 @@ func (m *machine) forbidWrites() (repair func()) {
 	for _, user := range []string{etcdRoot, "ns1", "ns2", "ns3"} {
 		m.administer("etcd knows "+user, func(ctx context.Context, etcd *clientv3.Client) error {
 			permission := clientv3.PermissionType(clientv3.PermReadWrite)
-			if user == m.name {
+			if user == m.Name {
 				permission = clientv3.PermissionType(clientv3.PermRead)
 			}
 			_, noUser := etcd.UserAddWithOptions(ctx, user, "", &clientv3.UserAddOptions{NoPassword: true})

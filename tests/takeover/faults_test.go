@@ -122,14 +122,14 @@ func (c *cluster) play(plan []fault, all *pauses) {
 // backUp copies the store of a running server, as a snapshot of its disk would.
 func (m *machine) backUp() {
 	m.signal(syscall.SIGSTOP)
-	m.copyDir(storeDir, "backup")
+	m.copyDir(storeDir, backupDir)
 	m.signal(syscall.SIGCONT)
 	m.awaitAnswers()
 }
 
 func (m *machine) copyDir(from, to string) {
-	m.remove(to)
-	harness.MustRun(m.c, "cp", "-a", m.path(from), m.path(to))
+	m.Remove(to)
+	harness.MustRun(m.c, "cp", "-a", m.Path(from), m.Path(to))
 }
 
 // endure applies and heals one fault. It returns an error if the fleet lost its protection just before.
@@ -137,9 +137,9 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	before := c.awaitProtected()
 	ranked := c.ranked(before)
 	victim, peer := ranked[f.victim], ranked[f.peer]
-	what, spared := fmt.Sprintf("%s of %s (%s)", f.kind, victim.name, ranks[f.victim]), without(c.servers, victim)
+	what, spared := fmt.Sprintf("%s of %s (%s)", f.kind, victim.Name, ranks[f.victim]), without(c.servers, victim)
 	if f.kind == oneLink {
-		what += " to " + peer.name
+		what += " to " + peer.Name
 		spared = nil // either end may be unable to relay
 	}
 	if err := load.update(ranked[0]); err != nil { // the last update before a fault is the most likely to be lost
@@ -151,7 +151,7 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	if f.kind != oneLink && f.kind != unlink && victim.wasAlone() { // after those two, it can still change the set
 		heal()
 		c.Logf("that was a second fault, because a stall had removed the standby")
-		return fmt.Errorf("%s was alone", victim.name)
+		return fmt.Errorf("%s was alone", victim.Name)
 	}
 	time.Sleep(f.hold - time.Since(began)) // the fault may end in any phase of a takeover
 	if !f.brief {
@@ -193,7 +193,7 @@ func (m *machine) inject(k kind, peer *machine) (heal func()) {
 	case oneLink:
 		return m.disconnect(peer)
 	case unlink:
-		_ = os.RemoveAll(m.path(storeDir)) // the server may be adding a file
+		_ = os.RemoveAll(m.Path(storeDir)) // the server may be adding a file
 		return func() {
 			m.kill()
 			m.start()
@@ -208,7 +208,7 @@ func (m *machine) inject(k kind, peer *machine) (heal func()) {
 func (m *machine) disconnect(others ...*machine) (heal func()) {
 	set := func(up bool) {
 		for _, other := range others {
-			harness.SetLink(m.c, m.addr, other.addr, up)
+			harness.SetLink(m.c, m.Addr, other.Addr, up)
 		}
 	}
 	set(false)
@@ -219,11 +219,11 @@ func (m *machine) replaceStore(k kind) {
 	switch {
 	case !slices.Contains(m.c.servers, m):
 	case k == wipe:
-		m.remove(storeDir)
+		m.Remove(storeDir)
 	case k == restore:
-		m.copyDir("backup", storeDir)
+		m.copyDir(backupDir, storeDir)
 	case k == kill:
-		m.copyDir(storeDir, "backup") // so that restores are of different ages
+		m.copyDir(storeDir, backupDir) // so that restores are of different ages
 	}
 }
 
@@ -233,7 +233,7 @@ func (m *machine) wasAlone() bool {
 		return m.loggedBeingAlone()
 	}
 	set := without(m.c.machines, m)[0].awaitRecord().Set
-	return len(set) == 1 && set[0].Name == m.name
+	return len(set) == 1 && set[0].Name == m.Name
 }
 
 // pauses collects how long changes stood still, by the rank of the victim.

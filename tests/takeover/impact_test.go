@@ -14,21 +14,20 @@ import (
 // siteZone has a node on each name server's machine, and a manual failover, which only a primary can move.
 const siteZone = `$TTL 5
 @ SOA ns1 hostmaster 1 3600 600 604800 60
-web._check TXT "v=check1; type=tcp; port=8080; every=1s; timeout=1s; fall=3; rise=2"
-www A 192.0.2.1
-app._steer TXT "v=steer1; check=web"
-imap._steer TXT "v=steer1; policy=failover; order=at-ns1,at-ns2,at-ns3; failback=manual; check=web"
+web._check TXT "v=check2; type=tcp; port=8080; every=1s; timeout=1s; fall=3; rise=2"
+www._steer TXT "v=steer2; check=web"
+imap._steer TXT "v=steer2; policy=failover; order=lon,nyc,fra; failback=manual; check=web"
 `
 
 // serveSites gives each site a node, and lets the name servers probe it.
 func (c *cluster) serveSites() {
-	zone := siteZone
+	zone := siteZone + fixedRecord + "\n"
 	for _, s := range c.servers {
-		zone += fmt.Sprintf("@ NS %[1]s\n%[1]s A %[2]s\napp A %[2]s\nimap A %[2]s\n", s.name, s.addr)
-		zone += fmt.Sprintf("%s._site TXT \"v=site1; net=%s/32\"\n", s.listedSite, s.addr)
+		zone += fmt.Sprintf("@ NS %[1]s\n%[1]s A %[2]s\nwww A %[2]s\nimap A %[2]s\n", s.Name, s.Addr)
+		zone += fmt.Sprintf("%s._site TXT \"v=site1; net=%s/32\"\n", s.listedSite, s.Addr)
 		var node net.Listener
-		s.site.Within(func() (err error) {
-			node, err = net.Listen("tcp4", s.addr+":8080")
+		s.Site.Within(func() (err error) {
+			node, err = net.Listen("tcp4", s.Addr+":8080")
 			return err
 		})
 		c.Cleanup(func() { _ = node.Close() })
@@ -38,10 +37,9 @@ func (c *cluster) serveSites() {
 			}
 		}()
 	}
-	for _, s := range c.servers {
-		s.write("etc/geodns/zones/shop.example.zone", zone)
-		s.write(configFile, "probe-allow: [10.0.0.0/8]\n"+s.read(configFile))
-	}
+	c.clone.Write(zoneFile, zone)
+	c.clone.Set("probe-allow: [10.0.0.0/8]")
+	c.deliver(c.servers...)
 }
 
 // awaitImpact waits until all the servers have an incident of a kind and level, with the same answer about users.
@@ -56,7 +54,7 @@ func (c *cluster) awaitImpact(servers []*machine, kind string, level control.Lev
 			if !slices.ContainsFunc(o.Incidents, func(x control.Incident) bool {
 				return x.Kind == kind && x.Level == level && x.Answer(control.UsersQuestion).Short == users
 			}) {
-				return fmt.Errorf("%s reports %+v", s.name, o.Incidents)
+				return fmt.Errorf("%s reports %+v", s.Name, o.Incidents)
 			}
 		}
 		return nil
@@ -78,7 +76,7 @@ func TestServersAgreeOnImpact(t *testing.T) {
 	c.await("the new primary drains the site", func() error {
 		status, err := rest[0].status()
 		if err == nil {
-			_, err = c.named(status.Role.Primary).geodns("drain", lost.listedSite)
+			_, err = c.named(status.Role.Primary).RunWithConfig("drain", lost.listedSite)
 		}
 		return err
 	})

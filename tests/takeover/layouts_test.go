@@ -75,14 +75,14 @@ func TestTakeoverBehindNAT(t *testing.T) {
 			f := newRentedFleet(t, uplinks)
 			f.install()
 			for _, m := range f.members {
-				m.write("geodns.yaml", strings.Replace(m.read("geodns.yaml"), "\nfleet:\n", "\n"+withBuiltIn, 1))
+				m.Replace(configFile, "\nfleet:\n", "\n"+withBuiltIn)
 			}
 			f.checkAndStart()
 			f.awaitAll("is protected", (*member).isProtected)
 			f.update(f.members[2], "udp", "first")
 			f.awaitAll("is protected", (*member).isProtected)
 
-			f.members[0].kill()
+			f.members[0].Kill()
 			f.members = f.members[1:]
 			f.update(f.members[1], "udp", "second")
 		})
@@ -96,7 +96,7 @@ func TestRelayedCommandsBehindNAT(t *testing.T) {
 	f := newRentedFleet(t, [3]uplink{behindNAT, behindNAT, behindNAT})
 	f.install()
 	for _, m := range f.members {
-		m.write("geodns.yaml", strings.Replace(m.read("geodns.yaml"), "\nfleet:\n", "\n"+withBuiltIn+"  relay-commands: true\n", 1))
+		m.Replace(configFile, "\nfleet:\n", "\n"+withBuiltIn+"  relay-commands: true\n")
 	}
 	f.checkAndStart()
 	f.awaitAll("is protected", (*member).isProtected)
@@ -104,8 +104,8 @@ func TestRelayedCommandsBehindNAT(t *testing.T) {
 
 	s, err := f.members[0].status()
 	f.must(err)
-	i := slices.IndexFunc(f.members, func(m *member) bool { return m.name == s.Role.Primary })
-	f.members[i].kill()
+	i := slices.IndexFunc(f.members, func(m *member) bool { return m.Name == s.Role.Primary })
+	f.members[i].Kill()
 	f.members = slices.Delete(f.members, i, i+1)
 	f.awaitAll("passes a command to the new primary", (*member).relaysCommand)
 }
@@ -116,8 +116,8 @@ func (m *member) relaysCommand() error {
 	if err != nil {
 		return err
 	}
-	out, err := m.geodns("zone", "history", "example.org")
-	if want := "passed to the primary, " + s.Role.Primary; err == nil && s.Role.Primary != m.name && !strings.Contains(out, want) {
+	out, err := m.RunWithConfig("zone", "history", "example.org")
+	if want := "passed to the primary, " + s.Role.Primary; err == nil && s.Role.Primary != m.Name && !strings.Contains(out, want) {
 		return fmt.Errorf("got %q, want %q", out, want)
 	}
 	return err
@@ -135,11 +135,11 @@ func (m *member) isProtected() error {
 func (f *rentedFleet) checkAndStart() {
 	f.Helper()
 	for _, m := range f.members {
-		_, err := m.geodns("check")
+		_, err := m.RunWithConfig("check")
 		f.must(err)
 	}
 	for _, m := range f.members {
-		m.start()
+		m.Launch()
 	}
 	f.awaitAll("hears the other members", func(m *member) error {
 		s, err := m.status()
@@ -152,8 +152,8 @@ func (f *rentedFleet) checkAndStart() {
 
 // hearsAll returns an error unless the member has found its own entry, and has a direct link to each other member.
 func (m *member) hearsAll(s *control.Status) error {
-	if s.Role == nil || s.Fleet == nil || s.Role.Self != m.name {
-		return fmt.Errorf("the status has the role %+v, want that of %s", s.Role, m.name)
+	if s.Role == nil || s.Fleet == nil || s.Role.Self != m.Name {
+		return fmt.Errorf("the status has the role %+v, want that of %s", s.Role, m.Name)
 	}
 	troubled := slices.ContainsFunc(s.Fleet.Servers, func(peer control.FleetServer) bool { return len(peer.Problems) > 0 || peer.Isolated })
 	if troubled || s.Fleet.Heard != len(m.f.members) || len(s.Fleet.Unreached) > 0 {
@@ -165,14 +165,14 @@ func (m *member) hearsAll(s *control.Status) error {
 // promote repeats the command while the member is not ready for it.
 func (f *rentedFleet) promote(primary *member) {
 	f.Helper()
-	f.await(primary.name+" is promoted", func() error {
-		_, err := primary.geodns("promote")
+	f.await(primary.Name+" is promoted", func() error {
+		_, err := primary.RunWithConfig("promote")
 		return err
 	})
 	f.awaitAll("knows the primary", func(m *member) error {
 		s, err := m.status()
-		if err == nil && s.Role.Primary != primary.name {
-			return fmt.Errorf("the primary is %q, want %s", s.Role.Primary, primary.name)
+		if err == nil && s.Role.Primary != primary.Name {
+			return fmt.Errorf("the primary is %q, want %s", s.Role.Primary, primary.Name)
 		}
 		return err
 	})
@@ -207,15 +207,15 @@ func (m *member) answersEverywhere() error {
 func (f *rentedFleet) awaitGlue() {
 	f.Helper()
 	for _, named := range f.members {
-		f.awaitAll("serves the addresses of "+named.name, func(m *member) error { return m.serves(named.name, named.public...) })
+		f.awaitAll("serves the addresses of "+named.Name, func(m *member) error { return m.serves(named.Name, named.public...) })
 	}
 }
 
 // awaitKeysPublished waits until the primary has found its keys on all name servers. Only the caches then delay the DS.
 func (f *rentedFleet) awaitKeysPublished(primary *member) {
 	f.Helper()
-	f.await(primary.name+" has found its keys on all name servers", func() error {
-		out, err := primary.geodns("dnssec", "status", manualZone)
+	f.await(primary.Name+" has found its keys on all name servers", func() error {
+		out, err := primary.RunWithConfig("dnssec", "status", manualZone)
 		if err != nil {
 			return err
 		}
@@ -241,7 +241,7 @@ func (f *rentedFleet) awaitCalm() {
 		if err := errors.Join(m.hasNoWarning(&s), disputes(&s), m.serves("www", f.web.public...)); err != nil {
 			return err
 		}
-		_, err = m.geodns("status")
+		_, err = m.RunWithConfig("status")
 		return err
 	})
 }
@@ -271,12 +271,12 @@ func disputes(s *control.Status, want ...netip.Addr) error {
 func (f *rentedFleet) editZoneFile(primary *member) {
 	f.Helper()
 	added := netip.MustParseAddr("192.0.2.251")
-	primary.extend(manualZoneFile, "edited A "+added.String())
+	primary.Append(manualZoneFile, "edited A "+added.String())
 	f.awaitAll("serves the edited file", func(m *member) error { return m.serves("edited", added) })
 	// A later primary does not load an outdated file.
 	for _, m := range f.members {
 		if m != primary {
-			m.write(manualZoneFile, primary.read(manualZoneFile))
+			m.Write(manualZoneFile, primary.Read(manualZoneFile))
 		}
 	}
 }
@@ -285,7 +285,7 @@ func (f *rentedFleet) editZoneFile(primary *member) {
 func (f *rentedFleet) update(secondary *member, network, label string) {
 	f.Helper()
 	added := netip.MustParseAddr("192.0.2.252")
-	f.await(secondary.name+" acknowledges an update", func() error {
+	f.await(secondary.Name+" acknowledges an update", func() error {
 		msg := new(dns.Msg).SetUpdate(manualZone)
 		msg.Insert([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: label + "." + manualZone, Rrtype: dns.TypeA, Ttl: 60}, A: added.AsSlice()}})
 		return harness.SendUpdate(msg, network, netip.AddrPortFrom(secondary.public[0], 53).String(), keyName, secret)
@@ -296,11 +296,11 @@ func (f *rentedFleet) update(secondary *member, network, label string) {
 func (f *rentedFleet) reload() {
 	f.Helper()
 	for _, m := range f.members {
-		m.extend("geodns.yaml", "# This line changes no setting.")
-		out, err := m.geodns("reload")
+		m.Append("geodns.yaml", "# This line changes no setting.")
+		out, err := m.RunWithConfig("reload")
 		f.must(err)
 		if strings.Contains(out, "restart") {
-			f.Fatalf("geodns reload on %s printed %q, want no request for a restart", m.name, out)
+			f.Fatalf("geodns reload on %s printed %q, want no request for a restart", m.Name, out)
 		}
 	}
 }
@@ -308,7 +308,7 @@ func (f *rentedFleet) reload() {
 func (f *rentedFleet) upgrade() {
 	f.Helper()
 	for _, m := range f.members {
-		_, err := m.geodns("upgrade")
+		_, err := m.RunWithConfig("upgrade")
 		f.must(err)
 	}
 }
@@ -335,8 +335,8 @@ func (f *rentedFleet) failNodes(outvoted *member) {
 func (f *rentedFleet) restartAlone(alone *member) {
 	f.Helper()
 	for _, m := range f.members {
-		m.kill()
+		m.Kill()
 	}
-	alone.start()
-	f.await(alone.name+" answers without the other members", alone.answersEverywhere)
+	alone.Start()
+	f.await(alone.Name+" answers without the other members", alone.answersEverywhere)
 }

@@ -20,11 +20,7 @@ func TestMaintenanceIsQuiet(t *testing.T) {
 			t.Parallel()
 			e := newEstateOn(newCluster(t, fleet.layout), fleet.withEtcd)
 			primary := e.servers[0]
-			command := func(verb, site string) {
-				_, err := primary.run(e.binary, verb, site, "--socket", primary.path("socket"))
-				e.must(err)
-			}
-			command("drain", "tyo")
+			primary.MustRun("drain", "fra")
 			time.Sleep(35 * time.Second) // the TTL
 			m := e.servers[2]
 			start := m.startServer
@@ -39,7 +35,7 @@ func TestMaintenanceIsQuiet(t *testing.T) {
 			time.Sleep(outageLasts + calmLasts) // a consequence is reported a minute after its cause has ended
 			start()
 			time.Sleep(calmLasts) // the operator checks the site
-			command("undrain", "tyo")
+			primary.MustRun("undrain", "fra")
 			e.awaitCalm()
 			time.Sleep(calmLasts) // a message would be due after noticeWait
 			e.wantMessages()

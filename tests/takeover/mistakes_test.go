@@ -44,13 +44,13 @@ func TestMistakesAreExplained(t *testing.T) {
 	s.startServer()
 	s.awaitOutput("promote --dry-run", "refused", "runs without fleet.etcd")
 
-	foreign.configure(strings.ReplaceAll(c.recipe.fleet, "-file: ", "-file: "+s.path("etc/geodns")+"/"))
+	foreign.configure(strings.ReplaceAll(c.recipe.fleet, "-file: ", "-file: "+s.Dir+"/"))
 	foreign.startServer()
-	foreign.explains("another fleet's prefix", "/geodns/state", "another fleet", c.servers[0].addr, "fleet.etcd.prefix")
-	if out, err := foreign.geodns("promote"); err == nil {
+	foreign.explains("another fleet's prefix", "/geodns/state", "another fleet", c.servers[0].Addr, "fleet.etcd.prefix")
+	if out, err := foreign.RunWithConfig("promote"); err == nil {
 		t.Errorf("promote with another fleet's prefix printed %q, want a refusal", out)
 	}
-	if r := s.awaitRecord(); !slices.Contains(r.Fleet, s.addr+":53") {
+	if r := s.awaitRecord(); !slices.Contains(r.Fleet, s.Addr+":53") {
 		t.Errorf("etcd has %+v, want the first fleet's record", r)
 	}
 }
@@ -64,29 +64,29 @@ func TestRisksAreNamed(t *testing.T) {
 func nameRisks(t *testing.T, layout int) {
 	c := newCluster(t, layout)
 	stale := c.servers[1]
-	stale.write(configFile, strings.Replace(stale.read(configFile), "keys: [", "keys: [{name: old., algorithm: hmac-sha256, secret: "+secret+"}, ", 1))
+	stale.Replace(configFile, "keys: [", "keys: [{name: old., algorithm: hmac-sha256, secret: "+secret+"}, ")
 	c.begin()
 	c.promote(c.servers[0])
 	stale.awaitOutput("status --peers", "its configuration differs in keys")
 	c.promote(stale)
 	stale.awaitOutput("status --output json", string(problem.TakeoverConfig), "the key old.")
-	_, err := stale.geodns("reload") // as after any commit
+	_, err := stale.RunWithConfig("reload") // as after any commit
 	c.must(err)
 	stale.awaitOutput("status --output json", string(problem.TakeoverConfig))
-	stale.configure(c.recipe.fleet)
-	_, err = stale.geodns("reload")
+	stale.Write(configFile, c.clone.Read(configFile))
+	_, err = stale.RunWithConfig("reload")
 	c.must(err)
-	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, string(problem.TakeoverConfig)) {
+	if out, _ := stale.RunWithConfig("status", "--output", "json"); strings.Contains(out, string(problem.TakeoverConfig)) {
 		t.Errorf("the status without the key is %s, want no %s", out, string(problem.TakeoverConfig))
 	}
 	if c.builtIn {
 		third := c.ranked(c.awaitProtected())[2]
-		repair := third.failWrites() // its etcd keeps working until it needs more room
-		stale.awaitOutput("status", "not protected", "the disk of "+third.name)
+		repair := third.FailWrites() // its etcd keeps working until it needs more room
+		stale.awaitOutput("status", "not protected", "the disk of "+third.Name)
 		repair()
 		c.awaitProtected()
 		c.machines[2].killEtcd()
-		stale.awaitOutput("status", "not protected", c.machines[2].name)
+		stale.awaitOutput("status", "not protected", c.machines[2].Name)
 		return
 	}
 	c.machines[2].killEtcd()
@@ -97,7 +97,7 @@ func nameRisks(t *testing.T, layout int) {
 func (m *machine) awaitOutput(command string, parts ...string) {
 	m.c.Helper()
 	m.c.await("geodns "+command+" has the wanted text", func() error {
-		out, _ := m.geodns(strings.Fields(command)...)
+		out, _ := m.RunWithConfig(strings.Fields(command)...)
 		return hasAll(out, parts)
 	})
 }
@@ -116,7 +116,7 @@ func (m *machine) explains(mistake string, parts ...string) {
 	m.c.Helper()
 	for _, command := range []string{"check --etcd", "status"} {
 		m.c.await("geodns "+command+" explains "+mistake, func() error {
-			out, err := m.geodns(strings.Fields(command)...)
+			out, err := m.RunWithConfig(strings.Fields(command)...)
 			if err == nil && command != "status" {
 				m.c.Fatalf("geodns %s passes with %s, want a failure:\n%s", command, mistake, out)
 			}

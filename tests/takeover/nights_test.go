@@ -88,7 +88,7 @@ type night struct {
 }
 
 func (n *night) spend(plan []fault) {
-	n.machines = append(n.machines, n.newMachine(4)) // for changes of the list
+	n.addMachine(n.fleet.NewMachine(4)) // for changes of the list
 	for _, m := range n.machines {
 		m.mountSmallDisk()
 	}
@@ -119,7 +119,7 @@ func (n *night) spend(plan []fault) {
 func (n *night) undergo(own nightFault, f fault) {
 	before := n.awaitProtected()
 	victim := n.ranked(before)[f.victim]
-	what := fmt.Sprintf("%s at %s (%s)", f.kind, victim.name, ranks[f.victim])
+	what := fmt.Sprintf("%s at %s (%s)", f.kind, victim.Name, ranks[f.victim])
 	_ = n.load.update(n.named(before.Primary)) // the last update before a fault is the most likely to be lost
 	began := time.Now()
 	n.Logf("%s %s in term %d", clock(began), what, before.Term)
@@ -158,15 +158,15 @@ func (n *night) inRandomOrder(machines []*machine, within time.Duration, visit f
 
 func (n *night) wipeChildData(victim *machine, _ fault) {
 	victim.kill()
-	victim.remove(builtInDir)
+	victim.Remove(builtInDir)
 	victim.start()
 }
 
 func (n *night) restoreChildData(victim *machine, _ fault) {
 	victim.kill()
-	victim.remove(builtInDir)
-	const backup = "backup/geodns.db.etcd"
-	if _, err := os.Stat(victim.path(backup)); err == nil { // the server may not have been a voter then
+	victim.Remove(builtInDir)
+	const backup = backupDir + "/geodns.db.etcd"
+	if _, err := os.Stat(victim.Path(backup)); err == nil { // the server may not have been a voter then
 		victim.copyDir(backup, builtInDir)
 	}
 	victim.start()
@@ -174,7 +174,7 @@ func (n *night) restoreChildData(victim *machine, _ fault) {
 
 // killChild kills the child once, or each new one for a while.
 func (n *night) killChild(victim *machine, f fault) {
-	group := victim.server
+	group := victim.Group
 	signalChildren(group, syscall.SIGKILL)
 	if !f.brief {
 		defer harness.Repeat(n, time.Second/2, func(int) { signalChildren(group, syscall.SIGKILL) })()
@@ -192,25 +192,26 @@ func (n *night) stallChild(victim *machine, f fault) {
 }
 
 func (n *night) fillDisk(victim *machine, f fault) {
-	filler := victim.path("var/filler")
+	filler := victim.Path(varDir + "/filler")
 	harness.Fill(n, filler)
 	if !f.brief {
-		signalChildren(victim.server, syscall.SIGKILL) // a running etcd has room in its log, but a starting one needs more
+		signalChildren(victim.Group, syscall.SIGKILL) // a running etcd has room in its log, but a starting one needs more
 	}
 	time.Sleep(f.hold) // writes fail meanwhile
 	n.must(os.Remove(filler))
 }
 
-// rotateKey follows "Replace the fleet's key" in docs/fleet.md.
-func (n *night) rotateKey(victim *machine, f fault) {
-	old := victim.read(keyFile)
-	fresh, err := victim.run(n.binary, "fleet", "keygen")
-	n.must(err)
+// rotateKey adds a key, prefers it, and removes the old one. Each server gets each step at another time.
+func (n *night) rotateKey(_ *machine, f fault) {
+	old := n.clone.Read(keyFile)
+	fresh := n.clone.MustShell("geodns fleet keygen")
 	for _, keys := range []string{old + fresh, fresh + old, fresh} {
+		n.clone.Write(keyFile, keys)
+		n.clone.MustShell("geodns fleet public") // it seals the secrets again
 		n.inRandomOrder(n.servers, f.hold, func(s *machine) {
-			s.write(keyFile, keys)
-			_, err := s.geodns("reload")
-			n.must(err)
+			n.deliver(s)
+			s.Write(keyFile, keys)
+			s.MustRun("reload")
 		})
 	}
 }
@@ -240,8 +241,8 @@ func (n *night) enlist(added, neighbour *machine, f fault) {
 	place := n.random.IntN(len(n.servers) + 1)
 	n.Logf("adding %s of %s at place %d of %v", added, added.listedSite, place, n.servers)
 	n.setServers(slices.Insert(slices.Clone(n.servers), place, added))
-	added.remove(storeDir)
-	added.writeFiles(neighbour.read(keyFile))
+	added.Remove(storeDir)
+	n.reloadList([]*machine{added})
 	n.inRandomOrder(n.servers, 2*f.hold, func(s *machine) {
 		if s == added {
 			s.start()
@@ -249,15 +250,15 @@ func (n *night) enlist(added, neighbour *machine, f fault) {
 			n.reloadList([]*machine{s})
 		}
 	})
-	added.remove("backup")
-	n.must(os.Mkdir(added.path("backup"), 0o700)) // a restore finds the disk of a new machine
+	added.Remove(backupDir)
+	n.must(os.Mkdir(added.Path(backupDir), 0o700)) // a restore finds the disk of a new machine
 }
 
 // dismiss retires a server. If the fault is brief, the server runs until all others have the new list.
 func (n *night) dismiss(old *machine, f fault) {
 	n.Logf("retiring %s of %v", old, n.servers)
 	rest := without(n.servers, old)
-	if role := n.awaitProtected(); role.Primary == old.name {
+	if role := n.awaitProtected(); role.Primary == old.Name {
 		n.promote(n.ranked(role)[1])
 		n.awaitProtected()
 	}
@@ -269,7 +270,7 @@ func (n *night) dismiss(old *machine, f fault) {
 	old.kill()
 }
 
-// setServers changes the list that configure writes and the clients use.
+// setServers changes the list that reloadList writes and the clients use.
 func (n *night) setServers(list []*machine) {
 	n.primaries.stop()
 	n.load.stop()
@@ -282,7 +283,7 @@ func (n *night) upgradeAll(*machine, fault) {
 	var all sync.WaitGroup
 	for _, s := range n.servers {
 		all.Go(func() {
-			if _, err := s.geodns("upgrade"); err != nil {
+			if _, err := s.RunWithConfig("upgrade"); err != nil {
 				n.Error(err)
 			}
 		})

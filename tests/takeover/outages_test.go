@@ -30,8 +30,6 @@ const (
 
 const checkEtcd = "etcd runs there"
 
-var siteNames = []string{"lon", "nyc", "tyo"}
-
 // outage is a fault of a fleet whose primary is ns1 in lon.
 type outage struct {
 	name   string
@@ -56,7 +54,7 @@ func outages() []outage {
 	everyNode := func(e *estate) func() { return e.stopNodes(nodesOf(e.servers...)) }
 	all := []int{1, 2, 3}
 	return []outage{
-		{"site", false, site(2), "site-down:tyo", []int{1, 2}, "drain tyo"},
+		{"site", false, site(2), "site-down:fra", []int{1, 2}, "drain fra"},
 		{"site with the primary", false, site(0), "site-down:lon", []int{3, 2}, "geodns promote"},
 		{"link", false, link, "fleet-relayed:ns1,ns2", []int{2, 1}, "Repair the link"},
 		{"node", false, node, "nodes-down", all, "Repair nyc1"},
@@ -121,12 +119,9 @@ func (e *estate) suffer(o outage) {
 
 // drainAwhile follows the status's advice for long enough that a false end would be sent.
 func (e *estate) drainAwhile(site string) {
-	m := e.servers[0]
-	_, err := m.run(e.binary, "drain", site, "--socket", m.path("socket"))
-	e.must(err)
+	e.servers[0].MustRun("drain", site)
 	time.Sleep(calmLasts) // an end would be due after noticeWait
-	_, err = m.run(e.binary, "undrain", site, "--socket", m.path("socket"))
-	e.must(err)
+	e.servers[0].MustRun("undrain", site)
 }
 
 // estate is a cluster with two probed nodes at each site, and a receiver of notifications.
@@ -144,7 +139,7 @@ type webNode struct {
 
 func nodesOf(machines ...*machine) (list []webNode) {
 	for _, m := range machines {
-		list = append(list, webNode{m, strings.TrimSuffix(m.addr, "0") + "1"}, webNode{m, strings.TrimSuffix(m.addr, "0") + "2"})
+		list = append(list, webNode{m, strings.TrimSuffix(m.Addr, "0") + "1"}, webNode{m, strings.TrimSuffix(m.Addr, "0") + "2"})
 	}
 	return list
 }
@@ -155,23 +150,20 @@ func newEstate(t *testing.T, withEtcd bool) *estate {
 
 func newEstateOn(c *cluster, withEtcd bool) *estate {
 	e := &estate{cluster: c, nodes: map[webNode]*http.Server{}}
-	hook, err := net.Listen("tcp", fmt.Sprintf("10.%d.1.1:0", e.id))
+	hook, err := net.Listen("tcp", fmt.Sprintf("10.%d.1.1:0", e.fleet.Network))
 	e.must(err)
 	e.serve(hook, e.receive)
 	e.startNodes(nodesOf(e.servers...))
-	for _, s := range e.servers {
-		if !withEtcd {
-			s.configure(withoutEtcd)
-		}
-		s.write("etc/geodns/zones/shop.example.zone", e.zone())
-		s.write("etc/geodns/hook.secret", "http://"+hook.Addr().String()+"/\n")
-		s.write(configFile, strings.NewReplacer("at-ns1", siteNames[0], "at-ns2", siteNames[1], "at-ns3", siteNames[2]).Replace(s.read(configFile))+
-			fmt.Sprintf("probe-allow: [10.%d.0.0/16]\n", e.id)+
-			fmt.Sprintf("notifications: {wait: %v, receivers: [{name: chat, url-file: hook.secret}]}\n", noticeWait))
-	}
+	e.clone.Write(zoneFile, e.zone())
+	e.clone.Write("chat.secret", "http://"+hook.Addr().String()+"/\n")
+	e.clone.MustShell("geodns seal chat.secret")
+	e.clone.Set(fmt.Sprintf("probe-allow: [10.%d.0.0/16]", e.fleet.Network),
+		fmt.Sprintf("notifications: {wait: %v, receivers: [{name: chat, url-file: chat.secret.age}]}", noticeWait))
 	if withEtcd {
+		e.deliver(e.servers...)
 		e.begin()
 	} else {
+		e.omitEtcd()
 		e.startServers()
 	}
 	e.awaitCalm()
@@ -181,15 +173,13 @@ func newEstateOn(c *cluster, withEtcd bool) *estate {
 func (e *estate) zone() string {
 	text := `$TTL 30
 @ SOA ns1 hostmaster 1 3600 600 604800 60
-www A 192.0.2.1
-web._check TXT "v=check1; type=tcp; port=80; every=2s; timeout=2s; fall=3"
-app._steer TXT "v=steer1; policy=nearest; check=web"
-`
+www._steer TXT "v=steer2; policy=nearest; check=http"
+` + fixedRecord + "\n"
 	for i, s := range e.servers {
 		text += fmt.Sprintf("@ NS %s\n%[1]s A %s\n%s._site TXT \"v=site1; net=10.%d.%d.0/24; at=%s\"\n",
-			s.name, s.addr, siteNames[i], e.id, i+1, []string{"51.5,0", "40.7,-74", "35.7,139.7"}[i])
+			s.Name, s.Addr, siteNames[i], e.fleet.Network, i+1, []string{"51.5,0", "40.7,-74", "50.1,8.7"}[i])
 		for j, n := range nodesOf(s) {
-			text += fmt.Sprintf("app A %s\n%s%d._node TXT \"v=node1; addr=%[1]s\"\n", n.addr, siteNames[i], j+1)
+			text += fmt.Sprintf("www A %s\n%s%d._node TXT \"v=node2; addr=%[1]s\"\n", n.addr, siteNames[i], j+1)
 		}
 	}
 	return text
@@ -238,22 +228,21 @@ func (m *machine) reportsOnly(id string) error {
 		for _, o := range list {
 			got = append(got, o.ID+": "+o.Headline)
 		}
-		return fmt.Errorf("%s reports %q with the problems %q, want only %s", m.name, got, s.Problems, id)
+		return fmt.Errorf("%s reports %q with the problems %q, want only %s", m.Name, got, s.Problems, id)
 	}
 	return err
 }
 
 // statusOnTerminal runs geodns status without flags for its form, and removes the paths that only a test has.
 func (m *machine) statusOnTerminal() string {
-	text, err := m.run("env", "NO_COLOR=1", "script", "-qec", m.c.binary+" status --socket "+m.path("socket"), os.DevNull)
-	m.c.must(err)
-	return strings.NewReplacer("\r", "", m.c.binary, "geodns", " --socket "+m.path("socket"), "", m.path(""), "").Replace(text)
+	text := m.MustShell("NO_COLOR=1 script -qec 'geodns status --socket " + m.Socket + "' /dev/null")
+	return strings.NewReplacer("\r", "", m.Binary, "geodns", " --socket "+m.Socket, "", m.Dir, "/etc/geodns", m.Path(".."), "").Replace(text)
 }
 
 func (e *estate) startNodes(list []webNode) {
 	for _, n := range list {
 		var l net.Listener
-		n.at.site.Within(func() (err error) { l, err = net.Listen("tcp", n.addr+":80"); return err })
+		n.at.Site.Within(func() (err error) { l, err = net.Listen("tcp", n.addr+":80"); return err })
 		e.nodes[n] = e.serve(l, func(http.ResponseWriter, *http.Request) {})
 	}
 }
@@ -267,7 +256,7 @@ func (e *estate) stopNodes(list []webNode) (heal func()) {
 
 func (e *estate) loseSite(m *machine) (heal func()) {
 	start := m.startServer
-	if m.etcd != 0 {
+	if m.etcd.Group != 0 {
 		start = m.start
 	}
 	m.kill()
@@ -287,22 +276,21 @@ func stopEtcd(machines []*machine) (heal func()) {
 }
 
 func (e *estate) breakFile() (heal func()) {
-	const file = "etc/geodns/zones/shop.example.zone"
-	e.servers[0].write(file, e.zone()+"mail A 192.0.2.256\n")
-	return func() { e.servers[0].write(file, e.zone()) }
+	e.servers[0].Write(zoneFile, e.zone()+"mail A 192.0.2.256\n")
+	return func() { e.servers[0].Write(zoneFile, e.zone()) }
 }
 
 // fillDisk restarts the primary with its store on a small disk, fills that, and sends updates until one is refused.
 func (e *estate) fillDisk() (heal func()) {
 	m := e.servers[0]
 	m.killServer()
-	m.copyDir(storeDir, "backup")
-	m.server = m.launch("geodns.log", "unshare", "--mount", "sh", "-ec",
-		`mount -t tmpfs -o size=32m,mode=700 none "$0"; cp -a --sparse=always backup/. "$0"; exec "$@"`,
-		m.path(storeDir), e.binary, "serve", "--config", m.path(configFile))
+	m.copyDir(storeDir, backupDir)
+	m.Launcher = []string{"unshare", "--mount", "sh", "-ec",
+		`mount -t tmpfs -o size=32m,mode=700 none "$0"; cp -a --sparse=always ` + backupDir + `/. "$0"; exec "$@"`, m.Path(storeDir)}
+	m.Launch()
 	update := func() error { return m.update("tcp", fmt.Sprintf("u%d.%s", e.names.Add(1), origin), true) }
 	e.await("updates work", update)
-	filler := fmt.Sprintf("/proc/%d/root%s/filler", m.server, m.path(storeDir))
+	filler := fmt.Sprintf("/proc/%d/root%s/filler", m.Group, m.Path(storeDir))
 	harness.Fill(e, filler)
 	e.must(harness.Retry(patience, time.Millisecond, func() error {
 		if update() == nil {

@@ -32,7 +32,7 @@ func (p *primaries) watch(load *clients) {
 			if term == 0 || load.update(s) != nil {
 				return
 			}
-			acked := ownAck{s.name, term, sent, time.Now()}
+			acked := ownAck{s.Name, term, sent, time.Now()}
 			if s.ownTerm() != term {
 				return // the server may have relayed the update
 			}
@@ -51,7 +51,7 @@ func (p *primaries) watch(load *clients) {
 // ownTerm returns the term in which the server calls itself the primary, or 0.
 func (m *machine) ownTerm() uint64 {
 	status, err := m.status()
-	if err != nil || status.Role == nil || status.Role.Primary != m.name {
+	if err != nil || status.Role == nil || status.Role.Primary != m.Name {
 		return 0
 	}
 	return status.Role.Term

@@ -99,10 +99,11 @@ func randomRounds(r *rand.Rand, possible []*troubleKind, n int) (list []round) {
 
 // beginRounds starts a fleet that signs and updates every zone, and whose outside etcd is soon full.
 func (c *cluster) beginRounds() {
+	c.clone.Replace(configFile, "dnssec: on", "dnssec: on, updates: [{key: "+keyName+"}]")
+	c.deliver(c.servers...)
 	for _, s := range c.servers {
-		s.replaceIn(configFile, "zone: {"+origin, `zone: {"*"`)
 		if !c.builtIn {
-			s.write("etc/default/etcd", s.read("etc/default/etcd")+fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d\n", etcdQuota))
+			s.Append(etcdOptions, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", etcdQuota))
 		}
 	}
 	c.begin()
@@ -112,7 +113,7 @@ func (c *cluster) beginRounds() {
 func (c *cluster) rehearseFullEtcd() {
 	repair := c.fillEtcd()
 	for _, s := range c.servers {
-		c.await(s.name+" blames the full etcd", func() error {
+		c.await(s.Name+" blames the full etcd", func() error {
 			status, err := s.status()
 			if err != nil {
 				return err
@@ -140,7 +141,7 @@ func (c *cluster) rehearseBriefly() {
 		ranked[0].kill()
 		defer ranked[0].start()
 		if ranked[0].wasAlone() {
-			return fmt.Errorf("a stall had removed the standby of %s", ranked[0].name)
+			return fmt.Errorf("a stall had removed the standby of %s", ranked[0].Name)
 		}
 		load.awaitChanges(time.Now(), ranked[1:])
 		c.awaitUpdateOf(zone, ranked[1:])
@@ -196,7 +197,7 @@ func (m *machine) storeProblem() error {
 	status, err := m.status()
 	for _, p := range status.Problems {
 		if slices.Contains(problem.OfStore.Codes(), p.Code) {
-			return fmt.Errorf("%s reports %s", m.name, p)
+			return fmt.Errorf("%s reports %s", m.Name, p)
 		}
 	}
 	return err
@@ -211,7 +212,7 @@ func (c *cluster) anyClaim() *control.Role {
 		if status.Role.Takeover.Protected {
 			return status.Role
 		}
-		reasons = append(reasons, s.name+": "+status.Role.Takeover.WhyNot)
+		reasons = append(reasons, s.Name+": "+status.Role.Takeover.WhyNot)
 	}
 	c.Logf("not protected: %q", reasons)
 	return nil
@@ -224,13 +225,13 @@ func (s *scene) loseOne(r round, claim *control.Role, load *clients) (pause time
 	spared := without(s.servers, victim)
 	_ = load.update(ranked[0]) // the last update before a loss is the most likely to be lost
 	if r.deaf {
-		defer s.drop("from", fmt.Sprintf("10.%d.0.0/16", s.id), "to", victim.addr)()
+		defer s.drop("from", fmt.Sprintf("10.%d.0.0/16", s.fleet.Network), "to", victim.Addr)()
 	} else {
 		victim.kill()
 		defer victim.start()
 	}
 	began := time.Now()
-	s.Logf("%s %s says protected, with the set %v: losing %s", clock(began), claim.Self, claim.Takeover.Set, victim.name)
+	s.Logf("%s %s says protected, with the set %v: losing %s", clock(began), claim.Self, claim.Takeover.Set, victim.Name)
 	load.paused.Store(false)
 	pause = load.awaitAny(began, spared...)
 	if s.newZone != "" {

@@ -1,9 +1,7 @@
 package takeover
 
 import (
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -78,14 +76,12 @@ func (l *clients) addUpdates(every time.Duration) (stop func()) {
 func (c *cluster) stopServers(servers ...*machine) (took time.Duration) {
 	c.Helper()
 	began := time.Now()
+	var machines []*harness.Machine
 	for _, s := range servers {
 		s.liveSince.Store(nil)
-		c.must(syscall.Kill(s.server, syscall.SIGTERM)) // without an upgrade, the server leads its process group
+		machines = append(machines, s.Machine)
 	}
-	for _, s := range servers {
-		c.must(harness.AwaitGroup(s.server))
-		s.server = 0
-	}
+	harness.StopTogether(machines...)
 	return time.Since(began)
 }
 
@@ -96,10 +92,8 @@ func TestRebootWhileDNSSECEnds(t *testing.T) {
 	primary := c.named(c.begin().Primary)
 	c.promote(without(c.servers, primary)[0]) // a new primary assumes that the parent may have a DS
 	primary = c.named(c.awaitProtected().Primary)
-	for _, s := range c.servers {
-		s.write(configFile, strings.Replace(s.read(configFile), "dnssec: on", "dnssec: off", 1))
-		s.awaitSuccess("reload")
-	}
+	c.clone.Replace(configFile, "dnssec: on", "dnssec: off")
+	c.deliver(c.servers...)
 	primary.awaitSuccess("dnssec", "off", origin)
 	load := c.startClients()
 	c.awaitProtected()

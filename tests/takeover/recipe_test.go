@@ -1,8 +1,10 @@
 package takeover
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -55,17 +57,22 @@ func (c *cluster) followRecipe() {
 	}
 }
 
-// shell runs commands from the manual, with the machine's directory as the root. All machines share
-// /root, so a file there needs no copying.
+// shell runs commands from the manual on the machine's own files. All machines share /root, so a file there needs
+// no copying.
 func (m *machine) shell(flags, script string) error {
-	paths := strings.NewReplacer("/etc/", m.path("etc")+"/", "/var/", m.path("var")+"/", "/root/", m.c.dir+"/")
-	_, err := m.run("sh", flags, paths.Replace(needsPackages.ReplaceAllString(script, "")))
-	return err
+	m.c.must(cmp.Or(os.MkdirAll(m.Dir, 0o700), os.MkdirAll(filepath.Dir(m.Path(etcdOptions)), 0o700))) // as the packages would
+	paths := strings.NewReplacer("/etc/geodns", m.Dir, "/etc/", m.Path("../etc")+"/", "/var/", m.Path(varDir)+"/", "/root/", m.c.dir+"/")
+	cmd := m.Command("sh", flags, paths.Replace(needsPackages.ReplaceAllString(script, "")))
+	cmd.Dir = m.c.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s on %s: %w: %s", script, m, err, out)
+	}
+	return nil
 }
 
 func (m *machine) setUp(state string) {
 	_, rest, _ := strings.Cut(m.c.recipe.etcd, "\n")
-	m.c.must(m.shell("-ec", fmt.Sprintf("NAME=%s IP=%s STATE=%s\n", m.name, m.addr, state)+rest+m.c.recipe.clientFiles))
+	m.c.must(m.shell("-ec", fmt.Sprintf("NAME=%s IP=%s STATE=%s\n", m.Name, m.Addr, state)+rest+m.c.recipe.clientFiles))
 }
 
 // changeEtcdMembers runs the commands that remove and add an etcd server, and waits until the third machine knows the result.
@@ -89,16 +96,14 @@ func TestRecipe(t *testing.T) {
 func addKeyAndReplaceMember(t *testing.T, layout int) {
 	c := newCluster(t, layout)
 	ns1, ns2 := c.servers[0], c.servers[1]
-	for _, s := range c.servers {
-		s.configure(withoutEtcd)
-	}
+	c.omitEtcd()
 	c.startServers()
 	c.startEtcd()
 	load := c.startClients()
 	for _, s := range slices.Backward(c.servers) {
 		s.configure(c.recipe.fleet)
 		c.await("the check passes", func() error {
-			out, err := s.geodns("check", "--etcd")
+			out, err := s.RunWithConfig("check", "--etcd")
 			if err != nil {
 				return err
 			}
@@ -111,7 +116,7 @@ func addKeyAndReplaceMember(t *testing.T, layout int) {
 	c.awaitProtected()
 
 	ns1.killEtcd()
-	ns1.remove(etcdDir)
+	ns1.Remove(etcdDir)
 	c.changeEtcdMembers(ns2, c.recipe.replace)
 	ns1.setUp("existing")
 	ns1.startEtcd()

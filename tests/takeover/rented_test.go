@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,27 +14,15 @@ import (
 
 // newRented returns one machine with only private addresses, and the public address that it lacks.
 func newRented(t *testing.T) (m *machine, public string) {
-	if target.Kind != harness.Geodns {
-		t.Skip("only geodns has fleet.servers")
-	}
-	harness.NeedsNamespaces(t)
-	c := &cluster{TB: t, id: int(networks.Add(1)%250 + 1)}
-	var err error
-	c.binary, err = filepath.Abs(target.Binary)
-	c.must(err)
-	c.dir, err = os.MkdirTemp("", "rented")
-	c.must(err)
-	t.Cleanup(func() { _ = os.RemoveAll(c.dir) })
-	m = c.newMachine(1)
-	harness.WriteTinyDatabase(t, m.path("etc/geodns/world.mmdb"))
-	m.write("etc/geodns/fleet.key", secret+"\n")
-	m.write("etc/geodns/zones/shop.example.zone", zoneText)
+	c := &cluster{TB: t, fleet: harness.NewFleet(t, target, origin)}
+	m = c.addMachine(c.fleet.Members[0])
+	m.Write(keyFile, secret+"\n")
+	m.Write(zoneFile, zoneText)
 	return m, c.address(9)
 }
 
 func (m *machine) configureRented(more string) {
-	m.write(configFile, fmt.Sprintf("http: ''\nworkers: 1\nstore: %s/geodns.db\ncontrol: %s\ngeo: {database: world.mmdb}\n%s\n",
-		m.path(storeDir), m.path("socket"), more))
+	m.Write(configFile, harness.WithSettings("http: ''\n"+more+"\n", m.LocalSettings()...))
 }
 
 // oneMember returns the settings of a fleet with one member. known lets the server find its entry by itself.
@@ -52,7 +39,7 @@ func TestCheckFindsWhatStopsTheStart(t *testing.T) {
 	t.Parallel()
 	m, public := newRented(t)
 	var resolver *os.File
-	m.site.Within(func() error {
+	m.Site.Within(func() error {
 		l, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 53), Port: 53})
 		if err == nil {
 			resolver, err = l.File()
@@ -62,21 +49,21 @@ func TestCheckFindsWhatStopsTheStart(t *testing.T) {
 	})
 	defer resolver.Close()
 	for _, tt := range []struct{ settings, want string }{
-		{fmt.Sprintf(`listen: ["%s:53"]`, public), "behind NAT, listen on " + m.addr + ":53"},
+		{fmt.Sprintf(`listen: ["%s:53"]`, public), "behind NAT, listen on " + m.Addr + ":53"},
 		{`listen: ["0.0.0.0:53"]`, "address already in use"},
 		{`listen: ["[2001:db8::53]:53"]`, "cannot listen on [2001:db8::53]:53"},
 		{oneMember("192.0.2.53", true), "does not have that address"}, // the machine has no route there
 		{oneMember("192.0.2.53", false), "write this server's name into"},
 	} {
 		m.configureRented(tt.settings)
-		out, err := m.geodns("check", "--user", "root")
+		out, err := m.RunWithConfig("check", "--user", "root")
 		if err == nil || !strings.Contains(out, tt.want) {
 			t.Errorf("%s: check gives %v and prints %q, want it to fail with %q", tt.settings, err, out, tt.want)
 		}
-		if out, err := m.geodns("serve"); err == nil || !strings.Contains(out, tt.want) {
+		if out, err := m.RunWithConfig("serve"); err == nil || !strings.Contains(out, tt.want) {
 			t.Errorf("%s: serve gives %v, want it to fail with %q", tt.settings, err, tt.want)
 		}
-		if _, err := m.geodns("check", "--strict", "--ignore", "ns-single"); err != nil {
+		if _, err := m.RunWithConfig("check", "--strict", "--ignore", "ns-single"); err != nil {
 			t.Errorf("%s: got %v, want a check to pass where nothing shows that the machine is the server", tt.settings, err)
 		}
 	}
@@ -97,29 +84,29 @@ func TestAddressArrivesLate(t *testing.T) {
 			})
 		}
 	}
-	answersAt(m.addr)
-	answersAt(strings.TrimSuffix(m.addr, "0") + "5")
-	if out, err := m.geodns("check", "--user", "root"); err != nil || !strings.Contains(out, "expects NAT") {
+	answersAt(m.Addr)
+	answersAt(strings.TrimSuffix(m.Addr, "0") + "5")
+	if out, err := m.RunWithConfig("check", "--user", "root"); err != nil || !strings.Contains(out, "expects NAT") {
 		t.Errorf("beside the running server, check gives %v and prints %q; want only a note about NAT", err, out)
 	}
 
 	// DHCP gives the machine another address.
-	leased := strings.TrimSuffix(m.addr, "10") + "77"
-	m.site.IP("address add "+leased+"/24 dev uplink", "route replace 10.0.0.0/8 via "+strings.TrimSuffix(m.addr, "0")+" src "+leased)
+	leased := strings.TrimSuffix(m.Addr, "10") + "77"
+	m.Site.IP("address add "+leased+"/24 dev uplink", "route replace 10.0.0.0/8 via "+strings.TrimSuffix(m.Addr, "0")+" src "+leased)
 	answersAt(leased)
 
-	m.site.IP("address add " + public + "/32 dev uplink")
-	harness.MustRun(t, "ip", "route", "add", public, "via", m.addr)
+	m.Site.IP("address add " + public + "/32 dev uplink")
+	harness.MustRun(t, "ip", "route", "add", public, "via", m.Addr)
 	answersAt(public)
 	m.c.await("the server has followed both changes", func() error {
-		if n := strings.Count(m.read("geodns.log"), "server-started"); n < 3 {
+		if n := strings.Count(m.WholeLog(), "server-started"); n < 3 {
 			return fmt.Errorf("it has started %d times", n)
 		}
 		return nil
 	})
 	answersAt(public)
-	answersAt(m.addr)
-	if out, err := m.geodns("reload"); err != nil || strings.Contains(out, "restart") {
+	answersAt(m.Addr)
+	if out, err := m.RunWithConfig("reload"); err != nil || strings.Contains(out, "restart") {
 		t.Errorf("reload gives %v and prints %q, want no request for a restart", err, out)
 	}
 }

@@ -68,16 +68,16 @@ func replaceTwice(t *testing.T, layout int) {
 // rebuild destroys the primary, and follows "Replace a name server" for a machine with the same name and address.
 func (c *cluster) rebuild(lost, other *machine) {
 	lost.kill()
-	lost.remove("etc")
-	lost.remove("var")
+	for _, dir := range []string{".", "../etc", varDir} {
+		lost.Remove(dir)
+	}
 	c.await("another member has taken over", func() error {
 		status, err := other.status()
-		if err == nil && status.Role.Primary == lost.name {
-			return fmt.Errorf("the primary is still %s", lost.name)
+		if err == nil && status.Role.Primary == lost.Name {
+			return fmt.Errorf("the primary is still %s", lost.Name)
 		}
 		return err
 	})
-	lost.install()
 	if !c.builtIn {
 		c.changeEtcdMembers(other, c.recipe.replace)
 		lost.setUp("existing")
@@ -91,15 +91,13 @@ func (c *cluster) rebuild(lost, other *machine) {
 func (m *machine) joinWithFilesOf(member *machine) {
 	c := m.c
 	commands := c.blocks("Copy the files", 2)
-	ownKey := m.read("etc/geodns/etcd.key")
+	ownKey := m.Read("etcd.key")
 	c.must(member.shell("-ec", commands[0]))
 	c.must(m.shell("-ec", commands[1]))
-	if m.read("etc/geodns/etcd.key") != ownKey {
+	if m.Read("etcd.key") != ownKey {
 		c.Fatalf("the copy from %s replaced the etcd key of %s, want it kept", member, m)
 	}
-	// Real machines have the same paths for the store and the socket.
-	m.write(configFile, strings.ReplaceAll(m.read(configFile), member.path(""), m.path("")))
-	_, err := m.geodns("check")
+	_, err := m.RunWithConfig("check")
 	c.must(err)
 	m.startServer()
 	m.awaitAnswers()
@@ -108,8 +106,7 @@ func (m *machine) joinWithFilesOf(member *machine) {
 
 // addServer follows "Add a server".
 func (c *cluster) addServer(member *machine) *machine {
-	added := c.newMachine(4)
-	c.machines = append(c.machines, added)
+	added := c.addMachine(c.fleet.NewMachine(4))
 	if c.builtIn {
 		added.listedSite = c.servers[0].listedSite
 	} else {
@@ -126,11 +123,8 @@ func (c *cluster) addServer(member *machine) *machine {
 
 // reloadList gives servers the current list.
 func (c *cluster) reloadList(servers []*machine) {
-	for _, s := range servers {
-		s.configure(c.recipe.fleet)
-		_, err := s.geodns("reload")
-		c.must(err)
-	}
+	c.clone.Set(c.listServers(c.recipe.fleet))
+	c.deliver(servers...)
 }
 
 var (
@@ -164,8 +158,7 @@ func (c *cluster) moveEtcd(from, to, other *machine) {
 	primary := c.named(status.Role.Primary)
 	for _, s := range append(without(c.servers, primary), primary) {
 		s.configure(c.recipe.fleet)
-		program := fmt.Sprintf("geodns() { %s \"$@\" --config %s; }\n", c.binary, s.path(configFile))
-		_, err := s.run("sh", "-ec", program+commands[1])
+		_, err := s.Shell(`geodns() { command geodns "$@" --config geodns.yaml; }; ` + commands[1])
 		c.must(err)
 	}
 	c.awaitProtected()
@@ -175,10 +168,10 @@ func (c *cluster) moveEtcd(from, to, other *machine) {
 func (c *cluster) retire(old *machine) {
 	old.killServer()
 	c.servers = without(c.servers, old)
-	silent := regexp.MustCompile(`(?m)^` + old.name + ` .*it is not heard`)
+	silent := regexp.MustCompile(`(?m)^` + old.Name + ` .*it is not heard`)
 	for _, s := range c.servers {
-		c.await(s.name+" shows that "+old.name+" is not heard", func() error {
-			out, _ := s.geodns("status", "--peers") // the text matters here, not the exit code
+		c.await(s.Name+" shows that "+old.Name+" is not heard", func() error {
+			out, _ := s.RunWithConfig("status", "--peers") // the text matters here, not the exit code
 			if !silent.MatchString(out) {
 				return fmt.Errorf("the status is:\n%s", out)
 			}
@@ -188,10 +181,10 @@ func (c *cluster) retire(old *machine) {
 	c.reloadList(c.servers)
 	c.awaitProtected()
 	for _, s := range c.servers {
-		c.await(s.name+" no longer reports "+old.name, func() error {
+		c.await(s.Name+" no longer reports "+old.Name, func() error {
 			status, err := s.status()
 			for _, p := range status.Problems {
-				if strings.Contains(p.Text, old.name+" ") {
+				if strings.Contains(p.Text, old.Name+" ") {
 					return fmt.Errorf("it reports %s: %s", p.Code, p.Text)
 				}
 			}

@@ -22,7 +22,7 @@ func (c *cluster) awaitSilence(repaired time.Time) {
 			}
 			for _, p := range status.Problems {
 				if p.Code != problem.ManyTakeovers {
-					return fmt.Errorf("%s has %s: %s", s.name, p.Code, p)
+					return fmt.Errorf("%s has %s: %s", s.Name, p.Code, p)
 				}
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/harness"
 	"geodns/tests/suite"
 )
 
@@ -15,20 +14,20 @@ func TestRebootOfTheStandbyIsQuiet(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, true)
 	standby := e.named(e.awaitProtected().Takeover.Set[1])
-	standby.signal(syscall.SIGTERM)
-	e.must(harness.AwaitGroup(standby.server))
+	standby.etcd.Signal(syscall.SIGTERM)
+	e.stopServers(standby)
 	standby.kill()
 	time.Sleep(calmLasts) // a message would be due after noticeWait
 	for _, s := range without(e.servers, standby) {
-		e.await("only the stop is reported", func() error { return s.reportsOnly("fleet-stopped:" + standby.name) })
-		if out, err := s.geodns("status", "--wait-safe=1s"); err == nil {
-			t.Errorf("%s printed %q, want a failure", s.name, out)
+		e.await("only the stop is reported", func() error { return s.reportsOnly("fleet-stopped:" + standby.Name) })
+		if out, err := s.RunWithConfig("status", "--wait-safe=1s"); err == nil {
+			t.Errorf("%s printed %q, want a failure", s.Name, out)
 		}
 	}
 
 	standby.start()
 	e.await("it is safe to stop a server", func() error {
-		_, err := standby.geodns("status", "--wait-safe=10s")
+		_, err := standby.RunWithConfig("status", "--wait-safe=10s")
 		return err
 	})
 	status, err := standby.status()

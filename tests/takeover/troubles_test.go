@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
@@ -47,25 +46,25 @@ var troubleKinds = []*troubleKind{
 		return func() {}
 	}},
 	{name: "new key that is held up", harmless: true, cause: func(s *scene, _, _ *machine) func() {
-		repair := s.drop("to", fmt.Sprintf("10.%d.0.0/16", s.id), "ipproto", "tcp", "dport", "7946")
+		repair := s.drop("to", fmt.Sprintf("10.%d.0.0/16", s.fleet.Network), "ipproto", "tcp", "dport", "7946")
 		s.newZone = s.addSignedZone(s.ranked[0])
 		return repair
 	}},
 	{name: "read-only credentials", outsideOnly: true, cause: func(_ *scene, at, _ *machine) func() { return at.forbidWrites() }},
 	{name: "expired certificate", outsideOnly: true, cause: func(_ *scene, at, _ *machine) func() { return at.expireCertificate() }},
 	{name: "full etcd", outsideOnly: true, cause: func(s *scene, _, _ *machine) func() { return s.fillEtcd() }},
-	{name: "unwritable store", cause: func(_ *scene, at, _ *machine) func() { return at.failWrites() }},
+	{name: "unwritable store", cause: func(_ *scene, at, _ *machine) func() { return at.FailWrites() }},
 	{name: "full disk", cause: func(s *scene, at, _ *machine) func() {
-		filler := at.path(storeDir + "/filler")
+		filler := at.Path(storeDir + "/filler")
 		harness.Fill(s, filler)
 		return func() { s.must(os.Remove(filler)) }
 	}},
 	{name: "cut link", cause: func(_ *scene, at, peer *machine) func() { return at.disconnect(peer) }},
 	{name: "cut transfers", cause: func(s *scene, at, peer *machine) func() {
-		return s.drop("from", at.addr, "to", peer.addr, "ipproto", "tcp", "dport", "53")
+		return s.drop("from", at.Addr, "to", peer.Addr, "ipproto", "tcp", "dport", "53")
 	}},
 	{name: "cut gossip", cause: func(s *scene, at, peer *machine) func() {
-		return s.drop("from", at.addr, "to", peer.addr, "ipproto", "udp", "dport", "7946")
+		return s.drop("from", at.Addr, "to", peer.Addr, "ipproto", "udp", "dport", "7946")
 	}},
 }
 
@@ -85,7 +84,7 @@ func troublesOf(layout int) []*troubleKind {
 func (c *cluster) drop(selector ...string) (repair func()) {
 	set := func(verb string) {
 		for number := range c.machines {
-			link := fmt.Sprintf("c%dns%d", c.id, number+1)
+			link := fmt.Sprintf("c%dns%d", c.fleet.Network, number+1)
 			harness.MustRun(c, "ip", slices.Concat([]string{"rule", verb, "iif", link}, selector, []string{"blackhole"})...)
 		}
 	}
@@ -93,14 +92,10 @@ func (c *cluster) drop(selector ...string) (repair func()) {
 	return func() { set("del") }
 }
 
-func (m *machine) replaceIn(file, old, text string) {
-	m.write(file, strings.Replace(m.read(file), old, text, 1))
-}
-
 // writeZone gives all servers the file of a zone.
 func (c *cluster) writeZone(zone, text string) {
 	for _, s := range c.servers {
-		s.write("etc/geodns/zones/"+zone+"zone", text)
+		s.Write("zones/"+zone+"zone", text)
 	}
 }
 
@@ -108,7 +103,7 @@ func (c *cluster) writeZone(zone, text string) {
 func (c *cluster) awaitZone(zone string, rcode int) {
 	c.Helper()
 	for _, s := range c.servers {
-		c.await(s.name+" knows "+zone, func() error {
+		c.await(s.Name+" knows "+zone, func() error {
 			r, err := s.ask(zone, dns.TypeSOA)
 			if err == nil && r.Rcode != rcode {
 				return fmt.Errorf("got %s, want %s", dns.RcodeToString[r.Rcode], dns.RcodeToString[rcode])
@@ -122,7 +117,7 @@ func (c *cluster) awaitZone(zone string, rcode int) {
 func (c *cluster) addBrokenZone(primary *machine) (repair func()) {
 	zone := fmt.Sprintf("broken%d.example.", c.names.Add(1))
 	c.writeZone(zone, zoneText+"mail A 192.0.2.400\n")
-	_, _ = primary.geodns("reload") // it reports the mistake
+	_, _ = primary.RunWithConfig("reload") // it reports the mistake
 	c.awaitZone(zone, dns.RcodeServerFailure)
 	return func() { c.writeZone(zone, zoneText) }
 }
@@ -131,25 +126,16 @@ func (c *cluster) addBrokenZone(primary *machine) (repair func()) {
 func (c *cluster) addSignedZone(primary *machine) (zone string) {
 	zone = fmt.Sprintf("signed%d.example.", c.names.Add(1))
 	c.writeZone(zone, zoneText)
-	_, _ = primary.geodns("reload") // it fails while another zone is broken
+	_, _ = primary.RunWithConfig("reload") // it fails while another zone is broken
 	c.awaitZone(zone, dns.RcodeSuccess)
 	return zone
 }
 
-// failWrites makes each write of the server to a file fail.
-func (m *machine) failWrites() (repair func()) {
-	limit := func(size uint64) {
-		m.c.must(unix.Prlimit(m.server, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: unix.RLIM_INFINITY}, nil))
-	}
-	limit(0)
-	return func() { limit(unix.RLIM_INFINITY) }
-}
-
 // mountSmallDisk gives the store a file system that can be filled.
 func (m *machine) mountSmallDisk() {
-	dir, size := m.path(storeDir), "32m"
+	dir, size := m.Path(storeDir), "32m"
 	if m.c.builtIn {
-		dir, size = m.path("var"), "64m" // above the store, so that a fault can remove that
+		dir, size = m.Path(varDir), "64m" // above the store, so that a fault can remove that
 	}
 	m.c.must(os.MkdirAll(dir, 0o700))
 	m.c.must(unix.Mount("none", dir, "tmpfs", 0, "mode=700,size="+size))
