@@ -104,8 +104,8 @@ func (x *simulation) apply(what string, change func()) {
 }
 
 func (x *simulation) report() string {
-	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, tied: %t, flaky=out: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
-		x.seed, x.servers, x.layout, x.rule, x.tied, x.flakyOut, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
+	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, version 1: %t, tied: %t, flaky=out: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
+		x.seed, x.servers, x.layout, x.rule, x.version1, x.tied, x.flakyOut, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
 }
 
 func (x *simulation) setDead(what string, dead bool, list []netip.Addr) {

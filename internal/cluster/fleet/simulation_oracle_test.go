@@ -47,7 +47,8 @@ type oracle struct {
 
 func newOracle(x *simulation, judged map[promise]int) *oracle {
 	o := &oracle{simulation: x, judged: judged, broken: map[promise]bool{}, previous: map[asked][]netip.Addr{}}
-	o.detection = time.Duration(x.rule.Fall)*x.rule.Every + x.rule.Timeout
+	// A probe that takes longer than the interval delays the next one.
+	o.detection = time.Duration(x.rule.Fall)*max(x.rule.Every, x.rule.Timeout) + min(x.rule.Every, x.rule.Timeout)
 	freshReport := x.rule.Every + x.rule.Timeout + heardFor
 	const returnGrace = 10 * time.Second // see "Probing the backup site first" in docs/fleet.md
 	o.settling = o.detection + 2*freshReport + returnGrace

@@ -86,6 +86,7 @@ type setting struct {
 	hangs    bool
 	tied     bool // a _node ties the two families of dualStack
 	flakyOut bool // the check has flaky=out
+	version1 bool // the records are of version 1
 	rule     health.Rule
 	policies []policy
 	// nodes lists the addresses in answers, and addresses all that exist.
@@ -104,6 +105,14 @@ func drawSetting(seed uint64, r *rand.Rand) *setting {
 	}
 	s.rule.Timeout = s.rule.Every / time.Duration(1+r.IntN(2))
 	s.flakyOut = seed/4%2 == 0
+	// Of five seeds in a row, one has version 1, and one the default timing of version 2, which is costly to play.
+	s.version1 = seed%5 == 0
+	if seed%5 == 4 {
+		s.rule = health.Rule{Fall: 3, Rise: 30, Every: time.Second, Timeout: 2 * time.Second}
+		if s.layout == databases {
+			s.rule = health.Rule{Fall: 3, Rise: 2, Every: 2 * time.Second, Timeout: 2 * time.Second}
+		}
+	}
 	// A failover that waits asks for extra probes, which could hide a mistake in another policy.
 	few := r.IntN(2) == 0
 	for _, p := range nodePolicies {
@@ -171,26 +180,28 @@ func (s *setting) zone() string {
 		kind = "type=mysql; use=db; role=writable"
 	} else if s.flakyOut {
 		kind += "; flaky=out"
+	} else {
+		kind += "; flaky=report"
 	}
-	line(`up._check TXT "v=check1; %s; every=%v; timeout=%v; fall=%d; rise=%d"`, kind, s.rule.Every, s.rule.Timeout, s.rule.Fall, s.rule.Rise)
+	line(`up._check TXT "v=check2; %s; every=%v; timeout=%v; fall=%d; rise=%d"`, kind, s.rule.Every, s.rule.Timeout, s.rule.Fall, s.rule.Rise)
 	line(`any._map TXT "v=map1; order=lon,nyc,tyo"`)
 	line(`some._map TXT "v=map1; order=lon,nyc; only=yes"`)
 	for site, name := range siteNames {
 		line(`%s._site TXT "v=site1; net=%s/24; net=%s/120"`, name, v4At(site, 0), v6At(site, 0))
-		line(`%[1]s-host._node TXT "v=node1; target=%[1]s-host"`, name)
+		line(`%[1]s-host._node TXT "v=node2; target=%[1]s-host"`, name)
 		switch first := v4At(site, 1); {
 		case s.layout == dualStack && s.tied:
-			line(`%s1._node TXT "v=node1; addr=%s; addr=%s"`, name, first, v6At(site, 1))
+			line(`%s1._node TXT "v=node2; addr=%s; addr=%s"`, name, first, v6At(site, 1))
 		case s.layout == balancers:
 			real := s.machines[first].behind
-			line(`%s1._node TXT "v=node1; addr=%s; probe=%s; probe=%s; probe=%s; need=2; probe-addr=yes"`, name, first, real[0], real[1], real[2])
+			line(`%s1._node TXT "v=node2; addr=%s; probe=%s; probe=%s; probe=%s; need=2; probe-addr=yes"`, name, first, real[0], real[1], real[2])
 		}
 	}
 	for _, a := range s.nodes {
 		address(siteNames[siteOf(a)]+"-host", a)
 	}
 	for _, p := range s.policies {
-		line(`%s._steer TXT "v=steer1; %s; check=up"`, p.name, p.tags)
+		line(`%s._steer TXT "v=steer2; %s; check=up"`, p.name, p.tags)
 		switch p.name {
 		case "mx":
 			for _, site := range siteNames {
@@ -203,6 +214,9 @@ func (s *setting) zone() string {
 				address(p.name, a)
 			}
 		}
+	}
+	if s.version1 {
+		return strings.NewReplacer("v=check2", "v=check1", "v=node2", "v=node1", "v=steer2", "v=steer1").Replace(text.String())
 	}
 	return text.String()
 }
