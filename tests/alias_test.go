@@ -51,7 +51,7 @@ func TestAliasRecipes(t *testing.T) {
 	standby := aliasZone(t, recipes[1], "world @ A only fra\nworld @ A down=fra only lb-7.cloud.example.\nworld @ A drained=fra only cloud\n")
 	prints("bin/geodns test "+standby, "3 passed")
 	prints("bin/geodns test "+aliasZone(t, recipes[2], "DE app A only 192.0.2.80\nUS app A only lb.cloud.example.\n"), "2 passed")
-	steered := recipes[0] + "_steer TXT \"v=steer1; pick=sticky\"\n"
+	steered := recipes[0] + "_steer TXT \"v=steer2; check=none; pick=sticky\"\n"
 	moved := strings.Replace(steered, "shop.platform", "shop.other", 1)
 	prints("bin/geodns diff "+aliasZone(t, steered, "")+" "+aliasZone(t, moved, "")+"; true", `shop\.platform\.example\S*[^\n"]+shop\.other\.example`)
 	prints("echo zones: "+standby+" > alias.yaml; bin/geodns explain example.org A --client 192.0.2.1 --config alias.yaml | "+

@@ -45,7 +45,7 @@ lon._site 60 TXT "v=site1; net=192.0.2.0/24; at=51,0"
 nyc._site 60 TXT "v=site1; net=198.51.100.0/24; at=40,-74"
 m._map 60 TXT "v=map1; order=lon,nyc; net=127.1.0.0/16"
 m._map 60 TXT "v=map1; order=nyc,lon; net=127.2.0.0/16"
-www._steer 60 TXT "v=steer1; policy=nearest; map=m"
+www._steer 60 TXT "v=steer2; check=none; policy=nearest; map=m"
 `)
 	s, err := target.Start(harness.Spec{Dir: dir, Probes: 8, Config: `listen: ["127.0.0.1:@PORT@"]
 http: ` + web.String() + `

@@ -48,7 +48,7 @@ func TestServerAsProcess1(t *testing.T) {
 	term := newPullTerminal(t)
 	term.expect(orphanScript, "")
 	term.expect(`echo "checks: {app: {command: [$HOME/orphan]}}" >> $config; echo 'probe-allow: [192.0.2.0/28]' >> $config
-		printf '%s\n' 'app._check TXT "v=check1; type=exec; use=app; every=1s"' 'www._steer TXT "v=steer1; check=app"' >> $zone`, "")
+		printf '%s\n' 'app._check TXT "v=check1; type=exec; use=app; every=1s"' 'www._steer TXT "v=steer2; check=app"' >> $zone`, "")
 	term.expect("unshare --pid --kill-child geodns serve --config $config 2> ~/log &", "")
 	term.awaits("orphan_state", "reaped")
 	term.expect("geodns status --config $config -o json | grep -c '\"pid\": *1,'", "1")

@@ -49,7 +49,7 @@ www A   192.0.2.1
     A   198.51.100.1
 ber._site  TXT "v=site1; net=192.0.2.0/24; at=52.52,13.40"
 tyo._site  TXT "v=site1; net=198.51.100.0/24; at=35.68,139.69"
-www._steer TXT "v=steer1; policy=nearest"
+www._steer TXT "v=steer2; check=none; policy=nearest"
 `), 0o644))
 	// Only the built-in geography places these subnets, in Germany and Japan.
 	questions := filepath.Join(dir, "questions")

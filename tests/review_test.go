@@ -35,7 +35,7 @@ www A 192.0.2.10
 www A 198.51.100.10
 lon._site TXT "v=site1; net=192.0.2.0/24; country=GB"
 nyc._site TXT "v=site1; net=198.51.100.0/24; country=US"
-www._steer TXT "v=steer1; policy=nearest"
+www._steer TXT "v=steer2; check=none; policy=nearest"
 END`, "")
 	return term
 }

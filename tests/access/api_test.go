@@ -26,9 +26,9 @@ www A 192.0.2.2
 www A 198.51.100.1
 fra._site TXT "v=site1; name=Frankfurt; net=192.0.2.0/24"
 dub._site TXT "v=site1; net=198.51.100.0/24"
-fra1._node TXT "v=node1; addr=192.0.2.1"
-fra2._node TXT "v=node1; addr=192.0.2.2"
-www._steer TXT "v=steer1; policy=failover; order=fra,dub; failback=manual"
+fra1._node TXT "v=node2; addr=192.0.2.1"
+fra2._node TXT "v=node2; addr=192.0.2.2"
+www._steer TXT "v=steer2; check=none; policy=failover; order=fra,dub; failback=manual"
 `
 
 // grants holds the entries of api.tokens. A token's text is "secret-" and its name.
@@ -320,9 +320,9 @@ func TestWait(t *testing.T) {
 	t.Parallel()
 	s := startAPI(t, "zone: {idle.example: {updates: [{key: red.}]}}\n", map[string]string{
 		"shop.example.": shop + "fra1 A 192.0.2.1\nlegacy A 192.0.2.2\n",
-		"idle.example.": head + "www._steer TXT \"v=steer1; empty=203.0.113.3\"\n",
-		"slow.example.": head + "www 300 A 203.0.113.1\nwww 300 A 203.0.113.2\nwww._steer TXT \"v=steer1; policy=all\"\n" +
-			"api A 203.0.113.3\napi A 203.0.113.4\napi._steer TXT \"v=steer1; policy=all\"\n",
+		"idle.example.": head + "www._steer TXT \"v=steer2; check=none; empty=203.0.113.3\"\n",
+		"slow.example.": head + "www 300 A 203.0.113.1\nwww 300 A 203.0.113.2\nwww._steer TXT \"v=steer2; check=none; policy=all\"\n" +
+			"api A 203.0.113.3\napi A 203.0.113.4\napi._steer TXT \"v=steer2; check=none; policy=all\"\n",
 	})
 	socket := " --socket " + s.path("c.sock")
 	s.as("oncall", 1, "drain 203.0.113.1 --wait 1s", "timed out", "Not before", "cached")

@@ -147,7 +147,7 @@ func compareClients(t *testing.T, seed uint64, src zonegen.Source, all map[strin
 	}
 }
 
-const steered = head + "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1; answers=1\"\n"
+const steered = head + "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer2; check=none; answers=1\"\n"
 
 func TestPrivateZone(t *testing.T) {
 	t.Parallel()
@@ -199,7 +199,7 @@ zone:
 // A team's key and secondary get the team's zones, and no others.
 func TestPeersOfOneZone(t *testing.T) {
 	t.Parallel()
-	zones := map[string]string{"red.example.": steered + "n1._node TXT \"v=node1; addr=192.0.2.1\"\n", "blue.example.": steered, "green.example.": head}
+	zones := map[string]string{"red.example.": steered + "n1._node TXT \"v=node2; addr=192.0.2.1\"\n", "blue.example.": steered, "green.example.": head}
 	config := `catalog: {produce: catalog.example}
 transfer: {allow: ["key:all."]}
 zone:
@@ -216,7 +216,7 @@ zone:
 			}
 		}
 	}
-	shows(t, "its own zone", s.ask(red, "www._steer.red.example.", dns.TypeTXT), "v=steer1")
+	shows(t, "its own zone", s.ask(red, "www._steer.red.example.", dns.TypeTXT), "v=steer2")
 	shows(t, "another zone", s.ask(red, "www._steer.blue.example.", dns.TypeTXT), "NXDOMAIN")
 	shows(t, "another zone", s.ask(red, "www.blue.example.", dns.TypeA), "ANSWER: 1,")
 	shows(t, "a key that updates is shown what it may change", s.ask(blue, "blue.example.", dns.TypeAXFR), "!_steer")

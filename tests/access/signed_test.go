@@ -26,18 +26,18 @@ const steeredZone = head + `a._site TXT "v=site1; net=192.0.2.0/25; at=50,8"
 b._site TXT "v=site1; net=192.0.2.128/25; at=40,-74"
 www A 192.0.2.1
 www A 192.0.2.129
-www._steer TXT "v=steer1; policy=failover; order=b,a"
+www._steer TXT "v=steer2; check=none; policy=failover; order=b,a"
 near A 192.0.2.2
 near A 192.0.2.130
-near._steer TXT "v=steer1; policy=nearest"
+near._steer TXT "v=steer2; check=none; policy=nearest"
 *.wild CNAME www.%[1]s
 mail MX 1 near.%[1]s
 mail MX 2 www
-mail._steer TXT "v=steer1; type=MX"
-there._node TXT "v=node1; target=www.%[1]s; site=a"
-here._node TXT "v=node1; target=near; site=b"
+mail._steer TXT "v=steer2; check=none; type=MX"
+there._node TXT "v=node2; target=www.%[1]s; site=a"
+here._node TXT "v=node2; target=near; site=b"
 pool CNAME near
-pool._steer TXT "v=steer1; policy=failover; pool=there,here; order=there,here"
+pool._steer TXT "v=steer2; check=none; policy=failover; pool=there,here; order=there,here"
 `
 
 // TestOutsiderSeesNoPrivateZone holds for steered zones too, whether they are signed or not.

@@ -17,7 +17,7 @@ func TestWaitAsksTheSecondaryOfOneZone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const all = head + "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1; policy=all\"\n"
+			const all = head + "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer2; check=none; policy=all\"\n"
 			const entry = "zone: {b.example: {transfer: {allow: [{peer: 127.0.0.1, strip: true}], notify: [%s]}}}\n"
 			s := start(t, fmt.Sprintf(entry, ""), map[string]string{"a.example.": all, "b.example.": all, "c.example.": all})
 			second := start(t, fmt.Sprintf("secondary: [{zone: b.example, primaries: [%q]}]\n", s.Addr())+tt.theirs,

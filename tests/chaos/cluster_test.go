@@ -206,10 +206,7 @@ func summarise(r *dns.Msg) answer {
 // startNode starts the site's web server, which reports the probes that it passes to the checker.
 func (s *server) startNode(c *checker) {
 	s.response.Store("200 OK")
-	s.Site.Within(func() (err error) {
-		s.node, err = net.Listen("tcp", nodeAddress(s.id)+":80")
-		return err
-	})
+	s.node = s.Site.Listen(nodeAddress(s.id) + ":80")
 	l := s.node
 	s.t.Cleanup(func() { _ = l.Close() })
 	go func() {

@@ -37,7 +37,7 @@ func TestRefusalToABusyServer(t *testing.T) {
 	})
 	c.zone("www 30 A " + bad.String() + "\nwww 30 A " + good.String() + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=1; rise=1"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer2; check=web"
 `)
 	c.probes = 2
 	c.serve()

@@ -104,8 +104,8 @@ func TestSpill(t *testing.T) {
 	c.zone(oneAnswer(nodes) + `
 lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13; capacity=40"
 nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01; capacity=1000"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=nearest; check=web; answers=1"
 `)
 	c.serve()
 	k := c.crowd()
@@ -133,8 +133,8 @@ func TestRamp(t *testing.T) {
 	c.zone(oneAnswer(nodes) + `
 lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=nearest; check=web; answers=1; ramp=10s"
 `)
 	c.serve()
 	k := c.crowd()

@@ -20,8 +20,8 @@ func TestActive(t *testing.T) {
 	c := newCluster(t)
 	nodes := c.webs(10, 11, 12, 13)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web; answers=2"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; check=web; answers=2"
 `)
 	c.serve()
 	w := c.watchEvery(gap, "www", dns.TypeA, "")
@@ -85,9 +85,9 @@ dumb 30 A ADDR.200
 dumb 30 A ADDR.201
 lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=nearest; check=web"
-dumb._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=nearest; check=web"
+dumb._steer TXT "v=steer2; check=web"
 `)
 	c.serve()
 	dumb, fromLondon, fromNewYork := c.watch("dumb", dns.TypeA, ""), c.watch("www", dns.TypeA, london), c.watch("www", dns.TypeA, newYork)
@@ -159,10 +159,10 @@ func TestPlanned(t *testing.T) {
 		return fmt.Sprintf(`; version %d
 www 30 A ADDR.10
 www 30 A ADDR.11
-one._node  TXT "v=node1; addr=ADDR.10%s"
-two._node  TXT "v=node1; addr=ADDR.11"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web"
+one._node  TXT "v=node2; addr=ADDR.10%s"
+two._node  TXT "v=node2; addr=ADDR.11"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; check=web"
 `, serial, drain)
 	}
 	c.zone(zone(1, ""))
@@ -213,10 +213,10 @@ func TestDirectServerReturn(t *testing.T) {
 	c.zone(`
 www 30 A ADDR.10
 www 30 A ADDR.20
-vip1._node TXT "v=node1; addr=ADDR.10; probe=ADDR.11; probe=ADDR.12; probe=ADDR.13; need=2"
-vip2._node TXT "v=node1; addr=ADDR.20; probe=ADDR.21"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=failover; order=vip1,vip2; check=web"
+vip1._node TXT "v=node2; addr=ADDR.10; probe=ADDR.11; probe=ADDR.12; probe=ADDR.13; need=2; probe-addr=no"
+vip2._node TXT "v=node2; addr=ADDR.20; probe=ADDR.21; probe-addr=no"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=failover; order=vip1,vip2; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -257,7 +257,7 @@ func TestMail(t *testing.T) {
 mx1 30 A ADDR.25
 mx2 30 A ADDR.26
 mail._check TXT "v=check1; type=smtp; port=PORT; every=200ms; timeout=200ms; fall=3; rise=2"
-_steer TXT "v=steer1; type=MX; check=mail"
+_steer TXT "v=steer2; type=MX; check=mail; backup=delivers"
 `)
 	c.serve()
 	w := c.watch("", dns.TypeMX, "")

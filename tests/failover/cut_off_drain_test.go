@@ -34,8 +34,8 @@ www 30 A LON.10
 www 30 A NYC.10
 lon._site  TXT "v=site1; net=LON.0/24"
 nyc._site  TXT "v=site1; net=NYC.0/24"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; check=web"
 `)
 	r.zone(zone)
 	r.one.Start()

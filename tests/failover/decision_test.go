@@ -59,7 +59,7 @@ func TestFirstStepIsSlower(t *testing.T) {
 		one, two := c.addr(10+i), c.addr(110+i)
 		newMoody(t, netip.AddrPortFrom(one, uint16(c.port)), 60*time.Millisecond)
 		newMoody(t, netip.AddrPortFrom(two, uint16(c.port)), 0)
-		fmt.Fprintf(&text, "db%d 30 A %s\ndb%d 30 A %s\ndb%d._steer TXT \"v=steer1; policy=failover; order=%s,%s; failback=manual; check=up\"\n", i, one, i, two, i, one, two)
+		fmt.Fprintf(&text, "db%d 30 A %s\ndb%d 30 A %s\ndb%d._steer TXT \"v=steer2; policy=failover; order=%s,%s; failback=manual; check=up\"\n", i, one, i, two, i, one, two)
 	}
 	c.probes = 2 * names
 	c.zone("")
@@ -90,8 +90,8 @@ func TestAllFailForAMoment(t *testing.T) {
 db 30 A ADDR.10
 db 30 A ADDR.11
 db 30 A ADDR.12
-up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; ` + stallProof + `"
-db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failback=manual; check=up"
+up._check TXT "v=check2; type=tcp; port=PORT; expect=ready; ` + stallProof + `"
+db._steer TXT "v=steer2; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failback=manual; check=up"
 `)
 	c.serve()
 	w := c.watch("db", dns.TypeA, "")
@@ -132,10 +132,10 @@ func TestBothWritersReturn(t *testing.T) {
 	c.zone(`
 db 30 A ADDR.10
 db 30 A ADDR.20
-one._node TXT "v=node1; addr=ADDR.10"
-two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
-db._steer TXT "v=steer1; policy=failover; order=two,one; failback=manual; check=db"
+one._node TXT "v=node2; addr=ADDR.10"
+two._node TXT "v=node2; addr=ADDR.20"
+db._check TXT "v=check2; type=mysql; port=PORT; use=db; role=writable; SLOWER"
+db._steer TXT "v=steer2; policy=failover; order=two,one; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.serve()

@@ -52,9 +52,9 @@ func (v *visitor) visit(resolver string, port int) {
 func TestRollingDeploy(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	nodes, zone := c.webs(1, 2, 3, 4, 5, 6), "ns1 A 127.0.0.1\nwww._steer TXT \"v=steer1; policy=all\"\n"
+	nodes, zone := c.webs(1, 2, 3, 4, 5, 6), "ns1 A 127.0.0.1\nwww._steer TXT \"v=steer2; check=none; policy=all\"\n"
 	for i := range nodes {
-		zone += fmt.Sprintf("www 1 A ADDR.%d\nweb%[1]d._node TXT \"v=node1; addr=ADDR.%[1]d\"\n", i+1)
+		zone += fmt.Sprintf("www 1 A ADDR.%d\nweb%[1]d._node TXT \"v=node2; addr=ADDR.%[1]d\"\n", i+1)
 	}
 	api, at := harness.FreePort(t), harness.FreePort(t)
 	c.control, c.store = filepath.Join(c.dir, "control.sock"), "geodns.db"

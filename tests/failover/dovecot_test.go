@@ -178,10 +178,10 @@ func TestConnector(t *testing.T) {
 imap._check TXT "v=check1; type=imap; port=PORT; tls=starttls; expect=Dovecot; %[1]s"
 pop3._check TXT "v=check1; type=pop3; port=%[2]d; tls=starttls; expect=Dovecot; %[1]s"
 port._check TXT "v=check1; type=tcp; port=PORT; %[1]s"
-imap._steer TXT "v=steer1; check=imap"
-pop3._steer TXT "v=steer1; check=pop3"
-both._steer TXT "v=steer1; check=imap,pop3"
-port._steer TXT "v=steer1; check=port"
+imap._steer TXT "v=steer2; check=imap"
+pop3._steer TXT "v=steer2; check=pop3"
+both._steer TXT "v=steer2; check=imap,pop3"
+port._steer TXT "v=steer2; check=port"
 `, slowerTiming, c.pop3()))
 	c.serve()
 	imap, pop3 := c.watch("imap", dns.TypeA, ""), c.watch("pop3", dns.TypeA, "")

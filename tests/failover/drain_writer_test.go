@@ -23,8 +23,8 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 lon._site TXT "v=site1; net=ADDR.10/32; at=51.5,-0.1"
 nyc._site TXT "v=site1; net=ADDR.20/32; at=40.7,-74"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=db"
+db._check TXT "v=check2; type=mysql; port=PORT; use=db; role=writable; SLOWER"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.control = filepath.Join(c.dir, "control")

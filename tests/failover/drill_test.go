@@ -57,11 +57,11 @@ lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01"
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; ` + timing + `"
 held._check TXT "v=check1; type=tcp; port=PORT; hold=yes; ` + timing + `"
-www._steer   TXT "v=steer1; policy=nearest; check=web; ttl=5-60"
-order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=held"
-solo._steer  TXT "v=steer1; check=web"
-far._steer   TXT "v=steer1; check=web"
-blind._steer TXT "v=steer1; policy=nearest"
+www._steer   TXT "v=steer2; policy=nearest; check=web; ttl=5-60"
+order._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=held"
+solo._steer  TXT "v=steer2; check=web"
+far._steer   TXT "v=steer2; check=web"
+blind._steer TXT "v=steer2; check=none; policy=nearest"
 `)
 	write(t, c.dir, "networks.csv", networks)
 	s, err := target.Start(harness.Spec{Dir: c.dir, Probes: c.probes, Config: `listen: ["127.0.0.1:@PORT@"]

@@ -28,13 +28,13 @@ func TestFamilies(t *testing.T) {
 	c := newCluster(t)
 	tied, near := c.machines(10, 20), c.machines(30, 40)
 	c.zone(records46("tied", tied) + records46("near", near) + fmt.Sprintf(`
-one._node TXT "v=node1; addr=%[1]s; addr=%[2]s; probe=%[1]s; probe=%[2]s; need=2"
-two._node TXT "v=node1; addr=%[3]s; addr=%[4]s; probe=%[3]s; probe=%[4]s; need=2"
+one._node TXT "v=node2; addr=%[1]s; addr=%[2]s; probe=%[1]s; probe=%[2]s; need=2"
+two._node TXT "v=node2; addr=%[3]s; addr=%[4]s; probe=%[3]s; probe=%[4]s; need=2"
 lon._site TXT "v=site1; net=%[5]s/32; net=%[6]s/128; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=%[7]s/32; net=%[8]s/128; at=40.71,-74.01"
-web._check  TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-tied._steer TXT "v=steer1; check=web"
-near._steer TXT "v=steer1; policy=nearest; check=web"
+web._check  TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+tied._steer TXT "v=steer2; check=web"
+near._steer TXT "v=steer2; policy=nearest; check=web"
 `, tied[0].four, tied[0].six, tied[1].four, tied[1].six, near[0].four, near[0].six, near[1].four, near[1].six))
 	c.serve()
 	tied4, tied6 := c.watch("tied", dns.TypeA, ""), c.watch("tied", dns.TypeAAAA, "")
@@ -77,10 +77,10 @@ func TestStepWithOneFamily(t *testing.T) {
 	active, standby := c.web(c.addr(10), nil), c.machines(20)
 	c.zone(records46("db", standby) + fmt.Sprintf(`
 db 30 A ADDR.10
-one._node  TXT "v=node1; addr=ADDR.10"
-two._node  TXT "v=node1; addr=ADDR.20; addr=%s"
+one._node  TXT "v=node2; addr=ADDR.10"
+two._node  TXT "v=node2; addr=ADDR.20; addr=%s"
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; %s"
-db._steer  TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=web"
+db._steer  TXT "v=steer2; policy=failover; order=one,two; failback=manual; check=web"
 `, standby[0].six, steadyTiming))
 	c.serve()
 	four, six := c.watch("db", dns.TypeA, ""), c.watch("db", dns.TypeAAAA, "")

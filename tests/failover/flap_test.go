@@ -24,7 +24,7 @@ func TestDamping(t *testing.T) {
 	bad, good := nodes[0], nodes[1]
 	c.zone(records(nodes) + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=` + either("2", "15") + `; rise=1"
-www._steer TXT "v=steer1; check=web; ttl=5-60"
+www._steer TXT "v=steer2; check=web; ttl=5-60"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -83,7 +83,7 @@ func TestFlapping(t *testing.T) {
 	c.zone(`
 www 30 A ADDR.10
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=1"
-www._steer TXT "v=steer1; check=web; empty=none"
+www._steer TXT "v=steer2; check=web; empty=none"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -109,7 +109,7 @@ func TestTakenOver(t *testing.T) {
 	nodes := c.webs(10, 11)
 	c.zone(records(nodes) + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=400ms; timeout=150ms; fall=` + either("4", "15") + `; rise=1"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer2; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -151,7 +151,7 @@ func TestHoldOfAPool(t *testing.T) {
 	}
 	c.zone(zone + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web; empty=hold"
+www._steer TXT "v=steer2; check=web; empty=hold"
 `)
 	c.probes = nodes
 	c.serve()

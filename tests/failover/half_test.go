@@ -62,7 +62,7 @@ func TestFlakyNode(t *testing.T) {
 www 30 A ADDR.10
 www 30 A ADDR.11
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=15; rise=1%s"
-www._steer TXT "v=steer1; check=web; empty=none"
+www._steer TXT "v=steer2; check=web; empty=none"
 `
 	c.zone(fmt.Sprintf(zone, ""))
 	c.serve()
@@ -95,7 +95,7 @@ server { listen %[1]s ssl; server_name www.cluster.example; ssl_certificate %[2]
 	const zone = `
 www 30 A ADDR.10
 web._check TXT "v=check1; type=https; port=PORT; TIMING%s"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer2; check=web"
 `
 	c.zone(fmt.Sprintf(zone, ""))
 	c.serve()

@@ -141,9 +141,9 @@ func TestHostile(t *testing.T) {
 	}
 	c.zone(records(good) + text.String() + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer2; check=web"
 odd._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=2"
-odd._steer TXT "v=steer1; check=odd; empty=none"
+odd._steer TXT "v=steer2; check=odd; empty=none"
 `)
 	c.probes = each * len(hostile)
 	c.serve()

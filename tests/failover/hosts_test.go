@@ -51,10 +51,10 @@ func TestPoolOfHosts(t *testing.T) {
 www CNAME plain.cdn.example.
 one._site  TXT "v=site1"
 two._site  TXT "v=site1"
-a._node    TXT "v=node1; target=a.cdn.example.; site=one"
-b._node    TXT "v=node1; target=b.cdn.example.; site=two"
+a._node    TXT "v=node2; target=a.cdn.example.; site=one"
+b._node    TXT "v=node2; target=b.cdn.example.; site=two"
 web._check TXT "v=check1; type=http; port=PORT; every=400ms; timeout=400ms; fall=6; rise=1"
-www._steer TXT "v=steer1; policy=failover; order=one,two; pool=a,b; check=web"
+www._steer TXT "v=steer2; policy=failover; order=one,two; pool=a,b; check=web"
 `)
 	c.serve()
 	shows := func(text string, args ...string) {

@@ -159,10 +159,10 @@ func TestUplinkCut(t *testing.T) {
 			x.zone(x.both("www") + fmt.Sprintf("near 30 A %s\nnear 30 A %s\nfar 30 A %s\n", lon.addr, x.nycAddr, x.nycAddr) + fmt.Sprintf(`
 lon._site  TXT "v=site1; net=ADDR.0/24; net=%s.0/24; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=%s.0/24; at=40.71,-74.01"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer  TXT "v=steer1; policy=nearest; check=web; empty=none"
-near._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
-far._steer  TXT "v=steer1; check=web; empty=none"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer  TXT "v=steer2; policy=nearest; check=web; empty=none"
+near._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; empty=none"
+far._steer  TXT "v=steer2; check=web; empty=none"
 `, x.lon.prefix, x.nyc.prefix))
 			x.serveAtLon()
 			www, near, far := x.watch("www", dns.TypeA, newYork), x.watch("near", dns.TypeA, ""), x.watch("far", dns.TypeA, "")
@@ -238,7 +238,7 @@ func TestSiteLostWithAnchors(t *testing.T) {
 	// Every node outside lon fails at once, so only the anchors show that the server is still
 	// connected. Each node fails only once, to avoid damping.
 	x.zone(x.both("www") + x.text("TIMING") + `
-www._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=none"
+www._steer TXT "v=steer2; policy=failover; order=nyc,lon; check=web; empty=none"
 `)
 	x.serveAtLon()
 	w := x.watch("www", dns.TypeA, "")
@@ -274,7 +274,7 @@ func TestStopped(t *testing.T) {
 	}
 	c.zone(text.String() + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=3s; timeout=3s; fall=1; rise=1"
-www._steer TXT "v=steer1; check=web; empty=none"
+www._steer TXT "v=steer2; check=web; empty=none"
 `)
 	c.probes = len(nodes)
 	c.serve()

@@ -40,8 +40,8 @@ func TestKills(t *testing.T) {
 	}
 	nodes := c.webs(lasts...)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -80,7 +80,7 @@ func TestHeld(t *testing.T) {
 	nodes := c.webs(lasts...)
 	c.zone(records(nodes) + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=1m; timeout=5s; fall=3; rise=1; hold=yes"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer2; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
@@ -98,8 +98,8 @@ func TestFrozen(t *testing.T) {
 	c := newCluster(t)
 	nodes := c.webs(10, 11, 12)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")

@@ -110,7 +110,7 @@ func TestUnderLoad(t *testing.T) {
 	nodes := c.webs(10, 11, 12, 13, 14, 15)
 	c.zone(records(nodes) + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; check=web; answers=3"
+www._steer TXT "v=steer2; check=web; answers=3"
 `)
 	c.serve()
 	rate := suite.Size(t, either(20_000, 4_000)) // queries a second

@@ -39,8 +39,8 @@ func TestOwnAddress(t *testing.T) {
 		}
 	}()
 	c.zone("www A " + own + `
-tcp._check TXT "v=check1; type=tcp; port=PORT; TIMING"
-www._steer TXT "v=steer1; policy=all; check=tcp"
+tcp._check TXT "v=check2; type=tcp; port=PORT; TIMING"
+www._steer TXT "v=steer2; policy=all; check=tcp"
 `)
 	dir, err := os.MkdirTemp("", "gdown") // Unix socket paths must be short
 	if err != nil {

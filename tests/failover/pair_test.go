@@ -42,10 +42,10 @@ func TestWritersOfTwoServers(t *testing.T) {
 	c.zone(`
 db 30 A ADDR.10
 db 30 A ADDR.20
-one._node TXT "v=node1; addr=ADDR.10"
-two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
-db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=db"
+one._node TXT "v=node2; addr=ADDR.10"
+two._node TXT "v=node2; addr=ADDR.20"
+db._check TXT "v=check2; type=mysql; port=PORT; use=db; role=writable; SLOWER"
+db._steer TXT "v=steer2; policy=failover; order=one,two; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.serve()

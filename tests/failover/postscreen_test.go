@@ -28,7 +28,7 @@ func TestPostscreen(t *testing.T) {
 	c.zone(`
 mx 30 A ADDR.10
 mx._check TXT "v=check1; type=smtp; port=PORT; every=2s; rise=1"
-mx._steer TXT "v=steer1; check=mx"
+mx._steer TXT "v=steer2; check=mx"
 `)
 	c.serve()
 	c.finds("up", mx.addr)

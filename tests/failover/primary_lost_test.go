@@ -74,7 +74,7 @@ func newLostPrimary(t *testing.T) *lostPrimary {
 @ 60 NS  ns1.cluster.example.
 @ 60 A   LON.10
 @ 60 A   NYC.10
-_steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; lead=self; check=web; with=cluster.example."
+_steer 60 TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; lead=self; check=web; with=cluster.example."
 `))
 	x.one.Start()
 	x.two.Start()
@@ -103,16 +103,16 @@ db   30 A LON.13
 db   30 A NYC.13
 lon._site  TXT "v=site1; net=LON.0/24; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=NYC.0/24; at=40.71,-74.01"
-lon2._node TXT "v=node1; addr=LON.11"
-nyc2._node TXT "v=node1; addr=NYC.11"
-nyc3._node TXT "v=node1; addr=NYC.12"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-db._check  TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
-www._steer   TXT "v=steer1; policy=nearest; check=web"
-order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
-moved._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web"
-held._steer  TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web"
-db._steer    TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=db"
+lon2._node TXT "v=node2; addr=LON.11"
+nyc2._node TXT "v=node2; addr=NYC.11"
+nyc3._node TXT "v=node2; addr=NYC.12"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+db._check  TXT "v=check2; type=mysql; port=PORT; use=db; role=writable; SLOWER"
+www._steer   TXT "v=steer2; policy=nearest; check=web"
+order._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web"
+moved._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=web"
+held._steer  TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=web"
+db._steer    TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=db"
 `) + more)
 }
 

@@ -42,9 +42,9 @@ func TestPrivateCAAndSecretHeaders(t *testing.T) {
 www A ADDR.10
     A ADDR.11
     A ADDR.200
-h1._check  TXT "v=check1; type=https; port=PORT; host=www; use=web; header=X-Probe: 1; header=user-agent: mine; SLOWER"
-h2._check  TXT "v=check1; type=https; port=PORT; host=www; use=web; header=X-Probe: 1; header=user-agent: mine; http2=yes; SLOWER"
-www._steer TXT "v=steer1; check=h1,h2"
+h1._check  TXT "v=check2; type=https; port=PORT; host=www; use=web; header=X-Probe: 1; header=user-agent: mine; SLOWER"
+h2._check  TXT "v=check2; type=https; port=PORT; host=www; use=web; header=X-Probe: 1; header=user-agent: mine; http2=yes; SLOWER"
+www._steer TXT "v=steer2; check=h1,h2"
 `)
 	c.serve()
 	var status string

@@ -51,10 +51,10 @@ func TestSiteLost(t *testing.T) {
 	s := newTwoSites(t)
 	last := netip.MustParseAddr("192.0.2.99")
 	s.zone(s.both("www") + s.both("none") + s.both("last") + s.both("order") + s.text("TIMING") + `
-www._steer   TXT "v=steer1; policy=nearest; check=web"
-none._steer  TXT "v=steer1; policy=nearest; check=web; empty=none"
-last._steer  TXT "v=steer1; policy=nearest; check=web; empty=192.0.2.99"
-order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
+www._steer   TXT "v=steer2; policy=nearest; check=web"
+none._steer  TXT "v=steer2; policy=nearest; check=web; empty=none"
+last._steer  TXT "v=steer2; policy=nearest; check=web; empty=192.0.2.99"
+order._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; empty=none"
 `)
 	s.serve()
 	www, none := s.watch("www", dns.TypeA, london), s.watch("none", dns.TypeA, london)
@@ -113,7 +113,7 @@ func TestBadLinks(t *testing.T) {
 	s := newTwoSites(t)
 	fall := either(5, 15) // a two-second stall fails up to 12 probes
 	s.zone(s.both("www") + s.text(fmt.Sprintf("every=200ms; timeout=150ms; fall=%d; rise=1", fall)) + `
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; empty=none"
 `)
 	s.serve()
 	w := s.watch("www", dns.TypeA, "")

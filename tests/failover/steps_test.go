@@ -23,8 +23,8 @@ func TestStepsWaitForThemselves(t *testing.T) {
 www 30 A ADDR.10
 www 30 A ADDR.11
 www 30 A ADDR.12
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failback=6s; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failback=6s; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")

@@ -29,7 +29,7 @@ func TestStaleTLSA(t *testing.T) {
 @ MX 10 mx
 mx A ADDR.10
 mail._check TXT "v=check1; type=smtp; tls=starttls; port=PORT; every=2s; rise=1"
-mx._steer TXT "v=steer1; check=mail"
+mx._steer TXT "v=steer2; check=mail"
 _PORT._tcp.mx CNAME dane
 dane ` + renew() + "\n"
 	c.zone(zone)
@@ -50,7 +50,7 @@ dane ` + renew() + "\n"
 	// The records of a mail host also apply to its last resort.
 	c.zone(zone + "dane " + record + `
 spare A ADDR.11
-spare._steer TXT "v=steer1; empty=mx"
+spare._steer TXT "v=steer2; check=none; empty=mx"
 _PORT._tcp.spare TLSA 3 1 1 ` + strings.Repeat("0", 64) + "\n")
 	c.eventuallyPrints("the status names the last resort of spare", func() bool {
 		return strings.Contains(c.geodns("status"), "spare.cluster.example. at "+mx.addr.String()+" matches no TLSA record")

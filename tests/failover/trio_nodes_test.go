@@ -23,8 +23,8 @@ func TestTrioWriters(t *testing.T) {
 	writer.readOnly(false)
 	x.writeZone(threeSites, `db 30 A LON.13
 db 30 A NYC.13
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; TIMING"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=db"
+db._check TXT "v=check2; type=mysql; port=PORT; use=db; role=writable; TIMING"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=db"
 `)
 	x.boot()
 	x.shows(" 1 up, . down, 0 unknown", x.servers...)
@@ -142,7 +142,7 @@ func TestTrioOverload(t *testing.T) {
 	x.writeZone(strings.Replace(threeSites, "NYC.0/24", "NYC.0/24; capacity=60", 1),
 		steered("www", "policy=nearest; check=web,load; floor=2; answers=1", 10, 11, 12),
 		steered("self", leadSelf+"; floor=2", 10, 11, 12),
-		fmt.Sprintf("load._check TXT \"v=check1; type=agent; port=%d; TIMING\"\n", x.fleet.AgentPort))
+		fmt.Sprintf("load._check TXT \"v=check2; type=agent; port=%d; TIMING\"\n", x.fleet.AgentPort))
 	x.start("self")
 	x.crowdGoes("stay in London", x.servers, x.lon.all(10, 11, 12))
 

@@ -79,7 +79,7 @@ transfer:
 
 // steered returns the records of a name with a policy, and with the same nodes at each site.
 func steered(name, policy string, lasts ...int) string {
-	text := fmt.Sprintf("%s._steer TXT \"v=steer1; %s\"\n", name, policy)
+	text := fmt.Sprintf("%s._steer TXT \"v=steer2; %s\"\n", name, policy)
 	for _, last := range lasts {
 		text += fmt.Sprintf("%[1]s 30 A LON.%[2]d\n%[1]s 30 A NYC.%[2]d\n%[1]s 30 A TYO.%[2]d\n", name, last)
 	}

@@ -69,8 +69,8 @@ www A ADDR.10
 www A ADDR.140
 lon._site  TXT "v=site1; net=ADDR.0/25"
 nyc._site  TXT "v=site1; net=ADDR.128/25"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; lead=self; check=web"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; TIMING"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; lead=self; check=web"
 www._state TXT "v=state1; active=lon"
 `)
 	z := dns.NewZoneParser(strings.NewReader(text), "", "")

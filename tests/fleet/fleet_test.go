@@ -123,17 +123,9 @@ func (w *world) must(err error) {
 }
 
 // listen accepts probes at a site.
-func (w *world) listen(site int, address string) (l net.Listener) {
-	w.sites[site].Within(func() (err error) {
-		l, err = net.Listen("tcp4", address)
-		return err
-	})
-	w.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = conn.Close()
-		}
-	}()
+func (w *world) listen(site int, address string) net.Listener {
+	l := w.sites[site].Listen(address)
+	harness.AcceptProbes(w, l)
 	return l
 }
 

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"cmp"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,9 +11,9 @@ import (
 func (s *server) awaitOutput(command string, patterns ...string) {
 	s.w.Helper()
 	s.w.await(s.Name+" shows "+strings.Join(patterns, " and "), func() error {
-		out, err := exec.Command(target.Binary, append(strings.Fields(command), "--socket", s.Path("socket"))...).CombinedOutput()
+		out, err := s.Run(strings.Fields(command)...)
 		for _, p := range patterns {
-			err = cmp.Or(err, unless(regexp.MustCompile(p).Match(out), string(out)))
+			err = cmp.Or(err, unless(regexp.MustCompile(p).MatchString(out), out))
 		}
 		return err
 	})

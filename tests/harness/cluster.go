@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -33,12 +32,10 @@ func SetLink(t testing.TB, a, b string, up bool) {
 	MustRun(t, "ip", "rule", rule, "from", b, "to", a, "blackhole")
 }
 
-var crashed = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
-
 // CheckLog fails the test if a server's log shows a panic or a data race.
 func CheckLog(t testing.TB, server, log string) {
 	t.Helper()
-	if at := crashed.FindStringIndex(log); at != nil {
+	if at := crash.FindStringIndex(log); at != nil {
 		t.Errorf("%s failed:\n%.8000s", server, log[at[0]:])
 	}
 }

@@ -88,6 +88,16 @@ func FreePort(t testing.TB) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port))
 }
 
+// AcceptProbes makes a listener pass TCP probes, until it is closed or the test ends.
+func AcceptProbes(t testing.TB, l net.Listener) {
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_ = conn.Close()
+		}
+	}()
+}
+
 // ZoneText returns a zone file with the given serial and number of records (at least three).
 func ZoneText(serial, records int) string {
 	text := fmt.Sprintf("@ 60 SOA ns1 hostmaster %d 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n", serial)

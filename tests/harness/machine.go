@@ -110,6 +110,9 @@ func (m *Machine) InstallBinary(path string) {
 	path, err := filepath.Abs(path)
 	m.link = filepath.Join(m.home, "geodns")
 	m.must(cmp.Or(err, os.RemoveAll(m.link), os.Symlink(path, m.link)))
+	if !filepath.IsAbs(m.Config) {
+		m.link = "../geodns" // an upgrade must find both relative paths
+	}
 }
 
 // Start starts the server with additional flags, and returns when it takes queries and commands.

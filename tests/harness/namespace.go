@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -211,6 +212,16 @@ func (s *Site) Run(words ...string) {
 	s.t.Helper()
 	all := append(s.Enter(), words...)
 	MustRun(s.t, all[0], all[1:]...)
+}
+
+// Listen opens a TCP port at the site.
+func (s *Site) Listen(address string) (l net.Listener) {
+	s.t.Helper()
+	s.Within(func() (err error) {
+		l, err = net.Listen("tcp4", address)
+		return err
+	})
+	return l
 }
 
 // Within calls open in the site's namespace. The sockets that it opens stay there.

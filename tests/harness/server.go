@@ -21,7 +21,7 @@ import (
 const pollEvery = 10 * time.Millisecond
 
 // crash matches the output of a crashing Go program, and geodns's log line for a recovered panic.
-var crash = regexp.MustCompile(`(?i)\bpanic\b|^fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
+var crash = regexp.MustCompile(`\bpanic|(?i:\bpanic\b)|fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
 
 // Server is a running server process.
 type Server struct {
@@ -111,7 +111,7 @@ func (t Target) start(spec Spec) (*Server, error) {
 		s.kill()
 		return nil, fmt.Errorf("%s: %w\n%s", t.Kind, err, s.Log())
 	}
-	s.socks = s.openSockets() + spec.Probes
+	s.socks = CountSockets(s.Pid()) + spec.Probes
 	return s, nil
 }
 
@@ -249,16 +249,16 @@ func (s *Server) kill() {
 // leaks reports sockets that are still open shortly after the clients have disconnected.
 func (s *Server) leaks() error {
 	return Retry(5*time.Second, pollEvery, func() error {
-		if now := s.openSockets(); now > s.socks {
+		if now := CountSockets(s.Pid()); now > s.socks {
 			return fmt.Errorf("geodns leaks sockets: %d open after the start, %d now that all clients are gone", s.socks, now)
 		}
 		return nil
 	})
 }
 
-// openSockets counts the sockets that the server's process holds.
-func (s *Server) openSockets() int {
-	dir := fmt.Sprintf("/proc/%d/fd", s.Pid())
+// CountSockets returns the number of sockets that a process holds.
+func CountSockets(pid int) int {
+	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0

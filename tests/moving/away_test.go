@@ -24,7 +24,7 @@ const (
 @ ALIAS www
 www A 192.0.2.1
 www A 192.0.2.2
-www._steer TXT "v=steer1; policy=nearest; map=world"
+www._steer TXT "v=steer2; check=none; policy=nearest; map=world"
 ams._site TXT "v=site1; net=192.0.2.0/24; at=52,5"
 world._map TXT "v=map1; order=ams"
 *.any TXT "wildcard"

@@ -76,11 +76,11 @@ lon._site TXT "v=site1; name=London; net=127.77.1.0/24; at=51.51,-0.13; capacity
 nyc._site TXT "v=site1; name=New York; net=127.77.2.0/24; at=40.71,-74.01; capacity=1600"
 tyo._site TXT "v=site1; name=Tokyo; net=127.77.3.0/24; at=35.68,139.69; capacity=1200"
 web._check TXT "v=check1; type=http; port=%d; %s"
-www._steer TXT "v=steer1; policy=nearest; check=web; answers=2; ttl=2"
-shop._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=1s; check=web; ttl=2"
+www._steer TXT "v=steer2; policy=nearest; check=web; answers=2; ttl=2"
+shop._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=1s; check=web; ttl=2"
 shop A 127.77.1.1
 shop A 127.77.2.1
-cdn._steer TXT "v=steer1; check=web; ttl=2"
+cdn._steer TXT "v=steer2; check=web; ttl=2"
 cdn A 127.77.1.2
 cdn A 127.77.2.2
 cdn A 127.77.3.2
@@ -126,7 +126,7 @@ func startCluster(t testing.TB, nodesPerSite int, records string, builtIn bool) 
 	for s, site := range []string{"lon", "nyc", "tyo"} {
 		for n := 1; n <= nodesPerSite; n++ {
 			name, address := fmt.Sprint(site, n), fmt.Sprintf("127.77.%d.%d", s+1, n)
-			zone += fmt.Sprintf("www A %s\n%s._node TXT \"v=node1; addr=%[1]s\"\n", address, name)
+			zone += fmt.Sprintf("www A %s\n%s._node TXT \"v=node2; addr=%[1]s\"\n", address, name)
 			c.addresses[name] = fmt.Sprint(address, ":", port)
 			c.startNode(name)
 		}

@@ -32,7 +32,7 @@ func TestAccess(t *testing.T) {
 @ SOA ns.example. h.example. 1 3600 600 1209600 60
 @ NS ns.example.
 www A 127.0.0.1
-www._steer TXT "v=steer1; check=spy"
+www._steer TXT "v=steer2; check=spy"
 spy._check TXT "v=check1; type=http; port=%d; host=localhost.; path=/api/v1/status?token=hunter2; every=500ms"
 `, netip.MustParseAddrPort(c.http).Port()))
 	c.reload("")
@@ -68,26 +68,26 @@ const policies = `@ MX 10 mx1
 @ MX 20 mx2
 mx1 A 127.77.1.9
 mx2 A 127.77.2.1
-_steer TXT "v=steer1; type=MX; check=web"
+_steer TXT "v=steer2; type=MX; check=web; backup=delivers"
 alias CNAME www
 edge CNAME any.cdn.example.
-edge._steer TXT "v=steer1; policy=nearest; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
+edge._steer TXT "v=steer2; check=none; policy=nearest; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
 db A 127.77.1.9
 db A 127.77.1.2
-db._steer TXT "v=steer1; policy=failover; order=127.77.1.9,lon2; check=web"
+db._steer TXT "v=steer2; policy=failover; order=127.77.1.9,lon2; check=web"
 thin A 127.77.1.1
 thin A 127.77.1.9
 thin A 127.77.2.1
-thin._steer TXT "v=steer1; policy=nearest; floor=100%; check=web"
+thin._steer TXT "v=steer2; policy=nearest; floor=100%; check=web"
 sticky A 192.0.2.1
 sticky A 192.0.2.2
-sticky._steer TXT "v=steer1; pick=sticky; answers=1"
+sticky._steer TXT "v=steer2; check=none; pick=sticky; answers=1"
 dead A 127.77.1.9
-dead._steer TXT "v=steer1; check=web"
+dead._steer TXT "v=steer2; check=web"
 none A 127.77.1.9
-none._steer TXT "v=steer1; check=web; empty=none"
+none._steer TXT "v=steer2; check=web; empty=none"
 sorry A 127.77.1.9
-sorry._steer TXT "v=steer1; check=web; empty=192.0.2.99"
+sorry._steer TXT "v=steer2; check=web; empty=192.0.2.99"
 `
 
 func TestExplain(t *testing.T) {

@@ -133,7 +133,7 @@ func startDemo(t *testing.T) (dir string) {
 func showsALargeCluster(t *testing.T, b *browser) {
 	var records string
 	for i := range 57 {
-		records += fmt.Sprintf("app%d._steer TXT \"v=steer1; policy=nearest; check=web\"\n", i)
+		records += fmt.Sprintf("app%d._steer TXT \"v=steer2; policy=nearest; check=web\"\n", i)
 		records += fmt.Sprintf("app%d A 127.77.1.%d\napp%[1]d A 127.77.%[3]d.%[2]d\n", i, i+1, 2+i%2)
 	}
 	c := newCluster(t, 100, records)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -17,11 +15,7 @@ const apiAddress = "127.0.0.1:8443"
 
 // asDeploy runs a command with the token "deploy", at the server's site.
 func (s *server) asDeploy(command string) (string, error) {
-	words := append(append(s.Site.Enter(), target.Binary), strings.Fields(command)...)
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Env = append(os.Environ(), "GEODNS_SERVER=http://"+apiAddress, "GEODNS_TOKEN=deploy")
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return s.Shell("GEODNS_SERVER=http://" + apiAddress + " GEODNS_TOKEN=deploy geodns " + command)
 }
 
 // A tool's key and a job's token have the same rights after a switchover as before.

@@ -211,7 +211,7 @@ func TestLostZoneSurvivesPromotion(t *testing.T) {
 // Regression: deleting the held file of a lost zone left the server degraded.
 func TestLostZoneLeavesWithHeldFile(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
-	c.omitGuards() // a deleted file removes its zone
+	c.omitGuards()                             // a deleted file removes its zone
 	c.write("zones/a.example.zone", plainZone) // for the shrink limit
 	c.write("zones/b.example.zone", plainZone)
 	c.promoteWithLostZone()

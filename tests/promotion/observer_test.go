@@ -148,11 +148,7 @@ func (o *observer) toggle(node int) {
 	l, err := net.Listen("tcp", o.nodeAddress(node)+":80")
 	o.must(err)
 	o.nodes[node] = l
-	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = conn.Close()
-		}
-	}()
+	harness.AcceptProbes(o.T, l)
 }
 
 // play changes up to three nodes in each round, and finally repairs all of them.

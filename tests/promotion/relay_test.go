@@ -26,7 +26,7 @@ func (c *cluster) relaying() string { return c.common() + c.list() + "  relay-co
 // streams runs a command, and returns its standard output, standard error and exit code.
 func (s *server) streams(command string) (stdout, stderr string, code int) {
 	var out, errs bytes.Buffer
-	cmd := exec.Command(s.Binary, append(strings.Fields(command), "--socket", s.Path("socket"))...)
+	cmd := exec.Command(s.Binary, append(strings.Fields(command), "--socket", s.Socket)...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	_ = cmd.Run() // the exit code says it
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
@@ -84,7 +84,7 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 	// ns3 is no signer, and gets no keys by asking.
 	ns3.refuses("dnssec export shop.example "+ns3.Path("copies"), "geodns dnssec export:")
-	client := control.NewClient(ns3.Path("socket"))
+	client := control.NewClient(ns3.Socket)
 	client.FollowPrimary(func(string, bool) { t.Error("the export of keys was passed to the primary") })
 	if files, err := client.ExportKeys(context.Background(), origin); err == nil {
 		t.Errorf("got %d key files, want an error", len(files))
@@ -111,7 +111,7 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 	c.awaitAnswer("www", bothSites)
 
 	ns2.Kill()
-	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.Path("socket")+" --local")
+	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.Socket+" --local")
 	c.note(ns3.shows("zone rollback shop.example 1", "Nothing was changed", "!--local"))
 	c.awaitAnswer("www", bothSites)
 }

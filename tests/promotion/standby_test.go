@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -44,10 +43,9 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	commit := ns2.MustShell("git init -qb main; git commit -qm first --allow-empty; git rev-parse HEAD")
 	c.must(gitdir.Record(ns2.Path(".git"), "cannot fetch"+strings.Repeat(" <", 500), time.Now()))
 	c.awaitOutput("it sees the failing pull of ns2", func(s *server) error {
-		return cmp.Or(s.shows("status --peers", string(commit[:8])+" (pull fails)"), s.shows("status", "been failing on ns2", "cannot fetch"))
+		return cmp.Or(s.shows("status --peers", commit[:8]+" (pull fails)"), s.shows("status", "been failing on ns2", "cannot fetch"))
 	}, ns1, ns3)
-	scrape := append(ns2.Site.Enter(), "curl", "-sS", "http://127.0.0.1:8053/metrics")
-	if out, err := exec.Command(scrape[0], scrape[1:]...).CombinedOutput(); !strings.Contains(string(out), "geodns_pull_failing 1\n") {
+	if out, err := ns2.Shell("curl -sS http://127.0.0.1:8053/metrics"); !strings.Contains(out, "geodns_pull_failing 1\n") {
 		t.Errorf("the metrics of ns2 lack its failing pull: %v\n%s", err, out)
 	}
 

@@ -3,12 +3,10 @@
 package releases
 
 import (
-	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -103,15 +101,9 @@ func (s *server) command(line string) {
 // get returns the response of the control socket, or "" if it is an error.
 func (s *server) get(path string) string {
 	s.t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("unix", filepath.Join(s.Dir, "control.sock"))
-	}}}
-	res, err := client.Get("http://localhost/v1/" + path)
-	must(s.t, err)
-	defer res.Body.Close()
-	body, err := io.ReadAll(res.Body)
-	if must(s.t, err); res.StatusCode != http.StatusOK {
-		return ""
+	body, err := s.Get(path)
+	if _, broken := errors.AsType[net.Error](err); broken {
+		s.t.Fatal(err)
 	}
 	return string(body)
 }
@@ -186,12 +178,6 @@ const nodePort = 4028
 func listen(t *testing.T, addr string) (stop func()) {
 	l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", addr, nodePort))
 	must(t, err)
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			_ = c.Close()
-		}
-	}()
-	stop = func() { _ = l.Close() }
-	t.Cleanup(stop)
-	return stop
+	harness.AcceptProbes(t, l)
+	return func() { _ = l.Close() }
 }

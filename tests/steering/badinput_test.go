@@ -27,7 +27,7 @@ lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 `
 
-const nearest = "www._steer TXT \"v=steer1; policy=nearest\"\n"
+const nearest = "www._steer TXT \"v=steer2; check=none; policy=nearest\"\n"
 
 // networks returns a networks file that locates one network at the given position.
 func networks(lat, lon float64) string {
@@ -89,10 +89,10 @@ func TestBrokenSteering(t *testing.T) {
 		t.Fatalf("the client near London gets %q, want %q", got, lon)
 	}
 	for serial, broken := range []struct{ record, line, remedy string }{
-		{`www._steer TXT "v=steer1; policy=nearest; floor=half"`, "11:", "use a value such as floor=50% or floor=2"},
-		{`www._steer TXT "v=steer1; policy=nearest; default=par"`, "11:", "declare par._site"},
-		{`nobody._steer TXT "v=steer1"`, "11:", "add A or AAAA records"},
-		{`www._steer TXT "v=steer1; check=web"`, "11:", "declare web._check"},
+		{`www._steer TXT "v=steer2; check=none; policy=nearest; floor=half"`, "11:", "use a value such as floor=50% or floor=2"},
+		{`www._steer TXT "v=steer2; check=none; policy=nearest; default=par"`, "11:", "declare par._site"},
+		{`nobody._steer TXT "v=steer2; check=none"`, "11:", "add A or AAAA records"},
+		{`www._steer TXT "v=steer2; check=web"`, "11:", "declare web._check"},
 	} {
 		since := len(s.Log())
 		write(t, filepath.Join(dir, file), fmt.Sprintf(cluster, serial+2)+broken.record+"\n")
@@ -101,7 +101,7 @@ func TestBrokenSteering(t *testing.T) {
 			t.Errorf("with %s, the client gets %q and plain is %s, want %q and 192.0.2.1 as before", broken.record, got, other, lon)
 		}
 	}
-	write(t, filepath.Join(dir, file), fmt.Sprintf(cluster, 9)+`www._steer TXT "v=steer1; policy=failover; order=nyc"`+"\n")
+	write(t, filepath.Join(dir, file), fmt.Sprintf(cluster, 9)+`www._steer TXT "v=steer2; check=none; policy=failover; order=nyc"`+"\n")
 	await(t, s, "the corrected file is served", func() bool { return answers(t, s) == nyc && plain() == "192.0.2.9" })
 }
 

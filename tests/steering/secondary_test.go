@@ -24,8 +24,8 @@ api A   127.0.1.1
 lon._site  TXT "v=site1; net=127.0.1.0/24; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=127.0.2.0/24; at=40.71,-74.01"
 world._map TXT "v=map1; order=lon,nyc"
-www._steer TXT "v=steer1; policy=nearest; map=world"
-api._steer TXT "v=steer1; policy=nearest; map=world"
+www._steer TXT "v=steer2; check=none; policy=nearest; map=world"
+api._steer TXT "v=steer2; check=none; policy=nearest; map=world"
 `
 
 // servers is a primary and its geodns secondary.

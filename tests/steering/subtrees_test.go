@@ -82,12 +82,12 @@ func subtrees(r *rand.Rand) string {
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 *._site TXT "v=site1; net=203.0.113.0/24"
 box._site A 192.0.2.99
-one._node TXT "v=node1; addr=192.0.2.1"
+one._node TXT "v=node2; addr=192.0.2.1"
 web._check TXT "v=check1; type=tcp; port=80"
 lon._state TXT "v=state1; drain; until=2001-01-01T00:00:00Z"
-mail._steer TXT "v=steer1; type=MX; answers=1"
+mail._steer TXT "v=steer2; check=none; type=MX; answers=1"
 `
-	return text + fmt.Sprintf("www._steer TXT \"v=steer1; %s\"\n", pick(r, "policy=nearest", "policy=all; answers=1", "policy=failover; order=lon,nyc", "pick=sticky; answers=1"))
+	return text + fmt.Sprintf("www._steer TXT \"v=steer2; check=none; %s\"\n", pick(r, "policy=nearest", "policy=all; answers=1", "policy=failover; order=lon,nyc", "pick=sticky; answers=1"))
 }
 
 // questions returns queries for every kind of name.
@@ -248,8 +248,8 @@ func TestKeySeesSubtrees(t *testing.T) {
 	}
 	good := keyName + ":" + secret
 	for name, want := range map[string]string{
-		"lon._site": "v=site1; net=192.0.2.0/24", "one._node": "v=node1; addr=192.0.2.1", "web._check": "v=check1; type=tcp",
-		"www._steer": "v=steer1; ", "any._site": "v=site1; net=203.0.113.0/24",
+		"lon._site": "v=site1; net=192.0.2.0/24", "one._node": "v=node2; addr=192.0.2.1", "web._check": "v=check1; type=tcp",
+		"www._steer": "v=steer2; check=none; ", "any._site": "v=site1; net=203.0.113.0/24",
 	} {
 		out := dig(good, name+"."+z.name, "TXT")
 		if !strings.Contains(out, "status: NOERROR") || !strings.Contains(out, want) || strings.Contains(out, "Couldn't verify") {

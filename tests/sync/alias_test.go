@@ -132,13 +132,13 @@ func TestAliasOnSecondaries(t *testing.T) {
 	})
 	until(t, "the zone notes it", func() bool { return strings.Contains(main.control("zone", "export", "--all", signedZone), "gone=") })
 	for s, want := range map[*server]string{main: "198.51.100.9; looked up .* ago\n.*NXDOMAIN", second: "198.51.100.9; looked up by the primary"} {
-		text := run(t, s.dir, "", target.Binary, "explain", "old."+signedZone, "A", "--client", "192.0.2.1", "--socket", "control.sock")
+		text := run(t, s.Dir, "", target.Binary, "explain", "old."+signedZone, "A", "--client", "192.0.2.1", "--socket", "control.sock")
 		if !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("explain lacks %q:\n%s", want, text)
 		}
 	}
-	write(t, "192.0.2.1 @ A only shop.cdn.example.\n192.0.2.1 two A gets shop.cdn.example. 192.0.2.53\n", main.dir, "zones", "signed.example.expect")
-	run(t, main.dir, "", target.Binary, "test", "zones", "--server", main.at())
+	write(t, "192.0.2.1 @ A only shop.cdn.example.\n192.0.2.1 two A gets shop.cdn.example. 192.0.2.53\n", main.Dir, "zones", "signed.example.expect")
+	run(t, main.Dir, "", target.Binary, "test", "zones", "--server", main.at())
 	until(t, "the secondary names the vanished target", func() bool {
 		return strings.Contains(second.control("status"), "is gone: the primary found no usable address")
 	})
@@ -146,7 +146,7 @@ func TestAliasOnSecondaries(t *testing.T) {
 		t.Errorf("the secondary looks targets up:\n%s", text)
 	}
 
-	resolver.kill()
+	resolver.Kill()
 	serial := reaches(t, main, signedZone, 1)
 	main.stop()
 	main.boot()
@@ -168,7 +168,7 @@ func TestAliasByUpdate(t *testing.T) {
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n"
 	main := n.geodns(1, setup{more: signedSetting(true) + fmt.Sprintf("probe-resolver: %q\n", n.at(9)), zones: map[string]string{
 		"signed.example": head + "via CNAME app.infra.example.\n",
-		"infra.example":  head + "app A 192.0.2.1\napp._steer TXT \"v=steer1; pick=sticky\"\n",
+		"infra.example":  head + "app A 192.0.2.1\napp._steer TXT \"v=steer2; check=none; pick=sticky\"\n",
 	}})
 	reaches(t, main, signedZone, 1) // a new zone is served once it has a key
 	to := func(target string) string { return `www._alias._steer 30 TXT "v=alias1; target=` + target + `"` }

@@ -66,7 +66,7 @@ func TestCatalogProduced(t *testing.T) {
 		has(t, s, first.zone, first.content())
 	}
 	second := newModel(r, "second.example.")
-	file := filepath.Join(main.dir, "zones", "second.example.zone")
+	file := filepath.Join(main.Dir, "zones", "second.example.zone")
 	write(t, second.text(1), file)
 	for _, s := range followers {
 		reaches(t, s, second.zone, 1)
@@ -114,11 +114,11 @@ func TestCatalogConsumed(t *testing.T) {
 	reaches(t, g, first.zone, 1)
 	has(t, g, first.zone, first.content())
 	write(t, head+member(first)+member(second), file)
-	run(t, knot.dir, "", "knotc", "-c", file, "reload")
+	run(t, knot.Dir, "", "knotc", "-c", file, "reload")
 	reaches(t, g, second.zone, 1)
 	has(t, g, second.zone, second.content())
 	write(t, head+member(second), file)
-	run(t, knot.dir, "", "knotc", "-c", file, "reload")
+	run(t, knot.Dir, "", "knotc", "-c", file, "reload")
 	until(t, "the zone has gone from geodns", func() bool { return serialOf(g.at(), first.zone) == 0 }, g.log, knot.log)
 	has(t, g, second.zone, second.content())
 }

@@ -22,7 +22,7 @@ www        A   192.0.2.10
 www        A   198.51.100.10
 lon._site  TXT "v=site1; net=192.0.2.0/24"
 nyc._site  TXT "v=site1; net=198.51.100.0/24"
-www._steer TXT "v=steer1; policy=all"
+www._steer TXT "v=steer2; check=none; policy=all"
 `
 
 // This measures how long a git pull and a drain on the primary take to change the answers on ten

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"sync"
 	"syscall"
@@ -159,12 +160,12 @@ func TestCrashes(t *testing.T) {
 		}
 		disturb(t, r, p, e, main, timeout, follow, func() {
 			time.Sleep(time.Duration(r.IntN(250)) * time.Millisecond) // to kill at a random moment
-			victim.kill()
+			victim.Kill()
 			// Sometimes kill it again during startup.
 			if r.IntN(3) == 0 {
 				victim.launch()
 				time.Sleep(time.Duration(r.IntN(40)) * time.Millisecond) // to kill at a random moment
-				victim.kill()
+				victim.Kill()
 			}
 		})
 		victim.boot()
@@ -225,7 +226,7 @@ func disturb(t *testing.T, r *rand.Rand, p *pairs, e *editor, main *server, time
 	for range 3 {
 		loop(func(r *rand.Rand) { p.one(main.at(), r, timeout) })
 	}
-	process := main.cmd.Process
+	process, _ := os.FindProcess(main.Pid()) // on Unix, it cannot fail
 	loop(func(r *rand.Rand) {
 		e.edit(t)
 		if r.IntN(2) == 0 {

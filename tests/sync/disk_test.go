@@ -33,7 +33,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	before := has(t, s, m.zone, m.content())
 	// Access the files through the server's mount namespace.
-	filler := fmt.Sprintf("/proc/%d/root%s/filler", s.pid(), store)
+	filler := fmt.Sprintf("/proc/%d/root%s/filler", s.Pid(), store)
 	harness.Fill(t, filler)
 
 	refused := 0
@@ -185,7 +185,7 @@ func TestDamagedStoreOnFullDisk(t *testing.T) {
 	if rcode, err := send(s.at(), "tcp", update(m.zone, []step{{add, m.record("full 300 TXT x")}})); err != nil || rcode != dns.RcodeServerFailure {
 		t.Errorf("an update on the full disk got %s, %v", dns.RcodeToString[rcode], err)
 	}
-	small := fmt.Sprintf("/proc/%d/root%s", s.pid(), store)
+	small := fmt.Sprintf("/proc/%d/root%s", s.Pid(), store)
 	if err := os.Remove(small + "/filler"); err != nil {
 		t.Fatal(err)
 	}

@@ -197,7 +197,7 @@ func (n *network) liar(t *testing.T, host int) *liar {
 // resident returns a server's resident memory in KiB.
 func resident(t *testing.T, s *server) (kib int) {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (c *chain) setting(on string) string {
 }
 
 func (c *chain) start(on string) {
-	text := c.childText() + `www._steer TXT "v=steer1; answers=2"` + "\n"
+	text := c.childText() + `www._steer TXT "v=steer2; check=none; answers=2"` + "\n"
 	c.main = c.geodns(1, setup{zones: map[string]string{"signed.example": text}, more: c.setting(on)})
 }
 
@@ -96,13 +96,13 @@ func (c *chain) validates(step string) {
 func (c *chain) forget(step string) {
 	c.t.Helper()
 	c.validates(step)
-	c.unbound.kill()
+	c.unbound.Kill()
 	c.unbound.boot()
 	c.validates(step + ", with an empty cache")
 }
 
 func (c *chain) submit(ds string) {
-	write(c.t, c.parentText(ds), c.parent.dir, "zones", "example.zone")
+	write(c.t, c.parentText(ds), c.parent.Dir, "zones", "example.zone")
 	c.parent.control("reload")
 	c.forget("after the change of the DS")
 }
@@ -134,7 +134,7 @@ func (c *chain) skipWait(state string) {
 	c.reach(state, "\n  until ")
 	c.forget(state)
 	c.main.stop()
-	path := filepath.Join(c.main.dir, "store", "keys", "K"+signedZone+"+state.json")
+	path := filepath.Join(c.main.Dir, "store", "keys", "K"+signedZone+"+state.json")
 	text, _ := os.ReadFile(path)
 	write(c.t, regexp.MustCompile(`"waited-ns": \d+`).ReplaceAllString(string(text), `"waited-ns": 1000000000000000`), path)
 	c.main.boot()
@@ -153,7 +153,7 @@ func TestAlgorithmRollOverValidates(t *testing.T) {
 	c.start("on")
 	c.delegated.Store(c.main)
 	c.reach("secure", "rsasha256")
-	c.unbound.kill() // it has cached the time before the zone was served
+	c.unbound.Kill() // it has cached the time before the zone was served
 	c.unbound.boot()
 	c.validates("RSA")
 
@@ -178,9 +178,9 @@ func signedByKnot(t *testing.T) (c *chain, knot *server, ds string) {
 	write(t, conf, c.home(2), "knot.conf")
 	knot = c.serve(harness.Knot, 2, program(t, "knotd"), "-c", "knot.conf")
 	until(t, "Knot has signed", func() bool { return serialOf(knot.at(), signedZone) != 0 }, knot.log)
-	ds, _, _ = strings.Cut(run(t, knot.dir, "", "keymgr", "-c", "knot.conf", signedZone, "ds"), "\n")
+	ds, _, _ = strings.Cut(run(t, knot.Dir, "", "keymgr", "-c", "knot.conf", signedZone, "ds"), "\n")
 	c.delegated.Store(knot)
-	write(t, c.parentText(ds), c.parent.dir, "zones", "example.zone")
+	write(t, c.parentText(ds), c.parent.Dir, "zones", "example.zone")
 	c.parent.control("reload")
 	c.forget("at Knot")
 	c.start("off")
@@ -200,7 +200,7 @@ func TestMoveFromKnotWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	c, knot, theirs := signedByKnot(t)
 	write(t, run(t, "", "", "dig", "@"+knot.addr(), "-p", fmt.Sprint(c.port), "+tcp", "+dnssec", "+multi", signedZone, "DNSKEY"),
-		c.main.dir, "theirs")
+		c.main.Dir, "theirs")
 	var imported []struct{ DNSKEY []string }
 	if err := json.Unmarshal([]byte(c.main.control("dnssec", "import", "--other-signer", "theirs", "-o", "json")), &imported); err != nil {
 		t.Fatal(err)
@@ -208,9 +208,9 @@ func TestMoveFromKnotWithoutItsKey(t *testing.T) {
 	c.submit(theirs + "\n" + c.ds())
 	c.reach("move-ds", "the other signer to publish our key")
 
-	write(t, imported[0].DNSKEY[0]+"\n", knot.dir, "ours.key")
-	run(t, knot.dir, "", "keymgr", "-c", "knot.conf", signedZone, "import-pub", "ours.key")
-	knot.kill()
+	write(t, imported[0].DNSKEY[0]+"\n", knot.Dir, "ours.key")
+	run(t, knot.Dir, "", "keymgr", "-c", "knot.conf", signedZone, "import-pub", "ours.key")
+	knot.Kill()
 	knot.boot()
 	until(t, "Knot publishes our key", func() bool { return len(asked(t, knot, "tcp", signedZone, dns.TypeDNSKEY, false).Answer) == 3 },
 		knot.log)
@@ -232,7 +232,7 @@ func TestMoveFromKnotWithoutItsKey(t *testing.T) {
 func TestMoveFromKnotWithItsKeys(t *testing.T) {
 	t.Parallel()
 	c, knot, _ := signedByKnot(t)
-	if out := c.main.control("dnssec", "import", "--zone", signedZone, filepath.Join(knot.dir, "keys", "keys")); !strings.Contains(out,
+	if out := c.main.control("dnssec", "import", "--zone", signedZone, filepath.Join(knot.Dir, "keys", "keys")); !strings.Contains(out,
 		", zsk") {
 		t.Errorf("importing Knot's keys lists no ZSK:\n%s", out)
 	}
@@ -264,7 +264,7 @@ func TestLostDiskWithManyZones(t *testing.T) {
 	until(t, "all zones are blocked", func() bool {
 		return strings.Count(s.control("dnssec", "status"), "the parent's DS names key 1,") == zones
 	}, s.log)
-	if files, _ := filepath.Glob(filepath.Join(s.dir, "store", "keys", "*")); len(files) > 0 || serialOf(s.at(), "z0.test.") != 0 {
+	if files, _ := filepath.Glob(filepath.Join(s.Dir, "store", "keys", "*")); len(files) > 0 || serialOf(s.at(), "z0.test.") != 0 {
 		t.Errorf("found %d key files, want none, and z0.test not served", len(files))
 	}
 }

@@ -39,8 +39,8 @@ www 60 A 192.0.2.10
 www 60 A 198.51.100.10
 lon._site 300 TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site 300 TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-one._node 300 TXT "v=node1; addr=192.0.2.10; weight=3"
-www._steer 300 TXT "v=steer1; policy=nearest"
+one._node 300 TXT "v=node2; addr=192.0.2.10; weight=3"
+www._steer 300 TXT "v=steer2; check=none; policy=nearest"
 `
 
 func newModel(r *rand.Rand, zone string) *model {
@@ -263,7 +263,7 @@ func (m *model) steering() []step {
 		rr := m.record(fmt.Sprintf(`s%d._site 300 TXT "v=site1; net=203.0.113.%d/28; at=%d,%d"`, n, 16*n, m.r.IntN(80), m.r.IntN(80)))
 		return oneOf(m.r, []step{{dropSet, rr}}, []step{{dropSet, rr}, {add, rr}})
 	}
-	rr := m.record(fmt.Sprintf(`www._steer 300 TXT "v=steer1; %s"`, oneOf(
+	rr := m.record(fmt.Sprintf(`www._steer 300 TXT "v=steer2; check=none; %s"`, oneOf(
 		m.r, "policy=nearest", "policy=all; answers=1", "policy=failover; order=nyc,lon", "policy=nearest; pick=sticky; answers=1",
 	)))
 	return []step{{dropSet, rr}, {add, rr}}

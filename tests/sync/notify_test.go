@@ -27,15 +27,15 @@ func TestNotifyAfterListening(t *testing.T) {
 ns1 60 A 192.0.2.53
 www 60 A %s
 web._check 60 TXT "v=check1; type=http; port=%d; path=/; timeout=500ms"
-www._steer 60 TXT "v=steer1; check=web"
+www._steer 60 TXT "v=steer2; check=web"
 `, n.addr(3), n.port), n.home(1), "zones", "example.zone")
 	n.configure(1, setup{notify: []int{2}, more: "probe-allow: [127.0.0.0/8]\n"})
-	p := start(t, n.home(1), n.newOutput(), target.Binary, "serve", "--config", "geodns.yaml")
+	n.machine(1).Launch()
 	_ = secondary.SetDeadline(time.Now().Add(patience))
 	const opcodeNotify = 4
 	for m := make([]byte, 512); m[2]>>3 != opcodeNotify; {
 		if _, _, err := secondary.ReadFrom(m); err != nil {
-			t.Fatalf("no NOTIFY arrived: %v\n%s", err, p.out)
+			t.Fatalf("no NOTIFY arrived: %v", err)
 		}
 	}
 	conn, err := net.Dial("tcp", n.at(1))

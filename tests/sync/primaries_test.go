@@ -39,8 +39,8 @@ func TestPrimaries(t *testing.T) {
 				} else {
 					// Asking NSD could return the previous serial, since its old process answers for a while.
 					serial++
-					write(t, m.text(serial), main.dir, "example.org.zone")
-					main.signal(syscall.SIGHUP)
+					write(t, m.text(serial), main.Dir, "example.org.zone")
+					main.Signal(syscall.SIGHUP)
 					until(t, "NSD serves the changed file", func() bool { return serialOf(main.at(), m.zone) == serial }, main.log)
 				}
 				// All three send the full zone if the changes would be larger.

@@ -18,8 +18,8 @@ func TestRestarts(t *testing.T) {
 	without := func(list []string) bool { return slices.Equal(list, []string{"198.51.100.10"}) }
 	all(t, []*server{second}, "www", without)
 	serial := serialOf(second.at(), zone)
-	main.kill()
-	second.kill()
+	main.Kill()
+	second.Kill()
 	second.boot()
 	if got := serialOf(second.at(), zone); got != serial {
 		t.Errorf("with its primary dead, the restarted secondary has serial %d, not %d\n%s", got, serial, second.log())
@@ -37,7 +37,7 @@ func TestRestarts(t *testing.T) {
 	main.control("undrain", "lon")
 	all(t, []*server{main, second}, "www", func(list []string) bool { return len(list) == 2 })
 	// The secondary catches up on a drain that was cancelled while it was down.
-	second.kill()
+	second.Kill()
 	main.control("drain", "nyc", "--for", "1h", "--force")
 	second.boot()
 	all(t, []*server{second}, "www", func(list []string) bool { return slices.Equal(list, []string{"192.0.2.10"}) })

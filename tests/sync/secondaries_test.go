@@ -75,7 +75,7 @@ func TestSecondaries(t *testing.T) {
 		} else {
 			before[file.zone] = serialOf(main.at(), file.zone)
 			file.change()
-			write(t, file.text(1), main.dir, "zones", "file.example.zone")
+			write(t, file.text(1), main.Dir, "zones", "file.example.zone")
 			until(t, "the changed file is served", func() bool { return serialOf(main.at(), file.zone) != before[file.zone] }, main.log)
 		}
 		if i%10 == 0 {

@@ -6,16 +6,13 @@
 package syncing
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -94,28 +91,27 @@ func (n *network) at(host int) string { return fmt.Sprintf("%s:%d", n.addr(host)
 
 // server is a running server.
 type server struct {
-	*process
-	n    *network
-	kind harness.Kind
-	host int
-	dir  string
-	path string
-	args []string
-	base int // number of open sockets after startup
+	*harness.Machine
+	n       *network
+	kind    harness.Kind
+	host    int
+	command []string
+	base    int // number of open sockets after startup
 }
 
 // serve starts a program as a server.
 func (n *network) serve(kind harness.Kind, host int, path string, args ...string) *server {
 	n.t.Helper()
-	s := &server{n: n, kind: kind, host: host, dir: n.home(host), path: path, args: args}
-	s.process = &process{out: n.newOutput()}
+	s := &server{Machine: n.machine(host), n: n, kind: kind, host: host, command: append([]string{path}, args...)}
 	s.boot()
 	return s
 }
 
-// newOutput returns an empty log. A server keeps it when it restarts.
-func (n *network) newOutput() output {
-	return output(filepath.Join(n.t.TempDir(), "log"))
+func (n *network) machine(host int) *harness.Machine {
+	m := harness.NewMachine(n.t, n.addr(host), target.Binary)
+	m.Dir = n.home(host) // it outlasts a change of the host's software
+	m.Config = m.Path("geodns.yaml")
+	return m
 }
 
 // home returns a server's directory.
@@ -135,8 +131,8 @@ func (s *server) boot() {
 	m := new(dns.Msg).SetQuestion("nothing.invalid.", dns.TypeSOA)
 	client := &dns.Client{Net: "tcp", Timeout: time.Second}
 	until(s.n.t, string(s.kind)+" answers", func() bool {
-		if s.ended() {
-			s.n.t.Fatalf("%s has ended:\n%s", s.kind, s.out.String())
+		if s.HasExited() {
+			s.n.t.Fatalf("%s has ended:\n%s", s.kind, s.WholeLog())
 		}
 		_, _, err := client.Exchange(m, s.at())
 		return err == nil
@@ -145,43 +141,20 @@ func (s *server) boot() {
 }
 
 // launch starts the server without waiting for anything.
-func (s *server) launch() { s.process = start(s.n.t, s.dir, s.out, s.path, s.args...) }
+func (s *server) launch() { s.LaunchProgram(s.command...) }
 
+func (s *server) sockets() int { return harness.CountSockets(s.Pid()) }
 func (s *server) addr() string { return s.n.addr(s.host) }
 func (s *server) at() string   { return s.n.at(s.host) }
-func (s *server) log() string  { return s.out.String() }
-
-// panicked matches the output of a crash or recovered panic.
-var panicked = regexp.MustCompile(`(?i)\bpanic\b|(?m)^fatal error:|DATA RACE|^goroutine \d+ \[`)
+func (s *server) log() string  { return s.WholeLog() }
 
 // stop stops geodns as a service manager would, and reports any problems.
 func (s *server) stop() {
 	s.n.t.Helper()
-	if err := s.stopped(); err != nil {
-		s.n.t.Errorf("the geodns at %s: %v\n%s", s.addr(), err, s.log())
-	}
-}
-
-func (s *server) stopped() error {
-	if s.ended() {
-		return fmt.Errorf("it died: %v", s.exited)
-	}
 	if !harness.Within(5*time.Second, 10*time.Millisecond, func() bool { return s.sockets() <= s.base+spare }) {
-		return fmt.Errorf("it leaks sockets: %d after the start, %d now", s.base, s.sockets())
+		s.n.t.Errorf("the geodns at %s leaks sockets: %d after the start, %d now", s.addr(), s.base, s.sockets())
 	}
-	s.signal(syscall.SIGTERM)
-	select {
-	case <-s.done:
-	case <-time.After(patience):
-		return errors.New("it does not end")
-	}
-	if s.exited != nil {
-		return fmt.Errorf("it ended with %w", s.exited)
-	}
-	if panicked.MatchString(s.log()) {
-		return errors.New("it printed a panic")
-	}
-	return nil
+	s.Stop()
 }
 
 // spare is the number of extra sockets not counted as leaks. It allows for NOTIFY and for
@@ -216,10 +189,8 @@ func (n *network) geodns(host int, s setup) *server {
 		}
 	}
 	n.t.Cleanup(func() {
-		if !g.ended() {
+		if g.Group != 0 {
 			g.stop()
-		} else if panicked.MatchString(g.log()) {
-			n.t.Errorf("the geodns at %s printed a panic:\n%s", g.addr(), g.log())
 		}
 	})
 	return g
@@ -262,5 +233,5 @@ func (n *network) configure(host int, s setup) {
 // control runs a geodns command on a running server.
 func (s *server) control(args ...string) string {
 	s.n.t.Helper()
-	return run(s.n.t, s.dir, "", target.Binary, append(args, "--config", filepath.Join(s.dir, "geodns.yaml"))...)
+	return run(s.n.t, s.Dir, "", target.Binary, append(args, "--config", filepath.Join(s.Dir, "geodns.yaml"))...)
 }

@@ -33,7 +33,7 @@ www A   192.0.2.1
     A   198.51.100.1
 lon._site  TXT "v=site1; net=192.0.2.0/24; at=51.5,-0.1"
 nyc._site  TXT "v=site1; net=198.51.100.0/24; at=40.7,-74"
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc"
+www._steer TXT "v=steer2; check=none; policy=failover; order=lon,nyc"
 eu._map TXT "v=map1; country=DE; order=lon"
 eu._map TXT public
 `
@@ -74,9 +74,9 @@ func verifyCopy(t *testing.T, s *server) {
 	if strings.Contains(text.String(), "v=") {
 		t.Errorf("%s has steering records:\n%s", s.kind, &text)
 	}
-	write(t, text.String(), s.dir, "axfr")
-	run(t, s.dir, "", "ldns-verify-zone", "-Z", "axfr")
-	run(t, s.dir, "", "dnssec-verify", "-z", "-o", signedZone, "axfr")
+	write(t, text.String(), s.Dir, "axfr")
+	run(t, s.Dir, "", "ldns-verify-zone", "-Z", "axfr")
+	run(t, s.Dir, "", "dnssec-verify", "-z", "-o", signedZone, "axfr")
 }
 
 // signedAddresses returns the addresses of www, if their signature is valid.
@@ -155,7 +155,7 @@ func TestSignedSecondaries(t *testing.T) {
 			t.Errorf("adding %s: %s", line, dns.RcodeToString[rcode])
 		}
 	}
-	write(t, signedText+"later A 192.0.2.7\n", main.dir, "zones", "signed.example.zone")
+	write(t, signedText+"later A 192.0.2.7\n", main.Dir, "zones", "signed.example.zone")
 	main.control("reload")
 	main.control("drain", "lon", "--force")
 	const all = "192.0.2.1 192.0.2.2 198.51.100.1 198.51.100.2"
@@ -177,7 +177,7 @@ func TestSignedSecondaries(t *testing.T) {
 		until(t, fmt.Sprintf("%s at %s has the whole unsigned zone", s.kind, s.addr()), func() bool {
 			list, _ := transfer(s.at(), signedZone, nil)
 			text := fmt.Sprint(list)
-			return strings.Contains(text, "v=steer1") && !strings.Contains(text, "RRSIG") && !strings.Contains(text, "_sigs")
+			return strings.Contains(text, "v=steer2") && !strings.Contains(text, "RRSIG") && !strings.Contains(text, "_sigs")
 		}, s.log, main.log)
 	}
 }
@@ -188,7 +188,7 @@ func TestSignedRestart(t *testing.T) {
 	text := signedText + "$GENERATE 1-100 h$ A 192.0.2.1\n"
 	s := newNetwork(t).geodns(1, setup{zones: map[string]string{"signed.example": text}, more: "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on, zonemd: make}}\n"})
 	s.stop()
-	write(t, text+"new A 192.0.2.1\n@ DNSKEY 257 3 13 AAAA\n", s.dir, "zones", "signed.example.zone")
+	write(t, text+"new A 192.0.2.1\n@ DNSKEY 257 3 13 AAAA\n", s.Dir, "zones", "signed.example.zone")
 	s.boot()
 	if r := asked(t, s, "udp", "new."+signedZone, dns.TypeA, false); len(r.Answer) != 1 {
 		t.Errorf("the edit is not served:\n%s", s.log())

@@ -170,7 +170,7 @@ func TestWrongSecretBetweenServers(t *testing.T) {
 			}
 			s.key = ""
 			n.configure(5, s)
-			g.signal(syscall.SIGHUP)
+			g.Signal(syscall.SIGHUP)
 			reaches(t, g, m.zone, 7)
 			has(t, g, m.zone, m.content())
 			g.control("zone", "status", m.zone)

@@ -62,7 +62,7 @@ func TestLostSteeringIsReported(t *testing.T) {
 
 	primary := n.geodns(3, setup{zones: map[string]string{"unquoted.test": files["unquoted.test"], "all.test": files["all.test"]}})
 	reportsUnsteered(t, primary, map[string]string{"unquoted.test.": "quotes"})
-	write(t, steeredBase+good, primary.dir, "zones", "unquoted.test.zone")
+	write(t, steeredBase+good, primary.Dir, "zones", "unquoted.test.zone")
 	primary.control("reload")
 	reportsUnsteered(t, primary, nil)
 }

@@ -26,26 +26,26 @@ nyc._site TXT "v=site1; net=NET.32/28; at=40.7,-74"
 tyo._site TXT "v=site1; net=NET.48/28; at=35.7,139.7"
 up._check TXT "v=check1; type=tcp; port=PORT; every=200ms; timeout=150ms; fall=1; rise=1"
 $GENERATE 16-49/11 near A NET.$
-near._steer TXT "v=steer1; policy=nearest; check=up"
+near._steer TXT "v=steer2; policy=nearest; check=up"
 near HTTPS 1 . alpn=h2 ipv4hint=NET.16
 $GENERATE 16-49/3 many A NET.$
-many._steer TXT "v=steer1; policy=all; check=up; answers=3"
+many._steer TXT "v=steer2; policy=all; check=up; answers=3"
 $GENERATE 16-49/16 db A NET.$
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc,tyo; check=up"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc,tyo; check=up"
 none A NET.16
 none TXT kept
-none._steer TXT "v=steer1; check=up; empty=none"
+none._steer TXT "v=steer2; check=up; empty=none"
 spare A NET.17
-spare._steer TXT "v=steer1; check=up; empty=near"
+spare._steer TXT "v=steer2; check=up; empty=near"
 fixed A NET.18
-fixed._steer TXT "v=steer1; check=up; empty=192.0.2.9"
+fixed._steer TXT "v=steer2; check=up; empty=192.0.2.9"
 $GENERATE 17-49/8 *.wild A NET.$
-*.wild._steer TXT "v=steer1; policy=nearest; check=up; answers=1"
+*.wild._steer TXT "v=steer2; policy=nearest; check=up; answers=1"
 alias CNAME fixed
-alias._steer TXT "v=steer1; policy=nearest; cname=lon:near; cname=nyc:many"
+alias._steer TXT "v=steer2; check=none; policy=nearest; cname=lon:near; cname=nyc:many"
 mx MX 1 none
 mx MX 2 many
-mx._steer TXT "v=steer1; type=MX; check=up"
+mx._steer TXT "v=steer2; type=MX; check=up"
 _imap._tcp SRV 0 0 143 near
 moved DNAME wild
 `

@@ -2,12 +2,12 @@ package takeover
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"testing"
 	"time"
 
 	"geodns/internal/control"
+	"geodns/tests/harness"
 	"geodns/tests/suite"
 )
 
@@ -25,17 +25,7 @@ func (c *cluster) serveSites() {
 	for _, s := range c.servers {
 		zone += fmt.Sprintf("@ NS %[1]s\n%[1]s A %[2]s\nwww A %[2]s\nimap A %[2]s\n", s.Name, s.Addr)
 		zone += fmt.Sprintf("%s._site TXT \"v=site1; net=%s/32\"\n", s.listedSite, s.Addr)
-		var node net.Listener
-		s.Site.Within(func() (err error) {
-			node, err = net.Listen("tcp4", s.Addr+":8080")
-			return err
-		})
-		c.Cleanup(func() { _ = node.Close() })
-		go func() {
-			for conn, err := node.Accept(); err == nil; conn, err = node.Accept() {
-				_ = conn.Close()
-			}
-		}()
+		harness.AcceptProbes(c, s.Site.Listen(s.Addr+":8080"))
 	}
 	c.clone.Write(zoneFile, zone)
 	c.clone.Set("probe-allow: [10.0.0.0/8]")

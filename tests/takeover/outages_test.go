@@ -241,9 +241,7 @@ func (m *machine) statusOnTerminal() string {
 
 func (e *estate) startNodes(list []webNode) {
 	for _, n := range list {
-		var l net.Listener
-		n.at.Site.Within(func() (err error) { l, err = net.Listen("tcp", n.addr+":80"); return err })
-		e.nodes[n] = e.serve(l, func(http.ResponseWriter, *http.Request) {})
+		e.nodes[n] = e.serve(n.at.Site.Listen(n.addr+":80"), func(http.ResponseWriter, *http.Request) {})
 	}
 }
 

@@ -116,7 +116,7 @@ func TestNsupdate(t *testing.T) {
 		},
 		{
 			name: "steering, which is not granted", args: []string{"-y", certs.text()},
-			commands: "update add www._steer.zone.example 60 TXT \"v=steer1; policy=all\"", fails: "update failed: REFUSED",
+			commands: "update add www._steer.zone.example 60 TXT \"v=steer2; check=none; policy=all\"", fails: "update failed: REFUSED",
 		},
 		{
 			name: "the last NS stays", commands: "update delete zone.example NS ns2.zone.example\nupdate delete zone.example NS ns1.zone.example",

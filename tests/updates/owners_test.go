@@ -66,7 +66,7 @@ func (s *server) answers(name string, qtype uint16, want string) {
 func TestKeyIsShownWhatItMayChange(t *testing.T) {
 	t.Parallel()
 	for _, signing := range []string{"dnssec: off", "dnssec: on"} {
-		s := startOwned(t, signing, "n1._node TXT \"v=node1; addr=192.0.2.10\"\nworld._map TXT \"v=map1; order=lon,nyc\"\n")
+		s := startOwned(t, signing, "n1._node TXT \"v=node2; addr=192.0.2.10\"\nworld._map TXT \"v=map1; order=lon,nyc\"\n")
 		s.geodns("drain", "lon")
 		harness.Await(t, "the drain is published", func() bool {
 			return strings.Contains(s.geodns("zone", "history", apex), "commands in force")
@@ -105,8 +105,8 @@ func TestKeyIsShownWhatItMayChange(t *testing.T) {
 // Terraform, dnscontrol and ExternalDNS delete a name's records in one update, and add them in the next.
 func TestPolicyWithoutRecords(t *testing.T) {
 	t.Parallel()
-	s := startOwned(t, "", `later._steer TXT "v=steer1; empty=192.0.2.99"
-far._node TXT "v=node1; target=far.example."
+	s := startOwned(t, "", `later._steer TXT "v=steer2; check=none; empty=192.0.2.99"
+far._node TXT "v=node2; target=far.example."
 `)
 	s.answers("later", dns.TypeA, "NOERROR 192.0.2.99")
 	config := filepath.Join(s.dir, "geodns.yaml")
@@ -125,7 +125,7 @@ far._node TXT "v=node1; target=far.example."
 		{"pool", "pool", "pool=far; empty=mail", "CNAME far.example.", "NOERROR mail.zone.example. 192.0.2.25", "NOERROR mail.zone.example."},
 	} {
 		record, warning := []string{tt.owner + " 60 " + tt.record}, "cannot steer "+tt.owner+"."+apex
-		s.change(boss, nil, []string{tt.owner + `._steer 60 TXT "v=steer1; ` + tt.tags + `"`})
+		s.change(boss, nil, []string{tt.owner + `._steer 60 TXT "v=steer2; check=none; ` + tt.tags + `"`})
 		for range 2 { // not there yet, and gone
 			s.answers(tt.ask, dns.TypeA, tt.a)
 			s.answers(tt.ask, dns.TypeAAAA, tt.aaaa)
@@ -153,7 +153,7 @@ far._node TXT "v=node1; target=far.example."
 	s.answers("host", dns.TypeA, "NOERROR 192.0.2.25")
 
 	m := update()
-	m.Insert(records(t, `typo._steer 60 TXT "v=steer1; check=missing"`))
+	m.Insert(records(t, `typo._steer 60 TXT "v=steer2; check=missing"`))
 	if r := s.signed(boss, "tcp", m); r.Rcode != dns.RcodeRefused {
 		t.Errorf("a policy with an unknown check gets %s", dns.RcodeToString[r.Rcode])
 	}
@@ -164,7 +164,7 @@ func TestFailoverOutlivesItsRecords(t *testing.T) {
 	for _, signing := range []string{"dnssec: off", "dnssec: on"} {
 		s := startOwned(t, signing, `db A 192.0.2.1
 db A 192.0.2.2
-db._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual"
+db._steer TXT "v=steer2; check=none; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual"
 `)
 		both := []string{"db 60 A 192.0.2.1", "db 60 A 192.0.2.2"}
 		s.change(certs, both[:1], nil)

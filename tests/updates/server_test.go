@@ -82,7 +82,7 @@ www      A   192.0.2.10
 www      A   198.51.100.10
 lon._site  TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-www._steer TXT "v=steer1; policy=nearest; answers=1"
+www._steer TXT "v=steer2; check=none; policy=nearest; answers=1"
 `
 )
 

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +20,7 @@ import (
 
 // request sends text to the control socket on a new connection.
 func (s *server) request(text string) net.Conn {
-	conn, err := net.Dial("unix", s.path("control.sock"))
+	conn, err := net.Dial("unix", s.Path("control.sock"))
 	s.must(err)
 	s.Cleanup(func() { _ = conn.Close() })
 	s.must(conn.SetDeadline(time.Now().Add(harness.Patience)))
@@ -73,12 +72,12 @@ func TestLastMomentDrainIsKept(t *testing.T) {
 
 func TestSupervisedServerRefuses(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(s *server, cmd *exec.Cmd) {
-		s.must(os.Symlink("/bin/sh", s.path("runsv"))) // only the parent's name matters
-		cmd.Path, cmd.Args = "./runsv", append([]string{"runsv", "-c", `"$@"; exit`, "-"}, cmd.Args...)
+	s := start(t, func(s *server) {
+		s.must(os.Symlink("/bin/sh", s.Path("runsv"))) // only the parent's name matters
+		s.Launcher = []string{"./runsv", "-c", `"$@"; exit`, "-"}
 	})
 	s.failUpgrade("runsv would stop or restart the service")
-	if out, _ := s.run("status"); !strings.Contains(string(out), "the last upgrade failed") {
+	if out, _ := s.Run("status"); !strings.Contains(out, "the last upgrade failed") {
 		t.Errorf("the status does not report the failed upgrade:\n%s", out)
 	}
 	s.beginUpgrade("--force")
@@ -89,8 +88,8 @@ func TestSupervisedServerRefuses(t *testing.T) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	addr := harness.FreePort(t).String()
-	s := start(t, func(s *server, _ *exec.Cmd) {
-		harness.MustRun(t, "openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=ns1", "-out", s.path("cert.pem"), "-keyout", s.path("key.pem"))
+	s := start(t, func(s *server) {
+		harness.MustRun(t, "openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=ns1", "-out", s.Path("cert.pem"), "-keyout", s.Path("key.pem"))
 		s.configure("zones:", fmt.Sprintf("tls: {listen: [%q], certificate: cert.pem, key: key.pem}\nzones:", addr))
 	})
 	query, _ := question("www").Pack()
@@ -114,20 +113,19 @@ func TestTLS(t *testing.T) {
 // Regression: the old process closed a store that neither process could open again.
 func TestStorePermissions(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(s *server, cmd *exec.Cmd) {
+	s := start(t, func(s *server) {
 		if os.Geteuid() == 0 { // root ignores permissions
-			cmd.Path, cmd.Err = exec.LookPath("setpriv")
-			cmd.Args = append([]string{"setpriv", "--inh-caps=-all", "--bounding-set=-all"}, cmd.Args...)
+			s.Launcher = []string{"setpriv", "--inh-caps=-all", "--bounding-set=-all"}
 		}
 	})
 	if status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid)); !strings.Contains(string(status), "CapEff:\t0000000000000000") {
 		t.Skip("root needs CAP_SETPCAP to give up its capabilities")
 	}
 	for i, file := range []string{"geodns.db", "geodns.db.serials"} {
-		s.must(os.Chmod(s.path(file), 0))
+		s.must(os.Chmod(s.Path(file), 0))
 		s.failUpgrade("owner and mode")
 		s.must(s.add("tcp", fmt.Sprint("new", i)))
-		s.must(os.Chmod(s.path(file), 0o600))
+		s.must(os.Chmod(s.Path(file), 0o600))
 	}
 	s.upgrade()
 }

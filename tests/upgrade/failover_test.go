@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,9 +23,9 @@ const lon, nyc = "127.1.0.1", "127.2.0.1"
 
 // failoverZone has www, which fails back at once, and db, which waits for a command.
 func failoverZone(l net.Listener) string {
-	return strings.Replace(zoneText, "order=", "check=c; order=", 1) + fmt.Sprintf(`db 60 A 127.1.0.1
+	return strings.Replace(zoneText, "check=none", "check=c", 1) + fmt.Sprintf(`db 60 A 127.1.0.1
 db 60 A 127.2.0.1
-db._steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; check=c; failback=manual"
+db._steer 60 TXT "v=steer2; policy=failover; order=lon,nyc; check=c; failback=manual"
 c._check 60 TXT "v=check1; type=agent; port=%d; every=200ms; timeout=200ms; fall=15; rise=1"
 `, l.Addr().(*net.TCPAddr).Port)
 }
@@ -51,10 +50,10 @@ func startFailovers(t testing.TB, adjust func(*server)) (s *server, set func(rep
 			_ = c.Close()
 		}
 	}()
-	return start(t, func(s *server, _ *exec.Cmd) {
+	return start(t, func(s *server) {
 		s.config = "probe-allow: [127.0.0.0/8]\n" + s.config
 		s.configure()
-		s.write("zones/a.example.zone", failoverZone(l))
+		s.Write("zones/a.example.zone", failoverZone(l))
 		adjust(s)
 	}), func(text string) { reply.Store(text) }
 }
@@ -101,7 +100,7 @@ func TestFailoverDuringUpgrade(t *testing.T) {
 		outage(s, set)
 		crash()
 		wait()
-		s.install(target.Binary)
+		s.InstallBinary(target.Binary)
 		remembered(s)
 	})
 }
@@ -114,11 +113,11 @@ func (s *server) upgradeAround(ready, during func()) {
 	gate, err := net.Listen("tcp4", lon+":0")
 	s.must(err)
 	defer gate.Close()
-	s.write("next.zone", strings.NewReplacer("order=", "check=gate; order=").Replace(zoneText)+
+	s.Write("next.zone", strings.NewReplacer("check=none", "check=gate").Replace(zoneText)+
 		fmt.Sprintf("gate._check 60 TXT \"v=check1; type=agent; port=%d; every=1m; timeout=1m\"\n", gate.Addr().(*net.TCPAddr).Port))
-	s.must(os.Mkdir(s.path("next"), 0o755))
-	s.must(os.Rename(s.path("next.zone"), s.path("next/b.example.zone")))
-	s.must(os.Link(s.path("zones/a.example.zone"), s.path("next/a.example.zone")))
+	s.must(os.Mkdir(s.Path("next"), 0o755))
+	s.must(os.Rename(s.Path("next.zone"), s.Path("next/b.example.zone")))
+	s.must(os.Link(s.Path("zones/a.example.zone"), s.Path("next/a.example.zone")))
 	s.configure("zones: zones", "zones: next\nstart-wait: 1m")
 	var upgrade sync.WaitGroup
 	var result control.UpgradeResult
@@ -187,12 +186,12 @@ func (s *server) child() int {
 func BenchmarkFailoverGap(b *testing.B) {
 	zones := suite.Size(b, 10_000)
 	s, set := startFailovers(b, func(s *server) {
-		s.install(cmp.Or(suite.Previous(b), target.Binary))
+		s.InstallBinary(cmp.Or(suite.Previous(b), target.Binary))
 		for i := range zones {
-			s.write(fmt.Sprintf("zones/z%d.example.zone", i), zoneText)
+			s.Write(fmt.Sprintf("zones/z%d.example.zone", i), zoneText)
 		}
 	})
-	s.install(target.Binary)
+	s.InstallBinary(target.Binary)
 	var done atomic.Bool
 	var longest time.Duration
 	var agent sync.WaitGroup

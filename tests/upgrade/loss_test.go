@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,14 +24,14 @@ func TestFailedUpgradeKeepsUpdates(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	s.must(s.add("udp", "dynamic"))
-	s.must(os.Mkdir(s.path("zones2"), 0o755))
-	s.write("zones2/a.example.zone", zoneText+"edited 60 A 127.0.0.2\n")
+	s.must(os.Mkdir(s.Path("zones2"), 0o755))
+	s.Write("zones2/a.example.zone", zoneText+"edited 60 A 127.0.0.2\n")
 	s.configure("zones: zones", "zones: zones2", "zone: {", "# {", s.http, busyAddress(t))
 	s.failUpgrade("geodns reload")
 	s.must(s.expect("udp", "dynamic", "127.0.0.9"))
 
 	s.configure("zone: {", "# {")
-	_, err := s.run("reload")
+	_, err := s.Run("reload")
 	s.must(err)
 	s.upgrade()
 }
@@ -43,7 +42,7 @@ func TestFailedPromotionKeepsCopy(t *testing.T) {
 	primary := start(t)
 	s := startSecondary(t, primary)
 	s.must(syscall.Kill(primary.pid, syscall.SIGKILL))
-	s.write("zones/a.example.zone", zoneText)
+	s.Write("zones/a.example.zone", zoneText)
 	s.configure(s.http, busyAddress(t))
 	s.failUpgrade("geodns reload")
 	s.must(s.expect("udp", "www", "127.1.0.1"))
@@ -67,8 +66,8 @@ func TestUnstoredHealthRefuses(t *testing.T) {
 // Regression: with refresh timers that could not be stored, the new process let a fresh copy expire.
 func TestUnstoredTimersRefuse(t *testing.T) {
 	t.Parallel()
-	primary := start(t, func(s *server, _ *exec.Cmd) {
-		s.write("zones/a.example.zone", strings.Replace(zoneText, "1 60 60 600 60", "1 2 2 600 60", 1))
+	primary := start(t, func(s *server) {
+		s.Write("zones/a.example.zone", strings.Replace(zoneText, "1 60 60 600 60", "1 2 2 600 60", 1))
 	})
 	s := startSecondary(t, primary)
 	s.upgrade() // stores everything
@@ -84,8 +83,8 @@ func TestUnstoredTimersRefuse(t *testing.T) {
 }
 
 func startSecondary(t *testing.T, primary *server) *server {
-	s := start(t, func(s *server, _ *exec.Cmd) {
-		s.must(os.Remove(s.path("zones/a.example.zone")))
+	s := start(t, func(s *server) {
+		s.must(os.Remove(s.Path("zones/a.example.zone")))
 		s.configure("zone: {", fmt.Sprintf("secondary: [{zone: a.example, primaries: [%q], key: key.}]\n# {", primary.addr))
 	})
 	s.await("the transfer", func() bool { return s.expect("udp", "www", "127.1.0.1") == nil })

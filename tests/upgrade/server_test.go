@@ -2,13 +2,11 @@
 package upgrade
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
@@ -71,24 +69,24 @@ www 60 A 127.1.0.1
 www 60 A 127.2.0.1
 lon._site 60 TXT "v=site1; net=127.1.0.0/16"
 nyc._site 60 TXT "v=site1; net=127.2.0.0/16"
-www._steer 60 TXT "v=steer1; policy=failover; order=lon,nyc"
+www._steer 60 TXT "v=steer2; check=none; policy=failover; order=lon,nyc"
 `
 )
 
 // server is a geodns started through a symbolic link, which selects the next binary.
 type server struct {
 	testing.TB
-	dir, addr, http, api string
-	config               string
-	pid                  int
+	*harness.Machine
+	addr, http, api string
+	config          string
+	pid             int
 }
 
-func start(t testing.TB, adjust ...func(*server, *exec.Cmd)) *server {
-	dir, err := os.MkdirTemp("", "gd") // t.TempDir is too long for a Unix socket
-	s := &server{TB: t, dir: dir, addr: harness.FreePort(t).String(), http: harness.FreePort(t).String()}
-	s.must(err)
+func start(t testing.TB, adjust ...func(*server)) *server {
+	s := &server{TB: t, Machine: harness.NewMachine(t, "server", target.Binary), addr: harness.FreePort(t).String(), http: harness.FreePort(t).String()}
+	s.Config = "geodns.yaml"
+	s.Socket = s.Path("control.sock")
 	s.api = harness.FreePort(t).String()
-	s.must(os.Mkdir(s.path("zones"), 0o755))
 	s.config = fmt.Sprintf(`listen: [%s]
 http: %s
 zones: zones
@@ -99,27 +97,14 @@ transfer: {allow: ["key:key."]}
 zone: {a.example: {updates: [{key: key.}]}}
 api: {listen: [%q], tokens: {job: {sha256: %x, drain: [lon]}}}
 `, s.addr, s.http, secret, s.api, sha256.Sum256([]byte(secret)))
-	s.write("geodns.yaml", s.config)
-	s.write("zones/a.example.zone", zoneText)
-	s.install(target.Binary)
-	log, err := os.Create(s.path("log"))
-	s.must(err)
-	defer log.Close()
-	cmd := exec.Command("./geodns", "serve", "--config", "geodns.yaml")
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log, &syscall.SysProcAttr{Setpgid: true}
+	s.Write("geodns.yaml", s.config)
+	s.Write("zones/a.example.zone", zoneText)
+	s.InstallBinary(target.Binary)
 	for _, f := range adjust {
-		f(s, cmd)
+		f(s)
 	}
-	s.must(cmd.Start())
-	s.pid = cmd.Process.Pid
-	t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		if log := s.log(); t.Failed() || strings.Contains(log, "panic") || strings.Contains(log, "DATA RACE") {
-			t.Errorf("the server's log:\n%s", log)
-		}
-		_ = os.RemoveAll(dir)
-	})
-	s.awaitLog("server-started")
+	s.Start()
+	s.pid = s.Pid()
 	return s
 }
 
@@ -130,39 +115,19 @@ func (s *server) must(err error) {
 	}
 }
 
-func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
-
-func (s *server) write(name, text string) {
-	// A concurrent fork would inherit the descriptor, and running the file would fail with ETXTBSY.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	s.must(os.WriteFile(s.path(name), []byte(text), 0o700))
-}
-
 // configure writes the initial configuration with replacements.
 func (s *server) configure(oldNew ...string) {
-	s.write("geodns.yaml", strings.NewReplacer(oldNew...).Replace(s.config))
-}
-
-func (s *server) install(binary string) {
-	binary, _ = filepath.Abs(binary)
-	_ = os.Remove(s.path("geodns"))
-	s.must(os.Symlink(binary, s.path("geodns")))
+	s.Write("geodns.yaml", strings.NewReplacer(oldNew...).Replace(s.config))
 }
 
 func (s *server) installScript(text string) {
-	s.write("script", "#!/bin/sh\n"+text+"\n")
-	s.install(s.path("script"))
+	s.Write("script", "#!/bin/sh\n"+text+"\n")
+	s.InstallBinary(s.Path("script"))
 }
 
 func (s *server) installFaulty(how string) {
 	self, _ := os.Executable()
 	s.installScript("exec " + self + " faulty " + how)
-}
-
-func (s *server) log() string {
-	text, _ := os.ReadFile(s.path("log"))
-	return string(text)
 }
 
 func (s *server) await(what string, done func() bool) {
@@ -174,12 +139,16 @@ func (s *server) await(what string, done func() bool) {
 
 func (s *server) awaitLog(text string) {
 	s.Helper()
-	s.await(text, func() bool { return strings.Contains(s.log(), text) })
+	s.await(text, func() bool { return strings.Contains(s.WholeLog(), text) })
 }
 
 // awaitExit waits for a process to exit with code 0.
 func (s *server) awaitExit(pid int) {
 	s.Helper()
+	if pid == s.Pid() {
+		s.must(s.AwaitExit())
+		return
+	}
 	var status syscall.WaitStatus
 	s.await("the process to exit", func() bool {
 		exited, _ := syscall.Wait4(pid, &status, syscall.WNOHANG, nil)
@@ -190,22 +159,13 @@ func (s *server) awaitExit(pid int) {
 	}
 }
 
-// run runs a command against the server. An error includes its output.
-func (s *server) run(args ...string) ([]byte, error) {
-	out, err := exec.Command(target.Binary, append(args, "--socket", s.path("control.sock"))...).CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("geodns %s: %w: %s", args[0], err, out)
-	}
-	return out, err
-}
-
 // beginUpgrade upgrades without waiting for the old process, whose ID it returns.
 func (s *server) beginUpgrade(flags ...string) (old int) {
 	s.Helper()
-	out, err := s.run(append([]string{"upgrade", "-o", "json"}, flags...)...)
+	out, err := s.Run(append([]string{"upgrade", "-o", "json"}, flags...)...)
 	s.must(err)
 	var result control.UpgradeResult
-	s.must(json.Unmarshal(out, &result))
+	s.must(json.Unmarshal([]byte(out), &result))
 	old, s.pid = s.pid, result.PID
 	return old
 }
@@ -217,7 +177,7 @@ func (s *server) upgrade(flags ...string) {
 
 func (s *server) failUpgrade(reason string, flags ...string) {
 	s.Helper()
-	if out, err := s.run(append([]string{"upgrade"}, flags...)...); err == nil || !bytes.Contains(out, []byte(reason)) {
+	if out, err := s.Run(append([]string{"upgrade"}, flags...)...); err == nil || !strings.Contains(out, reason) {
 		s.Errorf("upgrade should fail with %q, but printed: %s", reason, out)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -18,7 +17,7 @@ import (
 
 // An upgrade is refused if the old process has the only good copy of something.
 func TestMemoryIsNotDiscarded(t *testing.T) {
-	drain := func(s *server) { _, _ = s.run("drain", "lon") }
+	drain := func(s *server) { _, _ = s.Run("drain", "lon") }
 	for name, attempt := range map[string]func(*server){
 		"another store": func(s *server) {
 			drain(s)
@@ -28,14 +27,14 @@ func TestMemoryIsNotDiscarded(t *testing.T) {
 		"store moved meanwhile": func(s *server) {
 			drain(s)
 			crash, wait := s.hang("cannot resume")
-			s.must(os.Rename(s.path("geodns.db"), s.path("backup.db")))
+			s.must(os.Rename(s.Path("geodns.db"), s.Path("backup.db")))
 			crash()
 			wait()
 		},
 		"corrupt store": func(s *server) {
 			drain(s)
-			data, _ := os.ReadFile(s.path("geodns.db"))
-			f, err := os.OpenFile(s.path("geodns.db"), os.O_WRONLY, 0)
+			data, _ := os.ReadFile(s.Path("geodns.db"))
+			f, err := os.OpenFile(s.Path("geodns.db"), os.O_WRONLY, 0)
 			s.must(err)
 			defer f.Close()
 			for _, at := range regexp.MustCompile("dynamic").FindAllIndex(data, -1) {
@@ -51,7 +50,7 @@ func TestMemoryIsNotDiscarded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := start(t, func(s *server, _ *exec.Cmd) { s.configure("transfer:", "#") })
+			s := start(t, func(s *server) { s.configure("transfer:", "#") })
 			s.must(s.add("udp", "dynamic"))
 			attempt(s)
 			s.must(s.expect("udp", "dynamic", "127.0.0.9"))
@@ -63,9 +62,9 @@ func TestMemoryIsNotDiscarded(t *testing.T) {
 // startProbing starts a server whose nodes are checked at the port of l.
 func startProbing(t *testing.T, l net.Listener, check, config string) *server {
 	t.Cleanup(func() { _ = l.Close() })
-	return start(t, func(s *server, _ *exec.Cmd) {
+	return start(t, func(s *server) {
 		s.configure("zones:", config+"\nprobe-allow: [127.0.0.0/8]\nzones:")
-		s.write("zones/a.example.zone", strings.Replace(zoneText, "order=", "check=c; order=", 1)+
+		s.Write("zones/a.example.zone", strings.Replace(zoneText, "check=none", "check=c", 1)+
 			fmt.Sprintf("c._check 60 TXT \"v=check1; %s; port=%d\"\n", check, l.Addr().(*net.TCPAddr).Port))
 	})
 }
@@ -121,10 +120,10 @@ func TestFailedReloadIsRemembered(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	s.configure("zones:", "zonez:")
-	_, _ = s.run("reload")
+	_, _ = s.Run("reload")
 	s.installFaulty("crash")
 	s.failUpgrade("exit status 7")
-	if out, _ := s.run("status"); !strings.Contains(string(out), "zonez") {
+	if out, _ := s.Run("status"); !strings.Contains(out, "zonez") {
 		t.Errorf("the status does not name the unknown key zonez:\n%s", out)
 	}
 }
@@ -157,7 +156,7 @@ func TestCookiesStayValid(t *testing.T) {
 	ask(s, cookie, dns.RcodeSuccess)
 	s.installFaulty("crash")
 	s.failUpgrade("exit status 7")
-	_, err := s.run("reload")
+	_, err := s.Run("reload")
 	s.must(err)
 	ask(s, cookie, dns.RcodeSuccess)
 }

@@ -14,9 +14,9 @@ func TestStatusShowsFailedUpgrade(t *testing.T) {
 	s := start(t)
 	expect := func(reason, metric string) {
 		t.Helper()
-		out, err := s.run("status")
+		out, err := s.Run("status")
 		s.must(err)
-		if _, rest, failed := strings.Cut(string(out), "the last upgrade failed"); failed != (reason != "") || !strings.Contains(rest, reason) {
+		if _, rest, failed := strings.Cut(out, "the last upgrade failed"); failed != (reason != "") || !strings.Contains(rest, reason) {
 			t.Errorf("want the reason %q in:\n%s", reason, out)
 		}
 		c := http.Client{Timeout: harness.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -28,13 +28,13 @@ func TestStatusShowsFailedUpgrade(t *testing.T) {
 		}
 	}
 	expect("", "1")
-	s.install("missing")
+	s.InstallBinary("missing")
 	s.failUpgrade("no such file")
 	expect("no such file", "0")
 	s.installFaulty("crash") // the server resumes as a new instance
 	s.failUpgrade("process exited")
 	expect("process exited", "0")
-	s.install(target.Binary)
+	s.InstallBinary(target.Binary)
 	s.upgrade()
 	expect("", "1")
 }

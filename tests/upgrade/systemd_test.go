@@ -3,7 +3,6 @@ package upgrade
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +16,7 @@ func TestExitStatusUnderSystemd(t *testing.T) {
 		t.Skip("needs Linux 6.15")
 	}
 	t.Parallel()
-	s := start(t, func(s *server, cmd *exec.Cmd) { cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+s.path("notify")) })
+	s := start(t, func(s *server) { s.Launcher = []string{"env", "NOTIFY_SOCKET=" + s.Path("notify")} })
 	go func() {
 		for err := error(nil); err != syscall.ECHILD; {
 			_, err = syscall.Wait4(-s.pid, nil, 0, nil)
@@ -26,8 +25,8 @@ func TestExitStatusUnderSystemd(t *testing.T) {
 	for script, want := range map[string]string{"exit 3": "(exit status 3)", "kill $$": "(signal: terminated)"} {
 		s.installScript(script)
 		s.await(want, func() bool { // a busy machine may reap the process too late
-			out, _ := s.run("upgrade")
-			return strings.Contains(string(out), want)
+			out, _ := s.Run("upgrade")
+			return strings.Contains(out, want)
 		})
 	}
 }

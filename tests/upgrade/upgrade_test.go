@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -26,9 +25,9 @@ import (
 
 // load runs every kind of client, without retries. stop checks that nothing was lost.
 func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, others int64)) {
-	_, err := s.run("drain", "lon")
+	_, err := s.Run("drain", "lon")
 	s.must(err)
-	stopUDP := harness.Steady(s, s.addr, "www.a.example.", perSecond)
+	stopUDP := harness.Steady(s.TB, s.addr, "www.a.example.", perSecond)
 	var added sync.Map
 	var done atomic.Int64
 	update := func(network string) func() error {
@@ -98,7 +97,7 @@ func (s *server) closedOnStall(err error, took time.Duration) bool {
 
 var connectionClosed = regexp.MustCompile("EOF|connection reset|broken pipe|closed idle connection")
 
-func (s *server) client() *control.Client { return control.NewClient(s.path("control.sock")) }
+func (s *server) client() *control.Client { return control.NewClient(s.Path("control.sock")) }
 
 func (s *server) transfer() error {
 	t := dns.Transfer{DialTimeout: harness.Patience, ReadTimeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}
@@ -125,7 +124,7 @@ func (s *server) healthy() error {
 
 // attempts returns upgrades to working and broken binaries.
 func (s *server) attempts() []func() {
-	good := func() { s.install(target.Binary); s.upgrade() }
+	good := func() { s.InstallBinary(target.Binary); s.upgrade() }
 	return []func(){
 		good, good,
 		func() { s.installScript("exit 3"); s.failUpgrade("exit status 3") },
@@ -138,8 +137,8 @@ func (s *server) attempts() []func() {
 		func() {
 			s.installFaulty("hang")
 			s.await("a timeout with the store open", func() bool { // a slow machine may time out earlier
-				out, _ := s.run("upgrade", "--timeout", "500ms")
-				return strings.Contains(string(out), "did not open the store")
+				out, _ := s.Run("upgrade", "--timeout", "500ms")
+				return strings.Contains(out, "did not open the store")
 			})
 		},
 		good,
@@ -159,7 +158,7 @@ func TestNothingIsLost(t *testing.T) {
 	s.await("all extra sockets to be closed", func() bool { return s.descriptors("socket") <= sockets })
 	s.must(syscall.Kill(s.pid, syscall.SIGTERM))
 	s.awaitExit(s.pid)
-	if _, err := os.Stat(s.path("control.sock")); err == nil {
+	if _, err := os.Stat(s.Path("control.sock")); err == nil {
 		t.Error("the control socket was left behind")
 	}
 }
@@ -191,13 +190,13 @@ func BenchmarkManyZones(b *testing.B) {
 	plain, _, _ := strings.Cut(zoneText, "lon._site")
 	for _, zones := range []int{10_000, 120_000} {
 		b.Run(fmt.Sprint(zones), func(b *testing.B) {
-			s := start(b, func(s *server, _ *exec.Cmd) {
+			s := start(b, func(s *server) {
 				for i := range zones {
-					s.write(fmt.Sprintf("zones/z%d.example.zone", i), plain)
+					s.Write(fmt.Sprintf("zones/z%d.example.zone", i), plain)
 				}
 			})
 			s.upgrade() // waits until the zones are stored
-			stop := harness.Steady(s, s.addr, "www.a.example.", 10_000)
+			stop := harness.Steady(s.TB, s.addr, "www.a.example.", 10_000)
 			r, err := s.client().Upgrade(b.Context(), control.UpgradeRequest{})
 			s.must(err)
 			s.awaitExit(s.pid)
@@ -218,7 +217,7 @@ func TestBadFilesKeepTheOldProcess(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	s.must(err)
 	defer busy.Close()
-	s.write("junk.mmdb", "junk")
+	s.Write("junk.mmdb", "junk")
 	for _, c := range []struct{ old, new, reason string }{
 		{"zones:", "zonez:", "geodns.yaml:3:1"},
 		{"zones: zones", "zones: missing", "missing"},
@@ -233,7 +232,7 @@ func TestBadFilesKeepTheOldProcess(t *testing.T) {
 	s.configure()
 	s.installScript(target.Binary + ` "$@"; true`)
 	s.failUpgrade("must use exec")
-	s.install("missing")
+	s.InstallBinary("missing")
 	s.failUpgrade("no such file")
 	stop()
 }
@@ -255,7 +254,7 @@ func TestChangedAddresses(t *testing.T) {
 
 func TestWithoutStore(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(s *server, _ *exec.Cmd) { s.configure("geodns.db", `""`, "zone: {", "# {") })
+	s := start(t, func(s *server) { s.configure("geodns.db", `""`, "zone: {", "# {") })
 	s.failUpgrade("no store")
 	s.upgrade("--force")
 	s.must(s.expect("udp", "www", "127.1.0.1"))
@@ -321,7 +320,7 @@ func (s *server) hang(reason string) (crash, wait func()) {
 	var command sync.WaitGroup
 	command.Go(func() { s.failUpgrade(reason) })
 	s.awaitLog("hanging as")
-	_, rest, _ := strings.Cut(s.log(), "hanging as")
+	_, rest, _ := strings.Cut(s.WholeLog(), "hanging as")
 	var pid int
 	_, err := fmt.Sscan(rest, &pid)
 	s.must(err)
@@ -346,13 +345,13 @@ func TestResumeIsRetried(t *testing.T) {
 	s := start(t)
 	stop := s.load(200)
 	crash, wait := s.hang("cannot resume")
-	s.write("zones/a.example.zone", zoneText+"edited 60 A 127.0.0.2\n")
+	s.Write("zones/a.example.zone", zoneText+"edited 60 A 127.0.0.2\n")
 	s.configure("zones:", "shrink-limit: 70%\nzones:")
 	s.must(syscall.Kill(s.pid, syscall.SIGHUP))
-	s.must(os.Rename(s.path("zones"), s.path("away")))
+	s.must(os.Rename(s.Path("zones"), s.Path("away")))
 	crash()
 	wait()
-	s.must(os.Rename(s.path("away"), s.path("zones")))
+	s.must(os.Rename(s.Path("away"), s.Path("zones")))
 	s.awaitLog(`"keys":"shrink-limit"`)
 	s.must(s.expect("udp", "edited", "127.0.0.2"))
 	stop()
@@ -366,17 +365,17 @@ func TestCapabilities(t *testing.T) {
 		needs.Unmet(t, "root with CAP_BPF")
 	}
 	t.Parallel()
-	s := start(t, func(s *server, cmd *exec.Cmd) {
-		harness.MustRun(t, "cp", "--remove-destination", target.Binary, s.path("geodns"))
-		harness.MustRun(t, "chown", "-R", "65534", s.dir)
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: 65534, Gid: 65534}
-		cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE, unix.CAP_BPF}
+	s := start(t, func(s *server) {
+		s.MustShell("cp --remove-destination " + target.Binary + " ../geodns; chown -R 65534 ..")
+		const capabilities = "+net_bind_service,+bpf"
+		s.Launcher = []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--inh-caps", capabilities, "--ambient-caps", capabilities}
 	})
 	s.upgrade()
 	s.upgrade()
-	if s.descriptors("bpf-map") != 1 || strings.Contains(s.log(), "priority-unavailable") {
+	if s.descriptors("bpf-map") != 1 || strings.Contains(s.WholeLog(), "priority-unavailable") {
 		t.Error("verified clients have lost their priority")
 	}
 	s.configure(s.addr, "127.0.0.1:53")
+	s.MustShell("chown 65534 geodns.yaml")
 	s.upgrade()
 }
