@@ -53,6 +53,7 @@ func TestServers(t *testing.T) {
 		dir, _ := term.start("pwd", exitMark)
 		m.Dir = strings.TrimSpace(dir)
 		m.Config = m.Name + "/geodns.yaml"
+		m.Launcher = []string{"sh", "-c", `exec geodns "$@"`} // the status repeats the program's name
 		m.Start("--name", m.Name, "--http", ports.Replace(fmt.Sprintf("127.0.0.%d:8001", i)))
 		members = append(members, m)
 	}

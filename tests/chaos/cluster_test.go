@@ -75,7 +75,10 @@ type server struct {
 func newServer(t *testing.T, id int, m *harness.Machine) *server {
 	s := &server{Machine: m, t: t, id: id}
 	must(t, syscall.Mount("none", s.Path("state"), "tmpfs", 0, "size=1g"))
-	t.Cleanup(func() { _ = syscall.Unmount(s.Path("state"), syscall.MNT_DETACH) })
+	t.Cleanup(func() {
+		s.Kill() // it would report the loss of its disk
+		_ = syscall.Unmount(s.Path("state"), syscall.MNT_DETACH)
+	})
 	s.control = &http.Client{Timeout: patience, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.Socket) },

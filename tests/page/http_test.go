@@ -102,7 +102,7 @@ func TestExplain(t *testing.T) {
 		"shop.example.org":                     "gets London, the active failover step",
 		"cdn.example.org":                      "gets London and New York; Tokyo is drained",
 		"example.org&type=mx":                  "gets mx2.example.org; mx1.example.org is down",
-		"edge.example.org":                     "gets London, the nearest site.*Answer, for 300 s a.cdn.example",
+		"edge.example.org":                     "gets London, the nearest site.*Answer, for 30 s a.cdn.example",
 		"edge.example.org&client=10.0.0.1":     "gets the default CNAME",
 		"alias.example.org":                    "alias.example.org. 300 CNAME www.example.org",
 		"db.example.org":                       "gets lon2, because 127.77.1.9 is down",

@@ -148,6 +148,8 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 func TestLostZoneIsRemovedElsewhere(t *testing.T) {
 	suite.Extra.Case(t, measuring) // a variant of TestLostZoneLeavesWithHeldFile
 	c, ns1, ns2, ns3 := newCluster(t)
+	// A deleted file is to remove its zone.
+	c.omitGuards()
 	c.write("zones/a.example.zone", plainZone) // for the shrink limit
 	c.write("zones/b.example.zone", plainZone)
 	c.begin()
@@ -211,7 +213,8 @@ func TestLostZoneSurvivesPromotion(t *testing.T) {
 // Regression: deleting the held file of a lost zone left the server degraded.
 func TestLostZoneLeavesWithHeldFile(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)
-	c.omitGuards()                             // a deleted file removes its zone
+	// A deleted file is to remove its zone.
+	c.omitGuards()
 	c.write("zones/a.example.zone", plainZone) // for the shrink limit
 	c.write("zones/b.example.zone", plainZone)
 	c.promoteWithLostZone()

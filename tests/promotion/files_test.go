@@ -17,7 +17,8 @@ import (
 // A promoted server has a stale checkout: one file is older, one is missing, and one was deleted in git.
 func TestStaleCheckout(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	c.omitGuards() // a deleted file removes its zone
+	// A deleted file is to remove its zone.
+	c.omitGuards()
 	c.write("geodns.yaml", strings.Replace(c.common(), `http: ""`, "http: 127.0.0.1:8053", 1)+c.list())
 	c.write(zoneFile, c.zone("old A 192.0.2.100"))
 	c.write("zones/deleted.example.zone", plainZone)

@@ -61,7 +61,8 @@ func TestLateZonesJoinTheCatalog(t *testing.T) {
 func TestStrictSerial(t *testing.T) {
 	const name, file = "strict.example.", "zones/strict.example.zone"
 	c, ns1, ns2, ns3 := newCluster(t)
-	c.omitGuards() // a deleted file removes its zone
+	// A deleted file is to remove its zone.
+	c.omitGuards()
 	c.write("geodns.yaml", c.withZones(name+": {serial: strict}"))
 	c.write(file, plainZone)
 	c.write("zones/kept.example.zone", plainZone)

@@ -112,7 +112,7 @@ var emptyCases = []remedy{
 	{code: problem.RiskyChange, variant: "empties a pool", play: func(l *lab) { emptyPool(l, poolOfWeb) }},
 	{code: problem.RiskyChange, variant: "empties a checked pool", play: func(l *lab) {
 		l.listen(l.node(1)+":80", "")
-		emptyPool(l, strings.Replace(poolOfWeb, "pool=n1", "pool=n1; check=web", 1)+"\n"+tcpCheck)
+		emptyPool(l, strings.Replace(poolOfWeb, "check=none", "check=web", 1)+"\n"+tcpCheck)
 	}},
 	{code: problem.RiskyRefused, variant: "would empty an ALIAS", play: func(l *lab) {
 		s := l.paged(acceptsUpdates, "risky-changes: strict").zone("@ ALIAS web", webAddress).start()

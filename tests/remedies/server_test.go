@@ -28,7 +28,9 @@ var serverCases = []remedy{
 		s.stallResponses()
 		l.must(unix.Kill(s.Group, unix.SIGTERM))
 		s.reports().says("restart the server")
-		s.restart()
+		s.Signal(unix.SIGTERM) // Stop requires exit code 0, but a second signal drops the connections
+		l.must(harness.AwaitGroup(s.Group))
+		s.start()
 	}},
 	{code: problem.UpgradeFailed, quick: true, play: func(l *lab) {
 		s := l.server().start()

@@ -70,9 +70,9 @@ var steeringCases = []remedy{
 	}},
 	{code: problem.MXBackupUnknown, play: func(l *lab) {
 		hosts := "@ MX 10 a\n@ MX 20 b\na A " + l.node(1) + "\nb A " + l.node(2) + "\n" + tcpCheck
-		s := l.server().zone(hosts, `_steer TXT "v=steer2; type=MX; check=web"`).start()
+		s := l.server().zone(hosts, `_steer TXT "v=steer1; type=MX; check=web"`).start()
 		tag := s.reports().find(`add (backup=\w+)`)
-		s.edit(hosts, `_steer TXT "v=steer2; type=MX; check=web; `+tag+`"`)
+		s.edit(hosts, `_steer TXT "v=steer1; type=MX; check=web; `+tag+`"`)
 	}},
 	{code: problem.WithZoneMissing, play: func(l *lab) {
 		primary, s := l.pair()
