@@ -44,6 +44,7 @@ type Alias struct{ Name, Target string }
 // AddDomain creates the files of a further zone for the fleet that c describes.
 func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	s.zones = c.Zones
+	s.settings = c.SettingsOf(s.Zone + ".")
 	if err := RefuseJoined(c.Zones); err != nil {
 		return d, err
 	}

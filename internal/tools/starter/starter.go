@@ -52,11 +52,23 @@ type Setup struct {
 	Aliases  []Alias
 	Expected []Expectation
 
-	zones string // the directory of the zone files, if it is not the default
+	zones    string      // the directory of the zone files, if it is not the default
+	settings config.Zone // what an existing configuration says about the zone
 }
 
 // Expectation requires that a name has records of a type.
 type Expectation struct{ Name, Type string }
+
+// ChooseClient returns the beginning of each expectation: a client that the zone answers.
+func (s *Setup) ChooseClient() string {
+	switch {
+	case !s.settings.Private:
+		return "world"
+	case len(s.settings.QueryAllow) == 0:
+		return "# ADDRESS" // the zone answers nobody yet
+	}
+	return s.settings.QueryAllow[0].Addr().String()
+}
 
 // ConfigFile returns the path of the configuration.
 func (s *Setup) ConfigFile() string { return filepath.Join(s.Dir, "geodns.yaml") }
