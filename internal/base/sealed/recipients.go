@@ -102,10 +102,16 @@ func (to Recipients) Equal(others Recipients) bool { return to.Includes(others) 
 
 // HaveKeyIn reports whether a text has the fleet key of a recipient. The form does not tell, since a TSIG secret looks the same.
 func (to Recipients) HaveKeyIn(text string) bool {
-	const digits = 43                           // of a key in base64, before its "="
+	const (
+		base64Digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+		digits       = 43 // of a key in base64, before its "="
+		maxPrefix    = 2  // such as the "+" of a diff, or the "n" of "\n"
+	)
 	text = strings.ReplaceAll(text, "\x00", "") // as in UTF-16
 	for before := range strings.SplitSeq(text, "=") {
-		if len(before) < digits {
+		// A much longer word is a signature or a public key. A zone can have millions, and each derivation is slow.
+		length := len(before) - len(strings.TrimRight(before, base64Digits))
+		if length < digits || length > digits+maxPrefix {
 			continue
 		}
 		key, err := base64.RawStdEncoding.DecodeString(before[len(before)-digits:])
