@@ -6,6 +6,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/tools/rotation"
+	"geodns/internal/tools/starter"
 )
 
 func newFleetRotate() *cobra.Command {
@@ -21,6 +22,9 @@ server of fleet.servers with ssh, and removes the old key. Both seal the .age fi
 After a failure or an interruption, run it again. See docs/secrets.md#replace-the-fleets-key.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := starter.RefuseJoined("."); err != nil {
+				return err
+			}
 			w := newPrinter(cmd.OutOrStdout())
 			job.Installed = func(server string, step rotation.Step) { w.printf("%s %s.\n", server, describeRotationStep(step)) }
 			var result rotation.Result
@@ -88,6 +92,7 @@ func printRotation(w *printer, r *rotation.Result, byHand bool) {
 func printRetirement(w *printer, r *rotation.Result) {
 	w.printf("- Revoke every geodns-deploy key of the repository except this one:\n  %s\n", r.DeployKey)
 	w.printf("- Save fleet.key in your password manager. Colleagues who have the old key need the new one.\n")
+	w.printf("- Make a new backup, because restoring an older one would bring back the old key.\n")
 	if len(r.Without) > 0 {
 		w.printf("- Rebuild or retire %s, which did not get the new key.\n", plain.Join(r.Without, "and"))
 	}
