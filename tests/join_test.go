@@ -130,6 +130,7 @@ func TestJoinAfterTheRepositoryHasMoved(t *testing.T) {
 func TestRotateAJoinedServer(t *testing.T) {
 	term := newJoinTerminal(t)
 	term.says(`url=/run/git/dns.git; echo secret > a; geodns seal a; rm a; push; join $url`, "Cloned")
+	term.fails("(cd /etc/geodns; geodns fleet rotate --step 1)", "run this in your own clone")
 	term.expect(`cp $home/fleet.key .; git remote add origin $url; git fetch -q`, "")
 	term.refuses("geodns fleet rotate", "(?s)ns1 .*Connection refused.*--without ns1")
 	term.expect(`cmp fleet.key $home/fleet.key; ssh-keygen -qN '' -t ed25519 -f ~/.ssh/id_ed25519; cp ~/.ssh/id_ed25519.pub /run/authorized_keys
@@ -144,7 +145,7 @@ func TestRotateAJoinedServer(t *testing.T) {
 	term.refuses("geodns unseal --key-file $home/fleet.key /etc/geodns/a.age", "sealed for a key that is not in")
 }
 
-func TestJoinWithAToken(t *testing.T) {
+func newHTTPTerminal(t *testing.T) joinTerminal {
 	needs.Programs(t, "perl")
 	term := newJoinTerminal(t)
 	// A web server around git http-backend. It accepts the login in /run/login, and notes what ps would show meanwhile.
@@ -153,10 +154,15 @@ func TestJoinWithAToken(t *testing.T) {
 		$s = IO::Socket::INET->new(LocalAddr => "127.0.0.1:81", Listen => 5) or die; exit if fork;
 		for (; $c = $s->accept; close $c) {
 			$_ = do { local $/ = "\r\n\r\n"; <$c> }; $login = qx(cat /proc/[0-9]*/cmdline >> /run/ps 2>&1; cat /run/login);
-			if (!/Basic \Q$login\E\r/) { print $c "HTTP/1.0 401 No\r\nWWW-Authenticate: Basic realm=git\r\n\r\n"; next }
+			if (!/Basic \Q$login\E\r/ || /receive-pack/ && -e "/run/deny-push") { print $c "HTTP/1.0 401 No\r\nWWW-Authenticate: Basic realm=git\r\n\r\n"; next }
 			@ENV{qw(REQUEST_METHOD PATH_INFO QUERY_STRING)} = /^(\S+) ([^? ]+)\??(\S*)/; ($ENV{CONTENT_TYPE}) = /Content-Type: (\S+)/;
 			read $c, $body, /Content-Length: (\d+)/ ? $1 : 0; open F, ">/run/body"; print F $body; close F;
 			$_ = qx(git http-backend < /run/body 2> /dev/null); print $c "HTTP/1.0 ", /^Status: (\d+)/ ? $1 : 200, " Done\r\n", $_ }'`, "")
+	return term
+}
+
+func TestJoinWithAToken(t *testing.T) {
+	term := newHTTPTerminal(t)
 	pullsInSecret := func() {
 		t.Helper()
 		term.says(": > /run/ps; echo >> zones/*.zone; push; geodns pull", "checked out")
@@ -187,6 +193,25 @@ func TestJoinWithAToken(t *testing.T) {
 	}
 	term.says("accept me:own; git config --global credential.helper store; echo http://me:own@127.0.0.1:81 > ~/.git-credentials; "+
 		asBefore+"http://me@127.0.0.1:81/dns.git; geodns pull", "is now hidden")
+
+	// A setting of root's works only with the URL as it is.
+	term.says("git config --global url.http://me@127.0.0.1:81/.insteadOf http://me@127.0.0.1:82/; "+
+		asBefore+"http://me@127.0.0.1:82/dns.git; geodns pull && geodns pull", "cannot hide the login")
+}
+
+// git tells its helpers to erase a password that gets the status 401.
+func TestJoinKeepsRootsPassword(t *testing.T) {
+	term := newHTTPTerminal(t)
+	term.expect("accept me:own; git config --global credential.helper store; echo http://me:own@127.0.0.1:81 > ~/.git-credentials", "")
+	term.says("touch /run/deny-push; join http://me@127.0.0.1:81/dns.git", "Cloned")
+	term.says("echo >> zones/*.zone; push; geodns pull", "checked out")
+}
+
+func TestPullOfACommittedKey(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.says(`push; join /run/git/dns.git`, "Cloned")
+	term.refuses("cp $home/fleet.key .; git add -f fleet.key; push; geodns pull", "git rm --cached fleet.key")
+	term.says("rm fleet.key; push; geodns pull", "checked out")
 }
 
 func TestJoinFollowsTheDefaultBranch(t *testing.T) {
@@ -199,10 +224,13 @@ func TestJoinFollowsTheDefaultBranch(t *testing.T) {
 		term.expect(command+"; geodns pull > /dev/null && server status -sbuno", "## "+branch+"...origin/"+branch)
 	}
 	const asRelease130 = "server config --unset geodns.defaultBranch; "
-	follows(asRelease130+"default second", "second")
+	follows(asRelease130+"touch /etc/geodns/.git/config.lock", "main")
+	follows("rm /etc/geodns/.git/config.lock; default second", "second")
 	follows(asRelease130+"server reflog expire --expire=all --all; default third; git push -q $url :second", "third")
 	term.refuses("echo 'bad A nonsense' >> zones/*.zone; default broken; geodns pull", "is rejected")
 	term.refuses("git reset -q --hard HEAD~2; default apart; geodns pull", "default branch is now apart, which lacks commit.*geodns.keepBranch true")
+	term.refuses("git switch -qd $(server rev-parse HEAD); echo >> zones/*.zone; git commit -qam more; git push -q $url HEAD:third; geodns pull",
+		"(?s)checked out.*default branch is now apart")
 
 	// The operator chooses.
 	follows("server config geodns.keepBranch true", "third")

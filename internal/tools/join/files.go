@@ -171,19 +171,11 @@ func (j *Job) write(file string, owner int, mode fs.FileMode, data []byte) error
 
 // restoreOnFailure registers the return of a file to its present state.
 func (j *Job) restoreOnFailure(file string) error {
-	undo := func() error { return os.RemoveAll(file) }
-	if info, err := os.Lstat(file); err == nil {
-		if !info.Mode().IsRegular() {
-			return fmt.Errorf("%s is a link or a special file, which join does not replace; update it by hand", file)
-		}
-		old, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		undo = func() error { return atomicfile.Replace(file, info, atomicfile.Bytes(old)) }
+	undo, err := pull.PrepareRestore(file)
+	if err == nil {
+		j.onFailure(undo)
 	}
-	j.onFailure(undo)
-	return nil
+	return err
 }
 
 // moveIn moves the contents of a directory into another, whose directories keep their modes.

@@ -68,7 +68,7 @@ func (j *Job) reportLogin(ctx context.Context, c pull.Checkout) {
 		return
 	}
 	j.note("Saved the login for the git server. Only root can read it.")
-	if _, err := c.Git(ctx, nil, "push", "--dry-run", "--no-verify", "origin", "HEAD:refs/heads/geodns-join-test"); err == nil {
+	if c.CanLoginPush(ctx) {
 		j.note("Warning: this login seems able to push, so one name server could take over all others. Use a read-only token.")
 	}
 }

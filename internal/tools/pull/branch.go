@@ -47,7 +47,7 @@ func ParseRefs(out string) (r Refs) {
 	return r
 }
 
-// findNewDefault returns the fetched branch to which the checkout must switch, or "".
+// findNewDefault returns the fetched branch to which the checkout must switch, or "". It refuses a switch that would lose a commit.
 func (r repository) findNewDefault(ctx context.Context) (string, error) {
 	if !gitdir.MadeByJoin(r.dir) {
 		return "", nil
@@ -65,10 +65,21 @@ func (r repository) findNewDefault(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", r.explainFetch(err)
 	}
-	if head := ParseRefs(out).Head; slices.Contains(others, head) {
-		return head, nil
+	head := ParseRefs(out).Head
+	if !slices.Contains(others, head) {
+		return "", nil
 	}
-	return "", nil
+	lacking, err := r.git(ctx, "rev-list", "-1", remoteBranches+head+"..HEAD")
+	if err != nil {
+		return "", err
+	}
+	if lacking != "" {
+		return "", failure{
+			fmt.Sprintf("the repository's default branch is now %s, which lacks commit %.8s of %s", head, lacking, chosen),
+			fmt.Sprintf("merge %s into %s and push, or keep the old branch with git -C %s config %s true", chosen, head, r.top, keepBranchSetting),
+		}
+	}
+	return head, nil
 }
 
 // followsDefault reports whether the operator has left the choice of the branch to geodns.
@@ -99,24 +110,16 @@ func (r repository) readChosenBranch(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	_, err := r.git(ctx, "config", DefaultBranchSetting, found[1])
-	return found[1], err
+	_, _ = r.git(ctx, "config", DefaultBranchSetting, found[1]) // after a failure, the next pull tries again
+	return found[1], nil
 }
 
-// switchToDefault moves the checkout to a new default branch, if that loses no commit, and the branch passes the checks.
+// switchToDefault moves the checkout to a new default branch, if that branch passes the checks.
 func (j *Job) switchToDefault(ctx context.Context, branch string) error {
 	upstream := remoteBranches + branch
 	commit, err := j.git(ctx, "rev-parse", "--verify", upstream)
 	if err != nil {
 		return err
-	}
-	if lacking, err := j.git(ctx, "rev-list", "-1", commit+"..HEAD"); err != nil {
-		return err
-	} else if lacking != "" {
-		return failure{
-			fmt.Sprintf("the repository's default branch is now %s, which lacks commit %.8s", branch, lacking),
-			fmt.Sprintf("merge that commit into %s and push, or keep the old branch with git -C %s config %s true", branch, j.top, keepBranchSetting),
-		}
 	}
 	if err := j.advanceTo(ctx, commit); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/osfile"
 )
 
@@ -121,8 +122,14 @@ func (r repository) fastForward(ctx context.Context, commit string, local edits)
 		// By default, git overwrites ignored files, such as keys.
 		_, err = r.git(ctx, "-c", "merge.autoStash=false", "merge", "--quiet", "--ff-only", "--no-overwrite-ignore", commit)
 	}
-	if err != nil {
-		return failure{fmt.Sprintf("cannot check out commit %.8s in %s (%v)", commit, r.top, err), r.checkoutRemedy(ctx, commit)}
+	if err == nil {
+		return nil
 	}
-	return nil
+	what := fmt.Sprintf("cannot check out commit %.8s in %s (%v)", commit, r.top, err)
+	hasKey := func(revision string) bool { return r.resolve(ctx, revision+":"+fleetkey.KeyFile) != "" }
+	if hasKey(commit) && !hasKey("HEAD") { // git's advice would give the server a key that all users can read
+		return failure{what, "leave this server's key in place; in your clone, run git rm --cached fleet.key, commit and push, " +
+			"and then follow docs/secrets.md#if-the-fleets-key-is-stolen"}
+	}
+	return failure{what, r.checkoutRemedy(ctx, commit)}
 }

@@ -4,6 +4,7 @@ package pull
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -103,20 +104,65 @@ func (c Checkout) SaveLogin(ctx context.Context, l Login) error {
 	return err
 }
 
+// CanLoginPush reports whether the git server lets the saved login begin a push. It turns off root's own helpers,
+// because git makes them erase a password that is refused.
+func (c Checkout) CanLoginPush(ctx context.Context) bool {
+	_, err := c.Git(ctx, nil, "-c", "credential.helper=", "-c", "credential.helper="+passwordHelper,
+		"push", "--dry-run", "--no-verify", "origin", "HEAD:refs/heads/geodns-join-test")
+	return err == nil
+}
+
 // ExposedLoginWarning follows the removal of a login from the remote's URL.
 const ExposedLoginWarning = "the login in the repository's URL was readable by all local users, and is now hidden; " +
 	"if it has a token, replace that token as in docs/secrets.md#pull-with-a-token"
 
 // hideLogin saves a login that release 1.3.0, or git remote set-url, has left in the URL of a joined checkout.
-func (j *Job) hideLogin(ctx context.Context) error {
+// A failure is only a warning, because the pull works with the URL as it is.
+func (j *Job) hideLogin(ctx context.Context) {
 	if !gitdir.MadeByJoin(j.dir) {
-		return nil
+		return
 	}
 	c := Checkout{Top: j.top, GitDir: j.dir, Timeout: j.timeout}
 	_, exposed := c.ReadOrigin(ctx)
-	err := c.SaveLogin(ctx, exposed)
-	if err == nil && exposed.Given() {
-		j.Note("warning: " + ExposedLoginWarning)
+	if !exposed.Given() {
+		return
 	}
-	return err
+	if err := c.tryLogin(ctx, exposed); err != nil {
+		j.Note(fmt.Sprintf("warning: cannot hide the login in the repository's URL from local users (%v); "+
+			"if it has a token, follow docs/secrets.md#pull-with-a-token", err))
+		return
+	}
+	j.Note("warning: " + ExposedLoginWarning)
+}
+
+// tryLogin saves a login only if git works with it. Root's own settings, such as core.askPass, may need the user in the URL.
+func (c Checkout) tryLogin(ctx context.Context, l Login) error {
+	restoreSettings, err := PrepareRestore(filepath.Join(c.GitDir, "config"))
+	if err != nil {
+		return err
+	}
+	restoreLogin, err := PrepareRestore(filepath.Join(c.GitDir, LoginFile))
+	if err != nil {
+		return err
+	}
+	if err = c.SaveLogin(ctx, l); err == nil {
+		_, err = c.Git(ctx, nil, "ls-remote", "origin", "HEAD")
+	}
+	if err != nil {
+		return errors.Join(err, restoreSettings(), restoreLogin())
+	}
+	return nil
+}
+
+// PrepareRestore returns a function that returns a file to its present state, which may be that it is missing.
+func PrepareRestore(file string) (restore func() error, err error) {
+	info, err := os.Lstat(file)
+	if err != nil {
+		return func() error { return os.RemoveAll(file) }, nil
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is a link or a special file, which geodns does not replace; update it by hand", file)
+	}
+	old, err := os.ReadFile(file)
+	return func() error { return atomicfile.Replace(file, info, atomicfile.Bytes(old)) }, err
 }

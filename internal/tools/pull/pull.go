@@ -39,6 +39,8 @@ type Job struct {
 	zones string
 	// warnings are those of the reload. They are printed last, because acceptHeld may remove their cause.
 	warnings []string
+	// unswitched is why the checkout cannot follow the default branch. The run fails, but still applies the old branch.
+	unswitched error
 	// changed and reloaded are for Result.
 	changed, reloaded bool
 }
@@ -68,6 +70,7 @@ func (j *Job) Run(ctx context.Context) error {
 		} else {
 			err = errors.Join(j.diagnose(ctx, err), j.reload(ctx, false))
 		}
+		err = errors.Join(j.unswitched, err)
 		for _, text := range j.warnings {
 			j.Note(text)
 		}
@@ -92,15 +95,15 @@ func (j *Job) settings() (*config.Config, error) {
 
 // update fetches, checks and fast-forwards.
 func (j *Job) update(ctx context.Context) error {
-	if err := cmp.Or(j.followFleetKey(), j.hideLogin(ctx)); err != nil {
+	if err := j.followFleetKey(); err != nil {
 		return err
 	}
 	if err := j.fetch(ctx); err != nil {
 		return err
 	}
-	if branch, err := j.findNewDefault(ctx); err != nil {
-		return err
-	} else if branch != "" {
+	j.hideLogin(ctx)
+	var branch string
+	if branch, j.unswitched = j.findNewDefault(ctx); branch != "" {
 		return j.switchToDefault(ctx, branch)
 	}
 	commit, err := j.resolveUpstream(ctx)
