@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // AwaitGroup waits until every thread of a process group has exited, and so released its files.
@@ -30,6 +32,11 @@ func AwaitGroup(group int) error {
 				return false
 			}
 			threads, _ := filepath.Glob("/proc/" + p.Name() + "/task/*/stat")
+			for _, path := range threads {
+				// On a busy machine, a thread in the idle class can wait a minute for its turn to exit.
+				thread, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+				_ = unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_NORMAL, Nice: urgentNice}, 0)
+			}
 			return slices.ContainsFunc(threads, running)
 		})
 	}) {

@@ -235,8 +235,6 @@ func (m *Machine) Kill() {
 		return
 	}
 	m.Signal(syscall.SIGKILL)
-	// On a busy machine, a thread of low priority can wait a minute for its turn to exit.
-	_ = syscall.Setpriority(syscall.PRIO_PGRP, m.Group, urgentNice)
 	m.must(AwaitGroup(m.Group))
 	m.Group = 0
 }

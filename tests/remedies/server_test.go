@@ -30,6 +30,7 @@ var serverCases = []remedy{
 		s.reports().says("restart the server")
 		s.Signal(unix.SIGTERM) // Stop requires exit code 0, but a second signal drops the connections
 		l.must(harness.AwaitGroup(s.Group))
+		s.Kill()
 		s.start()
 	}},
 	{code: problem.UpgradeFailed, quick: true, play: func(l *lab) {
