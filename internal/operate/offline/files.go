@@ -171,7 +171,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	if s.onDemand {
 		f.rankings.RankOnDemand()
 	}
-	p := publish.New(conditions.New(f.world, conditions.Options{}), publish.Options{
+	p := publish.New(conditions.New(f.world, conditions.Options{Offline: true}), publish.Options{
 		Rankings: f.rankings, Rules: fileRules{cfg}, Offline: true,
 	})
 	dir := zonedir.New(cfg.Zones)

@@ -266,7 +266,7 @@ const (
 
 // wake sets the timer for the next scheduled update. k.mu is held.
 func (k *WorldKeeper) wake(now time.Time) {
-	if k.stopped {
+	if k.stopped || k.o.Offline {
 		return
 	}
 	wait := k.due.Wait(now)

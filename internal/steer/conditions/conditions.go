@@ -71,6 +71,8 @@ type Options struct {
 	Name string
 	// Gathering freezes the shared failovers in primary zones until Gathered is called.
 	Gathering bool
+	// Offline is for a command that asks a few questions. It sets no timer, which would keep the zones in memory.
+	Offline bool
 	// Store, if not nil, persists the state.
 	Store Store
 	// Log, if not nil, logs changes.
