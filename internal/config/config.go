@@ -173,6 +173,7 @@ func (r *reader) checkFiles(c *Config) {
 			r.checkFile(f.name, *f.value.(*string), f.missing)
 		}
 	}
+	r.checkDownloadDirectories(c)
 	r.checkStore(c.Store)
 }
 

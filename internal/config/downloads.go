@@ -1,6 +1,9 @@
 package config
 
 import (
+	"path/filepath"
+	"slices"
+
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 )
@@ -40,6 +43,25 @@ func (g *Geo) Awaited() (files []string) {
 		}
 	}
 	return files
+}
+
+// checkDownloadDirectories reports a mistyped path of a database that is still to come. A download creates
+// directories, but a server can only do that beside its store or its configuration. Only a server knows its directories.
+func (r *reader) checkDownloadDirectories(c *Config) {
+	if r.noSecrets {
+		return
+	}
+	for _, file := range c.Geo.Awaited() {
+		dir := filepath.Dir(file)
+		isBelow := func(sibling string) bool {
+			rel, err := filepath.Rel(filepath.Dir(sibling), dir)
+			return err == nil && filepath.IsLocal(rel)
+		}
+		mayBeCreated := slices.ContainsFunc([]string{c.Store, Default().Store, located(r, r.name)}, isBelow)
+		if slices.Contains(c.Geo.Databases, file) && !mayBeCreated && !osfile.IsDir(dir) {
+			r.failKey("geo.database", "%s: directory not found; correct the path, or use one below %s", dir, filepath.Dir(Default().Store))
+		}
+	}
 }
 
 // DescribeAwaited says what the absence of downloaded files means.

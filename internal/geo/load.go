@@ -36,6 +36,7 @@ type TableKeeper struct {
 	mu                sync.Mutex
 	o                 Options
 	reconfigured      bool // o has changed since the last Reload
+	switching         bool // table was made for earlier options
 	table             *Table
 	networks          stamp // file metadata at the last load attempt
 	databases, layers []*layer
@@ -59,21 +60,24 @@ func NewTableKeeper(o Options) *TableKeeper {
 }
 
 // Reconfigure sets the sources for the next Reload. A file whose settings are the same is not read again.
+// If a new file has errors, the Table stays as it is.
 func (k *TableKeeper) Reconfigure(o Options) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	before := slices.Concat(k.databases, k.layers)
+	retained := []string{o.Networks}
 	k.databases = databasesOf(o)
 	k.layers = layersOf(o)
 	for _, l := range slices.Concat(k.databases, k.layers) {
 		if i := slices.IndexFunc(before, l.hasSettingsOf); i >= 0 && before[i].table != nil {
 			*l = *before[i]
+			retained = append(retained, l.File)
 		}
 	}
-	k.networksLoaded = k.networksLoaded && o.Networks == k.o.Networks
 	k.o = o
 	k.reconfigured = true
-	k.guard.keepOnly(o.files())
+	k.switching = k.table != nil
+	k.guard.keepOnly(retained)
 	k.moved.Wake()
 }
 
@@ -99,23 +103,30 @@ func (k *TableKeeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, er
 	if k.o.hasLargeDatabase() {
 		defer garbage.Tighten()()
 	}
-	fresh := networks != k.networks || k.table == nil || k.reconfigured
+	fresh := networks != k.networks || k.table == nil || k.switching
 	k.reconfigured = false
 	k.networks = networks
 	var errs []error
-	var awaited []string
+	var caveats place.Caveats
+	unusable := false
 	for _, l := range slices.Concat(k.databases, k.layers) {
 		fresh = l.reload(k.o, &k.guard) || fresh
 		errs = append(errs, l.err)
 		if l.table == nil && slices.Contains(k.o.Downloaded, l.File) {
-			awaited = append(awaited, l.File)
+			caveats.Awaited = append(caveats.Awaited, l.File)
+			caveats.AwaitsDatabase = caveats.AwaitsDatabase || l.source.IsDatabase()
 		}
+		unusable = unusable || (l.table == nil && l.err != nil)
 	}
-	if fresh {
+	keepsPrevious := k.switching && unusable
+	if fresh && !keepsPrevious {
 		t, err := k.combineSources()
 		errs = append(errs, err)
-		if changed = t != nil; changed {
-			k.table = t.WithCaveats(place.Caveats{Awaited: awaited, Former: k.o.formerOf(t)})
+		if t != nil {
+			caveats.Former = k.o.formerOf(t)
+			k.table = t.WithCaveats(caveats)
+			k.switching = false
+			changed = true
 		}
 	}
 	k.err = errors.Join(append(errs, k.networksErr)...)

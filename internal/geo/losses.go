@@ -98,7 +98,7 @@ func (g *guard) setPolicy(p mistake.Policy) (held []string) {
 	return held
 }
 
-// keepOnly forgets the files that are no longer configured.
+// keepOnly forgets the files whose previous content is gone.
 func (g *guard) keepOnly(files []string) {
 	maps.DeleteFunc(g.inUse, func(file string, _ int) bool { return !slices.Contains(files, file) })
 	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !slices.Contains(files, l.Name) })

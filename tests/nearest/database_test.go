@@ -141,4 +141,7 @@ func TestDatabaseIsOneCommit(t *testing.T) {
 
 	f.Clone.Set("geo: {database: state/geo/ctiy.mmdb}")
 	expectOutput(t, f.Clone, "! geodns check --no-secrets --config geodns.yaml", "ctiy.mmdb: file not found")
+	f.Clone.Set(fmt.Sprintf("geo: {database: /var/lib/geodsn/geo/city.mmdb, update: {url: %q, paused: true}}", url))
+	f.Push()
+	expectOutput(t, f.Members[0], "! geodns pull --config geodns.yaml", "/var/lib/geodsn/geo: directory not found")
 }

@@ -100,6 +100,9 @@ func refines(below, above Place, ownPoint func(Place) bool) bool {
 	if below.Registered {
 		return false // a country of registration is not a location
 	}
+	if below.Source == BuiltIn && !onlyContinent && above.Source != Whois {
+		return false // the operator has chosen that source over the built-in states
+	}
 	if above.City != "" || ownPoint(above) {
 		return false // above names a point, not an area
 	}

@@ -25,6 +25,8 @@ type Table struct {
 type Caveats struct {
 	// Awaited lists the configured files that have not been downloaded yet.
 	Awaited []string
+	// AwaitsDatabase is true if one of them is a database. A feed would only move a few networks.
+	AwaitsDatabase bool
 	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. It may return nil.
 	Former func() *Table
 }

@@ -26,9 +26,10 @@ func noteSplits(checks []*checker) (notes []string) {
 			if !r.Ranks() || slices.Contains(seen, r.Ranking()) {
 				continue
 			}
-			if seen = append(seen, r.Ranking()); len(seen) > maxSplitPolicies {
+			if len(seen) == maxSplitPolicies {
 				return notes
 			}
+			seen = append(seen, r.Ranking())
 			if regions == nil {
 				regions = coverage.RegionsOf(r.Ranking().Table)
 			}

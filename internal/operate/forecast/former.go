@@ -1,18 +1,15 @@
 package forecast
 
 import (
-	"slices"
-
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
 
-// DependsOnPlace reports whether a question, as a client asks it, leads to a policy that locates clients.
-func (m *Model) DependsOnPlace(q Question, c *Client) (depends bool) {
-	defer func(used dependencies) { m.used = used }(m.used)
-	m.used = dependencies{}
-	m.Ask(q, c)
-	return slices.ContainsFunc(m.used.rankings, func(k *steer.Ranking) bool { return k != nil })
+// Locates calls ask, and reports whether m or a model derived from it has located a client for one of its questions.
+func (m *Model) Locates(ask func()) bool {
+	m.located = false
+	ask()
+	return m.located
 }
 
 // WithFormerData returns a Model of the same zones, with all nodes up, in which the built-in data is that of

@@ -50,6 +50,7 @@ type version struct {
 	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
 	outages  outages
 	used     dependencies
+	located  bool                 // see Locates
 	meet     func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
 }
 
@@ -167,6 +168,7 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 		}
 		choice, a.Choice.Members = x, m.membersOf(x.Moment.Program, x.Rule, x.Type)
 		m.used.add(x, c, a.Choice.Members)
+		m.located = m.located || x.Rule.Locates()
 		if m.meet != nil {
 			m.meet(x.Rule.Ranking())
 		}

@@ -61,3 +61,21 @@ func TestAwaitedDatabaseExcusesOnlyPlaces(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedExpectationOfPrivateZone(t *testing.T) {
+	before := tree{"example.zone": twoCoasts + "www A 198.51.100.10\n"}
+	e := &edit{t: t, level: "strict", database: `""`, before: before, settings: "zone: {example: {query-allow: [169.229.0.0/16]}}"}
+	e.after = before.with("example.expect", "169.229.1.1 www A gets iad")
+	if got := e.byPull(); got != warned {
+		t.Errorf("got %s, want %s", got, warned)
+	}
+}
+
+func TestAwaitedFeedExcusesNoCountry(t *testing.T) {
+	before := tree{"example.zone": twoCoasts + "www A 198.51.100.10\n"}
+	e := &edit{t: t, level: "strict", database: `"", feeds: [{file: feed.csv, url: "http://127.0.0.1:1/"}]`, before: before}
+	e.after = before.with("example.expect", "DE www A gets pdx")
+	if got := e.byPull(); got != refused {
+		t.Errorf("got %s, want %s", got, refused)
+	}
+}

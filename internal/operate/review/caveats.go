@@ -3,6 +3,8 @@ package review
 // This file deals with lines that were written for other geolocation data than the data at hand.
 
 import (
+	"slices"
+
 	"geodns/internal/base/plain"
 	"geodns/internal/operate/forecast"
 )
@@ -12,43 +14,33 @@ type Cells struct {
 	current, former forecast.CellCache
 }
 
-// lackedData returns why a line cannot be judged until a download has arrived, or "".
+// lackedData returns why a line that depends on places cannot be judged until a download has arrived, or "".
 func (t *Tester) lackedData(x *expectation) string {
-	awaited := t.m.Table().Caveats().Awaited
+	caveats := t.m.Table().Caveats()
 	forEveryone := x.except == nil && len(x.from) == 1 && x.from[0].text == worldWord
-	if awaited == nil || forEveryone || !t.m.DependsOnPlace(x.Question, t.crowds.Cells[0]) {
+	namesAddress := slices.ContainsFunc(x.from, func(s selector) bool { return s.prefix.IsValid() })
+	mayChange := namesAddress || (caveats.AwaitsDatabase && !forEveryone)
+	if caveats.Awaited == nil || !mayChange {
 		return ""
 	}
-	return "the result depends on " + plain.Text(plain.Join(awaited, "and")) + ", which this machine has not downloaded"
+	return "the result depends on " + plain.Text(plain.Join(caveats.Awaited, "and")) + ", which this machine has not downloaded"
 }
 
 const outdatedRemedy = "; the line held with the built-in data of geodns 1.3, which had no states; " +
 	"correct it, or run geodns test --record (see docs/upgrade.md#traffic-moves-to-nearer-sites)"
 
-// markOutdated marks the failed lines that pass with the built-in data of release 1.3.0.
-func (t *Tester) markOutdated(s Suite, results []Result) {
-	var former *forecast.Model
-	for i := range results {
-		r := &results[i]
-		if r.Status != Failed || t.Server != nil {
-			continue
-		}
-		// Most failures have nothing to do with places, and need not pay for the other data.
-		if r.Failures != nil && !t.m.DependsOnPlace(s.lines[i].Question, t.crowds.Cells[0]) {
-			continue
-		}
-		if former == nil {
-			if former = t.m.WithFormerData(); former == nil {
-				return
-			}
-		}
-		t.cells.former.Use(former, func(crowds *forecast.Crowds) {
-			var then Result
-			err := (&Tester{m: former, crowds: crowds}).check(&s.lines[i], s.apex, &then)
-			r.Outdated = err == nil && then.Failures == nil
-		})
-		if r.Outdated {
-			r.Why += outdatedRemedy
-		}
+// heldBefore reports whether a line passes with the built-in data of release 1.3.0.
+func (t *Tester) heldBefore(x *expectation, apex []byte) (held bool) {
+	if t.former == nil {
+		t.former = t.m.WithFormerData()
 	}
+	if t.former == nil {
+		return false
+	}
+	t.cells.former.Use(t.former, func(crowds *forecast.Crowds) {
+		var then Result
+		err := (&Tester{m: t.former, crowds: crowds}).check(x, apex, &then)
+		held = err == nil && then.Failures == nil
+	})
+	return held
 }

@@ -65,6 +65,7 @@ type Tester struct {
 	m      *forecast.Model
 	crowds *forecast.Crowds
 	cells  *Cells
+	former *forecast.Model             // see heldBefore
 	limits map[*steer.Ranking][]string // caches limitsOf
 }
 
@@ -87,24 +88,42 @@ func (t *Tester) Test(file string, data, apex []byte) (results []Result, err err
 
 func (t *Tester) run(s Suite) (results []Result, err error) {
 	for i := range s.lines {
-		x := &s.lines[i]
-		r := Result{File: s.file, Line: x.line, Text: x.text, Status: Passed}
-		if t.Server != nil && x.Outage != (forecast.Outage{}) {
-			r.Status, r.Why = Skipped, "a running server cannot simulate "+x.Outage.String()
-		} else if why := t.lackedData(x); why != "" {
-			r.Status, r.Why = Skipped, why
-		} else if err := t.check(x, s.apex, &r); err != nil {
-			r.Status, r.Why = Failed, plain.Text(err.Error())
-		} else if r.Failures != nil {
-			r.Status, r.Why = Failed, r.Failures[0].String()
-		}
+		r := t.testLine(s, &s.lines[i])
 		if t.Server != nil && t.Server.err != nil {
 			return nil, t.Server.err
 		}
 		results = append(results, r)
 	}
-	t.markOutdated(s, results)
 	return results, nil
+}
+
+func (t *Tester) testLine(s Suite, x *expectation) Result {
+	r := Result{File: s.file, Line: x.line, Text: x.text, Status: Passed}
+	skipped := r
+	skipped.Status = Skipped
+	if t.Server != nil && x.Outage != (forecast.Outage{}) {
+		skipped.Why = "a running server cannot simulate " + x.Outage.String()
+		return skipped
+	}
+	var err error
+	byPlace := t.m.Locates(func() { err = t.check(x, s.apex, &r) })
+	skipped.Why = t.lackedData(x)
+	switch {
+	case err != nil:
+		r.Why = plain.Text(err.Error())
+	case byPlace && skipped.Why != "":
+		return skipped
+	case r.Failures != nil:
+		r.Why = r.Failures[0].String()
+	default:
+		return r
+	}
+	r.Status = Failed
+	r.Outdated = t.Server == nil && byPlace && t.heldBefore(x, s.apex)
+	if r.Outdated {
+		r.Why += outdatedRemedy
+	}
+	return r
 }
 
 // check adds the failures of an expectation to r. It returns an error if the line names something

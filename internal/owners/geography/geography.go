@@ -170,7 +170,7 @@ func (g *Data) ApplySettings(changed []string, r *steer.Rankings) (warnings []st
 	g.Reconfigure(Options(g.Config()))
 	g.Update(r, false)
 	if err := g.Err(); err != nil {
-		warnings = append(warnings, "cannot load geolocation data: "+err.Error())
+		warnings = append(warnings, "cannot load geolocation data, so the previous data stays in use: "+err.Error())
 	}
 	if files := g.Awaited(); files != nil {
 		warnings = append(warnings, config.DescribeAwaited(files)+"; see geodns status")

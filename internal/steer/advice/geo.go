@@ -142,7 +142,7 @@ func (a *adviser) undivided() map[string]bool {
 		return a.onePoint
 	}
 	a.onePoint = map[string]bool{}
-	if a.draft.Rankings().Table().Caveats().Awaited != nil {
+	if a.draft.Rankings().Table().Caveats().AwaitsDatabase {
 		return a.onePoint // the download may divide any country
 	}
 	first := map[string][2]float64{}

@@ -172,18 +172,20 @@ func countryPlace(code string) *place.Place {
 // check notes a selector of a record that takes clients from a less specific record with only=yes, and
 // can send them to other sites.
 func (m *mapAdvice) check(record uint32, tag, value string, from uint32, by string) {
-	if from == 0 || from == record {
-		return
-	}
-	order := m.OrderOf(record)
-	allowed := ranking.SitesIn(m.OrderOf(from).Steps)
-	if order.Only && !slices.ContainsFunc(ranking.SitesIn(order.Steps), func(s string) bool { return !slices.Contains(allowed, s) }) {
-		return
-	}
-	if !m.seen[tag+value] {
+	if m.widens(record, from) && !m.seen[tag+value] {
 		m.seen[tag+value] = true
 		m.escapes = append(m.escapes, escape{record, from, tag, value, by})
 	}
+}
+
+// widens reports whether a record allows sites that another one, which has only=yes, rules out.
+func (m *mapAdvice) widens(record, from uint32) bool {
+	if from == 0 || from == record {
+		return false
+	}
+	order := m.OrderOf(record)
+	allowed := ranking.SitesIn(m.OrderOf(from).Steps)
+	return !order.Only || slices.ContainsFunc(ranking.SitesIn(order.Steps), func(s string) bool { return !slices.Contains(allowed, s) })
 }
 
 // checkSelectors checks each selector other than net=.
@@ -229,17 +231,30 @@ func (m *mapAdvice) checkNets() {
 	}
 }
 
-// checkPlaces checks a record's network against each place in it, until one escapes.
+// checkPlaces checks a record's network against the places in it.
 func (m *mapAdvice) checkPlaces(record uint32, prefix netip.Prefix) {
-	text := prefix.String()
+	from, by := m.findWidened(m.table, record, prefix)
+	// Newer built-in data must not make check --strict fail on a map that has passed.
+	if former := m.table.Caveats().Former; from != 0 && former != nil && former() != nil {
+		if then, _ := m.findWidened(former(), record, prefix); then == 0 {
+			return
+		}
+	}
+	m.check(record, "net", prefix.String(), from, by)
+}
+
+// findWidened returns the first record with only=yes from which a record's network lets a place escape, or 0.
+func (m *mapAdvice) findWidened(t *place.Table, record uint32, prefix netip.Prefix) (from uint32, by string) {
 	tried := map[uint32]bool{}
-	for a := prefix.Addr(); prefix.Contains(a) && !m.seen["net"+text]; {
-		at, scope := m.table.Find(a)
+	for a := prefix.Addr(); prefix.Contains(a); {
+		at, scope := t.Find(a)
 		if !tried[at] {
 			tried[at] = true
-			from, by := m.ConfinedBy(new(m.table.Place(at)), record)
-			m.check(record, "net", text, from, by)
+			if from, by = m.ConfinedBy(new(t.Place(at)), record); m.widens(record, from) {
+				return from, by
+			}
 		}
 		a = place.LastOf(netip.PrefixFrom(a, scope).Masked()).Addr(a.Is4()).Next()
 	}
+	return 0, ""
 }

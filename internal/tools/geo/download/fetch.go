@@ -146,9 +146,10 @@ func gunzip(data []byte, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	size, err := io.Copy(io.Discard, io.LimitReader(z, limit+1))
-	if err = cmp.Or(remote.CheckSize(size, limit), err, z.Reset(bytes.NewReader(data))); err != nil {
+	if err = cmp.Or(remote.CheckSize(size, limit), err); err != nil {
 		return nil, err
 	}
+	_ = z.Reset(bytes.NewReader(data)) // the header has been read once already
 	content := make([]byte, size)
 	_, err = io.ReadFull(z, content)
 	return content, err
