@@ -231,11 +231,11 @@ func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 	for _, m := range slices.Concat(firstOf(n.Moves, w.most), firstOf(n.Fallbacks, w.most)) {
 		var countries, networks []string
 		for _, c := range m.Countries {
-			name := cmp.Or(c.Country, "unknown")
+			text := cmp.Or(c.Country, "unknown") + " " + shareText(c.Percent)
 			if c.Partly && c.Country != "" {
-				name = "part of " + name
+				text += " (" + shareText(c.PercentOfCountry()) + " of " + c.Country + ")"
 			}
-			countries = append(countries, name+" "+shareText(c.Percent))
+			countries = append(countries, text)
 		}
 		for _, p := range m.Networks {
 			networks = append(networks, p.String())

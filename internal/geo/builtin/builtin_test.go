@@ -53,12 +53,13 @@ func TestWorld(t *testing.T) {
 		}
 	}
 	has := table.Contents()
+	former := loadTable(t, Former)
+	// Older members of a fleet reject a recorded expectation for a country that they lack.
 	for code := range has.Countries {
-		if _, ok := country.Lookup(code); !ok {
-			t.Errorf("%q is not a country", code)
+		if _, ok := country.Lookup(code); !ok || !former.Contents().Countries[code] {
+			t.Errorf("the data has %q, want only the countries of release 1.3.0", code)
 		}
 	}
-	former := loadTable(t, Former)
 	expectAreas(t, former, map[string]string{"169.229.1.1": "US", "162.158.85.1": "", "2a01:e00::1": "FR"})
 	// A tag that matches no client makes geodns check --strict fail.
 	for code := range former.Contents().Countries {

@@ -107,6 +107,9 @@ type CountryShare struct {
 	part float64 // the fraction of the country's clients
 }
 
+// PercentOfCountry returns how many of the country's own clients make the move.
+func (c *CountryShare) PercentOfCountry() float64 { return percent(c.part) }
+
 // Empty reports whether there is no difference.
 func (d *Diff) Empty() bool { return len(d.Zones) == 0 && len(d.Names) == 0 }
 

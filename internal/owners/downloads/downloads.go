@@ -115,7 +115,7 @@ func (d *Downloader) recordAttempt(ctx context.Context, cfg *config.Config, err 
 	d.last.pause = min(max(2*d.last.pause, firstRetry), lastRetry)
 	d.last.next = now.Add(d.last.pause)
 	d.log.Warn("cannot download geolocation data: keeping the data in use", "event", "geography-download-failed",
-		"error", err, "retry", d.last.pause)
+		"error", err, "retry", d.last.pause.String())
 }
 
 // nextRenewal returns a time within about a day. A fleet's members share the hour, so that they soon have the same
@@ -138,7 +138,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 		p := problem.Problem{Code: problem.GeographyAwaited, Text: config.DescribeAwaited(awaited)}
 		switch cfg := d.config(); {
 		case cfg.Geo.Update.Paused:
-			p.Remedy = "remove geo.update.paused from the configuration"
+			p.Remedy = "copy it from another server, because geo.update.paused stops downloads"
 		case !followsGit(cfg):
 			p.Remedy = "as the server's user, run geodns geo update"
 		case last.err != nil:
@@ -156,7 +156,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 	return nil
 }
 
-const retryRemedy = "correct that, and the server tries again by itself; geodns reload makes it try at once"
+const retryRemedy = "the server will try again, and does so at once after geodns reload"
 
 // Retry makes a download that has failed due at once.
 func (d *Downloader) Retry() {
