@@ -24,7 +24,7 @@ func saveServedZone(o operator) {
 func addPrivateZone(o operator) {
 	page := o.readSection("access.md", "Private zones")
 	o.applyChange(page.findBlock("query-allow"))
-	o.runInClone("geodns init lan.internal.example 192.0.2.9; sed -i s/^world/" + page.findCode("10.") + "/ zones/lan.*.expect")
+	o.runInClone("geodns init lan.internal.example 192.0.2.9")
 	o.applyChange()
 	o.awaitDig("+short www.lan.internal.example", "192.0.2.9")
 	const outsider = "203.0.113.99"
