@@ -55,12 +55,12 @@ www._steer TXT "v=steer2; check=none; policy=nearest"
 	questions := filepath.Join(dir, "questions")
 	must(t, os.WriteFile(questions, []byte(`? www.example.test. A +subnet=141.20.0.0/24
 NOERROR aa
-answer www.example.test. 60 A 192.0.2.1
+answer www.example.test. 30 A 192.0.2.1
 edns any
 
 ? www.example.test. A +subnet=133.11.0.0/24
 NOERROR aa
-answer www.example.test. 60 A 198.51.100.1
+answer www.example.test. 30 A 198.51.100.1
 edns any
 `), 0o644))
 	installed := target
