@@ -76,6 +76,7 @@ func (d *instance) reload(force bool) control.Reload {
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	// The CAs come first, because the reload retries failed transfers.
 	caWarnings := d.reloadCAs()
+	d.geography.Downloads.Retry()
 	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, caWarnings...)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
@@ -83,7 +84,6 @@ func (d *instance) reload(force bool) control.Reload {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
 		r.Warnings = append(r.Warnings, p.String())
 	}
-	d.geography.Downloads.Retry()
 	if force {
 		d.member.ForgetLoss()
 	}

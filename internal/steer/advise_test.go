@@ -52,7 +52,7 @@ www A 198.51.100.1
 // Several sites in one country cause a warning if the data is only country-level and no tag chooses
 // between them.
 func TestAdviseCountry(t *testing.T) {
-	world, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent})
+	world, err := geo.Load(geo.Options{BuiltIn: builtin.Former, Centre: country.Centre, Towns: true, Continent: country.Continent}) // it has only countries
 	if err != nil {
 		t.Fatal(err)
 	}

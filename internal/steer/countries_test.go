@@ -42,7 +42,9 @@ func TestWhereCountriesGo(t *testing.T) {
 		{"Britons live in the south", seventeen, "GB", "lhr"},
 		{"Africa's cables lead to Europe", seventeen, "KE TZ UG ET ZA MZ MU NG", "lhr cdg fra"},
 		{"unless Africa has a site", nine, "KE TZ ZA MZ", "jnb"},
-		{"public resolvers have no place", nine, "162.158.1.1 172.71.255.1 172.253.1.1", ""},
+		{"doubtful resolvers have no place", nine, "74.80.88.1 8.0.1.1", ""},
+		{"a built-in state stays at home, as Massachusetts does", seventeen, "128.103.1.1", "iad"},
+		{"and Hawaii uses the mainland's cables", "iad nrt", "128.171.1.1", "iad"},
 		{"a site at home wins a near-tie", "ord yul", "CA", "yul"},
 		{"even the other way round", "yul sfo", "US", "sfo"},
 		{"but only a near-tie", "yvr ord", "CA", "ord"},
@@ -73,7 +75,7 @@ func TestReportAgreesWithAnswers(t *testing.T) {
 			sites = append(sites, coverage.Site{Name: name, Lat: airports[name].lat, Lon: airports[name].lon})
 		}
 		var codes, want []string
-		for _, c := range coverage.New(sites).Countries {
+		for _, c := range coverage.New(sites, nil).Countries {
 			codes, want = append(codes, c.Country), append(want, c.Site)
 		}
 		if got := sitesFor(t, names, codes); len(got) < 250 || !slices.Equal(got, want) {

@@ -31,7 +31,7 @@ func TestSelectorsWithoutClients(t *testing.T) {
 	for _, tt := range []struct{ site, policy, withPoor, withRich string }{
 		{"asn=64500", "", "has no AS numbers; list an ASN database", ""},
 		{"asn=64501", "", "has no AS numbers", "asn=64501 of site \"lon\" matches no client: the geolocation data has no such clients"},
-		{"subdivision=GB-ENG", "", "has no subdivisions; list a city database", ""},
+		{"subdivision=GB-ENG", "", "has no subdivisions of GB; list a city database", ""},
 		{"subdivision=GB-WBK", "", "has no subdivisions", ""},
 		{"subdivision=GB-LON", "", "check the code", "check the code"},
 		{"subdivision=US-PR", "", "use country=PR", "use country=PR"},

@@ -21,7 +21,7 @@ import (
 const pollEvery = 10 * time.Millisecond
 
 // crash matches the output of a crashing Go program, and geodns's log line for a recovered panic.
-var crash = regexp.MustCompile(`\bpanic|(?i:\bpanic\b)|fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
+var crash = regexp.MustCompile(`\bpanick|(?i:\bpanic\b)|fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
 
 // Server is a running server process.
 type Server struct {

@@ -125,6 +125,7 @@ func TestDatabaseIsOneCommit(t *testing.T) {
 
 	t.Log("The vendor recovers, and the next commit's reload tries again.")
 	publish("NY")
+	f.Clone.Append(f.ZoneFile, "new A 192.0.2.11")
 	commitSettings(false)
 	awaitSite(east)
 

@@ -68,7 +68,9 @@ func imprecise(p place.Place, countries ...string) bool {
 	if p.Source == place.Networks || (p.Placed() && !p.Source.Global()) {
 		return false
 	}
-	return p.Country == "" || (slices.Contains(countries, p.Country) && p.Subdivision == "" && p.City == "")
+	// A built-in state ends no doubt about the country, or an upgrade would drop the saved answers.
+	coarse := p.Source == place.BuiltIn || (p.Subdivision == "" && p.City == "")
+	return p.Country == "" || (slices.Contains(countries, p.Country) && coarse)
 }
 
 // dropLocated removes entries for clients that another source can now locate.
