@@ -59,6 +59,8 @@ type Incident struct {
 	Since    time.Time `json:"since,omitzero"`
 	// Until is when the incident or its effect on users will end without intervention.
 	Until time.Time `json:"until,omitzero"`
+	// Deadline is when users start to get errors unless somebody acts, because signatures or a copy of a zone expire.
+	Deadline time.Time `json:"deadline,omitzero"`
 	// Advice answers up to three questions, such as "Are users affected?".
 	Advice []Advice `json:"advice,omitempty"`
 
@@ -76,6 +78,10 @@ type Incident struct {
 	Cause string `json:"cause,omitempty"`
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
 	Continues string `json:"-"`
+	// Hides lists the IDs of incidents that cannot be shown or judged while this one lasts. They have not ended.
+	Hides []string `json:"-"`
+	// ReportedBy names the member that sees the incident, if this server only repeats it.
+	ReportedBy string `json:"reported_by,omitempty"`
 	// Recovering is set if its nodes pass their probes again, and only wait for more. No notification starts then.
 	Recovering bool `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.
