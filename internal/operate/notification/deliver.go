@@ -33,7 +33,7 @@ func deliver(ctx context.Context, to config.Receiver, m message, connected func(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	lines := m.lines()
-	m.Text = forChat(lines)
+	m.Text = m.formatForChat()
 	m.New = m.New[:min(len(m.New), maxParts)]
 	m.Ended = m.Ended[:min(len(m.Ended), maxParts)]
 	body, _ := json.Marshal(m) // the type has no field that can fail

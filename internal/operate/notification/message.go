@@ -96,14 +96,23 @@ func ended(server, id string, r record, all []control.Incident) message {
 const riskyCaveat = "This warning also ends after an hour and at a restart. " +
 	"Unless you have undone or accepted the change, run geodns zone history NAME for the zone in the first message."
 
-// subject returns the first line, which may be all that a pager shows.
-func (m *message) subject() string {
-	label, text := string(m.Event), m.Incident.Headline
+// label returns the first words, on which the rules of pagers match. They contain no text of users.
+func (m *message) label() string {
+	label := string(m.Event)
 	switch m.Event {
 	case eventStarted:
 		label = string(m.Incident.Level)
 	case eventWorsened:
-		label = string(m.Incident.Level) + ", worsened"
+		label = string(m.Incident.Level) + ", " + label
+	}
+	return strings.ToUpper(label)
+}
+
+// subject returns the first line, which may be all that a pager shows.
+func (m *message) subject() string {
+	text := m.Incident.Headline
+	switch m.Event {
+	case eventWorsened:
 		added, emptied := splitParts(m.New)
 		text += listed(" New: ", added, maxPartsInSubject) + listed(" Now empty: ", emptied, maxPartsInSubject)
 	case eventImproved:
@@ -112,7 +121,7 @@ func (m *message) subject() string {
 		text = `This alert is over: "` + firstSentence(text) + `"`
 		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
 	}
-	return fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, text)
+	return fmt.Sprintf("%s (geodns on %s): %s", m.label(), m.Server, text)
 }
 
 // sentenceEnd does not match short or capitalised abbreviations, as in "St. Louis".
@@ -204,9 +213,11 @@ func (m *message) lines() (lines []string) {
 	return lines
 }
 
-// forChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
-// expand <!channel> even there, and Mattermost would show &lt; as it is.
-func forChat(lines []string) string {
+// formatForChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
+// expand <!channel> even there, and Mattermost would show &lt; as it is. The label stays in front of the first span.
+func (m *message) formatForChat() string {
 	inert := strings.NewReplacer("`", "'", "<", "\u2039", "@", "@\u200b", "\n", "`\n`")
-	return "`" + inert.Replace(strings.Join(lines, "\n")) + "`"
+	start := m.label() + " "
+	rest := strings.TrimPrefix(strings.Join(m.lines(), "\n"), start)
+	return start + "`" + inert.Replace(rest) + "`"
 }

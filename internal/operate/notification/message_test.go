@@ -108,3 +108,16 @@ func TestEndIsInThePast(t *testing.T) {
 		}
 	}
 }
+
+// Regression: every text began with a backtick, so a pager's rule for CRITICAL never matched.
+func TestTextBeginsWithLevel(t *testing.T) {
+	for occasion, want := range map[event]string{
+		eventStarted:  "CRITICAL `(geodns on ns1): H.`",
+		eventWorsened: "CRITICAL, WORSENED `(geodns on ns1): H.`",
+	} {
+		m := message{Event: occasion, Server: "ns1", Incident: control.Incident{Level: control.LevelCritical, Headline: "H."}}
+		if got := m.formatForChat(); got != want {
+			t.Errorf("the text is %q, want %q", got, want)
+		}
+	}
+}
