@@ -302,6 +302,8 @@ type LiveProgram struct {
 	// to the primary.
 	Copy bool
 	Link decision.Link
+	// Announced holds the decisions that the primary has sent outside the zone, because it cannot sign a new version.
+	Announced Decisions
 	// Drained has a bit set for each unit drained by command, or is nil. Units are the program's
 	// nodes, then its sites, then the records of each rule.
 	Drained []uint64

@@ -84,16 +84,22 @@ func (d Decisions) For(r *Rule, from string) FailoverState {
 	return FailoverState{}
 }
 
-// published returns the primary's failover decision as found in the transferred zone, and the state
+// published returns the primary's failover decision, from the transferred zone or an announcement, and the state
 // of the link to the primary for this rule.
 func (fo failover) published() (FailoverState, decision.Link) {
 	if !fo.in.Copy {
 		return FailoverState{}, fo.in.Link
 	}
-	if s := fo.in.active.For(fo.Rule, "the primary"); s.Step != "" {
-		return s, fo.in.Link
+	const author = "the primary"
+	inZone := fo.in.active.For(fo.Rule, author)
+	if inZone.Step == "" {
+		return FailoverState{}, decision.Unpublished
 	}
-	return FailoverState{}, decision.Unpublished
+	announced := fo.in.Announced.For(fo.Rule, author)
+	if announced.Step == "" || inZone.decision().Outranks(announced.decision()) {
+		return inZone, fo.in.Link
+	}
+	return announced, fo.in.Link
 }
 
 // follow merges the primary's decision on a secondary. When a secondary is promoted to primary,

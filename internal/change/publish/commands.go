@@ -36,6 +36,7 @@ type StateSync struct {
 	outdated due.Signal
 	mu       sync.Mutex    // held while _state records are compared and updated
 	passes   atomic.Uint64 // counts the calls of All and Changed
+	stuck    stuckZones
 }
 
 // Run publishes drains and decisions as they change, until ctx is done.
@@ -104,6 +105,8 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 	for s := range zones {
 		if !y.changesFor(s).Empty() {
 			list = append(list, s.Apex())
+		} else if y.signsSteering(s) && y.Withheld(s.Apex()) != nil {
+			y.stuck.add(s.Apex())
 		}
 	}
 	for _, apex := range list {
@@ -113,6 +116,9 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 			}
 			return nil
 		})
+		if err != nil {
+			y.stuck.add(apex)
+		}
 		if errors.As(err, new(SignError)) {
 			y.p.o.Failed(apex, CommandsUnsigned, err)
 		} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {

@@ -280,13 +280,9 @@ func TestSigningGates(t *testing.T) {
 	wrong := testKeys(1)
 	wrong.Data.Signer = testKeys(2).Data.Signer
 	for want, spoil := range map[string]func(s *signingServer){
-		"unreadable":      func(s *signingServer) { s.setKeys(nil, errors.New("unreadable")) },
-		"does not belong": func(s *signingServer) { s.setKeys(wrong, nil) },
-		"jumped by 48 hours": func(s *signingServer) {
-			s.Signer.mu.Lock()
-			defer s.Signer.mu.Unlock()
-			s.Signer.checkedWall = s.Signer.checkedWall.Add(-2 * day)
-		},
+		"unreadable":         func(s *signingServer) { s.setKeys(nil, errors.New("unreadable")) },
+		"does not belong":    func(s *signingServer) { s.setKeys(wrong, nil) },
+		"jumped by 48 hours": (*signingServer).jumpClock,
 		"geodns dnssec resign": func(s *signingServer) {
 			s.stop()
 			time.Sleep(31 * day)

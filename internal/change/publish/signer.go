@@ -29,8 +29,8 @@ type Signer struct {
 	mu    sync.Mutex // never held while another lock is taken
 	zones map[string]*signedZone
 	queue due.Queue
-	// checkedAt is when the clock last passed its check, and checkedWall is the same time without the monotonic
-	// reading. vouched is true if an operator confirmed that.
+	// checkedAt is when the server started or its clock was last confirmed, and checkedWall is the same time without
+	// the monotonic reading. vouched is true if an operator confirmed it.
 	checkedAt, checkedWall time.Time
 	vouched                bool
 }
@@ -53,9 +53,6 @@ type signedZone struct {
 const (
 	// retryInterval is how often a zone that can't be signed is tried again.
 	retryInterval = time.Minute
-	// maxClockStep is the largest step of the clock that needs no confirmation. Validators would reject
-	// signatures from a clock that is a day ahead.
-	maxClockStep = 12 * time.Hour
 	// noPass is a delay that schedules no pass.
 	noPass time.Duration = -1
 )
@@ -160,27 +157,6 @@ func (s *Signer) recompiled(z *zone.Zone) {
 	}
 }
 
-// checkClock returns an error if the clock can't be trusted to sign the successor of last.
-func (s *Signer) checkClock(last *zone.Zone) error {
-	if !dnssec.Managed(last) {
-		return nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	err := dnssec.CheckClock(last, now)
-	if s.vouched && now.Sub(s.checkedAt) < time.Hour {
-		err = nil
-	}
-	if step := now.Sub(s.checkedWall) - now.Sub(s.checkedAt); step.Abs() > maxClockStep {
-		err = fmt.Errorf("the clock has jumped by %.0f hours", step.Hours())
-	}
-	if err != nil {
-		return fmt.Errorf("%w; correct the clock or, if it is right, run geodns dnssec resign %s", err, wire.NameString(last.Apex()))
-	}
-	return nil
-}
-
 // Refresh makes Run examine zones whose keys have changed, or all zones if none is given.
 func (s *Signer) Refresh(apexes ...[]byte) {
 	if len(apexes) == 0 {
@@ -201,17 +177,6 @@ func (s *Signer) Sync(apex []byte) error {
 	defer s.Refresh(apex)
 	_, _, err := s.pass(apex, nil)
 	return err
-}
-
-// Resign confirms for all zones that the clock is right, and then calls Sync.
-func (s *Signer) Resign(apex []byte) error {
-	s.mu.Lock()
-	s.checkedAt = time.Now()
-	s.checkedWall = time.Now().Round(0)
-	s.vouched = true
-	s.mu.Unlock()
-	s.Refresh()
-	return s.Sync(apex)
 }
 
 // Run signs what is due until ctx is done. reread loads a zone's file again.

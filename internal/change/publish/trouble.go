@@ -18,7 +18,7 @@ const (
 	SigningFailed Trouble = "cannot sign the zone: no new signed version is published until this is fixed"
 	// CommandsUnsigned means that the _state records are out of date because the zone can't be signed.
 	CommandsUnsigned Trouble = "drains and failovers not replicated: the zone cannot be signed; " +
-		"run drain and failback on each secondary too"
+		"run drain on each secondary too; only the servers in fleet.servers still follow failovers"
 	// AliasesOutdated means that the new addresses of ALIAS targets could not be published.
 	AliasesOutdated Trouble = "cannot publish the new addresses of ALIAS targets: keeping the previous ones"
 	// CompactionFailed means that the journal could not be compacted and will keep growing.

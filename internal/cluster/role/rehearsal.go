@@ -25,6 +25,7 @@ type Flaw string
 const (
 	FlawStore   Flaw = "store"   // it has not just written to its store, or its disk is full
 	FlawEtcd    Flaw = "etcd"    // it has not just written to etcd
+	FlawClock   Flaw = "clock"   // it would refuse to sign because of its clock
 	FlawWitness Flaw = "witness" // without the primary, it would have no witness (rule 3)
 	FlawQuorum  Flaw = "quorum"  // without one more of etcd's members, it would reach no majority
 )
@@ -39,6 +40,8 @@ func (f Flaw) describe() string {
 		return "cannot write to its store, or its disk is full"
 	case FlawEtcd:
 		return "cannot write to etcd"
+	case FlawClock:
+		return "cannot sign, because its clock has jumped or seems wrong"
 	case FlawWitness:
 		return "does not reach the standby"
 	case FlawQuorum:

@@ -309,7 +309,7 @@ func TestRenewalsAreSpread(t *testing.T) {
 func TestCheckClock(t *testing.T) {
 	z, _ := signed(t, dnssec.Request{Zone: zoneOf(t, base), Afresh: true, Keys: dnssectest.Keys(dnssec.Ed25519, 1), Now: start})
 	for since, ok := range map[time.Duration]bool{-2 * day: false, -time.Hour: true, 29 * day: true, 31 * day: false} {
-		if err := dnssec.CheckClock(z, start.Add(since)); (err == nil) != ok {
+		if err := dnssec.CheckClock(dnssec.SignedAt(z), start.Add(since)); (err == nil) != ok {
 			t.Errorf("after %v: %v", since, err)
 		}
 	}

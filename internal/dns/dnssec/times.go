@@ -162,15 +162,25 @@ func Due(z *zone.Zone, k *Keys, now time.Time) (names [][]byte, again time.Durat
 	return names, time.Hour
 }
 
-// CheckClock returns an error if now is implausible for the successor of a Managed version. Signatures
-// made with a wrong clock would replace valid ones.
-func CheckClock(last *zone.Zone, now time.Time) error {
-	sigs, _ := last.ApexNode().Signatures(wire.TypeSOA)
+// SignedAt returns when a Managed version was made, and the zero time for any other.
+func SignedAt(z *zone.Zone) time.Time {
+	if !Managed(z) {
+		return time.Time{}
+	}
+	sigs, _ := z.ApexNode().Signatures(wire.TypeSOA)
 	data, _, _ := wire.NextRecord(sigs.Records)
 	if len(data) < fixedHead {
+		return time.Time{}
+	}
+	return Head(data).Inception().Add(backdating)
+}
+
+// CheckClock returns an error if now is implausible for the successor of a version. signed is from SignedAt. Signatures
+// made with a wrong clock would replace valid ones.
+func CheckClock(signed, now time.Time) error {
+	if signed.IsZero() {
 		return nil
 	}
-	signed := Head(data).Inception().Add(backdating)
 	if since := now.Sub(signed); since >= -backdating && since <= maxSilence {
 		return nil
 	}

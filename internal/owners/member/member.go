@@ -74,6 +74,7 @@ type Member struct {
 	notices   *notices
 	arrivals  arrivals
 	signers   signers
+	signings  signings
 	ended     atomic.Pointer[endedDrains]
 	agreed    atomic.Pointer[agreement]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
@@ -168,6 +169,8 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.notices.run(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
 	work.Go(func() { m.compareDigests(ctx) })
+	work.Go(func() { m.compareClocks(ctx) })
+	work.Go(func() { m.exchangeDecisions(ctx) })
 	if m.takeover != nil {
 		work.Go(func() {
 			m.takeover.run(ctx)

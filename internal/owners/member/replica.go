@@ -73,7 +73,7 @@ func (r replica) RegainsKeys() bool {
 	return self != nil && self.Signer && r.hasCatalog()
 }
 
-func (r replica) Flaw() role.Flaw { return r.takeover.flaw() }
+func (r replica) Flaw() role.Flaw { return r.takeover.flaw(r.rehearseClock()) }
 
 // Stored reads the store, because a version that could not be written may be served all the same.
 func (r replica) Stored(name string) (lineage.Version, error) {

@@ -72,12 +72,14 @@ func (t *takeover) protection() role.Protection {
 }
 
 // flaw implements role.Replica.Flaw.
-func (t *takeover) flaw() role.Flaw {
+func (t *takeover) flaw(clockErr error) role.Flaw {
 	switch d := t.lastDiagnosis(); {
 	case !t.store.proven():
 		return role.FlawStore
 	case !d.Answers || d.Refusal != nil:
 		return role.FlawEtcd
+	case clockErr != nil:
+		return role.FlawClock
 	case d.Fragile != nil:
 		return role.FlawQuorum
 	}

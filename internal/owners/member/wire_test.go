@@ -3,11 +3,14 @@ package member
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet/fleettest"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners/risk"
 )
 
@@ -73,4 +76,30 @@ func TestNoticesOnTheWire(t *testing.T) {
 
 	// The second notice stays shared for a while, but the count withdraws it.
 	fleettest.ExpectRead(t, func() { sender.share([]risk.Notice{short}) }, read, []risk.Notice{short})
+}
+
+func TestClockOnTheWire(t *testing.T) {
+	jumped := publish.Clock{Jumped: true}
+	trusted := publish.Clock{Now: time.Unix(1_800_000_000, 0)}
+	p := fleettest.NewPair(t)
+	p.ExpectBytes("clock", func() { exchangeClocks(p.Sender, jumped) }, map[string]string{"clock": `{"asks":true}`})
+	ask := func() map[string]time.Time { return exchangeClocks(p.Receiver, jumped) }
+	if got := ask(); len(got) > 0 {
+		t.Errorf("two clocks have jumped, and one got the answers %v; want none", got)
+	}
+	answer := func() { exchangeClocks(p.Sender, trusted) }
+	fleettest.ExpectRead(t, answer, ask, map[string]time.Time{"ns1": trusted.Now})
+	p.ExpectBytes("clock", answer, map[string]string{"clock": `{"time":1800000000}`})
+}
+
+func TestDecisionsOnTheWire(t *testing.T) {
+	p := fleettest.NewPair(t)
+	record := wire.RR{Owner: apexOf("db._state.a."), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=state1; active=nyc")}
+	stuck := map[string][]wire.RR{"\x01a\x00": {record}}
+	send := func() { announceDecisions(p.Sender, stuck) }
+	p.ExpectBytes("decisions", send, map[string]string{"0": `{"zone":"a.","owner":"db._state.a.","text":"v=state1; active=nyc"}`})
+	fleettest.ExpectRead(t, send, func() map[string][]wire.RR { return hearDecisions(p.Receiver, "ns1") }, stuck)
+	if got := hearDecisions(p.Receiver, "ns3"); len(got) > 0 {
+		t.Errorf("got %v from a server that is not the primary, want nothing", got)
+	}
 }

@@ -3,6 +3,7 @@ package conditions
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"geodns/internal/dns/steertxt"
@@ -172,6 +173,25 @@ func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) 
 		n.remember(z, r.Number, state)
 		n.update(z, r.Number)
 	}
+	return nil
+}
+
+// SetAnnounced replaces the decisions that a copy's primary has sent outside the zone. They count as published. Once
+// they are withdrawn, a failover keeps its step, and reports it to the primary unless the zone has it by then.
+func (k *WorldKeeper) SetAnnounced(apex []byte, records []wire.RR) error {
+	all, err := readDecisions(apex, records)
+	if err != nil {
+		return err
+	}
+	k.replace(func(n *change) bool {
+		z := k.zones[string(apex)]
+		if _, follows := k.copies[z]; !follows || reflect.DeepEqual(n.served(z).Steering.Announced, all) {
+			return false
+		}
+		n.writable(z).Announced = all
+		n.updateAll(z)
+		return true
+	})
 	return nil
 }
 

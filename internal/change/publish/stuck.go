@@ -1,0 +1,48 @@
+package publish
+
+import (
+	"sync"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer/world"
+)
+
+// stuckZones is the set of zones whose _state records could not be brought up to date.
+type stuckZones struct {
+	mu     sync.Mutex // taken before the World's lock
+	apexes map[string]bool
+}
+
+func (s *stuckZones) add(apex []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.apexes == nil {
+		s.apexes = map[string]bool{}
+	}
+	s.apexes[string(apex)] = true
+}
+
+// StuckDecisions returns, by apex, the failover decisions that signed zones lack because no new version could be made.
+func (y *StateSync) StuckDecisions() map[string][]wire.RR {
+	y.stuck.mu.Lock()
+	defer y.stuck.mu.Unlock()
+	all := map[string][]wire.RR{}
+	for apex := range y.stuck.apexes {
+		var missing []wire.RR
+		if s := y.p.conditions.World().Zones.Get([]byte(apex)); y.signsSteering(s) {
+			missing = without(y.p.conditions.ToPublish(s.Program()), CommandsOf(s.Zone, s.Program()))
+		}
+		if len(missing) > 0 {
+			all[apex] = missing
+		} else {
+			delete(y.stuck.apexes, apex)
+		}
+	}
+	return all
+}
+
+// signsSteering reports whether s, which may be nil, is a steered zone that is signed here.
+func (y *StateSync) signsSteering(s *world.Served) bool {
+	return s != nil && s.Steering != nil && dnssec.Managed(s.Zone) && y.p.Signer.handles(s.Apex())
+}

@@ -1,0 +1,88 @@
+package member
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/cluster/role"
+	"geodns/internal/dns/wire"
+)
+
+// A failover decision travels in a new version of its zone. A primary that cannot sign that version announces the
+// decision to the fleet instead, or the secondaries would stay with a dead site. Unlike a transfer, that also works with
+// a wrong clock. The answers for every step are signed already.
+
+// topicDecisions has numbered keys. Releases up to 1.3 ignore it.
+var topicDecisions = fleet.Topic[announcement]{Name: "decisions", Lasts: role.HeardFor}
+
+// maxAnnounced leaves most of a server's shared keys to other topics.
+const maxAnnounced = 2000
+
+// announcement is a decision's record below _state.
+type announcement struct {
+	Zone  string `json:"zone"`
+	Owner string `json:"owner"`
+	Text  string `json:"text"`
+}
+
+// exchangeDecisions announces the stuck decisions as the primary, and follows them as a secondary, until ctx is done.
+func (m *Member) exchangeDecisions(ctx context.Context) {
+	var followed map[string][]wire.RR
+	for due.Rest(ctx, time.Second) {
+		if m.Writing() {
+			announceDecisions(m.Fleet, m.Publisher.State.StuckDecisions())
+		}
+		heard := hearDecisions(m.Fleet, m.Settings.Role().Primary)
+		for apex := range followed {
+			if heard[apex] == nil {
+				m.followDecisions([]byte(apex), nil)
+			}
+		}
+		for apex, records := range heard {
+			m.followDecisions([]byte(apex), records)
+		}
+		followed = heard
+	}
+}
+
+func (m *Member) followDecisions(apex []byte, records []wire.RR) {
+	if !m.Settings.FromMembers(apex) {
+		return
+	}
+	_ = m.Conditions.SetAnnounced(apex, records) // like any shared value, one that cannot be read is ignored
+}
+
+// announceDecisions sends records, which are listed by apex. Without any, nothing is sent.
+func announceDecisions(c fleet.Carrier, stuck map[string][]wire.RR) {
+	values := map[string]announcement{}
+	for _, apex := range slices.Sorted(maps.Keys(stuck)) {
+		records := stuck[apex]
+		for _, rr := range records[:min(len(records), maxAnnounced-len(values))] {
+			text, _ := wire.JoinText(rr.Data) // it was made here
+			values[strconv.Itoa(len(values))] = announcement{wire.NameString([]byte(apex)), wire.NameString(rr.Owner), string(text)}
+		}
+	}
+	topicDecisions.SetEach(c, values)
+}
+
+// hearDecisions returns the records that the primary announces, by apex.
+func hearDecisions(c fleet.Carrier, primary string) map[string][]wire.RR {
+	heard := topicDecisions.Heard(c)
+	// In a stable order, a repetition does not look like a change.
+	slices.SortFunc(heard, func(a, b fleet.Heard[announcement]) int { return strings.Compare(a.Key, b.Key) })
+	all := map[string][]wire.RR{}
+	for _, h := range heard {
+		apex := string(apexOf(h.Value.Zone))
+		owner := apexOf(h.Value.Owner)
+		if h.Server == primary && apex != "" && len(owner) > 0 {
+			all[apex] = append(all[apex], wire.RR{Owner: owner, Type: wire.TypeTXT, Data: wire.AppendText(nil, h.Value.Text)})
+		}
+	}
+	return all
+}
