@@ -98,20 +98,16 @@ func TestRefusalThatThePrimaryHasMovedPast(t *testing.T) {
 }
 
 // Regression: after a site's uplink had returned, every server asked for a repair until the next pull.
-func TestFailedFetchIsRetriedFirst(t *testing.T) {
+func TestFetchIsRetriedAfterAnOutage(t *testing.T) {
 	// The events of ns2 are a minute apart. f is a failed fetch, r a rejected commit, and s a success. With a dot, the
 	// pull is still fetching. A capital letter means that ns2 is cut off. In want, x means that the failure is reported.
 	for _, c := range []struct{ name, events, want string }{
-		{"twice", "ffs", "---"},
-		{"again and again", "fffffs", "---xx-"},
-		{"a slow fetch", "f.f.", "---x"},
+		{"no outage", "f.fs", "xxx-"},
 		{"a rejected commit", "r.r", "xxx"},
-		{"a rejected commit, then no fetch", "rf", "xx"},
-		{"a rejected commit after a failed fetch", "fr", "-x"},
-		{"another hiccup", "rsfs", "x---"},
-		{"a long outage", "FFFFF.fs", "---xx---"},
-		{"no success after the outage", "FFFFffff", "---x--xx"},
-		{"an outage during another fault", "ffffFf", "---xxx"},
+		{"a long outage", "FFFFF.fs", "xxxxx---"},
+		{"a rejected commit after the outage", "FFr", "xxx"},
+		{"no success after the outage", "FFFFffff", "xxxx--xx"},
+		{"an outage during another fault", "ffffFf", "xxxxxx"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, ns1, ns2, ns3 := newFleet(t)

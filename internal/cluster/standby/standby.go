@@ -52,7 +52,7 @@ type Tracker struct {
 	refusal  refusal
 
 	failureOutdated atomic.Bool
-	fetches         failedFetches
+	uplink          uplink
 
 	own atomic.Pointer[control.Standby] // the last report, so that the status never waits for a file
 	// taken is how the configuration changed when this server took over.
@@ -77,8 +77,10 @@ func (t *Tracker) Refresh() {
 	current := t.o.Settings.Role().Role
 	change := t.compare(current)
 	git := gitdir.Observe(cfg.Zones)
-	t.failureOutdated.Store(t.refusal.outdated(cfg.Zones, git, topicReport.ByServer(t.o.Fleet)[current.Primary]))
-	if t.NextPullMaySucceed(git) {
+	reverted := t.refusal.outdated(cfg.Zones, git, topicReport.ByServer(t.o.Fleet)[current.Primary])
+	reconnected := git.Failure != "" && t.uplink.hasReturned(git, t.inMinority()) && gitdir.FetchUnfinished(cfg.Zones)
+	t.failureOutdated.Store(reverted || reconnected)
+	if t.NextPullMaySucceed() {
 		git = gitdir.State{Commit: git.Commit}
 	}
 	own := control.Standby{

@@ -51,7 +51,7 @@ func (ad *Admin) trialProblems() (list []problem.Problem) {
 // pullProblems reports this server's failing pull, unless the next pull is expected to end the failure.
 func (ad *Admin) pullProblems() []problem.Problem {
 	git := gitdir.Observe(ad.Settings.Config().Zones)
-	if ad.Member != nil && ad.Member.Standby.NextPullMaySucceed(git) {
+	if ad.Member != nil && ad.Member.Standby.NextPullMaySucceed() {
 		return nil
 	}
 	return git.Problems()
