@@ -65,6 +65,8 @@ type Signing struct {
 	// Expires is when the first signature expires. Overdue is set if it should have been renewed.
 	Expires time.Time `json:"expires,omitzero"`
 	Overdue bool      `json:"overdue"`
+	// Lifetime is how long the signer makes its signatures valid, judging by that of the SOA.
+	Lifetime time.Duration `json:"-"`
 }
 
 // PublicKey is a key in a zone's DNSKEY set.
@@ -85,6 +87,8 @@ type SigningSummary struct {
 	// that are blocked or overdue.
 	Bogus   []string `json:"bogus"`
 	Failing []string `json:"failing"`
+	// MostUrgent belongs to one of the failing zones, listed or not. It is zero if none of them has signatures.
+	MostUrgent Expiry `json:"-"`
 }
 
 // KeyFile is a .key or .private file in BIND's format, or another file for an ImportRequest.

@@ -43,7 +43,7 @@ type Level string
 
 // Levels, worst first.
 const (
-	LevelCritical Level = "critical" // some users are getting errors
+	LevelCritical Level = "critical" // some users are getting errors, or a fault cannot wait
 	LevelWarning  Level = "warning"  // something is broken, but users are served or the effect is unknown
 	LevelPlanned  Level = "planned"  // a drain or a drill
 	LevelNotice   Level = "notice"   // a minor problem, such as individual nodes being down
@@ -81,7 +81,7 @@ type Incident struct {
 	// Hides lists the IDs of incidents that cannot be shown or judged while this one lasts. They have not ended.
 	Hides []string `json:"-"`
 	// ReportedBy names the member that sees the incident, if this server only repeats it.
-	ReportedBy string `json:"reported_by,omitempty"`
+	ReportedBy string `json:"reported-by,omitempty"`
 	// Recovering is set if its nodes pass their probes again, and only wait for more. No notification starts then.
 	Recovering bool `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.

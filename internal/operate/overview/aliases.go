@@ -1,34 +1,32 @@
 package overview
 
 import (
-	"time"
+	"slices"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
-// aliasPatience is how long look-ups may fail before that is an incident. Until then it is a warning.
-// A target without addresses gets no such time, because its names may get SERVFAIL.
-const aliasPatience = 5 * time.Minute
-
 // maxAliasIncidents limits the targets that get an incident of each kind. The warnings list all of them.
 const maxAliasIncidents = 3
 
-// aliasTargets reports the ALIAS targets that are gone, and those whose look-ups keep failing.
-func aliasTargets(a *control.Aliases, now time.Time) []control.Incident {
+// aliasTargets reports the ALIAS targets that are gone, and those whose look-ups fail.
+func aliasTargets(s *survey) []control.Incident {
+	a := s.Status.Aliases
 	if a == nil {
 		return nil
 	}
 	var gone, failing []control.Incident
 	for i := range a.Targets {
-		switch t := &a.Targets[i]; {
-		case t.State == control.AliasGone:
+		switch t := &a.Targets[i]; t.State {
+		case control.AliasGone:
 			gone = append(gone, aliasGone(t))
-		case t.State == control.AliasFailing && (len(t.Addresses) == 0 || now.Sub(t.Since) >= aliasPatience):
+		case control.AliasFailing:
 			failing = append(failing, aliasFailing(t))
 		}
 	}
+	slices.SortStableFunc(failing, func(a, b control.Incident) int { return control.WorstFirst(s.levelOf(&a), s.levelOf(&b)) })
 	return append(firstAliases(gone), firstAliases(failing)...)
 }
 
@@ -60,12 +58,14 @@ func aliasGone(t *control.AliasTarget) control.Incident {
 
 func aliasFailing(t *control.AliasTarget) control.Incident {
 	affected, did := "Probably.", aliasAbsent("SERVFAIL")
+	level := control.LevelWarning // without patience, because names may get SERVFAIL
 	if len(t.Addresses) > 0 {
+		level = ""
 		affected = "Only if its addresses have changed."
 		did = done("It answers with the last addresses.", "Probes still leave out dead ones.")
 	}
 	return control.Incident{
-		Kind: kindAliasFailing, Subjects: []string{short(t.Target)}, Since: t.Since,
+		Kind: kindAliasFailing, Level: level, Subjects: []string{short(t.Target)}, Since: t.Since,
 		Headline: "Cannot look up the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
 		Advice: []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the host's name servers.", "")},
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"geodns/internal/control"
 )
@@ -27,16 +26,6 @@ func TestAdviceFitsTheAliasTarget(t *testing.T) {
 			if !strings.Contains(got, want) || strings.Contains(got, "geodns status") {
 				t.Errorf("%s: want %q, and no advice to run geodns status, in %s", name, want, got)
 			}
-		}
-	}
-}
-
-func TestAliasWithoutAddressGetsNoPatience(t *testing.T) {
-	now := time.Now()
-	for want, addresses := range [][]string{{"192.0.2.1"}, nil} {
-		target := control.AliasTarget{State: control.AliasFailing, Since: now, Addresses: addresses}
-		if got := aliasTargets(&control.Aliases{Targets: []control.AliasTarget{target}}, now); len(got) != want {
-			t.Errorf("a first failure with the addresses %v makes %d incidents, want %d", addresses, len(got), want)
 		}
 	}
 }

@@ -13,23 +13,21 @@ import (
 )
 
 // fromProblems reports the kinds that have their headline in the table.
-func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
-	for _, name := range slices.Sorted(maps.Keys(table)) {
-		k := table[name]
+func fromProblems(s *survey) (list []control.Incident) {
+	for _, name := range slices.Sorted(maps.Keys(s.kinds)) {
+		k := s.kinds[name]
 		if k.headline == "" {
 			continue
 		}
 		problems := s.problems(k.explains...)
-		// Another member's clock may be ahead.
-		lasting := where(problems, func(p problem.Problem) bool { return k.patience == 0 || s.Now.Sub(p.Since) >= k.patience })
 		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
-			if len(lasting) == 0 {
-				x.Level = control.LevelNotice
+			if k.patience > 0 {
+				x.Since = slices.MinFunc(problems, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) }).Since
 			}
 			if name == kindPull && failingPulls(s) != nil {
 				x.Headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
 				x.Failed = members(s, func(m control.RoleServer) bool {
-					return m.PullFailure != "" && s.Now.Sub(m.PullSince) >= k.patience
+					return m.PullFailure != "" && !s.isYoung(name, m.PullSince)
 				})
 			}
 			list = append(list, x)
@@ -73,7 +71,8 @@ func (s *survey) problems(codes ...problem.Code) (list []problem.Problem) {
 
 // complete adds to an incident what follows from its kind.
 func (k kind) complete(s *survey, x *control.Incident) {
-	x.Level, x.Runbook = cmp.Or(x.Level, k.level), cmp.Or(x.Runbook, k.runbook)
+	x.Level = s.levelOf(x)
+	x.Runbook = cmp.Or(x.Runbook, k.runbook)
 	if k.about == ofThisServer {
 		x.Subjects = []string{s.Server}
 	}
@@ -105,7 +104,7 @@ func (k kind) failedFor(name string) []string {
 }
 
 // link sets the Cause of each consequence, and the Next step of each incident that has no cause.
-func link(s *survey, table map[string]kind, list []control.Incident) {
+func link(s *survey, list []control.Incident) {
 	causes := map[int]int{}
 	root := func(i int) int {
 		for cause, ok := causes[i]; ok; cause, ok = causes[i] {
@@ -114,12 +113,15 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 		return i
 	}
 	for i, x := range list {
+		if cannotWait(&x) {
+			continue // it needs a message of its own, because that of its cause may be weeks old
+		}
 		if j := explainer(s, x.Kind, list); j >= 0 {
 			causes[i] = j
 		}
-		for _, name := range table[x.Kind].causes {
+		for _, name := range s.kinds[x.Kind].causes {
 			for j, cause := range list {
-				if root(i) == i && cause.Kind == name && root(j) != i && covers(s, table, &cause, &x) {
+				if root(i) == i && cause.Kind == name && root(j) != i && covers(s, &cause, &x) {
 					causes[i] = j
 				}
 			}
@@ -130,14 +132,14 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 		if x.Subjects = first(x.Subjects, plain.MaxListed); x != r {
 			x.Cause = r.ID
 		}
-		if x != r && !table[x.Kind].aboutUsers() {
+		if x != r && !s.kinds[x.Kind].aboutUsers() {
 			// Such consequences come and go with their cause. Their reported parts have not recovered.
 			x.Failed = nil
 			x.FailedTruncated = true
 		}
 		// A lost site's nodes may stay down for hours, while a new primary can move its names.
 		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown)
-		if table[x.Kind].urgent && open && !comesFirst(r) {
+		if s.kinds[x.Kind].urgent && open && !comesFirst(r) {
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
 		}
 	}
@@ -170,14 +172,14 @@ func explainer(s *survey, kind string, list []control.Incident) int {
 }
 
 // covers reports whether cause accounts for all the name servers and nodes of effect.
-func covers(s *survey, table map[string]kind, cause, effect *control.Incident) bool {
+func covers(s *survey, cause, effect *control.Incident) bool {
 	if effect.Kind == kindSecondary && diverged(s, effect.Subjects[0]) {
 		return false
 	}
 	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
-		return s.emptiedBy(cause, table[effect.Kind].explains)
+		return s.emptiedBy(cause, s.kinds[effect.Kind].explains)
 	}
-	parts, failed := table[effect.Kind].parts(s, effect.Subjects), table[cause.Kind].parts(s, cause.Subjects)
+	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), s.kinds[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }
 	switch cause.Kind {
 	case kindIsolated, kindEtcd:

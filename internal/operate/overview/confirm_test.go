@@ -61,11 +61,11 @@ func TestServersReadReportsAlike(t *testing.T) {
 		want   string
 	}{
 		{"expired", DrainReport{CachedMillis: -3_600_000}, 0, control.LevelWarning, "Not any more."},
-		{"cached", DrainReport{CachedMillis: 20_000}, 0, control.LevelCritical, "Some, until 03:14:20 UTC."},
+		{"cached", DrainReport{CachedMillis: 20_000}, 0, control.LevelWarning, "Some, until 03:14:20 UTC."},
 		{"needed", DrainReport{Needed: true, NextMillis: 2000}, time.Second, control.LevelCritical, "Yes, some. The name server ns3 still"},
 		{"not renewed", DrainReport{Needed: true, NextMillis: 2000}, 9 * time.Second, control.LevelWarning, "Unknown. The name server ns3 sent"},
 		{"from release 1.2", DrainReport{Needed: true}, 9 * time.Second, control.LevelCritical, "Yes, some."},
-		{"lagging", DrainReport{CachedMillis: 20_000, Lagging: true}, 0, control.LevelCritical, "Some, until 03:14:20 UTC or later."},
+		{"lagging", DrainReport{CachedMillis: 20_000, Lagging: true}, 0, control.LevelWarning, "Some, until 03:14:20 UTC or later."},
 	} {
 		for _, self := range []string{"ns1", "ns2"} {
 			x := scene{records: threeNameServers, down: "10.0.2.", after: time.Hour, edit: func(in *Input) {

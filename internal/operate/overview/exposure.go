@@ -357,6 +357,8 @@ type impact struct {
 	kept string
 	// needsIPv4 is a sentence about the names that are left with hosts without IPv6, or "".
 	needsIPv4 string
+	// unserved says what the remaining hosts cannot do for users until the nodes are back, or is "".
+	unserved string
 }
 
 // programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
@@ -382,6 +384,10 @@ func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
 	until := s.deadline(m.expires)
 	queued := queuedNames(nodes)
+	m.unserved = m.needsIPv4
+	if len(queued) > 0 && m.kept != "" {
+		m.unserved = "Mail for " + join(queued) + " is not being delivered."
+	}
 	outlastsCaches := len(m.plain) > 0 || len(queued) > 0 || m.kept != ""
 	switch {
 	case len(dead) > 0:

@@ -11,9 +11,6 @@ import (
 	"geodns/internal/control"
 )
 
-// disputeTolerance is how long servers may disagree just because they probe at different times.
-const disputeTolerance = time.Minute
-
 // fleetProblems reports the other name servers that have a problem, with one incident per kind.
 func fleetProblems(s *survey) (list []control.Incident) {
 	f := s.Status.Fleet
@@ -196,9 +193,6 @@ func disputes(s *survey) []control.Incident {
 			"Their answers can differ, but a manual failover stays. Name servers at three sites avoid a tie.")
 	}
 	x.Advice = b.list()
-	if s.Now.Sub(oldest.Since) > disputeTolerance {
-		x.Level = control.LevelWarning
-	}
 	return []control.Incident{x}
 }
 

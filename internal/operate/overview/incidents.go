@@ -25,20 +25,19 @@ const movedSome = "Moved the traffic where it could."
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), bogus(s.Status.DNSSEC, s.here()), sitesDown(s), busyNodes(s),
+		unavailableZones(s), signingFaults(s), sitesDown(s), busyNodes(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
 		removedNames(s), warnings(s))
-	table := kinds()
-	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
+	list = slices.Concat(isolation(s), list, aliasTargets(s), cutOffServer(s), etcdDown(s), fromProblems(s),
 		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
 	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}
 	for i := range list {
 		x := &list[i]
-		table[x.Kind].complete(s, x)
+		s.kinds[x.Kind].complete(s, x)
 		x.Detail = strings.TrimSpace(s.since(x.Since) + x.Detail)
 		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
 		if list[0].Kind == kindIsolated && fromProbes {
@@ -47,7 +46,7 @@ func incidents(s *survey) []control.Incident {
 	}
 	slices.SortStableFunc(list, worstFirst)
 	list = first(list, maxIncidents)
-	link(s, table, list)
+	link(s, list)
 	calmStops(list)
 	mentionTakeover(s, list)
 	return list
@@ -234,11 +233,14 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case m.elsewhere != "":
 			x.Level, x.Headline = control.LevelCritical, x.Headline+" A secondary still sends users there."
 			fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")
+		case m.unserved != "":
+			x.Level = control.LevelCritical
+			x.Headline += " " + m.unserved
 		case cached && m.over:
-			x.Level, x.Until = control.LevelCritical, m.expires
+			x.Until = m.expires
 			x.Headline += " Some users may get errors until " + s.deadline(m.expires) + "."
 		case cached:
-			x.Level, x.Headline = control.LevelCritical, x.Headline+" Some users may get errors."
+			x.Headline += " Some users may get errors."
 		case len(at.movedTo) > 0 && m.over:
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
@@ -307,6 +309,10 @@ func nodesDown(s *survey) []control.Incident {
 		did = done(movedSome, m.kept)
 	} else if m.over {
 		x.Headline += " Other nodes serve the users."
+	}
+	if m.unserved != "" {
+		x.Level = control.LevelCritical
+		x.Headline += " " + m.unserved
 	}
 	b := briefing{Users: m.Advice, Done: did, Todo: adviseOnResponding(fix, nodes)}
 	return []control.Incident{qualify(s, x, b, claim, nodes)}

@@ -106,7 +106,7 @@ type kind struct {
 	explains []problem.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
 	headline, affected string
-	// patience is how long those problems only make a notice, because they often end by themselves.
+	// patience is how long an incident is only a notice, because it often ends by itself. It counts from Incident.Since.
 	patience time.Duration
 }
 
@@ -147,10 +147,12 @@ func kinds() map[string]kind {
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
 		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []problem.Code{problem.Unsteered}},
 		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone"},
-		kindAliasFailing: {level: warning, runbook: general + "#an-alias-target-is-gone", causes: networkOr()},
-		kindDrain:        {level: planned, runbook: maintenance, about: ofSite},
-		kindLocalDrain:   {level: warning, runbook: maintenance},
-		kindDrill:        {level: planned, runbook: "drill.md"},
+		kindAliasFailing: {
+			level: warning, patience: 5 * time.Minute, runbook: general + "#an-alias-target-is-gone", causes: networkOr(),
+		},
+		kindDrain:      {level: planned, runbook: maintenance, about: ofSite},
+		kindLocalDrain: {level: warning, runbook: maintenance},
+		kindDrill:      {level: planned, runbook: "drill.md"},
 
 		kindCheckEdit: {
 			level: critical, runbook: "health.md#an-edited-check-is-on-trial",
@@ -189,11 +191,13 @@ func kinds() map[string]kind {
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
-			causes: networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf),
+			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf),
+			patience: 10 * time.Second,
 		},
 		kindRefresh: {
 			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,
-			causes: networkOr(kindSilent, kindAddress, kindRelayed, kindPrimary),
+			causes:   networkOr(kindSilent, kindAddress, kindRelayed, kindPrimary, kindStopped),
+			patience: 30 * time.Minute, // as in GeodnsPrimariesFail
 		},
 		kindAddress: {level: warning, runbook: server, about: ofServers},
 		kindSilent: {
@@ -210,8 +214,9 @@ func kinds() map[string]kind {
 		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetFormatUnknown}},
 		kindGeography:  {level: notice, runbook: server},
 		kindDispute: {
-			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
-			causes: []string{kindRelayed, kindSiteDown, kindNodesDown, kindBusy},
+			level: warning, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
+			causes:   []string{kindRelayed, kindSiteDown, kindNodesDown, kindBusy},
+			patience: time.Minute, // the servers probe at different times
 		},
 		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
 		kindEtcdMember: {

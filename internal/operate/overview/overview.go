@@ -122,6 +122,14 @@ func where[T any](list []T, keep func(T) bool) (kept []T) {
 	return kept
 }
 
+// prefer is like where, but returns the whole list if nothing matches.
+func prefer[T any](list []T, keep func(T) bool) []T {
+	if kept := where(list, keep); kept != nil {
+		return kept
+	}
+	return list
+}
+
 func trueFirst(a, b bool) int {
 	switch {
 	case a == b:

@@ -213,7 +213,7 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if len(nodes) > 0 && nodes[0].site.dark() {
 		x.Continues = kindSiteDown + ":" + nodes[0].site.ID
 		if nodes[0].site.failedBefore(d.From) {
-			x.Runbook = kinds()[kindSiteDown].runbook
+			x.Runbook = s.kinds[kindSiteDown].runbook
 		}
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {

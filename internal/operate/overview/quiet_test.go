@@ -219,14 +219,14 @@ func TestLastingFaultsAreNotified(t *testing.T) {
 			within time.Duration
 			want   string
 		}{
-			{failPull, 7 * time.Minute, "geodns pull is failing"},
-			{failRefresh(7 * 24 * time.Hour), 32 * time.Minute, "ns1 cannot refresh partner.example."},
-			{failRefresh(130 * time.Minute), 7 * time.Minute, "ns1 cannot refresh partner.example."},
+			{failPull, 7 * time.Minute, "WARNING (geodns on ns1): geodns pull is failing"},
+			{failRefresh(7 * 24 * time.Hour), 32 * time.Minute, "WARNING (geodns on ns1): ns1 cannot refresh partner.example."},
+			{failRefresh(130 * time.Minute), 7 * time.Minute, "CRITICAL (geodns on ns1): ns1 cannot refresh partner.example."},
 		} {
 			w.after(2*time.Hour, c.fault)
 			w.after(c.within, clearProblems)
 			time.Sleep(time.Minute)
-			w.expect("after "+c.within.String(), "WARNING (geodns on ns1): "+c.want, "ENDED")
+			w.expect("after "+c.within.String(), c.want, "ENDED")
 		}
 		w.after(0, shutDown)
 		w.after(12*time.Minute, hear("KKK"))

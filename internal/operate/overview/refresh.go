@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -11,24 +10,24 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// refreshPatience is how long refreshes may fail before that is an incident, as in GeodnsPrimariesFail.
-const refreshPatience = 30 * time.Minute
+func expiryOf(c *control.TransferStatus) control.Expiry {
+	return control.Expiry{Zone: c.Zone, At: c.Expires, Lifetime: c.Expires.Sub(cmp.Or(c.Confirmed, c.FailingSince))}
+}
 
-// unrefreshedCopies returns the served secondary zones that need attention, with the first to expire first.
+// unrefreshedCopies returns the served secondary zones that need attention, with the most urgent first.
 func unrefreshedCopies(s *survey) []*control.TransferStatus {
 	if s.problems(staleCodes()...) == nil {
 		return nil // listing the copies takes long if there are many
 	}
-	copies := where(s.Copies(), func(c *control.TransferStatus) bool {
-		if c.Error == "" || !c.Expires.After(s.Now) {
-			return false
-		}
-		failsForLong := s.Now.Sub(c.FailingSince) >= refreshPatience
-		halfExpired := c.Expires.Sub(s.Now) <= s.Now.Sub(cmp.Or(c.Confirmed, c.FailingSince))
-		return failsForLong || halfExpired
+	copies := where(s.Copies(), func(c *control.TransferStatus) bool { return c.Error != "" && c.Expires.After(s.Now) })
+	// One zone's brief failure must not worsen the incident of another.
+	copies = prefer(copies, func(c *control.TransferStatus) bool {
+		return !s.isYoung(kindRefresh, c.FailingSince) || s.isNear(expiryOf(c))
 	})
+	// No user has made the fleet's catalog.
+	copies = prefer(copies, func(c *control.TransferStatus) bool { return c.Zone != s.Catalog })
 	slices.SortFunc(copies, func(a, b *control.TransferStatus) int {
-		return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.Zone, b.Zone))
+		return cmp.Or(expiryOf(a).CriticalFrom().Compare(expiryOf(b).CriticalFrom()), cmp.Compare(a.Zone, b.Zone))
 	})
 	return copies
 }
@@ -42,7 +41,7 @@ func unrefreshed(s *survey) []control.Incident {
 	}
 	zones := lists.Map(copies, func(c *control.TransferStatus) string { return short(c.Zone) })
 	next := copies[0]
-	return []control.Incident{{
+	x := control.Incident{
 		Kind: kindRefresh, Failed: zones, Since: next.FailingSince,
 		Headline: s.Server + " cannot refresh " + join(zones) + ".",
 		Detail:   sentence("The last error for " + zones[0] + ": " + next.Error),
@@ -53,7 +52,9 @@ func unrefreshed(s *survey) []control.Incident {
 			todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":",
 				s.CLI.CommandOn("zone retransfer", zones[0])),
 		},
-	}}
+	}
+	s.setDeadline(&x, expiryOf(next), "Its copy of "+zones[0]+" expires")
+	return []control.Incident{x}
 }
 
 // failingPrimaries returns the servers that the unrefreshed zones come from, or "" for one outside the fleet.

@@ -62,7 +62,7 @@ func TestCutOffPrimary(t *testing.T) {
 	for servers, cutOff := range map[string]bool{"Kkk": true, "KkK": false} {
 		got := fmt.Sprint(scene{after: time.Hour, edit: func(in *Input) {
 			in.Status.Role = roleOf("ns1", "ns1", servers)
-			in.Peers.Peers = []control.Peer{{Name: "ns2", Silent: in.Now}}
+			in.Peers.Peers = []control.Peer{{Name: "ns2", Silent: onset()}}
 		}}.overview(t).Incidents[0])
 		if !strings.Contains(got, "is not responding") || strings.Contains(got, "not the one that is cut off") != cutOff {
 			t.Errorf("with the servers %s, the incident is %s; want a silent secondary, with a warning of being cut off: %v", servers, got, cutOff)

@@ -172,9 +172,6 @@ func messages(kind, headline string, texts []string) []control.Incident {
 	return []control.Incident{x}
 }
 
-// lagTolerance is how long a secondary may lag before that is an incident.
-const lagTolerance = 10 * time.Second
-
 // peerProblem describes what is wrong with a secondary, or returns "".
 func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 	what := plain.Count(p.Behind+p.Ahead, "zone")
@@ -188,7 +185,7 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 		return "has different records under the same serial", time.Time{}
 	case p.Ahead > 0:
 		return "has a newer version of " + what, time.Time{}
-	case lag > lagTolerance:
+	case lag > s.kinds[kindSecondary].patience: // every change makes a shorter lag
 		return "is out of date for " + what, s.Now.Add(-lag)
 	case p.Error != "" && p.Behind == 0:
 		return "cannot be checked", time.Time{}

@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"cmp"
+
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
@@ -8,8 +10,9 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// bogus reports the zones that validating resolvers reject, and those that cannot be signed.
-func bogus(sum *control.SigningSummary, cli control.CLI) (list []control.Incident) {
+// signingFaults reports the zones that validating resolvers reject, and those that cannot be signed.
+func signingFaults(s *survey) (list []control.Incident) {
+	sum := s.Status.DNSSEC
 	if sum == nil {
 		return nil
 	}
@@ -20,20 +23,28 @@ func bogus(sum *control.SigningSummary, cli control.CLI) (list []control.Inciden
 			Advice: []control.Advice{
 				users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 				done("It serves the last version that it has.", ""),
-				todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Bogus[0])),
+				todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", sum.Bogus[0])),
 			},
 		})
 	}
 	if zones := lists.Map(sum.Failing, short); len(zones) > 0 {
-		list = append(list, control.Incident{
+		next := sum.MostUrgent
+		x := control.Incident{
 			Kind: kindDNSSECFailing, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
 			Headline: clause(zones, "is", "are") + " not being signed.",
 			Advice: []control.Advice{
 				users("Not yet.", "Validating resolvers will reject the zone once its signatures expire."),
 				done("It serves the last version that it has.", "Edits, updates and drains are not published."),
-				todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Failing[0])),
+				todo("Find the cause.", "This shows it, with the remedy:",
+					s.here().CommandOn("dnssec status", cmp.Or(next.Zone, sum.Failing[0]))),
 			},
-		})
+		}
+		if next.At.After(s.Now) {
+			s.setDeadline(&x, next, "The signatures of "+short(next.Zone)+" expire")
+		} else if !next.At.IsZero() { // it is not bogus, because no DS record has been seen
+			s.setDeadline(&x, next, "The signatures of "+short(next.Zone)+" expired")
+		}
+		list = append(list, x)
 	}
 	return list
 }

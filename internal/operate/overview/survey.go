@@ -21,6 +21,7 @@ import (
 // survey is the state of all steered names, and of the sites and nodes that they use.
 type survey struct {
 	*Input
+	kinds map[string]kind
 	// The lists are sorted with problems first.
 	sites []*site
 	nodes []*node
@@ -189,7 +190,7 @@ func newSurvey(in *Input) *survey {
 		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
 		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
-		otherFamily: map[drainScope]string{},
+		otherFamily: map[drainScope]string{}, kinds: kinds(),
 	}
 	for z := range in.World.Zones.Each {
 		if z.Zone == nil && wire.NameString(z.Apex()) != in.Catalog {

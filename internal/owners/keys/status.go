@@ -28,7 +28,7 @@ const (
 	// overdueAfter is how late a renewal may be before it is reported.
 	overdueAfter = 24 * time.Hour
 	// expiresSoon takes its place for another signer, whose schedule is unknown.
-	expiresSoon = 3 * 24 * time.Hour
+	expiresSoon = control.ExpiryLead
 	// stuckAfter is how long name servers may lack the new keys before that is reported.
 	stuckAfter = time.Hour
 )
@@ -328,7 +328,10 @@ func addExpiry(out *control.Signing, z *zone.Zone, v *dnssec.Survey, local bool,
 		out.State = control.KeysElsewhere
 	}
 	sigs, _ := z.ApexNode().Signatures(wire.TypeSOA)
-	if first, _, _ := wire.NextRecord(sigs.Records); dnssec.Head(first).Inception().After(now) {
+	first, _, _ := wire.NextRecord(sigs.Records)
+	ofSOA := dnssec.Head(first)
+	out.Lifetime = ofSOA.Expiration().Sub(ofSOA.Inception())
+	if ofSOA.Inception().After(now) {
 		out.Problems = append(out.Problems, "by this server's clock, the signatures are not valid yet; check its clock and the signer's")
 	}
 	out.Expires = v.Expires
@@ -459,12 +462,26 @@ func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem
 		if s.Bogus && len(sum.Bogus) < plain.MaxListed {
 			sum.Bogus = append(sum.Bogus, s.Zone)
 		}
-		if !s.Bogus && (s.Overdue || s.State == control.KeysBlocked) && len(sum.Failing) < plain.MaxListed {
-			sum.Failing = append(sum.Failing, s.Zone)
+		if !s.Bogus && (s.Overdue || s.State == control.KeysBlocked) {
+			addFailing(sum, &s)
 		}
 		for _, text := range s.Problems {
 			warnings = append(warnings, problem.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})
 		}
 	}
 	return sum, warnings
+}
+
+// addFailing adds a zone whose signatures are not being renewed.
+func addFailing(sum *control.SigningSummary, s *control.Signing) {
+	if len(sum.Failing) < plain.MaxListed {
+		sum.Failing = append(sum.Failing, s.Zone)
+	}
+	if s.Expires.IsZero() {
+		return
+	}
+	e := control.Expiry{Zone: s.Zone, At: s.Expires, Lifetime: s.Lifetime}
+	if sum.MostUrgent.At.IsZero() || e.CriticalFrom().Before(sum.MostUrgent.CriticalFrom()) {
+		sum.MostUrgent = e
+	}
 }
