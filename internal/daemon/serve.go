@@ -260,6 +260,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.files.Run(alive) })
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
+	d.work.Go(func() { d.admin.ShareCritical(alive) })
 	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)
 	d.runWhen(func() bool { return placing.AwaitMove(alive, d.Settings.Config, d.store.SaveAll) }, func(ctx context.Context) int {

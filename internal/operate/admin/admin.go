@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
@@ -82,10 +83,11 @@ type Admin struct {
 	// Relay is set and run by daemon. It is nil without fleet.servers.
 	Relay control.Relay
 
-	meter   overview.Meter
-	clients clientTally
-	alarms  overview.Alarms
-	cells   forecast.CellCache
+	meter    overview.Meter
+	clients  clientTally
+	critical criticalExchange
+	alarms   overview.Alarms
+	cells    forecast.CellCache
 	// geography identifies the geolocation data to the fleet.
 	geography atomic.Pointer[string]
 
@@ -100,6 +102,7 @@ type Admin struct {
 // Start begins to sample the traffic and to record what is answered, until ctx is done.
 func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	ad := &Admin{Owners: o}
+	ad.critical = criticalExchange{fleet: o.Fleet, release: o.Version, found: due.NewSignal()}
 	ad.Notifications = ad.newSender()
 	ad.Versions = &versions.Commands{
 		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,

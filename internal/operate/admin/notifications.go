@@ -20,13 +20,21 @@ func (ad *Admin) newSender() *notification.Sender {
 		return repository != ""
 	}
 	u.Incidents = func(thorough bool) []control.Incident {
-		in := ad.overviewInput(new(ad.status(false)))
-		if !thorough {
-			in.Secondaries = func([]byte) []netip.AddrPort { return nil }
-		}
-		return overview.Incidents(in)
+		all := ad.findIncidents(thorough)
+		ad.critical.noteSurvey(all)
+		return all
 	}
 	return notification.New(u)
+}
+
+// findIncidents asks the secondaries what they answer only if thorough is set.
+func (ad *Admin) findIncidents(thorough bool) []control.Incident {
+	in := ad.overviewInput(new(ad.status(false)))
+	in.Reported = ad.critical.heardReports()
+	if !thorough {
+		in.Secondaries = func([]byte) []netip.AddrPort { return nil }
+	}
+	return overview.Incidents(in)
 }
 
 // TestNotifications implements control.LocalCommands.

@@ -27,7 +27,9 @@ const versionsShown = 3
 
 // Overview returns the data for the status page.
 func (ad *Admin) Overview() control.Overview {
+	reported := ad.critical.fetchReports()
 	in := ad.overviewInput(new(ad.status(false)))
+	in.Reported = reported
 	o := overview.Build(in)
 	o.Notes = ad.probeNotes(in.World)
 	return o

@@ -26,9 +26,11 @@ const (
 
 // Status returns the server status.
 func (ad *Admin) Status(all bool) control.Status {
+	reported := ad.critical.fetchReports() // first, because it may wait
 	s := ad.status(all)
 	ad.markInSync(s.Role)
 	in, list := ad.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
+	in.Reported = reported
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)

@@ -85,7 +85,7 @@ func unsteered(s *survey) []control.Incident {
 		which = fmt.Sprintf("%d zones", n)
 	}
 	return []control.Incident{{
-		Kind: kindUnsteered, Headline: "Steering does not work as written in " + which + ".",
+		Kind: kindUnsteered, Hides: s.hiddenWithSteering(), Headline: "Steering does not work as written in " + which + ".",
 		Failed:          lists.Map(list, func(u control.Unsteered) string { return short(u.Zone) }),
 		FailedTruncated: s.Status.UnsteeredAll > len(list),
 		Advice: []control.Advice{

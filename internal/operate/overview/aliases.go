@@ -32,7 +32,7 @@ func aliasTargets(s *survey) []control.Incident {
 
 // firstAliases limits the incidents of one kind. The last one stands for the rest, so that those are notified too.
 func firstAliases(list []control.Incident) []control.Incident {
-	kept := first(list, maxAliasIncidents)
+	kept := truncateIncidents(list, maxAliasIncidents)
 	for _, x := range list[len(kept):] {
 		last := &kept[len(kept)-1]
 		last.Failed = append(last.Failed, x.Subjects...)

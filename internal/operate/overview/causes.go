@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -78,9 +77,10 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	}
 	x.ID, x.Subjects = x.Kind, slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
 	// Nodes and names come and go during one incident.
-	if len(x.Subjects) > 0 && k.about != ofNodes && k.about != ofNames {
-		x.ID += ":" + strings.Join(x.Subjects, ",")
+	if k.about != ofNodes && k.about != ofNames {
+		x.ID = idOf(x.Kind, x.Subjects...)
 	}
+	x.Hides = append(x.Hides, s.hiddenBy(x)...)
 	x.FailedFor = k.failedFor(x.Kind)
 	explained := s.problems(append(x.Explains, k.explains...)...)
 	x.Explains = nil

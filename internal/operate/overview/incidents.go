@@ -45,11 +45,12 @@ func incidents(s *survey) []control.Incident {
 		}
 	}
 	slices.SortStableFunc(list, worstFirst)
-	list = first(list, maxIncidents)
+	list = truncateIncidents(list, maxIncidents)
+	tidyHidden(list)
 	link(s, list)
 	calmStops(list)
 	mentionTakeover(s, list)
-	return list
+	return addReported(s, list)
 }
 
 // worstFirst orders incidents by level. Isolation comes first, because it puts every probe result in doubt.

@@ -100,6 +100,10 @@ type kind struct {
 	causes []string
 	// servers, if set, takes the place of the subjects for covers. It returns "" for a fault that is no server's.
 	servers func(*survey) []string
+	// hides lists the kinds that cannot be shown or judged meanwhile, if they have some of its subjects or none.
+	hides []string
+	// unheard is set if its subjects are servers that cannot report their own incidents.
+	unheard bool
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
 	// explains lists the codes of the problems that it accounts for.
@@ -126,10 +130,14 @@ func kinds() map[string]kind {
 	// A fault in this server's own network explains what it sees of all others.
 	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
 	etcd := []problem.Code{problem.EtcdUnusable, problem.Unprotected}
+	// These faults of another server show only while it is heard.
+	ofHeard := []string{kindSilent, kindRelayed, kindDeaf, kindAddress, kindDuplicate, kindUnreadable, kindSecondary}
+	// These need the reports of other servers.
+	ofOthers := []string{kindDispute, kindPull, kindDrifted, kindRisky, kindRiskyRefused, kindNoStandby, kindAtRisk, kindEtcdMember}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
 		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []problem.Code{problem.Isolated}},
-		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}},
+		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}, hides: ofOthers},
 
 		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
 		kindNodesDown: {level: notice, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown)},
@@ -138,17 +146,20 @@ func kinds() map[string]kind {
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 		},
-		kindNameRemoved:  {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
-		kindWriter:       {level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}},
+		kindNameRemoved: {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
+		kindWriter: {
+			level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}, hides: []string{kindNameDown},
+		},
 		kindFailback:     {level: notice, runbook: failback},
 		kindSplit:        {level: warning, runbook: failback + "#ipv4-and-ipv6-use-different-steps", about: ofNames, causes: networkOr()},
 		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
 		kindUnprobed:     {level: warning, runbook: probing},
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
 		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []problem.Code{problem.Unsteered}},
-		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone"},
+		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone", hides: []string{kindAliasFailing}},
 		kindAliasFailing: {
 			level: warning, patience: 5 * time.Minute, runbook: general + "#an-alias-target-is-gone", causes: networkOr(),
+			hides: []string{kindAliasGone},
 		},
 		kindDrain:      {level: planned, runbook: maintenance, about: ofSite},
 		kindLocalDrain: {level: warning, runbook: maintenance},
@@ -169,6 +180,7 @@ func kinds() map[string]kind {
 		kindExpired: {
 			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpired},
 			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do, and still get the node.",
+			hides: []string{kindExpiring},
 		},
 		kindExpiring: {
 			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpiring},
@@ -188,6 +200,7 @@ func kinds() map[string]kind {
 			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers,
 			causes: networkOr(kindEtcd, kindSilent, kindAddress), urgent: true,
 			explains: append(staleCodes(), problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting),
+			hides:    []string{kindPrimary, kindNoStandby, kindAtRisk, kindDrifted, kindDNSSECBogus, kindRisky, kindZoneDiffers},
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
@@ -202,23 +215,32 @@ func kinds() map[string]kind {
 		kindAddress: {level: warning, runbook: server, about: ofServers},
 		kindSilent: {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
-			explains: []problem.Code{problem.Unprotected, problem.FleetCapacityPartial},
+			explains: []problem.Code{problem.Unprotected, problem.FleetCapacityPartial}, hides: ofHeard, unheard: true,
 		},
 		kindStopped: {
 			level: planned, runbook: "control.md#restart-the-servers-in-turn", about: ofServers, causes: []string{kindSiteDown, kindDrain},
-			explains: []problem.Code{problem.FleetCapacityPartial},
+			explains: []problem.Code{problem.FleetCapacityPartial}, hides: ofHeard, unheard: true,
 		},
-		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.PrimaryCutOff}},
-		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
-		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetDuplicateName}},
-		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetFormatUnknown}},
-		kindGeography:  {level: notice, runbook: server},
+		kindRelayed: {
+			level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.PrimaryCutOff},
+			hides: []string{kindRelayed, kindDeaf},
+		},
+		kindDeaf: {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}, hides: []string{kindDeaf}},
+		kindDuplicate: {
+			level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetDuplicateName},
+			hides: []string{kindDuplicate},
+		},
+		kindUnreadable: {
+			level: warning, runbook: server, about: ofServers, explains: []problem.Code{problem.FleetFormatUnknown},
+			hides: ofHeard, unheard: true,
+		},
+		kindGeography: {level: notice, runbook: server},
 		kindDispute: {
 			level: warning, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
 			causes:   []string{kindRelayed, kindSiteDown, kindNodesDown, kindBusy},
 			patience: time.Minute, // the servers probe at different times
 		},
-		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
+		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd, hides: []string{kindEtcdMember}},
 		kindEtcdMember: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped, kindRelayed, kindDrain),
 			explains: etcd, servers: etcdHosts,
@@ -262,7 +284,7 @@ func kinds() map[string]kind {
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
 		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
-		kindDNSSECBogus:   {level: critical, runbook: signatures},
+		kindDNSSECBogus:   {level: critical, runbook: signatures, hides: []string{kindDNSSECFailing}},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
 		kindDNSSECWaiting: {
 			level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers,

@@ -70,3 +70,26 @@ func TestLevels(t *testing.T) {
 		})
 	}
 }
+
+// The copy has the expire time that geodns init writes.
+func TestExpiringCopyIsAnOutageOfItsOwn(t *testing.T) {
+	for _, sc := range []scene{
+		{name: "transfers fail", edit: member("ns3", "KKK")},
+		{name: "the primary is lost", edit: member("ns3", "kKK", problem.PrimarySilent)},
+		{name: "the primary's site is drained and off", drained: "lon", down: "10.0.1.", edit: member("ns3", "kKK", problem.PrimarySilent)},
+		{name: "all other servers are lost", edit: member("ns3", "kkK", problem.PrimarySilent)},
+	} {
+		fault := sc.edit
+		sc.after = 11 * day
+		sc.edit = func(in *Input) {
+			fault(in)
+			staleCopy(14 * day)(in)
+			in.PrimaryOf = func([]byte) string { return "ns1" }
+		}
+		x := sc.incidentOf(t, kindRefresh)
+		dated := x.Deadline.Equal(onset().Add(14*day)) && strings.Contains(x.Headline, "4 Dec 2026")
+		if x.Level != control.LevelCritical || x.Cause != "" || !dated {
+			t.Errorf("%s: got %+v, want a critical incident without a cause, and the deadline 4 Dec 2026", sc.name, x)
+		}
+	}
+}

@@ -44,6 +44,8 @@ type Input struct {
 	Empty  []EmptyName
 	// Reports holds what the other servers of the fleet report about drains and outages, by key and server.
 	Reports map[string]map[string]DrainReport
+	// Reported holds the critical incidents of the other servers, sorted by server.
+	Reported []IncidentReport
 	// Target returns the probe target in a slot of World.Verdicts.
 	Target func(slot uint32) control.Target
 	// Zones returns the status of the named zones, and Versions the newest versions of one.

@@ -348,7 +348,7 @@ func drill(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: kindDrill, Since: d.Since, Until: d.Until,
+		Kind: kindDrill, Since: d.Since, Until: d.Until, Hides: []string{idOf(kindSiteDown, d.Site)},
 		Headline: "A drill simulates the loss of " + s.displayName(d.Site, d.Zone) + ".",
 		Advice: []control.Advice{
 			users("They move to other sites.", "The site itself keeps running."),

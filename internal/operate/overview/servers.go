@@ -73,8 +73,12 @@ func unavailableZones(s *survey) []control.Incident {
 		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
+	hidden := s.hiddenWithSteering()
+	if s.problems(problem.ZoneExpired) != nil {
+		hidden = append(hidden, kindRefresh, kindDNSSECFailing, kindDNSSECBogus)
+	}
 	return []control.Incident{{
-		Kind: kindZoneDown, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
+		Kind: kindZoneDown, Hides: hidden, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
@@ -133,7 +137,7 @@ func degraded(s *survey) (list []control.Incident) {
 		for _, x := range list {
 			list[0].Failed = append(list[0].Failed, x.Subjects...)
 		}
-		list = list[:1]
+		list = truncateIncidents(list, 1)
 		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
 		b := adviseOnFile(&broken[0])
