@@ -625,7 +625,19 @@ notifications:
   # url-file: This file holds the URL of the webhook that geodns calls.
   #
   # command: geodns runs this program for each message. List the arguments after the program.
+  #
+  # format: The webhook gets its messages in this format: geodns, pagerduty, alertmanager or ntfy.
+  # The default is geodns, which Slack and Mattermost accept.
+  #
+  # level: The receiver gets only the incidents of at least this level: notice (the default),
+  # warning or critical.
+  #
+  # secret-file: This file holds a secret on one line. PagerDuty gets it as the integration key, any
+  # other webhook as a bearer token, and a command in the variable GEODNS_SECRET.
   receivers: []
+  # This file holds a URL that each server requests about once a minute, so that an outside service
+  # can tell you when all servers have fallen silent.
+  heartbeat-url-file: ""
 
 tls:
   # geodns serves transfers, queries and updates over TLS 1.3 (RFC 9103, RFC 7858) on these

@@ -51,7 +51,7 @@ func load(r *reader) (*Config, error) {
 		checkFleet(r, c)
 		readEtcdFiles(r, &c.Fleet.Etcd)
 		checkUnreadSecrets(r, c)
-		readReceivers(r, c.Notifications.Receivers)
+		readNotificationFiles(r, &c.Notifications)
 		c.Reread = r.reread
 	}
 	return r.finish(c)

@@ -22,7 +22,7 @@ checks:
   db: {user: a, password-file: password, server-key: mysql, networks: [10.0.0.0/8]}
   web: {ca-file: web-ca, headers-file: headers, networks: [10.0.0.0/8]}
 cookies: {secret-file: cookie}
-notifications: {receivers: [{name: chat, url-file: url}]}
+notifications: {receivers: [{name: chat, url-file: url, secret-file: token}], heartbeat-url-file: heartbeat}
 fleet: {key-file: fleet, servers: [` + entry1 + `], etcd: {` + secureEtcd + `ca-file: etcd-ca}}
 `
 
@@ -56,6 +56,8 @@ func namedFiles(t *testing.T, version int) []namedFile {
 		{"headers", "checks", "Authorization: " + digits},
 		{"cookie", "cookies.secret-file", digits},
 		{"url", "notifications.receivers", "https://chat.example/" + digits},
+		{"token", "notifications.receivers", digits},
+		{"heartbeat", "notifications.heartbeat-url-file", "https://watch.example/" + digits},
 		{"fleet", "fleet.key-file", secret},
 		{"etcd-ca", "fleet.etcd.ca-file", ca},
 	}

@@ -31,6 +31,7 @@ func sealFor(t *testing.T, version int, secret string) string {
 var secretSettings = map[string]string{
 	"keys.file": "statement", "keys.secret-file": "tsig", "checks.password-file": "password", "checks.headers-file": "headers",
 	"cookies.secret-file": "cookie", "notifications.receivers.url-file": "url",
+	"notifications.receivers.secret-file": "token", "notifications.heartbeat-url-file": "heartbeat",
 	"tls.key": "", "fleet.etcd.key-file": "", "geo.update.key-file": "",
 }
 

@@ -17,28 +17,36 @@ const (
 // LocalCommands are the commands that the API's handlers do not get, whatever a token allows.
 type LocalCommands interface {
 	// TestNotifications sends a test message to each receiver.
-	TestNotifications(context.Context) ([]Delivery, error)
+	TestNotifications(context.Context, NotificationTest) ([]Delivery, error)
 	// CopyStore writes a consistent copy of the store, which must be at path, to the writer that open returns.
 	CopyStore(path string, open func(size int64) io.Writer) error
+}
+
+// NotificationTest holds the options of a test message.
+type NotificationTest struct {
+	Critical bool `json:"critical,omitempty"`
 }
 
 // Delivery is the outcome of a test message.
 type Delivery struct {
 	Receiver string `json:"receiver"`
-	Error    string `json:"error"` // empty if the message was accepted
+	Error    string `json:"error"` // empty if the message was accepted or skipped
+	// Skipped is set if the message is below the receiver's level.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
 func (h *Handlers) testNotifications(w http.ResponseWriter, r *http.Request) {
-	if h.command(w, r, &struct{}{}, "{}, or empty") {
+	var o NotificationTest
+	if h.command(w, r, &o, `{"critical": true}, or empty`) {
 		h.logCommand(r, "notifications test")
-		list, err := h.Local.TestNotifications(r.Context())
+		list, err := h.Local.TestNotifications(r.Context(), o)
 		respond(w, list, err)
 	}
 }
 
 // TestNotifications makes the server send a test message to each receiver.
-func (c *Client) TestNotifications(ctx context.Context) (list []Delivery, err error) {
-	return list, c.do(ctx, http.MethodPost, pathTestNotifications, struct{}{}, &list)
+func (c *Client) TestNotifications(ctx context.Context, o NotificationTest) (list []Delivery, err error) {
+	return list, c.do(ctx, http.MethodPost, pathTestNotifications, o, &list)
 }
 
 func (h *Handlers) copyStore(w http.ResponseWriter, r *http.Request) {

@@ -35,4 +35,4 @@ checks:
   other: {user: geodns, password-file: db.password, server-key: db.pem, networks: [10.0.0.0/8]}
 geo:
   feeds: [{file: feed.csv, url: "https://example.net/feed.csv", within: [192.0.2.0/24]}]
-notifications: {receivers: [{name: chat, url-file: chat.secret}, {name: mail, command: [/bin/true]}]}
+notifications: {receivers: [{name: chat, url-file: chat.secret, format: ntfy, level: warning, secret-file: token.secret}, {name: mail, command: [/bin/true]}]}

@@ -38,6 +38,6 @@ func (ad *Admin) findIncidents(thorough bool) []control.Incident {
 }
 
 // TestNotifications implements control.LocalCommands.
-func (ad *Admin) TestNotifications(ctx context.Context) ([]control.Delivery, error) {
-	return ad.Notifications.Test(ctx)
+func (ad *Admin) TestNotifications(ctx context.Context, o control.NotificationTest) ([]control.Delivery, error) {
+	return ad.Notifications.Test(ctx, o)
 }

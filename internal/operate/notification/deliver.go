@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,17 +30,26 @@ const (
 
 // deliver makes one attempt. connected may cancel a webhook's request by returning an error.
 func deliver(ctx context.Context, to config.Receiver, m message, connected func() error) (err error) {
+	if err := checkFiles(to); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	lines := m.lines()
-	m.Text = m.formatForChat()
-	m.New = m.New[:min(len(m.New), maxParts)]
-	m.Ended = m.Ended[:min(len(m.Ended), maxParts)]
-	body, _ := json.Marshal(m) // the type has no field that can fail
-	if to.Command != nil {
-		err = run(ctx, to.Command, append(body, '\n'), lines)
-	} else {
-		err = post(ctx, to.URL, body, connected)
+	connected = sync.OnceValue(connected)
+	call := func(r request) (http.Header, error) { return callWebhook(ctx, to, r, connected) }
+	switch {
+	case to.Command != nil:
+		err = run(ctx, to, append(encodeOwnFormat(m), '\n'), m.lines())
+	case to.Name == heartbeatName:
+		_, err = call(request{method: http.MethodGet, header: http.Header{}})
+	case to.Format == config.FormatPagerDuty:
+		err = sendToPagerDuty(to, &m, call)
+	case to.Format == config.FormatAlertmanager:
+		err = sendToAlertmanager(to, &m, call)
+	case to.Format == config.FormatNtfy:
+		_, err = call(formatForNtfy(&m))
+	default:
+		_, err = call(postJSON(encodeOwnFormat(m)))
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("timed out after %v", timeout)
@@ -48,13 +57,40 @@ func deliver(ctx context.Context, to config.Receiver, m message, connected func(
 	return err
 }
 
-// post follows no redirect. Its errors contain neither the URL nor the response, which may quote it.
-func post(ctx context.Context, url config.Secret, body []byte, connected func() error) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, string(url.Reveal()), bytes.NewReader(body))
-	if err != nil || req.URL.Host == "" {
+// checkFiles returns an error if a file of the receiver could not be loaded.
+func checkFiles(to config.Receiver) error {
+	switch {
+	case to.Command == nil && to.URL.Reveal() == nil:
 		return errNoURL
+	case to.SecretFile != "" && to.Secret.Reveal() == nil:
+		return errNoSecret
 	}
-	req.Header.Set("Content-Type", "application/json")
+	return nil
+}
+
+type request struct {
+	method string
+	header http.Header
+	body   []byte
+}
+
+// caller sends a request to a webhook, and returns the header of the response.
+type caller func(request) (http.Header, error)
+
+func postJSON(body []byte) request {
+	return request{http.MethodPost, http.Header{"Content-Type": {"application/json"}}, body}
+}
+
+// callWebhook follows no redirect. Its errors contain neither the URL nor the response, which may quote a secret.
+func callWebhook(ctx context.Context, to config.Receiver, r request, connected func() error) (http.Header, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, string(to.URL.Reveal()), bytes.NewReader(r.body))
+	if err != nil || req.URL.Host == "" {
+		return nil, errNoURL
+	}
+	req.Header = r.header
+	if to.HasToken() {
+		req.Header.Set("Authorization", "Bearer "+string(to.Secret.Reveal()))
+	}
 	if password, _ := req.URL.User.Password(); req.URL.User != nil {
 		req.SetBasicAuth(req.URL.User.Username(), password)
 	}
@@ -74,19 +110,19 @@ func post(ctx context.Context, url config.Secret, body []byte, connected func() 
 	}
 	res, err := t.RoundTrip(req)
 	if errors.Is(err, errOutdated) {
-		return err
+		return nil, err
 	} else if err != nil {
-		return errors.New(withoutURL(err, req.URL.Hostname()))
+		return nil, errors.New(withoutURL(err, req.URL.Hostname()))
 	}
 	defer res.Body.Close()
 	if res.StatusCode/100 == 2 {
-		return nil
+		return res.Header, nil
 	}
 	err = fmt.Errorf("the webhook returned %d %s", res.StatusCode, http.StatusText(res.StatusCode))
 	if pause := retryAfter(res.Header, time.Now()); pause > 0 {
-		return &busyError{err, pause}
+		return nil, &busyError{err, pause}
 	}
-	return err
+	return nil, err
 }
 
 // withoutURL describes a failed request. It leaves out even the host, which is the secret of some webhooks.
@@ -131,19 +167,27 @@ func retryAfter(h http.Header, now time.Time) time.Duration {
 	if err != nil {
 		return 0
 	}
+	return min(until.Sub(dateOf(h, now)), maxRetryAfter)
+}
+
+// dateOf returns the time of a response on the webhook's clock, or else now.
+func dateOf(h http.Header, now time.Time) time.Time {
 	if theirs, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = theirs // the clocks may differ
+		return theirs
 	}
-	return min(until.Sub(now), maxRetryAfter)
+	return now
 }
 
 // run keeps the server's environment from the command, and the command's output from its error's text,
 // because both may contain secrets.
-func run(ctx context.Context, command []string, body []byte, lines []string) error {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+func run(ctx context.Context, to config.Receiver, body []byte, lines []string) error {
+	cmd := exec.CommandContext(ctx, to.Command[0], to.Command[1:]...)
 	cmd.Env = []string{
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
 		"GEODNS_SUBJECT=" + lines[0], "GEODNS_TEXT=" + strings.Join(lines, "\n"),
+	}
+	if to.SecretFile != "" {
+		cmd.Env = append(cmd.Env, "GEODNS_SECRET="+string(to.Secret.Reveal()))
 	}
 	var output head
 	cmd.Dir = "/"
@@ -154,7 +198,7 @@ func run(ctx context.Context, command []string, body []byte, lines []string) err
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := child.Run(cmd)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		exit.Stderr = output
+		exit.Stderr = output.hideSecret(to.Secret)
 	} else if errors.Is(err, exec.ErrWaitDelay) { // it succeeded, and left a child to finish the job
 		return nil
 	}
@@ -163,6 +207,21 @@ func run(ctx context.Context, command []string, body []byte, lines []string) err
 
 // head keeps the start of what is written to it.
 type head []byte
+
+// hideSecret also drops the start of a secret whose rest was cut off.
+func (h *head) hideSecret(s config.Secret) []byte {
+	secret := s.Reveal()
+	if secret == nil {
+		return *h
+	}
+	text := bytes.ReplaceAll(*h, secret, []byte(s.String()))
+	for n := len(secret); n > 0 && len(*h) == maxLine; n-- {
+		if before, ok := bytes.CutSuffix(text, secret[:n]); ok {
+			return before
+		}
+	}
+	return text
+}
 
 func (h *head) Write(b []byte) (int, error) {
 	*h = append(*h, b[:min(len(b), maxLine-len(*h))]...)

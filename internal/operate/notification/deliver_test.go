@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -51,17 +49,7 @@ func busyWebhook(t *testing.T) (requests *atomic.Int32, load func(path string) *
 	}))
 	t.Cleanup(hook.Close)
 	return requests, func(path string) *config.Config {
-		dir := t.TempDir()
-		for name, text := range map[string]string{"url": hook.URL + path, "yaml": `{zones: ., notifications: {receivers: [{name: chat, url-file: url}]}}`} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		cfg, err := config.Load(filepath.Join(dir, "yaml"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return cfg
+		return loadFiles(t, map[string]string{"url": hook.URL + path, "yaml": `{zones: ., notifications: {receivers: [{name: chat, url-file: url}]}}`})
 	}
 }
 
@@ -116,7 +104,7 @@ func TestPauseEndsEarly(t *testing.T) {
 				time.Sleep(2 * wait)
 				cfg.Store(reloaded)
 				if c.test {
-					if got, err := s.Test(t.Context()); err != nil || got[0].Error != "" {
+					if got, err := s.Test(t.Context(), control.NotificationTest{}); err != nil || got[0].Error != "" {
 						t.Fatalf("the test message gives %+v and %v, want it to arrive", got, err)
 					}
 				}

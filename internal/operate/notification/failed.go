@@ -20,7 +20,7 @@ type failures struct {
 	// anywhere holds the parts that count for all incidents, and forKind those that count for one kind.
 	anywhere map[string]bool
 	forKind  map[kindPart]bool
-	// truncated holds the incidents that have more parts than the status lists.
+	// truncated holds the incidents that may have more parts than the status lists.
 	truncated map[string]bool
 }
 
@@ -39,7 +39,10 @@ func failuresOf(all []control.Incident) failures {
 				f.forKind[kindPart{kind, name}] = true
 			}
 		}
-		f.truncated[x.ID] = f.truncated[x.ID] || x.FailedTruncated
+		f.truncated[x.ID] = f.truncated[x.ID] || x.FailedTruncated || x.ReportedBy != ""
+		for _, id := range x.Hides {
+			f.truncated[id] = true
+		}
 		owner := x.ID
 		if x.Cause != "" {
 			owner = x.Cause
@@ -264,15 +267,13 @@ func (all parts) reportOnly(failed []string, now time.Time) {
 	}
 }
 
-// watch runs the clocks of the parts that differ from the last message, and stops all others. It reports
-// whether one has just begun to differ.
-func (all parts) watch(differing []string, now time.Time) (begun bool) {
+// watch runs the clocks of the parts that differ from the last message, and stops all others.
+func (all parts) watch(differing []string, now time.Time) {
 	since := map[string]time.Time{}
 	for _, name := range differing {
 		since[name] = all.get(name).differs
 		if since[name].IsZero() {
 			since[name] = now
-			begun = true
 		}
 	}
 	for name, p := range all {
@@ -281,7 +282,6 @@ func (all parts) watch(differing []string, now time.Time) (begun bool) {
 			delete(all, name)
 		}
 	}
-	return begun
 }
 
 // due returns when the first difference will have lasted long enough for a message, or zero if there is none.

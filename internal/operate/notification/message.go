@@ -1,6 +1,7 @@
 package notification
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,6 +29,7 @@ const (
 	eventStarted  event = "started"
 	eventWorsened event = "worsened"
 	eventImproved event = "improved"
+	eventRepeated event = "repeated"
 	eventEnded    event = "ended"
 	eventTest     event = "test"
 )
@@ -47,6 +49,10 @@ type message struct {
 	absorbed []string
 	// first is when the first message about the incident was sent, or zero if that is unknown.
 	first time.Time
+	// alert is the incident's severity for the receiver after this message, and previous is that before it.
+	alert, previous severity
+	// routine is set if its delivery is not worth a line in the log.
+	routine bool
 }
 
 // eventOf returns the event of a message about an open incident, or "" if there is no longer anything to say.
@@ -81,7 +87,7 @@ func ongoing(server, id string, occasion event, all []control.Incident) (m messa
 
 // ended also names the worst remaining incident, which may have replaced this one.
 func ended(server, id string, r record, all []control.Incident) message {
-	x := control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
+	x := r.toIncident(id)
 	rest := control.Outages(all)
 	// The headline of the warnings only counts them.
 	if i := slices.IndexFunc(rest, func(o control.Outage) bool { return o.Kind != control.KindWarnings }); i >= 0 {
@@ -89,7 +95,7 @@ func ended(server, id string, r record, all []control.Incident) message {
 	} else if len(rest) > 0 {
 		x.Detail = "Status now: No incident is open. A warning remains on " + server + ": " + rest[0].Detail
 	}
-	return message{Event: eventEnded, Server: server, Incident: x}
+	return message{Event: eventEnded, Server: server, Incident: x, previous: severityOf(r.Level)}
 }
 
 // riskyCaveat keeps the end of a warning about a risky change from reading like a repair.
@@ -99,10 +105,10 @@ const riskyCaveat = "This warning also ends after an hour and at a restart. " +
 // label returns the first words, on which the rules of pagers match. They contain no text of users.
 func (m *message) label() string {
 	label := string(m.Event)
-	switch m.Event {
-	case eventStarted:
+	switch {
+	case m.Event == eventStarted:
 		label = string(m.Incident.Level)
-	case eventWorsened:
+	case m.Event == eventWorsened, m.Event == eventRepeated, m.Event == eventTest && m.alert == critical:
 		label = string(m.Incident.Level) + ", " + label
 	}
 	return strings.ToUpper(label)
@@ -116,7 +122,7 @@ func (m *message) subject() string {
 		added, emptied := splitParts(m.New)
 		text += listed(" New: ", added, maxPartsInSubject) + listed(" Now empty: ", emptied, maxPartsInSubject)
 	case eventImproved:
-		text = m.endedParts(maxPartsInSubject) + " Still open: " + text
+		text = cmp.Or(m.endedParts(maxPartsInSubject), "The level is now "+string(m.Incident.Level)+".") + " Still open: " + text
 	case eventEnded:
 		text = `This alert is over: "` + firstSentence(text) + `"`
 		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
@@ -216,8 +222,12 @@ func (m *message) lines() (lines []string) {
 // formatForChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
 // expand <!channel> even there, and Mattermost would show &lt; as it is. The label stays in front of the first span.
 func (m *message) formatForChat() string {
-	inert := strings.NewReplacer("`", "'", "<", "\u2039", "@", "@\u200b", "\n", "`\n`")
+	inert := strings.NewReplacer("`", "'", "\n", "`\n`")
 	start := m.label() + " "
 	rest := strings.TrimPrefix(strings.Join(m.lines(), "\n"), start)
-	return start + "`" + inert.Replace(rest) + "`"
+	return start + "`" + inert.Replace(disarmMentions(rest)) + "`"
+}
+
+func disarmMentions(text string) string {
+	return strings.NewReplacer("<", "\u2039", "@", "@\u200b").Replace(text)
 }

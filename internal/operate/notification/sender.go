@@ -41,6 +41,7 @@ const (
 
 var (
 	errNoURL    = errors.New("its url-file is unusable (geodns check shows why)")
+	errNoSecret = errors.New("its secret-file is unusable (geodns check shows why)")
 	errOutdated = errors.New("the message may be outdated")
 )
 
@@ -78,7 +79,7 @@ type failure struct {
 
 // concerns reports whether the failure was that of the receiver as it is configured now.
 func (f failure) concerns(to config.Receiver) bool {
-	return slices.Equal(f.to.Command, to.Command) && bytes.Equal(f.to.URL.Reveal(), to.URL.Reveal())
+	return slices.Equal(f.to.Command, to.Command) && f.to.URL.Equal(to.URL) && f.to.Secret.Equal(to.Secret) && f.to.Format == to.Format
 }
 
 // New returns a Sender that does nothing before Run.
@@ -86,18 +87,28 @@ func New(u Uses) *Sender {
 	return &Sender{Uses: u, Changed: due.NewSignal(), trackers: map[string]*tracker{}, failures: map[string]failure{}}
 }
 
-// Run sends messages until ctx is done. Without receivers, it only waits for Changed.
+// Run sends messages until ctx is done. Without receivers or a heartbeat, it only waits for Changed.
 func (s *Sender) Run(ctx context.Context) {
 	s.saved, _ = os.ReadFile(s.File) // without it, messages may be repeated
 	var sending sync.WaitGroup
+	var lastBeat time.Time
 	for ctx.Err() == nil {
 		var again <-chan time.Time
-		if c := s.Config().Notifications; len(c.Receivers) > 0 {
+		c := s.Config().Notifications
+		// This loop sends the heartbeat, so that it also stops if the surveys hang.
+		for _, to := range heartbeatOf(c) {
+			if time.Since(lastBeat) >= routinePause(c.Wait) {
+				lastBeat = time.Now()
+				sending.Go(func() { _ = s.attempt(ctx, to, message{routine: true}) }) // the status shows a failure
+			}
+			again = time.After(routinePause(c.Wait) - time.Since(lastBeat))
+		}
+		if len(c.Receivers) > 0 {
 			v := view{now: time.Now(), wait: c.Wait, incidents: uncover(s.Incidents(false))}
 			again = time.After(min(maxPause, max(c.Wait/6, pauseFactor*time.Since(v.now))))
 			for _, to := range c.Receivers {
-				if id, r, ok := s.decide(to, v); ok {
-					sending.Go(func() { s.send(ctx, to, id, r) })
+				if job := s.decide(ctx, to, v); job != nil {
+					sending.Go(job)
 				}
 			}
 			s.save()
@@ -123,11 +134,17 @@ func (s *Sender) heard() (names []string, alone bool) {
 	return names, names == nil && len(status.Servers)+len(status.Unreached) > 1
 }
 
-// decide calls a receiver's tracker with the others' claims, and shares its own.
-func (s *Sender) decide(to config.Receiver, v view) (id string, r record, ok bool) {
+// decide calls a receiver's tracker with the others' claims, and shares its own. It returns the delivery to make, or nil.
+func (s *Sender) decide(ctx context.Context, to config.Receiver, v view) (job func()) {
 	heard, alone := s.heard()
 	v.peers = s.peerClaims(to.Name, heard)
 	v.alone = alone
+	v.lowest = lowestOf(to)
+	for _, member := range s.Config().Fleet.Servers {
+		if member.Name != s.Name && !slices.Contains(heard, member.Name) {
+			v.silent = append(v.silent, member.Name)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A failure while this server was cut off says nothing about the receiver.
@@ -136,9 +153,15 @@ func (s *Sender) decide(to config.Receiver, v view) (id string, r record, ok boo
 	if !bytes.Equal(t.pausedURL.Reveal(), to.URL.Reveal()) {
 		t.pause = time.Time{}
 	}
-	id, r, ok = t.next(v)
+	if id, r, ok := t.next(v); ok {
+		job = func() { s.send(ctx, to, id, r) }
+	} else if to.Format == config.FormatAlertmanager {
+		if list := t.nextRenewals(v); list != nil {
+			job = func() { s.renew(ctx, to, list) }
+		}
+	}
 	s.shareClaims(to.Name, t.claims(v.now))
-	return id, r, ok
+	return job
 }
 
 // peerClaims returns the other servers' claims for a receiver, by incident and server.
@@ -218,36 +241,54 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	all := uncover(s.Incidents(true))
 	s.mu.Lock()
 	t := s.trackers[to.Name]
-	c := t.describe(id, &r, all)
-	grew := r.Extent.Critical > t.entries[id].Last.Extent.Critical
-	first := t.entries[id].first
+	m, current := t.compose(id, &r, t.dropHearsay(all))
+	// A lower level alone is no news for a chat that still gets the incident's messages.
+	needless := t.entries[id].reminding == levelFell && (m.previous < lowestOf(to) || (!keepsAlerts(to) && m.fires(to)))
 	s.mu.Unlock()
 
-	m, current := ended(s.Name, id, r, all), true
-	if r.Open {
-		m, current = ongoing(s.Name, id, eventOf(r, c, grew), all)
-		m.New = c.added
-		m.first = first
-		r.Kind = m.Incident.Kind
-		r.Level = m.Incident.Level
-		r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
-	} else {
-		m.absorbed = c.failed
-	}
-	m.Ended = c.ended
-	err := errOutdated
-	if current {
+	var err error
+	if !current {
+		err = errOutdated
+	} else if !needless {
 		err = s.attempt(ctx, to, m)
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if busy, ok := errors.AsType[*busyError](err); ok {
-		t.pause = time.Now().Add(busy.retryAfter)
-		t.pausedURL = to.URL
-	}
 	t.done(time.Now(), id, r, err == nil)
 	s.Changed.Wake()
+}
+
+// compose returns the message in flight, and completes its record. current is false if there is nothing left to say.
+func (t *tracker) compose(id string, r *record, all []control.Incident) (m message, current bool) {
+	e := t.entries[id]
+	switch {
+	case !r.Open:
+		c := t.describe(id, r, all)
+		m = ended(t.self, id, *r, all)
+		m.absorbed = c.failed
+		m.Ended = c.ended
+		return m, true
+	case e.reminding == levelFell:
+		m, current = recall(t.self, id, eventImproved, *r, all), true
+	case e.reminding == stillCritical:
+		m, current = recall(t.self, id, eventRepeated, *r, all), true
+	default:
+		c := t.describe(id, r, all)
+		grew := r.Extent.Critical > e.Last.Extent.Critical || severityOf(r.Level) > severityOf(e.Last.Level)
+		m, current = ongoing(t.self, id, eventOf(*r, c, grew), all)
+		m.New = c.added
+		m.Ended = c.ended
+	}
+	r.Kind = m.Incident.Kind
+	r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
+	m.first = e.first
+	m.alert = severityOf(r.Level)
+	m.previous = m.alert
+	if e.Last.Open {
+		m.previous = severityOf(e.Last.Level)
+	}
+	return m, current
 }
 
 // attempt delivers a message, and notes the outcome for the log and the status.
@@ -255,7 +296,7 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 	_, alone := s.heard()
 	err := deliver(ctx, to, m, func() error {
 		// The connection may be the first sign that the network is back.
-		if alone && due.Sleep(ctx, reunion) {
+		if alone && !m.routine && due.Sleep(ctx, reunion) {
 			if _, still := s.heard(); !still {
 				return errOutdated
 			}
@@ -265,12 +306,19 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	log := s.Log.With("receiver", to.Name, "incident", m.Incident.ID, "state", m.Event)
+	t := s.trackers[to.Name]
+	if busy, ok := errors.AsType[*busyError](err); ok && t != nil {
+		t.pause = time.Now().Add(busy.retryAfter)
+		t.pausedURL = to.URL
+	}
 	if err == nil {
 		delete(s.failures, to.Name)
-		if t := s.trackers[to.Name]; t != nil {
+		if t != nil {
 			t.pause = time.Time{}
 		}
-		log.Info("notification sent", "event", "notification-sent")
+		if !m.routine {
+			log.Info("notification sent", "event", "notification-sent")
+		}
 	} else if ctx.Err() == nil && !errors.Is(err, errOutdated) {
 		s.failures[to.Name] = failure{err, time.Now(), alone, to}
 		log.Warn("cannot send a notification", "event", "notification-failed", "error", err)
@@ -278,9 +326,15 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 	return err
 }
 
-// Test sends a test message to each receiver.
-func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
-	receivers := s.Config().Notifications.Receivers
+// listReceivers includes the heartbeat.
+func (s *Sender) listReceivers() []config.Receiver {
+	c := s.Config().Notifications
+	return slices.Concat(c.Receivers, heartbeatOf(c))
+}
+
+// Test sends a test message to each receiver whose level admits it, and a heartbeat.
+func (s *Sender) Test(ctx context.Context, o control.NotificationTest) ([]control.Delivery, error) {
+	receivers := s.listReceivers()
 	if len(receivers) == 0 {
 		remedy := "in geodns.yaml, and run geodns reload"
 		if s.InCheckout() { // a local edit would stop geodns pull
@@ -289,12 +343,19 @@ func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
 		return nil, errors.New("no receiver is configured; add one to notifications.receivers " + remedy)
 	}
 	x := control.Incident{ID: "test", Kind: "test", Level: control.LevelOK, Headline: "Notifications from this server arrive here."}
+	if o.Critical {
+		x.Level = control.LevelCritical
+	}
+	m := message{Event: eventTest, Server: s.Name, Incident: x, alert: severityOf(x.Level), previous: severityOf(x.Level)}
 	list := make([]control.Delivery, len(receivers))
 	var sending sync.WaitGroup
 	for i, to := range receivers {
+		list[i] = control.Delivery{Receiver: to.Name, Skipped: !m.fires(to)}
+		if list[i].Skipped {
+			continue
+		}
 		sending.Go(func() {
-			list[i].Receiver = to.Name
-			err := s.attempt(ctx, to, message{Event: eventTest, Server: s.Name, Incident: x})
+			err := s.attempt(ctx, to, m)
 			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				list[i].Error = err.Error() + plain.Aside(strings.Join(strings.Fields(string(exit.Stderr)), " "))
 			} else if err != nil {
@@ -310,18 +371,19 @@ func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
 func (s *Sender) Problems() (list []problem.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, to := range s.Config().Notifications.Receivers {
-		var err error
-		if f := s.failures[to.Name]; f.concerns(to) {
+	for _, to := range s.listReceivers() {
+		err := checkFiles(to)
+		if f := s.failures[to.Name]; err == nil && f.concerns(to) {
 			err = f.err
 		}
-		if to.Command == nil && to.URL.Reveal() == nil {
-			err = errNoURL
+		remedy := "fix that, then run geodns notifications test"
+		if lowestOf(to) > info {
+			remedy += " --critical"
 		}
 		if err != nil {
 			list = append(list, problem.Problem{
 				Code: problem.NotificationFailed, Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
-				Remedy: "fix that, then run geodns notifications test",
+				Remedy: remedy,
 			})
 		}
 	}

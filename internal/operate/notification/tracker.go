@@ -17,17 +17,18 @@ const (
 	// An incident that returns within flapWindow must be over for twice as long as before, up to flapWindow.
 	flapWindow = time.Hour
 	maxFlaps   = 12
-	// keep is how long an incident is remembered after its end, or after all servers that saw it were lost.
+	// keep is how long an incident is remembered after its end, or after all servers that saw it have left the fleet.
 	keep = 24 * time.Hour
 
 	firstRetry, lastRetry = 5 * time.Second, 5 * time.Minute
-	maxTries              = 20
+	maxDoublings          = 10
 )
 
 // record is the last message that a receiver got about an incident. Other releases read its JSON.
 type record struct {
 	// At is in Unix milliseconds, but always after that of the previous record. The newest record wins.
-	At       int64         `json:"at"`
+	At int64 `json:"at"`
+	// By is a server that saw the incident itself, usually the sender.
 	By       string        `json:"by"`
 	Open     bool          `json:"open"`
 	Flaps    uint          `json:"flaps"`
@@ -41,8 +42,12 @@ type record struct {
 	Failed sketch `json:"failed,omitempty"`
 }
 
+func (r record) toIncident(id string) control.Incident {
+	return control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
+}
+
 // extent measures an outage, so that one that turns critical is reported again, although it has no new part. It only
-// grows in the records of an open incident, which bounds their number.
+// grows in the records of an open incident, until its level falls. That bounds their number.
 type extent struct {
 	Critical int `json:"critical"` // subjects of the critical incidents, among the cause and its consequences
 	Subjects int `json:"subjects"` // of the cause; only release 1.1 acts on it
@@ -76,6 +81,8 @@ type claim struct {
 	Sending bool `json:"sending"`
 	// Failing is the checksum of the parts that it sees. Recoveries are reported once the servers agree on them.
 	Failing uint32 `json:"failing,omitempty"`
+	// Level is that of the whole outage. It is empty if the incident is hidden there, and up to release 1.3.
+	Level control.Level `json:"level,omitempty"`
 }
 
 type entry struct {
@@ -84,6 +91,7 @@ type entry struct {
 	extent   extent
 	worse    time.Time // since when it exceeds what the last message said, or zero
 	witness  bool      // this server has seen it since its last end
+	hidden   bool      // another incident keeps this server from judging it
 	seenNow  bool      // some server sees it
 	since    time.Time // when it appeared here
 	first    time.Time // when the message about its start was sent, or zero if that is unknown
@@ -96,6 +104,14 @@ type entry struct {
 	sending  change    // what the message in flight says
 	// inherited is what had failed when this server last saw a cause for it, or nil.
 	inherited map[string]bool
+
+	adopted   time.Time // when Last arrived here
+	reminder  reminder  // the one that is due at remindAt
+	remindAt  time.Time
+	reminding reminder // the one in flight
+	falls     uint     // how often its level has fallen since its start
+	renewal   record   // what this server last renewed at Alertmanager
+	mostTries int      // among the other servers
 }
 
 // view is all that a decision depends on.
@@ -105,6 +121,8 @@ type view struct {
 	incidents []control.Incident
 	peers     map[string]map[string]claim // of the servers that are heard, by incident and server
 	alone     bool                        // there are other servers, but none is heard
+	silent    []string                    // the members of fleet.servers that are not heard
+	lowest    severity                    // of the receiver
 }
 
 // tracker decides what this server sends to one receiver. It does no I/O and reads no clock.
@@ -116,6 +134,8 @@ type tracker struct {
 	// pause is the time before which the receiver has asked for no further message, and pausedURL is where it did.
 	pause     time.Time
 	pausedURL config.Secret
+	renewed   time.Time       // see nextRenewals
+	standsIn  map[string]bool // see findStandIns
 }
 
 func (t *tracker) entry(id string, now time.Time) *entry {
@@ -127,24 +147,34 @@ func (t *tracker) entry(id string, now time.Time) *entry {
 
 // next returns the message to send now, if any. There is no other until done is called.
 func (t *tracker) next(v view) (id string, r record, ok bool) {
+	t.findStandIns(v)
+	v.incidents = t.dropHearsay(v.incidents)
 	t.observe(v)
 	if v.alone {
 		t.alone = v.now
 	}
-	// A server that was cut off first learns what the others have sent.
-	catchingUp := !v.alone && v.now.Sub(t.alone) < v.wait
-	if t.busy || catchingUp || v.now.Before(t.pause) {
+	if t.mustWait(v) {
 		return "", r, false
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.entries)) {
 		if e := t.entries[id]; e.due(v) && t.hasTurn(e, v.peers[id]) {
 			t.busy, e.Sending = true, true
+			if e.continues() && !e.hasNews(v) {
+				e.reminding = e.reminder
+				return id, e.recordReminder(v.now), true
+			}
 			r = e.successor(t.self, v.now)
 			t.describe(id, &r, v.incidents)
 			return id, r, true
 		}
 	}
 	return "", r, false
+}
+
+func (t *tracker) mustWait(v view) bool {
+	// A server that was cut off first learns what the others have sent.
+	catchingUp := !v.alone && v.now.Sub(t.alone) < v.wait
+	return t.busy || catchingUp || v.now.Before(t.pause)
 }
 
 // describe notes what the message in flight says about the parts, according to the incidents that it is made from.
@@ -195,11 +225,15 @@ func (t *tracker) observe(v view) {
 	failed := failuresOf(v.incidents)
 	for id, e := range t.entries {
 		e.incident, e.Sees = own[id]
+		e.hidden = !e.Sees && e.Last.Open && isHidden(id, v.incidents)
+		e.Sees = e.Sees || e.hidden // so that no other server ends it
+		e.Level = levelOf(&e.incident, v.incidents)
 		e.extent = extentOf(id, v.incidents)
 		e.Explains = t.vouchesFor(e.incident.Cause, v)
-		e.updateSight(v.now, v.peers[id])
+		e.updateSight(v.peers[id], v)
 		e.updateParts(id, failed, v)
-		e.updateWill(t.self, v)
+		e.updateReminder(v.peers[id], v)
+		e.updateWill(t.self, v.peers[id], v)
 		if e.Last.expired(v.now) && v.now.Sub(e.seen) > linger && !e.Sending {
 			delete(t.entries, id)
 		}
@@ -210,7 +244,10 @@ func (t *tracker) observe(v view) {
 // not if it stays unreported, or if it is only this server's own trouble.
 func (t *tracker) vouchesFor(cause string, v view) bool {
 	e := t.entries[cause]
-	return e != nil && !strings.HasSuffix(cause, ":"+t.self) && (e.Last.Open || v.now.Sub(e.since) < v.wait+linger)
+	if e == nil || strings.HasSuffix(cause, ":"+t.self) {
+		return false
+	}
+	return (e.Last.Open && v.admits(e.Last.Level)) || v.now.Sub(e.since) < v.wait+linger
 }
 
 func (r record) expired(now time.Time) bool { return !r.Open && now.Sub(time.UnixMilli(r.At)) > keep }
@@ -219,8 +256,14 @@ func (e *entry) adopt(r record) {
 	if r.compare(e.Last) <= 0 {
 		return
 	}
+	if e.Last.Open && severityOf(r.Level) < severityOf(e.Last.Level) {
+		e.falls++
+	}
 	e.Last = r
+	e.adopted = time.Time{}
+	e.reminder = noReminder
 	if !r.Open {
+		e.falls = 0
 		e.first = time.Time{}
 	} else if !r.Worsened {
 		e.first = time.UnixMilli(r.At)
@@ -243,18 +286,21 @@ func (r record) compare(o record) int {
 
 func (e *entry) resetTries() {
 	e.Tries = 0
+	e.mostTries = 0
 	e.retry = time.Time{}
 }
 
 // updateSight notes whether any server sees the incident, and whether it needs a message of its own.
-func (e *entry) updateSight(now time.Time, peers map[string]claim) {
+func (e *entry) updateSight(peers map[string]claim, v view) {
+	now := v.now
 	seen, explained := e.Sees, e.incident.Cause != ""
 	for _, c := range peers {
 		seen, explained = seen || c.Sees, explained || c.Explains
 	}
 	e.seenNow = seen
 	if seen {
-		e.seen, e.witness = now, e.witness || e.Sees
+		e.seen = now
+		e.witness = e.witness || (e.Sees && !e.hidden && e.incident.ReportedBy == "")
 	} else if !e.Last.Open {
 		e.resetTries()
 		e.witness = false
@@ -262,7 +308,7 @@ func (e *entry) updateSight(now time.Time, peers map[string]claim) {
 	switch {
 	case explained:
 		e.root, e.explained = time.Time{}, now
-	case !deservesMessage(&e.incident):
+	case !deservesMessage(&e.incident), !v.admits(e.Level):
 		e.root, e.explained = time.Time{}, time.Time{}
 	case e.root.IsZero():
 		e.root = now
@@ -299,14 +345,13 @@ func (e *entry) updateParts(id string, f failures, v view) {
 	if agreed {
 		differing = slices.Concat(c.added, recovered)
 	}
-	begun := e.parts.watch(differing, v.now)
+	e.parts.watch(differing, v.now)
 	pending := !e.changeAt.IsZero()
 	e.changeAt = e.parts.due(v.wait)
-	switch {
-	case begun && e.Tries >= maxTries: // giving up on an old failure must not silence a new one
-		e.Tries = 0
-		e.retry = v.now.Add(v.wait)
-	case pending && e.changeAt.IsZero(): // the end gets its own tries
+	if !v.admits(e.Last.Level) { // the receiver only wants to hear of a rise or the end
+		e.changeAt = time.Time{}
+	}
+	if pending && e.changeAt.IsZero() { // the end gets its own tries
 		e.resetTries()
 	}
 
@@ -321,9 +366,9 @@ func (e *entry) updateParts(id string, f failures, v view) {
 }
 
 // updateWill decides whether this server offers to send the next message.
-func (e *entry) updateWill(self string, v view) {
+func (e *entry) updateWill(self string, peers map[string]claim, v view) {
 	now := v.now
-	worse := e.Last.Open && !e.root.IsZero() && e.extent.Critical > e.Last.Extent.Critical
+	worse := e.Last.Open && !e.root.IsZero() && e.hasRisen(v)
 	if worse && e.worse.IsZero() {
 		e.worse = now
 	} else if !worse && !e.worse.IsZero() { // the end gets its own tries
@@ -335,9 +380,14 @@ func (e *entry) updateWill(self string, v view) {
 	starts := !e.Last.Open && !e.root.IsZero() && !onlyRecovers
 	// The others defer to a willing server, so it offers no sooner than wait ahead.
 	changes := e.Last.Open && !e.changeAt.IsZero() && e.changeAt.Sub(now) <= v.wait
-	e.Willing = e.Tries < maxTries && (starts || worse || changes)
-	if e.Last.Open && !e.seenNow { // a server that never saw a full disk cannot tell that there is room again
-		e.Willing = e.witness || e.Last.By == self || now.Sub(e.seen) > keep
+	e.Willing = starts || worse || changes || e.remindsBy(now.Add(v.wait))
+	if e.Last.Open && !e.seenNow {
+		e.Willing = e.mayEnd(self, peers, v)
+	}
+	for _, c := range peers {
+		if c.Willing && c.Last.compare(e.Last) == 0 {
+			e.mostTries = max(e.mostTries, c.Tries)
+		}
 	}
 }
 
@@ -359,13 +409,18 @@ func uncover(all []control.Incident) []control.Incident {
 // continues reports whether the next message is neither a start nor an end.
 func (e *entry) continues() bool { return e.Last.Open && e.Sees }
 
+// hasNews reports whether an open incident has differed from the last message for long enough.
+func (e *entry) hasNews(v view) bool {
+	worse := !e.worse.IsZero() && v.now.Sub(e.worse) >= v.wait
+	return worse || (!e.changeAt.IsZero() && !v.now.Before(e.changeAt))
+}
+
 func (e *entry) due(v view) bool {
 	switch {
 	case !e.Willing || v.now.Before(e.retry):
 		return false
 	case e.continues():
-		worse := !e.worse.IsZero() && v.now.Sub(e.worse) >= v.wait
-		return worse || (!e.changeAt.IsZero() && !v.now.Before(e.changeAt))
+		return e.hasNews(v) || e.remindsBy(v.now)
 	case e.Last.Open:
 		return v.now.Sub(e.seen) >= calmNeeded(v.wait, e.Last.Flaps)
 	}
@@ -391,15 +446,19 @@ func (e *entry) successor(self string, now time.Time) record {
 	r := e.Last
 	if !r.Open {
 		r.Extent = extent{}
+		r.Level = ""
 		r.Flaps++
 		if now.Sub(time.UnixMilli(r.At)) > flapWindow {
 			r.Flaps = 0
 		}
 	}
+	if !e.root.IsZero() {
+		r.Level = worseOf(r.Level, e.Level) // only a reminder lowers it
+	}
 	r.Worsened = e.continues()
 	r.Extent = r.Extent.union(e.extent)
 	r.At = max(now.UnixMilli(), r.At+1)
-	r.By = self
+	r.By = cmp.Or(e.incident.ReportedBy, self)
 	r.Open = !r.Open || r.Worsened
 	return r
 }
@@ -408,12 +467,14 @@ func (e *entry) successor(self string, now time.Time) record {
 func (t *tracker) done(now time.Time, id string, r record, delivered bool) {
 	e := t.entries[id]
 	t.busy, e.Sending = false, false
-	e.retry = now.Add(min(firstRetry<<e.Tries, lastRetry))
-	e.Tries++
-	if delivered || (!r.Open && e.Tries >= maxTries) {
+	e.retry = now.Add(min(firstRetry<<min(e.Tries, maxDoublings), lastRetry))
+	// A server that joins in after days must not keep the turn until it has failed as often as the others.
+	e.Tries = max(e.Tries+1, e.mostTries)
+	if delivered {
 		e.adopt(r)
 	}
-	if delivered && e.Last.Open && r.Open {
+	if delivered && e.Last.Open && r.Open && e.reminding == noReminder {
 		e.parts.reportOnly(e.sending.failed, now)
 	}
+	e.reminding = noReminder
 }

@@ -18,8 +18,9 @@ const wait = 30 * time.Second
 type simulation struct {
 	*rand.Rand
 	second  int
+	lowest  severity
 	servers []*simulated
-	got     []string // at the receiver: +ID for a start or a worsening, ~ID for an improvement, -ID for an end
+	got     []string // at the receiver, each ID after a sign: + started or worsened, ~ improved, v fell, = repeated, - ended
 }
 
 type simulated struct {
@@ -68,6 +69,15 @@ func (w *simulation) show(servers, incidents string, seconds int) {
 	w.pass(seconds)
 }
 
+// showReportOfA gives the first server a critical incident, which the others only repeat.
+func (w *simulation) showReportOfA() {
+	w.show("a", "!1", 0)
+	for _, s := range w.servers[1:] {
+		s.sees = []control.Incident{{ID: "!", Level: control.LevelCritical, ReportedBy: w.servers[0].self}}
+	}
+	w.pass(200)
+}
+
 func (w *simulation) pass(seconds int) {
 	for range seconds {
 		w.second++
@@ -87,6 +97,12 @@ func (w *simulation) step(s *simulated) {
 	now := func() time.Time { return time.Unix(1e9+int64(w.second), 0).Add(s.skew) }
 	heard := slices.DeleteFunc(slices.Clone(w.servers), func(o *simulated) bool { return o == s || o.dead || o.cut || s.cut })
 	v := view{now: now(), wait: wait, incidents: s.sees, peers: map[string]map[string]claim{}, alone: len(heard) == 0}
+	v.lowest = w.lowest
+	for _, o := range w.servers {
+		if o != s && !slices.Contains(heard, o) {
+			v.silent = append(v.silent, o.self)
+		}
+	}
 	for _, o := range heard {
 		for id, c := range s.shared[o.self] {
 			if v.peers[id] == nil {
@@ -101,9 +117,14 @@ func (w *simulation) step(s *simulated) {
 		s.arrives, s.finish = w.second+1+w.IntN(15), func() { s.done(now(), id, r, delivered) }
 		if delivered {
 			sign, e := "+", s.entries[id]
-			if !r.Open {
+			switch {
+			case !r.Open:
 				sign = "-"
-			} else if eventOf(r, e.sending, r.Extent.Critical > e.Last.Extent.Critical) == eventImproved {
+			case e.reminding == levelFell:
+				sign = "v"
+			case e.reminding == stillCritical:
+				sign = "="
+			case eventOf(r, e.sending, r.Extent.Critical > e.Last.Extent.Critical) == eventImproved:
 				sign = "~"
 			}
 			w.got = append(w.got, sign+id)
@@ -258,15 +279,15 @@ func TestWhoSendsWhat(t *testing.T) {
 			w.show("abc", "x1 y2<x", 100)
 			w.show("abc", "y23 x1<y", 70)
 		}},
-		"the receiver returns after the last try": {"+x . -x", func(w *simulation, a, b, c server) {
+		"the receiver returns after many tries": {"+x . -x", func(w *simulation, a, b, c server) {
 			a.barred, b.barred, c.barred = true, true, true
 			w.show("abc", "x1", 100)
 			for _, s := range w.servers {
-				s.entries["x"].Tries = maxTries
+				s.entries["x"].Tries = 1000
 			}
 			w.pass(100)
 			a.barred, b.barred, c.barred = false, false, false
-			w.show("abc", "x12", 100)
+			w.pass(400)
 		}},
 		"the receiver asks one server for a pause": {"resume +x . -x", func(w *simulation, a, _, _ server) {
 			w.show("abc", "x", 10)
@@ -274,6 +295,56 @@ func TestWhoSendsWhat(t *testing.T) {
 			w.pass(190)
 			w.got = append(w.got, "resume")
 			w.pass(100)
+		}},
+		"a server without a way out restarts after many tries": {"+x . -x", func(w *simulation, a, b, c server) {
+			a.barred, b.barred, c.barred = true, true, true
+			w.show("a", "x", 0)
+			w.show("bc", "x", 100)
+			b.entries["x"].Tries, c.entries["x"].Tries = 1000, 1000
+			a.entries["x"].resetTries()
+			b.barred = false
+			w.pass(1000)
+		}},
+		"it stays below the receiver's level": {".", func(w *simulation, _, _, _ server) {
+			w.lowest = critical
+			w.show("abc", "x", 100)
+			w.show("abc", "x !<x", 15)
+			w.show("abc", "x", 100)
+		}},
+		"it crosses the receiver's level": {"+x vx +x . -x", func(w *simulation, _, _, _ server) {
+			w.lowest = critical
+			for _, incidents := range []string{"x12", "x12 !<x", "x12", "x13", "x13 !<x"} {
+				w.show("abc", incidents, 100)
+			}
+		}},
+		"only one sees that it is critical": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.lowest = critical
+			w.show("ab", "x", 0)
+			w.show("c", "x !<x", 400)
+		}},
+		"its level flaps": {"+x vx +x vx +x . -x", func(w *simulation, _, _, _ server) {
+			w.lowest = critical
+			for range 8 {
+				w.show("abc", "x", 95)
+				w.show("abc", "x !<x", 70)
+			}
+		}},
+		"another incident hides it": {"+x +y -y . -x", func(w *simulation, a, _, _ server) {
+			w.show("abc", "x12", 100)
+			w.show("abc", "y", 0)
+			a.sees[0].Hides = []string{"x"}
+			w.pass(300)
+			w.show("abc", "x12", 100)
+		}},
+		"the others repeat it, and its witness is lost": {"+! . -!", func(w *simulation, a, _, _ server) {
+			w.showReportOfA()
+			a.dead = true
+			w.show("bc", "", 300)
+		}},
+		"its witness cannot reach the receiver": {"+! -! .", func(w *simulation, a, _, _ server) {
+			a.barred = true
+			w.showReportOfA()
+			w.show("abc", "", 300)
 		}},
 		"it flaps": {"+x -x +x -x +x . -x", func(w *simulation, _, _, _ server) {
 			for range 8 {
@@ -305,11 +376,27 @@ func TestRetriesAndMemoryAreBounded(t *testing.T) {
 		s.barred, s.attempts = true, 0
 	}
 	w.show("abc", "y", 3*3600)
-	w.show("abc", "", 24*3600)
 	for _, s := range w.servers {
-		if s.attempts < 2*maxTries-1 || s.attempts > 2*maxTries || len(s.entries) > 0 {
-			t.Errorf("%s tried two messages %d times and keeps %d entries, want %d and none", s.self, s.attempts, len(s.entries), 2*maxTries)
+		if s.attempts < 60 || s.attempts > 90 {
+			t.Errorf("%s tried two messages %d times in three hours, want each about every five minutes", s.self, s.attempts)
 		}
+		s.barred = false
+	}
+	w.show("abc", "", 25*3600)
+	for _, s := range w.servers {
+		if len(s.entries) > 0 || !slices.Contains(w.got, "-x") {
+			t.Errorf("%s keeps %d entries after the messages %q, want none after the end of x", s.self, len(s.entries), w.got)
+		}
+	}
+}
+
+func TestOpenIncidentsAfterADay(t *testing.T) {
+	w := newSimulation(1)
+	w.show("a", "! x", 100)
+	w.servers[0].dead = true
+	w.show("bc", "! y", 25*3600)
+	if got, want := strings.Join(w.got, " "), "+! +x +y =!"; got != want {
+		t.Errorf("a day after the loss of the only witness of x, the receiver has got %q, want %q", got, want)
 	}
 }
 
