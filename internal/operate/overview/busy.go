@@ -46,6 +46,7 @@ func busyNodes(s *survey) []control.Incident {
 		affected = users("Probably not now.", "These nodes passed their last probes. Some users may get a distant site.")
 	case slices.ContainsFunc(names, func(n *name) bool { return !n.census.Stage.IsLive() }):
 		x.Level = control.LevelCritical
+		x.Hides = []string{kindNameDown, kindNodesDown}
 	}
 	did := done("Spread the users over all nodes that still serve.", "Removing busy nodes would overload the others.")
 	if !slices.ContainsFunc(names, func(n *name) bool { return !n.rule.FailsOver() }) {

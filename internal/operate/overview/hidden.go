@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/control"
 )
@@ -40,6 +41,8 @@ func (s *survey) hiddenBy(x *control.Incident) (ids []string) {
 	for _, name := range k.hides {
 		subjects := x.Subjects
 		switch {
+		case s.kinds[name].aboutUsers(): // nodes and names are not part of an ID
+			subjects = nil
 		case name == kindRelayed, name == kindDeaf: // a link has two ends
 			subjects = slices.Sorted(slices.Values(append([]string{s.Server}, subjects...)))
 		case name == kindPrimary: // a lost primary may return, and then wait
@@ -77,6 +80,23 @@ func (s *survey) hiddenWithSteering() []string {
 	ids := []string{kindNameDown, kindNodesDown, kindFlaky, kindBusy, kindSplit}
 	for _, label := range serverSites(s.Status) {
 		ids = append(ids, idOf(kindSiteDown, label))
+	}
+	return ids
+}
+
+// sameFault is how far apart the probes may notice the nodes that one fault has taken down.
+const sameFault = 10 * time.Second
+
+// hiddenByFailure returns the earlier incidents of nodes that are down, the last of them since a time. Nodes that
+// failed together had none, and must not keep those of other nodes open.
+func hiddenByFailure(nodes []*node, since time.Time) (ids []string) {
+	for _, n := range nodes {
+		if since.Sub(n.Since) > sameFault {
+			ids = append(ids, kindNodesDown)
+		}
+		if n.failure.Flaky != nil {
+			ids = append(ids, kindFlaky)
+		}
 	}
 	return ids
 }

@@ -69,3 +69,16 @@ func TestSilenceHidesNothingOfOtherServers(t *testing.T) {
 		}
 	}
 }
+
+func TestLostSiteHidesItsEarlierFailures(t *testing.T) {
+	for gap, want := range map[time.Duration][]string{time.Second: nil, time.Minute: {kindNodesDown}} {
+		sc := scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
+			in.Target = func(slot uint32) control.Target {
+				return control.Target{Verdict: "down", Since: onset().Add(time.Duration(slot) * gap)}
+			}
+		}}
+		if got := sc.incidentOf(t, kindSiteDown).Hides; !slices.Equal(got, want) {
+			t.Errorf("with failures that are %v apart, the site hides %v, want %v", gap, got, want)
+		}
+	}
+}

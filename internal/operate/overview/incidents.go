@@ -196,6 +196,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 			Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim + dampingNote(nodes) + expiryNote(nodes),
 		}
 		x.Since, x.Detail = failures(nodes)
+		x.Hides = hiddenByFailure(nodes, x.Since)
 		m := s.impact(nodes, at)
 		s.expect(&m, at.Name)
 		did := done("Took it out of the answers.", "")
@@ -281,7 +282,7 @@ func nodesDown(s *survey) []control.Incident {
 	}
 	since, why := failures(nodes)
 	x := control.Incident{
-		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes),
+		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes), Hides: hiddenByFailure(nodes, since),
 		Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down",
 	}
 	if len(nodes) > 2 {

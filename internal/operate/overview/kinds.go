@@ -145,6 +145,7 @@ func kinds() map[string]kind {
 		kindBusy:      {level: warning, runbook: "health.md#busy-nodes", about: ofNodes, causes: networkOr()},
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
+			hides: []string{kindBusy},
 		},
 		kindNameRemoved: {level: notice, runbook: "runbooks/everything-is-down.md#a-name-was-removed", about: ofNames},
 		kindWriter: {
