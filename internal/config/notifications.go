@@ -56,7 +56,6 @@ func (to Receiver) HasToken() bool {
 func notificationsSection(c *Notifications) field {
 	form := aList(aMapping(receiverFields(&Receiver{}), "name"))
 	heartbeat := reread(path("heartbeat-url-file", &c.Heartbeat.File, true))
-	heartbeat = heartbeat.as(heartbeat.form())
 	heartbeat.value = &c.Heartbeat // so that a reload notices a new URL
 	return section("notifications",
 		duration("wait", &c.Wait, time.Second, time.Hour),

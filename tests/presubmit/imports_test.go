@@ -214,6 +214,7 @@ var mayImport = map[string][]string{
 	"tests/sync":        {"tests/harness"},
 	"tests/promotion":   {"tests/harness"},
 	"tests/recipes":     {"tests/harness"},
+	"tests/pager":       {"tests/harness"},
 	"tests/remedies":    {"tests/harness"},
 	"tests/rotation":    {"tests/harness"},
 	"tests/takeover":    {"tests/harness"},

@@ -243,3 +243,18 @@ func TestCommandGetsSecretThatStaysHidden(t *testing.T) {
 		t.Errorf("a command that prints its secret gives %+v and %v, want the secret hidden", got, err)
 	}
 }
+
+func TestNtfyGetsPlainText(t *testing.T) {
+	s := newService(t, "{receivers: [{name: n, url-file: url, secret-file: token, format: ntfy}]}", func(r *http.Request, body []byte) string {
+		if r.Header.Get("Authorization") != "Bearer "+token || !strings.Contains(string(body), `"<!here>`) {
+			return fmt.Sprintf("invalid: %v %s", r.Header, body)
+		}
+		return r.Header.Get("X-Title") + " " + r.Header.Get("X-Priority")
+	})
+	synctest.Test(t, func(t *testing.T) {
+		s.startSender(t)
+		s.expect(t, control.LevelWarning, 3*wait, "geodns: WARNING default")
+		s.expect(t, control.LevelCritical, 3*wait, "geodns: CRITICAL, WORSENED urgent")
+		s.expect(t, control.LevelOK, 3*wait, "geodns: ENDED low")
+	})
+}
