@@ -38,7 +38,7 @@ A receiver with the level warning or critical gets the message only with --criti
 			return err
 		},
 	}
-	test.Flags().BoolVar(&o.Critical, "critical", false, "send a critical message, which pages whoever is on call")
+	test.Flags().BoolVar(&o.Critical, "critical", false, "send a critical message, which pages the person on call")
 	r.flags(test, readTimeout)
 	return newGroup("notifications", "Check the webhooks and commands that report incidents", test)
 }

@@ -29,7 +29,7 @@ func findBlock(t *testing.T, part string) string {
 
 // followGuide starts a fleet, gives it the chat and the pager, and tests them from each member.
 func followGuide(t *testing.T) (f *harness.Fleet, a *alertmanager, stopNodes []func()) {
-	suite.Extra.Only(t) // TestAlertmanager stays
+	suite.Outages.Only(t) // TestAlertmanager stays
 	t.Parallel()
 	f = harness.NewFleet(t, target, "example.org")
 	a = startAlertmanager(t, f.Address(3, 1))
@@ -85,7 +85,7 @@ func TestOutagePagesOnce(t *testing.T) {
 	}
 	lost.Kill()
 	f.AwaitPrimary()
-	time.Sleep(longerThanWait)
+	time.Sleep(longerThanWait) // for a false page or end to become due
 	a.awaitRenewal("name-down")
 	a.awaitPages("the loss of the primary that sent the alert")
 
@@ -110,10 +110,10 @@ func TestMaintenancePagesNobody(t *testing.T) {
 	for _, m := range f.Members {
 		f.AwaitProtected()
 		m.Stop()
-		time.Sleep(longerThanWait)
+		time.Sleep(longerThanWait) // the reboot
 		m.Start()
 	}
 	f.AwaitProtected()
-	time.Sleep(longerThanWait)
+	time.Sleep(longerThanWait) // for a late page
 	a.awaitPages("a drain and a rolling reboot")
 }

@@ -12,7 +12,7 @@ import (
 func (t *tracker) findStandIns(v view) {
 	t.standsIn = map[string]bool{}
 	for _, x := range v.incidents {
-		if v.peers[x.ID][x.ReportedBy].failsToSend() {
+		if v.peers[x.ID][x.ReportedBy].failsToSend() || v.peers[x.Cause][x.ReportedBy].failsToSend() {
 			t.standsIn[x.ID] = true
 		}
 	}

@@ -346,6 +346,14 @@ func TestWhoSendsWhat(t *testing.T) {
 			w.showReportOfA()
 			w.show("abc", "", 300)
 		}},
+		"the witness of a critical consequence cannot reach the receiver": {"+x . -x", func(w *simulation, a, b, _ server) {
+			w.lowest = critical
+			a.barred = true
+			w.show("bc", "x", 0)
+			w.show("a", "x !<x", 0)
+			b.sees = append(b.sees, control.Incident{ID: "!", Cause: "x", Level: control.LevelCritical, ReportedBy: a.self})
+			w.pass(300)
+		}},
 		"it flaps": {"+x -x +x -x +x . -x", func(w *simulation, _, _, _ server) {
 			for range 8 {
 				w.show("abc", "", 95)
@@ -397,6 +405,16 @@ func TestOpenIncidentsAfterADay(t *testing.T) {
 	w.show("bc", "! y", 25*3600)
 	if got, want := strings.Join(w.got, " "), "+! +x +y =!"; got != want {
 		t.Errorf("a day after the loss of the only witness of x, the receiver has got %q, want %q", got, want)
+	}
+}
+
+// Release 1.3 does not share the level that it sees.
+func TestOlderWitnessKeepsLevel(t *testing.T) {
+	e := entry{claim: claim{Level: control.LevelWarning, Last: record{Open: true, Level: control.LevelCritical}}}
+	for _, sees := range []bool{true, false} {
+		if got := e.hasFallen(map[string]claim{"old": {Sees: sees}}); got == sees {
+			t.Errorf("if an older server sees it (%t), hasFallen = %t, want %t", sees, got, !sees)
+		}
 	}
 }
 
