@@ -380,9 +380,13 @@ func (e *entry) updateWill(self string, peers map[string]claim, v view) {
 	starts := !e.Last.Open && !e.root.IsZero() && !onlyRecovers
 	// The others defer to a willing server, so it offers no sooner than wait ahead.
 	changes := e.Last.Open && !e.changeAt.IsZero() && e.changeAt.Sub(now) <= v.wait
+	offered := e.Willing
 	e.Willing = starts || worse || changes || e.remindsBy(now.Add(v.wait))
 	if e.Last.Open && !e.seenNow {
 		e.Willing = e.mayEnd(self, peers, v)
+		if e.Willing && !offered && !e.witness && e.Last.By != self {
+			e.retry = now.Add(v.wait) // such servers offer at the same time, and must first hear each other
+		}
 	}
 	for _, c := range peers {
 		if c.Willing && c.Last.compare(e.Last) == 0 {
