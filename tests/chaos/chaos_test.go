@@ -60,7 +60,6 @@ type run struct {
 	setUp         setUp
 	fleet         *harness.Fleet
 	servers       [sites]*server
-	clock         func() (int64, error)
 	versions      [probed]int
 	keyGeneration int
 	file          sync.Mutex   // held to write the file zone
@@ -122,7 +121,6 @@ func newRun(t *testing.T, how setUp) *run {
 	t.Log("the set-up is", how)
 	must(t, harness.NoteSources("../.."))
 	r := &run{t: t, setUp: how, fleet: harness.NewFleet(t, target, fileZone), random: suite.Rand(t, 0)}
-	r.clock = sync.OnceValues(func() (int64, error) { return findClock(target.Binary) })
 	if suite.Random.Chosen() {
 		r.duration = suite.Duration(t, time.Minute)
 	}

@@ -133,17 +133,13 @@ func (r *run) missEveryNotify() {
 }
 
 func (r *run) stepClockBy(s *server, offset time.Duration) func() {
-	ret, err := r.clock()
-	if err == nil {
-		err = s.setClock(ret, offset)
-	}
-	if err != nil {
+	if err := s.SetClock(offset); err != nil {
 		r.note("SKIPPED clock step", err)
 		return func() {}
 	}
 	r.note("clock step", s, offset)
 	r.await("the clock has stepped", func() error { return s.hasOffset(offset) })
-	return func() { must(r.t, s.setClock(ret, 0)) }
+	return func() { must(r.t, s.SetClock(0)) }
 }
 
 // holdFile suspends edits, and returns the zone file's text and a function that restores it.
