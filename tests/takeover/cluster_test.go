@@ -81,6 +81,7 @@ type cluster struct {
 	roundTrip time.Duration // between the sites
 	machines  []*machine
 	servers   []*machine   // those that run geodns
+	pager     *pager       // nil without addPager
 	names     atomic.Int64 // counts the names that updates have used
 }
 

@@ -183,7 +183,16 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	return nil
 }
 
+// inject causes a fault. One that silences the server goes on the pager's record.
 func (m *machine) inject(k kind, peer *machine) (heal func()) {
+	heal = m.causeFault(k, peer)
+	if m.c.pager == nil || k == oneLink || k == unlink {
+		return heal
+	}
+	return m.c.pager.record(m.Name, heal)
+}
+
+func (m *machine) causeFault(k kind, peer *machine) (heal func()) {
 	switch k {
 	case freeze:
 		m.signal(syscall.SIGSTOP)

@@ -44,7 +44,7 @@ type nightTotals struct {
 }
 
 // With the built-in etcd, no acknowledged update is lost, no two primaries acknowledge updates, and no query fails.
-// After each repair, protection returns and all problems end, without a command.
+// After each repair, protection returns and all problems end, without a command. The rules of pager hold.
 func TestNights(t *testing.T) {
 	suite.Random.Case(t, measuring)
 	t.Parallel()
@@ -92,6 +92,8 @@ func (n *night) spend(plan []fault) {
 	for _, m := range n.machines {
 		m.mountSmallDisk()
 	}
+	n.addPager()
+	n.pager.begin(mailName) // this outage lasts all night, so no fault may end its alert
 	n.begin()
 	for _, s := range n.servers {
 		s.backUp()
@@ -109,6 +111,7 @@ func (n *night) spend(plan []fault) {
 		} else {
 			n.await("a fault meets a protected fleet", func() error { return n.endure(f, n.load, &n.all.pauses) })
 		}
+		n.pager.awaitAlerts()
 		n.all.faults.Add(1)
 	}
 	n.primaries.stop()
