@@ -165,9 +165,22 @@ func newEstateOn(c *cluster, withEtcd bool) *estate {
 	} else {
 		e.omitEtcd()
 		e.startServers()
+		e.await("all servers have the signing keys", e.checkKeysCopied)
 	}
 	e.awaitCalm()
 	return e
+}
+
+// checkKeysCopied fails while the loss of the primary would cause a second incident, about missing keys.
+func (e *estate) checkKeysCopied() error {
+	s, err := e.servers[0].status()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(s.Role.Servers, func(x control.RoleServer) bool { return x.Keys != control.KeysAll }) {
+		return fmt.Errorf("the servers are %+v, want each with all keys", s.Role.Servers)
+	}
+	return nil
 }
 
 func (e *estate) zone() string {
