@@ -191,7 +191,7 @@ var roleCases = []remedy{
 		l.checkOut(ns1, ns2, ns3)
 		l.begin()
 		ns2.sh("git -C zones remote set-url origin /nowhere; ! geodns pull")
-		ns2.sh(`! geodns status | grep 'pull.* failing'`) // the next run may succeed
+		ns2.sh(`geodns status -o json | tr -d " \n" | grep '"kind":"pull","level":"notice"'`) // the next run may succeed
 		ns2.sh(`sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' zones/.git/geodns-pull.json`)
 		ns1.reports().says("repair the cause on ns2")
 		ns2.sh("git -C zones remote set-url origin ~/remote; geodns pull")
