@@ -1,6 +1,7 @@
 package notification
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,6 +29,7 @@ const (
 	eventStarted  event = "started"
 	eventWorsened event = "worsened"
 	eventImproved event = "improved"
+	eventRepeated event = "repeated"
 	eventEnded    event = "ended"
 	eventTest     event = "test"
 )
@@ -47,6 +49,10 @@ type message struct {
 	absorbed []string
 	// first is when the first message about the incident was sent, or zero if that is unknown.
 	first time.Time
+	// alert is the incident's severity for the receiver after this message, and previous is that before it.
+	alert, previous severity
+	// routine is set if its delivery is not worth a line in the log.
+	routine bool
 }
 
 // eventOf returns the event of a message about an open incident, or "" if there is no longer anything to say.
@@ -81,7 +87,7 @@ func ongoing(server, id string, occasion event, all []control.Incident) (m messa
 
 // ended also names the worst remaining incident, which may have replaced this one.
 func ended(server, id string, r record, all []control.Incident) message {
-	x := control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
+	x := r.toIncident(id)
 	rest := control.Outages(all)
 	// The headline of the warnings only counts them.
 	if i := slices.IndexFunc(rest, func(o control.Outage) bool { return o.Kind != control.KindWarnings }); i >= 0 {
@@ -89,30 +95,39 @@ func ended(server, id string, r record, all []control.Incident) message {
 	} else if len(rest) > 0 {
 		x.Detail = "Status now: No incident is open. A warning remains on " + server + ": " + rest[0].Detail
 	}
-	return message{Event: eventEnded, Server: server, Incident: x}
+	return message{Event: eventEnded, Server: server, Incident: x, previous: severityOf(r.Level)}
 }
 
 // riskyCaveat keeps the end of a warning about a risky change from reading like a repair.
 const riskyCaveat = "This warning also ends after an hour and at a restart. " +
 	"Unless you have undone or accepted the change, run geodns zone history NAME for the zone in the first message."
 
+// label returns the first words, on which the rules of pagers match. They contain no text of users.
+func (m *message) label() string {
+	label := string(m.Event)
+	switch {
+	case m.Event == eventStarted:
+		label = string(m.Incident.Level)
+	case m.Event == eventWorsened, m.Event == eventRepeated, m.Event == eventTest && m.alert == critical:
+		label = string(m.Incident.Level) + ", " + label
+	}
+	return strings.ToUpper(label)
+}
+
 // subject returns the first line, which may be all that a pager shows.
 func (m *message) subject() string {
-	label, text := string(m.Event), m.Incident.Headline
+	text := m.Incident.Headline
 	switch m.Event {
-	case eventStarted:
-		label = string(m.Incident.Level)
 	case eventWorsened:
-		label = string(m.Incident.Level) + ", worsened"
 		added, emptied := splitParts(m.New)
 		text += listed(" New: ", added, maxPartsInSubject) + listed(" Now empty: ", emptied, maxPartsInSubject)
 	case eventImproved:
-		text = m.endedParts(maxPartsInSubject) + " Still open: " + text
+		text = cmp.Or(m.endedParts(maxPartsInSubject), "The level is now "+string(m.Incident.Level)+".") + " Still open: " + text
 	case eventEnded:
 		text = `This alert is over: "` + firstSentence(text) + `"`
 		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
 	}
-	return fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, text)
+	return fmt.Sprintf("%s (geodns on %s): %s", m.label(), m.Server, text)
 }
 
 // sentenceEnd does not match short or capitalised abbreviations, as in "St. Louis".
@@ -204,9 +219,15 @@ func (m *message) lines() (lines []string) {
 	return lines
 }
 
-// forChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
-// expand <!channel> even there, and Mattermost would show &lt; as it is.
-func forChat(lines []string) string {
-	inert := strings.NewReplacer("`", "'", "<", "\u2039", "@", "@\u200b", "\n", "`\n`")
-	return "`" + inert.Replace(strings.Join(lines, "\n")) + "`"
+// formatForChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
+// expand <!channel> even there, and Mattermost would show &lt; as it is. The label stays in front of the first span.
+func (m *message) formatForChat() string {
+	inert := strings.NewReplacer("`", "'", "\n", "`\n`")
+	start := m.label() + " "
+	rest := strings.TrimPrefix(strings.Join(m.lines(), "\n"), start)
+	return start + "`" + inert.Replace(disarmMentions(rest)) + "`"
+}
+
+func disarmMentions(text string) string {
+	return strings.NewReplacer("<", "\u2039", "@", "@\u200b").Replace(text)
 }

@@ -213,7 +213,7 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	if len(nodes) > 0 && nodes[0].site.dark() {
 		x.Continues = kindSiteDown + ":" + nodes[0].site.ID
 		if nodes[0].site.failedBefore(d.From) {
-			x.Runbook = kinds()[kindSiteDown].runbook
+			x.Runbook = s.kinds[kindSiteDown].runbook
 		}
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
@@ -348,7 +348,7 @@ func drill(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: kindDrill, Since: d.Since, Until: d.Until,
+		Kind: kindDrill, Since: d.Since, Until: d.Until, Hides: []string{idOf(kindSiteDown, d.Site)},
 		Headline: "A drill simulates the loss of " + s.displayName(d.Site, d.Zone) + ".",
 		Advice: []control.Advice{
 			users("They move to other sites.", "The site itself keeps running."),

@@ -73,8 +73,12 @@ func unavailableZones(s *survey) []control.Incident {
 		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
+	hidden := s.hiddenWithSteering()
+	if s.problems(problem.ZoneExpired) != nil {
+		hidden = append(hidden, kindRefresh, kindDNSSECFailing, kindDNSSECBogus)
+	}
 	return []control.Incident{{
-		Kind: kindZoneDown, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
+		Kind: kindZoneDown, Hides: hidden, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
@@ -133,7 +137,7 @@ func degraded(s *survey) (list []control.Incident) {
 		for _, x := range list {
 			list[0].Failed = append(list[0].Failed, x.Subjects...)
 		}
-		list = list[:1]
+		list = truncateIncidents(list, 1)
 		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
 		b := adviseOnFile(&broken[0])
@@ -172,9 +176,6 @@ func messages(kind, headline string, texts []string) []control.Incident {
 	return []control.Incident{x}
 }
 
-// lagTolerance is how long a secondary may lag before that is an incident.
-const lagTolerance = 10 * time.Second
-
 // peerProblem describes what is wrong with a secondary, or returns "".
 func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 	what := plain.Count(p.Behind+p.Ahead, "zone")
@@ -188,7 +189,7 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 		return "has different records under the same serial", time.Time{}
 	case p.Ahead > 0:
 		return "has a newer version of " + what, time.Time{}
-	case lag > lagTolerance:
+	case lag > s.kinds[kindSecondary].patience: // every change makes a shorter lag
 		return "is out of date for " + what, s.Now.Add(-lag)
 	case p.Error != "" && p.Behind == 0:
 		return "cannot be checked", time.Time{}
