@@ -59,6 +59,7 @@ db._steer 60 TXT "v=steer2; policy=failover; order=s0,s1,s2; failback=manual; le
 
 // The pool has addresses of its own, so that drains and health are judged separately.
 func poolAddress(site int) string { return addressAt(site, 12) }
+
 func poolBut(site int) string {
 	return strings.TrimSpace(strings.ReplaceAll(nodesBut(site)+" ", ".11 ", ".12 "))
 }

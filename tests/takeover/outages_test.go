@@ -296,8 +296,10 @@ func (e *estate) fillDisk() (heal func()) {
 	m := e.servers[0]
 	m.killServer()
 	m.copyDir(storeDir, backupDir)
-	m.Launcher = []string{"unshare", "--mount", "sh", "-ec",
-		`mount -t tmpfs -o size=32m,mode=700 none "$0"; cp -a --sparse=always ` + backupDir + `/. "$0"; exec "$@"`, m.Path(storeDir)}
+	m.Launcher = []string{
+		"unshare", "--mount", "sh", "-ec",
+		`mount -t tmpfs -o size=32m,mode=700 none "$0"; cp -a --sparse=always ` + backupDir + `/. "$0"; exec "$@"`, m.Path(storeDir),
+	}
 	m.Launch()
 	update := func() error { return m.update("tcp", fmt.Sprintf("u%d.%s", e.names.Add(1), origin), true) }
 	e.await("updates work", update)
