@@ -258,3 +258,18 @@ func TestNtfyGetsPlainText(t *testing.T) {
 		s.expect(t, control.LevelOK, 3*wait, "geodns: ENDED low")
 	})
 }
+
+// Regression: the alert kept the severity info, which a service's rules may ignore.
+func TestAlertRisesFromInfoToWarning(t *testing.T) {
+	s := newService(t, "{receivers: [{name: p, url-file: url, secret-file: token, format: pagerduty}]}", func(_ *http.Request, body []byte) string {
+		var e pagerDutyEvent
+		_ = json.Unmarshal(body, &e)
+		return e.Payload.Severity
+	})
+	synctest.Test(t, func(t *testing.T) {
+		s.startSender(t)
+		s.expect(t, control.LevelWarning, 3*wait, "warning")
+		s.expect(t, control.LevelNotice, 3*wait, "info")
+		s.expect(t, control.LevelWarning, time.Hour, "warning")
+	})
+}

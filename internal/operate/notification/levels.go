@@ -96,7 +96,11 @@ func (e *entry) updateReminder(peers map[string]claim, v view) {
 }
 
 // hasRisen reports whether more is critical than at the last message, or the level has reached the receiver's again.
+// An alert follows every rise, because the service's rules match on its severity.
 func (e *entry) hasRisen(v view) bool {
+	if v.alerts && severityOf(e.Level) > severityOf(e.Last.Level) {
+		return true
+	}
 	// Up to release 1.3, a record kept its extent when the level fell.
 	criticalAgain := e.Level == control.LevelCritical && e.Last.Level == control.LevelWarning
 	return e.extent.Critical > e.Last.Extent.Critical || criticalAgain || (v.admits(e.Level) && !v.admits(e.Last.Level))

@@ -28,7 +28,7 @@ func (t *tracker) nextRenewals(v view) (list []message) {
 	if t.renewed.IsZero() { // saved records may be outdated, so a server first listens to the others
 		t.renewed = v.now
 	}
-	if t.mustWait(v) {
+	if t.mustWait(v, min(v.wait, routinePause(v.wait))) {
 		return nil
 	}
 	isTime := v.now.Sub(t.renewed) >= routinePause(v.wait)
@@ -39,7 +39,7 @@ func (t *tracker) nextRenewals(v view) (list []message) {
 			list = append(list, ended(t.self, id, e.renewal, incidents))
 			e.renewal = record{}
 		}
-		if isTime && e.Last.Open && v.admits(e.Last.Level) && !isChanging(v.peers[id]) {
+		if isTime && e.Last.Open && v.admits(e.Last.Level) && !isChanging(v.peers[id]) && !e.mayBeOutdated(v.peers[id], v) {
 			list = append(list, recall(t.self, id, eventStarted, e.Last, incidents))
 			e.renewal = e.Last
 			t.renewed = v.now
@@ -47,6 +47,19 @@ func (t *tracker) nextRenewals(v view) (list []message) {
 	}
 	t.busy = list != nil
 	return list
+}
+
+// mayBeOutdated reports whether a renewal could page for an incident that is long over. A server that returns after
+// days brings back open records whose end the others have forgotten, and a witness then offers to end them again.
+func (e *entry) mayBeOutdated(peers map[string]claim, v view) bool {
+	if e.seenNow || e.witness || e.renewal.Open {
+		return false
+	}
+	ending := e.Willing
+	for _, c := range peers {
+		ending = ending || c.Willing
+	}
+	return ending || v.now.Sub(e.adopted) < routinePause(v.wait)
 }
 
 // isChanging reports whether another server is making its first attempt at a message.

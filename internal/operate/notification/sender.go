@@ -140,6 +140,7 @@ func (s *Sender) decide(ctx context.Context, to config.Receiver, v view) (job fu
 	v.peers = s.peerClaims(to.Name, heard)
 	v.alone = alone
 	v.lowest = lowestOf(to)
+	v.alerts = keepsAlerts(to)
 	for _, member := range s.Config().Fleet.Servers {
 		if member.Name != s.Name && !slices.Contains(heard, member.Name) {
 			v.silent = append(v.silent, member.Name)

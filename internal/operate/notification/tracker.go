@@ -123,6 +123,7 @@ type view struct {
 	alone     bool                        // there are other servers, but none is heard
 	silent    []string                    // the members of fleet.servers that are not heard
 	lowest    severity                    // of the receiver
+	alerts    bool                        // the receiver keeps alerts
 }
 
 // tracker decides what this server sends to one receiver. It does no I/O and reads no clock.
@@ -153,7 +154,7 @@ func (t *tracker) next(v view) (id string, r record, ok bool) {
 	if v.alone {
 		t.alone = v.now
 	}
-	if t.mustWait(v) {
+	if t.mustWait(v, v.wait) {
 		return "", r, false
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.entries)) {
@@ -171,9 +172,9 @@ func (t *tracker) next(v view) (id string, r record, ok bool) {
 	return "", r, false
 }
 
-func (t *tracker) mustWait(v view) bool {
-	// A server that was cut off first learns what the others have sent.
-	catchingUp := !v.alone && v.now.Sub(t.alone) < v.wait
+// mustWait gives a server that was cut off the time catchUp to learn what the others have sent.
+func (t *tracker) mustWait(v view, catchUp time.Duration) bool {
+	catchingUp := !v.alone && v.now.Sub(t.alone) < catchUp
 	return t.busy || catchingUp || v.now.Before(t.pause)
 }
 
