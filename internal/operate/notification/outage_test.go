@@ -84,3 +84,29 @@ func TestRecoveryStartsNoMessage(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the drain of a lost site resolved its alert, and no other took over the critical consequence.
+func TestDrainOfLostSiteKeepsPaging(t *testing.T) {
+	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+	for _, cause := range []control.Incident{
+		{ID: "site-down:lon", Level: control.LevelWarning},
+		{ID: "drain:lon", Level: control.LevelWarning, Continues: "site-down:lon"},
+	} {
+		all := uncover([]control.Incident{cause, {ID: "primary", Level: control.LevelCritical, Cause: cause.ID}})
+		for range 100 {
+			now = now.Add(5 * time.Second)
+			if id, r, ok := tr.next(view{now: now, wait: wait, lowest: critical, incidents: all}); ok {
+				tr.done(now, id, r, true)
+			}
+		}
+		var alerts []string
+		for id, e := range tr.entries {
+			if e.Last.Open && e.Last.Level == control.LevelCritical {
+				alerts = append(alerts, id)
+			}
+		}
+		if len(alerts) != 1 {
+			t.Errorf("with the cause %s, the critical alerts are %q, want one", cause.ID, alerts)
+		}
+	}
+}

@@ -403,7 +403,9 @@ func deservesMessage(x *control.Incident) bool {
 // uncover makes a root of each critical consequence whose cause gets no message, such as a primary in a drained site.
 func uncover(all []control.Incident) []control.Incident {
 	for i, x := range all {
-		reported := func(cause control.Incident) bool { return cause.ID == x.Cause && deservesMessage(&cause) }
+		reported := func(cause control.Incident) bool {
+			return cause.ID == x.Cause && deservesMessage(&cause) && cause.Continues == ""
+		}
 		if x.Level == control.LevelCritical && !slices.ContainsFunc(all, reported) {
 			all[i].Cause = ""
 		}
