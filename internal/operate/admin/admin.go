@@ -87,6 +87,7 @@ type Admin struct {
 	clients  clientTally
 	critical criticalExchange
 	alarms   overview.Alarms
+	routine  overview.Routine
 	cells    forecast.CellCache
 	// geography identifies the geolocation data to the fleet.
 	geography atomic.Pointer[string]

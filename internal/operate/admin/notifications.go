@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/netip"
 
 	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
@@ -27,12 +26,12 @@ func (ad *Admin) newSender() *notification.Sender {
 	return notification.New(u)
 }
 
-// findIncidents asks the secondaries what they answer only if thorough is set.
+// findIncidents waits for the answers of secondaries only if thorough is set.
 func (ad *Admin) findIncidents(thorough bool) []control.Incident {
 	in := ad.overviewInput(new(ad.status(false)))
 	in.Reported = ad.critical.heardReports()
 	if !thorough {
-		in.Secondaries = func([]byte) []netip.AddrPort { return nil }
+		return ad.routine.FindIncidents(*in)
 	}
 	return overview.Incidents(in)
 }
