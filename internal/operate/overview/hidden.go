@@ -35,7 +35,7 @@ func groupsOf(names []string) [][]string {
 	return groups
 }
 
-// hiddenBy returns the IDs that an incident hides according to its row.
+// hiddenBy returns the IDs that an incident hides because of its kind.
 func (s *survey) hiddenBy(x *control.Incident) (ids []string) {
 	k := s.kinds[x.Kind]
 	for _, name := range k.hides {
@@ -51,6 +51,9 @@ func (s *survey) hiddenBy(x *control.Incident) (ids []string) {
 		for _, group := range groupsOf(subjects) {
 			ids = append(ids, idOf(name, group...))
 		}
+	}
+	if r := s.Status.Role; x.Kind == kindCutOff && r != nil && r.Primary != r.Self { // the primary judges changes itself
+		ids = append(ids, kindRisky, kindRiskyRefused)
 	}
 	if k.unheard {
 		ids = append(ids, s.knownOnlyTo(x.Subjects)...)

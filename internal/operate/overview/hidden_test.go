@@ -82,3 +82,13 @@ func TestLostSiteHidesItsEarlierFailures(t *testing.T) {
 		}
 	}
 }
+
+// Regression: while the other sites were lost, a mistake kept paging after the primary had undone it.
+func TestLonePrimaryJudgesItsOwnChanges(t *testing.T) {
+	for self, servers := range map[string]string{"ns1": "Kkk", "ns3": "kkK"} {
+		hidden := scene{edit: member(self, servers)}.incidentOf(t, kindCutOff).Hides
+		if want := self != "ns1"; slices.Contains(hidden, kindRisky) != want {
+			t.Errorf("%s hides %v, want %s among them: %t", self, hidden, kindRisky, want)
+		}
+	}
+}

@@ -133,7 +133,7 @@ func kinds() map[string]kind {
 	// These faults of another server show only while it is heard.
 	ofHeard := []string{kindSilent, kindRelayed, kindDeaf, kindAddress, kindDuplicate, kindUnreadable, kindSecondary}
 	// These need the reports of other servers.
-	ofOthers := []string{kindDispute, kindPull, kindDrifted, kindRisky, kindRiskyRefused, kindNoStandby, kindAtRisk, kindEtcdMember}
+	ofOthers := []string{kindDispute, kindPull, kindDrifted, kindNoStandby, kindAtRisk, kindEtcdMember}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
 		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []problem.Code{problem.Isolated}},
