@@ -45,7 +45,7 @@ func (r *refusal) outdated(zones string, own gitdir.State, primary control.Stand
 // uplink is what this server knows about its network during a series of failed pulls.
 type uplink struct {
 	since    time.Time // of the series
-	isCause  bool      // the series began while this server was cut off
+	isCause  bool      // the series began while this server was cut off, and has not outlasted that
 	lastDown time.Time
 }
 
@@ -59,7 +59,8 @@ func (u *uplink) hasReturned(own gitdir.State, cutOff bool) bool {
 		u.lastDown = time.Now()
 		return false
 	}
-	return u.isCause && time.Since(u.lastDown) <= pulledWithin
+	u.isCause = u.isCause && time.Since(u.lastDown) <= pulledWithin
+	return u.isCause
 }
 
 func (t *Tracker) inMinority() bool {

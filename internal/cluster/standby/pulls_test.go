@@ -108,6 +108,7 @@ func TestFetchIsRetriedAfterAnOutage(t *testing.T) {
 		{"a rejected commit after the outage", "FFr", "xxx"},
 		{"no success after the outage", "FFFFffff", "xxxx--xx"},
 		{"an outage during another fault", "ffffFf", "xxxxxx"},
+		{"a second outage, after the fault has outlasted the first", "FfffFf", "x--xxx"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, ns1, ns2, ns3 := newFleet(t)
