@@ -54,7 +54,7 @@ type Uses struct {
 	File   string       // keeps the records across restarts and upgrades; "" without a store
 	// InCheckout reports whether the configuration is in a git checkout.
 	InCheckout func() bool
-	// Incidents asks the secondaries what they answer only if thorough is set.
+	// Incidents waits for what the secondaries answer only if thorough is set.
 	Incidents func(thorough bool) []control.Incident
 }
 

@@ -398,6 +398,25 @@ func TestRetriesAndMemoryAreBounded(t *testing.T) {
 	}
 }
 
+func TestLostSiteHidesOnlyItsOwnNodes(t *testing.T) {
+	site := control.Incident{
+		ID: "site-down:lon", Kind: "site-down", Level: control.LevelWarning, Failed: []string{"1", "2"}, Hides: []string{"nodes-down"},
+	}
+	for node, wantsEnd := range map[string]bool{"1": false, "3": true} {
+		w := newSimulation(1)
+		nodes := control.Incident{ID: "nodes-down", Kind: "nodes-down", Level: control.LevelWarning, Failed: []string{node}}
+		for _, x := range []control.Incident{nodes, site} {
+			for _, s := range w.servers {
+				s.sees = []control.Incident{x}
+			}
+			w.pass(300)
+		}
+		if slices.Contains(w.got, "-nodes-down") != wantsEnd {
+			t.Errorf("node %s: got the messages %q, want an end: %t", node, w.got, wantsEnd)
+		}
+	}
+}
+
 func TestOpenIncidentsAfterADay(t *testing.T) {
 	w := newSimulation(1)
 	w.show("a", "! x", 100)

@@ -33,8 +33,9 @@ func signingFaults(s *survey) (list []control.Incident) {
 			Kind: kindDNSSECFailing, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
 			Headline: clause(zones, "is", "are") + " not being signed.",
 			Advice: []control.Advice{
-				users("Not yet.", "Validating resolvers will reject the zone once its signatures expire."),
-				done("It serves the last version that it has.", "Edits, updates and drains are not published."),
+				users("Not yet.", "But edits, updates and drains are not published. "+
+					"Validating resolvers will reject the zone once its signatures expire."),
+				done("It serves the last version that it has.", ""),
 				todo("Find the cause.", "This shows it, with the remedy:",
 					s.here().CommandOn("dnssec status", cmp.Or(next.Zone, sum.Failing[0]))),
 			},
