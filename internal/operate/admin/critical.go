@@ -49,7 +49,9 @@ type criticalExchange struct {
 
 // ShareCritical reports this server's critical incidents to the fleet until ctx is done.
 func (ad *Admin) ShareCritical(ctx context.Context) {
-	ad.critical.run(ctx, func() []control.Incident { return ad.findIncidents(false) })
+	ad.critical.run(ctx, func() []control.Incident {
+		return overview.DropStartup(ad.findIncidents(false), time.Since(ad.Started))
+	})
 }
 
 func (c *criticalExchange) run(ctx context.Context, survey func() []control.Incident) {

@@ -37,3 +37,12 @@ func TestReportedIncidents(t *testing.T) {
 		}
 	}
 }
+
+func TestStartingServerReportsNoMissingZones(t *testing.T) {
+	all := []control.Incident{{Kind: kindZoneDown}, {Kind: kindDNSSECBogus}}
+	for uptime, want := range map[time.Duration]int{2 * time.Second: 1, 2 * time.Minute: 2} {
+		if got := DropStartup(all, uptime); len(got) != want || got[want-1].Kind != kindDNSSECBogus {
+			t.Errorf("after %v: got %v, want the last %d of %v", uptime, got, want, all)
+		}
+	}
+}
