@@ -213,19 +213,24 @@ func (s *server) startNode(c *checker) {
 	l := s.node
 	s.t.Cleanup(func() { _ = l.Close() })
 	go func() {
+		running, stop := context.WithCancel(context.Background())
+		defer stop()
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go s.answerProbe(c, conn)
+			go s.answerProbe(running, c, conn)
 		}
 	}()
 }
 
-func (s *server) answerProbe(c *checker, conn net.Conn) {
+func (s *server) answerProbe(running context.Context, c *checker, conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(patience))
 	request := make([]byte, 512)
 	n, _ := conn.Read(request)
 	status := s.response.Load()
 	if status == "" || !bytes.HasSuffix(request[:n], []byte("\r\n\r\n")) {
+		// A restarted web server drops its connections. Otherwise probes of version 2 would keep waiting for a
+		// late reply after the repair, and their descriptors would look like a leak.
+		defer context.AfterFunc(running, func() { _ = conn.Close() })()
 		_, _ = io.Copy(io.Discard, conn)
 		return
 	}
