@@ -223,6 +223,7 @@ var mayImport = map[string][]string{
 	"tests/updates":     {"tests/harness"},
 
 	"tests/zonegen":      {"tests/needs"},
+	"tests/dnstree":      {"tests/harness", "tests/needs"},
 	"tests/differential": {"tests/harness", "tests/zonegen"},
 
 	// It also watches a directory in its own process, for the race detector.

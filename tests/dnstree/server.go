@@ -1,0 +1,97 @@
+package dnstree
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+// Server is an authoritative BIND, which refuses transfers as most providers do.
+type Server struct {
+	host
+	// Host is the server's name for NS records, with the final dot.
+	Host string
+
+	serials map[string]uint32 // by zone
+}
+
+// Serve adds or replaces a zone, and returns when it is served. It starts a stopped server. The records are lines of a
+// zone file, with a default TTL of an hour. The server adds the SOA record and its own NS record.
+func (s *Server) Serve(zone string, records ...string) {
+	s.t.Helper()
+	s.writeDraft(zone, records)
+	s.publishDraft(zone)
+}
+
+// ServeSigned is like Serve, but signs the zone, always with the same key. It returns the DS record for the parent.
+func (s *Server) ServeSigned(zone string, records ...string) (ds string) {
+	s.t.Helper()
+	s.writeDraft(zone, records)
+	ds = s.machine.MustShell("zone=" + dns.Fqdn(zone) + `
+test -e K$zone+*.key || dnssec-keygen -q -a 13 -f KSK $zone > /dev/null
+dnssec-signzone -q -S -z -n 1 -o $zone -f draft draft > /dev/null 2> errors || { cat errors; false; }
+dnssec-dsfromkey -2 K$zone+*.key`)
+	s.publishDraft(zone)
+	return strings.TrimSpace(ds)
+}
+
+func (s *Server) writeDraft(zone string, records []string) {
+	s.serials[zone]++
+	s.machine.Write("draft", fmt.Sprintf("$TTL 3600\n@ SOA %s hostmaster %d 3600 600 604800 3600\n@ NS %[1]s\n", s.Host, s.serials[zone]))
+	s.machine.Append("draft", records...)
+}
+
+const namedOptions = `controls {};
+options {
+	pid-file none; session-keyfile none; recursion no; notify no; dnssec-validation no; allow-transfer { none; };
+	automatic-interface-scan no; listen-on { %s; }; listen-on-v6 { none; };
+};
+`
+
+func (s *Server) publishDraft(zone string) {
+	s.t.Helper()
+	s.machine.Write("db."+zone, s.machine.Read("draft"))
+	// BIND skips a file unless it is newer than the last load, and the clock of files is coarse.
+	later := time.Now().Add(time.Second)
+	if err := os.Chtimes(s.machine.Path("db."+zone), later, later); err != nil {
+		s.t.Fatal(err)
+	}
+	s.machine.Write("named.conf", fmt.Sprintf(namedOptions, s.Addr))
+	for name := range s.serials {
+		s.machine.Append("named.conf", fmt.Sprintf("zone %q { type primary; file %q; };", name, "db."+name))
+	}
+	if s.machine.Group == 0 {
+		s.Start()
+		return
+	}
+	loads := s.countLoads()
+	s.machine.Signal(syscall.SIGHUP)
+	s.awaitLoad(loads + 1)
+}
+
+// Start starts a stopped server, and returns when it serves all its zones.
+func (s *Server) Start() {
+	s.t.Helper()
+	s.machine.LaunchProgram("env", "named", "-4", "-g", "-n", "1", "-c", "named.conf")
+	s.awaitLoad(1)
+}
+
+func (s *Server) countLoads() int { return strings.Count(s.machine.Log(), " running\n") }
+
+// awaitLoad waits for the log too, because the next signal must not meet a load in progress.
+func (s *Server) awaitLoad(number int) {
+	s.t.Helper()
+	harness.Await(s.t, s.Host+" has loaded its zones", func() bool { return s.countLoads() >= number })
+	for zone, serial := range s.serials {
+		harness.Await(s.t, fmt.Sprintf("%s serves %s with serial %d", s.Host, zone, serial), func() bool {
+			response, err := s.Query(zone, dns.TypeSOA)
+			return err == nil && len(response.Answer) == 1 && response.Answer[0].(*dns.SOA).Serial == serial
+		})
+	}
+}
