@@ -516,7 +516,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: '{{ $labels.instance }} gets no new commits; geodns status there says why'
-          runbook: servers.md#when-a-pull-fails
+          runbook: git.md#when-a-pull-fails
       - alert: GeodnsKeysNotCopied
         expr: max by (job) (geodns_role_problems{problem="keys-not-copied"} > 0)
         for: 15m

@@ -40,9 +40,9 @@ func TestPullAfterAPowerCutDamagesGit(t *testing.T) {
 	term.obeys(nextCommit+"; : > .git/refs/remotes/origin/main", `cannot fetch.*delete (\S+)\n`, "rm $1")
 	term.obeys("touch .git/index.lock", `cannot check out.*delete (\S+)\n`, "rm $1")
 
-	page := document(t, "docs/servers.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
+	page := document(t, "docs/by-hand.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
 	repair := "REPO=~/remote\n" + blocks(below(t, page, "Repair a damaged checkout"), "sh")
-	term.obeys(": > .git/index", "is damaged; follow docs/servers.md#repair-a-damaged-checkout", repair)
+	term.obeys(": > .git/index", "is damaged; follow docs/git.md#repair-a-damaged-checkout", repair)
 	term.accepts(nextCommit)
 }
 

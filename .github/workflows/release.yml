@@ -1,4 +1,4 @@
-# Builds the files of a tag, and attaches them to a draft release. See docs/releasing.md.
+# Builds the files of a tag, and attaches them to a draft release. See RELEASING.md.
 name: Release
 on:
   push:

@@ -25,7 +25,7 @@ func newPull() *cobra.Command {
 		Short: "Fetch, check and apply the newest git commit",
 		Long: `Pull updates the git checkout that contains the zones, and reloads the server. The new
 commit must pass geodns check, and geodns test if it has expectations. Local edits are
-never discarded. After a failure, geodns status says why. See docs/servers.md#zones-from-git.
+never discarded. After a failure, geodns status says why. See docs/git.md.
 
 Checking the files and reloading the server may each take up to 30 minutes. If you give
 --timeout, your value replaces the 30 minutes.

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// A promoted secondary (see docs/replication.md) keeps serving its zone if it starts before the
+// A promoted secondary (see docs/unlisted.md) keeps serving its zone if it starts before the
 // zones directory is mounted. Its file counts as missing, although the stored version came from a
 // transfer.
 func TestPromotedSecondaryWithLateMount(t *testing.T) {

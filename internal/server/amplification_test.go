@@ -13,7 +13,7 @@ import (
 	"geodns/internal/config"
 )
 
-// TestAmplification checks the factors in docs/performance.md.
+// TestAmplification checks the factors in tests/bench/README.md.
 func TestAmplification(t *testing.T) {
 	free, limited := serveSamples(t, config.RRL{}), serveSamples(t, config.RRL{Mode: config.RRLOn, Rate: 1, SmallRate: 1})
 	from, now := netip.MustParseAddr("192.0.2.1"), time.Now()
@@ -27,8 +27,8 @@ func TestAmplification(t *testing.T) {
 		}
 	}
 	want := fmt.Sprintf("at most %.1f times the size of its query. If the client has exceeded the rate limit, the factor is %.1f.", worst, worstLimited)
-	if !strings.Contains(string(must(os.ReadFile("../../docs/performance.md"))), want) {
-		t.Errorf("docs/performance.md should say %q", want)
+	if !strings.Contains(string(must(os.ReadFile("../../tests/bench/README.md"))), want) {
+		t.Errorf("tests/bench/README.md should say %q", want)
 	}
 }
 

@@ -139,7 +139,7 @@ func TestTrioWithoutGrant(t *testing.T) {
 	}
 }
 
-// London does not return, and ns2 is promoted as docs/replication.md describes. It keeps
+// London does not return, and ns2 is promoted as docs/unlisted.md describes. It keeps
 // decisions and drains, and raises the serial.
 func TestTrioPromotion(t *testing.T) {
 	t.Parallel()

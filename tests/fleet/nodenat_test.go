@@ -133,11 +133,11 @@ var natRecipe = regexp.MustCompile("(?s)\n## Nodes behind NAT\n.*?```nft\n(.*?)`
 
 // followManual runs the manual's recipe on the name servers behind NAT.
 func (w *natWorld) followManual() {
-	page, err := os.ReadFile("../../docs/health.md")
+	page, err := os.ReadFile("../../docs/networks.md")
 	w.must(err)
 	recipe := natRecipe.FindStringSubmatch(string(page))
 	if recipe == nil {
-		w.Fatalf("docs/health.md has no recipe, want a match for %q", natRecipe)
+		w.Fatalf("docs/networks.md has no recipe, want a match for %q", natRecipe)
 	}
 	for site, s := range w.servers[:natSites] {
 		local := strings.NewReplacer("192.0.2.10", w.node(site), "192.168.1.10", privateNode(site), "/etc/", s.Dir+"/")
@@ -192,7 +192,7 @@ func TestNodesBehindNAT(t *testing.T) {
 	w := newNATWorld(t, natSites)
 	w.awaitCrossed()
 	for _, s := range w.servers {
-		s.awaitOutput("status", `hairpin`, `docs/health\.md#nodes-behind-nat`)
+		s.awaitOutput("status", `hairpin`, `docs/networks\.md#nodes-behind-nat`)
 	}
 	w.followManual()
 	w.awaitWell("with the recipe")

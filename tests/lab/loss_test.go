@@ -208,7 +208,7 @@ func sampleLoss(r *run, length time.Duration) (samples []*lossSample) {
 func TestPacketLoss(t *testing.T) {
 	length := suite.Duration(t, 0)
 	if length == 0 {
-		t.Skip("only a measurement; docs/performance.md has its command")
+		t.Skip("only a measurement; tests/bench/README.md has its command")
 	}
 	t.Parallel()
 	needs.Programs(t, "nginx", "nft", postfixMaster)

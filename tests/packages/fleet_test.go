@@ -25,15 +25,15 @@ fleet: {listen: "198.51.100.53:7946", key-file: fleet.key}
 END
 systemd-run /srv/peer/peer serve --config /srv/peer/geodns.yaml`
 
-// TestFleet follows "Voting" in docs/replication.md, in the service's sandbox.
+// TestFleet follows "Voting" in docs/unlisted.md, in the service's sandbox.
 func TestFleet(t *testing.T) {
 	m := serving(t)
-	text, err := os.ReadFile("../../docs/replication.md")
+	text, err := os.ReadFile("../../docs/unlisted.md")
 	m.must(err)
-	_, section, _ := strings.Cut(string(text), "\n### Voting\n")
+	_, section, _ := strings.Cut(string(text), "\n## Voting\n")
 	blocks := regexp.MustCompile("(?s)```(?:sh|yaml)\n(.*?)```").FindAllStringSubmatch(section, 3)
 	if len(blocks) != 3 {
-		t.Fatalf(`docs/replication.md has %d blocks of sh or yaml below "Voting", want 3`, len(blocks))
+		t.Fatalf(`docs/unlisted.md has %d blocks of sh or yaml below "Voting", want 3`, len(blocks))
 	}
 	m.run(blocks[0][1] + "cat >>/etc/geodns/geodns.yaml <<END\n" + blocks[1][1] + "END" + fleetPeer)
 	m.run("set +e\n" + blocks[2][1] + "true") // the status reports the missing third server

@@ -51,7 +51,7 @@ const (
 func adopt(t *testing.T, all []*machine) {
 	ns1 := all[0]
 	ns1.run(`sed -i 's/^ns? /ns?,192.0.2.53 /' .ssh/known_hosts; cd author
-		` + documentedIn(t, "servers.md", "Adopt this in an older fleet") + `
+		` + documentedIn(t, "by-hand.md", "Adopt this in an older fleet") + `
 		geodns tsig keygen deploy deploy.key; geodns seal deploy.key
 		echo 'keys: [{file: deploy.key.age}]' >>geodns.yaml
 		sed -i 's/^fleet:/&\n  relay-commands: true\n  etcd: {built-in: true}/' geodns.yaml

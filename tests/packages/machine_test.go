@@ -93,7 +93,7 @@ func (m *machine) awaitBoot() {
 func serving(t testing.TB) *machine {
 	m := boot(t, "192.0.2.53")
 	m.run(documented(t, "Install"))
-	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
+	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	return m
 }
 

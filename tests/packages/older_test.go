@@ -11,7 +11,7 @@ import (
 func TestUpgradeOlderDeb(t *testing.T) {
 	m := boot(t, "192.0.2.53")
 	m.run("cd /dist/0.5.0\n" + documented(t, "Install"))
-	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
+	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	m.runs(`0\.0\.0\+1083\.g8eb8e6c6?`)
 	m.allowUpdates()
 	m.update("older")
@@ -28,7 +28,7 @@ func TestUpgradeOlderRPM(t *testing.T) {
 		m.expect(fmt.Sprintf(`rpm --eval '%%{lua:print(rpm.vercmp("%s-1", "%s-1"))}'`, versions[i], v), `\A-1\z`)
 	}
 	m.run(rpm + "cd /dist/0.5.0\n" + documented(t, "With rpm"))
-	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
+	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	m.expect(rpm+"rpm -U /dist/1.0.0/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.runs("1.0.0")
 }

@@ -31,7 +31,7 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.await("ss -lun", "127.0.0.53.*:53") // systemd-resolved
 	m.run(documented(t, "Install") + "cd /tmp; geodns status; geodns reload; systemctl is-enabled geodns")
 	m.expect("geodns check; fails geodns check --strict", "no zone files found in /etc/geodns/zones")
-	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
+	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	m.expect("fails geodns init example.org", "already exists")
 	m.expect("chmod 600 /etc/geodns/zones/*; geodns check; fails geodns check --user geodns; chmod 644 /etc/geodns/zones/*", "permission denied")
 	m.run("useradd -G geodns operator2; runuser -u operator2 geodns status; fails runuser -u nobody geodns status")
@@ -102,7 +102,7 @@ func TestRPM(t *testing.T) {
 	m.run("test -z \"$(rpm -qpl *.rpm | grep -v geodns)\"") // it must not own the system's directories
 	m.run(rpm + documented(t, "With rpm") + "rpm -V --noconfig geodns; cmp /usr/share/geodns/geodns.yaml /etc/geodns/geodns.yaml")
 	m.expect("fails systemctl is-enabled geodns-pull.timer", "^disabled$")
-	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
+	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	m.expect(rpm+"rpm -U /dist/1.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.runs("1.0.1")
 	m.run(rpm + "rpm -e geodns; fails pgrep -x geodns; ls /etc/geodns/{geodns.yaml.rpmsave,zones/example.org.zone}")
@@ -123,7 +123,7 @@ func TestBackUpRestoreMove(t *testing.T) {
 	other := boot(t, "198.51.100.53")
 	other.run("useradd -r -u " + m.run("id -u geodns") + " squatter") // geodns gets another ID here
 	other.copy(m.path("/root/geodns-backup.tar"), "/root")
-	other.expect(documented(t, "Move a server"), "^192.0.2.10$")
+	other.expect(documentedIn(t, "single-server.md", "Move a server"), "^192.0.2.10$")
 	other.expect(state, saved)
 	other.update("moved")
 }

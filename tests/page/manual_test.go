@@ -148,6 +148,6 @@ func TestSiteFromTheDisk(t *testing.T) {
 	}
 
 	// The redirect interrupts the navigation, which open would report.
-	eval[string](b, `location.href = "git.html#when-it-fails"`)
-	b.await(":target", "When a pull fails")
+	eval[string](b, `location.href = "anycast.html#no-server-is-routed"`)
+	b.await(":target", "No server is routed")
 }

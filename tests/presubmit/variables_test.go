@@ -11,7 +11,7 @@ func TestVariablesAreListed(t *testing.T) {
 	_, section, _ := strings.Cut(string(read(t, "../README.md")), "\n## Variables\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	variable := regexp.MustCompile(`GEODNS_TEST_([A-Z_]+)`)
-	files := []string{"../README.md", "../../Makefile", "../../docs/performance.md"}
+	files := []string{"../README.md", "../bench/README.md", "../../Makefile", "../../docs/performance.md"}
 	for _, p := range list(t) {
 		if p.ours() {
 			files = append(files, p.files()...)

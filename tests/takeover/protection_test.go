@@ -16,7 +16,7 @@ import (
 	"geodns/tests/suite"
 )
 
-// noticedWithin is how long the status may take to follow a fault, according to docs/servers.md.
+// noticedWithin is how long the status may take to follow a fault.
 const noticedWithin = 10 * time.Second
 
 // A round degrades the fleet. If any server then says "protected", it loses one server.

@@ -13,7 +13,7 @@ import (
 	"geodns/tests/suite"
 )
 
-// recipe holds the code blocks of "Set up etcd" and "Replace an etcd server" in docs/servers.md, with a cluster's addresses.
+// recipe holds the code blocks of "Set up etcd" and "Replace an etcd server" in docs/etcd.md, with a cluster's addresses.
 type recipe struct{ certificates, etcd, clientFiles, fleet, replace string }
 
 var (
@@ -22,9 +22,9 @@ var (
 	needsPackages = regexp.MustCompile(`(?m) -g \w+|^.*systemctl .*`)
 )
 
-// section returns the text below a heading of docs/servers.md, with the cluster's addresses.
+// section returns the text below a heading of docs/etcd.md or docs/by-hand.md, with the cluster's addresses.
 func (c *cluster) section(title string) string {
-	page, err := os.ReadFile("../../docs/servers.md")
+	page, err := os.ReadFile("../../docs/by-hand.md")
 	c.must(err)
 	ownEtcd, err := os.ReadFile("../../docs/etcd.md")
 	c.must(err)
@@ -42,7 +42,7 @@ func (c *cluster) blocks(title string, want int) (blocks []string) {
 		blocks = append(blocks, match[1])
 	}
 	if len(blocks) != want {
-		c.Fatalf("%q in docs/servers.md has %d blocks of sh or yaml, want %d", title, len(blocks), want)
+		c.Fatalf("%q in docs/etcd.md or docs/by-hand.md has %d blocks of sh or yaml, want %d", title, len(blocks), want)
 	}
 	return blocks
 }

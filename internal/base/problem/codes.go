@@ -38,7 +38,7 @@ var (
 		"A reload opens the address, or removes it.")
 	MountReplaced = OfServer.present("mount-replaced",
 		"A file or directory is mounted into the container, and was replaced on the host. geodns [cannot see the new "+
-			"version](zones.md#files-in-a-container).")
+			"version](containers.md#files-in-a-container).")
 	SecretExposed      = OfServer.present("secret-exposed", "Other users can access a file that holds a secret.")
 	NotificationFailed = OfServer.remembered("notification-failed", "The last notification to a webhook or command was not delivered.",
 		"The receiver accepts a message, or is changed or removed. Otherwise, a day after the last failure.")
@@ -199,7 +199,7 @@ var (
 	ZoneDiverged = OfPrimary.remembered("zone-diverged",
 		"A secondary has a version of a zone that this primary does not know. For example, the primary's store was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
-			"zone](replication.md#when-the-primary-returns-without-its-store).",
+			"zone](unlisted.md#when-the-primary-returns-without-its-store).",
 		"The zone gets a higher serial than the secondary's, or is removed or becomes a secondary zone.")
 	CatalogUpdateFailed = OfPrimary.remembered("catalog-update-failed", "The catalog zone that this server produces could not be updated.",
 		"A version of the catalog is published.")

@@ -50,7 +50,7 @@ type timing struct {
 var (
 	firstTiming = timing{every: 10 * time.Second, timeout: 2 * time.Second, fall: 3, rise: 2}
 
-	// versions is the table of defaults. docs/performance.md has the measurements for http, smtp and icmp.
+	// versions is the table of defaults. tests/bench/README.md has the measurements for http, smtp and icmp.
 	versions = [...]defaults{
 		Version1: {
 			timings: [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},

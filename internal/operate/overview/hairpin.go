@@ -8,7 +8,7 @@ import (
 )
 
 // natRecipe is the manual's section for name servers that cannot reach their own site's public address.
-const natRecipe = "health.md#nodes-behind-nat"
+const natRecipe = "networks.md#nodes-behind-nat"
 
 // downOnlyAtHome reports whether a name server at the node's own site finds the node down, while all other sites find it up.
 // That is how a NAT gateway without hairpin looks.

@@ -276,7 +276,7 @@ func kinds() map[string]kind {
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {
-			level: warning, runbook: "servers.md#when-a-pull-fails", causes: networkOr(),
+			level: warning, runbook: "git.md#when-a-pull-fails", causes: networkOr(),
 			explains: []problem.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.",
 			affected: "No. But the latest edits may not be served.", servers: withoutCommits,

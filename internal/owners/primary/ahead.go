@@ -93,7 +93,7 @@ const replacedShown = 24 * time.Hour
 
 func replacedRemedy(zone string, theirs uint32) string {
 	cli := control.OnPrimary()
-	return `if another server is the primary now, see "When the old primary returns" in docs/replication.md; ` +
+	return `if another server is the primary now, see "When the old primary returns" in docs/unlisted.md; ` +
 		"otherwise, run " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on the secondary, " +
 		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
 }
@@ -183,7 +183,7 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 			"local serial %d) and is ignoring local changes: drains and failovers are not replicated. "+
 			"A file edit, update or rollback here would overwrite the newer version. "+
 			"If that server was promoted to primary, "+
-			"make this server its secondary (see \"When the old primary returns\" in docs/replication.md); "+
+			"make this server its secondary (see \"When the old primary returns\" in docs/unlisted.md); "+
 			"if not, save its version with %s there, then raise the serials in the zone files here",
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours, control.OnPrimary().CommandOn("zone export", z.Zone))
 		if pr.OnlyFromNS(p.Address) {

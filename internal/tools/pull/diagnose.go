@@ -47,7 +47,7 @@ func (r repository) obstacle(ctx context.Context) string {
 		return "an interrupted git command or a power cut has left files behind; if no git command is running, delete " +
 			plain.List(found.leftovers, 3)
 	case found.emptyObject || r.damaged(ctx):
-		return r.dir + " is damaged; follow docs/servers.md#repair-a-damaged-checkout"
+		return r.dir + " is damaged; follow docs/git.md#repair-a-damaged-checkout"
 	case r.has("rebase-merge") || r.has("rebase-apply"):
 		return "a rebase is unfinished; run git rebase --abort in " + r.top
 	}

@@ -52,7 +52,7 @@ func (j *Job) Run(ctx context.Context) error {
 		j.zones = cfg.Zones
 	}
 	if j.top, j.dir = gitdir.Locate(j.zones); j.dir == "" || errors.Is(invalid, os.ErrNotExist) {
-		return cmp.Or(invalid, fmt.Errorf("%s is not in a git checkout; see docs/servers.md#zones-from-git", j.zones))
+		return cmp.Or(invalid, fmt.Errorf("%s is not in a git checkout; see docs/git.md", j.zones))
 	}
 	defer syscall.Umask(syscall.Umask(0o022)) // the server must be able to read what git writes
 	j.timeout = j.GitTimeout

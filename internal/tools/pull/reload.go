@@ -69,7 +69,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	case res.Error != "":
 		return fmt.Errorf("the reload failed: %s", strings.ReplaceAll(res.Error, ":\n", ": "))
 	case slices.Contains(res.Restart, "fleet.etcd.servers"):
-		return fmt.Errorf("commit %.8s is checked out; %s; follow docs/servers.md#set-up-etcd, and restart the primary last",
+		return fmt.Errorf("commit %.8s is checked out; %s; follow docs/etcd.md#set-up-etcd, and restart the primary last",
 			head, res.RestartWarning())
 	case len(res.Restart) > 0:
 		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
