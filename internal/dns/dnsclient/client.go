@@ -42,14 +42,18 @@ type Client struct {
 	Timeout time.Duration
 	// Resend is the interval at which an unanswered datagram is repeated. By default it is sent once.
 	Resend time.Duration
+	// OnlyTCP leaves out the query over UDP.
+	OnlyTCP bool
 }
 
 // Exchange sends a query over UDP, and again over TCP if the response is truncated. Its errors omit
 // the random local port, so that the same failure always has the same text.
-func (c Client) Exchange(ctx context.Context, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (c Client) Exchange(ctx context.Context, to netip.AddrPort, q *dns.Msg) (r *dns.Msg, err error) {
 	from := netip.AddrPortFrom(c.Source, 0)
-	r, err := c.exchange(ctx, net.UDPAddrFromAddrPort(from), to, q)
-	if r != nil && r.Truncated { // even with an error: the cut may be inside a record
+	if !c.OnlyTCP {
+		r, err = c.exchange(ctx, net.UDPAddrFromAddrPort(from), to, q)
+	}
+	if c.OnlyTCP || (r != nil && r.Truncated) { // even with an error: the cut may be inside a record
 		c.Resend = 0
 		r, err = c.exchange(ctx, net.TCPAddrFromAddrPort(from), to, q)
 	}

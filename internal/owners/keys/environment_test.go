@@ -12,16 +12,17 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/zone"
+	"geodns/internal/owners/outside"
 )
 
 // strippingResolver omits signatures: always, or like systemd-resolved's stub only from queries without CD.
 type strippingResolver struct {
-	network
+	outside.Network
 	always bool
 }
 
-func (s strippingResolver) exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
-	r, err := s.network.exchange(ctx, d, to, q)
+func (s strippingResolver) Exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	r, err := s.Network.Exchange(ctx, d, to, q)
 	if err == nil && (s.always || !q.CheckingDisabled) {
 		r.Answer = slices.DeleteFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG })
 	}
@@ -42,7 +43,7 @@ func TestMoveBehindStrippingResolver(t *testing.T) {
 		n.secondary = signElsewhere(must(generate(example, dns.ECDSAP256SHA256, nil)))
 		for always, want := range map[bool]string{false: "has changed its keys", true: "the resolver omits signatures"} {
 			var o observation
-			ob.network = strippingResolver{n, always}
+			ob.Network = strippingResolver{n, always}
 			ob.move(t.Context(), &s, nil, &o)
 			contains(t, o.servers.why, want)
 		}
@@ -59,7 +60,7 @@ func TestTransferToMemberBehindNAT(t *testing.T) {
 		m.open()
 		fleet := &m.Settings.Config().Fleet
 		fleet.MemberKeys, fleet.Servers = []string{"fleet."}, []config.Member{{Name: "ns2", Address: netip.MustParseAddrPort(service + ":5353")}}
-		m.observer.network = fixedServers{n, copies}
+		m.observer.Network = fixedServers{n, copies}
 		m.load()
 		m.Start()
 		m.run()

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnsclient"
+	"geodns/internal/owners/outside"
 )
 
 // This file asks the gate's questions in the background.
@@ -23,7 +24,7 @@ const (
 	// maxInquiries limits the zones that are asked about at once.
 	maxInquiries = 256
 	// maxAwait limits how long a command waits for the first answers.
-	maxAwait = queryTimeout + 2*time.Second
+	maxAwait = outside.Timeout + 2*time.Second
 )
 
 // occasion is why a zone is asked about.
@@ -319,7 +320,7 @@ func (k *KeyKeeper) release(list ...*entry) {
 // unplugged is a network that only notes that it was needed.
 type unplugged struct{ needed atomic.Bool }
 
-func (u *unplugged) exchange(context.Context, dnsclient.Client, netip.AddrPort, *dns.Msg) (*dns.Msg, error) {
+func (u *unplugged) Exchange(context.Context, dnsclient.Client, netip.AddrPort, *dns.Msg) (*dns.Msg, error) {
 	u.needed.Store(true)
 	return nil, dnsclient.ErrTimeout
 }
@@ -337,7 +338,7 @@ func (k *KeyKeeper) Start() {
 			continue
 		}
 		network := &unplugged{}
-		ob.network = network
+		ob.Network = network
 		ev := ob.gather(context.Background(), e.state.Zone, z)
 		if !network.needed.Load() && k.conclude(e, ev) {
 			decided = append(decided, e)

@@ -123,7 +123,7 @@ func records(z *zone.Zone, name string, t uint16) (list []dns.RR) {
 	return list
 }
 
-func (n *internet) exchange(ctx context.Context, _ dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (n *internet) Exchange(ctx context.Context, _ dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
 	if n.held != nil {
 		select {
 		case <-n.held:
@@ -378,7 +378,7 @@ func (m *machine) open() {
 	parts := Uses{Log: slog.New(slog.NewTextHandler(&m.log, nil)), Settings: must(settings.New(m.config())), World: world.NewCurrent(), Paused: new(atomic.Bool)}
 	m.store = must(zonestore.Open(parts.Settings.Start.Store, parts.Log))
 	m.KeyKeeper = New(parts, true)
-	m.observer.network, m.Notify = m.n, func(*zone.Zone) error { return nil }
+	m.observer.Network, m.Notify = m.n, func(*zone.Zone) error { return nil }
 	m.Reread = func(apexes [][]byte) {
 		for _, apex := range apexes {
 			m.load(wire.NameString(apex))

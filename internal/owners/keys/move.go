@@ -170,7 +170,7 @@ func checkTogether(all []key) error {
 // move asks whether the parent and the other signer have added our key. z is the served version, or nil.
 func (ob *observer) move(ctx context.Context, s *state, z *zone.Zone, o *observation) {
 	o.parent = ob.parent(ctx, s.Zone)
-	fromOtherSigner := z != nil && (dnssec.Presigned(z) || ob.settings.Secondary(z.Apex()))
+	fromOtherSigner := z != nil && (dnssec.Presigned(z) || ob.Settings.Secondary(z.Apex()))
 	if !fromOtherSigner {
 		z = ob.resolvedCopy(ctx, s.Zone)
 	}

@@ -1,9 +1,7 @@
 package keys
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,44 +12,25 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners"
+	"geodns/internal/owners/outside"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 )
 
-const (
-	queryTimeout = 3 * time.Second
-	resendAfter  = time.Second
-	// maxServers and maxAddrs limit the queries that a zone's NS records can cause in one round.
-	maxServers, maxAddrs = 32, 4
-)
-
-// network sends queries. Tests replace it to run on a simulated clock.
-type network interface {
-	exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error)
-}
-
-type sockets struct{}
-
-func (sockets) exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
-	return c.Exchange(ctx, to, q)
-}
-
 // observer asks a zone's name servers and its parent what they serve.
 type observer struct {
-	settings *settings.Current
-	served   *world.Current
-	network  network
+	outside.Asker
+	served *world.Current
 	// held has the last version or the file of each zone that waits at the gate.
 	held    *owners.Notes[*zone.Zone]
 	mirrors func(to netip.AddrPort, z *zone.Zone) bool // see TrustMirrors
 }
 
 func newObserver(s *settings.Current, served *world.Current) observer {
-	return observer{s, served, sockets{}, &owners.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
+	return observer{outside.NewAsker(s), served, &owners.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
 }
 
 // TrustMirrors saves the queries to servers that f knows to serve exactly the version z. Call it before Start.
@@ -95,54 +74,6 @@ func (ob *observer) delegating(apex []byte) *zone.Zone {
 	return nil
 }
 
-// target is the kind of server that a query goes to.
-type target uint8
-
-const (
-	recursive target = iota
-	unchecked        // a resolver, with the CD bit
-	guarded          // a name server, whose address may come from zone data
-	trusted
-)
-
-// ask sends a query, and repeats it over TCP if the response is truncated. An error code is an error.
-func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t uint16, kind target) (r *dns.Msg, err error) {
-	q := new(dns.Msg).SetQuestion(name, t).SetEdns0(dnsclient.UDPSize, true)
-	c := dnsclient.Client{Timeout: queryTimeout, Resend: resendAfter}
-	q.RecursionDesired = kind == recursive || kind == unchecked
-	q.CheckingDisabled = kind == unchecked
-	if !q.RecursionDesired {
-		c.Source = ob.settings.SourceFor(to.Addr())
-	}
-	if kind == guarded {
-		c.Control = ob.settings.GuardFor(to).Control
-	}
-	r, err = ob.network.exchange(ctx, c, to, q)
-	if err == nil && r.Rcode != dns.RcodeSuccess && r.Rcode != dns.RcodeNameError {
-		err = errors.New(dns.RcodeToString[r.Rcode])
-	}
-	return r, err
-}
-
-// resolve asks the configured resolver, or else the system's.
-func (ob *observer) resolve(ctx context.Context, name string, t uint16, kind target) (r *dns.Msg, err error) {
-	configured := ob.settings.Config().DNSSEC.Resolver
-	if configured.Off {
-		return nil, errors.New("dnssec.resolver is off")
-	}
-	list, err := dnsclient.Resolvers(configured.Addr, dnsclient.ResolvConf)
-	for _, to := range list {
-		if r, err = ob.ask(ctx, to, name, t, kind); err == nil && !r.RecursionAvailable && !r.Authoritative {
-			err = errors.New("it does not offer recursion")
-		}
-		if err == nil {
-			return r, nil
-		}
-		err = fmt.Errorf("resolver %s: %w", to, err)
-	}
-	return nil, fmt.Errorf("%w; check dnssec.resolver", err)
-}
-
 // parent returns a zone's DS records.
 func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 	apex := apexOf(name)
@@ -167,7 +98,7 @@ func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 }
 
 func (ob *observer) resolvedParent(ctx context.Context, name string) (p delegation) {
-	r, err := ob.resolve(ctx, name, dns.TypeDS, recursive)
+	r, err := ob.Resolve(ctx, name, dns.TypeDS, outside.Recursive)
 	if err != nil {
 		return delegation{why: err.Error()}
 	}
@@ -209,7 +140,7 @@ func (ob *observer) servers(ctx context.Context, z *zone.Zone, serial *uint32) v
 
 // memberRemedy returns what to do about a silent server, or "" unless it is in fleet.servers.
 func (ob *observer) memberRemedy(to netip.AddrPort) string {
-	for _, m := range ob.settings.Config().Fleet.Servers {
+	for _, m := range ob.Settings.Config().Fleet.Servers {
 		if m.Address == to {
 			return "wait for " + m.Name + " or, if it is retired, remove it from fleet.servers and the NS records"
 		}
@@ -220,14 +151,14 @@ func (ob *observer) memberRemedy(to netip.AddrPort) string {
 // each runs a check on all other name servers of z and on the notified servers, and returns the worst
 // result. Resolvers follow the parent's NS records, so those count too if it is served here.
 func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.AddrPort) verdict) verdict {
-	peers := ob.settings.Zones().Zone(z.Apex()).Notify
+	peers := ob.Settings.Zones().Zone(z.Apex()).Notify
 	sources := []*zone.Zone{z}
 	if above := ob.delegating(z.Apex()); above != nil {
 		sources = append(sources, above)
 	}
-	hosts := nameServers(z.Apex(), sources)
-	if len(hosts) == 0 || len(hosts) > maxServers {
-		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", maxServers)}
+	hosts := outside.NameServers(z.Apex(), sources...)
+	if len(hosts) == 0 || len(hosts) > outside.MaxServers {
+		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outside.MaxServers)}
 	}
 	results := make([]verdict, len(hosts)+len(peers))
 	var queries sync.WaitGroup
@@ -245,19 +176,6 @@ func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.Add
 	}
 	queries.Wait()
 	return first(results, no, unknown, declined, yes)
-}
-
-// nameServers returns the hosts in the NS records that some zones have for apex, in lower case and without duplicates.
-func nameServers(apex []byte, sources []*zone.Zone) (hosts [][]byte) {
-	for _, source := range sources {
-		for data := range wire.Records(source.Set(apex, wire.TypeNS).Records) {
-			host := wire.AppendLower(nil, data)
-			if !slices.ContainsFunc(hosts, func(h []byte) bool { return bytes.Equal(h, host) }) {
-				hosts = append(hosts, host)
-			}
-		}
-	}
-	return hosts
 }
 
 // first returns the first verdict with the earliest of the given answers.
@@ -281,19 +199,17 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 		sources = append([]*zone.Zone{z}, sources...)
 	}
 	for _, z := range sources {
-		for data := range wire.Records(slices.Concat(z.Set(host, wire.TypeA).Records, z.Set(host, wire.TypeAAAA).Records)) {
-			if a, _ := netip.AddrFromSlice(data); !slices.Contains(addrs, a.Unmap()) {
-				addrs = append(addrs, a.Unmap())
-			}
+		for _, a := range outside.AddressesIn(z, host) {
+			addrs = lists.AppendNew(addrs, a)
 		}
 	}
 	if len(addrs) == 0 {
 		var err error
-		if addrs, err = ob.lookUp(ctx, name); err != nil {
+		if addrs, err = ob.LookUp(ctx, name); err != nil {
 			return verdict{is: unknown, why: fmt.Sprintf("cannot look up name server %s: %v", name, err)}
 		}
 	}
-	results := make([]verdict, min(len(addrs), maxAddrs))
+	results := make([]verdict, min(len(addrs), outside.MaxAddrs))
 	var queries sync.WaitGroup
 	for i := range results {
 		queries.Go(func() {
@@ -305,31 +221,13 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 	return first(results, no, yes, unknown, declined)
 }
 
-func (ob *observer) lookUp(ctx context.Context, host string) (addrs []netip.Addr, err error) {
-	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		r, err := ob.resolve(ctx, host, t, recursive)
-		if err != nil {
-			return nil, err
-		}
-		for _, rr := range r.Answer {
-			if a, err := netip.ParseAddr(rdataText(rr)); err == nil && rr.Header().Rrtype == t {
-				addrs = append(addrs, a.Unmap())
-			}
-		}
-	}
-	if len(addrs) == 0 {
-		return nil, errors.New("it has no address")
-	}
-	return addrs, nil
-}
-
 func rdataText(rr dns.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
 
 func (ob *observer) address(apex []byte, a netip.Addr, check func(netip.AddrPort) verdict) verdict {
-	if ob.settings.OwnAddresses()(a) {
+	if ob.Settings.OwnAddresses()(a) {
 		return verdict{is: yes}
 	}
-	if m := ob.settings.Config().Fleet.MemberWith(a); m != nil {
+	if m := ob.Settings.Config().Fleet.MemberWith(a); m != nil {
 		a = m.Address.Addr() // this server may lack the member's other family
 	}
 	to, _ := ob.portOf(apex, a)
@@ -338,7 +236,7 @@ func (ob *observer) address(apex []byte, a netip.Addr, check func(netip.AddrPort
 
 // portOf returns where a server answers, and whether it is in transfer.notify.
 func (ob *observer) portOf(apex []byte, a netip.Addr) (netip.AddrPort, bool) {
-	for _, p := range ob.settings.Zones().Zone(apex).Notify {
+	for _, p := range ob.Settings.Zones().Zone(apex).Notify {
 		if p.Addr.Addr() == a {
 			return p.Addr, true
 		}
@@ -348,10 +246,10 @@ func (ob *observer) portOf(apex []byte, a netip.Addr) (netip.AddrPort, bool) {
 
 // askServer asks a name server. The verdict is yes if the answer is authoritative.
 func (ob *observer) askServer(ctx context.Context, to netip.AddrPort, name string, t uint16) (*dns.Msg, verdict) {
-	if refusal := ob.settings.GuardFor(to).Check(to.Addr()); refusal != nil {
+	if refusal := ob.Settings.GuardFor(to).Check(to.Addr()); refusal != nil {
 		return nil, verdict{unknown, "is not asked: " + refusal.Error(), "add it to probe-allow"}
 	}
-	r, err := ob.ask(ctx, to, name, t, guarded)
+	r, err := ob.Ask(ctx, to, name, t, outside.Guarded)
 	return r, served(r, err)
 }
 
@@ -391,7 +289,7 @@ func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to
 
 // version checks that a server follows this one. The DNSKEY set does not show that.
 func (ob *observer) version(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
-	r, err := ob.ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, guarded)
+	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, outside.Guarded)
 	if err != nil {
 		return verdict{is: unknown, why: "does not answer: " + err.Error()}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
+	"geodns/internal/owners/outside"
 )
 
 // MayTransfer returns an error if the served version could replace a copy that has other keys. Until
@@ -34,7 +35,7 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 	silent := false
 	theirs, v := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
 		// The address is in transfer.allow, and not from a zone's data, so probe-allow does not apply.
-		r, err := k.observer.ask(context.Background(), to, name, t, trusted)
+		r, err := k.observer.Ask(context.Background(), to, name, t, outside.Trusted)
 		silent = errors.Is(err, dnsclient.ErrTimeout)
 		return r, served(r, err)
 	})
@@ -109,9 +110,9 @@ func (e *entry) inDoubt() bool {
 // members asks the other servers in fleet.servers whether their keys agree with s. Behind NAT or in a pod,
 // a member sends from an address that is not listed, so its request may come from any of them.
 func (ob *observer) members(s *state) verdict {
-	for _, m := range ob.settings.Config().Fleet.Others() {
+	for _, m := range ob.Settings.Config().Fleet.Others() {
 		theirs, v := copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
-			r, err := ob.ask(context.Background(), m.Address, s.Zone, t, trusted)
+			r, err := ob.Ask(context.Background(), m.Address, s.Zone, t, outside.Trusted)
 			return r, served(r, err)
 		})
 		if theirs != nil && s.contradictedBy(theirs) {

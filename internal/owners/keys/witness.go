@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/owners/outside"
 )
 
 // evidence is what others answer about a zone's keys.
@@ -121,20 +122,20 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 }
 
 func (ob *observer) private(name string) bool {
-	access := ob.settings.Zones().Zone(apexOf(name)).Access
+	access := ob.Settings.Zones().Zone(apexOf(name)).Access
 	return access != nil && access.Private
 }
 
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
 func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
 	z, _ := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
-		r, err := ob.resolve(ctx, name, t, recursive)
+		r, err := ob.Resolve(ctx, name, t, outside.Recursive)
 		if err != nil {
 			return nil, verdict{}
 		}
 		// Unless it validates, systemd-resolved passes signatures on only with CD. Other resolvers must still validate.
 		if len(r.Answer) > 0 && !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG }) {
-			if signed, err := ob.resolve(ctx, name, t, unchecked); err == nil {
+			if signed, err := ob.Resolve(ctx, name, t, outside.Unchecked); err == nil {
 				r = signed
 			}
 		}

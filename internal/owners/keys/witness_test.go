@@ -16,18 +16,19 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/internal/owners/outside"
 )
 
 // fixedServers adds name servers that keep one version, by address. Those with nil refuse all queries.
 type fixedServers struct {
-	network
+	outside.Network
 	zones map[string]*zone.Zone
 }
 
-func (f fixedServers) exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+func (f fixedServers) Exchange(ctx context.Context, d dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
 	z, ok := f.zones[to.Addr().String()]
 	if !ok {
-		return f.network.exchange(ctx, d, to, q)
+		return f.Network.Exchange(ctx, d, to, q)
 	} else if z == nil {
 		return new(dns.Msg).SetRcode(q, dns.RcodeRefused), nil
 	}
@@ -44,7 +45,7 @@ func (m *machine) startBeside(zones map[string]*zone.Zone) {
 	}
 	m.text = on + "transfer: {notify: [" + strings.Join(list, ", ") + "]}\n"
 	m.open()
-	m.observer.network = fixedServers{m.n, zones}
+	m.observer.Network = fixedServers{m.n, zones}
 	m.load()
 	m.Start()
 	m.run()
