@@ -50,7 +50,7 @@ func newOracle(x *simulation, judged map[promise]int) *oracle {
 	// A probe that takes longer than the interval delays the next one.
 	o.detection = time.Duration(x.rule.Fall)*max(x.rule.Every, x.rule.Timeout) + min(x.rule.Every, x.rule.Timeout)
 	freshReport := x.rule.Every + x.rule.Timeout + heardFor
-	const returnGrace = 10 * time.Second // see "Probing the backup site first" in docs/fleet.md
+	const returnGrace = 10 * time.Second // see "How long it takes" in docs/fleet.md
 	o.settling = o.detection + 2*freshReport + returnGrace
 	o.recovery = time.Duration(16*x.rule.Rise)*x.rule.Every + o.settling
 	for _, n := range x.cluster.servers {
