@@ -90,7 +90,7 @@ func TestExposedSecretIsReported(t *testing.T) {
 		}
 	}
 	warns("reload", p.d.Reload(false).Warnings, true)
-	warns("status", p.d.admin.Status(false).Warnings, true)
+	warns("status", p.d.admin.Commands.Status(false).Warnings, true)
 	if r, err := offline.Check(p.d.o.Config, nil, check.Options{}); err != nil || r.Errors() > 0 || !strings.Contains(fmt.Sprint(r), remedy) {
 		t.Errorf("check = %+v, %v, want a warning with %q", r, err, remedy)
 	}
@@ -98,10 +98,10 @@ func TestExposedSecretIsReported(t *testing.T) {
 	if err := p.start(); err != nil {
 		t.Fatal(err)
 	}
-	warns("status after a restart", p.d.admin.Status(false).Warnings, true)
+	warns("status after a restart", p.d.admin.Commands.Status(false).Warnings, true)
 	if err := os.Chmod(file, 0o640); err != nil {
 		t.Fatal(err)
 	}
 	warns("reload after the remedy", p.d.Reload(false).Warnings, false)
-	warns("status after the remedy", p.d.admin.Status(false).Warnings, false)
+	warns("status after the remedy", p.d.admin.Commands.Status(false).Warnings, false)
 }

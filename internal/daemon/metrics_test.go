@@ -64,7 +64,7 @@ func (x *stage) scrape() {
 				records += s.Zone.Records()
 			}
 		}
-		fresh["zones"], fresh["records"] = fmt.Sprint(p.d.admin.Status(false).Zones), fmt.Sprint(records)
+		fresh["zones"], fresh["records"] = fmt.Sprint(p.d.admin.Commands.Status(false).Zones), fmt.Sprint(records)
 		return maps.Equal(totals(p.d.http.Metrics), fresh)
 	})
 }
@@ -78,7 +78,7 @@ x._steer TXT "v=steer1; check=c"
 `, harness.FreePort(t).Port()))
 	readRcode(t, p.send(t, "udp", new(dns.Msg).SetQuestion("none.a.example.", dns.TypeA).SetEdns0(1232, true)))
 	readRcode(t, p.send(t, "tcp", new(dns.Msg).SetQuestion("www.a.example.", dns.TypeA)))
-	if _, err := p.d.admin.Drain(control.DrainRequest{Name: "lon", At: time.Now().Add(time.Hour), Force: true}); err != nil {
+	if _, err := p.d.admin.Commands.Drain(control.DrainRequest{Name: "lon", At: time.Now().Add(time.Hour), Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	p.d.Reload(false)

@@ -80,7 +80,7 @@ func (d *instance) reload(force bool) control.Reload {
 	r := d.files.Reload(force)
 	r.Warnings = append(r.Warnings, caWarnings...)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
-	for _, p := range d.admin.MountProblems() {
+	for _, p := range d.admin.Problems.MountProblems() {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
 		r.Warnings = append(r.Warnings, p.String())
 	}

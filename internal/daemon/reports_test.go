@@ -21,7 +21,7 @@ x._steer TXT "v=steer1; check=c; ttl=2"
 `, harness.FreePort(t).Port()))
 	var text string
 	harness.Within(harness.Patience, time.Millisecond, func() bool {
-		text = fmt.Sprint(p.d.admin.Explain(control.Question{Name: "x.a.example", Type: "A", Client: "192.0.2.1"}))
+		text = fmt.Sprint(p.d.admin.Commands.Explain(control.Question{Name: "x.a.example", Type: "A", Client: "192.0.2.1"}))
 		return strings.Contains(text, "is down (connection refused)")
 	})
 	if !strings.Contains(text, "is down (connection refused)") || strings.Contains(text, "ttl=2-2") {
@@ -35,7 +35,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 	p.put(t, "a.example.zone", pairText(2, "x A broken\n"))
 	for _, when := range []string{"before", "after"} {
 		p.d.Reload(false)
-		if s, zones, records := p.d.admin.Status(false), p.metric("zones", ""), p.metric("records", ""); s.Zones != 1 || s.Records != 3 || zones != 1 || records != 3 {
+		if s, zones, records := p.d.admin.Commands.Status(false), p.metric("zones", ""), p.metric("records", ""); s.Zones != 1 || s.Records != 3 || zones != 1 || records != 3 {
 			t.Errorf("%s a restart: %d zones and %d records; in the metrics, %v and %v", when, s.Zones, s.Records, zones, records)
 		}
 		p.stop()
@@ -50,7 +50,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 func TestUnprobedTargetsComeLast(t *testing.T) {
 	node := serveZone(t, "", "").d.server.Addrs()[0]
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", node.Port()))
-	if list := p.d.admin.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
+	if list := p.d.admin.Commands.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
 		t.Errorf("targets = %+v, want two, with the refused one last", list)
 	}
 }

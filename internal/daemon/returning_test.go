@@ -152,13 +152,13 @@ func (f *nameServers) serial(i int) string {
 
 func (f *nameServers) drain(server int, name, reason string) {
 	f.t.Helper()
-	_, err := f.ns[server].d.admin.Drain(control.DrainRequest{Name: name, Reason: reason, Seconds: 3600, Force: true})
+	_, err := f.ns[server].d.admin.Commands.Drain(control.DrainRequest{Name: name, Reason: reason, Seconds: 3600, Force: true})
 	f.must(err)
 }
 
 func (f *nameServers) undrain(name string) {
 	f.t.Helper()
-	_, err := f.ns[0].d.admin.Undrain(control.UndrainRequest{Name: name})
+	_, err := f.ns[0].d.admin.Commands.Undrain(control.UndrainRequest{Name: name})
 	f.must(err)
 }
 
@@ -247,7 +247,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 			f.await(f.step("db"), "nyc", 1)
 			restore := f.backUp(pattern)
 			f.undrain("lon")
-			_, err := f.ns[0].d.admin.Failback(control.FailbackRequest{Name: "db.a.example"})
+			_, err := f.ns[0].d.admin.Commands.Failback(control.FailbackRequest{Name: "db.a.example"})
 			f.must(err)
 			f.drain(0, "nyc", "repair")
 			f.await(f.drains, "nyc repair", 1)
@@ -272,7 +272,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 		f.ns[1].stop()
 		f.lose(0, "*")
 		f.start(0)
-		if _, err := f.ns[0].d.admin.Undrain(control.UndrainRequest{Name: nycNode}); err == nil {
+		if _, err := f.ns[0].d.admin.Commands.Undrain(control.UndrainRequest{Name: nycNode}); err == nil {
 			t.Error("the drain is known before the secondary responds")
 		}
 		f.start(1)

@@ -26,12 +26,12 @@ func TestRoutez(t *testing.T) {
 	p.d.Reload(false)
 	expect("with a good zone and a broken one", nil, "200 OK")
 
-	_, err := p.d.admin.Route(control.RouteRequest{Out: true})
+	_, err := p.d.admin.Commands.Route(control.RouteRequest{Out: true})
 	expect("after route out", err, "taken out")
 	p.stop()
 	expect("after a restart", p.start(), "taken out")
 	for range 2 {
-		_, err = p.d.admin.Route(control.RouteRequest{})
+		_, err = p.d.admin.Commands.Route(control.RouteRequest{})
 		expect("after route in", err, "200 OK")
 	}
 

@@ -249,7 +249,7 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.startServices(alive); err != nil {
 		return err
 	}
-	d.work.health.Go(func() { d.admin.WatchAnswers(probing) })
+	d.work.health.Go(func() { d.admin.Answers.WatchAnswers(probing) })
 	if d.resumed == nil {
 		d.setUpProcess()
 	}
@@ -260,7 +260,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.files.Run(alive) })
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
-	d.work.Go(func() { d.admin.ShareCritical(alive) })
+	d.work.Go(func() { d.admin.Incidents.ShareCritical(alive) })
 	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)
 	d.runWhen(func() bool { return placing.AwaitMove(alive, d.Settings.Config, d.store.SaveAll) }, func(ctx context.Context) int {
@@ -269,7 +269,7 @@ func (d *instance) serve(ctx context.Context) error {
 	})
 	d.announceServing()
 	if !d.o.Embedded {
-		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.LedgerStarted()) })
+		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.Answers.LedgerStarted()) })
 	}
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{

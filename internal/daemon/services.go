@@ -9,9 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
 	"geodns/internal/operate/admin"
-	"geodns/internal/operate/api"
 	"geodns/internal/operate/web"
-	"geodns/internal/owners/versions"
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
@@ -43,7 +41,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	if d.member != nil {
 		relay := commandrelay.New(commandrelay.Options{
 			Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet,
-			Handlers: &control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log},
+			Handlers: &control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Log: d.Log},
 		})
 		d.admin.Relay = relay
 		d.upgrade.relay = relay
@@ -52,7 +50,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	if err := d.openControl(); err != nil && strict {
 		return suggestForce(err)
 	}
-	d.api.Backend = d.commands()
+	d.api.Backend = d.admin.Commands
 	d.api.Settings = d.Settings
 	d.api.Certificates = &d.shared.certificates
 	d.api.Log = d.Log
@@ -67,20 +65,11 @@ func (d *instance) startServices(ctx context.Context) error {
 // HTTPAddr implements admin.Process.
 func (d *instance) HTTPAddr() string { return d.http.Addr() }
 
-// commands returns what the control socket and the API call.
-func (d *instance) commands() api.Backend {
-	type fallback struct{ *versions.Commands } // one level down, so that a method of Admin comes first
-	return struct {
-		*admin.Admin
-		fallback
-	}{d.admin, fallback{d.admin.Versions}}
-}
-
 func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil
 	}
-	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Relay: d.admin.Relay, Log: d.Log}
+	handlers := control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Local: d.admin.Local, Relay: d.admin.Relay, Log: d.Log}
 	s, err := control.Listen(d.Settings.Start.Control, handlers, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`

@@ -65,7 +65,7 @@ func (d *instance) run(ctx context.Context) error {
 	p.start(d)
 	defer process.FeedWatchdog(func() (m process.Manager, healthy bool) {
 		if d := p.current.Load(); d != nil && d.Serving.Load() {
-			return d.manager(), d.admin.Health() == nil
+			return d.manager(), d.admin.Readiness.Health() == nil
 		}
 		return m, false
 	})()

@@ -5,18 +5,13 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
-	"sync/atomic"
 
-	"geodns/internal/base/due"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/drill"
-	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/notification"
 	"geodns/internal/operate/overview"
 	"geodns/internal/owners"
@@ -32,7 +27,6 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
 )
 
@@ -73,62 +67,63 @@ type Owners struct {
 	Journal      *overview.Journal
 }
 
-// Admin implements control.Commands, except for those in Versions.
+// Admin holds the parts of this package, and only wires them. Each part names the owners and the other parts that it
+// uses, and has its own state.
 type Admin struct {
 	Owners
-	Versions *versions.Commands
-	Drills   *drill.Runner
+
+	Readiness   *Readiness
+	Routing     *Routing
+	Answers     *AnswerRecorder
+	Zones       *ZoneReader
+	FleetReader *FleetReader
+	Surveyor    *Surveyor
+	Explainer   *Explainer
+	Problems    *ProblemCollector
+	Incidents   *IncidentFinder
+	Drills      *drill.Runner
+
+	// Commands is what the control socket and the API call. Local is only for the control socket.
+	Commands api.Backend
+	Local    control.LocalCommands
 	// Notifications is run by daemon, once the server answers.
 	Notifications *notification.Sender
 	// Relay is set and run by daemon. It is nil without fleet.servers.
 	Relay control.Relay
 
+	versions *versions.Commands
 	meter    overview.Meter
-	clients  clientTally
-	critical criticalExchange
-	alarms   overview.Alarms
-	routine  overview.Routine
-	cells    forecast.CellCache
-	// geography identifies the geolocation data to the fleet.
-	geography atomic.Pointer[string]
-
-	filled       atomic.Bool // see stillEmpty
-	sharingRoute sync.Mutex  // keeps an older state from being shared last
-
-	mu      sync.Mutex
-	records world.Summaries[int]
-	serials world.Summaries[serials]
+	traffic  *trafficSampler
+	nodes    *nodeReader
+	peers    *peerReader
 }
 
 // Start begins to sample the traffic and to record what is answered, until ctx is done.
 func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	ad := &Admin{Owners: o}
-	ad.critical = criticalExchange{fleet: o.Fleet, release: o.Version, found: due.NewSignal()}
-	ad.Notifications = ad.newSender()
-	ad.Versions = &versions.Commands{
+	ad.versions = &versions.Commands{
 		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
 	}
 	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})
-	ad.stillEmpty() // zones that were loaded at startup count, even if they are gone by the first request
-	ad.startLedger(ctx, work)
-	work.Go(func() { ad.measureTraffic(ctx) })
+	ad.connectReaders(&o)
+	ad.connectStatus(&o)
+	ad.connectCommands(&o)
+
+	ad.Routing.stillEmpty() // zones that were loaded at startup count, even if they are gone by the first request
+	ad.Answers.startLedger(ctx, work)
+	ad.meter.Ledger = ad.Answers.ledger
+	work.Go(func() { ad.traffic.measureTraffic(ctx) })
 	if o.Fleet != nil {
-		o.Fleet.Summarize(ad)
-		work.Go(func() { ad.reportToFleet(ctx) })
+		reporter := &fleetReporter{
+			Settings: o.Settings, World: o.World, Conditions: o.Conditions, Geography: o.Geography, Monitor: o.Monitor,
+			Fleet: o.Fleet,
+			meter: &ad.meter, routing: ad.Routing, peers: ad.peers, surveyor: ad.Surveyor,
+		}
+		o.Fleet.Summarize(reporter)
+		work.Go(func() { reporter.reportToFleet(ctx) })
 	}
 	return ad
-}
-
-// Health returns an error if the liveness check should fail.
-func (ad *Admin) Health() error {
-	if ad.Stopping.Load() {
-		return errors.New("shutting down")
-	}
-	if running, started := ad.Server.Loops(); running < started && !ad.Paused.Load() {
-		return fmt.Errorf("%d of %d socket read loops have stopped", started-running, started)
-	}
-	return ad.Server.ReadErr()
 }

@@ -53,17 +53,6 @@ type clientMinute struct {
 	visible     int // queries from all other sources
 }
 
-// isKnownSource reports whether the configuration explains an address. Own networks give it a place, or it
-// is a balancer in proxy-allow, whose address appears only in its own health checks.
-func (ad *Admin) isKnownSource(a netip.Addr) bool {
-	if table := ad.Geography.Loaded(); table != nil {
-		if place, _ := table.Find(a); place != 0 {
-			return true
-		}
-	}
-	return slices.ContainsFunc(ad.Settings.Config().ProxyAllow, func(p netip.Prefix) bool { return p.Contains(a) })
-}
-
 // observe counts the samples and passes them on, because they can be read only once. Only one goroutine may call it.
 func (t *clientTally) observe(now time.Time, samples iter.Seq2[steer.Sample, int], known func(netip.Addr) bool) iter.Seq2[steer.Sample, int] {
 	return func(yield func(steer.Sample, int) bool) {

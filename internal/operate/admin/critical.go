@@ -47,13 +47,6 @@ type criticalExchange struct {
 	asked time.Time
 }
 
-// ShareCritical reports this server's critical incidents to the fleet until ctx is done.
-func (ad *Admin) ShareCritical(ctx context.Context) {
-	ad.critical.run(ctx, func() []control.Incident {
-		return overview.DropStartup(ad.findIncidents(false), time.Since(ad.Started))
-	})
-}
-
 func (c *criticalExchange) run(ctx context.Context, survey func() []control.Incident) {
 	wanted := c.fleet.Changed(topicCriticalWanted.Name)
 	var reports []overview.IncidentReport
@@ -140,6 +133,8 @@ func (c *criticalExchange) lacksList() bool {
 		recent[h.Server] = time.Since(h.At) < listLasts
 	}
 	return slices.ContainsFunc(c.fleet.Status().Servers, func(s fleet.Server) bool {
-		return !s.Self && s.Heard && s.HearsUs && s.Release == c.release && !recent[s.Name]
+		connected := !s.Self && s.Heard && s.HearsUs
+		canReply := connected && s.Release == c.release
+		return canReply && !recent[s.Name]
 	})
 }

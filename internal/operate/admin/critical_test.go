@@ -46,7 +46,7 @@ func TestCriticalIncidentsComeOnRequest(t *testing.T) {
 	running.Go(func() { sender.run(t.Context(), survey) })
 	t.Cleanup(running.Wait)
 
-	p.ExpectBytes("route", func() { adminOf(p.Sender).sendRoute(false) }, map[string]string{"route": ""})
+	p.ExpectBytes("route", func() { (&Routing{Fleet: p.Sender}).sendRoute(false) }, map[string]string{"route": ""})
 	if surveyed.Load() {
 		t.Error("the server has surveyed its zones, want no work before a request")
 	}

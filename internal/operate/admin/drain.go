@@ -4,26 +4,50 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/overview"
+	"geodns/internal/owners/keys"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/transfer"
+	"geodns/internal/steer/world"
 )
 
+// steeringCommands carries out drains and failbacks, and warns if they may not reach every server.
+type steeringCommands struct {
+	Log        *slog.Logger
+	Settings   *settings.Current
+	World      *world.Current
+	Conditions *conditions.WorldKeeper
+	Publisher  *publish.Publisher
+	Fleet      *fleet.Fleet // nil without a fleet
+	Store      *persist.Store
+	Secondary  *secondary.Secondary
+	Keys       *keys.KeyKeeper
+	Member     *member.Member // nil without fleet.servers
+
+	nodes *nodeReader
+}
+
 // Drain drains a site or node.
-func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
-	done, err := ad.Member.BeginCommand()
+func (sc *steeringCommands) Drain(o control.DrainRequest) (control.DrainResult, error) {
+	done, err := sc.Member.BeginCommand()
 	if err != nil {
 		return control.DrainResult{}, err
 	}
@@ -32,47 +56,47 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 	if o.Seconds < 0 || o.Seconds > most.Seconds() {
 		return control.DrainResult{}, errors.New("the maximum drain duration is ten years; to drain indefinitely, use --for forever")
 	}
-	name, err := ad.World.Load().SiteLabel(o.Zone, o.Name)
+	name, err := sc.World.Load().SiteLabel(o.Zone, o.Name)
 	if err != nil {
 		return control.DrainResult{}, err
 	}
-	out, err := ad.Conditions.Drain(conditions.DrainOrder{
+	out, err := sc.Conditions.Drain(conditions.DrainOrder{
 		Zone: o.Zone, Name: name, Owners: o.Owners, At: o.At.UTC(), For: time.Duration(o.Seconds * float64(time.Second)),
 		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun, By: conditions.Caller{Token: o.Token},
 	})
-	r := ad.drainResult(&out, o.DryRun)
+	r := sc.drainResult(&out, o.DryRun)
 	r.Withheld = append(r.Withheld, familyWarnings(out.Effects)...)
 	r.Withheld = append(r.Withheld, backupWarnings(out.Effects)...)
 	var sites []string // the zones that declare the site
 	for i := range out.Places {
-		for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(out.Places[i].Zone)] {
+		for _, p := range sc.Settings.Zones().Primaries[zonefile.Apex(out.Places[i].Zone)] {
 			if at := p.Addr.String(); !slices.Contains(r.Primaries, at) {
 				r.Primaries = append(r.Primaries, at)
 			}
 		}
-		r.Primary = cmp.Or(r.Primary, ad.Settings.PrimaryOf([]byte(zonefile.Apex(out.Places[i].Zone))))
+		r.Primary = cmp.Or(r.Primary, sc.Settings.PrimaryOf([]byte(zonefile.Apex(out.Places[i].Zone))))
 		if !out.Places[i].Node {
 			sites = append(sites, out.Places[i].Zone)
 		}
 	}
 	if len(sites) > 0 && len(o.Owners) == 0 {
-		r.Undrained = drill.Undrained(ad.World.Load(), out.Places[0].Name, sites)
+		r.Undrained = drill.Undrained(sc.World.Load(), out.Places[0].Name, sites)
 	}
 	if len(out.Drains) > 0 && len(o.Owners) == 0 {
-		others := overview.OtherFamilyOf(ad.World.Load(), out.Drains[0], slices.Concat(ad.Conditions.Drains()))
+		others := overview.OtherFamilyOf(sc.World.Load(), out.Drains[0], slices.Concat(sc.Conditions.Drains()))
 		if note := others.Note(); note != "" {
 			r.Undrained = append(r.Undrained, note)
 		}
 	}
-	if len(o.Owners) > 0 && ad.hasSteeringSecondaries() {
+	if len(o.Owners) > 0 && hasSteeringSecondaries(sc.Settings) {
 		r.Withheld = append(r.Withheld,
 			"this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")
 	}
 	// A drain on an isolated server is not sent to the others.
 	if !slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }) {
-		r.Withheld = append(r.Withheld, ad.roleWarnings("the drain")...)
+		r.Withheld = append(r.Withheld, roleWarnings(sc.Member, "the drain")...)
 	}
-	return ad.warnOfLostZone(o.Zone, r, err)
+	return sc.warnOfLostZone(o.Zone, r, err)
 }
 
 // backupWarnings warns about the affected MX policies that do not say what their backups do with mail.
@@ -103,58 +127,49 @@ func familyWarnings(effects []conditions.Effect) (list []string) {
 	return plain.Top(list)
 }
 
-// hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every
-// release that can be a member has the features that the warnings about secondaries name.
-func (ad *Admin) hasSteeringSecondaries() bool {
-	fleet := &ad.Settings.Config().Fleet
-	return slices.ContainsFunc(ad.Settings.Zones().Any.Allow, func(p transfer.Peer) bool {
-		return !p.Strip && !fleet.IsMemberKey(p.Key)
-	})
-}
-
 // Undrain cancels a drain.
-func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) {
-	done, err := ad.Member.BeginCommand()
+func (sc *steeringCommands) Undrain(o control.UndrainRequest) (control.DrainResult, error) {
+	done, err := sc.Member.BeginCommand()
 	if err != nil {
 		return control.DrainResult{}, err
 	}
 	defer done()
-	name, err := ad.World.Load().SiteLabel(o.Zone, o.Name)
+	name, err := sc.World.Load().SiteLabel(o.Zone, o.Name)
 	if err != nil {
 		return control.DrainResult{}, err
 	}
-	if err := ad.refuseFutileUndrain(o, name); err != nil {
+	if err := sc.refuseFutileUndrain(o, name); err != nil {
 		return control.DrainResult{}, err
 	}
-	out, err := ad.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, o.DryRun, o.Owners...)
+	out, err := sc.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, o.DryRun, o.Owners...)
 	if theirs, ok := errors.AsType[conditions.PrimaryDrainError](err); ok {
-		err = fmt.Errorf("%w%s", err, plain.Aside(ad.Settings.PrimaryOf([]byte(zonefile.Apex(theirs.Zone)))))
+		err = fmt.Errorf("%w%s", err, plain.Aside(sc.Settings.PrimaryOf([]byte(zonefile.Apex(theirs.Zone)))))
 	}
 	if errors.Is(err, conditions.ErrNotOwn) {
 		err = &control.Refusal{Status: http.StatusForbidden, Text: err.Error()}
 	}
-	r := ad.drainResult(&out, o.DryRun)
-	r.Withheld = append(r.Withheld, ad.roleWarnings("the cancellation")...)
-	role := ad.Member.Role()
-	if on := overview.LocalDrains(role, ad.drainReports())[name]; len(on) > 0 {
+	r := sc.drainResult(&out, o.DryRun)
+	r.Withheld = append(r.Withheld, roleWarnings(sc.Member, "the cancellation")...)
+	role := sc.Member.Role()
+	if on := overview.LocalDrains(role, drainReports(sc.Fleet))[name]; len(on) > 0 {
 		undrain := strings.Join(append([]string{"geodns undrain", name}, role.LocalFlags()...), " ")
 		text := fmt.Sprintf("%s has a local drain on %s; run %s there", name, strings.Join(on, ", "), undrain)
 		if r.Withheld = append(r.Withheld, text); err != nil {
 			err = fmt.Errorf("%w; %s", err, text)
 		}
 	}
-	return ad.warnOfLostZone(o.Zone, r, err)
+	return sc.warnOfLostZone(o.Zone, r, err)
 }
 
-func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainResult {
+func (sc *steeringCommands) drainResult(out *conditions.Drained, dry bool) control.DrainResult {
 	now := time.Now()
-	list, _ := ad.Conditions.Drains()
+	list, _ := sc.Conditions.Drains()
 	zones := convert(out.Places, func(at *conditions.Place) string { return at.Zone })
 	r := control.DrainResult{
 		Drains: drainsOf(out.Drains, nil, now), Others: drainsOf(out.Others, nil, now),
 		Places: placesOf(out.Places, list, now), Changed: []control.NameChange{},
 		ChangedAll: len(out.Effects), Refused: out.Refused, DryRun: dry, Unstored: out.Unstored,
-		Withheld: append(ad.withheldWarnings(zones, dry), ad.unsignedWarnings(out)...),
+		Withheld: append(sc.withheldWarnings(zones, dry), sc.unsignedWarnings(out)...),
 	}
 	slices.SortStableFunc(out.Effects, func(a, b conditions.Effect) int {
 		return cmp.Compare(lostFirst(a.Lost), lostFirst(b.Lost))
@@ -182,4 +197,9 @@ func lostFirst(lost bool) int {
 		return 0
 	}
 	return 1
+}
+
+// Label returns the label of a site that is given by its display name. Other names are returned unchanged.
+func (sc *steeringCommands) Label(zone, name string) (string, error) {
+	return sc.World.Load().SiteLabel(zone, name)
 }

@@ -11,11 +11,12 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/querylog"
+	"geodns/internal/steer/world"
 )
 
 // drillState returns the state of the current drill, or nil.
-func (ad *Admin) drillState() *control.DrillState {
-	s, on := ad.Drills.Now()
+func drillState(drills *drill.Runner) *control.DrillState {
+	s, on := drills.Now()
 	if !on {
 		return nil
 	}
@@ -26,20 +27,26 @@ func stateOf(s *drill.State) *control.DrillState {
 	return &control.DrillState{Site: s.Site, Zone: s.Zone, How: string(s.How), Since: s.Since, Until: s.Until, Over: s.Over}
 }
 
+// drillCommands plans, runs and stops drills.
+type drillCommands struct {
+	World  *world.Current
+	Drills *drill.Runner
+}
+
 // DrillPlan predicts the effect of losing a site.
-func (ad *Admin) DrillPlan(q control.DrillPlanRequest) (any, error) {
+func (dc *drillCommands) DrillPlan(q control.DrillPlanRequest) (any, error) {
 	var log *querylog.Log
 	if len(q.Log) > 0 {
 		if err := json.Unmarshal(q.Log, &log); err != nil {
 			return nil, fmt.Errorf("cannot parse the query log (check that geodns drill and the server are the same version): %w", err)
 		}
 	}
-	return ad.Drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)
+	return dc.Drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)
 }
 
 // DrillStop stops the current drill.
-func (ad *Admin) DrillStop() (control.DrillState, error) {
-	s, on := ad.Drills.Stop("it was stopped")
+func (dc *drillCommands) DrillStop() (control.DrillState, error) {
+	s, on := dc.Drills.Stop("it was stopped")
 	if !on {
 		return control.DrillState{}, errors.New("no drill is running")
 	}
@@ -47,8 +54,8 @@ func (ad *Admin) DrillStop() (control.DrillState, error) {
 }
 
 // Drill runs a drill and passes its events to emit.
-func (ad *Admin) Drill(ctx context.Context, o control.DrillRequest, emit func(any) error) error {
-	site, err := drill.SiteIn(ad.World.Load(), o.Site, o.Zone)
+func (dc *drillCommands) Drill(ctx context.Context, o control.DrillRequest, emit func(any) error) error {
+	site, err := drill.SiteIn(dc.World.Load(), o.Site, o.Zone)
 	if err != nil {
 		return err
 	}
@@ -63,7 +70,7 @@ func (ad *Admin) Drill(ctx context.Context, o control.DrillRequest, emit func(an
 		}
 		lasts = time.Duration(o.Seconds * float64(time.Second))
 	}
-	return ad.Drills.Run(ctx, drill.Order{
+	return dc.Drills.Run(ctx, drill.Order{
 		Site: site, For: lasts, How: cmp.Or(drill.FailureMode(o.How), drill.HowTimeout), Force: o.Force, Weighting: by,
 	}, func(e drill.Event) error { return emit(e) })
 }

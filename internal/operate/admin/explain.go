@@ -5,44 +5,62 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/change/publish"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/summary"
+	"geodns/internal/owners/aliases"
 	"geodns/internal/resolver/explain"
+	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )
 
+// Explainer explains answers, for geodns explain and the status page.
+type Explainer struct {
+	World     *world.Current
+	Publisher *publish.Publisher
+	Aliases   *aliases.Follower
+	Monitor   *monitor.Monitor
+	Fleet     *fleet.Fleet // nil without a fleet
+
+	zones       *ZoneReader
+	fleetReader *FleetReader
+
+	cells forecast.CellCache
+}
+
 // Explain describes how the server would answer q. If q lacks the type or the client, it returns a summary.
-func (ad *Admin) Explain(q control.Question) (any, error) {
+func (ex *Explainer) Explain(q control.Question) (any, error) {
 	if q.Type != "" && q.Client != "" {
-		return ad.Report(q)
+		return ex.Report(q)
 	}
 	request, err := summary.Parse(q)
 	if err != nil {
 		return nil, err
 	}
-	w := ad.World.Load() // all parts of the summary come from the same zones
+	w := ex.World.Load() // all parts of the summary come from the same zones
 	return summary.Source{
-		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) { return ad.explainIn(w, asked, draw) },
-		Model:   forecast.New(w, ad.Publisher.Programs.Rankings().Table),
-		Cells:   &ad.cells,
+		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) { return ex.explainIn(w, asked, draw) },
+		Model:   forecast.New(w, ex.Publisher.Programs.Rankings().Table),
+		Cells:   &ex.cells,
 	}.Summarise(request)
 }
 
 // Report describes how the server would answer one query.
-func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
+func (ex *Explainer) Report(q control.Question) (*explain.Report, error) {
 	asked, draw, err := explain.ParseQuestion(q)
 	if err != nil {
 		return nil, err
 	}
-	return ad.explainIn(ad.World.Load(), &asked, draw)
+	return ex.explainIn(ex.World.Load(), &asked, draw)
 }
 
 // explainIn explains a query with what only a running server knows.
-func (ad *Admin) explainIn(w *world.World, asked *explain.Query, draw uint64) (*explain.Report, error) {
+func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64) (*explain.Report, error) {
 	asked.Failure = func(slot uint32) string {
-		switch t := ad.Monitor.Target(slot); {
+		switch t := ex.Monitor.Target(slot); {
 		case !t.Last.OK:
 			return t.Last.Reason
 		case t.Judged.Dead():
@@ -51,20 +69,20 @@ func (ad *Admin) explainIn(w *world.World, asked *explain.Query, draw uint64) (*
 		return ""
 	}
 	asked.Flaky = func(slot uint32) string {
-		if f := ad.Monitor.Target(slot).Flaky; f != nil {
+		if f := ex.Monitor.Target(slot).Flaky; f != nil {
 			return explainFlaky((*control.Flaky)(f))
 		}
 		return ""
 	}
-	if ad.Fleet != nil {
-		asked.Vote = ad.explainVote
+	if ex.Fleet != nil {
+		asked.Vote = ex.fleetReader.explainVote
 	}
 	asked.LookedUp = func(host steertxt.Name) (time.Time, string, bool) {
-		t, ok := ad.Aliases.Target(host)
+		t, ok := ex.Aliases.Target(host)
 		return t.Confirmed, t.Error, ok
 	}
-	asked.Unavailable = ad.whyUnavailable
-	r, err := explain.Explain(w, ad.Publisher.Programs.Rankings().Table, asked, draw)
+	asked.Unavailable = ex.whyUnavailable
+	r, err := explain.Explain(w, ex.Publisher.Programs.Rankings().Table, asked, draw)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +91,8 @@ func (ad *Admin) explainIn(w *world.World, asked *explain.Query, draw uint64) (*
 }
 
 // whyUnavailable returns why a configured zone is not served, or "" if the status has no reason.
-func (ad *Admin) whyUnavailable(apex []byte) string {
-	for _, z := range ad.zonesNamed(apex) {
+func (ex *Explainer) whyUnavailable(apex []byte) string {
+	for _, z := range ex.zones.zonesNamed(apex) {
 		switch {
 		case z.State == control.StateExpired:
 			return strings.TrimSuffix("it has expired: "+z.Copy.Error, ": ")

@@ -16,25 +16,25 @@ import (
 )
 
 // Failback switches the selected failovers to another target.
-func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, error) {
-	done, err := ad.Member.BeginCommand()
+func (sc *steeringCommands) Failback(o control.FailbackRequest) (control.FailbackResult, error) {
+	done, err := sc.Member.BeginCommand()
 	if err != nil {
 		return control.FailbackResult{}, err
 	}
 	defer done()
 	r := control.FailbackResult{Failovers: []control.Failback{}, DryRun: o.DryRun}
-	for _, apex := range ad.Conditions.CopiesWith(o.Zone, o.Name) {
-		ad.Secondary.Refresher().CheckPrimaries(apex)
+	for _, apex := range sc.Conditions.CopiesWith(o.Zone, o.Name) {
+		sc.Secondary.Refresher().CheckPrimaries(apex)
 	}
-	to, err := ad.World.Load().SiteLabel("", o.To)
+	to, err := sc.World.Load().SiteLabel("", o.To)
 	if err != nil {
 		return r, err
 	}
-	out, err := ad.Conditions.Failback(conditions.FailbackOrder{
+	out, err := sc.Conditions.Failback(conditions.FailbackOrder{
 		Zone: o.Zone, Name: o.Name, To: to, Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
 	})
 	if err != nil {
-		return r, ad.explainLostZone(o.Zone, err)
+		return r, sc.explainLostZone(o.Zone, err)
 	}
 	r.Refused, r.Unstored = out.Refused, out.Unstored
 	var shared []string // the zones whose secondaries follow this decision
@@ -45,25 +45,25 @@ func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, er
 		}
 		if x.Refused != nil && x.Refused.AtPrimary {
 			var at []string
-			for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(x.After.Zone)] {
+			for _, p := range sc.Settings.Zones().Primaries[zonefile.Apex(x.After.Zone)] {
 				at = append(at, p.Addr.String())
 			}
-			x.Refused.Text += " (" + cmp.Or(ad.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
+			x.Refused.Text += " (" + cmp.Or(sc.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
 		}
 		one := failbackOf(x)
 		for _, s := range x.Skipped {
-			one.Skipped = append(one.Skipped, ad.skippedText(&x.After, &s))
+			one.Skipped = append(one.Skipped, sc.skippedText(&x.After, &s))
 		}
 		r.Failovers = append(r.Failovers, one)
 	}
 	if !r.Refused && len(shared) > 0 {
-		r.Withheld = append(ad.withheldWarnings(shared, o.DryRun), ad.roleWarnings("the decision")...)
+		r.Withheld = append(sc.withheldWarnings(shared, o.DryRun), roleWarnings(sc.Member, "the decision")...)
 	}
 	return r, nil
 }
 
 // skippedText says why a name does not return to a step, and how to end the drains that prevent it.
-func (ad *Admin) skippedText(active *conditions.ActiveStep, s *conditions.SkippedStep) string {
+func (sc *steeringCommands) skippedText(active *conditions.ActiveStep, s *conditions.SkippedStep) string {
 	var remedies []string
 	add := func(text string) {
 		if !slices.Contains(remedies, text) {
@@ -73,7 +73,7 @@ func (ad *Admin) skippedText(active *conditions.ActiveStep, s *conditions.Skippe
 	for _, d := range s.Local {
 		var flags []string
 		if active.Copy {
-			flags = ad.Member.Role().LocalFlags()
+			flags = sc.Member.Role().LocalFlags()
 		}
 		add("run " + undrainCommand(d.Name, d.Zone, d.Owner, flags))
 	}
@@ -146,12 +146,4 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 		out.Writers = strings.Split(s.Writers, ",")
 	}
 	return out
-}
-
-// addFailovers adds the failovers to n, most urgent first.
-func (ad *Admin) addFailovers(n *control.Nodes, limit int) {
-	list, all := ad.Conditions.UrgentSteps(limit)
-	n.Sides = convert(list, sideOf)
-	n.SidesAll = all
-	n.SidesUnstored = ad.Conditions.Unstored()
 }

@@ -11,20 +11,30 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/health"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/world"
 )
 
+// FleetReader describes the servers of the fleet and their votes.
+type FleetReader struct {
+	Settings *settings.Current
+	World    *world.Current
+	Monitor  *monitor.Monitor
+	Fleet    *fleet.Fleet // nil without a fleet
+}
+
 // FleetStatus returns the state of the fleet with up to limit disputes, or nil without a fleet.
-func (ad *Admin) FleetStatus(limit int) *control.Fleet {
-	if ad.Fleet == nil {
+func (fr *FleetReader) FleetStatus(limit int) *control.Fleet {
+	if fr.Fleet == nil {
 		return nil
 	}
-	status := ad.Fleet.Status()
+	status := fr.Fleet.Status()
 	f := fleetOf(&status)
-	f.Stopped = ad.stoppedMembers()
-	ad.addSerials(f, status.Servers)
-	disputes, all := ad.Monitor.Disputes(limit)
-	f.Disputes, f.DisputesAll = convert(disputes, ad.voteOn), all
+	f.Stopped = fr.stoppedMembers()
+	fr.addSerials(f, status.Servers)
+	disputes, all := fr.Monitor.Disputes(limit)
+	f.Disputes, f.DisputesAll = convert(disputes, fr.voteOn), all
 	return f
 }
 
@@ -133,10 +143,10 @@ func partialLoads(f *control.Fleet, loads []control.Load) []problem.Problem {
 	}
 }
 
-func (ad *Admin) voteOn(t *monitor.Target) control.Vote {
+func (fr *FleetReader) voteOn(t *monitor.Target) control.Vote {
 	return voteOf(t, fleet.Ballot{
-		Server: ad.Settings.Start.ServerName(), Site: ad.Settings.Config().Site, State: t.Judged.State,
-	}, ad.Fleet.Ballots(t.ID))
+		Server: fr.Settings.Start.ServerName(), Site: fr.Settings.Config().Site, State: t.Judged.State,
+	}, fr.Fleet.Ballots(t.ID))
 }
 
 // voteOf groups the ballots on a target by site.
@@ -171,13 +181,13 @@ func voteOf(t *monitor.Target, own fleet.Ballot, peers []fleet.Ballot) control.V
 }
 
 // explainVote implements explain.Query.Vote.
-func (ad *Admin) explainVote(slot uint32) (text string, disputed bool) {
-	t := ad.Monitor.Target(slot)
+func (fr *FleetReader) explainVote(slot uint32) (text string, disputed bool) {
+	t := fr.Monitor.Target(slot)
 	switch {
 	case t.ID == 0:
 		return "", false
-	case !slices.ContainsFunc(ad.Fleet.Ballots(t.ID), func(b fleet.Ballot) bool { return b.State != health.Unknown }):
+	case !slices.ContainsFunc(fr.Fleet.Ballots(t.ID), func(b fleet.Ballot) bool { return b.State != health.Unknown }):
 		return fmt.Sprint(t.Voted, " without a vote: no other server reports on it"), false
 	}
-	return ad.voteOn(&t).String(), !t.Disputed.IsZero()
+	return fr.voteOn(&t).String(), !t.Disputed.IsZero()
 }

@@ -10,9 +10,9 @@ import (
 
 // MountProblems lists the mounted files and directories that the server reads, and that the host has replaced.
 // It starts from the mounts, so its cost does not grow with the number of zones.
-func (ad *Admin) MountProblems() (list []problem.Problem) {
+func (pc *ProblemCollector) MountProblems() (list []problem.Problem) {
 	for _, point := range osfile.DeletedMounts() {
-		if !ad.Dir.Reads(point) && !ad.configReads(point) {
+		if !pc.Dir.Reads(point) && !pc.configReads(point) {
 			continue
 		}
 		p := problem.Problem{
@@ -31,8 +31,8 @@ func (ad *Admin) MountProblems() (list []problem.Problem) {
 }
 
 // configReads reports whether a mount point is geodns.yaml, a file that it names, or the directory of such a file.
-func (ad *Admin) configReads(point string) bool {
-	files := append(ad.Settings.Config().InputFiles(), ad.ConfigFile)
+func (pc *ProblemCollector) configReads(point string) bool {
+	files := append(pc.Settings.Config().InputFiles(), pc.ConfigFile)
 	return slices.ContainsFunc(files, func(file string) bool {
 		return realPath(file) == point || realPath(filepath.Dir(file)) == point
 	})

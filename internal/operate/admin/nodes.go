@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
@@ -26,42 +28,53 @@ func listLimit(all bool) int {
 	return control.MaxListed
 }
 
-// nodes returns the node status, without the names. Lists are truncated unless all is set.
-func (ad *Admin) nodes(all bool) control.Nodes {
+// nodeReader describes the health, the drains and the load of sites and nodes.
+type nodeReader struct {
+	Settings   *settings.Current
+	World      *world.Current
+	Conditions *conditions.WorldKeeper
+	Monitor    *monitor.Monitor
+	Fleet      *fleet.Fleet // nil without a fleet
+
+	readiness *Readiness
+}
+
+// readNodes returns the node status, without the names. Lists are truncated unless all is set.
+func (nr *nodeReader) readNodes(all bool) control.Nodes {
 	limit := listLimit(all)
 	now := time.Now()
-	list, foreign := ad.Conditions.Drains()
-	places := ad.Conditions.Places()
-	n := control.Nodes{Drains: drainsOf(list, foreign, now), Unstored: ad.Conditions.Unstored()}
+	list, foreign := nr.Conditions.Drains()
+	places := nr.Conditions.Places()
+	n := control.Nodes{Drains: drainsOf(list, foreign, now), Unstored: nr.Conditions.Unstored()}
 	for i := range list {
-		n.Drains[i].Unmatched = !ad.matchesAny(places, &list[i])
+		n.Drains[i].Unmatched = !nr.matchesAny(places, &list[i])
 	}
 	list = append(list, foreign...)
-	targets, counts := ad.Monitor.Listing(limit, !all)
+	targets, counts := nr.Monitor.Listing(limit, !all)
 	n.Targets, n.TargetsAll = convert(targets, listedTargetOf), counts.Targets
 	n.Counts = control.Counts{
 		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
 		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Flaky: counts.Flaky,
-		Probes: ad.Monitor.Stats().InFlight,
+		Probes: nr.Monitor.Stats().InFlight,
 	}
-	if list := ad.Monitor.Unprobed(); len(list) > 0 {
-		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(ad.Settings.Config().ProbeAllow, list)}
+	if list := nr.Monitor.Unprobed(); len(list) > 0 {
+		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(nr.Settings.Config().ProbeAllow, list)}
 	}
-	n.Isolation = ad.Isolation()
-	ad.addFailovers(&n, limit)
+	n.Isolation = nr.readiness.Isolation()
+	nr.addFailovers(&n, limit)
 	addPlaces(&n, places, list, now, limit)
-	ad.addLoads(&n, limit)
+	nr.addLoads(&n, limit)
 	return n
 }
 
 // matchesAny reports whether a drain matches any site or node.
-func (ad *Admin) matchesAny(places []conditions.Place, drain *health.Drain) bool {
+func (nr *nodeReader) matchesAny(places []conditions.Place, drain *health.Drain) bool {
 	if drain.Owner != "" {
-		_, err := conditions.ForOwner(ad.World.Load(), *drain)
+		_, err := conditions.ForOwner(nr.World.Load(), *drain)
 		return err == nil
 	}
 	if a, err := netip.ParseAddr(drain.Name); err == nil {
-		return len(ad.Conditions.NodesOf(a)) > 0
+		return len(nr.Conditions.NodesOf(a)) > 0
 	}
 	return slices.ContainsFunc(places, func(p conditions.Place) bool { return drain.Covers(p.Zone, p.Name) })
 }
@@ -224,13 +237,13 @@ func (n *names) first() []control.Name {
 
 // addLoads adds the load of sites and nodes to n, busiest first, and any traffic ramp-ups in
 // progress.
-func (ad *Admin) addLoads(n *control.Nodes, limit int) {
-	places := ad.Conditions.Loads()
+func (nr *nodeReader) addLoads(n *control.Nodes, limit int) {
+	places := nr.Conditions.Loads()
 	slices.SortStableFunc(places, func(a, b conditions.Load) int {
 		return cmp.Or(cmp.Compare(b.Spill, a.Spill), cmp.Compare(b.Utilisation(), a.Utilisation()))
 	})
 	n.Loads, n.LoadsAll = convert(places[:min(len(places), limit)], loadOf), len(places)
-	ramps := ad.Conditions.Ramping()
+	ramps := nr.Conditions.Ramping()
 	n.Ramps, n.RampsAll = []control.Ramp{}, len(ramps)
 	for i := range ramps[:min(len(ramps), limit)] {
 		r := &ramps[i]
@@ -257,3 +270,11 @@ func KindOf(node bool) string {
 }
 
 func tenths(x float64) float64 { return math.Round(10*x) / 10 }
+
+// addFailovers adds the failovers to n, most urgent first.
+func (nr *nodeReader) addFailovers(n *control.Nodes, limit int) {
+	list, all := nr.Conditions.UrgentSteps(limit)
+	n.Sides = convert(list, sideOf)
+	n.SidesAll = all
+	n.SidesUnstored = nr.Conditions.Unstored()
+}

@@ -82,3 +82,8 @@ func oldMemberNote(servers []string) []string {
 	return []string{"the release on " + plain.List(servers, maxInNote) + " cannot read version 2 of the steering records, " +
 		"so it does not steer those names and answers with dead nodes too; upgrade geodns there"}
 }
+
+// probeNotes returns control.Nodes.Notes.
+func (nr *nodeReader) probeNotes(w *world.World) []string {
+	return slices.Concat(oldMemberNote(unableToSteer(oldMembers(nr.Fleet), w)), redirectNotes(nr.Monitor.Redirects()), uncheckedNote(w))
+}

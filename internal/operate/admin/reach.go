@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners/member"
 	"geodns/internal/transfer"
 )
 
@@ -13,12 +13,12 @@ import (
 
 // roleWarnings warns if this server acts as the primary, but may have been replaced. change names the
 // command's effect, such as "the drain".
-func (ad *Admin) roleWarnings(change string) []string {
-	switch role := ad.Member.Role(); {
+func roleWarnings(m *member.Member, change string) []string {
+	switch role := m.Role(); {
 	case role.HearsNoOther() && role.Primary == role.Self:
 		return []string{"this primary hears no other server, so it may be cut off and see healthy nodes as down; " +
 			change + " will reach the others when they are heard again, unless one is promoted"}
-	case ad.Member.Unconfirmed():
+	case m.Unconfirmed():
 		return []string{"this server may no longer be the primary, and " + change + " would end with that role; " +
 			"check it with geodns status in a few seconds"}
 	}
@@ -26,33 +26,26 @@ func (ad *Admin) roleWarnings(change string) []string {
 }
 
 // withheldWarnings warns about the secondaries that the drains and failover decisions of some zones do not reach.
-func (ad *Admin) withheldWarnings(zones []string, dry bool) (list []string) {
+func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []string) {
 	zones = slices.Compact(slices.Sorted(slices.Values(zones)))
 	behind := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
-		return ad.Publisher.State.Withheld([]byte(zonefile.Apex(zone))) == nil
+		return sc.Publisher.State.Withheld([]byte(zonefile.Apex(zone))) == nil
 	})
 	for _, zone := range behind[:min(len(behind), plain.MaxListed)] {
 		list = append(list, "not replicated to secondaries: one of them has a newer version of "+zone+
 			" (see geodns status); run the command on the current primary, or on each server")
 		if !dry {
-			ad.Log.Warn("drains not replicated: a secondary has a newer version of the zone",
+			sc.Log.Warn("drains not replicated: a secondary has a newer version of the zone",
 				"event", "drains-withheld", "zone", zone, "remedy", "see geodns status")
 		}
 	}
-	if slices.ContainsFunc(zones, ad.stripped) {
+	if slices.ContainsFunc(zones, sc.stripped) {
 		list = append(list, `not replicated to secondaries that have "strip: true" set: they always answer with all addresses in the zone`)
 	}
 	return list
 }
 
 // stripped reports whether any peer gets a zone without its steering records.
-func (ad *Admin) stripped(zone string) bool {
-	return slices.ContainsFunc(ad.Settings.Access([]byte(zonefile.Apex(zone))).Allow, func(p transfer.Peer) bool { return p.Strip })
-}
-
-// Rollback is that of Versions, with the warning that only this package can add.
-func (ad *Admin) Rollback(name string, o control.RollbackRequest, by string) (control.RollbackResult, error) {
-	r, err := ad.Versions.Rollback(name, o, by)
-	r.Warnings = append(r.Warnings, ad.roleWarnings("the rollback")...)
-	return r, err
+func (sc *steeringCommands) stripped(zone string) bool {
+	return slices.ContainsFunc(sc.Settings.Access([]byte(zonefile.Apex(zone))).Allow, func(p transfer.Peer) bool { return p.Strip })
 }

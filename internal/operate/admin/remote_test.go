@@ -6,7 +6,6 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 	"geodns/internal/operate/api"
-	"geodns/internal/owners"
 	"geodns/internal/owners/settings"
 )
 
@@ -22,12 +21,12 @@ func TestNoCommandsWhileSteppingDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ad := &Admin{Owners: Owners{Parts: &owners.Parts{Settings: current}}}
+	rc := &roleCommands{Settings: current}
 	for phase, want := range map[role.Phase]string{
 		role.Starting: "", role.Writing: "", role.HandingOver: api.NoPrimary, role.Following: api.NoPrimary, role.Gathering: api.NoPrimary,
 	} {
 		current.SetRole(role.State{Phase: phase})
-		if got := ad.OwnPrimary(); got != want {
+		if got := rc.OwnPrimary(); got != want {
 			t.Errorf("%s: the primary is %q, want %q", phase, got, want)
 		}
 	}

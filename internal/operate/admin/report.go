@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
@@ -18,6 +19,10 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/operate/overview"
+	"geodns/internal/owners/geography"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )
 
@@ -70,10 +75,31 @@ func (v *serials) add(z *world.Served) {
 	}
 }
 
-func (ad *Admin) sumSerials(zones *world.Table) (sum serials) {
-	ad.mu.Lock()
-	defer ad.mu.Unlock()
-	for v := range ad.serials.Each(zones, (*serials).add) {
+// fleetReporter shares this server's summary, serials, drains and outages with the fleet.
+type fleetReporter struct {
+	Settings   *settings.Current
+	World      *world.Current
+	Conditions *conditions.WorldKeeper
+	Geography  *geography.Data
+	Monitor    *monitor.Monitor
+	Fleet      *fleet.Fleet // nil without a fleet
+
+	meter    *overview.Meter
+	routing  *Routing
+	peers    *peerReader
+	surveyor *Surveyor
+
+	// geographyID identifies the geolocation data to the fleet.
+	geographyID atomic.Pointer[string]
+
+	mu      sync.Mutex
+	serials world.Summaries[serials]
+}
+
+func (rp *fleetReporter) sumSerials(zones *world.Table) (sum serials) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	for v := range rp.serials.Each(zones, (*serials).add) {
 		sum = serials{sum.zones + v.zones, sum.digest + v.digest}
 	}
 	return sum
@@ -81,38 +107,38 @@ func (ad *Admin) sumSerials(zones *world.Table) (sum serials) {
 
 // FleetSummary implements fleet.Summarizer. It must not delay this server's votes, so it only reads
 // what reportToFleet has prepared, or what is cheap.
-func (ad *Admin) FleetSummary() fleet.Summary {
-	geography := ad.geography.Load()
+func (rp *fleetReporter) FleetSummary() fleet.Summary {
+	geography := rp.geographyID.Load()
 	if geography == nil {
 		return fleet.Summary{}
 	}
-	perSecond, _ := ad.meter.Rate()
-	zones := ad.World.Load().Zones
-	sum := ad.sumSerials(zones)
-	if name := ad.Settings.Config().Fleet.Catalog; name != "" {
+	perSecond, _ := rp.meter.Rate()
+	zones := rp.World.Load().Zones
+	sum := rp.sumSerials(zones)
+	if name := rp.Settings.Config().Fleet.Catalog; name != "" {
 		if catalog := zones.Get([]byte(zonefile.Apex(name))); catalog != nil && catalog.Zone != nil {
 			sum.zones-- // as in the status
 		}
 	}
 	return fleet.Summary{
 		Queries: uint64(math.Round(perSecond)), Zones: sum.zones, Serials: sum.digest, Geography: *geography,
-		Isolated: !ad.Monitor.Isolation().Since.IsZero(), Down: uint64(ad.Monitor.Counts().Down),
+		Isolated: !rp.Monitor.Isolation().Since.IsZero(), Down: uint64(rp.Monitor.Counts().Down),
 	}
 }
 
 // reportToFleet shares this server's drains, outages and serials until ctx is done.
-func (ad *Admin) reportToFleet(ctx context.Context) {
+func (rp *fleetReporter) reportToFleet(ctx context.Context) {
 	var nextOutages time.Time
 	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		start := time.Now()
-		ad.geography.Store(new(ad.Geography.Identity()))
-		ad.shareSerials()
-		ad.shareRoute()
-		in, reports := sync.OnceValue(ad.briefInput), map[string]overview.DrainReport{} // briefInput visits all zones
-		if slices.ContainsFunc(slices.Concat(ad.Conditions.Drains()), func(d health.Drain) bool { return d.Active(start) }) {
+		rp.geographyID.Store(new(rp.Geography.Identity()))
+		rp.shareSerials()
+		rp.routing.shareRoute()
+		in, reports := sync.OnceValue(rp.surveyor.briefInput), map[string]overview.DrainReport{} // briefInput visits all zones
+		if slices.ContainsFunc(slices.Concat(rp.Conditions.Drains()), func(d health.Drain) bool { return d.Active(start) }) {
 			reports = overview.DrainReports(in())
 		}
-		if now := time.Now(); !now.Before(nextOutages) && ad.holdsAnyDown() {
+		if now := time.Now(); !now.Before(nextOutages) && rp.holdsAnyDown() {
 			maps.Copy(reports, overview.OutageReports(in()))
 			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
 		}
@@ -121,27 +147,27 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 			r.NextMillis = (pause + max(0, time.Until(nextOutages))).Milliseconds()
 			reports[key] = r
 		}
-		ad.shareDrains(reports)
+		shareDrains(rp.Fleet, reports)
 	}
 }
 
 // holdsAnyDown reports whether a target is down, or may be so by this server's own probes while the fleet finds it up.
-func (ad *Admin) holdsAnyDown() bool {
-	if ad.Monitor.Counts().Down > 0 {
+func (rp *fleetReporter) holdsAnyDown() bool {
+	if rp.Monitor.Counts().Down > 0 {
 		return true
 	}
-	_, disputes := ad.Monitor.Disputes(0)
+	_, disputes := rp.Monitor.Disputes(0)
 	return disputes > 0
 }
 
-func (ad *Admin) shareDrains(reports map[string]overview.DrainReport) {
-	topicDrains.SetEach(ad.Fleet, reports)
+func shareDrains(f *fleet.Fleet, reports map[string]overview.DrainReport) {
+	topicDrains.SetEach(f, reports)
 }
 
 // drainReports returns what the other servers report about drains and outages, by key and server.
-func (ad *Admin) drainReports() map[string]map[string]overview.DrainReport {
+func drainReports(f *fleet.Fleet) map[string]map[string]overview.DrainReport {
 	all := map[string]map[string]overview.DrainReport{}
-	for _, h := range topicDrains.Heard(ad.Fleet) {
+	for _, h := range topicDrains.Heard(f) {
 		if all[h.Key] == nil {
 			all[h.Key] = map[string]overview.DrainReport{}
 		}
@@ -167,28 +193,28 @@ func serialsByZone(zones *world.Table) map[string]*uint32 {
 }
 
 // shareSerials sends each zone's serial and which members keep up, but only while another server's digest differs.
-func (ad *Admin) shareSerials() {
-	zones := ad.World.Load().Zones
-	digest := ad.sumSerials(zones).digest
-	if !slices.ContainsFunc(ad.Fleet.Status().Servers, func(s fleet.Server) bool { return s.Heard && !s.Self && s.Serials != digest }) {
+func (rp *fleetReporter) shareSerials() {
+	zones := rp.World.Load().Zones
+	digest := rp.sumSerials(zones).digest
+	if !slices.ContainsFunc(rp.Fleet.Status().Servers, func(s fleet.Server) bool { return s.Heard && !s.Self && s.Serials != digest }) {
 		return
 	}
-	ad.sendSerials(digest, serialsByZone(zones))
-	ad.shareInSync()
+	sendSerials(rp.Fleet, digest, serialsByZone(zones))
+	rp.peers.shareInSync()
 }
 
-func (ad *Admin) sendSerials(digest uint64, byZone map[string]*uint32) {
+func sendSerials(f *fleet.Fleet, digest uint64, byZone map[string]*uint32) {
 	values := map[string]sharedSerial{}
 	for zone, serial := range byZone {
 		values[zone] = sharedSerial{digest, *serial}
 	}
-	topicSerials.SetEach(ad.Fleet, values)
+	topicSerials.SetEach(f, values)
 }
 
 // addSerials lists the zones that differ, for each server of which all current serials have arrived.
-func (ad *Admin) addSerials(f *control.Fleet, servers []fleet.Server) {
-	here := serialsByZone(ad.World.Load().Zones)
-	heard := topicSerials.Heard(ad.Fleet)
+func (fr *FleetReader) addSerials(f *control.Fleet, servers []fleet.Server) {
+	here := serialsByZone(fr.World.Load().Zones)
+	heard := topicSerials.Heard(fr.Fleet)
 	for i, s := range servers {
 		if f.Servers[i].Serials != control.SerialsDiffer || here == nil {
 			continue

@@ -19,15 +19,15 @@ var topicInSync = fleet.Topic[bool]{Name: "in-sync", Lasts: 2 * shareEvery}
 const inSyncLag = 2 * time.Second
 
 // stoppedMembers returns control.Fleet.Stopped.
-func (ad *Admin) stoppedMembers() (list []control.FleetStop) {
-	members := ad.Settings.Config().Fleet.Servers
-	for _, s := range ad.Fleet.Stops() {
+func (fr *FleetReader) stoppedMembers() (list []control.FleetStop) {
+	members := fr.Settings.Config().Fleet.Servers
+	for _, s := range fr.Fleet.Stops() {
 		i := slices.IndexFunc(members, func(m config.Member) bool { return m.Name == s.Name })
 		if i < 0 {
 			continue
 		}
 		stop := control.FleetStop{Name: plain.Text(s.Name), Address: members[i].Address.String(), At: s.At}
-		if s.Name != ad.Settings.Role().Primary { // without a primary, zones cannot be changed
+		if s.Name != fr.Settings.Role().Primary { // without a primary, zones cannot be changed
 			stop.QuietUntil = s.At.Add(fleet.StopLasts)
 		}
 		list = append(list, stop)
@@ -37,17 +37,17 @@ func (ad *Admin) stoppedMembers() (list []control.FleetStop) {
 
 // shareInSync says which members keep up with this primary. They cannot tell by themselves, because under a stream
 // of updates the serials that the servers report never agree.
-func (ad *Admin) shareInSync() {
-	f := &ad.Settings.Config().Fleet
-	if len(f.Servers) > 0 && ad.Settings.Role().Primary == f.Self {
-		topicInSync.SetEach(ad.Fleet, ad.keepingUp())
+func (pr *peerReader) shareInSync() {
+	f := &pr.Settings.Config().Fleet
+	if len(f.Servers) > 0 && pr.Settings.Role().Primary == f.Self {
+		topicInSync.SetEach(pr.Fleet, pr.keepingUp())
 	}
 }
 
 // keepingUp reports for each member whether this primary has just found it in sync.
-func (ad *Admin) keepingUp() map[string]bool {
+func (pr *peerReader) keepingUp() map[string]bool {
 	all := map[string]bool{}
-	for _, p := range ad.secondaries(false).Peers {
+	for _, p := range pr.secondaries(false).Peers {
 		if p.Name == "" {
 			continue
 		}
@@ -59,21 +59,21 @@ func (ad *Admin) keepingUp() map[string]bool {
 }
 
 // markInSync sets RoleServer.InSync. r may be nil.
-func (ad *Admin) markInSync(r *control.Role) {
+func (pr *peerReader) markInSync(r *control.Role) {
 	if r == nil {
 		return
 	}
 	keepsUp := map[string]bool{}
-	for _, h := range topicInSync.Heard(ad.Fleet) {
+	for _, h := range topicInSync.Heard(pr.Fleet) {
 		if h.Server == r.Primary {
 			keepsUp[h.Key] = h.Value
 		}
 	}
 	if r.Primary == r.Self {
-		keepsUp = ad.keepingUp()
+		keepsUp = pr.keepingUp()
 	}
 	digests := map[string]uint64{}
-	for _, s := range ad.Fleet.Status().Servers {
+	for _, s := range pr.Fleet.Status().Servers {
 		if s.Heard && s.Geography != "" { // a starting server has no summary yet
 			digests[s.Name] = s.Serials
 		}

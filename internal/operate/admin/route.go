@@ -7,11 +7,16 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/world"
 )
 
 // fillWait is how long a new server that has some zones waits for most of the others. They may be
@@ -30,19 +35,33 @@ var topicRoute = fleet.Topic[bool]{
 	Decode: func(_ string, data []byte) (out, ok bool) { return len(data) > 0, true },
 }
 
+// Routing decides whether this server should get clients, and shares that with the fleet.
+type Routing struct {
+	Started  time.Time
+	Settings *settings.Current
+	World    *world.Current
+	Monitor  *monitor.Monitor
+	Fleet    *fleet.Fleet // nil without a fleet
+
+	readiness *Readiness
+
+	filled  atomic.Bool // see stillEmpty
+	sharing sync.Mutex  // keeps an older state from being shared last
+}
+
 // Unroutable returns why clients are better off at another server, for /routez. A cause that all servers
 // can share must never be among the reasons. Anyone may read them.
-func (ad *Admin) Unroutable() (reasons []string) {
-	if err := ad.Health(); err != nil {
+func (rt *Routing) Unroutable() (reasons []string) {
+	if err := rt.readiness.Health(); err != nil {
 		reasons = append(reasons, err.Error())
 	}
-	if _, err := os.Stat(ad.routeMarker()); err == nil {
+	if _, err := os.Stat(rt.routeMarker()); err == nil {
 		reasons = append(reasons, "taken out by geodns route out")
 	}
-	if ad.stillEmpty() {
+	if rt.stillEmpty() {
 		reasons = append(reasons, "still waiting for its zones")
 	}
-	if cutOff(ad.Monitor.AnchorsLost(), !ad.Monitor.Isolation().Since.IsZero(), ad.Fleet.Status().Servers) {
+	if cutOff(rt.Monitor.AnchorsLost(), !rt.Monitor.Isolation().Since.IsZero(), rt.Fleet.Status().Servers) {
 		reasons = append(reasons, "cut off: no anchor, remote node or name server at another site responds")
 	}
 	return reasons
@@ -64,36 +83,36 @@ func cutOff(anchorsLost, isolated bool, servers []fleet.Server) bool {
 
 // stillEmpty reports whether this server has yet to get its zones. Losing them later does not count,
 // because zones expire or are deleted on all servers at once.
-func (ad *Admin) stillEmpty() bool {
-	if ad.filled.Load() {
+func (rt *Routing) stillEmpty() bool {
+	if rt.filled.Load() {
 		return false
 	}
 	served, awaited := 0, 0
-	for s := range ad.World.Load().Zones.Each {
+	for s := range rt.World.Load().Zones.Each {
 		switch {
-		case ad.Settings.Zones().Zone(s.Apex()).Catalog:
+		case rt.Settings.Zones().Zone(s.Apex()).Catalog:
 		case s.Zone != nil:
 			served++
-		case ad.Settings.Secondary(s.Apex()):
+		case rt.Settings.Secondary(s.Apex()):
 			awaited++
 		}
 	}
-	filling := awaited > served && time.Since(ad.Started) < fillWait
+	filling := awaited > served && time.Since(rt.Started) < fillWait
 	if served == 0 || filling {
 		return true
 	}
-	ad.filled.Store(true)
+	rt.filled.Store(true)
 	return false
 }
 
 // routeMarker returns the file that exists while this server is taken out. It is not part of the store,
 // which may be restored on another machine.
-func (ad *Admin) routeMarker() string {
-	return cmp.Or(ad.Settings.Start.Store, ad.Settings.Start.Control) + ".withdrawn"
+func (rt *Routing) routeMarker() string {
+	return cmp.Or(rt.Settings.Start.Store, rt.Settings.Start.Control) + ".withdrawn"
 }
 
-func (ad *Admin) routeProblems() []problem.Problem {
-	info, err := os.Stat(ad.routeMarker())
+func (rt *Routing) routeProblems() []problem.Problem {
+	info, err := os.Stat(rt.routeMarker())
 	if err != nil {
 		return nil
 	}
@@ -101,47 +120,47 @@ func (ad *Admin) routeProblems() []problem.Problem {
 		Code: problem.RouteWithdrawn, Remedy: "to put it back, run geodns route in",
 		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
 	}
-	if ad.noOtherRoutable() {
+	if rt.noOtherRoutable() {
 		p.Code = problem.RouteNone
 	}
 	return []problem.Problem{p}
 }
 
 // Route implements control.Commands.
-func (ad *Admin) Route(o control.RouteRequest) (control.RouteResult, error) {
+func (rt *Routing) Route(o control.RouteRequest) (control.RouteResult, error) {
 	var err error
 	switch {
 	case !o.Out:
-		if err = os.Remove(ad.routeMarker()); errors.Is(err, fs.ErrNotExist) {
+		if err = os.Remove(rt.routeMarker()); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
-	case !o.Force && ad.Unroutable() == nil && ad.noOtherRoutable():
+	case !o.Force && rt.Unroutable() == nil && rt.noOtherRoutable():
 		return control.RouteResult{}, errors.New("refused (no changes made): no other server of the fleet is heard and passes /routez; " +
 			"run geodns route in on another one first, or use --force")
 	default:
-		err = os.WriteFile(ad.routeMarker(), nil, 0o600)
+		err = os.WriteFile(rt.routeMarker(), nil, 0o600)
 	}
 	if err != nil {
 		return control.RouteResult{},
 			fmt.Errorf("cannot save the change: %w; make that directory writable, or change the route by hand", err)
 	}
-	ad.shareRoute()
-	reasons := ad.Unroutable()
+	rt.shareRoute()
+	reasons := rt.Unroutable()
 	return control.RouteResult{OK: reasons == nil, Reasons: append([]string{}, reasons...)}, nil
 }
 
-func (ad *Admin) shareRoute() {
-	ad.sharingRoute.Lock()
-	defer ad.sharingRoute.Unlock()
-	ad.sendRoute(ad.Unroutable() != nil)
+func (rt *Routing) shareRoute() {
+	rt.sharing.Lock()
+	defer rt.sharing.Unlock()
+	rt.sendRoute(rt.Unroutable() != nil)
 }
 
-func (ad *Admin) sendRoute(out bool) { topicRoute.Set(ad.Fleet, out) }
+func (rt *Routing) sendRoute(out bool) { topicRoute.Set(rt.Fleet, out) }
 
 // noOtherRoutable reports whether this server is in a fleet, and hears no other that takes clients. Older releases
 // share nothing, and count as taking them.
-func (ad *Admin) noOtherRoutable() bool {
-	out := topicRoute.ByServer(ad.Fleet)
-	return ad.Fleet != nil &&
-		!slices.ContainsFunc(ad.Fleet.Status().Servers, func(s fleet.Server) bool { return !s.Self && s.Heard && !out[s.Name] })
+func (rt *Routing) noOtherRoutable() bool {
+	out := topicRoute.ByServer(rt.Fleet)
+	return rt.Fleet != nil &&
+		!slices.ContainsFunc(rt.Fleet.Status().Servers, func(s fleet.Server) bool { return !s.Self && s.Heard && !out[s.Name] })
 }

@@ -1,18 +1,23 @@
 package admin
 
 import (
-	"cmp"
-	"math"
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/config"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
-	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/drill"
 	"geodns/internal/operate/overview"
+	"geodns/internal/owners/aliases"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
 	"geodns/internal/server"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/world"
@@ -24,45 +29,53 @@ const (
 	maxBroken    = 100 // broken zones listed by status
 )
 
-// Status returns the server status.
-func (ad *Admin) Status(all bool) control.Status {
-	reported := ad.critical.fetchReports() // first, because it may wait
-	s := ad.status(all)
-	ad.markInSync(s.Role)
-	in, list := ad.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
-	in.Reported = reported
-	in.Visit = list.visit
-	s.Incidents = overview.Incidents(in)
-	list.addTo(&s.Nodes)
-	s.Nodes.Notes = ad.probeNotes(in.World)
-	return s
+// statusReader puts the facts of the status together. IncidentFinder draws the conclusions.
+type statusReader struct {
+	Version    string
+	ConfigFile string
+	Started    time.Time
+	Stopping   *atomic.Bool
+	Process    Process
+	Settings   *settings.Current
+	World      *world.Current
+	Aliases    *aliases.Follower
+	Server     *server.Server
+	Fleet      *fleet.Fleet // nil without a fleet
+	Store      *persist.Store
+	Secondary  *secondary.Secondary
+	Files      *files.Loader
+	Member     *member.Member // nil without fleet.servers
+	Drills     *drill.Runner
+
+	meter       *overview.Meter
+	zones       *ZoneReader
+	nodes       *nodeReader
+	peers       *peerReader
+	fleetReader *FleetReader
+	surveyor    *Surveyor
+	problems    *ProblemCollector
 }
 
-// probeNotes returns control.Nodes.Notes.
-func (ad *Admin) probeNotes(w *world.World) []string {
-	return slices.Concat(oldMemberNote(unableToSteer(ad.oldMembers(), w)), redirectNotes(ad.Monitor.Redirects()), uncheckedNote(w))
-}
-
-// status returns the server status without its incidents and steered names.
-func (ad *Admin) status(all bool) control.Status {
-	zones := ad.Files.Counts()
-	broken := ad.Files.Broken()
-	c := ad.Server.Counters()
-	reloads := ad.Files.History.Reloads()
+// readStatus returns the server status without its incidents and steered names.
+func (sr *statusReader) readStatus(all bool) control.Status {
+	zones := sr.Files.Counts()
+	broken := sr.Files.Broken()
+	c := sr.Server.Counters()
+	reloads := sr.Files.History.Reloads()
 	now := time.Now()
-	w := ad.World.Load()
+	w := sr.World.Load()
 	s := control.Status{
-		Version:   ad.Version,
+		Version:   sr.Version,
 		PID:       os.Getpid(),
-		Started:   ad.Started,
-		Config:    ad.ConfigFile,
-		Listen:    convert(ad.Server.Addrs(), (*netip.AddrPort).String),
-		TLS:       convert(ad.Server.TLSAddrs(), (*netip.AddrPort).String),
-		Watch:     ad.Files.Watching(),
-		HTTP:      ad.HTTPAddr(),
-		Draining:  ad.Stopping.Load(),
-		Zones:     zones.Zones + ad.Secondary.Count(),
-		Records:   ad.Records(),
+		Started:   sr.Started,
+		Config:    sr.ConfigFile,
+		Listen:    convert(sr.Server.Addrs(), (*netip.AddrPort).String),
+		TLS:       convert(sr.Server.TLSAddrs(), (*netip.AddrPort).String),
+		Watch:     sr.Files.Watching(),
+		HTTP:      sr.Process.HTTPAddr(),
+		Draining:  sr.Stopping.Load(),
+		Zones:     zones.Zones + sr.Secondary.Count(),
+		Records:   sr.zones.Records(),
 		Broken:    slices.Clone(broken[:min(len(broken), maxBroken)]),
 		BrokenAll: len(broken),
 		Queries: control.Queries{
@@ -73,29 +86,29 @@ func (ad *Admin) status(all bool) control.Status {
 			TCPConnections: int(c[server.TCPOpen]),
 		},
 		LastReload: reloads.Latest,
-		Removed:    ad.Store.RemovedSince(now.Add(-removedShown)),
+		Removed:    sr.Store.RemovedSince(now.Add(-removedShown)),
 		Restart:    append([]string{}, reloads.Restart...),
-		Nodes:      ad.nodes(all),
-		Drill:      ad.drillState(),
-		Role:       ad.Member.Role(),
-		Aliases:    ad.Aliases.Status(listLimit(all)),
-		Fleet:      ad.FleetStatus(listLimit(all)),
+		Nodes:      sr.nodes.readNodes(all),
+		Drill:      drillState(sr.Drills),
+		Role:       sr.Member.Role(),
+		Aliases:    sr.Aliases.Status(listLimit(all)),
+		Fleet:      sr.fleetReader.FleetStatus(listLimit(all)),
 	}
-	if ad.hasSteeringSecondaries() && mayBeOlder(&s, ad.secondaries(false).Peers) {
+	if hasSteeringSecondaries(sr.Settings) && mayBeOlder(&s, sr.peers.secondaries(false).Peers) {
 		s.SecondariesNeed = newerFeatures(w)
 	}
-	s.SecondariesNeed = append(s.SecondariesNeed, ad.unreadableSteering(w)...)
-	s.Unsteered = ad.Unsteered()
+	s.SecondariesNeed = append(s.SecondariesNeed, unreadableSteering(sr.Fleet, w)...)
+	s.Unsteered = sr.surveyor.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
 	for i := range s.Broken {
-		ad.Files.FillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
+		sr.Files.FillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}
 	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
-	s.Queries.PerSecond, s.Queries.Seconds = ad.meter.Rate()
-	for _, x := range ad.Server.XDP() {
+	s.Queries.PerSecond, s.Queries.Seconds = sr.meter.Rate()
+	for _, x := range sr.Server.XDP() {
 		s.XDP = append(s.XDP, control.XDP(x))
 	}
-	ad.addProblems(&s)
+	sr.problems.addProblems(&s)
 	return s
 }
 
@@ -110,8 +123,8 @@ func newerFeatures(w *world.World) (list []string) {
 
 // unreadableSteering is like newerFeatures for version 2. Every new zone has that version, so it is listed only
 // if the fleet shows a server that cannot read it.
-func (ad *Admin) unreadableSteering(w *world.World) []string {
-	servers := unableToSteer(ad.oldMembers(), w)
+func unreadableSteering(f *fleet.Fleet, w *world.World) []string {
+	servers := unableToSteer(oldMembers(f), w)
 	if servers == nil {
 		return nil
 	}
@@ -119,8 +132,8 @@ func (ad *Admin) unreadableSteering(w *world.World) []string {
 }
 
 // oldMembers returns the servers of the fleet that cannot read version 2 of the steering records.
-func (ad *Admin) oldMembers() (servers []string) {
-	for _, s := range ad.Fleet.OldSteering() {
+func oldMembers(f *fleet.Fleet) (servers []string) {
+	for _, s := range f.OldSteering() {
 		servers = append(servers, plain.Text(s.Name))
 	}
 	return servers
@@ -137,93 +150,4 @@ func unableToSteer(oldMembers []string, w *world.World) []string {
 		}
 	}
 	return nil
-}
-
-// Unsteered lists the served zones whose steering does not work as written.
-func (ad *Admin) Unsteered() []control.Unsteered {
-	w, transferred := ad.World.Load(), ad.Settings.Zones().Secondary
-	return ad.alarms.Unsteered(w, slices.DeleteFunc(ad.Files.Ineffective(), func(u control.Unsteered) bool {
-		apex := []byte(zonefile.Apex(u.Zone))
-		return w.Zones.Get(apex) == nil || transferred(apex)
-	}), transferred)
-}
-
-// EmptyNames lists the steered names and aliases of w that have lost their last address.
-func (ad *Admin) EmptyNames(w *world.World) []overview.EmptyName {
-	return ad.alarms.EmptyNames(w, ad.meter.Ledger)
-}
-
-// Inventory returns the state of the sites, and of up to limit zones.
-func (ad *Admin) Inventory(limit int) overview.Inventory {
-	return ad.alarms.Inventory(ad.briefInput(), limit)
-}
-
-// briefInput is like overviewInput, with a status that has only the drill and the drains.
-func (ad *Admin) briefInput() *overview.Input {
-	own, foreign := ad.Conditions.Drains()
-	return ad.overviewInput(&control.Status{Drill: ad.drillState(), Nodes: control.Nodes{Drains: drainsOf(own, foreign, time.Now())}})
-}
-
-// Records counts the records of the served zones, except for the produced catalog.
-func (ad *Admin) Records() (sum int) {
-	ad.mu.Lock()
-	defer ad.mu.Unlock()
-	add := func(n *int, s *world.Served) {
-		if s != nil && s.Zone != nil {
-			*n += s.Zone.Records()
-		}
-	}
-	zones, catalog := ad.World.Load().Zones, 0
-	for n := range ad.records.Each(zones, add) {
-		sum += *n
-	}
-	if name := cmp.Or(ad.Settings.Config().Catalog.Produce, ad.Settings.Config().Fleet.Catalog); name != "" {
-		add(&catalog, zones.Get([]byte(zonefile.Apex(name))))
-	}
-	return sum - catalog
-}
-
-// Isolation returns the state of the connectivity checks, or nil if none are configured.
-func (ad *Admin) Isolation() *control.Isolation {
-	i := ad.Monitor.Isolation()
-	if len(i.Anchors) == 0 {
-		return nil
-	}
-	out := &control.Isolation{
-		Isolated: !i.Since.IsZero(), Since: i.Since, Until: i.Until, Held: i.Held,
-		Site: ad.Settings.Config().Site, Anchors: []control.Anchor{},
-	}
-	for _, a := range i.Anchors {
-		out.Anchors = append(out.Anchors, control.Anchor{
-			Anchor: a.Name, OK: a.Last.OK, Reason: a.Last.Reason, Seconds: a.Last.RTT.Seconds(), At: a.At,
-		})
-	}
-	return out
-}
-
-// Peers returns the sync status of the secondaries, and which members could take over.
-func (ad *Admin) Peers(all bool) control.Peers {
-	p := ad.secondaries(all)
-	if r := ad.Member.Role(); r != nil {
-		p.Members = r.Servers
-	}
-	return p
-}
-
-// secondaries returns the sync status of the secondaries.
-func (ad *Admin) secondaries(all bool) control.Peers {
-	limit := plain.MaxListed
-	if all {
-		limit = math.MaxInt
-	}
-	p, f := ad.Primary.Watcher().Status(limit), &ad.Settings.Config().Fleet
-	for i := range p.Peers {
-		if j := slices.IndexFunc(f.Servers, func(m config.Member) bool { return m.Address.String() == p.Peers[i].Address }); j >= 0 {
-			p.Peers[i].Name = f.Servers[j].Name
-		}
-	}
-	if f.Follows() {
-		p.Primary, p.PrimarySilent = f.Primary, f.Primary != "" && !ad.Member.HearsPrimary()
-	}
-	return p
 }

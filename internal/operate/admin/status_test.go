@@ -107,7 +107,7 @@ func TestSamplerSurvivesPanic(t *testing.T) {
 	var log harness.Output
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	(&Admin{Owners: Owners{Parts: &owners.Parts{Log: slog.New(slog.NewTextHandler(&log, nil))}}}).measureTraffic(ctx) // it has no server
+	(&trafficSampler{Log: slog.New(slog.NewTextHandler(&log, nil))}).measureTraffic(ctx) // it has no server
 	if !strings.Contains(log.String(), "sampler-panicked") {
 		t.Errorf("the log is %q, want sampler-panicked", &log)
 	}
@@ -121,13 +121,13 @@ func TestPeersAreTruncated(t *testing.T) {
 		t.Fatal(err)
 	}
 	parts := &owners.Parts{Settings: current, World: world.NewCurrent()}
-	ad := &Admin{Owners: Owners{Parts: parts, Primary: primary.New(parts, &persist.Store{Parts: parts})}}
-	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: ad.Primary.Served})
+	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts})}
+	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
 	for i := range 30 {
 		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")
 	}
 	for all, want := range map[bool]int{false: plain.MaxListed, true: 30} {
-		p := ad.Peers(all)
+		p := pr.Peers(all)
 		if one := p.Peers[0]; one.Address != "[2001:db8::1]:53" || one.Unknown != 30 || len(one.List) != want || one.ListAll != 30 || one.List[0].Serial != nil {
 			t.Errorf("peers with all=%v: %+v, want %d of 30 unknown zones listed", all, p, want)
 		}

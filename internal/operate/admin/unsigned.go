@@ -11,21 +11,21 @@ import (
 
 // unsignedWarnings warns that a drain or undrain does not reach the secondaries of zones that can't be
 // signed, since it travels in a new version.
-func (ad *Admin) unsignedWarnings(out *conditions.Drained) (list []string) {
+func (sc *steeringCommands) unsignedWarnings(out *conditions.Drained) (list []string) {
 	seen := map[string]bool{}
 	for i := range out.Places {
 		name := out.Places[i].Zone
-		z := ad.Publisher.Serving([]byte(zonefile.Apex(name)))
-		if seen[name] || z == nil || len(ad.Settings.Access(z.Apex()).Allow) == 0 {
+		z := sc.Publisher.Serving([]byte(zonefile.Apex(name)))
+		if seen[name] || z == nil || len(sc.Settings.Access(z.Apex()).Allow) == 0 {
 			continue
 		}
 		seen[name] = true
-		switch err := ad.Publisher.Signer.Ready(z); {
+		switch err := sc.Publisher.Signer.Ready(z); {
 		case err == nil:
-		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z) && canGetKeys(ad.Member.Role()):
+		case sc.Member.Writing() && !sc.Keys.HasKeysOf(z) && canGetKeys(sc.Member.Role()):
 			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server "+
 				"until another signer sends them, and a promotion before that undoes it; check geodns status in a few seconds")
-		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z):
+		case sc.Member.Writing() && !sc.Keys.HasKeysOf(z):
 			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server, "+
 				"and the next promotion undoes it; run geodns promote on a server that has the keys, and repeat the command there")
 		default:

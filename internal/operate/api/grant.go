@@ -11,7 +11,7 @@ import (
 	"geodns/internal/control"
 )
 
-// Backend carries out commands. admin.Admin implements the methods that are listed here.
+// Backend carries out commands. Package admin implements it.
 type Backend interface {
 	control.Commands
 	// Label returns the label of a site that is given by its display name, and other names unchanged.

@@ -67,10 +67,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.reloads(s)
 	c.probes(s)
 	c.steering(s)
-	inventory(s, c.Inventory(MaxZones))
+	inventory(s, c.Surveyor.Inventory(MaxZones))
 	busiestZones(s, c.World.Load().Zones)
 	peers(s, c.Primary.Watcher().Status(0).Peers)
-	fleetMetrics(s, c.FleetStatus(1), c.Fleet.Status())
+	fleetMetrics(s, c.FleetReader.FleetStatus(1), c.Fleet.Status())
 	roleMetrics(s, c.Member.Role(), append(c.Member.Problems(), c.Files.HeldFiles()...))
 	s.gauge(pullFailingDesc, boolValue(gitdir.Read(c.Settings.Start.Zones).Failure != ""))
 	s.gauge(buildDesc, 1, c.Version, runtime.Version())
@@ -156,7 +156,7 @@ func (c *collector) zones(s sink) {
 		risky[p.Code]++
 	}
 	s.gauges(riskyDesc, counts{"served": risky[problem.RiskyChange], "refused": risky[problem.RiskyRefused]})
-	s.gauge(recordsDesc, float64(c.Records()))
+	s.gauge(recordsDesc, float64(c.Zones.Records()))
 	s.counters(loadsDesc, counts{"taken": local.Loads, "refused": local.Failures})
 	s.gauges(copiesDesc, counts{
 		control.StateServing: copies.Serving, "failing": copies.Failing, control.StateExpired: copies.Expired,
@@ -200,7 +200,7 @@ func (c *collector) reloads(s sink) {
 }
 
 func (c *collector) safeguards(s sink) {
-	s.gauge(routableDesc, boolValue(c.Unroutable() == nil))
+	s.gauge(routableDesc, boolValue(c.Routing.Unroutable() == nil))
 	s.gauge(trialsDesc, float64(len(c.Monitor.Trials())))
 	s.gauge(tlsaDesc, float64(len(c.Monitor.TLSAProblems(c.World.Load()))))
 }

@@ -37,7 +37,7 @@ func (c *collector) probes(s sink) {
 		}
 		s.histogram(probeSecondsDesc, monitor.DurationBounds(), t.Durations, t.Sum, t.Type)
 	}
-	i := cmp.Or(c.Isolation(), &control.Isolation{})
+	i := cmp.Or(c.Readiness.Isolation(), &control.Isolation{})
 	if len(i.Anchors) > 0 {
 		s.gauges(anchorsDesc, counts{"answering": uint64(i.Answering()), "failing": uint64(len(i.Anchors) - i.Answering())})
 	}
@@ -72,14 +72,14 @@ func (c *collector) targets(s sink) {
 
 func (c *collector) steering(s sink) {
 	w := c.World.Load()
-	c.totals.collect(s, w, c.EmptyNames(w))
+	c.totals.collect(s, w, c.Surveyor.EmptyNames(w))
 	drains, _ := c.Conditions.Drains()
 	now, all := time.Now(), len(drains)
 	active := len(slices.DeleteFunc(slices.Clone(drains), func(d health.Drain) bool { return !d.Active(now) }))
 	s.gauges(drainsDesc, counts{"active": uint64(active), "scheduled": uint64(all - active)})
 	drill, on := c.Drills.Now()
 	s.gauge(drillDesc, boolValue(on && !drill.Over))
-	s.gauge(unsteeredDesc, float64(len(c.Unsteered())))
+	s.gauge(unsteeredDesc, float64(len(c.Surveyor.Unsteered())))
 	s.gauge(rampsDesc, float64(len(c.Conditions.Ramping())))
 	if loads := c.Conditions.Loads(); len(loads) <= MaxTargets {
 		for _, l := range loads {

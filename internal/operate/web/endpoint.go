@@ -129,14 +129,14 @@ func (e *Endpoint) StopAccepting() {
 // SourcesOf returns the metrics, health checks and status page of a running server.
 func SourcesOf(ad *admin.Admin) Sources {
 	from := page.Sources{
-		Overview: ad.Overview, Explain: ad.Report, Reached: ad.Reached, ProbeAgent: probe.UserAgent,
-		Status: func() control.Status { return ad.Status(false) },
-		Peers:  func() control.Peers { return ad.Peers(false) },
+		Overview: ad.Incidents.Overview, Explain: ad.Explainer.Report, Reached: ad.Reached, ProbeAgent: probe.UserAgent,
+		Status: func() control.Status { return ad.Incidents.Status(false) },
+		Peers:  func() control.Peers { return ad.Commands.Peers(false) },
 		Allow:  func() []netip.Prefix { return ad.Settings.Config().PageAllow },
 	}
 	return Sources{
-		Metrics: metrics.NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Health,
-		Ready: ad.Reasons, Route: ad.Unroutable, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
+		Metrics: metrics.NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Readiness.Health,
+		Ready: ad.Readiness.Reasons, Route: ad.Routing.Unroutable, Notes: ad.Readiness.Notes, Reached: ad.Reached, Log: ad.Log,
 		Trusted: func(r *http.Request) bool { return from.Refusal(r) == "" },
 		Hosts:   func() []string { return ad.Settings.Config().HTTPHosts },
 	}

@@ -1,0 +1,167 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/geography"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
+	"geodns/internal/server"
+	"geodns/internal/server/certs"
+	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/world"
+)
+
+// Readiness decides whether the server is alive and ready, for /healthz and /readyz.
+type Readiness struct {
+	Stopping     *atomic.Bool
+	Paused       *atomic.Bool
+	Process      Process
+	Settings     *settings.Current
+	World        *world.Current
+	Publisher    *publish.Publisher
+	Server       *server.Server
+	Certificates *certs.Current
+	Geography    *geography.Data
+	Monitor      *monitor.Monitor
+	Store        *persist.Store
+	Primary      *primary.Primary
+	Secondary    *secondary.Secondary
+	Files        *files.Loader
+}
+
+// Health returns an error if the liveness check should fail.
+func (rd *Readiness) Health() error {
+	if rd.Stopping.Load() {
+		return errors.New("shutting down")
+	}
+	if running, started := rd.Server.Loops(); running < started && !rd.Paused.Load() {
+		return fmt.Errorf("%d of %d socket read loops have stopped", started-running, started)
+	}
+	return rd.Server.ReadErr()
+}
+
+// Reasons explains why the server is degraded, for /readyz.
+func (rd *Readiness) Reasons() []string {
+	reasons, _ := problem.Lines(problem.Arrange(rd.ownersProblems(problem.OnlyUnready)))
+	return reasons
+}
+
+// Notes returns the warnings that /readyz shows. They don't fail it: otherwise, losing a primary would
+// take all of its secondaries out of service at once.
+func (rd *Readiness) Notes() (notes []string) {
+	for _, p := range rd.Secondary.Problems(time.Now()) {
+		if p.Code == problem.PrimaryLost {
+			notes = append(notes, p.String())
+		}
+	}
+	return notes
+}
+
+// ownersProblems collects the problems of every owner that can fail /readyz. Causes come before their effects.
+func (rd *Readiness) ownersProblems(scope problem.Scope) []problem.Problem {
+	return slices.Concat(
+		rd.serverProblems(),
+		rd.Store.Problems(),
+		rd.Certificates.Problems(),
+		rd.Primary.Problems(scope),
+		rd.Secondary.Problems(time.Now()),
+		rd.Files.Problems(scope),
+		rd.Geography.Problems(),
+		rd.missingWithZones(),
+	)
+}
+
+// serverProblems lists the problems of the process, its sockets and its network.
+func (rd *Readiness) serverProblems() (list []problem.Problem) {
+	if err := rd.Health(); err != nil {
+		list = append(list, problem.Problem{
+			Code: problem.NotServing, Text: err.Error(), Remedy: "if this lasts, restart the server", Unready: true,
+		})
+	}
+	failure, stuck := rd.Process.UpgradeFailure()
+	if stuck {
+		list = append(list, problem.Problem{
+			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Unready: true,
+			Remedy: "repair the cause that the log gives at resume-failed; the server keeps trying",
+		})
+	}
+	if failure != "" {
+		list = append(list, problem.Problem{
+			Code: problem.UpgradeFailed, Text: failure, Remedy: "repair the cause, then run geodns upgrade again",
+		})
+	}
+	if i := rd.Isolation(); i != nil && i.Isolated {
+		list = append(list, i.Problem())
+	}
+	if err := rd.Server.DnstapErr(); err != nil {
+		list = append(list, problem.Problem{
+			Code: problem.QueryLogFailed, Text: "cannot write the query log: " + err.Error(),
+			Remedy: "check the disk and the permissions, or the collector; the server keeps trying",
+		})
+	}
+	return append(list, rd.Server.BalancerProblems()...)
+}
+
+// missingWithZones lists the zones referenced by with= that are missing or not permitted. Failover names
+// that depend on such a zone return SERVFAIL.
+func (rd *Readiness) missingWithZones() (list []problem.Problem) {
+	missing := map[string]string{} // maps each missing zone to the first zone that needs it
+	for s := range rd.World.Load().Zones.Each {
+		if s.Steering == nil || s.Steering.Program == nil {
+			continue
+		}
+		for i, apex := range s.Steering.With() {
+			if s.Steering.CompiledWith(i) == nil && missing[string(apex)] == "" {
+				missing[string(apex)] = wire.NameString(s.Apex())
+			}
+		}
+	}
+	for _, apex := range slices.Sorted(maps.Keys(missing)) {
+		name, user := wire.NameString([]byte(apex)), missing[apex]
+		p := problem.Problem{
+			Code: problem.WithZoneMissing, Zone: user, Unready: true,
+			Text: "zone " + name + " is not served here, but zone " + user + " needs it (with=" +
+				name + "): failover names return SERVFAIL",
+			Remedy: `add the missing zone to the "secondary" section`,
+		}
+		if rd.Publisher.Serving([]byte(apex)) != nil {
+			p.Code = problem.WithZoneRefused
+			p.Text = "zone " + user + " may not use zone " + name + " (with=" + name +
+				") because its primaries are not allowed to transfer that zone: its failover names return SERVFAIL"
+			p.Remedy = `if you control both zones, set "shared: true" for ` + name + ` in the "zone" section`
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// Isolation returns the state of the connectivity checks, or nil if none are configured.
+func (rd *Readiness) Isolation() *control.Isolation {
+	i := rd.Monitor.Isolation()
+	if len(i.Anchors) == 0 {
+		return nil
+	}
+	out := &control.Isolation{
+		Isolated: !i.Since.IsZero(), Since: i.Since, Until: i.Until, Held: i.Held,
+		Site: rd.Settings.Config().Site, Anchors: []control.Anchor{},
+	}
+	for _, a := range i.Anchors {
+		out.Anchors = append(out.Anchors, control.Anchor{
+			Anchor: a.Name, OK: a.Last.OK, Reason: a.Last.Reason, Seconds: a.Last.RTT.Seconds(), At: a.At,
+		})
+	}
+	return out
+}
