@@ -46,17 +46,10 @@ func (d *instance) connect() {
 		Members: d.member,
 	})
 	d.keys.Publisher = d.Publisher
-	if m := d.member; m != nil {
-		m.Owners = member.Owners{
-			Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
-			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
-		}
-		d.primary.Members = m
-		d.secondary.Members = m
-		d.keys.Signers = m
-		d.files.GaveUp = m.GaveUp
-		d.keys.TrustMirrors(m.Mirrors)
-	}
+	d.member.Connect(member.Owners{
+		Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
+		Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
+	})
 	d.Aliases = aliases.New(aliases.Options{
 		Zones: d.Publisher.Aliases, World: d.World, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,
 	})

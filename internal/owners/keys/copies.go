@@ -23,7 +23,7 @@ import (
 // A key file that appears or vanishes may go unnoticed by other servers for relistAfter, or longer with many zones.
 const relistAfter, relistPerZone = 10 * time.Second, 3 * time.Millisecond
 
-// Signers is the other servers that hold copies. member.Member implements it.
+// Signers is the other servers that hold copies. Package member implements it.
 type Signers interface {
 	// MayMakeKeys returns an error if this server must not make a key.
 	MayMakeKeys() error

@@ -8,17 +8,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/change/publish"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners"
+	"geodns/internal/owners/settings"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/report"
 	"geodns/internal/zonestore"
@@ -33,10 +38,17 @@ const (
 	baselineRetry = 30 * time.Second
 )
 
-// baselines fetches the merge baseline of each dynamic zone, so that any member merges the next file as the
-// primary would. It normally arrives just before the version that names it.
+// baselines fetches the merge baseline of each dynamic zone, so that any member merges the next file as the primary would.
+// It normally arrives just before the version that names it.
 type baselines struct {
-	m *Member
+	Log       *slog.Logger
+	Settings  *settings.Current
+	Fleet     *fleet.Fleet
+	Publisher *publish.Publisher
+
+	keeper *role.RoleKeeper
+	zones  *zoneSet
+
 	// deferred holds the baseline that each zone's transfers no longer wait for.
 	deferred owners.Notes[zone.Digest]
 	missing  atomic.Bool // a served zone may lack its baseline
@@ -44,17 +56,16 @@ type baselines struct {
 
 // needed reports whether a zone takes updates. This server's configuration may not say so yet.
 func (b *baselines) needed(z *zone.Zone) bool {
-	dynamic := lineage.Of(z).Content == lineage.Updated || b.m.Settings.Zones().Zone(z.Apex()).Granted != nil
-	return dynamic && b.m.Settings.FromMembers(z.Apex())
+	dynamic := lineage.Of(z).Content == lineage.Updated || b.Settings.Zones().Zone(z.Apex()).Granted != nil
+	return dynamic && b.Settings.FromMembers(z.Apex())
 }
 
 func (b *baselines) lacks(z *zone.Zone) bool {
-	return b.needed(z) && lineage.Of(z).Baseline() != 0 && b.m.Publisher.Storage.LacksBaseline(z)
+	return b.needed(z) && lineage.Of(z).Baseline() != 0 && b.Publisher.Storage.LacksBaseline(z)
 }
 
-// FetchBaseline implements secondary.Members.
-func (m *Member) FetchBaseline(ctx context.Context, from fetch.Primary, z *zone.Zone) {
-	b := m.baselines
+// fetchAhead fetches the baseline of a version that is about to be installed. It tries once for each baseline.
+func (b *baselines) fetchAhead(ctx context.Context, from fetch.Primary, z *zone.Zone) {
 	want := lineage.Of(z).Baseline()
 	if !b.lacks(z) || b.deferred.Get(z.Apex()) == want {
 		return
@@ -67,11 +78,10 @@ func (m *Member) FetchBaseline(ctx context.Context, from fetch.Primary, z *zone.
 	b.deferred.Edit(z.Apex(), func(d *zone.Digest) { *d = want })
 }
 
-// Installed implements secondary.Members.
-func (m *Member) Installed(z *zone.Zone) {
-	m.arrivals.note(z)
-	if m.baselines.lacks(z) {
-		m.baselines.missing.Store(true)
+// noteInstalled makes run fetch the baseline of a new copy, if that did not arrive with it.
+func (b *baselines) noteInstalled(z *zone.Zone) {
+	if b.lacks(z) {
+		b.missing.Store(true)
 	}
 }
 
@@ -79,8 +89,8 @@ func (m *Member) Installed(z *zone.Zone) {
 func (b *baselines) run(ctx context.Context) {
 	var last *config.Config
 	for pause := time.Second; due.Rest(ctx, pause); {
-		if cfg := b.m.Settings.Config(); b.missing.Swap(false) || cfg != last {
-			b.complete(ctx, baselineTimeout, b.m.notices.senders())
+		if cfg := b.Settings.Config(); b.missing.Swap(false) || cfg != last {
+			b.complete(ctx, baselineTimeout, noticeSenders(b.Fleet))
 			last = cfg
 		}
 		if b.missing.Load() {
@@ -93,15 +103,15 @@ func (b *baselines) run(ctx context.Context) {
 
 // completeBriefly fetches what is missing before this server reads its files.
 func (b *baselines) completeBriefly(ctx context.Context) {
-	b.complete(ctx, baselineWait, slices.Collect(maps.Keys(b.m.keeper.View().Heard)))
+	b.complete(ctx, baselineWait, slices.Collect(maps.Keys(b.keeper.View().Heard)))
 }
 
 func (b *baselines) complete(ctx context.Context, limit time.Duration, members []string) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for _, z := range b.m.zones() {
+	for _, z := range b.zones.all() {
 		provides := func(name string) bool {
-			from, err := b.m.contact(name)
+			from, err := contactOf(b.Settings, name)
 			return err == nil && b.fetch(ctx, from, z)
 		}
 		if b.lacks(z) && !slices.ContainsFunc(members, provides) {
@@ -118,24 +128,24 @@ func (b *baselines) fetch(ctx context.Context, from fetch.Primary, z *zone.Zone)
 		return false
 	}
 	var got *zone.Zone
-	data, err := (&report.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.m.Settings.Keys())
+	data, err := (&report.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.Settings.Keys())
 	if err == nil {
 		got, err = decodeBaseline(data, z.Apex(), want)
 	}
 	if err == nil {
-		err = b.m.Publisher.Storage.OfferBaseline(got)
+		err = b.Publisher.Storage.OfferBaseline(got)
 	}
 	if err != nil {
-		b.m.Log.Debug("cannot fetch a zone's merge baseline", "event", "baseline-fetch-failed",
+		b.Log.Debug("cannot fetch a zone's merge baseline", "event", "baseline-fetch-failed",
 			"zone", wire.NameString(z.Apex()), "server", from.Addr, "error", err)
 	}
 	return err == nil
 }
 
-// EncodedBaseline implements transfer.Members.
-func (m *Member) EncodedBaseline(apex []byte, digest zone.Digest) []byte {
-	if b := m.Publisher.Storage.Baseline(apex, digest); b != nil {
-		return encodeBaseline(b)
+// encodeStored returns a stored baseline as members exchange it, or nil.
+func (b *baselines) encodeStored(apex []byte, digest zone.Digest) []byte {
+	if z := b.Publisher.Storage.Baseline(apex, digest); z != nil {
+		return encodeBaseline(z)
 	}
 	return nil
 }

@@ -7,17 +7,20 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/voter"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/settings"
 	"geodns/internal/server"
 )
 
@@ -39,16 +42,26 @@ func (m *Member) newVoter(cfg *config.Config) *voter.Voter {
 	}
 	return voter.New(voter.Options{
 		Dir: cfg.EtcdDirectory(), Listen: cfg.Fleet.Listen, Address: cfg.Fleet.Address(),
-		Fleet: m.fleet, Carrier: m.Fleet, Client: m.takeover.client, Log: m.Log,
+		Fleet: func() *config.Fleet { return fleetOf(m.Settings) }, Carrier: m.Fleet, Client: m.takeover.client, Log: m.Log,
 	})
+}
+
+// builtInEtcd decides when this server can use the built-in etcd, and says what it waits for.
+type builtInEtcd struct {
+	Settings *settings.Current
+	Store    *persist.Store
+	Fleet    *fleet.Fleet
+
+	keeper   *role.RoleKeeper
+	takeover *takeover // nil without fleet.etcd
 }
 
 // failingVoter names a voter whose disk fails, or has no recent proof. Its etcd has reserved some room, so it may still
 // answer, and then exit in the middle of a takeover.
-func (m *Member) failingVoter() error {
-	f, heard := m.fleet(), m.keeper.View().Heard
+func (be *builtInEtcd) failingVoter() error {
+	f, heard := fleetOf(be.Settings), be.keeper.View().Heard
 	for _, v := range f.Voters() {
-		if heard[v.Name].Flaw == role.FlawStore || (v.Name == f.Self && !m.takeover.store.proven()) {
+		if heard[v.Name].Flaw == role.FlawStore || (v.Name == f.Self && !be.takeover.store.proven()) {
 			return fmt.Errorf("the disk of %s is not known to work and have room, and that server is needed to decide on a takeover", v.Name)
 		}
 	}
@@ -56,37 +69,40 @@ func (m *Member) failingVoter() error {
 }
 
 // votersRole implements voter.Role.
-type votersRole struct{ *Member }
+type votersRole struct {
+	keeper   *role.RoleKeeper
+	promoter atomic.Pointer[promoter] // nil until the zones are loaded
+}
 
-func (r votersRole) View() role.View { return r.keeper.View() }
+func (r *votersRole) View() role.View { return r.keeper.View() }
 
-func (r votersRole) BecomeFirstPrimary() error {
-	if !r.started.Load() {
+func (r *votersRole) BecomeFirstPrimary() error {
+	pm := r.promoter.Load()
+	if pm == nil {
 		return errors.New("the zones are not loaded")
 	}
-	if p, _ := r.Promote(control.PromoteRequest{DryRun: true}); len(p.Keyless) > 0 { // the promotion reports any error
+	if p, _ := pm.promote(control.PromoteRequest{DryRun: true}); len(p.Keyless) > 0 { // the promotion reports any error
 		return errors.New("another server has the signing keys")
 	}
-	p, err := r.Promote(control.PromoteRequest{})
+	p, err := pm.promote(control.PromoteRequest{})
 	if err == nil && p.Refused != "" {
 		err = errors.New(p.Refused)
 	}
 	return err
 }
 
-// AwaitBuiltIn waits until a reload has turned the built-in etcd on, and this server should start over to use it. It
-// returns false if ctx is done first, or if the server has an etcd already.
-func (m *Member) AwaitBuiltIn(ctx context.Context) bool {
-	for m != nil && m.takeover == nil && due.Rest(ctx, time.Second) {
-		cfg := m.Settings.Config()
-		if !cfg.Fleet.Etcd.BuiltIn || m.builtInObstacle() != nil {
+// awaitTurnedOn is Member.AwaitBuiltIn.
+func (be *builtInEtcd) awaitTurnedOn(ctx context.Context) bool {
+	for be.takeover == nil && due.Rest(ctx, time.Second) {
+		cfg := be.Settings.Config()
+		if !cfg.Fleet.Etcd.BuiltIn || be.builtInObstacle() != nil {
 			continue
 		}
-		if m.Store.SaveAll(false) != nil { // starting over loses what is only in memory
+		if be.Store.SaveAll(false) != nil { // starting over loses what is only in memory
 			continue
 		}
 		// A secondary gets the directory with the cluster, so that it still waits if it becomes the primary first.
-		if m.keeper.View().Primary != cfg.Fleet.Self || os.MkdirAll(cfg.EtcdDirectory(), 0o700) == nil {
+		if be.keeper.View().Primary != cfg.Fleet.Self || os.MkdirAll(cfg.EtcdDirectory(), 0o700) == nil {
 			return true
 		}
 	}
@@ -95,13 +111,13 @@ func (m *Member) AwaitBuiltIn(ctx context.Context) bool {
 
 // builtInObstacle returns why the primary cannot use the built-in etcd yet. It goes last, because its first term with
 // etcd needs a cluster, and all members as witnesses. It would accept no change until then.
-func (m *Member) builtInObstacle() error {
-	v, f := m.keeper.View(), m.fleet()
+func (be *builtInEtcd) builtInObstacle() error {
+	v, f := be.keeper.View(), fleetOf(be.Settings)
 	if v.Primary != f.Self {
 		return nil
 	}
 	var awaited []string
-	users := voter.Users(m.Fleet)
+	users := voter.Users(be.Fleet)
 	for _, other := range f.Others() {
 		if !hearsDirectly(v, other.Name) || !slices.Contains(users, other.Name) {
 			awaited = append(awaited, other.Name)
@@ -119,12 +135,12 @@ func (m *Member) builtInObstacle() error {
 }
 
 // takeoverStatus is takeover.status, which also covers a primary that waits to use the built-in etcd.
-func (m *Member) takeoverStatus() *control.Takeover {
-	if m.takeover == nil && m.fleet().Etcd.BuiltIn {
-		why := cmp.Or(m.builtInObstacle(), errors.New("automatic takeover is being set up, which needs a store that works"))
+func (be *builtInEtcd) takeoverStatus() *control.Takeover {
+	if be.takeover == nil && fleetOf(be.Settings).Etcd.BuiltIn {
+		why := cmp.Or(be.builtInObstacle(), errors.New("automatic takeover is being set up, which needs a store that works"))
 		return &control.Takeover{BuiltIn: true, Set: []string{}, Awaited: []string{}, WhyNot: why.Error()}
 	}
-	return m.takeover.status()
+	return be.takeover.status()
 }
 
 func notSetUp(awaited []string) error {
@@ -141,50 +157,4 @@ func (t *takeover) explainFounding(p *problem.Problem) {
 	if awaited := t.voter.Awaited(); len(awaited) > 0 {
 		p.Remedy = "start or reconnect " + plain.Join(awaited, "and") + "; one server then becomes the primary by itself"
 	}
-}
-
-// promote carries out a request.
-func (m *Member) promote(o control.PromoteRequest) (role.Promotion, error) {
-	switch {
-	case !o.NewEtcd:
-		return m.keeper.Promote(m.alive, o.Force, o.DryRun)
-	case m.takeover == nil || m.takeover.voter == nil:
-		return role.Promotion{}, errors.New("--new-etcd requires fleet.etcd.built-in, and a store that works")
-	case m.takeover.lastDiagnosis().Answers && m.takeover.lastDiagnosis().Refusal == nil:
-		return role.Promotion{}, errors.New("etcd works, so --new-etcd is not needed; see geodns status")
-	}
-	if !o.Force {
-		return m.foundWithAll(o.DryRun)
-	}
-	before := m.keeper.State().Term
-	p, err := m.keeper.PromoteWithoutEtcd(m.alive, o.DryRun)
-	// The term may have begun although it accepts no changes yet.
-	if s := m.keeper.State(); !o.DryRun && s.Term > before && s.Primary == m.fleet().Self {
-		m.takeover.voter.FoundAgain()
-	}
-	return p, err
-}
-
-// foundWithAll replaces the built-in etcd if all members agree that it is lost. That needs no new term: the role's
-// rules treat the new etcd like one that was emptied.
-func (m *Member) foundWithAll(dryRun bool) (role.Promotion, error) {
-	v, f := m.keeper.View(), m.fleet()
-	p := role.Promotion{Kind: role.None, From: v.Role, To: v.Role}
-	for _, other := range f.Others() {
-		if !hearsDirectly(v, other.Name) {
-			p.Unheard = append(p.Unheard, other.Name)
-		}
-	}
-	switch reaching := m.takeover.voter.WhoReaches(); {
-	case reaching != nil:
-		p.Refused = "etcd still works for " + plain.Join(reaching, "and") + ", so repair this server's connection to it"
-	case p.Unheard != nil:
-		p.Refused = "not heard: " + strings.Join(p.Unheard, ", ") + "; if they are only cut off, there can be two primaries, " +
-			"and going ahead can lose updates"
-	case v.Term != 0 && v.Primary != f.Self:
-		return p, fmt.Errorf("%s is the primary; run this command there", v.Primary)
-	case !dryRun:
-		m.takeover.voter.FoundAgain()
-	}
-	return p, nil
 }

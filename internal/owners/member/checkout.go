@@ -2,18 +2,26 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/cluster/role"
+	"geodns/internal/cluster/standby"
+	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners/files"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
 )
 
 const (
@@ -24,6 +32,16 @@ const (
 
 // checkout compares a secondary's zone files with those that the primary loaded. It serves none of them.
 type checkout struct {
+	Settings  *settings.Current
+	Store     *persist.Store
+	Publisher *publish.Publisher
+	Secondary *secondary.Secondary
+	Files     *files.Loader
+
+	zones     *zoneSet
+	signers   *signers
+	baselines *baselines
+
 	// mu is held during a comparison. It is taken after the lock on reloads.
 	mu    sync.Mutex
 	dir   *zonedir.Dir
@@ -49,40 +67,39 @@ type differences struct {
 	err      error
 }
 
-// watchCheckout repeats the comparison whenever the files or the zones have changed, until ctx is done.
-func (m *Member) watchCheckout(ctx context.Context) {
-	mode := zonedir.Mode(m.Settings.Start.Watch)
+// watchFiles repeats the comparison whenever the files or the zones have changed, until ctx is done.
+func (c *checkout) watchFiles(ctx context.Context) {
+	mode := zonedir.Mode(c.Settings.Start.Watch)
 	if mode == zonedir.Off {
 		mode = zonedir.Auto // that setting is about loading files
 	}
-	watcher := m.checkout.dir.Watch(zonedir.WatchOptions{Mode: mode})
+	watcher := c.dir.Watch(zonedir.WatchOptions{Mode: mode})
 	defer watcher.Close()
 	var compared inputs
 	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		begin := time.Now()
-		now := m.inputs()
+		now := c.zones.inputs()
 		filesChanged := false
 		select {
 		case <-watcher.Batches():
 			filesChanged = true
 		default:
 		}
-		last := m.checkout.result.Load()
+		last := c.result.Load()
 		lastFailed := last != nil && last.err != nil
 		if filesChanged || now != compared || lastFailed {
-			m.compareCheckout()
+			c.compareFiles()
 			compared = now
 		}
 		pause = max(checkoutPause, min(time.Minute, checkoutShare*time.Since(begin)))
 	}
 }
 
-// compareCheckout reads the files that have changed. One that matches is offered as a baseline.
-func (m *Member) compareCheckout() {
-	c := &m.checkout
+// compareFiles reads the files that have changed. One that matches is offered as a baseline.
+func (c *checkout) compareFiles() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cfg := m.Settings.Config()
+	cfg := c.Settings.Config()
 	if cfg.Fleet.Leads { // the primary loads its files, and has nothing to compare them with
 		c.dir.Clear()
 		c.files = nil
@@ -98,12 +115,12 @@ func (m *Member) compareCheckout() {
 	c.dir.KeepZones = false
 	results, err := c.dir.Scan(zonedir.ScanOptions{})
 	if err == nil {
-		m.noteFiles(results)
+		c.noteFiles(results)
 		// Only digests are kept, so an unchanged file is read again if its zone has changed.
-		results, err = c.dir.Scan(zonedir.ScanOptions{All: true, Names: m.uncompared()})
-		m.noteFiles(results)
+		results, err = c.dir.Scan(zonedir.ScanOptions{All: true, Names: c.uncompared()})
+		c.noteFiles(results)
 	}
-	c.result.Store(m.differences(err))
+	c.result.Store(c.differences(err))
 }
 
 // identity returns what a file must be compared again for: the primary's file if that is known, and
@@ -120,36 +137,36 @@ func identity(z *zone.Zone) zone.Digest {
 
 // uncompared returns the files whose zones have been loaded from another file since they were read. The
 // result is not nil.
-func (m *Member) uncompared() []string {
+func (c *checkout) uncompared() []string {
 	names := []string{}
-	for _, f := range m.checkout.files {
-		if f.digest != 0 && f.compared != identity(m.Publisher.Serving(f.apex)) {
+	for _, f := range c.files {
+		if f.digest != 0 && f.compared != identity(c.Publisher.Serving(f.apex)) {
 			names = append(names, f.name)
 		}
 	}
 	return names
 }
 
-// noteFiles records the results of a scan. checkout.mu is held.
-func (m *Member) noteFiles(results []zonedir.Result) {
+// noteFiles records the results of a scan. c.mu is held.
+func (c *checkout) noteFiles(results []zonedir.Result) {
 	// Removals come first, so that none deletes what another result records for the same path.
 	for i := range results {
 		if r := &results[i]; r.Gone {
-			delete(m.checkout.files, r.File)
+			delete(c.files, r.File)
 		}
 	}
 	for i := range results {
 		if r := &results[i]; !r.Gone && r.Apex != nil {
-			m.noteFile(r)
+			c.noteFile(r)
 		}
 	}
 }
 
 // noteFile compares one file with the served zone.
-func (m *Member) noteFile(r *zonedir.Result) {
-	served := m.Publisher.Serving(r.Apex)
+func (c *checkout) noteFile(r *zonedir.Result) {
+	served := c.Publisher.Serving(r.Apex)
 	f := &localFile{name: r.Name, apex: r.Apex}
-	m.checkout.files[r.File] = f
+	c.files[r.File] = f
 	if r.Zone == nil { // the file has errors
 		return
 	}
@@ -160,27 +177,27 @@ func (m *Member) noteFile(r *zonedir.Result) {
 	// If git has brought the file that the primary loaded before a commit, that edit is safe now.
 	stamp := lineage.Of(served)
 	if stamp.Uncommitted && stamp.File == f.digest && !r.Uncommitted {
-		m.Files.Committed(r.Apex, f.digest)
+		c.Files.Committed(r.Apex, f.digest)
 	}
-	if f.matches && m.baselines.needed(served) {
-		if err := m.Publisher.Storage.OfferFile(r.Zone); err != nil {
-			m.Store.PublishFailed(r.Apex, publish.StoreFailed, err)
+	if f.matches && c.baselines.needed(served) {
+		if err := c.Publisher.Storage.OfferFile(r.Zone); err != nil {
+			c.Store.PublishFailed(r.Apex, publish.StoreFailed, err)
 		}
 	}
 }
 
-func (m *Member) differences(err error) *differences {
+func (c *checkout) differences(err error) *differences {
 	d := &differences{err: err}
 	hasFile := map[string]bool{}
-	for _, f := range m.checkout.files {
+	for _, f := range c.files {
 		hasFile[string(f.apex)] = true
-		if !f.matches && m.Settings.FromMembers(f.apex) {
+		if !f.matches && c.Settings.FromMembers(f.apex) {
 			d.files = append(d.files, *f)
 		}
 	}
 	slices.SortFunc(d.files, func(a, b localFile) int { return wire.CompareNames(a.apex, b.apex) })
-	for _, z := range m.zones() {
-		if !hasFile[string(z.Apex())] && !m.isCatalog(z) {
+	for _, z := range c.zones.all() {
+		if !hasFile[string(z.Apex())] && !c.zones.isCatalog(z) {
 			d.fileless = append(d.fileless, wire.NameString(z.Apex()))
 		}
 	}
@@ -189,17 +206,110 @@ func (m *Member) differences(err error) *differences {
 }
 
 // readFile returns the zone in a file of the checkout, or nil.
-func (m *Member) readFile(name string) *zone.Zone {
-	c := &m.checkout
+func (c *checkout) readFile(name string) *zone.Zone {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.files == nil {
 		return nil
 	}
 	results, _ := c.dir.Scan(zonedir.ScanOptions{All: true, Names: []string{name}}) // the last comparison has the error
-	m.noteFiles(results)
+	c.noteFiles(results)
 	if len(results) != 1 {
 		return nil
 	}
 	return results[0].Zone
+}
+
+// comparedFiles returns a function that describes a zone's file on a secondary, as of the last comparison.
+func (c *checkout) comparedFiles() func(apex []byte) fileState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := c.result.Load()
+	read := last != nil && last.err == nil
+	byApex := map[string]localFile{}
+	for _, f := range c.files {
+		byApex[string(f.apex)] = *f
+	}
+	return func(apex []byte) fileState {
+		served := c.Publisher.Serving(apex)
+		f, hasFile := byApex[string(apex)]
+		matches := f.matches && f.compared == identity(served)
+		return fileState{loaded: lineage.Of(served).File, inForce: read && matches, absent: read && !hasFile}
+	}
+}
+
+// lastMatch sums up the last comparison of the zone files. It proves nothing while a zone has not arrived.
+func (c *checkout) lastMatch() control.Match {
+	unsure := c.signers.ownReport().Unsure
+	switch d := c.result.Load(); {
+	case d == nil || unsure:
+		return control.MatchUnknown
+	case d.err != nil || len(d.files) > 0 || slices.ContainsFunc(d.fileless, c.primaryServes):
+		return control.MatchDiffers
+	case len(d.fileless) > 0: // the catalog that removes these zones has not been accepted
+		return control.MatchUnknown
+	}
+	return control.MatchSame
+}
+
+// primaryServes is false for a zone that is only still here because this server has refused its removal.
+func (c *checkout) primaryServes(zone string) bool { return !c.Secondary.Dropped(string(apexOf(zone))) }
+
+// problems lists the zone files that differ from the primary's.
+func (c *checkout) problems(r *control.Role) (list []problem.Problem) {
+	d := c.result.Load()
+	s := c.Settings.Role()
+	followsPrimary := s.Term != 0 && s.Phase == role.Following
+	if d == nil || !followsPrimary {
+		return nil
+	}
+	if c.zones.servedCatalog() == nil { // it is not known yet which zones the primary has
+		return nil
+	}
+	remedy := "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there"
+	if commit := commitOf(r, r.Self); commit != "" && commit == commitOf(r, s.Primary) {
+		remedy = standby.SameCommitRemedy(r.Self, s.Primary)
+	}
+	add := func(zone, text string) {
+		list = append(list, problem.Problem{Code: problem.CheckoutDiffers, Zone: zone, Text: text, Remedy: remedy})
+	}
+	if d.err != nil {
+		add("", d.err.Error())
+		return list
+	}
+	if standby.AwaitsPull(r) { // after every push, the timers fire at different times
+		return nil
+	}
+	for _, f := range d.files {
+		if text := f.difference(c.Publisher.Serving(f.apex) != nil); text != "" {
+			add(wire.NameString(f.apex), text)
+		}
+	}
+	for _, name := range d.fileless {
+		if c.primaryServes(name) {
+			add(name, name+" has no file here")
+		}
+	}
+	return list
+}
+
+// commitOf returns the commit of a server's checkout, or "" if it is unknown.
+func commitOf(r *control.Role, name string) string {
+	if i := slices.IndexFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == name }); i >= 0 {
+		return r.Servers[i].Commit
+	}
+	return ""
+}
+
+// difference describes a file that did not match in the last comparison, or returns "" if that is outdated.
+func (f localFile) difference(served bool) string {
+	switch {
+	case f.digest == 0:
+		return "the file " + f.name + " has errors here"
+	case !served:
+		return fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, wire.NameString(f.apex))
+	case f.compared == 0: // the zone has arrived since
+		return ""
+	}
+	return "the file " + f.name + " differs from the one that the primary loaded"
 }

@@ -18,10 +18,13 @@ import (
 
 func TestCheckoutNoticesChanges(t *testing.T) {
 	const text = "$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns.example.\n$INCLUDE parts/hosts\n"
-	m, dir := newMember(t), t.TempDir()
-	m.Settings.Start.Fleet.Self, m.Settings.Start.Watch = "ns2", "off"
-	m.checkout.dir, m.baselines = zonedir.New(dir), &baselines{m: m}
-	m.Publisher = publish.New(conditions.New(m.World, conditions.Options{Log: slog.New(slog.DiscardHandler)}), publish.Options{})
+	dir := t.TempDir()
+	zs := &zoneSet{Settings: newSettings(t), World: world.NewCurrent()}
+	zs.Settings.Start.Fleet.Self, zs.Settings.Start.Watch = "ns2", "off"
+	zs.Publisher = publish.New(conditions.New(zs.World, conditions.Options{Log: slog.New(slog.DiscardHandler)}), publish.Options{})
+	local := &checkout{
+		Settings: zs.Settings, Publisher: zs.Publisher, zones: zs, baselines: &baselines{Settings: zs.Settings}, dir: zonedir.New(dir),
+	}
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
@@ -29,12 +32,12 @@ func TestCheckoutNoticesChanges(t *testing.T) {
 		}
 	}
 	transfer := func() {
-		m.World.Store(&world.World{Zones: tableOf(world.Serve(zonedir.ReadFile(filepath.Join(dir, "a.test.zone")).Zone))})
+		zs.World.Store(&world.World{Zones: tableOf(world.Serve(zonedir.ReadFile(filepath.Join(dir, "a.test.zone")).Zone))})
 	}
 	var watching sync.WaitGroup
 	t.Cleanup(watching.Wait)
 	write("parts/hosts", "www A 192.0.2.1\n")
-	watching.Go(func() { m.watchCheckout(t.Context()) })
+	watching.Go(func() { local.watchFiles(t.Context()) })
 	for _, c := range []struct {
 		change           string
 		do               func()
@@ -49,7 +52,7 @@ func TestCheckoutNoticesChanges(t *testing.T) {
 	} {
 		c.do()
 		harness.Await(t, fmt.Sprintf("%d files differ and %d are missing after %s", c.differ, c.fileless, c.change), func() bool {
-			d := m.checkout.result.Load()
+			d := local.result.Load()
 			return d != nil && len(d.files) == c.differ && len(d.fileless) == c.fileless
 		})
 	}

@@ -58,7 +58,7 @@ type claim struct {
 }
 
 // newClaim describes what z has at some names, and next lacks. next may be nil.
-func (m *Member) newClaim(z, next *zone.Zone, names []string, branch publish.Branch) claim {
+func (ex *exports) newClaim(z, next *zone.Zone, names []string, branch publish.Branch) claim {
 	stamp := lineage.Of(z)
 	c := claim{
 		Format: claimFormat, Zone: wire.NameString(z.Apex()), Version: z.Digest(), Role: stamp.Role,
@@ -70,7 +70,7 @@ func (m *Member) newClaim(z, next *zone.Zone, names []string, branch publish.Bra
 	if withoutJournal := branch.Names == nil; branch.Commanded || (withoutJournal && stamp.RewoundSince(lineage.Of(next))) {
 		c.Causes = append(c.Causes, byCommand)
 	}
-	_, repository := gitdir.Locate(m.Settings.Start.Zones)
+	_, repository := gitdir.Locate(ex.Settings.Start.Zones)
 	inGit := repository != "" && !stamp.Uncommitted
 	if branch.Edited && inGit {
 		c.Causes = append(c.Causes, byCommit)

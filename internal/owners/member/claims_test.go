@@ -61,7 +61,7 @@ func TestOpenCauses(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.Fleet.Self = "ns1"
-	m := &Member{Uses: Uses{Settings: current}}
+	ex := &exports{Settings: current}
 	all := []cause{byUpdate, byCommit, byEdit, byCommand}
 	for _, tt := range []struct {
 		maker string
@@ -76,7 +76,7 @@ func TestOpenCauses(t *testing.T) {
 		{"ns2", fileState{loaded: 1}, []cause{byUpdate, byCommand}},
 	} {
 		c := claim{Role: lineage.Role{Term: 1, Primary: tt.maker}, File: 1, Against: 2, Causes: all}
-		if got := m.openCauses(c, tt.file); !slices.Equal(got, tt.want) {
+		if got := ex.openCauses(c, tt.file); !slices.Equal(got, tt.want) {
 			t.Errorf("openCauses of a version from %s with %+v = %q, want %q", tt.maker, tt.file, got, tt.want)
 		}
 	}

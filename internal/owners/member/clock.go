@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 )
 
@@ -26,20 +28,33 @@ type clockReport struct {
 	Time int64 `json:"time,omitempty"`
 }
 
+// clocks checks this server's clock against the signed zones and the other members.
+type clocks struct {
+	Log       *slog.Logger
+	Settings  *settings.Current
+	World     *world.Current
+	Fleet     *fleet.Fleet
+	Publisher *publish.Publisher
+
+	mu sync.Mutex
+	// signings saves lastSigning a pass over the zones that have not changed.
+	signings world.Summaries[time.Time]
+}
+
 // compareClocks has the jumps of this server's clock confirmed, and confirms those of others, until ctx is done.
-func (m *Member) compareClocks(ctx context.Context) {
+func (cl *clocks) compareClocks(ctx context.Context) {
 	warned := false
 	for due.Rest(ctx, time.Second) {
-		own := m.Publisher.Signer.ReadClock(m.lastSigning())
+		own := cl.Publisher.Signer.ReadClock(cl.lastSigning())
 		if own.Jumped && !warned {
-			m.Log.Warn("the clock has jumped: this server cannot sign until its clock agrees with another name server's",
+			cl.Log.Warn("the clock has jumped: this server cannot sign until its clock agrees with another name server's",
 				"event", "clock-jumped", "error", own.Err,
 				"remedy", "unless clock-confirmed follows, correct the clock or, if it is right, restart this server")
 		}
 		warned = own.Jumped
-		for name, theirs := range exchangeClocks(m.Fleet, own) {
-			if m.fleet().Member(name) != nil && m.Publisher.Signer.ForgiveJump(theirs) {
-				m.Log.Info("the clock agrees with another name server's, and is trusted again", "event", "clock-confirmed", "server", name)
+		for name, theirs := range exchangeClocks(cl.Fleet, own) {
+			if fleetOf(cl.Settings).Member(name) != nil && cl.Publisher.Signer.ForgiveJump(theirs) {
+				cl.Log.Info("the clock agrees with another name server's, and is trusted again", "event", "clock-confirmed", "server", name)
 				break
 			}
 		}
@@ -67,31 +82,25 @@ func exchangeClocks(c fleet.Carrier, own publish.Clock) map[string]time.Time {
 }
 
 // rehearseClock returns why the clock would keep this server from signing as the primary, or nil.
-func (m *Member) rehearseClock() error {
-	signed := m.lastSigning()
+func (cl *clocks) rehearseClock() error {
+	signed := cl.lastSigning()
 	if signed.IsZero() {
 		return nil // no zone is signed
 	}
-	return m.Publisher.Signer.ReadClock(signed).Err
-}
-
-// signings saves lastSigning a pass over the zones that have not changed.
-type signings struct {
-	mu    sync.Mutex
-	parts world.Summaries[time.Time]
+	return cl.Publisher.Signer.ReadClock(signed).Err
 }
 
 // lastSigning returns when the newest signed version of the members' zones was made, or the zero time. An older version
 // says less about the clock, because its zone may be stuck for another reason.
-func (m *Member) lastSigning() (last time.Time) {
-	m.signings.mu.Lock()
-	defer m.signings.mu.Unlock()
+func (cl *clocks) lastSigning() (last time.Time) {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
 	addZone := func(part *time.Time, s *world.Served) {
-		if at := dnssec.SignedAt(s.Zone); at.After(*part) && m.Settings.FromMembers(s.Apex()) {
+		if at := dnssec.SignedAt(s.Zone); at.After(*part) && cl.Settings.FromMembers(s.Apex()) {
 			*part = at
 		}
 	}
-	for part := range m.signings.parts.Each(m.World.Load().Zones, addZone) {
+	for part := range cl.signings.Each(cl.World.Load().Zones, addZone) {
 		if part.After(last) {
 			last = *part
 		}

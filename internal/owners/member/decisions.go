@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/wire"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/conditions"
 )
 
 // A failover decision travels in a new version of its zone. A primary that cannot sign that version announces the
@@ -31,31 +34,39 @@ type announcement struct {
 	Text  string `json:"text"`
 }
 
+// decisions carries the failover decisions that cannot travel in their zones.
+type decisions struct {
+	Settings   *settings.Current
+	Fleet      *fleet.Fleet
+	Conditions *conditions.WorldKeeper
+	Publisher  *publish.Publisher
+}
+
 // exchangeDecisions announces the stuck decisions as the primary, and follows them as a secondary, until ctx is done.
-func (m *Member) exchangeDecisions(ctx context.Context) {
+func (dc *decisions) exchangeDecisions(ctx context.Context) {
 	var followed map[string][]wire.RR
 	for due.Rest(ctx, time.Second) {
-		if m.Writing() {
-			announceDecisions(m.Fleet, m.Publisher.State.StuckDecisions())
+		if isWriting(dc.Settings) {
+			announceDecisions(dc.Fleet, dc.Publisher.State.StuckDecisions())
 		}
-		heard := hearDecisions(m.Fleet, m.Settings.Role().Primary)
+		heard := hearDecisions(dc.Fleet, dc.Settings.Role().Primary)
 		for apex := range followed {
 			if heard[apex] == nil {
-				m.followDecisions([]byte(apex), nil)
+				dc.followDecisions([]byte(apex), nil)
 			}
 		}
 		for apex, records := range heard {
-			m.followDecisions([]byte(apex), records)
+			dc.followDecisions([]byte(apex), records)
 		}
 		followed = heard
 	}
 }
 
-func (m *Member) followDecisions(apex []byte, records []wire.RR) {
-	if !m.Settings.FromMembers(apex) {
+func (dc *decisions) followDecisions(apex []byte, records []wire.RR) {
+	if !dc.Settings.FromMembers(apex) {
 		return
 	}
-	_ = m.Conditions.SetAnnounced(apex, records) // like any shared value, one that cannot be read is ignored
+	_ = dc.Conditions.SetAnnounced(apex, records) // like any shared value, one that cannot be read is ignored
 }
 
 // announceDecisions sends records, which are listed by apex. Without any, nothing is sent.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -13,6 +14,8 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/zone"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 )
 
@@ -26,31 +29,41 @@ type agreement struct {
 	at      time.Time
 }
 
+// digests tracks which members serve the same zones as this server.
+type digests struct {
+	Settings *settings.Current
+	World    *world.Current
+	Fleet    *fleet.Fleet
+	Primary  *primary.Primary
+
+	agreed atomic.Pointer[agreement]
+}
+
 // compareDigests finds out which members have the same zones as this server, until ctx is done.
-func (m *Member) compareDigests(ctx context.Context) {
+func (dg *digests) compareDigests(ctx context.Context) {
 	var cache world.Summaries[uint64]
 	for due.Rest(ctx, 2*time.Second) {
-		agreed := &agreement{zones: m.World.Load().Zones, at: time.Now()}
+		agreed := &agreement{zones: dg.World.Load().Zones, at: time.Now()}
 		own := digestOf(agreed.zones, &cache)
-		for name, theirs := range m.exchangeDigests(own) {
-			if other := m.fleet().Member(name); other != nil && theirs == own {
-				m.Primary.Watcher().Agrees(other.Address)
+		for name, theirs := range dg.exchangeDigests(own) {
+			if other := fleetOf(dg.Settings).Member(name); other != nil && theirs == own {
+				dg.Primary.Watcher().Agrees(other.Address)
 				agreed.members = append(agreed.members, other.Address)
 			}
 		}
-		m.agreed.Store(agreed)
+		dg.agreed.Store(agreed)
 	}
 }
 
 // exchangeDigests sends this server's digest, and returns those of the members that are heard.
-func (m *Member) exchangeDigests(own uint64) map[string]uint64 {
-	topicDigest.Set(m.Fleet, own)
-	return topicDigest.ByServer(m.Fleet)
+func (dg *digests) exchangeDigests(own uint64) map[string]uint64 {
+	topicDigest.Set(dg.Fleet, own)
+	return topicDigest.ByServer(dg.Fleet)
 }
 
-// Mirrors reports whether a member's digest has just shown that it serves exactly this version.
-func (m *Member) Mirrors(member netip.AddrPort, z *zone.Zone) bool {
-	a := m.agreed.Load()
+// isMirror reports whether a member's digest has just shown that it serves exactly this version.
+func (dg *digests) isMirror(member netip.AddrPort, z *zone.Zone) bool {
+	a := dg.agreed.Load()
 	if a == nil || time.Since(a.at) > role.HeardFor || !slices.Contains(a.members, member) {
 		return false
 	}

@@ -1,53 +1,88 @@
 package member
 
 import (
+	"context"
+	"log/slog"
 	"slices"
+	"sync"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/role"
+	"geodns/internal/cluster/standby"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/owners/files"
+	"geodns/internal/owners/keys"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
 )
 
-// Enter implements role.Host.
-func (h host) Enter(s role.State) {
-	was := h.Settings.Role()
-	becomesPrimary := s.Primary != was.Primary && s.Primary == h.fleet().Self
+// transition turns copies into local zones and back when the role changes.
+type transition struct {
+	Log        *slog.Logger
+	Settings   *settings.Current
+	World      *world.Current
+	Store      *persist.Store
+	Standby    *standby.Tracker
+	Conditions *conditions.WorldKeeper
+	Publisher  *publish.Publisher
+	Primary    *primary.Primary
+	Secondary  *secondary.Secondary
+	Files      *files.Loader
+	Keys       *keys.KeyKeeper
+	Server     Reloader
+
+	alive     context.Context
+	zones     *zoneSet
+	baselines *baselines
+	checkout  *checkout
+	drains    *drainReview
+
+	commands sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
+}
+
+// enterPhase carries out a change of the role or its phase.
+func (tr *transition) enterPhase(s role.State) {
+	was := tr.Settings.Role()
+	becomesPrimary := s.Primary != was.Primary && s.Primary == fleetOf(tr.Settings).Self
 	if s.Auto && becomesPrimary {
 		// geodns promote prints this difference, but an automatic takeover has only the log and the status.
-		if c := h.Standby.TakeOver(was.Role); c.Match == control.MatchDiffers {
-			h.Log.Warn("this server takes over with a configuration that differs from the former primary's",
+		if c := tr.Standby.TakeOver(was.Role); c.Match == control.MatchDiffers {
+			tr.Log.Warn("this server takes over with a configuration that differs from the former primary's",
 				"event", "takeover-config-differs", "differs", c.Differing, "revived", c.Revived,
 				"remedy", "if this one is older, update it and run geodns reload")
 		}
 	}
 	if s.Phase != role.Writing {
-		h.Files.Lock()
-		defer h.Files.Unlock()
-		h.stepBack(s)
+		tr.Files.Lock()
+		defer tr.Files.Unlock()
+		tr.stepBack(s)
 		return
 	}
-	h.baselines.completeBriefly(h.alive)
+	tr.baselines.completeBriefly(tr.alive)
 	// The files' results are recorded like those of any reload.
-	r := h.Files.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return h.beginWriting(s) })
+	r := tr.Files.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return tr.beginWriting(s) })
 	if r.Error != "" {
-		h.Log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
+		tr.Log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
 	}
 }
 
 // stepBack enters a phase that makes no versions.
-func (m *Member) stepBack(s role.State) {
-	m.commands.Lock()
-	defer m.commands.Unlock()
-	wasPrimary := m.fleet().Leads
+func (tr *transition) stepBack(s role.State) {
+	tr.commands.Lock()
+	defer tr.commands.Unlock()
+	wasPrimary := fleetOf(tr.Settings).Leads
 	if s.Phase == role.HandingOver {
-		m.Publisher.State.All() // publishes the drains that are acknowledged already, so that the successor gets them
+		tr.Publisher.State.All() // publishes the drains that are acknowledged already, so that the successor gets them
 	}
-	m.Settings.SetRole(s)
-	for _, z := range m.zones() {
-		m.Publisher.Settled(z.Apex()) // waits for a version that is in the making
+	tr.Settings.SetRole(s)
+	for _, z := range tr.zones.all() {
+		tr.Publisher.Settled(z.Apex()) // waits for a version that is in the making
 	}
 	if s.Phase.Leads() {
 		return
@@ -55,102 +90,89 @@ func (m *Member) stepBack(s role.State) {
 
 	// From here on, the members' zones are copies.
 	if wasPrimary {
-		m.Files.Release()
+		tr.Files.Release()
 	}
-	m.reconfigure(s)
+	tr.reconfigure(s)
 	if wasPrimary {
-		m.applyCopiedDrains() // first, so that the published drains stay in force
-		if given := m.Conditions.GiveUpDrains(); len(given) > 0 {
-			m.ended.Store(&endedDrains{list: given})
-		}
-		m.Keys.ForgetStates()
+		tr.zones.applyCopiedDrains() // first, so that the published drains stay in force
+		tr.drains.noteEnded(tr.Conditions.GiveUpDrains())
+		tr.Keys.ForgetStates()
 	}
 	if s.Phase == role.Gathering {
-		m.restoreExpired()
+		tr.restoreExpired()
 	}
 }
 
 // restoreExpired serves the stored copies that are out of service. For a new primary, an expired copy is better than none.
-func (m *Member) restoreExpired() {
-	for served := range m.World.Load().Zones.Each {
-		if served.Zone == nil && m.Settings.FromMembers(served.Apex()) {
-			m.Store.RestoreLocal(served.Apex())
+func (tr *transition) restoreExpired() {
+	for served := range tr.World.Load().Zones.Each {
+		if served.Zone == nil && tr.Settings.FromMembers(served.Apex()) {
+			tr.Store.RestoreLocal(served.Apex())
 		}
 	}
 }
 
 // beginWriting takes over the zones, and then lets updates and files change them.
-func (m *Member) beginWriting(s role.State) ([]zonedir.Result, error) {
+func (tr *transition) beginWriting(s role.State) ([]zonedir.Result, error) {
 	// In this state, each zone can get its first version of the term, while updates and files still wait.
 	claiming := s
 	claiming.Phase = role.Starting
 	claiming.Claiming = true
 
 	// With fleet.etcd, a primary that has merely restarted begins a new term too.
-	restarted := s.Auto && m.fleet().Leads && lineage.Of(m.servedCatalog()).Primary == s.Primary
+	restarted := s.Auto && fleetOf(tr.Settings).Leads && lineage.Of(tr.zones.servedCatalog()).Primary == s.Primary
 	switch {
-	case !m.fleet().Leads: // the copies become local zones
-		m.compareCheckout() // offers the matching files as baselines, which it does only for copies
-		m.Settings.SetRole(claiming)
-		m.reconfigure(claiming)
-		if e := m.ended.Load(); e != nil && !e.at.IsZero() { // that warning was about an earlier change of primary
-			m.ended.Store(nil)
-		}
+	case !fleetOf(tr.Settings).Leads: // the copies become local zones
+		tr.checkout.compareFiles() // offers the matching files as baselines, which it does only for copies
+		tr.Settings.SetRole(claiming)
+		tr.reconfigure(claiming)
+		tr.drains.forgetReported() // that warning was about an earlier change of primary
 	case s.Auto: // the zones are local already, but have made no version while Starting
-		m.Settings.SetRole(claiming)
+		tr.Settings.SetRole(claiming)
 	}
 
 	// Until the catalog is claimed, a file without a zone is held, because the former primary may have removed that
 	// zone. So the catalog is claimed after the files are loaded, except after a restart, when such a file is new.
-	for _, z := range m.zones() {
-		if !m.isCatalog(z) || restarted {
-			_ = m.Publisher.Claim(z.Apex()) // Member.claim tries again
+	for _, z := range tr.zones.all() {
+		if !tr.zones.isCatalog(z) || restarted {
+			_ = tr.Publisher.Claim(z.Apex()) // retryClaims tries again
 		}
 	}
-	m.Settings.SetRole(s)
-	results, err := m.Files.Load(files.Options{})
-	if err := m.Publisher.Claim(apexOf(m.fleet().Catalog)); err != nil {
-		m.Store.PublishFailed(apexOf(m.fleet().Catalog), publish.StoreFailed, err)
+	tr.Settings.SetRole(s)
+	results, err := tr.Files.Load(files.Options{})
+	if err := tr.Publisher.Claim(apexOf(fleetOf(tr.Settings).Catalog)); err != nil {
+		tr.Store.PublishFailed(apexOf(fleetOf(tr.Settings).Catalog), publish.StoreFailed, err)
 	}
-	m.Primary.Catalog.Produce(false)
-	m.Publisher.State.Refresh()
-	m.Publisher.Signer.Refresh()
-	m.Keys.Reconfigure()
+	tr.Primary.Catalog.Produce(false)
+	tr.Publisher.State.Refresh()
+	tr.Publisher.Signer.Refresh()
+	tr.Keys.Reconfigure()
 	return results, err
 }
 
 // reconfigure derives the settings from a new role.
-func (m *Member) reconfigure(s role.State) {
-	cfg := m.Settings.Config()
+func (tr *transition) reconfigure(s role.State) {
+	cfg := tr.Settings.Config()
 	if cfg.Fleet.Primary == s.Primary && cfg.Fleet.Leads == s.Phase.Leads() {
-		m.Secondary.Refresher().RetryFailed()
+		tr.Secondary.Refresher().RetryFailed()
 		return
 	}
-	if err := m.Server.Apply(cfg.As(s.Primary, s.Phase.Leads())); err != nil {
-		m.Log.Error("cannot apply the new role: restart the server", "event", "role-change-failed", "error", err)
+	if err := tr.Server.Apply(cfg.As(s.Primary, s.Phase.Leads())); err != nil {
+		tr.Log.Error("cannot apply the new role: restart the server", "event", "role-change-failed", "error", err)
 	}
-	m.Secondary.DropLeaving(false)
+	tr.Secondary.DropLeaving(false)
 }
 
-// claim retries the zones that could not get a version in this term, such as those that lacked their keys.
+// retryClaims retries the zones that could not get a version in this term, such as those that lacked their keys.
 // It reports whether there were none.
-func (m *Member) claim() (done bool) {
-	if !m.Writing() || !slices.ContainsFunc(m.zones(), m.Publisher.Unclaimed) {
+func (tr *transition) retryClaims() (done bool) {
+	if !isWriting(tr.Settings) || !slices.ContainsFunc(tr.zones.all(), tr.Publisher.Unclaimed) {
 		return true
 	}
-	m.Files.Lock() // a reload may be about to replace another primary's zone by a file
-	defer m.Files.Unlock()
-	for _, z := range m.zones() {
-		_ = m.Publisher.Claim(z.Apex()) // the signer's status has the reason
+	tr.Files.Lock() // a reload may be about to replace another primary's zone by a file
+	defer tr.Files.Unlock()
+	for _, z := range tr.zones.all() {
+		_ = tr.Publisher.Claim(z.Apex()) // the signer's status has the reason
 	}
 	return false
-}
-
-// applyCopiedDrains puts the drains in the zones in force, for zones that have just become copies.
-func (m *Member) applyCopiedDrains() {
-	for s := range m.World.Load().Zones.Each {
-		if m.Settings.FromMembers(s.Apex()) {
-			m.Secondary.ApplyDrains(s.Apex())
-		}
-	}
 }

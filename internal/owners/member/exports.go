@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,9 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
 	"geodns/internal/owners/settings"
 	"geodns/internal/owners/versions"
 )
@@ -33,27 +37,42 @@ const (
 	maxExportNames = 250
 )
 
-// exportDirectory returns where copies are saved before another history replaces them.
-func (m *Member) exportDirectory() string {
-	return filepath.Join(filepath.Dir(m.Settings.Start.Store), "exported")
+// exports owns the directory of exported copies. It saves each version whose changes would be lost, and settles the
+// exports that turn out to be no loss.
+type exports struct {
+	Log       *slog.Logger
+	Settings  *settings.Current
+	Store     *persist.Store
+	Publisher *publish.Publisher
+	Secondary *secondary.Secondary
+	Files     *files.Loader
+
+	takeover *takeover // nil without fleet.etcd
+	zones    *zoneSet
+	checkout *checkout
 }
 
-// Preserve implements secondary.Members.
-func (m *Member) Preserve(old, next *zone.Zone) error {
+// exportDirectory returns where copies are saved before another history replaces them.
+func (ex *exports) exportDirectory() string {
+	return filepath.Join(filepath.Dir(ex.Settings.Start.Store), "exported")
+}
+
+// preserveCopy exports what would be lost if next replaced old. Either may be nil.
+func (ex *exports) preserveCopy(old, next *zone.Zone) error {
 	switch {
 	case old == nil:
 		return nil
-	case m.isCatalog(old):
-		return m.preserveOrphans(old, next)
+	case ex.zones.isCatalog(old):
+		return ex.preserveOrphans(old, next)
 	case next == nil:
-		return m.preserveZone(old, false)
+		return ex.preserveZone(old, false)
 	}
-	return m.preserveChanges(old, next)
+	return ex.preserveChanges(old, next)
 }
 
 // preserveOrphans exports the zones that the members' catalog loses to a primary that may never have known them.
 // Only the old catalog shows that, so they are exported before it is replaced. A restart could follow at any time.
-func (m *Member) preserveOrphans(old, next *zone.Zone) error {
+func (ex *exports) preserveOrphans(old, next *zone.Zone) error {
 	if relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(old)); next == nil || relation.Includes() {
 		return nil
 	}
@@ -63,15 +82,15 @@ func (m *Member) preserveOrphans(old, next *zone.Zone) error {
 		return nil
 	}
 	for _, gone := range catalog.Compare(was, is).Removed {
-		if !m.Settings.FromMembers(gone.Name) || m.Store.WasRemoved(gone.Name) {
+		if !ex.Settings.FromMembers(gone.Name) || ex.Store.WasRemoved(gone.Name) {
 			continue
 		}
-		z := m.Publisher.Newest(gone.Name)
+		z := ex.Publisher.Newest(gone.Name)
 		stamp := lineage.Of(z)
 		if fromOtherPrimary := stamp.Term != 0 && stamp.Role != lineage.Of(next).Role; !fromOtherPrimary {
 			continue
 		}
-		if err := m.preserveZone(z, true); err != nil {
+		if err := ex.preserveZone(z, true); err != nil {
 			return err
 		}
 	}
@@ -79,63 +98,63 @@ func (m *Member) preserveOrphans(old, next *zone.Zone) error {
 }
 
 // preserveChanges exports old if next lacks some of its changes.
-func (m *Member) preserveChanges(old, next *zone.Zone) error {
-	names, branch := m.missingNames(old, next)
+func (ex *exports) preserveChanges(old, next *zone.Zone) error {
+	names, branch := ex.missingNames(old, next)
 	if len(names) == 0 {
 		return nil
 	}
-	c := m.newClaim(old, next, names, branch)
-	if endedWithZone := m.Store.WasRemoved(old.Apex()); endedWithZone {
+	c := ex.newClaim(old, next, names, branch)
+	if endedWithZone := ex.Store.WasRemoved(old.Apex()); endedWithZone {
 		c.Causes = nil
 	}
-	return m.export(old, names, c)
+	return ex.export(old, names, c)
 }
 
 // preserveZone exports a zone that the catalog of a later term lacks. orphan is as in claim.
-func (m *Member) preserveZone(old *zone.Zone, orphan bool) error {
-	if m.isFileAlone(old) {
+func (ex *exports) preserveZone(old *zone.Zone, orphan bool) error {
+	if ex.isFileAlone(old) {
 		return nil
 	}
-	c := m.newClaim(old, nil, nil, publish.UnknownBranch)
+	c := ex.newClaim(old, nil, nil, publish.UnknownBranch)
 	if !orphan { // the primary knew the zone, and has removed it
 		c.Causes = nil
 	}
 	c.Whole = true
 	c.Orphan = orphan
 	c.Records = recordsDigest(old, authoredNames(old))
-	return m.export(old, []string{wire.NameString(old.Apex())}, c)
+	return ex.export(old, []string{wire.NameString(old.Apex())}, c)
 }
 
-// GaveUp exports a version whose file was in no commit, after a file from git has replaced it.
-func (m *Member) GaveUp(was, is *zone.Zone) {
+// preserveUncommitted exports a version whose file was in no commit, after a file from git has replaced it.
+func (ex *exports) preserveUncommitted(was, is *zone.Zone) {
 	if is == nil {
 		return
 	}
-	names := changedNames(was, is, m.Publisher.Storage.UncommittedNames(was))
+	names := changedNames(was, is, ex.Publisher.Storage.UncommittedNames(was))
 	if len(names) == 0 {
 		return
 	}
-	if err := m.export(was, names, m.newClaim(was, is, names, publish.Branch{Edited: true})); err != nil {
-		m.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
+	if err := ex.export(was, names, ex.newClaim(was, is, names, publish.Branch{Edited: true})); err != nil {
+		ex.Log.Error("an uncommitted edit of the former primary is no longer served", "event", "export-failed",
 			"zone", wire.NameString(was.Apex()), "error", err)
 	}
 }
 
 // export saves a version whose records at the given names are about to be replaced.
-func (m *Member) export(old *zone.Zone, names []string, c claim) error {
+func (ex *exports) export(old *zone.Zone, names []string, c claim) error {
 	v := lineage.VersionOf(old)
 	name := wire.NameString(old.Apex())
 	file := fmt.Sprintf("%sterm-%d.serial-%d.%s.zone", strings.ReplaceAll(name, "/", "_"), v.Term, v.Serial, v.Digest)
 	if name == "." { // the file would be hidden
 		file = "root" + file
 	}
-	dir := m.exportDirectory()
+	dir := ex.exportDirectory()
 	if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
 		return nil // this version has a warning already, which only settleExports may end
 	}
-	harmless := len(m.openCauses(c, fileState{loaded: c.Against})) == 0
+	harmless := len(ex.openCauses(c, fileState{loaded: c.Against})) == 0
 	if harmless {
-		dir = m.settledDirectory()
+		dir = ex.settledDirectory()
 	}
 	path := filepath.Join(dir, file)
 	err := os.MkdirAll(dir, 0o750)
@@ -149,11 +168,11 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 	case errors.Is(err, fs.ErrExist): // an earlier transfer failed after the export
 	case err != nil:
 		return fmt.Errorf("this server has changes to %s that the primary lacks, and cannot export them: %w; free some space in %s",
-			name, err, m.exportDirectory())
+			name, err, ex.exportDirectory())
 	case harmless:
-		m.logSettled(name, path)
+		ex.logSettled(name, path)
 	default:
-		m.Log.Warn("this server had changes that are no longer served: exported its copy",
+		ex.Log.Warn("this server had changes that are no longer served: exported its copy",
 			"event", "versions-exported", "zone", name, "file", path, "names", listNames(names),
 			"remedy", "pull the commits and repeat the updates that you need; delete the file if you need none")
 	}
@@ -162,14 +181,14 @@ func (m *Member) export(old *zone.Zone, names []string, c claim) error {
 
 // isFileAlone reports whether only a file can change z. Such a zone may keep an earlier term, so that
 // does not show whether the primary lost it or removed it.
-func (m *Member) isFileAlone(z *zone.Zone) bool {
-	rules, err := settings.NewZones(m.Settings.Config(), nil)
+func (ex *exports) isFileAlone(z *zone.Zone) bool {
+	rules, err := settings.NewZones(ex.Settings.Config(), nil)
 	return err == nil && rules.Zone(z.Apex()).Strict && rules.Zone(z.Apex()).Updates == nil
 }
 
 // missingNames returns the names at which old has updates or edits that never reached next, sorted, and what made them.
 // Drains and signatures do not count.
-func (m *Member) missingNames(old, next *zone.Zone) (names []string, branch publish.Branch) {
+func (ex *exports) missingNames(old, next *zone.Zone) (names []string, branch publish.Branch) {
 	was, is := lineage.VersionOf(old), lineage.VersionOf(next)
 	relation, shared := lineage.Relate(is, was)
 	if relation.Includes() {
@@ -178,13 +197,13 @@ func (m *Member) missingNames(old, next *zone.Zone) (names []string, branch publ
 	// branch is what changed here after the last shared version. Without such a version, every difference counts.
 	branch = publish.UnknownBranch
 	if relation != lineage.Unrelated {
-		branch = m.Publisher.Storage.Since(old, shared)
+		branch = ex.Publisher.Storage.Since(old, shared)
 	}
 	// If only this side's file was edited, and this server is about to be the primary, it merges that file again.
 	// Only its updates can then be lost.
 	onlyEditedHere := branch.FileBefore != 0 && branch.FileBefore == is.File
-	if onlyEditedHere && m.Settings.Role().Phase == role.Gathering {
-		m.Files.Vouch(old.Apex(), was.File, is.File)
+	if onlyEditedHere && ex.Settings.Role().Phase == role.Gathering {
+		ex.Files.Vouch(old.Apex(), was.File, is.File)
 		if !branch.Updated {
 			return nil, branch
 		}
@@ -213,7 +232,7 @@ func listNames(names []string) string {
 }
 
 // exported returns the paths of the exported files.
-func (m *Member) exported() []string { return zoneFilesIn(m.exportDirectory()) }
+func (ex *exports) exported() []string { return zoneFilesIn(ex.exportDirectory()) }
 
 func zoneFilesIn(dir string) (paths []string) {
 	entries, _ := os.ReadDir(dir) // it exists only after the first export
@@ -225,9 +244,9 @@ func zoneFilesIn(dir string) (paths []string) {
 	return paths
 }
 
-// exportProblems describes the exported files, for the status of a server that calls this one who.
-func (m *Member) exportProblems(code problem.Code, who string) (list []problem.Problem) {
-	paths := m.exported()
+// problems describes the exported files, for the status of a server that calls this one who.
+func (ex *exports) problems(code problem.Code, who string) (list []problem.Problem) {
+	paths := ex.exported()
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
 		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
 		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
@@ -235,7 +254,7 @@ func (m *Member) exportProblems(code problem.Code, who string) (list []problem.P
 		list = append(list, problem.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {
-		list = append(list, problem.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})
+		list = append(list, problem.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, ex.exportDirectory())})
 	}
 	return list
 }

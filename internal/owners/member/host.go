@@ -13,14 +13,17 @@ import (
 	"strconv"
 	"sync"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners/files"
 	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/world"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/report"
 	"geodns/internal/zonestore"
@@ -29,49 +32,36 @@ import (
 // maxVersionsSize limits a member's list of versions, which takes up to 1 KB for each zone.
 const maxVersionsSize = 1 << 30
 
-// host implements role.Host. Enter is in enter.go.
-type host struct{ *Member }
+// host implements role.Host.
+type host struct {
+	Settings  *settings.Current
+	World     *world.Current
+	Store     *persist.Store
+	Publisher *publish.Publisher
+	Secondary *secondary.Secondary
+	Files     *files.Loader
 
-func apexOf(name string) []byte { return []byte(zonefile.Apex(name)) }
-
-// zones returns the served versions of the members' zones and of their catalog.
-func (m *Member) zones() (list []*zone.Zone) {
-	for s := range m.World.Load().Zones.Each {
-		if s.Zone != nil && m.Settings.FromMembers(s.Apex()) {
-			list = append(list, s.Zone)
-		}
-	}
-	return list
+	zones      *zoneSet
+	transition *transition
 }
 
-func (m *Member) isCatalog(z *zone.Zone) bool { return wire.NameString(z.Apex()) == m.fleet().Catalog }
-
-// servedCatalog returns the zone that lists the members' zones, or nil if it is not here.
-func (m *Member) servedCatalog() *zone.Zone { return m.Publisher.Serving(apexOf(m.fleet().Catalog)) }
-
-func (h host) Others() (names []string) {
-	for _, other := range h.fleet().Others() {
+func (h *host) Others() (names []string) {
+	for _, other := range fleetOf(h.Settings).Others() {
 		names = append(names, other.Name)
 	}
 	return names
 }
 
-func (h host) Save(r lineage.Role) error {
+func (h *host) Save(r lineage.Role) error {
 	if h.Store.DB == nil {
 		return cmp.Or(h.Store.Err, persist.ErrNone)
 	}
 	return h.Store.Replace([]zonestore.Entry{{Key: roleKey, Value: strconv.FormatUint(r.Term, 10), By: r.Primary}})
 }
 
-func (h host) Versions() role.Versions {
-	all := role.Versions{}
-	for _, z := range h.zones() {
-		all[wire.NameString(z.Apex())] = lineage.VersionOf(z)
-	}
-	return all
-}
+func (h *host) Versions() role.Versions { return h.zones.versions() }
 
-func (h host) History() role.History {
+func (h *host) History() role.History {
 	own := role.History{Versions: role.Versions{}, Lost: map[string]uint32{}, UpdatedSince: func(name string, serial uint32) bool {
 		return h.Publisher.Storage.Since(h.Publisher.Newest(apexOf(name)), serial).Updated
 	}}
@@ -98,23 +88,23 @@ func (h host) History() role.History {
 func (m *Member) EncodedVersions() []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	_ = json.NewEncoder(w).Encode(host{m}.Versions()) // a buffer cannot fail
+	_ = json.NewEncoder(w).Encode(m.zones.versions()) // a buffer cannot fail
 	_ = w.Close()
 	return b.Bytes()
 }
 
-// contact returns how to reach a member.
-func (m *Member) contact(name string) (fetch.Primary, error) {
-	f := m.fleet()
+// contactOf returns how to reach a member.
+func contactOf(current *settings.Current, name string) (fetch.Primary, error) {
+	f := fleetOf(current)
 	other := f.Member(name)
 	if other == nil {
 		return fetch.Primary{}, fmt.Errorf("%s is no longer in fleet.servers", name)
 	}
-	return m.Settings.Primary(config.Primary{Addr: other.Address, Key: f.MemberKeys[0]}), nil
+	return current.Primary(config.Primary{Addr: other.Address, Key: f.MemberKeys[0]}), nil
 }
 
-func (h host) VersionsOf(ctx context.Context, name string) (all role.Versions, err error) {
-	to, err := h.contact(name)
+func (h *host) VersionsOf(ctx context.Context, name string) (all role.Versions, err error) {
+	to, err := contactOf(h.Settings, name)
 	if err != nil {
 		return nil, err
 	}
@@ -131,11 +121,11 @@ func (h host) VersionsOf(ctx context.Context, name string) (all role.Versions, e
 }
 
 // Take fetches the catalog first, because that decides which zones still exist.
-func (h host) Take(ctx context.Context, copies []role.Copy) error {
+func (h *host) Take(ctx context.Context, copies []role.Copy) error {
 	if len(copies) == 0 {
 		return nil
 	}
-	name := h.fleet().Catalog
+	name := fleetOf(h.Settings).Catalog
 	if i := slices.IndexFunc(copies, func(c role.Copy) bool { return c.Zone == name }); i >= 0 {
 		if err := h.takeAll(ctx, copies[i:i+1]); err != nil {
 			return err
@@ -148,14 +138,14 @@ func (h host) Take(ctx context.Context, copies []role.Copy) error {
 	defer h.Files.Unlock()
 	err = errors.Join(err, h.Secondary.Follow(nil))
 	h.Secondary.DropLeaving(false)
-	h.applyCopiedDrains()
+	h.zones.applyCopiedDrains()
 	return err
 }
 
 // withoutRemoved leaves out the zones that the catalog no longer lists, unless this server has them or has lost them.
 // A member that is behind may still offer such a zone.
-func (m *Member) withoutRemoved(copies []role.Copy) []role.Copy {
-	z := m.servedCatalog()
+func (h *host) withoutRemoved(copies []role.Copy) []role.Copy {
+	z := h.zones.servedCatalog()
 	if z == nil {
 		return copies
 	}
@@ -166,24 +156,24 @@ func (m *Member) withoutRemoved(copies []role.Copy) []role.Copy {
 	return slices.DeleteFunc(slices.Clone(copies), func(c role.Copy) bool {
 		apex := apexOf(c.Zone)
 		_, isListed := listed.Find(apex)
-		return !isListed && m.Publisher.Serving(apex) == nil && m.Store.Lost(apex) == nil
+		return !isListed && h.Publisher.Serving(apex) == nil && h.Store.Lost(apex) == nil
 	})
 }
 
 // takeAll fetches copies side by side, and stops at the first error.
-func (m *Member) takeAll(ctx context.Context, copies []role.Copy) error {
+func (h *host) takeAll(ctx context.Context, copies []role.Copy) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var all sync.WaitGroup
-	slots := make(chan struct{}, m.Settings.Config().Transfer.Max)
+	slots := make(chan struct{}, h.Settings.Config().Transfer.Max)
 	for i := 0; i < len(copies) && ctx.Err() == nil; i++ {
 		c := &copies[i]
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			from, err := m.contact(c.Member)
+			from, err := contactOf(h.Settings, c.Member)
 			if err == nil {
-				err = m.Secondary.Take(ctx, from, apexOf(c.Zone), c.Version.Digest)
+				err = h.Secondary.Take(ctx, from, apexOf(c.Zone), c.Version.Digest)
 			}
 			if err != nil {
 				cancel(fmt.Errorf("cannot fetch %s from %s: %w", c.Zone, c.Member, err))
@@ -194,6 +184,8 @@ func (m *Member) takeAll(ctx context.Context, copies []role.Copy) error {
 	return context.Cause(ctx)
 }
 
-func (h host) Refresh(name string, whole bool) {
+func (h *host) Refresh(name string, whole bool) {
 	_ = h.Secondary.Refresher().Retransfer(apexOf(name), whole) // an unknown zone follows with the catalog
 }
+
+func (h *host) Enter(s role.State) { h.transition.enterPhase(s) }

@@ -18,6 +18,6 @@ type inputs struct {
 	role   role.State
 }
 
-func (m *Member) inputs() inputs {
-	return inputs{weak.Make(m.World.Load().Zones), m.Settings.Config(), m.Settings.Zones(), m.Settings.Role()}
+func (zs *zoneSet) inputs() inputs {
+	return inputs{weak.Make(zs.World.Load().Zones), zs.Settings.Config(), zs.Settings.Zones(), zs.Settings.Role()}
 }

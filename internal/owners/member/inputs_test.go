@@ -23,31 +23,31 @@ func tableOf(zones ...*world.Served) *world.Table {
 	return world.NewTable().With(world.Change{Put: zones})
 }
 
-func newMember(t *testing.T) *Member {
+func newSettings(t *testing.T) *settings.Current {
 	s, err := settings.New(config.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Member{Uses: Uses{Settings: s, World: world.NewCurrent()}, Owners: Owners{Keys: new(keys.KeyKeeper)}}
+	return s
 }
 
 func TestInputs(t *testing.T) {
-	m := newMember(t)
+	zs := &zoneSet{Settings: newSettings(t), World: world.NewCurrent()}
 	for _, c := range []struct {
 		change string
 		do     func()
 		want   bool
 	}{
 		{"nothing", func() {}, false},
-		{"a new World with the same zones", func() { m.World.Store(new(*m.World.Load())) }, false},
-		{"a new zone", func() { m.World.Store(&world.World{Zones: tableOf(served("a.", "x"))}) }, true},
-		{"a reload", func() { m.Settings.Set(config.Default(), m.Settings.Zones()) }, true},
-		{"a new catalog", func() { m.Settings.Set(m.Settings.Config(), m.Settings.Zones().With(nil)) }, true},
-		{"a promotion", func() { m.Settings.SetRole(role.State{Phase: role.Writing}) }, true},
+		{"a new World with the same zones", func() { zs.World.Store(new(*zs.World.Load())) }, false},
+		{"a new zone", func() { zs.World.Store(&world.World{Zones: tableOf(served("a.", "x"))}) }, true},
+		{"a reload", func() { zs.Settings.Set(config.Default(), zs.Settings.Zones()) }, true},
+		{"a new catalog", func() { zs.Settings.Set(zs.Settings.Config(), zs.Settings.Zones().With(nil)) }, true},
+		{"a promotion", func() { zs.Settings.SetRole(role.State{Phase: role.Writing}) }, true},
 	} {
-		before := m.inputs()
+		before := zs.inputs()
 		c.do()
-		if got := m.inputs() != before; got != c.want {
+		if got := zs.inputs() != before; got != c.want {
 			t.Errorf("after %s, the inputs differ: %t, want %t", c.change, got, c.want)
 		}
 	}
@@ -91,10 +91,10 @@ func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 		{"a restart of the signer", keyReport{Boot: 2}, have, []string{"a."}},
 		{"the loss of its keys", keyReport{Boot: 1, Lacks: true}, have, []string{"a."}},
 	} {
-		m := newMember(t)
-		m.signers.peers = map[string]*signer{"ns2": {boot: 1, stored: have.tags()}}
-		m.nextParcel("ns2", keyReport{Boot: 1}, have)
-		if _, got := m.nextParcel("ns2", c.report, c.have); !slices.Equal(got, c.want) {
+		sg := &signers{Settings: newSettings(t), Keys: new(keys.KeyKeeper)}
+		sg.peers = map[string]*signer{"ns2": {boot: 1, stored: have.tags()}}
+		sg.nextParcel("ns2", keyReport{Boot: 1}, have)
+		if _, got := sg.nextParcel("ns2", c.report, c.have); !slices.Equal(got, c.want) {
 			t.Errorf("after %s, the keys of %q are sent, want %q", c.change, got, c.want)
 		}
 	}
@@ -116,10 +116,10 @@ func TestMirrors(t *testing.T) {
 		{"an old comparison", ns2, a, time.Minute, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var m Member
-			m.agreed.Store(&agreement{tableOf(a), []netip.AddrPort{ns2}, time.Now().Add(-c.age)})
-			if got := m.Mirrors(c.member, c.version.Zone); got != c.want {
-				t.Errorf("Mirrors() for %s = %t, want %t", c.name, got, c.want)
+			var dg digests
+			dg.agreed.Store(&agreement{tableOf(a), []netip.AddrPort{ns2}, time.Now().Add(-c.age)})
+			if got := dg.isMirror(c.member, c.version.Zone); got != c.want {
+				t.Errorf("isMirror() for %s = %t, want %t", c.name, got, c.want)
 			}
 		})
 	}

@@ -11,14 +11,14 @@ import (
 // The warning about lost updates is stored, because only a person can tell when those updates have been repeated.
 
 // StoreLoss implements role.Replica.
-func (r replica) StoreLoss(loss role.Loss) {
+func (r *replica) StoreLoss(loss role.Loss) {
 	mark := persist.Mark{Value: loss.At.UTC().Format(time.RFC3339) + " " + loss.Member}
 	r.Store.Marks(persist.Unrecovered).Set(persist.AllZones, mark)
 }
 
 // storedLoss returns what StoreLoss has kept, if anything.
-func (m *Member) storedLoss() (role.Loss, bool) {
-	mark, _ := m.Store.Marks(persist.Unrecovered).Get(persist.AllZones)
+func storedLoss(store *persist.Store) (role.Loss, bool) {
+	mark, _ := store.Marks(persist.Unrecovered).Get(persist.AllZones)
 	when, member, _ := strings.Cut(mark.Value, " ")
 	at, err := time.Parse(time.RFC3339, when)
 	return role.Loss{Member: member, At: at}, err == nil

@@ -10,17 +10,16 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/standby"
 	"geodns/internal/config"
+	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"
@@ -62,25 +61,36 @@ type Reloader interface {
 	Apply(*config.Config) error
 }
 
-// Member is this server as one of fleet.servers. The exported methods of a nil *Member do nothing.
+// Member is this server as one of fleet.servers. It wires and starts its parts, each of which names what it uses and
+// has its own state. The exported methods of a nil *Member do nothing.
 type Member struct {
 	Uses
-	Owners
-	Standby   *standby.Tracker
-	keeper    *role.RoleKeeper
-	takeover  *takeover
-	checkout  checkout
-	baselines *baselines
-	notices   *notices
-	arrivals  arrivals
-	signers   signers
-	signings  signings
-	ended     atomic.Pointer[endedDrains]
-	agreed    atomic.Pointer[agreement]
-	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
-	// awaitsUpgrade is set if a file may have been refused because of a member's release.
-	awaitsUpgrade atomic.Bool
-	started       atomic.Bool
+	Standby  *standby.Tracker
+	keeper   *role.RoleKeeper
+	takeover *takeover // nil without fleet.etcd
+	arrivals arrivals
+	voters   votersRole
+
+	// The keeper needs these two from the start. Connect completes them.
+	host    *host
+	replica *replica
+
+	// Connect creates the other parts.
+	zones      *zoneSet
+	signers    *signers
+	baselines  *baselines
+	checkout   *checkout
+	exports    *exports
+	notices    *notices
+	clocks     *clocks
+	digests    *digests
+	decisions  *decisions
+	releases   *releases
+	drains     *drainReview
+	transition *transition
+	builtIn    *builtInEtcd
+	status     *statusReader
+	promoter   *promoter
 
 	alive context.Context // done once the server stops or is upgraded
 	stop  func()
@@ -96,29 +106,31 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	if cfg.Fleet.Self == "" {
 		return nil, nil
 	}
-	m := &Member{Uses: u, checkout: checkout{dir: zonedir.New(cfg.Zones)}}
-	m.baselines = &baselines{m: m}
-	m.notices = &notices{m: m, last: map[string][]risk.Notice{}}
-	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
+	m := &Member{Uses: u}
+	m.Standby = standby.New(standby.Options{
+		Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: func() control.Match { return m.checkout.lastMatch() },
+	})
+	m.host = &host{Settings: u.Settings, World: u.World, Store: u.Store}
+	m.replica = &replica{Settings: u.Settings, Store: u.Store, Standby: m.Standby}
 	m.alive, m.stop = context.WithCancel(context.Background())
 	o := role.Options{
-		Name: cfg.Fleet.Self, Host: host{m}, Network: network{u.Fleet}, Log: u.Log, Role: storedRole(u.Store), Writing: writing,
+		Name: cfg.Fleet.Self, Host: m.host, Network: network{u.Fleet}, Log: u.Log, Role: storedRole(u.Store), Writing: writing,
 	}
 	if startsWithEtcd(cfg, o.Role) {
-		client, err := etcd.New(m.fleet)
+		client, err := etcd.New(func() *config.Fleet { return fleetOf(u.Settings) })
 		if err != nil {
 			return nil, err
 		}
 		m.takeover = &takeover{client: client}
 		o.Etcd = client
-		o.Replica = replica{m}
+		o.Replica = m.replica
 		o.Carried = carried
 	}
 	if v := m.newVoter(cfg); v != nil {
 		m.takeover.voter = v
-		m.takeover.failingVoter = m.failingVoter
 	}
 	m.keeper = role.New(o)
+	m.voters.keeper = m.keeper
 	if m.takeover != nil {
 		m.takeover.auto = m.keeper.Auto
 	}
@@ -135,7 +147,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	u.Settings.Set(cfg, zones)
 	u.Settings.SetRole(s)
 	if m.takeover != nil && m.takeover.voter != nil {
-		m.takeover.voter.Start(votersRole{m})
+		m.takeover.voter.Start(&m.voters)
 	}
 	return m, nil
 }
@@ -156,21 +168,21 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 		return
 	}
 	context.AfterFunc(ctx, m.stop)
-	if m.fleet().Follows() {
-		m.applyCopiedDrains()
+	if fleetOf(m.Settings).Follows() {
+		m.zones.applyCopiedDrains()
 	}
-	if loss, ok := m.storedLoss(); ok && m.takeover != nil {
+	if loss, ok := storedLoss(m.Store); ok && m.takeover != nil {
 		m.takeover.auto.RestoreLoss(loss)
 	}
-	m.started.Store(true)
+	m.voters.promoter.Store(m.promoter)
 	work.Go(func() { m.keeper.Run(ctx) })
-	work.Go(func() { m.watchCheckout(ctx) })
+	work.Go(func() { m.checkout.watchFiles(ctx) })
 	work.Go(func() { m.baselines.run(ctx) })
 	work.Go(func() { m.notices.run(ctx) })
-	work.Go(func() { m.copyKeys(ctx) })
-	work.Go(func() { m.compareDigests(ctx) })
-	work.Go(func() { m.compareClocks(ctx) })
-	work.Go(func() { m.exchangeDecisions(ctx) })
+	work.Go(func() { m.signers.copyKeys(ctx) })
+	work.Go(func() { m.digests.compareDigests(ctx) })
+	work.Go(func() { m.clocks.compareClocks(ctx) })
+	work.Go(func() { m.decisions.exchangeDecisions(ctx) })
 	if m.takeover != nil {
 		work.Go(func() {
 			m.takeover.run(ctx)
@@ -180,37 +192,39 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	}
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() { m.followUp(ctx) })
-	work.Go(func() { m.pruneSettled(ctx) })
+	work.Go(func() { m.exports.pruneSettled(ctx) })
 }
 
 // followUp finishes what a change of role has left open, until ctx is done.
 func (m *Member) followUp(ctx context.Context) {
 	var claimed inputs // of the last pass that found no zone to claim
 	for due.Rest(ctx, time.Second) {
-		if now := m.inputs(); now != claimed && m.claim() {
+		if now := m.zones.inputs(); now != claimed && m.transition.retryClaims() {
 			claimed = now
 		}
-		m.reviewEndedDrains()
-		m.settleExports()
-		m.retryAfterUpgrade()
+		m.drains.reviewEndedDrains()
+		m.exports.settleExports()
+		m.releases.retryAfterUpgrade()
 	}
 }
 
 // Writing reports whether this server is the primary and accepts changes.
-func (m *Member) Writing() bool { return m != nil && m.Settings.Role().Phase == role.Writing }
+func (m *Member) Writing() bool { return m != nil && isWriting(m.Settings) }
+
+func isWriting(current *settings.Current) bool { return current.Role().Phase == role.Writing }
 
 // Unchallenged implements primary.Members.
 func (m *Member) Unchallenged() bool {
 	s := m.Settings.Role()
 	heard := network{m.Fleet}.Heard()
-	return !slices.ContainsFunc(m.fleet().Others(), func(other config.Member) bool {
+	return !slices.ContainsFunc(fleetOf(m.Settings).Others(), func(other config.Member) bool {
 		r, ok := heard[other.Name]
 		return !ok || r.Role.Compare(s.Role) > 0
 	})
 }
 
-// fleet returns the "fleet" section in force.
-func (m *Member) fleet() *config.Fleet { return &m.Settings.Config().Fleet }
+// fleetOf returns the "fleet" section in force.
+func fleetOf(current *settings.Current) *config.Fleet { return &current.Config().Fleet }
 
 // network implements role.Network with the fleet's shared values.
 type network struct{ fleet *fleet.Fleet }

@@ -12,7 +12,9 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
+	"geodns/internal/owners/persist"
 	"geodns/internal/owners/risk"
+	"geodns/internal/owners/settings"
 )
 
 var (
@@ -22,10 +24,15 @@ var (
 	topicNoticeCount = fleet.Topic[int]{Name: topicNotices.Name, Key: "count", Lasts: role.HeardFor}
 )
 
-// notices carries the problems that one member observes and another's status must show: a member's exports
-// to the primary, the primary's lost zones to the members, and risky changes to all.
+// notices carries the problems that one member observes and another's status must show: a member's exports to the primary,
+// the primary's lost zones to the members, and risky changes to all.
 type notices struct {
-	m *Member
+	Settings *settings.Current
+	Store    *persist.Store
+	Fleet    *fleet.Fleet
+	Judge    *risk.Judge
+
+	exports *exports
 
 	mu sync.Mutex
 	// last holds each member's notices. They outlast its silence, because the exported changes are still missing.
@@ -40,13 +47,13 @@ type sharedNotice struct {
 
 func (n *notices) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
-		n.collect(n.m.Fleet)
+		n.collect(n.Fleet)
 		n.handOver()
 		var own []risk.Notice
 		for _, p := range n.own() {
 			own = append(own, risk.Notice{Problem: p})
 		}
-		n.share(append(own, n.m.Judge.Notices()...))
+		n.share(append(own, n.Judge.Notices()...))
 	}
 }
 
@@ -56,15 +63,15 @@ func (n *notices) share(list []risk.Notice) {
 	for i, p := range list {
 		byPosition[strconv.Itoa(i)] = sharedNotice{Notice: p, Export: p.File}
 	}
-	topicNotices.SetEach(n.m.Fleet, byPosition, topicNoticeCount.Entry(len(list)))
+	topicNotices.SetEach(n.Fleet, byPosition, topicNoticeCount.Entry(len(list)))
 }
 
 func (n *notices) own() (list []problem.Problem) {
-	f := n.m.fleet()
+	f := fleetOf(n.Settings)
 	if !f.Leads {
-		return n.m.exportProblems(problem.MemberExported, f.Self)
+		return n.exports.problems(problem.MemberExported, f.Self)
 	}
-	if n.m.Writing() && n.m.Store.AnyLost() {
+	if isWriting(n.Settings) && n.Store.AnyLost() {
 		list = append(list, problem.Problem{
 			Code: problem.PrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
 			Remedy: "see geodns status on " + f.Self,
@@ -73,9 +80,9 @@ func (n *notices) own() (list []problem.Problem) {
 	return list
 }
 
-// senders returns the members that are heard, except those on 1.0.
-func (n *notices) senders() (names []string) {
-	for _, count := range topicNoticeCount.Heard(n.m.Fleet) {
+// noticeSenders returns the members that are heard, except those on 1.0.
+func noticeSenders(f *fleet.Fleet) (names []string) {
+	for _, count := range topicNoticeCount.Heard(f) {
 		names = append(names, count.Server)
 	}
 	return names
@@ -118,8 +125,8 @@ func (n *notices) collect(c fleet.Carrier) {
 
 // handOver leaves the warnings of a lost primary to its successor.
 func (n *notices) handOver() {
-	f := n.m.fleet()
-	heard := n.senders()
+	f := fleetOf(n.Settings)
+	heard := noticeSenders(n.Fleet)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for name, list := range n.last {
@@ -128,7 +135,7 @@ func (n *notices) handOver() {
 		}
 		for _, p := range list {
 			if f.Primary == f.Self && p.OutlastsSender() {
-				n.m.Judge.Adopt(apexOf(p.Zone), p)
+				n.Judge.Adopt(apexOf(p.Zone), p)
 			}
 		}
 		n.last[name] = slices.DeleteFunc(list, risk.Notice.OutlastsSender)
@@ -137,8 +144,8 @@ func (n *notices) handOver() {
 
 // problems returns the other members' notices for this server.
 func (n *notices) problems() (list []problem.Problem) {
-	f := n.m.fleet()
-	heard := n.senders()
+	f := fleetOf(n.Settings)
+	heard := noticeSenders(n.Fleet)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, other := range f.Others() {

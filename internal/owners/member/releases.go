@@ -2,31 +2,43 @@ package member
 
 import (
 	"slices"
+	"sync/atomic"
 
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/settings"
 )
 
-// OldSteering implements publish.Members. A member that was never heard does not count, so it cannot block a new fleet.
+// releases tracks the members whose release is too old for some zone files.
+type releases struct {
+	Settings *settings.Current
+	Fleet    *fleet.Fleet
+	Files    *files.Loader
+
+	// awaitsUpgrade is set if a file may have been refused because of a member's release.
+	awaitsUpgrade atomic.Bool
+}
+
+// oldMembers returns the members that cannot read version 2 of the steering records.
+// A member that was never heard does not count, so it cannot block a new fleet.
 // A member that has fallen silent does, because it is probably restarting.
-func (m *Member) OldSteering() (names []string) {
-	if m == nil {
-		return nil
-	}
-	for _, s := range m.Fleet.OldSteering() {
-		if slices.ContainsFunc(m.fleet().Others(), func(other config.Member) bool { return other.Name == s.Name }) {
+func (rl *releases) oldMembers() (names []string) {
+	for _, s := range rl.Fleet.OldSteering() {
+		if slices.ContainsFunc(fleetOf(rl.Settings).Others(), func(other config.Member) bool { return other.Name == s.Name }) {
 			names = append(names, s.Name)
 		}
 	}
 	if names != nil {
-		m.awaitsUpgrade.Store(true)
+		rl.awaitsUpgrade.Store(true)
 	}
 	return names
 }
 
 // retryAfterUpgrade loads the refused files once the last old member has been upgraded or removed.
-func (m *Member) retryAfterUpgrade() {
-	if m.awaitsUpgrade.Load() && m.OldSteering() == nil {
-		m.awaitsUpgrade.Store(false)
-		m.Files.RetryUnpublished()
+func (rl *releases) retryAfterUpgrade() {
+	if rl.awaitsUpgrade.Load() && rl.oldMembers() == nil {
+		rl.awaitsUpgrade.Store(false)
+		rl.Files.RetryUnpublished()
 	}
 }

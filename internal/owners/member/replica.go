@@ -9,10 +9,15 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
+	"geodns/internal/cluster/standby"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/report"
 )
@@ -25,20 +30,31 @@ const (
 )
 
 // replica implements role.Replica.
-type replica struct{ *Member }
+type replica struct {
+	Settings  *settings.Current
+	Store     *persist.Store
+	Standby   *standby.Tracker
+	Publisher *publish.Publisher
+	Secondary *secondary.Secondary
 
-func (r replica) Site(name string) string {
-	if s := r.fleet().Member(name); s != nil {
+	takeover *takeover // nil without fleet.etcd
+	zones    *zoneSet
+	signers  *signers
+	checkout *checkout
+	clocks   *clocks
+}
+
+func (r *replica) Site(name string) string {
+	if s := fleetOf(r.Settings).Member(name); s != nil {
 		return s.Site
 	}
 	return ""
 }
 
-func (r replica) Catalog() string { return r.fleet().Catalog }
+func (r *replica) Catalog() string { return fleetOf(r.Settings).Catalog }
 
-func (r replica) Fitness() role.Fitness {
-	var keys keyReport
-	r.editReport(func(own *keyReport) { keys = *own })
+func (r *replica) Fitness() role.Fitness {
+	keys := r.signers.ownReport()
 	hasKeys := keys.compared && !keys.Lacks
 	switch {
 	case r.storeFails():
@@ -46,14 +62,14 @@ func (r replica) Fitness() role.Fitness {
 	// A zone that is missing here is no obstacle: a new term fetches it from the witness, unless no server has it.
 	case !hasKeys, r.Store.AnyLost(), !r.hasCatalog():
 		return role.Stores
-	case r.checkoutMatch() != control.MatchSame, r.Standby.ConfigDiffers():
+	case r.checkout.lastMatch() != control.MatchSame, r.Standby.ConfigDiffers():
 		return role.Complete
 	}
 	return role.Matches
 }
 
 // storeFails reports whether there is any sign that the store cannot keep the next version.
-func (r replica) storeFails() bool {
+func (r *replica) storeFails() bool {
 	failure := r.Publisher.Storage.LastWriteFailure()
 	failedRecently := failure != nil && time.Since(failure.At) < failureCounts
 	if r.Store.Writable() != nil {
@@ -66,17 +82,17 @@ func (r replica) storeFails() bool {
 	return slices.ContainsFunc(r.Publisher.Storage.UnstoredZones(), r.Settings.FromMembers)
 }
 
-func (r replica) hasCatalog() bool { return r.servedCatalog() != nil }
+func (r *replica) hasCatalog() bool { return r.zones.servedCatalog() != nil }
 
-func (r replica) RegainsKeys() bool {
-	self := r.fleet().Member(r.fleet().Self)
+func (r *replica) RegainsKeys() bool {
+	self := fleetOf(r.Settings).Member(fleetOf(r.Settings).Self)
 	return self != nil && self.Signer && r.hasCatalog()
 }
 
-func (r replica) Flaw() role.Flaw { return r.takeover.flaw(r.rehearseClock()) }
+func (r *replica) Flaw() role.Flaw { return r.takeover.flaw(r.clocks.rehearseClock()) }
 
 // Stored reads the store, because a version that could not be written may be served all the same.
-func (r replica) Stored(name string) (lineage.Version, error) {
+func (r *replica) Stored(name string) (lineage.Version, error) {
 	apex := apexOf(name)
 	z := r.Publisher.Serving(apex)
 	if err := r.Store.Writable(); err != nil || z == nil {
@@ -92,7 +108,7 @@ func (r replica) Stored(name string) (lineage.Version, error) {
 	return lineage.VersionOf(z), err
 }
 
-func (r replica) Await(ctx context.Context, versions role.Versions) {
+func (r *replica) Await(ctx context.Context, versions role.Versions) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for name, v := range versions {
@@ -103,8 +119,8 @@ func (r replica) Await(ctx context.Context, versions role.Versions) {
 }
 
 // Request sends an update for report.ConfirmName, which has room for the versions. The signed NOERROR is the confirmation.
-func (r replica) Request(ctx context.Context, name string, request role.Request) error {
-	to, err := r.contact(name)
+func (r *replica) Request(ctx context.Context, name string, request role.Request) error {
+	to, err := contactOf(r.Settings, name)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 // settledFor is how long a settled export is kept. Removed zones are kept as long.
 const settledFor = 30 * 24 * time.Hour
 
-func (m *Member) settledDirectory() string { return filepath.Join(m.exportDirectory(), "settled") }
+func (ex *exports) settledDirectory() string { return filepath.Join(ex.exportDirectory(), "settled") }
 
 // fileState is what is known of a zone's file. The zero value means that nothing is known.
 type fileState struct {
@@ -30,62 +30,62 @@ type fileState struct {
 }
 
 // settleExports moves the exports whose changes are no longer missing.
-func (m *Member) settleExports() {
-	paths := m.exported()
+func (ex *exports) settleExports() {
+	paths := ex.exported()
 	if len(paths) == 0 {
 		return
 	}
-	m.Files.Lock() // a new primary holds the lock until it has read its files
-	defer m.Files.Unlock()
-	if phase := m.Settings.Role().Phase; phase != role.Following && phase != role.Writing {
+	ex.Files.Lock() // a new primary holds the lock until it has read its files
+	defer ex.Files.Unlock()
+	if phase := ex.Settings.Role().Phase; phase != role.Following && phase != role.Writing {
 		return // the zones are about to change
 	}
-	stateOf := m.fileStates()
+	stateOf := ex.fileStates()
 	for _, path := range paths {
-		if c, ok := readClaim(path); ok && m.isSettled(c, stateOf(apexOf(c.Zone))) {
-			m.settle(c.Zone, path)
+		if c, ok := readClaim(path); ok && ex.isSettled(c, stateOf(apexOf(c.Zone))) {
+			ex.settle(c.Zone, path)
 		}
 	}
 }
 
 // settle moves an export. After a failure the warning stays, and its remedy still works.
-func (m *Member) settle(name, path string) {
-	moved := filepath.Join(m.settledDirectory(), filepath.Base(path))
-	if os.MkdirAll(m.settledDirectory(), 0o750) != nil || os.Rename(path, moved) != nil {
+func (ex *exports) settle(name, path string) {
+	moved := filepath.Join(ex.settledDirectory(), filepath.Base(path))
+	if os.MkdirAll(ex.settledDirectory(), 0o750) != nil || os.Rename(path, moved) != nil {
 		return
 	}
 	_ = os.Chtimes(moved, time.Time{}, time.Now()) // settledFor counts from now
-	m.logSettled(name, moved)
+	ex.logSettled(name, moved)
 }
 
-func (m *Member) isSettled(c claim, file fileState) bool {
+func (ex *exports) isSettled(c claim, file fileState) bool {
 	apex := apexOf(c.Zone)
-	served := m.Publisher.Serving(apex)
+	served := ex.Publisher.Serving(apex)
 	if served != nil && served.Digest() == c.Version {
 		return false // the version that replaces it has not been installed yet
 	}
-	gone := served == nil && file.absent && !m.Secondary.Catalogued(string(apex))
+	gone := served == nil && file.absent && !ex.Secondary.Catalogued(string(apex))
 	// An orphan's file may just not have arrived, except on the server that loaded it.
-	if removedOnPurpose := gone && (!c.Orphan || m.made(c)); removedOnPurpose {
+	if removedOnPurpose := gone && (!c.Orphan || ex.made(c)); removedOnPurpose {
 		return true
 	}
-	return c.isServed(served) || len(m.openCauses(c, file)) == 0
+	return c.isServed(served) || len(ex.openCauses(c, file)) == 0
 }
 
 // made reports whether this server was the primary that made an export's version.
-func (m *Member) made(c claim) bool { return c.Role.Primary == m.fleet().Self }
+func (ex *exports) made(c claim) bool { return c.Role.Primary == fleetOf(ex.Settings).Self }
 
 // openCauses returns the causes of an export's changes that may still be a loss.
-func (m *Member) openCauses(c claim, file fileState) []cause {
+func (ex *exports) openCauses(c claim, file fileState) []cause {
 	sameFile := c.File != 0 && c.File == file.loaded
 	return slices.DeleteFunc(slices.Clone(c.Causes), func(what cause) bool {
 		switch what {
 		case byUpdate: // the client got no reply, or SERVFAIL
-			return m.takeover != nil && m.takeover.auto.Kept(c.Role)
+			return ex.takeover != nil && ex.takeover.auto.Kept(c.Role)
 		case byCommit:
 			// A checkout only moves forward. So the commit is included if the server that had it agrees with the
 			// primary, or if the primary has pulled since.
-			return sameFile || (file.inForce && (file.loaded != c.Against || m.made(c)))
+			return sameFile || (file.inForce && (file.loaded != c.Against || ex.made(c)))
 		case byEdit:
 			return sameFile
 		}
@@ -94,44 +94,31 @@ func (m *Member) openCauses(c claim, file fileState) []cause {
 }
 
 // fileStates returns a function that describes a zone's file. The caller holds the lock on reloads.
-func (m *Member) fileStates() func(apex []byte) fileState {
-	if m.Writing() {
-		return m.loadedFile
+func (ex *exports) fileStates() func(apex []byte) fileState {
+	if isWriting(ex.Settings) {
+		return ex.loadedFile
 	}
-	m.checkout.mu.Lock()
-	defer m.checkout.mu.Unlock()
-	last := m.checkout.result.Load()
-	read := last != nil && last.err == nil
-	byApex := map[string]localFile{}
-	for _, f := range m.checkout.files {
-		byApex[string(f.apex)] = *f
-	}
-	return func(apex []byte) fileState {
-		served := m.Publisher.Serving(apex)
-		f, hasFile := byApex[string(apex)]
-		matches := f.matches && f.compared == identity(served)
-		return fileState{loaded: lineage.Of(served).File, inForce: read && matches, absent: read && !hasFile}
-	}
+	return ex.checkout.comparedFiles()
 }
 
 // loadedFile describes a zone's file on the primary.
-func (m *Member) loadedFile(apex []byte) fileState {
-	served := m.Publisher.Serving(apex)
-	read := !m.Files.Unread()
-	hasFile := m.Files.Dir.HasZone(wire.NameString(apex))
-	inForce := served != nil && hasFile && !m.Files.IsHeld(apex)
+func (ex *exports) loadedFile(apex []byte) fileState {
+	served := ex.Publisher.Serving(apex)
+	read := !ex.Files.Unread()
+	hasFile := ex.Files.Dir.HasZone(wire.NameString(apex))
+	inForce := served != nil && hasFile && !ex.Files.IsHeld(apex)
 	return fileState{loaded: lineage.Of(served).File, inForce: read && inForce, absent: read && !hasFile}
 }
 
-func (m *Member) logSettled(name, path string) {
-	m.Log.Info("kept a copy of a replaced version of a zone; it needs no action",
+func (ex *exports) logSettled(name, path string) {
+	ex.Log.Info("kept a copy of a replaced version of a zone; it needs no action",
 		"event", "export-settled", "zone", name, "file", path)
 }
 
 // pruneSettled deletes the old settled exports every hour, until ctx is done.
-func (m *Member) pruneSettled(ctx context.Context) {
+func (ex *exports) pruneSettled(ctx context.Context) {
 	for due.Sleep(ctx, time.Hour) {
-		for _, path := range zoneFilesIn(m.settledDirectory()) {
+		for _, path := range zoneFilesIn(ex.settledDirectory()) {
 			if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) > settledFor {
 				_ = os.Remove(path) // the next pass tries again
 			}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners/keys"
+	"geodns/internal/owners/settings"
 )
 
 // Signing keys travel in the fleet's encrypted connections, which the sender opens to the listed address.
@@ -62,8 +64,17 @@ type keyReport struct {
 	compared bool // Lacks is known
 }
 
-// signers tracks which keys the other members have.
+// signers copies the signing keys, and tracks which of them the other members have.
 type signers struct {
+	Log      *slog.Logger
+	Settings *settings.Current
+	Fleet    *fleet.Fleet
+	Keys     *keys.KeyKeeper
+
+	keeper   *role.RoleKeeper
+	takeover *takeover // nil without fleet.etcd
+	zones    *zoneSet
+
 	mu    sync.Mutex
 	peers map[string]*signer
 	own   keyReport
@@ -89,11 +100,11 @@ type holdings struct {
 }
 
 // Unstored implements keys.Signers.
-func (m *Member) Unstored(name, tags string) (names []string) {
-	m.signers.mu.Lock()
-	defer m.signers.mu.Unlock()
-	for _, other := range m.fleet().Others() {
-		if p := m.signers.peers[other.Name]; other.Signer && (p == nil || p.stored[name] != tags) {
+func (sg *signers) Unstored(name, tags string) (names []string) {
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
+	for _, other := range fleetOf(sg.Settings).Others() {
+		if p := sg.peers[other.Name]; other.Signer && (p == nil || p.stored[name] != tags) {
 			names = append(names, other.Name)
 		}
 	}
@@ -101,13 +112,13 @@ func (m *Member) Unstored(name, tags string) (names []string) {
 }
 
 // UnstoredOnSuccessors implements keys.Signers.
-func (m *Member) UnstoredOnSuccessors(name, tags string) (names []string) {
-	if m.takeover != nil && !m.Writing() {
+func (sg *signers) UnstoredOnSuccessors(name, tags string) (names []string) {
+	if sg.takeover != nil && !isWriting(sg.Settings) {
 		// A primary that starts again has heard no successor yet, and one may have signed the zone with another key.
-		return m.Unstored(name, tags)
+		return sg.Unstored(name, tags)
 	}
-	heard := m.keeper.View().Heard
-	for _, signer := range m.Unstored(name, tags) {
+	heard := sg.keeper.View().Heard
+	for _, signer := range sg.Unstored(name, tags) {
 		// Its flaw does not count, because that may pass at any moment.
 		if r := heard[signer]; r.Candidate && r.Fitness >= role.Complete {
 			names = append(names, signer)
@@ -117,10 +128,10 @@ func (m *Member) UnstoredOnSuccessors(name, tags string) (names []string) {
 }
 
 // MayMakeKeys implements keys.Signers.
-func (m *Member) MayMakeKeys() error {
-	f := m.fleet()
+func (sg *signers) MayMakeKeys() error {
+	f := fleetOf(sg.Settings)
 	switch {
-	case !m.Writing():
+	case !isWriting(sg.Settings):
 		return errors.New("this server makes no keys until it accepts changes as the primary")
 	case !f.Member(f.Self).Signer && slices.ContainsFunc(f.Servers, func(s config.Member) bool { return s.Signer }):
 		return errors.New(`this server is not a signer; add "signer: true" to its entry in fleet.servers, or promote a signer`)
@@ -129,91 +140,87 @@ func (m *Member) MayMakeKeys() error {
 }
 
 // copyKeys sends and receives keys until ctx is done.
-func (m *Member) copyKeys(ctx context.Context) {
+func (sg *signers) copyKeys(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	m.editReport(func(r *keyReport) {
+	sg.editReport(func(r *keyReport) {
 		r.Boot = role.NewID()
 		r.Stored = map[string]uint64{}
 		r.Unsure = true
 	})
-	sending.Go(func() { m.receiveLoop(ctx) })
+	sending.Go(func() { sg.receiveLoop(ctx) })
 	have := new(holdings)
 	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		begin := time.Now()
-		now := m.inputs()
-		revision := m.Keys.Revision()
+		now := sg.zones.inputs()
+		revision := sg.Keys.Revision()
 		if now != have.inputs || revision != have.revision {
-			tags := sync.OnceValue(func() map[string]string { return m.Keys.Holdings(m.zones()) })
+			tags := sync.OnceValue(func() map[string]string { return sg.Keys.Holdings(sg.zones.all()) })
 			have = &holdings{inputs: now, revision: revision, tags: tags}
-			m.noteMissingKeys()
+			sg.noteMissingKeys()
 		}
-		m.sendKeys(&sending, have)
+		sg.sendKeys(&sending, have)
 		pause = max(keysEvery, min(resendKeys, keysShare*time.Since(begin)))
 	}
 }
 
 // receiveLoop stores the parcels that arrive, until ctx is done. It sends the report after each, and every second.
-func (m *Member) receiveLoop(ctx context.Context) {
+func (sg *signers) receiveLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case letter := <-m.Fleet.Inbox():
-			m.receiveKeys(letter)
+		case letter := <-sg.Fleet.Inbox():
+			sg.receiveKeys(letter)
 		case <-due.After(time.Second):
 		}
-		m.shareKeyReport()
-		m.signers.noteLacking(m.keyReports())
+		sg.shareKeyReport()
+		sg.noteLacking(sg.keyReports())
 	}
 }
 
 // keyReports returns the reports of the members that are heard, including this server's.
-func (m *Member) keyReports() map[string]keyReport {
-	self := m.fleet().Self
-	reports := topicKeys.ByServer(m.Fleet)
-	m.editReport(func(r *keyReport) { reports[self] = *r })
+func (sg *signers) keyReports() map[string]keyReport {
+	self := fleetOf(sg.Settings).Self
+	reports := topicKeys.ByServer(sg.Fleet)
+	sg.editReport(func(r *keyReport) { reports[self] = *r })
 	return reports
 }
 
-func (m *Member) shareKeyReport() {
-	m.editReport(func(r *keyReport) { topicKeys.Set(m.Fleet, *r) })
+func (sg *signers) shareKeyReport() {
+	sg.editReport(func(r *keyReport) { topicKeys.Set(sg.Fleet, *r) })
 }
 
 // noteMissingKeys puts into the report whether this server has the keys of all zones.
-func (m *Member) noteMissingKeys() {
-	unsure := m.awaitsZones() // first, so that a zone that arrives now counts in one of the two
-	lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
-	m.editReport(func(r *keyReport) {
+func (sg *signers) noteMissingKeys() {
+	unsure := sg.zones.awaitsZones() // first, so that a zone that arrives now counts in one of the two
+	lacks := slices.ContainsFunc(sg.zones.all(), func(z *zone.Zone) bool { return !sg.Keys.HasKeysOf(z) })
+	sg.editReport(func(r *keyReport) {
 		r.Lacks = lacks
 		r.Unsure = unsure
 		r.compared = true
 	})
 }
 
-// awaitsZones reports whether a zone of the primary, or its catalog, is not here.
-func (m *Member) awaitsZones() bool {
-	if !m.fleet().Follows() {
-		return false
-	}
-	for s := range m.World.Load().Zones.Each {
-		if s.Zone == nil && m.Settings.FromMembers(s.Apex()) {
-			return true
-		}
-	}
-	return m.servedCatalog() == nil
+// ownReport returns a copy of this server's report, without the acknowledgements.
+func (sg *signers) ownReport() keyReport {
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
+	r := sg.own
+	r.Stored = nil
+	return r
 }
 
-func (m *Member) editReport(edit func(*keyReport)) {
-	m.signers.mu.Lock()
-	defer m.signers.mu.Unlock()
-	edit(&m.signers.own)
+func (sg *signers) editReport(edit func(*keyReport)) {
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
+	edit(&sg.own)
 }
 
 // receiveKeys stores a parcel, and acknowledges it in the report.
-func (m *Member) receiveKeys(letter fleet.Letter) {
-	f := m.fleet()
-	s := m.Settings.Role()
+func (sg *signers) receiveKeys(letter fleet.Letter) {
+	f := fleetOf(sg.Settings)
+	s := sg.Settings.Role()
 	if f.Member(letter.From) == nil || !f.Member(f.Self).Signer {
 		return
 	}
@@ -225,11 +232,11 @@ func (m *Member) receiveKeys(letter fleet.Letter) {
 	if json.Unmarshal(letter.Data, &p) != nil {
 		return
 	}
-	if err := m.Keys.StoreCopies(p.Zones, fromPrimary); err != nil {
-		m.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", letter.From, "error", err)
+	if err := sg.Keys.StoreCopies(p.Zones, fromPrimary); err != nil {
+		sg.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", letter.From, "error", err)
 		return
 	}
-	m.editReport(func(r *keyReport) {
+	sg.editReport(func(r *keyReport) {
 		if len(r.Stored) >= maxAcknowledged { // a sender that misses its acknowledgement sends the parcel again
 			clear(r.Stored)
 		}
@@ -238,10 +245,10 @@ func (m *Member) receiveKeys(letter fleet.Letter) {
 }
 
 // sendKeys notes the acknowledgements, and sends each receiver its next parcel.
-func (m *Member) sendKeys(sending *sync.WaitGroup, have *holdings) {
-	f := m.fleet()
-	s := m.Settings.Role()
-	reports := topicKeys.ByServer(m.Fleet)
+func (sg *signers) sendKeys(sending *sync.WaitGroup, have *holdings) {
+	f := fleetOf(sg.Settings)
+	s := sg.Settings.Role()
+	reports := topicKeys.ByServer(sg.Fleet)
 	isPrimary := s.Phase == role.Writing || s.Phase == role.HandingOver
 	for _, other := range f.Others() {
 		r, heard := reports[other.Name]
@@ -252,31 +259,31 @@ func (m *Member) sendKeys(sending *sync.WaitGroup, have *holdings) {
 		if !isPrimary && !primaryLacksKeys {
 			continue
 		}
-		p, zones := m.nextParcel(other.Name, r, have)
+		p, zones := sg.nextParcel(other.Name, r, have)
 		if len(zones) == 0 {
 			continue
 		}
-		data, _ := json.Marshal(m.pack(other.Name, p, zones))                  // it has only strings and numbers
-		sending.Go(func() { _ = m.Fleet.Send(other.Name, other.Fleet, data) }) // it is sent again without an acknowledgement
+		data, _ := json.Marshal(sg.pack(other.Name, p, zones))                  // it has only strings and numbers
+		sending.Go(func() { _ = sg.Fleet.Send(other.Name, other.Fleet, data) }) // it is sent again without an acknowledgement
 	}
 }
 
 // nextParcel notes the acknowledgement in a member's report, and returns the zones whose keys are due to be sent to it.
-func (m *Member) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []string) {
-	run := m.Settings.Role().Run
-	self := m.fleet().Self
+func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []string) {
+	run := sg.Settings.Role().Run
+	self := fleetOf(sg.Settings).Self
 	tags := have.tags()
 	var acknowledged []string
-	defer func() { m.Keys.CopiesStored(acknowledged) }() // it runs once the lock is released
-	m.signers.mu.Lock()
-	defer m.signers.mu.Unlock()
-	if m.signers.peers == nil {
-		m.signers.peers = map[string]*signer{}
+	defer func() { sg.Keys.CopiesStored(acknowledged) }() // it runs once the lock is released
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
+	if sg.peers == nil {
+		sg.peers = map[string]*signer{}
 	}
-	p = m.signers.peers[name]
+	p = sg.peers[name]
 	if p == nil || p.needsAllKeys(r, run) {
 		p = &signer{boot: r.Boot, run: run, stored: map[string]string{}}
-		m.signers.peers[name] = p
+		sg.peers[name] = p
 	}
 	if p.inFlight() && r.Stored[self] == p.sent.ID {
 		acknowledged = p.acknowledge()
@@ -320,29 +327,29 @@ func (p *signer) acknowledge() (zones []string) {
 }
 
 // pack reads the keys of some zones, and notes them as sent.
-func (m *Member) pack(to string, p *signer, zones []string) parcel {
+func (sg *signers) pack(to string, p *signer, zones []string) parcel {
 	out := parcel{ID: role.NewID()}
 	for _, name := range zones {
-		if c, err := m.Keys.CopyOf(name); err == nil {
+		if c, err := sg.Keys.CopyOf(name); err == nil {
 			out.Zones = append(out.Zones, c)
 		} else {
-			m.Log.Debug("cannot copy a zone's keys", "event", "key-copy-skipped", "zone", name, "to", to, "error", err)
+			sg.Log.Debug("cannot copy a zone's keys", "event", "key-copy-skipped", "zone", name, "to", to, "error", err)
 		}
 	}
-	m.signers.mu.Lock()
-	defer m.signers.mu.Unlock()
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
 	p.sent = out
 	p.sentAt = time.Now()
 	return out
 }
 
 // keysOfMembers returns control.RoleServer.Keys for each member, or nil if no zone is signed.
-func (m *Member) keysOfMembers() map[string]string {
-	if !slices.ContainsFunc(m.zones(), keys.NeedsKeys) {
+func (sg *signers) keysOfMembers() map[string]string {
+	if !slices.ContainsFunc(sg.zones.all(), keys.NeedsKeys) {
 		return nil
 	}
-	f := m.fleet()
-	reports := m.keyReports()
+	f := fleetOf(sg.Settings)
+	reports := sg.keyReports()
 	all := map[string]string{}
 	for _, s := range f.Servers {
 		switch r, heard := reports[s.Name]; {
@@ -360,55 +367,55 @@ func (m *Member) keysOfMembers() map[string]string {
 }
 
 // leftKeys reports the private keys on a server that is not a signer, while a signer is the primary and has all keys.
-func (m *Member) leftKeys(r *control.Role) []problem.Problem {
+func (sg *signers) leftKeys(r *control.Role) []problem.Problem {
 	safe := func(s control.RoleServer) bool { return s.Name == r.Primary && s.Signer && s.Keys == control.KeysAll }
-	if self := m.fleet().Member(r.Self); self == nil || self.Signer || !slices.ContainsFunc(r.Servers, safe) {
+	if self := fleetOf(sg.Settings).Member(r.Self); self == nil || self.Signer || !slices.ContainsFunc(r.Servers, safe) {
 		return nil
 	}
-	zones := slices.Sorted(maps.Keys(m.Keys.Holdings(m.zones())))
+	zones := slices.Sorted(maps.Keys(sg.Keys.Holdings(sg.zones.all())))
 	if len(zones) == 0 {
 		return nil
 	}
 	return []problem.Problem{{
 		Code: problem.KeysLeft, Text: "this server is not a signer, but has the private keys of " + plain.List(zones, plain.MaxListed),
-		Remedy: "delete their files in " + m.Settings.Config().KeyDirectory() + `, or set "signer: true"`,
+		Remedy: "delete their files in " + sg.Settings.Config().KeyDirectory() + `, or set "signer: true"`,
 	}}
 }
 
 // noteLacking records since when each member has reported missing keys.
-func (s *signers) noteLacking(reports map[string]keyReport) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (sg *signers) noteLacking(reports map[string]keyReport) {
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
 	lacking := map[string]time.Time{}
 	for name, r := range reports {
 		if r.Lacks {
-			lacking[name] = cmp.Or(s.lacking[name], time.Now())
+			lacking[name] = cmp.Or(sg.lacking[name], time.Now())
 		}
 	}
-	s.lacking = lacking
+	sg.lacking = lacking
 }
 
 // overdue reports whether a member has lacked keys for longer than their delivery takes.
-func (s *signers) overdue(name string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	since, lacks := s.lacking[name]
+func (sg *signers) overdue(name string) bool {
+	sg.mu.Lock()
+	defer sg.mu.Unlock()
+	since, lacks := sg.lacking[name]
 	return lacks && time.Since(since) >= keysArriveWithin
 }
 
 // problems reports a primary that cannot sign, or else the signers whose keys are overdue.
-func (s *signers) problems(r *control.Role) []problem.Problem {
+func (sg *signers) problems(r *control.Role) []problem.Problem {
 	var names []string
 	for _, x := range r.Servers {
 		if x.Keys == control.KeysNone && x.Name == r.Primary {
 			return []problem.Problem{{
 				Code: problem.KeysNotCopied,
-				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
+				Text: fmt.Sprintf("the primary %sg is not a signer, so signed zones cannot change and their signatures will expire",
 					x.Name),
 				Remedy: "run geodns promote on a server that has the keys",
 			}}
 		}
-		if x.Keys == control.KeysSome && s.overdue(x.Name) {
+		if x.Keys == control.KeysSome && sg.overdue(x.Name) {
 			names = append(names, x.Name)
 		}
 	}
@@ -419,6 +426,6 @@ func (s *signers) problems(r *control.Role) []problem.Problem {
 		Code: problem.KeysNotCopied,
 		Text: fmt.Sprintf("some signing keys have not reached %s, so a promotion there would block signed zones",
 			strings.Join(names, ", ")),
-		Remedy: "check that a signer with the keys is running, and that TCP reaches the fleet's port",
+		Remedy: "check that a signer with the keys is running, and that TCP reaches the fleet'sg port",
 	}}
 }

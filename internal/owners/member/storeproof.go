@@ -63,12 +63,12 @@ func (p *storeProof) problems(path string) []problem.Problem {
 }
 
 // rehearsalProblems reports a store that fails the rehearsal, unless the store already reports a failure.
-func (m *Member) rehearsalProblems() []problem.Problem {
-	if m.takeover == nil {
+func (sr *statusReader) rehearsalProblems() []problem.Problem {
+	if sr.takeover == nil {
 		return nil
 	}
-	list := m.takeover.store.problems(m.Settings.Start.Store)
-	if list != nil && m.Store.Failing() {
+	list := sr.takeover.store.problems(sr.Settings.Start.Store)
+	if list != nil && sr.Store.Failing() {
 		return nil
 	}
 	return list

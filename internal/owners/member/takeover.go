@@ -36,7 +36,7 @@ type takeover struct {
 	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
 	store     storeProof
-	// failingVoter is set with voter.
+	// failingVoter is called only if there is a voter.
 	failingVoter func() error
 }
 

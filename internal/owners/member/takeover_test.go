@@ -65,46 +65,42 @@ func TestExplainWait(t *testing.T) {
 // Regression: a replaced primary signed a zone at its start with the key that it had held back, which blocked
 // the zone on its successor.
 func TestStartingPrimaryHoldsBackANewKey(t *testing.T) {
-	m := newMember(t)
-	m.takeover = &takeover{}
-	m.fleet().Self = "ns1"
-	m.fleet().Servers = []config.Member{{Name: "ns1", Signer: true}, {Name: "ns2", Signer: true}}
-	m.Settings.SetRole(role.State{Phase: role.Starting})
-	if got := m.UnstoredOnSuccessors("a.", "13+1"); len(got) != 1 || got[0] != "ns2" {
+	sg := &signers{Settings: newSettings(t), takeover: &takeover{}}
+	fleetOf(sg.Settings).Self = "ns1"
+	fleetOf(sg.Settings).Servers = []config.Member{{Name: "ns1", Signer: true}, {Name: "ns2", Signer: true}}
+	sg.Settings.SetRole(role.State{Phase: role.Starting})
+	if got := sg.UnstoredOnSuccessors("a.", "13+1"); len(got) != 1 || got[0] != "ns2" {
 		t.Errorf("the key waits for %q, want ns2", got)
 	}
 }
 
 func TestLossIsKeptUntilForgotten(t *testing.T) {
-	m := newMember(t)
-	m.Store = new(persist.Store)
+	m := &Member{Uses: Uses{Store: new(persist.Store)}}
 	want := role.Loss{Member: "ns1", At: time.Unix(1_800_000_000, 0)}
-	replica{m}.StoreLoss(want)
-	if got, ok := m.storedLoss(); !ok || got.Member != want.Member || !got.At.Equal(want.At) {
+	(&replica{Store: m.Store}).StoreLoss(want)
+	if got, ok := storedLoss(m.Store); !ok || got.Member != want.Member || !got.At.Equal(want.At) {
 		t.Errorf("the stored loss is %+v (found: %t), want %+v", got, ok, want)
 	}
 	m.ForgetLoss()
-	if got, ok := m.storedLoss(); ok {
+	if got, ok := storedLoss(m.Store); ok {
 		t.Errorf("the stored loss is %+v after ForgetLoss, want none", got)
 	}
 }
 
 // Regression: an idle server that failed the rehearsal did not say why.
 func TestRehearsalProblems(t *testing.T) {
-	m := newMember(t)
-	m.Store = new(persist.Store)
-	m.takeover = &takeover{}
+	sr := &statusReader{Settings: newSettings(t), Store: new(persist.Store), takeover: &takeover{}}
 	for want, probe := range map[string]*storeProbe{
 		"input/output error": {err: errors.New("input/output error")},
 		"almost full":        {nearlyFull: true},
 	} {
-		m.takeover.store.last.Store(probe)
-		if got := m.rehearsalProblems(); len(got) != 1 || got[0].Code != problem.StoreLosesState || !strings.Contains(got[0].Text, want) {
+		sr.takeover.store.last.Store(probe)
+		if got := sr.rehearsalProblems(); len(got) != 1 || got[0].Code != problem.StoreLosesState || !strings.Contains(got[0].Text, want) {
 			t.Errorf("got %v, want one problem of the store with %q", got, want)
 		}
 	}
-	m.takeover.store.last.Store(&storeProbe{})
-	if got := m.rehearsalProblems(); got != nil {
+	sr.takeover.store.last.Store(&storeProbe{})
+	if got := sr.rehearsalProblems(); got != nil {
 		t.Errorf("got %v after a successful write, want no problem", got)
 	}
 }

@@ -33,15 +33,15 @@ func TestRoleOnTheWire(t *testing.T) {
 
 func TestKeyReportOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
-	m := &Member{Uses: Uses{Fleet: p.Sender}}
-	m.signers.own = keyReport{Boot: 1, Stored: map[string]uint64{"ns2": 2}, Lacks: true, Unsure: true, compared: true}
-	p.ExpectBytes("keys", m.shareKeyReport, map[string]string{"keys": `{"boot":1,"stored":{"ns2":2},"lacks":true,"unsure":true}`})
+	sg := &signers{Fleet: p.Sender}
+	sg.own = keyReport{Boot: 1, Stored: map[string]uint64{"ns2": 2}, Lacks: true, Unsure: true, compared: true}
+	p.ExpectBytes("keys", sg.shareKeyReport, map[string]string{"keys": `{"boot":1,"stored":{"ns2":2},"lacks":true,"unsure":true}`})
 }
 
 func TestDigestOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
-	sender := &Member{Uses: Uses{Fleet: p.Sender}}
-	receiver := &Member{Uses: Uses{Fleet: p.Receiver}}
+	sender := &digests{Fleet: p.Sender}
+	receiver := &digests{Fleet: p.Receiver}
 	send := func() { sender.exchangeDigests(1<<64 - 1) }
 	p.ExpectBytes("digest", send, map[string]string{"digest": "18446744073709551615"})
 	read := func() map[string]uint64 { return receiver.exchangeDigests(1) }
@@ -50,8 +50,8 @@ func TestDigestOnTheWire(t *testing.T) {
 
 func TestNoticesOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
-	sender := &notices{m: &Member{Uses: Uses{Fleet: p.Sender}}}
-	receiver := &notices{m: &Member{Uses: Uses{Fleet: p.Receiver}}, last: map[string][]risk.Notice{}}
+	sender := &notices{Fleet: p.Sender}
+	receiver := &notices{Fleet: p.Receiver, last: map[string][]risk.Notice{}}
 	// The primary must name an export's file as its member does, or both would report it.
 	short := risk.Notice{
 		Problem: problem.Problem{Code: "c", Zone: "a.", Text: "<t>", Remedy: "r", File: "a.term-1.zone"},
@@ -72,7 +72,7 @@ func TestNoticesOnTheWire(t *testing.T) {
 		return receiver.last["ns1"]
 	}
 	fleettest.ExpectRead(t, send, read, []risk.Notice{short, clipped})
-	fleettest.ExpectRead(t, send, receiver.senders, []string{"ns1"})
+	fleettest.ExpectRead(t, send, func() []string { return noticeSenders(p.Receiver) }, []string{"ns1"})
 
 	// The second notice stays shared for a while, but the count withdraws it.
 	fleettest.ExpectRead(t, func() { sender.share([]risk.Notice{short}) }, read, []risk.Notice{short})
