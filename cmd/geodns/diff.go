@@ -19,6 +19,7 @@ type diffFlags struct {
 	source                   offline.Source
 	output, queries, maxMove string
 	weight                   string
+	exports                  []string
 	all                      bool
 	limit                    float64 // maxMove as a number
 }
@@ -35,6 +36,10 @@ OLD and NEW are directories, configurations, or git revisions as REVISION or REV
 To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
 "builtin-1.3" stands for the built-in data of geodns 1.3, which knew only countries.
 
+If OLD is @HOST or @HOST:PORT, diff compares the records with that running name server. It
+asks for the names in NEW and in --export, and for common ones. It cannot see other names.
+NEW may then also be one or more zone files. See docs/moving.md.
+
 Without a query log, geodns estimates the percentages of clients. With "--weight users", it
 counts Internet users. With "--weight addresses", it counts IPv4 addresses.
 
@@ -43,10 +48,16 @@ The exit code is 0 without differences, 1 with differences, and 2 for errors. Wi
 public, or the input was not fully read. See docs/review.md.`,
 		Example: `  geodns diff HEAD .
   geodns diff origin/main HEAD --no-secrets --max-move 10% -o markdown
-  geodns diff old.mmdb new.mmdb --config geodns.yaml`,
-		Args: exactly(2, "specify the old and the new version, such as HEAD ."),
+  geodns diff old.mmdb new.mmdb --config geodns.yaml
+  geodns diff --export export.txt @ns1.provider.example zones`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 2 && isServer(args[0]) {
+				return nil
+			}
+			return exactly(2, "specify the old and the new version, such as HEAD .")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.run(cmd, args[0], args[1]); err != nil {
+			if err := f.run(cmd, args); err != nil {
 				return troubleError{err}
 			}
 			return nil
@@ -61,6 +72,8 @@ public, or the input was not fully read. See docs/review.md.`,
 	flags.StringVar(&f.maxMove, "max-move", "",
 		"exit with 1 if more than this `PERCENT` of clients get another site, or if a private zone becomes public. "+
 			"Without this flag, the command exits with 1 on any difference")
+	flags.StringArrayVar(&f.exports, "export", nil,
+		"with @SERVER, also ask for the names in this zone `FILE`, such as the provider's export (repeatable)")
 	flags.BoolVar(&f.all, "all", false, "do not truncate long lists of changes")
 	flags.StringVar(&f.source.Path, "config", "",
 		"read the settings from this configuration `FILE` if OLD and NEW are directories without geodns.yaml. "+
@@ -70,7 +83,19 @@ public, or the input was not fully read. See docs/review.md.`,
 	return cmd
 }
 
-func (f *diffFlags) run(cmd *cobra.Command, from, to string) (err error) {
+func (f *diffFlags) run(cmd *cobra.Command, args []string) error {
+	switch {
+	case isServer(args[0]):
+		return f.compareServer(cmd, args[0], args[1:])
+	case isServer(args[1]):
+		return usagef("a server can only be the old version; specify it first, as in geodns diff @ns1.example.net zones")
+	case len(f.exports) > 0:
+		return usagef("--export requires a server as the old version, such as @ns1.example.net")
+	}
+	return f.compareVersions(cmd, args[0], args[1])
+}
+
+func (f *diffFlags) compareVersions(cmd *cobra.Command, from, to string) (err error) {
 	if err := checkOutput(f.output, "markdown", "svg"); err != nil {
 		return err
 	}

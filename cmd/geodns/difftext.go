@@ -20,14 +20,19 @@ type diffPrinter struct {
 	most, few int
 }
 
-func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
+func newDiffPrinter(out io.Writer, markdown, all bool) *diffPrinter {
 	w := &diffPrinter{newPrinter(out), markdown, plain.MaxListed, 6}
 	w.colour = w.colour && !markdown
 	if all {
 		w.most, w.few = math.MaxInt/4, math.MaxInt/4
 	}
-	if markdown {
-		w.printf("**%s**\n\n", w.escape(diffSummary(d)))
+	return w
+}
+
+// printRecords prints the changed records. In Markdown, the summary and the gaps come before them.
+func (w *diffPrinter) printRecords(d *review.Diff, summary string) {
+	if w.markdown {
+		w.printf("**%s**\n\n", w.escape(summary))
 		for _, g := range firstOf(d.Gaps, w.most) {
 			w.printf("- %s\n\n", w.escape(g.Text))
 		}
@@ -36,6 +41,12 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.zone(&z)
 	}
 	w.omitted(len(d.Zones), w.most, "zones")
+}
+
+func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
+	w := newDiffPrinter(out, markdown, all)
+	summary := qualifySummary(d.Gaps, changeSummary(d))
+	w.printRecords(d, summary)
 	w.addresses(d.Addresses)
 	for _, n := range firstOf(d.Names, w.most) {
 		w.name(&n, d.WeighedBy)
@@ -45,27 +56,31 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.printf("%d of %d logged queries are for steered names.\n", l.Steered, l.Questions)
 	}
 	if !markdown {
-		w.printf("%s\n", diffSummary(d))
+		w.printf("%s\n", summary)
 	}
 	return w.err
 }
 
-func diffSummary(d *review.Diff) string {
-	if len(d.Gaps) > 0 {
-		return d.Gaps.Summary() + " In the rest: " + changeSummary(d)
+func qualifySummary(gaps plain.Gaps, summary string) string {
+	if len(gaps) > 0 {
+		return gaps.Summary() + " In the rest: " + summary
 	}
-	return changeSummary(d)
+	return summary
+}
+
+func countRecords(d *review.Diff) (removed, added int) {
+	for _, z := range d.Zones {
+		removed += len(z.Removed)
+		added += len(z.Added)
+	}
+	return removed, added
 }
 
 func changeSummary(d *review.Diff) string {
 	if d.Empty() {
 		return "No differences."
 	}
-	var removed, added int
-	for _, z := range d.Zones {
-		removed += len(z.Removed)
-		added += len(z.Added)
-	}
+	removed, added := countRecords(d)
 	moving, fallbacks := map[string]bool{}, map[string]bool{}
 	for _, n := range d.Names {
 		if len(n.Moves) > 0 && !n.New {

@@ -61,7 +61,7 @@ func (s *Server) query(m *forecast.Model, q forecast.Question, c *forecast.Clien
 	msg := new(dns.Msg).SetQuestion(wire.NameString([]byte(q.Name)), q.Type).SetEdns0(dns.DefaultMsgSize, false)
 	msg.RecursionDesired = false
 	msg.IsEdns0().Option = []dns.EDNS0{dnsclient.Subnet(c.Prefix)}
-	res := s.exchange(msg)
+	res := s.Exchange(msg)
 	if res == nil {
 		return forecast.Failed(forecast.Refused)
 	}
@@ -72,10 +72,8 @@ func (s *Server) query(m *forecast.Model, q forecast.Question, c *forecast.Clien
 		if !relevantType || dns.CanonicalName(h.Name) != dns.CanonicalName(msg.Question[0].Name) {
 			continue
 		}
-		buffer := make([]byte, dns.Len(rr)+1)
-		end, err := dns.PackRR(rr, buffer, 0, nil, false)
-		data := buffer[end-min(end, int(h.Rdlength)) : end]
-		if err != nil || wire.CheckData(h.Rrtype, data) != "" {
+		data, ok := DataOf(rr)
+		if !ok {
 			s.err = fmt.Errorf("%s sent an invalid record for %s", s.Addr, q)
 			return forecast.Failed(forecast.Refused)
 		}
@@ -98,8 +96,18 @@ func (s *Server) query(m *forecast.Model, q forecast.Question, c *forecast.Clien
 	return forecast.Failed(forecast.NoData)
 }
 
-// exchange sends a query, and reconnects once, because servers close connections after a while.
-func (s *Server) exchange(msg *dns.Msg) (res *dns.Msg) {
+// DataOf returns the RDATA of a received record, and reports whether it is valid.
+func DataOf(rr dns.RR) (data []byte, ok bool) {
+	h := rr.Header()
+	buffer := make([]byte, dns.Len(rr)+1)
+	end, err := dns.PackRR(rr, buffer, 0, nil, false)
+	data = buffer[end-min(end, int(h.Rdlength)) : end]
+	return data, err == nil && wire.CheckData(h.Rrtype, data) == ""
+}
+
+// Exchange sends a query, and reconnects once, because servers close connections after a while.
+// It returns nil from the first failure on.
+func (s *Server) Exchange(msg *dns.Msg) (res *dns.Msg) {
 	if s.err != nil {
 		return nil
 	}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/child"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/operate/offline"
+	"geodns/internal/operate/review/live"
+)
+
+// serverSyntax excludes git's names for HEAD and its relatives: @, @~1, @^, @{u} and @:PATH.
+var serverSyntax = regexp.MustCompile(`^@([^~^{:]|::)`)
+
+// isServer reports whether an argument of diff names a server. A file or a revision of that name comes first.
+func isServer(arg string) bool {
+	if _, err := os.Stat(arg); err == nil || !serverSyntax.MatchString(arg) {
+		return false
+	}
+	revision, _, _ := strings.Cut(arg, ":")
+	return revision == "@" || child.Run(exec.Command("git", "rev-parse", "--verify", revision)) != nil
+}
+
+// serverAddresses returns the addresses of @HOST or @HOST:PORT.
+func serverAddresses(ctx context.Context, arg string) ([]netip.AddrPort, error) {
+	host, portText, err := net.SplitHostPort(arg[1:])
+	if err != nil {
+		host = strings.Trim(arg[1:], "[]")
+	}
+	port, err := strconv.ParseUint(cmp.Or(portText, "53"), 10, 16)
+	if err != nil || port == 0 {
+		return nil, usagef("%q has an invalid port: expected a server such as @ns1.example.net or @192.0.2.53:5301", arg)
+	}
+	addresses, err := lookUpHost(ctx, host)
+	if err != nil {
+		return nil, fmt.Errorf("cannot find the server: %w; check its name, or specify its address", err)
+	}
+	return lists.Map(addresses, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a.Unmap(), uint16(port)) }), nil
+}
+
+func lookUpHost(ctx context.Context, host string) ([]netip.Addr, error) {
+	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+}
+
+// compareServer prints how the zones in paths differ from a running server, and judges that.
+func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []string) error {
+	if err := checkOutput(f.output, "markdown"); err != nil {
+		return err
+	}
+	for _, flag := range []string{"max-move", "queries", "weight"} {
+		if cmd.Flags().Changed(flag) {
+			return usagef("--%s cannot be combined with @SERVER, because a server does not show what other clients get", flag)
+		}
+	}
+	files, err := f.openChosenZones(cmd, paths)
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	addresses, err := serverAddresses(cmd.Context(), server)
+	if err != nil {
+		return err
+	}
+	d, err := live.Compare(cmd.Context(), live.Options{
+		Addresses: addresses, Exports: f.exports, LookUp: lookUpHost,
+		Files: files.Model.Model, Zones: slices.Collect(maps.Values(files.Model.Zones)),
+	})
+	if err != nil {
+		return err
+	}
+	d.Gaps = append(files.Gaps().Fatal(), d.Gaps...)
+	printGaps(cmd.ErrOrStderr(), d.Gaps)
+	if f.output == "json" {
+		err = encode(cmd.OutOrStdout(), d)
+	} else {
+		err = newDiffPrinter(cmd.OutOrStdout(), f.output == "markdown", f.all).printServerDiff(d, len(f.exports) > 0)
+	}
+	return failedIf(!d.Empty() || len(d.Gaps) > 0, err)
+}
+
+// openChosenZones opens a version, or zone files. Their whole directory is loaded, because an ALIAS may lead to
+// another zone, but Model.Zones lists only the chosen ones.
+func (f *diffFlags) openChosenZones(cmd *cobra.Command, paths []string) (*offline.Version, error) {
+	from := paths[0]
+	areFiles := len(paths) > 1 || strings.HasSuffix(from, zonedir.Suffix)
+	if areFiles {
+		from = filepath.Dir(from)
+	} else if offline.IsDatabase(from) {
+		return nil, usagef("a server can only be compared with zones")
+	}
+	v, err := openVersion(cmd, f.source, from, ".")
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case v.Broken != nil:
+		err = v.Broken
+	case areFiles:
+		err = keepZonesOf(v, paths)
+	case len(v.Model.Zones) == 0:
+		err = fmt.Errorf("no zone files found in %s; specify the zones directory or the configuration", v.Display(v.Dir()))
+	}
+	if err != nil {
+		v.Close()
+		return nil, err
+	}
+	return v, nil
+}
+
+// keepZonesOf removes from v.Model.Zones the zones of all other files.
+func keepZonesOf(v *offline.Version, paths []string) error {
+	clear(v.Model.Zones)
+	for _, path := range paths {
+		chosen, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(v.Results, func(r zonedir.Result) bool {
+			loaded, err := os.Stat(filepath.Join(v.Dir(), r.Name))
+			return err == nil && r.Zone != nil && os.SameFile(chosen, loaded)
+		})
+		if i < 0 {
+			return usagef("%s is not a zone file in %s; specify one directory, or zone files of one directory", path, v.Dir())
+		}
+		v.Model.Zones[wire.NameString(v.Results[i].Apex)] = v.Results[i].Zone
+	}
+	return nil
+}
+
+func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
+	summary := "No differences."
+	if removed, added := countRecords(&d.Diff); !d.Empty() {
+		summary = fmt.Sprintf("%s only on the server (-), %d only in the files (+).", plain.Count(removed, "record"), added)
+	}
+	summary = qualifySummary(d.Gaps, summary)
+	w.printRecords(&d.Diff, summary)
+	bullet := "note:"
+	if w.markdown {
+		bullet = "-"
+	}
+	for _, note := range firstOf(d.Server.Notes, w.most) {
+		w.printf("%s %s\n", bullet, w.escape(note))
+	}
+	if len(d.Server.Notes) > 0 {
+		w.printf("\n")
+	}
+	w.omitted(len(d.Server.Notes), w.most, "notes")
+	sources := "the files"
+	advice := "; add the provider's export with --export FILE"
+	if hasExport {
+		sources = "the files and the export"
+		advice = ""
+	}
+	w.printf("Compared %s in %s with %s: those in %s, and common ones such as %s.\n", plain.Count(d.Server.Names, "name"),
+		plain.Count(len(d.Server.Zones), "zone"), w.escape(d.Server.Address.String()), sources, w.escape("_dmarc"))
+	w.printf("geodns cannot see the server's other names%s.\n", advice)
+	w.printf("TTLs, steering records, and each zone's own SOA, NS and DNSSEC records are not compared.\n")
+	if !w.markdown {
+		w.printf("%s\n", summary)
+	}
+	return w.err
+}

@@ -1,0 +1,111 @@
+// Package live owns geodns diff @SERVER: it compares zone files with a running name server, without a transfer.
+//
+// A server does not list its names, so names.go and export.go choose what to ask, client.go asks, and
+// compare.go tells the differences that belong to a move from the others.
+//
+// Invariant: a question without an authoritative response is a gap, and never counts as an empty answer.
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/operate/forecast"
+	"geodns/internal/operate/review"
+)
+
+// Diff is a review.Diff whose old side is a server. Its JSON fields may be added but not changed.
+type Diff struct {
+	review.Diff
+	Server Coverage `json:"server"`
+}
+
+// Coverage describes what a server was asked.
+type Coverage struct {
+	Address netip.AddrPort `json:"address"`
+	// Zones lists the zones that were compared, and Names counts the names in them that were.
+	Zones []string `json:"zones"`
+	Names int      `json:"names"`
+	// Notes describes the differences that belong to a move, and do not count.
+	Notes []string `json:"notes"`
+}
+
+// Options configures Compare.
+type Options struct {
+	// Addresses lists those of one server. The first that responds is used.
+	Addresses []netip.AddrPort
+	// Files holds all zones, and Zones those of them that are compared. Zones must not be empty.
+	Files *forecast.Model
+	Zones []*zone.Zone
+	// Exports lists the paths of zone files with more names to ask for.
+	Exports []string
+	// LookUp returns the addresses of an ALIAS target outside the files.
+	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
+}
+
+// Compare returns how the files differ from a server. It fails if no zone can be compared.
+func Compare(ctx context.Context, o Options) (*Diff, error) {
+	d := &Diff{
+		Diff:   review.Diff{Zones: []review.ZoneDiff{}, Names: []review.NameDiff{}, WeighedBy: string(forecast.ByUsers)},
+		Server: Coverage{Notes: []string{}},
+	}
+	// Parents come first, because their delegations explain why the server lacks a child.
+	o.Zones = slices.SortedFunc(slices.Values(o.Zones), func(a, b *zone.Zone) int { return wire.CompareNames(a.Apex(), b.Apex()) })
+	exported := questions{}
+	for _, path := range o.Exports {
+		if err := exported.readExport(path, o.Zones, &d.Gaps); err != nil {
+			return nil, err
+		}
+	}
+	server, err := connect(ctx, o.Addresses, o.Zones[0].Apex())
+	if err != nil {
+		return nil, err
+	}
+	defer server.close()
+	d.Server.Address = server.address
+
+	delegated := map[string]bool{}
+	for _, file := range o.Zones {
+		apex := string(file.Apex())
+		if delegated[apex] {
+			d.notef("%s is already delegated away from the server, so only its delegation is compared", nameText(apex))
+			continue
+		}
+		if err := server.checkAuthority(ctx, apex); err != nil {
+			d.Gaps.Add(plain.Skipped, "cannot compare %s with %s: %v", nameText(apex), server.address, err)
+			continue
+		}
+		// Unlike the file, the served zone has the addresses of its ALIAS records.
+		c := comparison{Options: &o, diff: d, zone: o.Files.ZoneOf(apex).Zone, exported: exported}
+		c.askServer(ctx, server)
+		c.report(ctx)
+		for name, r := range c.replies {
+			if r.cut == name {
+				delegated[name] = true
+			}
+		}
+	}
+	if d.Server.Zones == nil {
+		return nil, errors.New(strings.Join(plain.Top(lists.Map(d.Gaps, func(g plain.Gap) string { return g.Text })), "\n"))
+	}
+	return d, nil
+}
+
+func (d *Diff) notef(format string, args ...any) {
+	d.Server.Notes = append(d.Server.Notes, fmt.Sprintf(format, args...))
+}
+
+func nameText(name string) string { return wire.NameString([]byte(name)) }
+
+func sortedNames[T any](byName map[string]T) []string {
+	return slices.SortedFunc(maps.Keys(byName), func(a, b string) int { return wire.CompareNames([]byte(a), []byte(b)) })
+}
