@@ -17,7 +17,7 @@ import (
 )
 
 func newAPI() *cobra.Command {
-	return newGroup("api", "Set up commands over the network", &cobra.Command{
+	return newGroup("api", "Create tokens for commands over the network", &cobra.Command{
 		Use:   "token NAME",
 		Short: "Print a new API token, and its entry for api.tokens in geodns.yaml",
 		Long: `Print a new token on the first line, and then its entry for geodns.yaml, which holds only

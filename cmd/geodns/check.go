@@ -50,6 +50,9 @@ store exists. Elsewhere these are only notes, and --no-secrets omits them.
 
 The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
 invalid.`,
+		Example: `  geodns check example.org.zone
+  geodns check --no-secrets --config geodns.yaml   # in your clone
+  geodns check --user geodns                       # on a server, as root`,
 		RunE: f.run,
 	}
 	flags := cmd.Flags()

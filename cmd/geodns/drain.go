@@ -44,6 +44,9 @@ one never shortens an existing one. To shorten a drain, first cancel it with geo
 
 With --name, only those steered names stop using the site or node. Secondaries with an
 older release ignore such a drain.`,
+		Example: `  geodns drain lon --dry-run
+  geodns drain web1 --for 2h --reason "new kernel" --wait 5m
+  geodns drain lon --at 02:00 --for 3h`,
 		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.order.Name = args[0]

@@ -41,6 +41,9 @@ records kept or removed at each selection step, and the answer's TTL and cache s
 
 By default it queries the running server. With --config it works offline from the
 configuration and zone files, assuming that all nodes are up.`,
+		Example: `  geodns explain www.example.org
+  geodns explain www.example.org A --client 203.0.113.7 --long
+  geodns explain example.org MX --config geodns.yaml --no-secrets`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
 				return usagef("specify a name and optionally a type, such as www.example.org A")

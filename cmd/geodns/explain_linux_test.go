@@ -14,6 +14,11 @@ import (
 // explainedOnTerminal runs geodns explain with a pseudo-terminal as its output.
 func explainedOnTerminal(t *testing.T, args ...string) string {
 	t.Helper()
+	return runOnTerminal(t, append([]string{"explain"}, args...)...)
+}
+
+func runOnTerminal(t *testing.T, args ...string) string {
+	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +37,7 @@ func explainedOnTerminal(t *testing.T, args ...string) string {
 	}
 	go func() {
 		defer terminal.Close()
-		run(append([]string{"explain"}, args...), terminal, terminal)
+		run(args, terminal, terminal)
 	}()
 	text, _ := io.ReadAll(screen) // reading ends with EIO when the terminal is closed
 	return string(text)

@@ -29,6 +29,8 @@ Switching to a step that is down, flaky or drained requires --force. A forced st
 active while it is down; the policy applies again once it has recovered. If the health
 check uses "role=writable", the command cannot override a database that reports itself
 as writable.`,
+		Example: `  geodns failback imap.example.org --dry-run
+  geodns failback imap.example.org --to nyc --reason "stale data in London"`,
 		Args: exactly(1, "specify one name with a failover policy, such as www.example.org; see geodns status"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]

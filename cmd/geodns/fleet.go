@@ -9,7 +9,7 @@ import (
 )
 
 func newFleet() *cobra.Command {
-	group := newGroup("fleet", "Set up name servers that vote on node health", &cobra.Command{
+	group := newGroup("fleet", "Create or replace the fleet's key, and show its public keys", &cobra.Command{
 		Use:   "keygen",
 		Short: "Print a new key for fleet.key-file",
 		Long: `Print a new key for fleet.key-file. All servers of a fleet need the same key.

@@ -21,6 +21,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+	if isTerminal(stdout) {
+		root.SetUsageTemplate(wrapFlags(root.UsageTemplate()))
+	}
 	cmd, err := root.ExecuteC()
 	return report(stderr, cmd, err)
 }
@@ -30,7 +33,8 @@ const rootHelp = `Authoritative DNS server that steers traffic
 Start here:
   geodns demo      Try it: runs three sites on this machine, and prints a tour
   geodns init      Create a configuration and a zone of your own
-  geodns status    See whether a running server and its nodes are healthy`
+  geodns status    See whether a running server and its nodes are healthy
+  The guide, docs/guide/how-it-works.md, leads from the demo to production.`
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -73,6 +77,12 @@ func joinSections(template string) string {
 	const apart = "{{range $group := .Groups}}\n\n{{.Title}}"
 	const joined = "\n\nAvailable Commands:{{range $group := .Groups}}\n {{.Title}}"
 	return strings.Replace(template, apart, joined, 1)
+}
+
+// wrapFlags changes cobra's template so that the flags' descriptions are about as wide as the text above them.
+// It is only for terminals, because grep and scripts expect one line for each flag.
+func wrapFlags(template string) string {
+	return strings.ReplaceAll(template, ".FlagUsages ", ".FlagUsagesWrapped 96 ")
 }
 
 // addSection adds commands that --help lists under one title.
