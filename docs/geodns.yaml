@@ -274,7 +274,7 @@ transfer:
   # Otherwise the primary rejects the report, and may send the clients back to the old site.
   #
   # On the primary, list the names of the secondaries' TSIG keys, as in "decisions: [xfer.example.]".
-  # Servers in fleet.servers need no entry. For the other settings that you need, see replication.md.
+  # Servers in fleet.servers need no entry. For the other settings that you need, see unlisted.md.
   #
   # Give the TSIG keys in transfer.decisions only to your own name servers. Anyone with such a key
   # can trigger a failover in any zone.
@@ -493,7 +493,7 @@ fleet:
   # them to the primary. See control.md.
   relay-commands: false
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
-  # becomes the primary if the primary is lost. See servers.md.
+  # becomes the primary if the primary is lost. See takeover.md.
   etcd:
     # If true, the name servers run etcd themselves, and need no other setting here. They must be at
     # three sites or more. A reload turns this on, but turning it off needs a restart.

@@ -47,11 +47,11 @@ const (
 	byHandOnAll = "systemctl restart geodns; systemctl enable --now geodns-pull.timer"
 )
 
-// adopt follows "Adopt this in an older fleet" in the clone on ns1.
+// adopt follows "Adopt the guide's set-up" in the clone on ns1.
 func adopt(t *testing.T, all []*machine) {
 	ns1 := all[0]
 	ns1.run(`sed -i 's/^ns? /ns?,192.0.2.53 /' .ssh/known_hosts; cd author
-		` + documentedIn(t, "by-hand.md", "Adopt this in an older fleet") + `
+		` + documentedIn(t, "by-hand.md", "Adopt the guide's set-up") + `
 		geodns tsig keygen deploy deploy.key; geodns seal deploy.key
 		echo 'keys: [{file: deploy.key.age}]' >>geodns.yaml
 		sed -i 's/^fleet:/&\n  relay-commands: true\n  etcd: {built-in: true}/' geodns.yaml

@@ -254,7 +254,7 @@ var answerDocs = []TagDoc{
 		Text: "For policy=failover with failback=manual. By default, only the [primary name " +
 			"server](fleet.md#failover-across-name-servers) starts an automatic failover. With lead=self, a secondary that " +
 			"cannot reach the primary fails over by itself. If the check has role=writable, secondaries do this even without " +
-			"lead=self",
+			"lead=self. With name servers at only two sites, a cut link [sends users to both](fleet.md#why-three-sites)",
 		Example: "lead=self",
 	},
 	{
