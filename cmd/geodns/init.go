@@ -32,7 +32,15 @@ to the healthy web servers among the given addresses (default: this machine). It
 overwrites a file. Beside a new configuration it puts geodns.schema.json, with which
 editors complete and check that file. It adds patterns for keys to an existing .gitignore.
 
-When run as root without --dir, it writes to /etc/geodns and configures the server to
+With --git and --server, it writes into your git clone: the current directory, or --dir.
+The files are for servers that have the package, and this repository as /etc/geodns. It
+prints their deploy key and the next steps. See docs/guide/servers.md.
+
+To try geodns on one name, make that name the zone, as in www.example.org. Init then steers
+the zone's own name, and prints the records to enter at your present DNS provider. If a
+CNAME will lead visitors into the zone, add --host. See docs/guide/one-name.md.
+
+When run as root without --git or --dir, it writes to /etc/geodns and configures the server to
 listen on this machine's address, port 53. If a configuration is already there, such as the
 package's, it only adds the zone. With --dir or as another user, all files go in one
 directory, and the server listens on 127.0.0.1:5301.
@@ -40,16 +48,16 @@ directory, and the server listens on 127.0.0.1:5301.
 With --server, it writes one configuration for all name servers, their key, and their NS
 and address records. If /etc/geodns has a configuration, the new one is geodns.yaml.new.
 
-With --git and --server, it writes into your git clone: the current directory, or --dir.
-The files are for servers that have the package, and this repository as /etc/geodns. It
-prints their deploy key and the next steps. See docs/guide/servers.md.
-
 If the directory already has a configuration with fleet.servers, geodns init ZONE adds a
 domain to that fleet. The zone gets the name servers of the first zone, and without
 addresses also its web servers. To sign the zone, init may add an entry to the
 configuration. See docs/guide/domains.md.`,
-		Example: "  geodns init example.org 192.0.2.10 --dnssec --git --server ns1=192.0.2.53@fra --server ns2=198.51.100.53@dub\n" +
-			"  geodns init shop.example",
+		Example: `  geodns init example.org 192.0.2.10 198.51.100.10 --dnssec --git \
+      --server ns1=192.0.2.53,2001:db8:1::53@lon \
+      --server ns2=198.51.100.53,2001:db8:2::53@nyc \
+      --server ns3=203.0.113.53@fra
+  geodns init shop.example
+  geodns init gslb.example.net 192.0.2.10 198.51.100.10 --host www.example.net`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseSetup(&s, args, servers, listen); err != nil {
 				return usageError{err}
@@ -91,6 +99,7 @@ configuration. See docs/guide/domains.md.`,
 		"add a name server. Write `SERVER` as NAME=ADDRESS@SITE. For example, ns1=192.0.2.53@fra is the server ns1 "+
 			"in a location that you call fra. A server with IPv4 and IPv6 is ns1=192.0.2.53,2001:db8::53@fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
+	flags.StringVar(&s.WebHost, "host", "", "the `NAME` that visitors and probes ask for, if a CNAME leads from it into the zone")
 	flags.Uint16Var(&s.WebPort, "web-port", 80,
 		"the `PORT` for the health check of your web servers. List the web servers after the zone, as in: geodns init "+
 			"example.org 192.0.2.10 --web-port 8080")
@@ -158,15 +167,24 @@ func servesDirectory(file, dir string) bool {
 	return err == nil && c.Zones == dir
 }
 
+// isHostName allows only 200 characters, to leave room in subdomains, temporary file names and TXT strings.
+func isHostName(name string) bool {
+	const rest = `([a-z0-9-]{0,61}[a-z0-9])?`
+	return len(name) <= 200 && regexp.MustCompile(`^([a-z0-9]`+rest+`\.)*[a-z]`+rest+`$`).MatchString(name)
+}
+
 func parseSetup(s *starter.Setup, args, servers []string, listen string) (err error) {
 	if len(args) > 0 {
 		s.Zone, args = strings.ToLower(strings.TrimSuffix(args[0], ".")), args[1:]
 	}
-	// Zone names are limited to 200 characters to leave room for subdomains and temporary file
-	// names.
-	const rest = `([a-z0-9-]{0,61}[a-z0-9])?`
-	if len(s.Zone) > 200 || !regexp.MustCompile(`^([a-z0-9]`+rest+`\.)*[a-z]`+rest+`$`).MatchString(s.Zone) {
+	if !isHostName(s.Zone) {
 		return fmt.Errorf("%q is not a valid zone name: expected a domain name such as example.org (at most 200 characters)", s.Zone)
+	}
+	if given := s.WebHost; given != "" {
+		s.WebHost = strings.ToLower(strings.TrimSuffix(given, "."))
+		if !isHostName(s.WebHost) || !strings.Contains(s.WebHost, ".") {
+			return fmt.Errorf("--host %q is invalid: expected a full host name such as www.example.org (at most 200 characters)", given)
+		}
 	}
 	for _, text := range args {
 		a, _ := netip.ParseAddr(text)
@@ -196,14 +214,21 @@ func parseSetup(s *starter.Setup, args, servers []string, listen string) (err er
 }
 
 func printNextSteps(out io.Writer, s *starter.Setup) error {
-	serve := []string{"serve"}
-	if !s.System {
-		serve = append(serve, "--config", s.ConfigFile())
-	}
 	w := newPrinter(out)
 	if len(s.Servers) > 0 {
 		serversSteps(w, s)
-		return w.err
+	} else {
+		printSingleServerSteps(w, s)
+	}
+	printProbedName(w, s)
+	printProviderSteps(w, s)
+	return w.err
+}
+
+func printSingleServerSteps(w *printer, s *starter.Setup) {
+	serve := []string{"serve"}
+	if !s.System {
+		serve = append(serve, "--config", s.ConfigFile())
 	}
 	if s.Configured {
 		w.printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
@@ -212,13 +237,12 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 			w.printf("to sign the zone, also add this entry under \"zone\": %s\n", s.SigningEntry())
 		}
 		w.printf("then run: geodns check --user geodns && systemctl restart geodns && geodns status\n")
-		return w.err
+		return
 	}
 	w.printf("wrote %s and %s\n", s.ConfigFile(), s.ZoneFile())
 	w.printf("start the server:  %s\n", control.CLI{Program: os.Args[0]}.Command(serve...))
-	w.printf("query it:          dig @%s -p %d www.%s\n", s.Address(), s.Listen.Port(), s.Zone)
+	w.printf("query it:          dig @%s -p %d %s\n", s.Address(), s.Listen.Port(), s.WebName())
 	w.printf("watch it:          http://%s/\n", s.HTTP())
-	return w.err
 }
 
 // serversSteps prints the way from the new files to a fleet with a primary.
@@ -246,8 +270,8 @@ func serversSteps(w *printer, s *starter.Setup) {
 		step("start each server", command("serve")+" --name NAME")
 	}
 	step("on one of them", command("promote"))
-	step("query it", fmt.Sprintf("dig @%s -p %d www.%s", first.Address.Addr(), first.Address.Port(), s.Zone))
-	if s.Sign {
+	step("query it", fmt.Sprintf("dig @%s -p %d %s", first.Address.Addr(), first.Address.Port(), s.WebName()))
+	if s.Sign && !s.IsSubdomain() {
 		step("for the registrar", command("dnssec", "status"))
 	}
 }

@@ -54,6 +54,8 @@ func printCloneSteps(out io.Writer, s *starter.Setup, deployKey string) error {
 		step("Choose the primary. Automatic takeover would need servers at three sites.", login(first)+"geodns promote")
 	}
 	step("Keep fleet.key in a password manager. It controls all zones, it is not in git, and you need it to rebuild a server.")
+	printProbedName(w, s)
+	printProviderSteps(w, s)
 	return w.err
 }
 
@@ -75,8 +77,11 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	}
 	if d.Parent != nil {
 		step("delegate it", "add these lines to "+d.Parent.File+", before you serve it")
-		for _, record := range d.Parent.Records {
+		for _, record := range s.Delegation() {
 			w.printf("%s\n", record) // not indented, because that has a meaning in a zone file
+		}
+		if s.WebName() == s.Zone {
+			step("in that file", "delete any other records and the policy of "+s.Zone)
 		}
 	}
 	if s.InClone() {
@@ -84,7 +89,7 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	} else {
 		step("serve it", "copy the changes to the other servers, and run geodns reload on each")
 	}
-	if d.Parent == nil {
+	if d.Parent == nil && !s.IsSubdomain() {
 		step("for the registrar", strings.Join(d.NameServers, ", "))
 	}
 	switch {
@@ -96,7 +101,40 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	default:
 		step("for the DS record", "sign "+d.Parent.Name+" too; until then, resolvers cannot validate "+s.Zone)
 	}
+	printProbedName(w, s)
+	if d.Parent == nil {
+		printProviderSteps(w, s)
+	}
 	return w.err
+}
+
+// printProbedName mentions --host for a subdomain. A web server answers an unknown name with its default site, which
+// stays up when the application fails.
+func printProbedName(w *printer, s *starter.Setup) {
+	if !s.IsSubdomain() || s.WebHost != "" || len(s.Aliases) > 0 {
+		return
+	}
+	w.printf("\nThe probes ask your web servers for %s. If visitors use another name through a CNAME,\n", s.WebName())
+	w.printf("add \"host=NAME.\" with the final dot to the record web._check, as geodns init --host NAME does.\n")
+}
+
+// printProviderSteps prints the records for a subdomain's parent, as docs/guide/one-name.md has them.
+func printProviderSteps(w *printer, s *starter.Setup) {
+	if !s.IsSubdomain() {
+		return
+	}
+	w.printf("\nWhen your name servers answer from outside on port 53, enter these records at your present DNS provider:\n")
+	for _, record := range s.Delegation() {
+		w.printf("%s\n", record)
+	}
+	if s.WebName() == s.Zone {
+		w.printf("Then delete the provider's other records for %s.\n", s.Zone)
+	}
+	if record := s.VisitorsCNAME(); record != "" {
+		w.printf("Once %s resolves, replace the records of %s with this one:\n", s.WebName(), s.WebHost)
+		w.printf("%s\n", record)
+	}
+	w.printf("First read docs/guide/one-name.md about DNSSEC, certificates and the way back.\n")
 }
 
 func pushCommand(s *starter.Setup) string {

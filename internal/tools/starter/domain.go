@@ -34,8 +34,6 @@ type Domain struct {
 type Parent struct {
 	Name, File string
 	Signed     bool
-	// Records are the lines of the delegation.
-	Records []string
 }
 
 // Alias gives a name of the new zone the nodes of Target.
@@ -52,14 +50,21 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	if err != nil {
 		return d, err
 	}
+	d.Parent = parent
+	s.servesParent = parent != nil
+	s.Children = s.findChildren(served)
 	s.Servers = c.Fleet.Servers
 	if len(served) > 0 {
 		first := slices.MinFunc(served, func(a, b *zone.Zone) int { return cmp.Compare(borrowed(a), borrowed(b)) })
 		d.First = hostName(first.Apex())
-		s.Servers = nameServers(first, c.Fleet.Servers)
+		s.Servers = s.chooseNameServers(first, c.Fleet.Servers)
 		if len(s.Web) == 0 {
 			s.share(first)
 		}
+	}
+	if len(s.Aliases) > 0 && s.WebHost != "" {
+		return d, fmt.Errorf("--host has no effect on the web servers of %s, so nothing was written; "+
+			"list the zone's own, as in: geodns init %s 192.0.2.10 --host %s", d.First, s.Zone, s.WebHost)
 	}
 	if len(s.Aliases) == 0 {
 		if len(s.Web) == 0 && !s.System { // only a server can stand in for the web servers
@@ -70,9 +75,6 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	}
 	for _, x := range s.Servers {
 		d.NameServers = append(d.NameServers, s.fullName(x))
-	}
-	if d.Parent = parent; parent != nil {
-		parent.Records = s.delegation()
 	}
 	files := []file{{s.ZoneFile(), 0o644, s.render("zone.tmpl")}, {s.ExpectFile(), 0o644, s.render("expect.tmpl")}}
 	if err := createAll(files); err != nil {
@@ -100,24 +102,6 @@ func RefuseJoined(dir string) error {
 	return nil
 }
 
-// delegation returns the new zone's NS records, and the addresses of the name servers inside it.
-func (s *Setup) delegation() (records []string) {
-	for _, x := range s.Servers {
-		records = append(records, fmt.Sprintf("%s. NS %s.", s.Zone, s.fullName(x)))
-		if !x.Address.IsValid() || !s.HasRecord(x) {
-			continue
-		}
-		for _, at := range x.Addresses() {
-			kind := "AAAA"
-			if at.Addr().Is4() {
-				kind = "A"
-			}
-			records = append(records, fmt.Sprintf("%s. %s %s", s.fullName(x), kind, at.Addr()))
-		}
-	}
-	return records
-}
-
 // readZones returns the fleet's zones in the order of their files, and the nearest one above the new zone, if any.
 // It refuses a zone that the fleet already has.
 func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent, err error) {
@@ -135,7 +119,7 @@ func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent
 			served = append(served, r.Zone)
 			name := hostName(r.Zone.Apex())
 			isNearer := parent == nil || len(name) > len(parent.Name)
-			if strings.HasSuffix(s.Zone, "."+name) && isNearer {
+			if isBelow(s.Zone, name) && isNearer {
 				parent = &Parent{Name: name, File: r.File, Signed: c.Signs(name + ".")}
 			}
 		case !s.System: // the broken file may be the first zone
@@ -149,6 +133,9 @@ func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent
 // borrowed ranks a zone by what it takes from others. Files have no order, so the first zone is the one that takes least.
 func borrowed(z *zone.Zone) (rank int) {
 	if !slices.ContainsFunc(nsHosts(z), z.Contains) {
+		rank += 4
+	}
+	if findDomain(hostName(z.Apex())) != "" { // a fleet that began with one name may have the whole domain by now
 		rank += 2
 	}
 	if len(addressTypes(z, nameIn(z, "www"))) == 0 {
@@ -164,12 +151,17 @@ func nsHosts(z *zone.Zone) (hosts [][]byte) {
 	return hosts
 }
 
-// nameServers returns the hosts of a zone's NS records. Not every member has one: a witness only votes.
+// chooseNameServers returns the hosts of a zone's NS records. Not every member has one: a witness only votes.
 // A member keeps its addresses, which the new zone needs if the member's name is inside that zone.
-func nameServers(z *zone.Zone, members []Server) (list []Server) {
+func (s *Setup) chooseNameServers(z *zone.Zone, members []Server) (list []Server) {
+	apex := hostName(z.Apex())
 	for _, host := range nsHosts(z) {
 		x := Server{Name: hostName(host)}
-		if i := slices.IndexFunc(members, func(m Server) bool { return m.Name == x.Name }); i >= 0 {
+		name := x.Name
+		if isBelow(apex, s.Zone) { // a domain must not depend on its subdomain, so ns1.www becomes ns1
+			name = strings.TrimSuffix(name, "."+apex)
+		}
+		if i := slices.IndexFunc(members, func(m Server) bool { return m.Name == name }); i >= 0 {
 			x = members[i]
 		}
 		list = append(list, x)
@@ -179,17 +171,31 @@ func nameServers(z *zone.Zone, members []Server) (list []Server) {
 
 // share points the apex and www at those of the first zone. An ALIAS inherits their policy, and is allowed at the apex.
 func (s *Setup) share(first *zone.Zone) {
-	for _, name := range []string{"@", "www"} {
-		owner := nameIn(first, name)
-		types := addressTypes(first, owner)
-		isAlias := has(first, nameIn(first, strings.TrimPrefix(name+"._alias._steer", "@.")), wire.TypeTXT)
-		isCNAME := has(first, owner, wire.TypeCNAME)
-		if len(types) > 0 || isAlias || isCNAME {
-			s.Aliases = append(s.Aliases, Alias{name, wire.NameString(owner)})
-		}
-		for _, t := range types {
-			s.Expected = append(s.Expected, Expectation{name, t})
-		}
+	www := "www"
+	if isWWW(hostName(first.Apex())) {
+		www = "@"
+	}
+	if s.WebLabel() != "@" {
+		s.addAlias("@", first, "@")
+	}
+	s.addAlias(s.WebLabel(), first, www)
+}
+
+// addAlias points a name at a target in another zone, if that may have addresses. Both names are relative.
+func (s *Setup) addAlias(name string, z *zone.Zone, target string) {
+	owner := nameIn(z, target)
+	if hostName(owner) == s.Zone { // the new zone hides the target
+		return
+	}
+	types := addressTypes(z, owner)
+	isAlias := has(z, nameIn(z, strings.TrimPrefix(target+"._alias._steer", "@.")), wire.TypeTXT)
+	isCNAME := has(z, owner, wire.TypeCNAME)
+	isDelegated := target != "@" && has(z, owner, wire.TypeNS)
+	if len(types) > 0 || isAlias || isCNAME || isDelegated {
+		s.Aliases = append(s.Aliases, Alias{name, wire.NameString(owner)})
+	}
+	for _, t := range types {
+		s.Expected = append(s.Expected, Expectation{name, t})
 	}
 }
 

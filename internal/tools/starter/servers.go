@@ -35,8 +35,8 @@ func (s *Setup) AddServer(text string) error {
 			return fmt.Errorf("--server %q is invalid: %s has the same name or address; give each server its own", text, other.Name)
 		}
 	}
-	if s.Host(x) == "www" {
-		return fmt.Errorf("--server %q is invalid: www is the name of the web servers; choose another, such as ns1", text)
+	if s.Host(x) == s.WebLabel() {
+		return fmt.Errorf("--server %q is invalid: %s is the name of the web servers; choose another, such as ns1", text, x.Name)
 	}
 	s.Servers = append(s.Servers, x)
 	shared := slices.Clone(s.Servers) // the file keeps the order in which the addresses were given

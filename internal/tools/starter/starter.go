@@ -43,6 +43,8 @@ type Setup struct {
 	Listen  netip.AddrPort
 	Web     []netip.Addr
 	WebPort uint16
+	// WebHost is the name that probes ask for, or "" for the steered name.
+	WebHost string
 	// Servers, if any, replace Listen.
 	Servers []Server
 	Sign    bool
@@ -51,9 +53,11 @@ type Setup struct {
 	// Aliases, if any, replace Web.
 	Aliases  []Alias
 	Expected []Expectation
+	Children []Child
 
-	zones    string      // the directory of the zone files, if it is not the default
-	settings config.Zone // what an existing configuration says about the zone
+	servesParent bool        // the fleet has a zone above this one
+	zones        string      // the directory of the zone files, if it is not the default
+	settings     config.Zone // what an existing configuration says about the zone
 }
 
 // Expectation requires that a name has records of a type.
@@ -123,13 +127,13 @@ func (s *Setup) setDefaults() {
 	}
 }
 
-// expectWeb expects www to keep each address family that it has.
+// expectWeb expects the steered name to keep each address family that it has.
 func (s *Setup) expectWeb() {
 	if slices.ContainsFunc(s.Web, netip.Addr.Is4) {
-		s.Expected = append(s.Expected, Expectation{"www", "A"})
+		s.Expected = append(s.Expected, Expectation{s.WebLabel(), "A"})
 	}
 	if slices.ContainsFunc(s.Web, netip.Addr.Is6) {
-		s.Expected = append(s.Expected, Expectation{"www", "AAAA"})
+		s.Expected = append(s.Expected, Expectation{s.WebLabel(), "AAAA"})
 	}
 }
 
