@@ -31,7 +31,7 @@ var (
 // readGuide returns the steps of all pages, in the order in which the pages lead to each other.
 func readGuide(t *testing.T) (steps []guideStep) {
 	const folder = "../../docs/guide/"
-	var read []string
+	read := []string{"one-name.md"} // an alternative to the main way, which tests/adoption follows
 	for page := "how-it-works.md"; page != ""; {
 		read = append(read, page)
 		text, err := os.ReadFile(folder + page)
