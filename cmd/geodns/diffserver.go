@@ -85,7 +85,9 @@ func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []str
 	if err != nil {
 		return err
 	}
-	d.Gaps = append(files.Gaps().Fatal(), d.Gaps...)
+	if !areZoneFiles(paths) { // otherwise the rest of their directory does not matter
+		d.Gaps = append(files.Gaps().Fatal(), d.Gaps...)
+	}
 	printGaps(cmd.ErrOrStderr(), d.Gaps)
 	if f.output == "json" {
 		err = encode(cmd.OutOrStdout(), d)
@@ -95,11 +97,15 @@ func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []str
 	return failedIf(!d.Empty() || len(d.Gaps) > 0, err)
 }
 
+func areZoneFiles(paths []string) bool {
+	return len(paths) > 1 || strings.HasSuffix(paths[0], zonedir.Suffix)
+}
+
 // openChosenZones opens a version, or zone files. Their whole directory is loaded, because an ALIAS may lead to
 // another zone, but Model.Zones lists only the chosen ones.
 func (f *diffFlags) openChosenZones(cmd *cobra.Command, paths []string) (*offline.Version, error) {
 	from := paths[0]
-	areFiles := len(paths) > 1 || strings.HasSuffix(from, zonedir.Suffix)
+	areFiles := areZoneFiles(paths)
 	if areFiles {
 		from = filepath.Dir(from)
 	} else if offline.IsDatabase(from) {

@@ -62,7 +62,8 @@ func TestDiffWithServer(t *testing.T) {
 		"www.example.org. A is steered: the files have the server's answer, and also 203.0.113.10",
 		"ns2.example.org. is a new name server", "shop.example.org. is already delegated")
 	p.diff(t, "-o markdown zones/example.org.zone zones/shop.example.org.zone --export export.txt", 0, "**No differences.**", "in 1 zone ")
-	p.diff(t, "first/www.example.org.zone", 0)
+	write(t, filepath.Join(p.dir, "first/example.org.txt"), "$ORIGIN example.org.\n"+read(t, filepath.Join(p.dir, "export.txt")))
+	p.diff(t, "--export first/example.org.txt first/www.example.org.zone", 0)
 	p.diff(t, "first", 1, "cannot compare other.example.", "REFUSED", "The result is incomplete")
 	p.diff(t, "zones/shop.example.org.zone", 2, "it refers to other name servers")
 	p.diff(t, "zones --export export.txt", 2, "$ORIGIN")
