@@ -181,6 +181,7 @@ var mayImport = map[string][]string{
 	"internal/steer/monitor/monitortest": {"dns/steertxt", "health/probe", "steer/monitor"},
 	"internal/health/healthtest":         {"health"},
 	"internal/cluster/fleet/fleettest":   {"cluster/fleet", "config", "health"},
+	"tests/moving/rehearsal":             nil,
 	"tests/moving":                       nil,
 	"internal/tools/migrate/route53":     {"base/lists", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "tools/migrate"},
 

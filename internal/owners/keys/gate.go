@@ -308,6 +308,8 @@ func (ev *evidence) refusal(s *state, rival *witness, last, served *zone.Zone, e
 	switch {
 	case !wrongKeys, dnssec.Presigned(last):
 		return err
+	case ev.allowsRehearsal(s, last):
+		return errRehearsal
 	case last.Signed(), served == nil, secureElsewhere:
 		return contradiction{err}
 	}

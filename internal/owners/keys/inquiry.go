@@ -242,8 +242,17 @@ func (g *gate) supplement(ev *evidence, s *state) {
 		if !ev.parentKnown() && len(ev.ds) == 0 {
 			ev.ds = earlier.ds
 		}
-		if !ev.complete && len(ev.copies) == 0 {
+		// In a rehearsal, the earlier copy is the provider's, which counts only while the parent has a DS.
+		providerLeft := earlier.elsewhere == yes && len(ev.ds) == 0
+		if !ev.complete && len(ev.copies) == 0 && !providerLeft {
 			ev.copies = earlier.copies
+		}
+		// Nor does silence begin or end a rehearsal.
+		if !ev.complete && earlier.signedOnOurs {
+			ev.signedOnOurs = true
+		}
+		if ev.elsewhere == unknown {
+			ev.elsewhere = earlier.elsewhere
 		}
 	}
 }

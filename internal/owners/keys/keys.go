@@ -160,7 +160,7 @@ func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 	}
 	e.refusal = err
 	switch {
-	case errors.As(err, new(noFirstKey)):
+	case errors.As(err, new(noFirstKey)), errors.Is(err, errRehearsal):
 		return nil, nil // the zone stays unsigned, and the status shows why
 	case err != nil:
 		return nil, err

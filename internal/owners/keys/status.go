@@ -296,6 +296,9 @@ func addRefusal(out *control.Signing, phase control.KeyPhase, refusal error, now
 	switch {
 	case errors.Is(refusal, errMoving), errors.Is(refusal, errStandby) && phase == control.KeysMoveDS:
 		// The status of the move already says what to do.
+	case errors.Is(refusal, errRehearsal):
+		out.Problems = append(out.Problems, refusal.Error())
+		out.WaitsFor = "the parent to remove the DS"
 	case errors.Is(refusal, errStandby):
 		out.Todo = errStandby.Error()
 	case errors.Is(refusal, publish.ErrPending):

@@ -103,6 +103,9 @@ func (k *KeyKeeper) guarded(apex []byte, name string, peer netip.Addr) (e *entry
 // inDoubt reports whether the zone may have other keys elsewhere.
 func (e *entry) inDoubt() bool {
 	ev := cmp.Or(e.gate.seen, &evidence{})
+	if errors.Is(e.refusal, errRehearsal) && len(ev.rivals(&e.state)) > 0 {
+		return false // the keys that the DS names have been found at the provider
+	}
 	mayBeSigned := !ev.answered() || len(ev.ds) > 0
 	return e.state.Doubt != "" || (!e.gate.open && mayBeSigned)
 }

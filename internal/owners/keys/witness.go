@@ -24,6 +24,10 @@ type evidence struct {
 	unsigned bool
 	// complete is set if no name server was silent, and heard if one besides this server has the zone.
 	complete, heard bool
+	// elsewhere is yes if the zone is delegated only to other servers. It is asked only if the zone may be a rehearsal.
+	elsewhere answer
+	// signedOnOurs is set if one of the zone's own servers has keys, as opposed to the resolver.
+	signedOnOurs bool
 }
 
 // witness is the apex of another server's copy: its SOA, DNSKEY and CDS records, with their signatures.
@@ -111,11 +115,15 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 	if ev.ds = ev.parent.theirs; len(ev.ds) == 0 {
 		ev.ds = ev.parent.ds
 	}
-	if len(ev.copies) == 0 && len(ev.ds) > 0 && !ob.private(name) {
+	ev.signedOnOurs = len(ev.copies) > 0
+	if !ev.signedOnOurs && len(ev.ds) > 0 && !ob.private(name) {
 		// In a move, the zone's new NS records may not name the servers that have it now. For a private
 		// zone, the resolver may show another view.
 		if w := ob.resolvedCopy(ctx, name); w != nil {
 			ev.copies = append(ev.copies, &witness{w, "the resolver", true})
+		}
+		if z != nil && !z.Signed() {
+			ev.elsewhere = ob.delegatedElsewhere(ctx, z)
 		}
 	}
 	return ev

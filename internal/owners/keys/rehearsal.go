@@ -1,0 +1,75 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/owners/outside"
+)
+
+// A rehearsal is a zone that another provider still serves and signs. Resolvers do not ask our servers for it,
+// so it is served unsigned, for the operator to test. Its gate stays closed.
+
+var errRehearsal = errors.New("the zone is still delegated to other servers, and the parent has their DS, so it is served unsigned here " +
+	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
+	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
+
+// allowsRehearsal reports whether a zone that the gate refuses may be served unsigned. A zone with keys or signatures
+// on our servers may not: its delegation may have just changed, so that some resolvers do ask us.
+func (ev *evidence) allowsRehearsal(s *state, last *zone.Zone) bool {
+	hasKeys := slices.ContainsFunc(s.Keys, key.signs) || s.Doubt != ""
+	hasSignatures := last.Signed() || ev.signedOnOurs
+	return ev.elsewhere == yes && len(ev.ds) > 0 && !hasKeys && !hasSignatures
+}
+
+// delegatedElsewhere reports whether the public NS records of z name none of its servers, by name or by address.
+func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer {
+	// Validation would hide the case that matters most: the zone was delegated here, and the DS was left.
+	r, err := ob.Resolve(ctx, wire.NameString(z.Apex()), dns.TypeNS, outside.Unchecked)
+	if err != nil {
+		return unknown
+	}
+	var public []string
+	for _, rr := range r.Answer {
+		if ns, ok := rr.(*dns.NS); ok {
+			public = append(public, dns.CanonicalName(ns.Ns))
+		}
+	}
+	hosts := outside.NameServers(z.Apex(), z)
+	if len(public) == 0 || max(len(public), len(hosts)) > outside.MaxServers {
+		return unknown
+	}
+	var filed []netip.Addr
+	for _, host := range hosts {
+		if slices.Contains(public, wire.NameString(host)) {
+			return no
+		}
+		addrs := outside.AddressesIn(z, host)
+		if addrs == nil {
+			addrs, _ = ob.LookUp(ctx, wire.NameString(host)) // a new server's name may not be public yet
+		}
+		filed = append(filed, addrs...)
+	}
+	isOwn := ob.Settings.OwnAddresses()
+	isOurs := func(a netip.Addr) bool {
+		_, notified := ob.portOf(z.Apex(), a)
+		return notified || isOwn(a) || slices.Contains(filed, a) || ob.Settings.Config().Fleet.MemberWith(a) != nil
+	}
+	result := yes
+	for _, host := range public {
+		addrs, err := ob.LookUp(ctx, host)
+		if slices.ContainsFunc(addrs, isOurs) {
+			return no
+		}
+		if err != nil {
+			result = unknown
+		}
+	}
+	return result
+}

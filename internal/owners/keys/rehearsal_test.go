@@ -1,0 +1,116 @@
+package keys
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/control"
+	"geodns/internal/dns/dnsclient"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/zone"
+)
+
+// provider is an internet whose resolver gets a signed zone from one name server.
+type provider struct {
+	*internet
+	signed        *zone.Zone
+	host, address string
+}
+
+func (p *provider) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	r, err := p.internet.Exchange(ctx, c, to, q)
+	switch ask := q.Question[0]; {
+	case err != nil, !r.RecursionAvailable, ask.Qtype == dns.TypeDS:
+	case ask.Qtype == dns.TypeNS:
+		r.Answer = []dns.RR{must(dns.NewRR(example + " NS " + p.host))}
+	case ask.Name == example:
+		r.Answer = records(p.signed, example, ask.Qtype)
+	case ask.Name == p.host && p.address == "":
+		r.Rcode = dns.RcodeServerFailure
+	case ask.Name == p.host:
+		r.Answer = []dns.RR{must(dns.NewRR(p.host + " A " + p.address))}
+	}
+	return r, err
+}
+
+// startWithoutKeys starts a new primary.
+func (p *provider) startWithoutKeys() *machine {
+	m := p.newMachine(on)
+	m.open()
+	m.observer.Network = p
+	m.load()
+	m.run()
+	return m
+}
+
+func TestRehearsalEnds(t *testing.T) {
+	t.Parallel()
+	for _, remedy := range []string{"remove the DS", "move the keys"} {
+		simulate(t, func(t *testing.T, n *internet) {
+			first := n.secure()
+			exported := must(first.Export(example))
+			first.stop()
+			n.silent[secondaryAddr] = true // as behind NAT
+			p := &provider{n, n.secondary, "ns.provider.example.", "203.0.113.1"}
+			m := p.startWithoutKeys()
+			p.host = "ns1.example.org."
+			if s := m.status(example); s.State != control.KeysBlocked {
+				t.Errorf("after a delegation that came too early: got %+v, want a blocked zone", s)
+			}
+			synctest.Wait()
+			p.host = "ns.provider.example."
+			for _, silent := range []bool{false, true, false} {
+				n.locked(func() { n.silent[resolverAddr] = silent })
+				contains(t, m.problems(), "before you change the delegation", remedy)
+				if z := m.serving(example); z == nil || z.Signed() {
+					t.Fatalf("resolver silent = %t: got %+v, want the zone served unsigned", silent, m.Brief())
+				}
+			}
+			if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil {
+				t.Errorf("MayTransfer in a rehearsal = %v, want the transfer", err)
+			}
+			time.Sleep(day)
+			if remedy == "move the keys" {
+				must(m.Import(control.ImportRequest{Files: exported}))
+			} else {
+				n.locked(func() { n.ds = nil })
+			}
+			time.Sleep(maxPause + time.Minute)
+			if synctest.Wait(); !dnssec.Managed(m.serving(example)) {
+				t.Errorf("after %q: got %+v, want a signed zone", remedy, m.Brief())
+			}
+		})
+	}
+}
+
+// A primary that has lost its keys must not serve the zone unsigned.
+func TestLostKeysAreNoRehearsal(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		n.secure().stop()
+		for _, c := range []struct {
+			why, host, address string
+			secondaryAnswers   bool
+		}{
+			{"the zone's own NS record", "NS2.example.net.", "203.0.113.1", false},
+			{"another name of this server", "ns.provider.example.", "192.0.2.1", false},
+			{"another name of the secondary", "ns.provider.example.", secondaryAddr, false},
+			{"an unknown address", "ns.provider.example.", "", false},
+			{"a signed copy on the secondary", "ns.provider.example.", "203.0.113.1", true},
+		} {
+			n.silent[secondaryAddr] = !c.secondaryAnswers
+			p := &provider{n, n.secondary, c.host, c.address}
+			m := p.startWithoutKeys()
+			n.locked(func() { n.silent[secondaryAddr] = true })
+			if s := m.status(example); s.State != control.KeysBlocked || m.serving(example) != nil {
+				t.Errorf("with %s: got %+v, want a blocked zone that is not served", c.why, s)
+			}
+			m.stop()
+		}
+	})
+}
