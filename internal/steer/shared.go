@@ -23,6 +23,8 @@ const (
 	// maxLead limits how far a reported Commands or Turns value may exceed the local one. Otherwise
 	// one report could max out a counter, and no command could outrank it.
 	maxLead = 1 << 20
+	// unnamedPrimary stands for the author of a published decision that names none.
+	unnamedPrimary = "the primary"
 )
 
 // Shared reports whether the rule is a failover that all name servers must agree on.
@@ -90,12 +92,11 @@ func (fo failover) published() (FailoverState, decision.Link) {
 	if !fo.in.Copy {
 		return FailoverState{}, fo.in.Link
 	}
-	const author = "the primary"
-	inZone := fo.in.active.For(fo.Rule, author)
+	inZone := fo.in.active.For(fo.Rule, unnamedPrimary)
 	if inZone.Step == "" {
 		return FailoverState{}, decision.Unpublished
 	}
-	announced := fo.in.Announced.For(fo.Rule, author)
+	announced := fo.in.Announced.For(fo.Rule, unnamedPrimary)
 	if announced.Step == "" || inZone.decision().Outranks(announced.decision()) {
 		return inZone, fo.in.Link
 	}
@@ -103,7 +104,7 @@ func (fo failover) published() (FailoverState, decision.Link) {
 }
 
 // follow merges the primary's decision on a secondary. When a secondary is promoted to primary,
-// that counts as an operator's command.
+// that ranks like an operator's command.
 func (fo failover) follow(x *failoverMemory, at time.Time) {
 	published, link := fo.published()
 	switch d := x.decision(); {
@@ -113,11 +114,7 @@ func (fo failover) follow(x *failoverMemory, at time.Time) {
 		// The primary has published nothing, or this is the primary and has chosen no step yet.
 	case x.Copy:
 		// This server was a secondary at the last evaluation.
-		d = d.Command(d.Step, d.Forced)
-		x.Commands, x.Turns = d.Commands, d.Turns
-		x.By = cmp.Or(x.By, ByCommand)
-		x.Reason = "promoted to primary"
-		x.Server = ""
+		x.countPromotion()
 	case !d.Counted():
 		// The failover has just become shared. If the active step is not the first, count one extra
 		// switch.
@@ -126,6 +123,18 @@ func (fo failover) follow(x *failoverMemory, at time.Time) {
 	x.Copy = fo.in.Copy
 	x.Link = link
 	x.Ahead = published.Step != "" && x.decision().Outranks(published.decision())
+}
+
+// countPromotion makes a new primary's decision outrank the former primary's. It keeps who chose the step, and why.
+func (x *failoverMemory) countPromotion() {
+	x.Commands++
+	x.Turns = 0
+	if x.By == "" {
+		x.Turns = 1 // the other servers take a decision without turns for an operator's
+	}
+	if x.Server == unnamedPrimary {
+		x.Server = ""
+	}
 }
 
 // rank sets the precedence counters (Commands and Turns) for the switch that this server is about
