@@ -12,6 +12,7 @@ import (
 	"geodns/internal/cluster/standby"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/persist"
@@ -91,15 +92,27 @@ func (tr *transition) stepBack(s role.State) {
 	// From here on, the members' zones are copies.
 	if wasPrimary {
 		tr.Files.Release()
+		tr.keepPublishedDrains()
 	}
 	tr.reconfigure(s)
 	if wasPrimary {
-		tr.zones.applyCopiedDrains() // first, so that the published drains stay in force
 		tr.drains.noteEnded(tr.Conditions.GiveUpDrains())
 		tr.Keys.ForgetStates()
 	}
 	if s.Phase == role.Gathering {
 		tr.restoreExpired()
+	}
+}
+
+// keepPublishedDrains makes the drains that the fleet knows outlast this server's own. It must run before the first
+// transfer, whose drains are newer.
+func (tr *transition) keepPublishedDrains() {
+	for _, z := range tr.zones.all() {
+		if list, ahead := tr.Primary.DrainsAhead(z.Apex()); ahead {
+			tr.Conditions.SetForeign(wire.NameString(z.Apex()), list)
+		} else {
+			tr.Secondary.ApplyDrains(z.Apex())
+		}
 	}
 }
 

@@ -113,6 +113,24 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	_ = b.pr.store.SaveMarks() // it logs a failure
 }
 
+// DrainsAhead returns the drains in force for a zone, if they were recovered from a copy that is newer than the served
+// version. That version's own drains may have been cancelled since.
+func (pr *Primary) DrainsAhead(apex []byte) (list health.Drains, ahead bool) {
+	s := pr.World.Load().Zones.Get(apex)
+	if s == nil || s.Zone == nil || s.Steering == nil {
+		return nil, false
+	}
+	if theirs := pr.recovered.serial(apex); !theirs.ok || !wire.NewerSerial(theirs.n, s.Zone.Serial()) {
+		return nil, false
+	}
+	local, _ := pr.Conditions.Drains()
+	list = unpublished(s, local, nil)
+	for i := range list {
+		list[i].Zone = wire.NameString(apex)
+	}
+	return list, true
+}
+
 // unpublished returns the drains of list that give a zone a record which others do not give it.
 func unpublished(s *world.Served, list, others health.Drains) health.Drains {
 	has := publish.StateRecords(s.Zone, s.Steering.Program, others)
