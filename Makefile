@@ -107,9 +107,9 @@ GIVEN_SEED = $(if $(filter-out file,$(origin SEED)),$(SEED))
 timings chaos: export GEODNS_TEST_SEED := $(or $(GIVEN_SEED),$(GEODNS_TEST_SEED),$(shell date +%s))
 
 # PART and CASE reach the shell as variables, so that any name of a test is safe.
-conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts
+conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts, REMAINING=1 the cases yet to pass
 	@$(GO) run ./tests/conformance -budget '$(BUDGET)' -previous '$(PREVIOUS)' -part "$$PART" -case "$$CASE" \
-		-seed '$(or $(GIVEN_SEED),0)'
+		-seed '$(or $(GIVEN_SEED),0)' -commit '$(or $(COMMIT),unknown)' -remaining='$(or $(REMAINING),0)'
 
 remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
 	scripts/deps

@@ -4,6 +4,7 @@
 //
 // It finds the tests in the source (find.go), builds them (build.go), and divides the time among the parts
 // (parts.go, schedule.go). Each case, and each round of a random test, is a process of its own (run.go).
+// A record of the fixed cases lets each run go on where the last one stopped (record.go).
 //
 // Invariant: a failure stops nothing else, and prints a command that repeats it.
 package main
@@ -18,6 +19,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,14 +30,18 @@ const (
 	margin = 30 * time.Second
 	// leastBudget leaves some time beyond the margin.
 	leastBudget = 2 * time.Minute
+	// resultsDir holds the record, and a directory of logs for each seed.
+	resultsDir = "bin/conformance"
 )
 
 type options struct {
-	budget   time.Duration
-	seed     uint64
-	parts    string
-	one      string
-	previous string
+	budget    time.Duration
+	seed      uint64
+	parts     string
+	one       string
+	previous  string
+	commit    string
+	remaining bool
 }
 
 func main() {
@@ -45,6 +51,8 @@ func main() {
 	flag.StringVar(&o.parts, "part", "", "the parts to run, such as lab,slips (default: all)")
 	flag.StringVar(&o.one, "case", "", "run only this PACKAGE:TEST of one part, once, with exactly that seed")
 	flag.StringVar(&o.previous, "previous", "", "the commit or tag of the previous release")
+	flag.StringVar(&o.commit, "commit", "unknown", "the commit of this tree, for the record")
+	flag.BoolVar(&o.remaining, "remaining", false, "run only the fixed cases that have not passed yet, and fail if any is left")
 	flag.Parse()
 	o.budget, _ = time.ParseDuration(*budget) // conform refuses 0
 	if err := conform(o); err != nil {
@@ -56,9 +64,14 @@ func main() {
 func conform(o options) error {
 	began := time.Now()
 	parts, err := choose(o.parts)
+	if o.remaining {
+		parts = slices.DeleteFunc(parts, func(p *part) bool { return p.kind == rounds })
+	}
 	switch {
 	case err != nil:
 		return err
+	case len(parts) == 0:
+		return fmt.Errorf("PART=%s has no fixed cases; omit REMAINING", o.parts)
 	case o.budget < leastBudget:
 		return fmt.Errorf("BUDGET must be a duration of at least %.0fm, such as 20m", leastBudget.Minutes())
 	case o.one != "" && len(parts) != 1:
@@ -76,12 +89,16 @@ func conform(o options) error {
 	ctx, cancel := context.WithDeadlineCause(interruptible, began.Add(o.budget-margin), errors.New("give a larger BUDGET"))
 	defer cancel()
 
+	results, err := openRecord(filepath.Join(resultsDir, "record.jsonl"), o.commit)
+	if err != nil {
+		return err
+	}
 	b, err := newBuilds(ctx)
 	if err != nil {
 		return err
 	}
 	defer b.remove()
-	r := &runner{builds: b, previous: o.previous, logs: filepath.Join("bin", "conformance", fmt.Sprint(o.seed))}
+	r := &runner{builds: b, previous: o.previous, logs: filepath.Join(resultsDir, fmt.Sprint(o.seed)), record: results}
 	if o.one != "" {
 		return r.repeat(ctx, parts[0], o.one, o.seed)
 	}
@@ -91,15 +108,34 @@ func conform(o options) error {
 		return err
 	}
 	fmt.Printf("ready after %v; the logs of failures go to %s\n", time.Since(began).Round(time.Second), r.logs)
-	schedule(ctx, queues, float64(runtime.NumCPU()), r.runAndReport)
-
-	text, passed := summarise(queues)
-	fmt.Printf("\n%s\nSEED=%d took %v of %v\n", text, o.seed, time.Since(began).Round(time.Second), o.budget)
-	switch {
-	case interruptible.Err() != nil:
+	err = r.runQueues(ctx, queues, o.remaining)
+	fmt.Printf("SEED=%d took %v of %v\n", o.seed, time.Since(began).Round(time.Second), o.budget)
+	if interruptible.Err() != nil {
 		return errors.New("interrupted")
+	}
+	return err
+}
+
+// runQueues runs the tests, and prints the summary.
+func (r *runner) runQueues(ctx context.Context, queues []*queue, onlyRemaining bool) error {
+	if onlyRemaining {
+		for _, q := range queues {
+			q.omitPassed(r.record)
+		}
+	}
+	progress, _ := describeProgress(queues, r.record)
+	fmt.Print(progress)
+	s := scheduler{cpus: float64(runtime.NumCPU()), idleTime: readIdleTime, run: r.runAndReport}
+	s.schedule(ctx, queues)
+
+	summary, passed := summarise(queues)
+	progress, remaining := describeProgress(queues, r.record)
+	fmt.Printf("\n%s\n%s", summary, progress)
+	switch {
 	case !passed:
 		return errors.New("failed")
+	case onlyRemaining && remaining > 0:
+		return errors.New("some fixed cases were left out or skipped; repeat the command to go on")
 	}
 	return nil
 }
@@ -118,7 +154,7 @@ func (r *runner) repeat(ctx context.Context, p *part, id string, seed uint64) er
 	for _, listed := range r.testsIn(ctx, p, function{pkg: pkg, name: name}) {
 		one.waits = max(one.waits, listed.waits)
 	}
-	got := r.run(ctx, round{test: one, part: p, env: env, seed: seed})
+	got := r.runAndRecord(ctx, round{test: one, part: p, env: env, seed: seed})
 	fmt.Print(got.output)
 	if got.outcome != passed {
 		return fmt.Errorf("%s: %s", id, got.outcome)

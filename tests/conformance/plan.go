@@ -17,7 +17,7 @@ import (
 	"geodns/tests/suite"
 )
 
-// plan returns the tests of each part, in the order that the seed gives. A part that cannot be
+// plan returns the tests of each part, in the order that the record and the seed give. A part that cannot be
 // prepared gets an error instead, so that the others still run.
 func (r *runner) plan(ctx context.Context, parts []*part, seed uint64) ([]*queue, error) {
 	functions, err := findFunctions(ctx, ".")
@@ -35,10 +35,11 @@ func (r *runner) plan(ctx context.Context, parts []*part, seed uint64) ([]*queue
 		}
 		members := slices.DeleteFunc(slices.Clone(functions), func(f function) bool { return !p.has(f) })
 		r.buildAll(ctx, members)
-		for _, f := range members {
-			q.tests = append(q.tests, r.testsIn(ctx, p, f)...)
-		}
+		lists := make([][]*test, len(members))
+		forEachOnAllCPUs(members, func(i int, f function) { lists[i] = r.testsIn(ctx, p, f) })
+		q.tests = slices.Concat(lists...)
 		q.shuffle()
+		q.resume(r.record)
 	}
 	return queues, nil
 }
@@ -66,16 +67,21 @@ func (r *runner) buildAll(ctx context.Context, functions []function) {
 	for _, f := range functions {
 		packages = append(packages, f.pkg)
 	}
+	forEachOnAllCPUs(slices.Compact(packages), func(_ int, pkg string) { _, _ = r.builds.testsOf(ctx, pkg) })
+}
+
+// forEachOnAllCPUs calls do for each item, as often at once as there are CPUs.
+func forEachOnAllCPUs[T any](items []T, do func(i int, item T)) {
 	turns := make(chan struct{}, runtime.NumCPU())
-	var building sync.WaitGroup
-	for _, pkg := range slices.Compact(packages) {
+	var calls sync.WaitGroup
+	for i, item := range items {
 		turns <- struct{}{}
-		building.Go(func() {
-			_, _ = r.builds.testsOf(ctx, pkg)
+		calls.Go(func() {
+			do(i, item)
 			<-turns
 		})
 	}
-	building.Wait()
+	calls.Wait()
 }
 
 // testsIn returns the function, or the cases in it.
@@ -120,6 +126,23 @@ func (q *queue) shuffle() {
 	random := rand.New(rand.NewPCG(q.seed, hash(q.part.name)))
 	random.Shuffle(len(q.tests), func(i, j int) { q.tests[i], q.tests[j] = q.tests[j], q.tests[i] })
 	slices.SortStableFunc(q.tests, func(a, b *test) int { return cmp.Compare(b.waits, a.waits) })
+}
+
+// resume puts the remaining cases first, and then those that have passed longest ago.
+func (q *queue) resume(r *record) {
+	slices.SortStableFunc(q.tests, func(a, b *test) int { return r.passedAt(q.part, a).Compare(r.passedAt(q.part, b)) })
+}
+
+// omitPassed leaves only the remaining cases.
+func (q *queue) omitPassed(r *record) {
+	remaining := q.remaining(r)
+	q.omitted = len(q.tests) - len(remaining)
+	q.tests = remaining
+}
+
+// remaining returns the cases that have never passed, or have failed since.
+func (q *queue) remaining(r *record) []*test {
+	return slices.DeleteFunc(slices.Clone(q.tests), func(t *test) bool { return !r.passedAt(q.part, t).IsZero() })
 }
 
 func (t *test) String() string { return fmt.Sprint(t.pkg, ":", t.name) }

@@ -58,6 +58,7 @@ type runner struct {
 	builds   *builds
 	previous string
 	logs     string
+	record   *record
 }
 
 // sandbox starts a command without a route out, and ends all its servers with it. The shell is process 1, which
@@ -154,9 +155,19 @@ func judge(printed []byte, name string, exit error, late bool) result {
 	return got
 }
 
+// runAndRecord runs a round, and adds its result to the record.
+func (r *runner) runAndRecord(ctx context.Context, x round) result {
+	began := time.Now()
+	got := r.run(ctx, x)
+	if err := r.record.add(finished{round: x, result: got, took: time.Since(began)}); err != nil {
+		fmt.Printf("cannot record that %s has %s: %v\n", x.test, got.outcome, err)
+	}
+	return got
+}
+
 // runAndReport runs a round, and prints a failure at once. It also keeps the log of a round that is cut off, which may have hung.
 func (r *runner) runAndReport(ctx context.Context, x round) result {
-	got := r.run(ctx, x)
+	got := r.runAndRecord(ctx, x)
 	if got.outcome != failed && got.outcome != cutOff {
 		return got
 	}

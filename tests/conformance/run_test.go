@@ -79,6 +79,24 @@ func TestRun(t *testing.T) {
 		}
 	}
 
+	r.record = mustOpenRecord(t, filepath.Join(t.TempDir(), "record"))
+	finish := func(name string) (ran int, err error) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		q := &queue{part: lab, seed: 77, tests: []*test{{pkg: ".", name: "TestFixture/passes_[a/b]"}}}
+		if name != "" {
+			q.tests = append(q.tests, &test{pkg: ".", name: name})
+		}
+		err = r.runQueues(ctx, []*queue{q}, true)
+		return len(q.tests), err
+	}
+	if ran, err := finish("TestFixture/skips"); ran != 2 || err == nil {
+		t.Errorf("the first run had %d cases and the error %v, want 2, and an error for the skipped one", ran, err)
+	}
+	if ran, err := finish(""); ran != 0 || err != nil {
+		t.Errorf("with nothing remaining, the run had %d cases and the error %v, want neither", ran, err)
+	}
+
 	ctx, endBudget := context.WithCancel(t.Context())
 	defer endBudget()
 	ended := make(chan result, 1)

@@ -9,6 +9,15 @@ import (
 	"time"
 )
 
+// The loads of the parts are cautious estimates, and a case that waits for a timer needs far less. So one more
+// test starts after each idleInterval in which the CPUs were idle for more than idleShare of the time.
+const (
+	idleInterval = time.Second
+	idleShare    = 0.3
+	// maxOverbooking limits the estimated load per CPU, because the waiting tests may all wake at once.
+	maxOverbooking = 4
+)
+
 // test is a fixed case or a random test, and how it has fared.
 type test struct {
 	pkg, name string
@@ -44,47 +53,63 @@ type queue struct {
 	seed  uint64
 	env   []string
 	tests []*test
+	// omitted counts the cases that are not in tests, because they have passed in an earlier run.
+	omitted int
 	// broken says why the part has no tests.
 	broken error
 	// used is the CPU time in seconds that the part was given. A running test counts with the part's usual time.
 	used float64
 }
 
+// scheduler decides when each test starts.
+type scheduler struct {
+	cpus float64
+	// idleTime returns how long the CPUs have been idle so far, in sum.
+	idleTime func() time.Duration
+	run      func(context.Context, round) result
+}
+
 // schedule runs tests until all are done, or none fits before the deadline of ctx.
-func schedule(ctx context.Context, queues []*queue, cpus float64, run func(context.Context, round) result) {
+func (s scheduler) schedule(ctx context.Context, queues []*queue) {
 	end, _ := ctx.Deadline()
-	var together []*queue
+	var alone, together []*queue
 	for _, q := range queues {
-		if !q.part.alone {
+		if q.part.alone {
+			alone = append(alone, q)
+		} else {
 			together = append(together, q)
 		}
 	}
-	for _, q := range queues {
-		if !q.part.alone {
-			continue
-		}
-		until := end
+	for _, q := range alone {
 		if len(together) > 0 {
 			portion := time.Duration(float64(time.Until(end)) * q.part.share / 100)
-			until = time.Now().Add(max(portion, q.part.takes+time.Second)) // a small budget still allows one test
+			portion = max(portion, q.part.takes+time.Second) // a small budget still allows one test
+			s.share(ctx, []*queue{q}, time.Now().Add(portion))
 		}
-		share(ctx, []*queue{q}, cpus, until, run)
 	}
-	share(ctx, together, cpus, end, run)
+	s.share(ctx, together, end)
+	// Fixed cases may end early, and leave their time to the parts that run alone.
+	for _, q := range alone {
+		s.share(ctx, []*queue{q}, end)
+	}
 }
 
 // share keeps the CPUs busy with the parts that are furthest behind their shares. It starts the tests
 // that are expected to finish by a certain time, and waits for them.
-func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, run func(context.Context, round) result) {
+func (s scheduler) share(ctx context.Context, queues []*queue, until time.Time) {
 	type booking struct {
 		queue *queue
 		finished
 	}
 	done := make(chan booking)
 	load, running := 0.0, 0
+	ticks := time.Tick(idleInterval)
+	idleBefore := s.idleTime()
+	wasIdle := false
 	for {
 		q, t := neediest(queues, time.Until(until))
-		if t != nil && load < cpus && ctx.Err() == nil {
+		if t != nil && load < s.maxLoad(q.part, wasIdle) && ctx.Err() == nil {
+			wasIdle = false
 			b := booking{queue: q}
 			b.round = round{test: t, part: q.part, env: q.env, seed: q.seedFor(t)}
 			t.running = true
@@ -93,7 +118,7 @@ func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, 
 			q.used += q.loadOf(t) * q.part.takes.Seconds()
 			go func() {
 				began := time.Now()
-				b.result = run(ctx, b.round)
+				b.result = s.run(ctx, b.round)
 				b.took = time.Since(began)
 				done <- b
 			}()
@@ -102,12 +127,26 @@ func share(ctx context.Context, queues []*queue, cpus float64, until time.Time, 
 		if running == 0 {
 			return
 		}
-		b := <-done
-		running--
-		load -= b.queue.loadOf(b.test)
-		b.queue.used += b.queue.loadOf(b.test) * (b.took - b.queue.part.takes).Seconds()
-		b.test.record(b.finished)
+		select {
+		case <-ticks:
+			idle := s.idleTime()
+			wasIdle = (idle - idleBefore).Seconds() > idleShare*s.cpus*idleInterval.Seconds()
+			idleBefore = idle
+		case b := <-done:
+			running--
+			load -= b.queue.loadOf(b.test)
+			b.queue.used += b.queue.loadOf(b.test) * (b.took - b.queue.part.takes).Seconds()
+			b.test.record(b.finished)
+		}
 	}
+}
+
+// maxLoad returns the estimated load below which a test of the part may start.
+func (s scheduler) maxLoad(p *part, wasIdle bool) float64 {
+	if wasIdle && !p.alone {
+		return maxOverbooking * s.cpus
+	}
+	return s.cpus
 }
 
 // neediest returns the next test of the part that has had least of its share, or nil if no part has one that fits.

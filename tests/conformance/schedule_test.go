@@ -19,6 +19,7 @@ type machine struct {
 	started []string
 	seeds   []uint64
 	running map[*part]int
+	peak    int  // the most tests of one part that have run at once
 	crowded bool // a part that needs the machine alone has had company
 }
 
@@ -27,6 +28,7 @@ func (m *machine) run(ctx context.Context, x round) result {
 	m.started = append(m.started, x.test.pkg)
 	m.seeds = append(m.seeds, x.seed)
 	m.running[x.part]++
+	m.peak = max(m.peak, m.running[x.part])
 	for p, n := range m.running {
 		m.crowded = m.crowded || n > 0 && p != x.part && (p.alone || x.part.alone)
 	}
@@ -57,14 +59,33 @@ func queueOf(p part, seed uint64, names ...string) *queue {
 	return q
 }
 
-// play schedules the parts on two CPUs, and requires that they end within the budget.
+// play schedules the parts on two busy CPUs, and requires that they end within the budget.
 func play(t *testing.T, budget time.Duration, queues ...*queue) *machine {
+	return playWithLoad(t, budget, 2, queues...)
+}
+
+// playWithLoad is like play, but each test really keeps that many CPUs busy.
+func playWithLoad(t *testing.T, budget time.Duration, load float64, queues ...*queue) *machine {
 	m := &machine{running: map[*part]int{}}
+	var idle time.Duration
+	idleTime := func() time.Duration {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		free := 2.0
+		for _, n := range m.running {
+			free -= load * float64(n)
+		}
+		idle += time.Duration(max(free, 0) * float64(idleInterval))
+		return idle
+	}
+	if load >= 2 { // a tick between two tests must not find the CPUs idle
+		idleTime = func() time.Duration { return 0 }
+	}
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), budget)
 		defer cancel()
 		began := time.Now()
-		schedule(ctx, queues, 2, m.run)
+		scheduler{cpus: 2, idleTime: idleTime, run: m.run}.schedule(ctx, queues)
 		if took := time.Since(began); took > budget {
 			t.Errorf("the tests took %v, want at most %v", took, budget)
 		}
@@ -157,5 +178,32 @@ func TestTimeLimitsHaveTheMachineAlone(t *testing.T) {
 	}
 	if got := others.tests[0].spent; got < 44*time.Minute {
 		t.Errorf("the other tests got %v, want nine tenths of 50 minutes", got)
+	}
+}
+
+func TestIdleCPUsGetMoreTests(t *testing.T) {
+	for _, c := range []struct {
+		load  float64
+		alone bool
+		want  int
+	}{
+		{load: 1, want: 2},
+		{load: 0.3, want: 5},
+		{load: 0, want: 2 * maxOverbooking},
+		{load: 0, alone: true, want: 2},
+	} {
+		// No test ends at the moment of a tick.
+		q := queueOf(part{name: "lab", share: 1, alone: c.alone}, 7, slices.Repeat([]string{"1m1ms"}, 20)...)
+		if got := playWithLoad(t, time.Hour, c.load, q).peak; got != c.want {
+			t.Errorf("with a load of %v each and alone=%t, %d tests ran at once, want %d", c.load, c.alone, got, c.want)
+		}
+	}
+}
+
+func TestTimeLimitsGetTheTimeThatIsLeft(t *testing.T) {
+	others := queueOf(part{name: "lab", kind: cases, share: 1}, 7, "10m")
+	alone := queueOf(part{name: "timings", share: 10, alone: true}, 7, slices.Repeat([]string{"30s"}, 100)...)
+	if m := play(t, 50*time.Minute, others, alone); len(m.started) != 101 || m.crowded {
+		t.Errorf("%d tests ran with crowded=%t, want all 101, and the time limits alone", len(m.started), m.crowded)
 	}
 }

@@ -36,13 +36,40 @@ func summarise(queues []*queue) (text string, ok bool) {
 		switch {
 		case q.broken != nil:
 			fmt.Fprintf(&notes, "FAIL the part %s could not start: %v\n", q.part.name, q.broken)
-		case n.passed+n.failed == 0:
+		case n.passed+n.failed+q.omitted == 0:
 			fmt.Fprintf(&notes, "FAIL no test of the part %s has finished; give a larger BUDGET, or choose fewer parts\n", q.part.name)
 		}
-		ok = ok && n.failed == 0 && n.passed > 0
+		ok = ok && n.failed == 0 && n.passed+q.omitted > 0
 	}
 	_ = columns.Flush()
 	return table.String() + notes.String(), ok
+}
+
+// describeProgress says how many fixed cases of the parts have passed since the record began, and how many remain.
+func describeProgress(queues []*queue, r *record) (text string, remaining int) {
+	all := 0
+	var byPart []string
+	for _, q := range queues {
+		switch {
+		case q.part.kind == rounds:
+		case q.broken != nil:
+			byPart = append(byPart, q.part.name+" unknown")
+		default:
+			left := len(q.remaining(r))
+			byPart = append(byPart, fmt.Sprint(q.part.name, " ", left))
+			remaining += left
+			all += len(q.tests) + q.omitted
+		}
+	}
+	if len(byPart) == 0 {
+		return "", 0
+	}
+	text = fmt.Sprintf("%d of %d fixed cases have passed, and %d remain (%s)\n", all-remaining, all, remaining, strings.Join(byPart, ", "))
+	if began := r.first; !began.Ended.IsZero() {
+		text += fmt.Sprintf("the record began on %s UTC, at commit %s; to begin anew, delete %s\n",
+			began.Ended.Format(time.DateTime), began.Commit, r.path)
+	}
+	return text, remaining
 }
 
 func (n *tally) add(t *test) {
