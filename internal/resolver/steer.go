@@ -266,6 +266,9 @@ func (r *Resolver) Steered() bool {
 	return r.rule != nil && (r.q.Type == wire.TypeA || r.q.Type == wire.TypeAAAA)
 }
 
+// Located reports whether the client's place chose the last RRset of the last answer.
+func (r *Resolver) Located() bool { return r.rule != nil && r.rule.Locates() }
+
 // Sample returns a traffic sample for the last answer. Call it only if Steered returns true.
 func (r *Resolver) Sample() steer.Sample {
 	a := &r.reply.Answer[len(r.reply.Answer)-1]

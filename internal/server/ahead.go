@@ -53,8 +53,15 @@ func newDatagramWorker(s *Server) *worker {
 	return w
 }
 
-// outgrowsCache reports whether there is so much data that looking ahead saves more than it costs.
-func (a *answerer) outgrowsCache() bool { return a.live.Load().Zones.Records() >= a.ahead.minRecords }
+// decideLookAhead reports whether the next group reads so much data that looking ahead saves more than it costs.
+// Even with small zones, that is so if most of the last answers depended on the client's place, because the
+// geolocation data is large. It starts a new count of those answers.
+func (a *answerer) decideLookAhead() bool {
+	mostlyLocated := 2*a.located > a.resolved
+	a.located = 0
+	a.resolved = 0
+	return mostlyLocated || a.live.Load().Zones.Records() >= a.ahead.minRecords
+}
 
 // lookAhead announces a datagram that respond will get. A transport calls it for at most groupSize
 // datagrams, and then calls prefetch. Both are optional.

@@ -25,6 +25,12 @@ func NewBatch(s *Server) Batch {
 	return Batch{u}
 }
 
+// LookAheadAsUsual makes the Batch decide as a real socket does.
+func (b Batch) LookAheadAsUsual() { b.u.w.answers.ahead.minRecords = cachedRecords }
+
+// LookedAhead reports whether the last query was parsed ahead.
+func (b Batch) LookedAhead() bool { return b.u.w.answers.query != &b.u.w.answers.alone }
+
 // Answer answers the requests as if they had arrived together, each from its own address.
 func (b Batch) Answer(requests [][]byte, first int, now time.Time, each func([]byte)) {
 	u := b.u

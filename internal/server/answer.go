@@ -29,6 +29,9 @@ type answerer struct {
 	outcome resolver.Outcome
 	cookie  [cookie.Size]byte
 
+	// resolved counts the queries since the last decideLookAhead, and located those whose client was located.
+	resolved, located uint64
+
 	samples *sampleRing
 	second  int64
 	steered uint32 // steered answers in the current second; see sample
@@ -157,7 +160,12 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 
 // resolved updates the counters for a resolved query.
 func (w *worker) resolved(outcome resolver.Outcome) {
-	w.answers.outcome = outcome
+	a := w.answers
+	a.outcome = outcome
+	a.resolved++
+	if a.resolver.Located() {
+		a.located++
+	}
 	w.count(firstOutcome + Counter(outcome))
 }
 

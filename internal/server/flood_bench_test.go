@@ -67,7 +67,7 @@ func BenchmarkRateLimitCost(b *testing.B) {
 // timeQuery answers a full batch of req from random addresses, and returns the nanoseconds for each.
 func (b Batch) timeQuery(req []byte, now time.Time) float64 {
 	u := b.u
-	u.w.answers.ahead.minRecords = cachedRecords
+	b.LookAheadAsUsual()
 	for i := range batchSize {
 		u.rx[i].n = uint32(copy(u.in[i*u.inGap:][:u.inMax], req))
 		binary.BigEndian.PutUint16(u.names[i][2:], 1024)

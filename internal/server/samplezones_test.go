@@ -44,9 +44,13 @@ type samples struct {
 }
 
 func serveSamples(t testing.TB, limits config.RRL, moreFiles ...string) *samples {
+	return serveSamplesWithPlaces(t, limits, geo.Options{Networks: "../../zones/networks.csv"}, moreFiles...)
+}
+
+func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options, moreFiles ...string) *samples {
 	live := world.NewCurrent()
 	s := &samples{live: live}
-	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })
+	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(places)) })
 	k := conditions.New(live, conditions.Options{})
 	p := publish.New(k, publish.Options{Rankings: steer.NewRankings(table)})
 	var changes []publish.Change

@@ -232,7 +232,7 @@ func (u *udpSocket) process() {
 	for u.at < u.got {
 		i, k := u.at, u.ready
 		u.at++ // advance first, so that a panic skips this datagram
-		if i%groupSize == 0 && u.got-i >= minGroup && w.answers.outgrowsCache() {
+		if i%groupSize == 0 && u.got-i >= minGroup && w.answers.decideLookAhead() {
 			u.lookAhead(i)
 		}
 		m := &u.rx[i]
