@@ -107,7 +107,7 @@ func (s scheduler) share(ctx context.Context, queues []*queue, until time.Time) 
 	idleBefore := s.idleTime()
 	wasIdle := false
 	for {
-		q, t := neediest(queues, time.Until(until))
+		q, t := s.neediest(queues, time.Until(until))
 		if t != nil && load < s.maxLoad(q.part, wasIdle) && ctx.Err() == nil {
 			wasIdle = false
 			b := booking{queue: q}
@@ -150,12 +150,12 @@ func (s scheduler) maxLoad(p *part, wasIdle bool) float64 {
 }
 
 // neediest returns the next test of the part that has had least of its share, or nil if no part has one that fits.
-func neediest(queues []*queue, left time.Duration) (best *queue, next *test) {
+func (s scheduler) neediest(queues []*queue, left time.Duration) (best *queue, next *test) {
 	for _, q := range queues {
 		if best != nil && q.used/q.part.share >= best.used/best.part.share {
 			continue
 		}
-		if t := q.next(left); t != nil {
+		if t := q.next(left, s.cpus); t != nil {
 			best, next = q, t
 		}
 	}
@@ -163,8 +163,13 @@ func neediest(queues []*queue, left time.Duration) (best *queue, next *test) {
 }
 
 // next returns the test that has had least time, among those that can still finish.
-func (q *queue) next(left time.Duration) (best *test) {
+func (q *queue) next(left time.Duration, cpus float64) (best *test) {
+	// A busy test needs its CPU in bursts, so an idle moment is no reason to start another.
+	crowded := q.countBusy() >= int(cpus)
 	for _, t := range q.tests {
+		if t.busy && crowded {
+			continue
+		}
 		again := q.part.kind == rounds && t.last != nil && t.last.outcome == passed
 		due := !t.running && (t.last == nil || again)
 		if due && q.expected(t) <= left && (best == nil || t.spent < best.spent) {
@@ -172,6 +177,16 @@ func (q *queue) next(left time.Duration) (best *test) {
 		}
 	}
 	return best
+}
+
+// countBusy returns the number of running tests that need a whole CPU.
+func (q *queue) countBusy() (n int) {
+	for _, t := range q.tests {
+		if t.running && t.busy {
+			n++
+		}
+	}
+	return n
 }
 
 func (q *queue) expected(t *test) time.Duration {

@@ -185,17 +185,22 @@ func TestIdleCPUsGetMoreTests(t *testing.T) {
 	for _, c := range []struct {
 		load  float64
 		alone bool
+		busy  bool
 		want  int
 	}{
 		{load: 1, want: 2},
 		{load: 0.3, want: 5},
 		{load: 0, want: 2 * maxOverbooking},
 		{load: 0, alone: true, want: 2},
+		{load: 0, busy: true, want: 2},
 	} {
 		// No test ends at the moment of a tick.
 		q := queueOf(part{name: "lab", share: 1, alone: c.alone}, 7, slices.Repeat([]string{"1m1ms"}, 20)...)
+		for _, x := range q.tests {
+			x.busy = c.busy
+		}
 		if got := playWithLoad(t, time.Hour, c.load, q).peak; got != c.want {
-			t.Errorf("with a load of %v each and alone=%t, %d tests ran at once, want %d", c.load, c.alone, got, c.want)
+			t.Errorf("with %+v, %d tests ran at once, want %d", c, got, c.want)
 		}
 	}
 }
