@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/wire"
 )
 
@@ -71,7 +72,7 @@ func canonicalName(s, example string) (name string, octets int, err error) {
 }
 
 func zoneName(s string) (string, error) {
-	name, _, err := canonicalName(s, "example.org")
+	name, _, err := canonicalName(idn.ToASCII(s), "example.org")
 	return name, err
 }
 

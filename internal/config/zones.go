@@ -12,6 +12,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/wire"
 )
 
@@ -112,13 +113,19 @@ func zones(name string, dst *[]Zone) field {
 	form := byName(aMapping(zoneFields(nil, &Zone{})).or("null"))
 	return field{name: name, value: dst, shape: form, read: func(r *reader, key string, n ast.Node) {
 		seen, entries := firstSeen{}, map[string]*ast.MappingValueNode{}
-		for _, kv := range r.pairs(key, n, "must be a mapping such as {example.org: {serial: strict}}, not "+kindOf(n)) {
+		pairs := r.pairs(key, n, "must be a mapping such as {example.org: {serial: strict}}, not "+kindOf(n))
+		literal := literalZoneNames(pairs)
+		for _, kv := range pairs {
 			word, ok := kv.Key.(*ast.StringNode)
 			if !ok {
 				r.fail(key, kv.Key, "a zone name must be a string, not %s; put it in quotes", kindOf(kv.Key))
 				continue
 			}
 			name, err := zoneName(word.Value)
+			if literal[name] {
+				// Release 1.3.0 accepts both spellings of a zone, and only the entry with xn-- has an effect.
+				name, _, err = canonicalName(word.Value, "example.org")
+			}
 			switch {
 			case err != nil:
 				r.fail(key, kv.Key, "%v", err)
@@ -131,6 +138,18 @@ func zones(name string, dst *[]Zone) field {
 		*dst = r.zoneEntries(key, entries)
 		r.checkUniqueFiles(key, *dst)
 	}}
+}
+
+// literalZoneNames returns the valid names among the keys that are written with xn--.
+func literalZoneNames(pairs []*ast.MappingValueNode) map[string]bool {
+	names := map[string]bool{}
+	for _, kv := range pairs {
+		if word, ok := kv.Key.(*ast.StringNode); ok && strings.Contains(strings.ToLower(word.Value), "xn--") {
+			name, _, err := canonicalName(word.Value, "")
+			names[name] = err == nil
+		}
+	}
+	return names
 }
 
 // zoneEntries parses the entries and returns them sorted by name. Each inherits the settings of the
@@ -238,7 +257,7 @@ func updatesFields(u *Updates, zone string) []field {
 			if name == "@" || name == "*" {
 				return nil
 			}
-			whole := name
+			whole := idn.ToASCII(name)
 			if !dns.IsFqdn(name) {
 				whole += "." + strings.TrimPrefix(zone, ".")
 			}

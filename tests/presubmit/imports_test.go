@@ -48,11 +48,12 @@ var mayImport = map[string][]string{
 	"internal/base/garbage":     nil,
 	"internal/base/fleetkey":    nil,
 	"internal/base/sealed":      {"base/bulk", "base/fleetkey"},
+	"internal/dns/idn":          {"base/plain", "dns/wire"},
 	"internal/dns/tsig":         {"dns/wire"},
 	"internal/dns/dnsclient":    {"dns/wire"},
 
 	// What is read of steering and of geography.
-	"internal/dns/steertxt":         {"base/lists", "base/plain", "dns/wire"},
+	"internal/dns/steertxt":         {"dns/idn", "base/lists", "base/plain", "dns/wire"},
 	"internal/steer/positions":      {"steer", "dns/wire", "dns/zonefile", "dns/steertxt", "steer/advice"},
 	"internal/geo":                  {"base/garbage", "base/due", "base/lists", "base/bulk", "base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain", "base/osfile", "base/mistake"},
 	"internal/geo/region":           {"geo/towns"},
@@ -74,9 +75,9 @@ var mayImport = map[string][]string{
 	"internal/tools/geo/whois":    {"base/due", "geo", "geo/anycast", "geo/country", "geo/place", "tools/geo/remote", "base/guard", "base/osfile"},
 
 	// What changes the snapshot.
-	"internal/dns/zonefile":     {"base/plain", "dns/wire", "dns/steertxt"},
+	"internal/dns/zonefile":     {"dns/idn", "base/plain", "dns/wire", "dns/steertxt"},
 	"internal/change/gitdir":    {"base/atomicfile", "base/plain", "base/problem"},
-	"internal/change/zonedir":   {"base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
+	"internal/change/zonedir":   {"dns/idn", "base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,
 	"internal/tools/learn":      {"base/lists", "base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
@@ -125,7 +126,7 @@ var mayImport = map[string][]string{
 	"internal/base/due":             nil,
 	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/problem", "control", "transfer", "transfer/converge", "dns/wire", "health", "operate/admin", "operate/overview", "resolver", "server", "steer", "cluster/fleet", "steer/monitor", "steer/world", "steer/report"},
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "control", "steer/world"},
-	"internal/config":               {"base/fleetkey", "base/sealed", "base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
+	"internal/config":               {"dns/idn", "base/fleetkey", "base/sealed", "base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
 
 	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},

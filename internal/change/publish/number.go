@@ -139,7 +139,7 @@ func (p *Publisher) number(d *draft) (err error) {
 // loadPrevious sets d.cur for a zone that is not served, if the new version must be compared with the stored one.
 func (p *Publisher) loadPrevious(d *draft, readded bool) {
 	switch {
-	case d.kept.whole && (readded || d.kept.source != d.source):
+	case d.kept.whole && (readded || d.kept.source != d.source || d.file.Respelled):
 		d.cur = p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
@@ -188,7 +188,9 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 		}
 	}
 	// A new version needs a newer serial. With strict serials, only a change of generated records gets one here.
-	if signed || (d.rules.Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
+	// So does an unedited file that an earlier release read otherwise.
+	reinterpreted := d.file.Respelled && !d.file.Reapply && d.kept.source.FileHash == d.file.FileHash
+	if signed || (d.rules.Strict && !reinterpreted && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
 		return &SerialError{Apex: d.apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {

@@ -66,6 +66,9 @@ type Change struct {
 	// FileHash covers the text of the source files, or is 0 if there are none. By is the name of the first file.
 	FileHash uint64
 	By       string
+	// Respelled is true if the file has names that release 1.3.0 read literally. The stored version may then have
+	// other records despite the same FileHash.
+	Respelled bool
 	// Uncommitted is true if the file was edited in a git checkout.
 	Uncommitted bool
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.

@@ -67,7 +67,7 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 	if r.Zone == nil || s.o.Force {
 		return
 	}
-	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) {
+	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) && f.successor() != string(r.Apex) {
 		r.Risk = &publish.RiskError{
 			Harm:   "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex),
 			Remedy: "correct the file, or accept all refused files with geodns reload --force",
@@ -88,7 +88,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 	made := t.defined(away, readings)
 	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
 	loses := func(f *file) bool {
-		if f.apex == nil || !f.loaded || made[string(f.apex)] {
+		if f.apex == nil || !f.loaded || made[string(f.apex)] || made[f.successor()] {
 			return false
 		}
 		return t.ServedElsewhere == nil || !t.ServedElsewhere(string(f.apex))

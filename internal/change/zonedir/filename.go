@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/wire"
 
 	"golang.org/x/net/publicsuffix"
@@ -86,7 +87,7 @@ func impliedZone(file string) string {
 }
 
 func isPublicTLD(label string) bool {
-	_, icann := publicsuffix.PublicSuffix("example." + label)
+	_, icann := publicsuffix.PublicSuffix("example." + idn.ToASCII(label))
 	return icann
 }
 
@@ -191,7 +192,7 @@ func withoutNetwork(file, zone string) string {
 // extendsZone reports whether a file's name is that of a zone with something appended, as people do to copies.
 func extendsZone(file string, zone []byte) bool {
 	name, _ := stem(file)
-	tail, ok := strings.CutPrefix(name, strings.TrimSuffix(wire.NameString(zone), "."))
+	tail, ok := strings.CutPrefix(idn.ToASCII(name), strings.TrimSuffix(wire.NameString(zone), "."))
 	return ok && wire.Labels(zone) > 1 && len(tail) > 1 && strings.Contains("-_.", tail[:1])
 }
 

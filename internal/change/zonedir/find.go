@@ -59,7 +59,7 @@ func (f *Finder) files(known map[string]*file) ([]string, error) {
 	defer f.mu.Unlock()
 	if !f.layout.Detect {
 		t, err := f.walk(0)
-		return slices.DeleteFunc(t.files, func(name string) bool { return !f.layout.mayBeZone(name) }), err
+		return slices.DeleteFunc(t.files, func(name string) bool { return !f.layout.mayBeZone(name) || f.hasTwin(name) }), err
 	}
 	t, err := f.walk(maxDepth)
 	if err != nil {
@@ -92,7 +92,10 @@ func (f *Finder) current(names map[string]bool) bool {
 func (f *Finder) isZone(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.layout.Detect || f.layout.Names[name] != "" || (f.last != nil && f.last.zones[name])
+	if !f.layout.Detect {
+		return !f.hasTwin(name)
+	}
+	return f.layout.Names[name] != "" || (f.last != nil && f.last.zones[name])
 }
 
 // folders returns the subfolders in which a zone file may appear.
@@ -336,7 +339,7 @@ func (f *Finder) rank(c *candidate) (rank int) {
 	if f.layout.Names[c.name] != "" {
 		return -1
 	}
-	for _, worse := range [...]bool{!c.soa, c.zone != c.implied} {
+	for _, worse := range [...]bool{!c.soa, c.zone != c.implied, f.hasTwin(c.name)} {
 		rank *= 2
 		if worse {
 			rank++

@@ -28,7 +28,7 @@ const (
 func (r *Result) Change() publish.Change {
 	return publish.Change{
 		Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, FileHash: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone,
-		Uncommitted: r.Uncommitted, Reapply: r.Reapply,
+		Uncommitted: r.Uncommitted, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
 	}
 }
 
@@ -36,7 +36,9 @@ func (r *Result) Change() publish.Change {
 func Check(p *publish.Publisher, list []*Result) []publish.Checked {
 	changes := make([]publish.Change, len(list))
 	for i, r := range list {
-		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, FileHash: r.Source, By: r.Name, Reapply: r.Reapply}
+		changes[i] = publish.Change{
+			Apex: r.Apex, Zone: r.Zone, FileHash: r.Source, By: r.Name, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
+		}
 	}
 	checked := p.Check(changes)
 	for i := range checked {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/wire"
 )
 
@@ -17,8 +18,12 @@ func (n Name) value() []string { return valueIf(n != "", n.String()) }
 func (p *parser) name(key string, it item) (Name, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
-		p.fail(it.at, key, quote(it.text)+" is not a valid domain name: "+wrong,
-			"use a relative name (www) or an absolute name with a trailing dot (www.example.)")
+		remedy := "use a relative name (www) or an absolute name with a trailing dot (www.example.)"
+		// The text reaches secondaries as it is written, and those with an older release could not convert it.
+		if ascii := idn.ToASCII(it.text); ascii != it.text {
+			remedy = "write it as " + quote(ascii)
+		}
+		p.fail(it.at, key, quote(it.text)+" is not a valid domain name: "+wrong, remedy)
 		return "", false
 	}
 	p.warnDot(key, it)

@@ -87,3 +87,11 @@ func TestNearest(t *testing.T) {
 		}
 	}
 }
+
+func TestUmlautGetsItsSpelling(t *testing.T) {
+	const want = `write it as "www.xn--bcher-kva.example."`
+	_, got := ParseCheck([]byte("v=check1; type=http; host=www.bücher.example."), Origin{})
+	if len(got) != 1 || got[0].Remedy != want {
+		t.Errorf("got the problems %+v, want one with the remedy %s", got, want)
+	}
+}

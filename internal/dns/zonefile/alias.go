@@ -25,7 +25,7 @@ func (p *parser) alias(ttl ttlField, at int) {
 		return
 	}
 	t := &toks[at+1]
-	target, fault, offset := appendName(nil, p.text(t), p.originLower, &letters.lower)
+	target, fault, offset := p.stats.appendName(nil, p.text(t), p.originLower, &letters.lower)
 	if fault != 0 {
 		p.nameFault(t, fault, offset, "the target "+quote(p.text(t)))
 		return
@@ -41,6 +41,9 @@ func (p *parser) alias(ttl ttlField, at int) {
 	}
 	data := wire.AppendText(nil, steertxt.AliasText(steertxt.Name(target)))
 	if !p.charge(&toks[0], recordSize+int64(len(data))) {
+		return
+	}
+	if p.ownerRespelled && yieldToTwin(p, wire.TypeA) {
 		return
 	}
 	rr := wire.RR{Owner: bytes.Clone(p.owner), Type: wire.TypeTXT, TTL: seconds, Data: data}

@@ -70,7 +70,7 @@ func (p *parser) originName(t *token) ([]byte, bool) {
 	if t.quoted {
 		return nil, p.fail(t, 0, "syntax", "the name "+quote(p.text(t))+" must not be quoted", "remove the quotes")
 	}
-	name, f, at := appendName(nil, p.text(t), p.origin, &letters.kept)
+	name, f, at := p.stats.appendName(nil, p.text(t), p.origin, &letters.kept)
 	if f != 0 {
 		return nil, p.nameFault(t, f, at, "the origin "+quote(p.text(t)))
 	}

@@ -101,6 +101,11 @@ type Options struct {
 	Strings *Strings
 }
 
+// forRereading returns the options for a second reading, which cannot start a third.
+func (o *Options) forRereading() Options {
+	return Options{File: o.File, Origin: o.Origin, FollowSOA: o.FollowSOA, SearchAbove: o.SearchAbove, Open: o.Reopen, MaxSize: o.MaxSize}
+}
+
 // Stats summarises a call to Parse.
 type Stats struct {
 	Records  int      // records passed to the callback
@@ -115,6 +120,8 @@ type Stats struct {
 	MayLackApex bool
 	// Included has the records that came from each of Files, directly or through further includes.
 	Included map[string]int
+	// Respelled counts the names that were not read literally, such as bücher and _sip._tcp.@.
+	Respelled int
 }
 
 const (

@@ -34,10 +34,7 @@ func (e *expansion) measure(p *parser) {
 	}
 	defer f.Close()
 	var over *Finding
-	o := Options{
-		File: p.o.File, Origin: p.o.Origin, FollowSOA: p.o.FollowSOA, SearchAbove: p.o.SearchAbove, Open: p.o.Reopen, MaxSize: p.o.MaxSize,
-	}
-	m := newParser(f, o, func(*wire.RR, Pos) error { return nil }, func(found Finding) {
+	m := newParser(f, p.o.forRereading(), func(*wire.RR, Pos) error { return nil }, func(found Finding) {
 		if found.Rule == ruleSize {
 			over = &found
 		}

@@ -50,38 +50,40 @@ func (f nameFault) text() (message, remedy string) {
 	return "is empty", "use a name, or @ for the origin"
 }
 
-// appendName converts a name from presentation form (RFC 1035 5.1) to wire form and appends it to
+// appendLiteral converts a name from presentation form (RFC 1035 5.1) to wire form and appends it to
 // dst, followed by origin if the name is relative. The case-folding table is applied to text but
-// not to origin. On failure, at is the offset of the error in text.
-func appendName(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFault, at int) {
+// not to origin. On failure, at is the offset of the error in text. octets is the bitwise OR of
+// what was read, which saves a second pass to find the few names that are not ASCII.
+func appendLiteral(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFault, at int, octets byte) {
 	start := len(dst)
 	switch {
 	case len(text) == 0:
-		return dst, faultEmptyName, 0
+		return dst, faultEmptyName, 0, octets
 	case len(text) == 1 && text[0] == '.':
-		return append(dst, 0), 0, 0
+		return append(dst, 0), 0, 0, octets
 	case len(text) == 1 && text[0] == '@':
 		if len(origin) == 0 {
-			return dst, faultNoOrigin, 0
+			return dst, faultNoOrigin, 0, octets
 		}
-		return append(dst, origin...), 0, 0
+		return append(dst, origin...), 0, 0, octets
 	}
 	label := start // offset of the current label's length octet
 	labelAt := 0   // where the label begins in text
 	dst = append(dst, 0)
 	for i := 0; i < len(text); i++ {
 		c := text[i]
+		octets |= c
 		switch c {
 		case '.':
 			n := len(dst) - label - 1
 			if n == 0 {
-				return dst, faultEmptyLabel, i
+				return dst, faultEmptyLabel, i, octets
 			}
 			if n > wire.MaxLabel {
-				return dst, faultLongLabel, labelAt
+				return dst, faultLongLabel, labelAt, octets
 			}
 			if len(dst)-start >= wire.MaxName {
-				return dst, faultLongName, labelAt
+				return dst, faultLongName, labelAt, octets
 			}
 			dst[label] = byte(n)
 			label, labelAt = len(dst), i+1
@@ -90,14 +92,15 @@ func appendName(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFa
 		case '\\':
 			v, n := unescape(text[i:])
 			if n == 0 {
-				return dst, faultEscape, i
+				return dst, faultEscape, i, octets
 			}
 			c = v
 			i += n - 1
 		}
 		dst = append(dst, fold[c])
 	}
-	return endName(dst, start, label, labelAt, origin)
+	out, f, at = endName(dst, start, label, labelAt, origin)
+	return out, f, at, octets
 }
 
 // endName finishes the last label of a name and appends origin if the name is relative.
@@ -138,8 +141,8 @@ func unescape(text []byte) (c byte, n int) {
 }
 
 // ParseName converts a name from presentation form (RFC 1035 5.1) to wire form, preserving case. A
-// relative name is completed with origin (wire form), and "@" is the origin. Errors include a
-// remedy.
+// relative name is completed with origin (wire form), and "@" is the origin. A label such as bücher
+// gets its xn-- form. Errors include a remedy.
 func ParseName(text string, origin []byte) ([]byte, error) {
 	return parseName(text, origin, &letters.kept)
 }
@@ -162,7 +165,7 @@ func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 				" has a character that must be escaped; use \\DDD with its three-digit decimal value")
 		}
 	}
-	name, f, _ := appendName(nil, []byte(text), origin, fold)
+	name, f, _ := new(Stats).appendName(nil, []byte(text), origin, fold)
 	if f != 0 {
 		message, remedy := f.text()
 		return nil, errors.New("the name " + quote([]byte(text)) + " " + message + "; " + remedy)

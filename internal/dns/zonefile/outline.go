@@ -71,7 +71,7 @@ func (o *Outline) note(p *parser) {
 		words[i] = string(p.text(&p.lx.toks[i]))
 	}
 	name := func(text string) []byte {
-		if name, f, _ := appendName(nil, []byte(text), p.origin, &letters.lower); f == 0 {
+		if name, f, _ := p.stats.appendName(nil, []byte(text), p.origin, &letters.lower); f == 0 {
 			return name
 		}
 		return nil

@@ -145,6 +145,7 @@ func compareRoads(t *testing.T, typ wire.Type, data string) {
 	line, library, err := p.throughLibrary(typ, 4)
 	p.entry()
 	switch {
+	case own != nil && p.stats.Respelled > 0: // miekg/dns reads every name literally
 	case own == nil && len(found) != 1:
 		t.Fatalf("%s: no record and %d findings", line, len(found))
 	case own == nil && err == nil && !mayRefuse(typ, found[0].Rule):

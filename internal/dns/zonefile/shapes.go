@@ -159,7 +159,7 @@ func (p *parser) nameField(t wire.Type, k, at int) bool {
 	if tok.quoted {
 		return p.unquoted(t, k, at)
 	}
-	data, f, where := appendName(p.data, p.text(tok), p.origin, &letters.kept)
+	data, f, where := p.stats.appendName(p.data, p.text(tok), p.origin, &letters.kept)
 	p.data = data
 	if f != 0 {
 		return p.nameFault(tok, f, where, fieldValue(t, k, p.text(tok)))
