@@ -3,10 +3,19 @@ package daemon
 import (
 	"os"
 	"path/filepath"
+	"strings"
 )
 
-// slip makes a risky change that must be refused, also by a server that starts with the file in place.
-func (x *stage) slip(z *actedZone, n int) {
+// slip adds a mail exchanger that does not exist.
+func (x *stage) slip(z *actedZone, n int) { x.makeMistake(z, n, "refuse", "slip 60 MX 10 nowhere") }
+
+// mistypeAlias adds an ALIAS whose target does not exist.
+func (x *stage) mistypeAlias(z *actedZone, n int) {
+	x.makeMistake(z, n, "strict", "slip 60 ALIAS nowhere")
+}
+
+// makeMistake adds a record that a level of risky-changes must refuse, also in a server that starts with the file in place.
+func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 	if x.reload(); z.served == nil || z.copied || z.file.broken || z.file.deleted {
 		return
 	}
@@ -16,10 +25,10 @@ func (x *stage) slip(z *actedZone, n int) {
 		x.fail("%v", err)
 		return
 	}
-	refuse := func(on bool) { x.refusing = on; x.configure(); x.reload() }
-	refuse(true)
-	const record = "slip 60 MX 10 nowhere"
-	if x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
+	refuse := func(level string) { x.riskyChanges = level; x.configure(); x.reload() }
+	refuse(level)
+	// An update may add an ALIAS before its target.
+	if !strings.Contains(record, " ALIAS ") && x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
 		x.fail("%s accepts the update %q", z.name, record)
 	}
 	x.write(path, string(good)+record+"\n")
@@ -29,5 +38,5 @@ func (x *stage) slip(z *actedZone, n int) {
 	x.truths("a restart with a refused file")
 	x.write(path, string(good))
 	x.reload()
-	refuse(false)
+	refuse("")
 }

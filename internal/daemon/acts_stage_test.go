@@ -41,11 +41,11 @@ type stage struct {
 	// strip is true if peers get zones without steering records. follow is true if the providers'
 	// catalogs are consumed.
 	strip, follow bool
-	refusing      bool // risky changes are refused
-	wildcard      bool // updates are granted by a wildcard
-	fleet         bool // the server is in a fleet whose other server never answers
-	listed        bool // it is the only entry of fleet.servers
-	geoSetting    int  // an index into geoSettings
+	riskyChanges  string // the setting, or ""
+	wildcard      bool   // updates are granted by a wildcard
+	fleet         bool   // the server is in a fleet whose other server never answers
+	listed        bool   // it is the only entry of fleet.servers
+	geoSetting    int    // an index into geoSettings
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
 	resolvers     *actsResolvers
@@ -182,8 +182,8 @@ func (x *stage) configure() {
 		secondary += fmt.Sprintf("site: ams\nfleet: {listen: \"%[1]s:5396\", join: [\"%[1]s:5395\"], key-file: fleet.key}\n", x.host)
 	}
 	secondary += fmt.Sprintf("probe-resolver: %q\n", x.resolvers.sockets[x.resolvers.chosen].LocalAddr())
-	if x.refusing {
-		secondary += "risky-changes: refuse\n"
+	if x.riskyChanges != "" {
+		secondary += "risky-changes: " + x.riskyChanges + "\n"
 	}
 	var consume []string
 	for _, p := range x.providers {

@@ -57,6 +57,7 @@ func acts() []act {
 		{"many", (*stage).editMany},
 		{"twice", (*stage).editTwice},
 		{"slip", (*stage).slip},
+		{"mistype", (*stage).mistypeAlias},
 		{"rename", (*stage).rename},
 		{"restore", (*stage).restore},
 

@@ -63,6 +63,9 @@ type Flaw struct {
 	ID, Text string
 	// Broken is the ALIAS or pool whose host has no address, if that is the flaw.
 	Broken string
+	// MissingTarget is the target in wire form, if the flaw is that an ALIAS finds no address in its own zone.
+	// Such a flaw counts only if an edit of a file is known to add it.
+	MissingTarget string
 	// AcrossZones is true if the flaw takes two zones, so that a change to either can end it.
 	AcrossZones bool
 	// RefusedFrom is Always if the version cannot be loaded. Such a flaw counts even if it is old.
@@ -152,7 +155,11 @@ func newFlaws(c Change) (list []Flaw) {
 	for _, f := range c.Before.Flaws {
 		old[key(f)] = true
 	}
+	firstVersion := len(c.Before.Sizes) == 0 && len(c.After.Sizes) > 0
 	for _, f := range c.After.Flaws {
+		if firstVersion && f.MissingTarget != "" {
+			continue
+		}
 		if f.RefusedFrom == Always || !old[key(f)] {
 			list = append(list, f)
 		}

@@ -229,6 +229,11 @@ type checker struct {
 	aliasUse aliasUse
 	apexNode node
 	cur      node // the name that is being checked
+
+	// missingTargets are flaws whose findings stay warnings, so that an old one does not fail geodns check.
+	missingTargets []mistake.Flaw
+	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
+	sharedTLSA map[string]bool
 }
 
 // check reads a file and applies the single-zone rules.

@@ -63,7 +63,7 @@ func (c *checker) flaws() (list []mistake.Flaw) {
 			list = append(list, flaw)
 		}
 	}
-	return list
+	return append(list, c.missingTargets...)
 }
 
 // fileFlaws is like flaws for a zone that was read from a file.
@@ -83,6 +83,10 @@ func (c *checker) fileFlaws() (list []mistake.Flaw) {
 				flaw.RefusedFrom = mistake.Always
 			}
 		}
+		list = append(list, flaw)
+	}
+	for _, flaw := range c.missingTargets {
+		flaw.Text = c.z.file + ": " + flaw.Text + "; correct the ALIAS, or give its target an A or AAAA record"
 		list = append(list, flaw)
 	}
 	return list

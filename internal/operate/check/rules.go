@@ -83,7 +83,7 @@ var rules = []Rule{
 	{"host-name", warns, "names", "the name of an A, AAAA or MX record is not a valid hostname (RFC 1123 2.1)"},
 	{"target-name", warns, "names", "an NS, MX, SRV or reverse PTR target is not a valid hostname (RFC 1123 2.1)"},
 	{"srv-owner", warns, "names", "an SRV whose owner does not begin with _service._proto (RFC 2782)"},
-	{"tlsa-owner", warns, "names", "a TLSA whose owner does not begin with _port._proto (RFC 6698 3)"},
+	{"tlsa-owner", warns, "names", "a TLSA whose owner does not begin with _port._proto (RFC 6698 3), unless CNAMEs share it"},
 	{"spf-twice", warns, "text", "multiple SPF records at one name, which makes SPF checks fail (RFC 7208 4.5)"},
 	{"spf-type", warns, "text", "the obsolete record type SPF (RFC 7208 3.1)"},
 	{"spf-spaces", warns, "text", "an SPF record whose spaces were lost, because it is not quoted"},

@@ -15,7 +15,7 @@ func (c *checker) services(n *node) {
 		c.at("srv-owner", recs[0], "clients never query an SRV record at "+text(n.owner),
 			"start the name with the service and protocol, such as _imaps._tcp (RFC 2782)")
 	}
-	if recs := n.get(wire.TypeTLSA); recs != nil && !underscored(n.owner, isNumber) {
+	if recs := n.get(wire.TypeTLSA); recs != nil && !underscored(n.owner, isNumber) && !c.sharesTLSA(n.owner) {
 		c.at("tlsa-owner", recs[0], "clients never query a TLSA record at "+text(n.owner),
 			"start the name with the port and protocol, such as _25._tcp (RFC 6698 3)")
 	}
@@ -25,6 +25,37 @@ func (c *checker) services(n *node) {
 	for _, t := range []wire.Type{wire.TypeSVCB, wire.TypeHTTPS} {
 		c.svcb(n, t)
 	}
+}
+
+// sharesTLSA reports whether CNAMEs lead clients to the TLSA records of a name (RFC 7671 5.1 and 5.2).
+func (c *checker) sharesTLSA(owner []byte) bool {
+	// These labels are the custom for shared records, whose CNAMEs may be in customers' zones.
+	if anyLabel(owner, func(l []byte) bool { return string(l) == "_dane" || string(l) == "_tlsa" }) {
+		return true
+	}
+	if c.sharedTLSA == nil {
+		c.sharedTLSA = findSharedTLSA(c.z)
+	}
+	return c.sharedTLSA[string(owner)]
+}
+
+// findSharedTLSA follows the chains of CNAMEs that begin at names such as _25._tcp.mail.
+func findSharedTLSA(z *zoneData) map[string]bool {
+	reached := map[string]bool{}
+	for r := range z.all(wire.TypeCNAME) {
+		if !underscored(z.owner(z.rec(r).owner), isNumber) {
+			continue
+		}
+		for target := z.data(r); target != nil; {
+			k, n := z.resolve(target)
+			if !k.found() || reached[string(z.nameOf(n))] {
+				break
+			}
+			reached[string(z.nameOf(n))] = true
+			target = alias(n)
+		}
+	}
+	return reached
 }
 
 // underscored reports whether owner starts with two underscore labels, as in _25._tcp. The first

@@ -1,8 +1,12 @@
 package check
 
 import (
+	"slices"
+
 	"geodns/internal/base/mistake"
+	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -37,7 +41,27 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []mistak
 		zs.servedName(c, n)
 		clear(c.counts) // a flaw must not depend on which other names are asked for
 	}
+	for _, owner := range aliasOwners(z, names) {
+		zs.findMissingTargets(c, z, owner)
+	}
 	return c.flaws()
+}
+
+// aliasOwners returns the owners whose ALIAS records or notes are at one of the names. The notes also change
+// with a host at the end of a chain of CNAMEs.
+func aliasOwners(z *zone.Zone, names []string) (owners []string) {
+	for _, name := range names {
+		if !z.Contains([]byte(name)) {
+			continue
+		}
+		for _, suffix := range [...]string{steertxt.AliasLabels, steertxt.NoteLabels} {
+			if owner, ok := aliases.OwnerOf(z.Relative([]byte(name)), suffix); ok {
+				owners = append(owners, string(owner))
+			}
+		}
+	}
+	slices.Sort(owners)
+	return slices.Compact(owners)
 }
 
 func servedChecker(z *zone.Zone, o *Options) *checker {

@@ -134,7 +134,9 @@ func TestOneVerdict(t *testing.T) {
 			}
 			spared := updated == warned && want == refused && e.sparesUpdate()
 			stricter := want == accepted && e.breaksOtherName()
-			if updated != want && !spared && !stricter {
+			milder := (updated == accepted && want == warned) || (e.level == "strict" && want == refused)
+			early := milder && e.addsAliasBeforeTarget()
+			if updated != want && !spared && !stricter && !early {
 				t.Errorf("the update is %s, want %s like the file", updated, want)
 			}
 			if pulled := e.byPull(); !e.agrees(pulled, want) {
@@ -151,13 +153,21 @@ func TestOneVerdict(t *testing.T) {
 // loses reports whether the change exceeds the shrink limit.
 func (e *edit) loses() bool { return strings.Contains(e.before.only(e.after), "$GENERATE") }
 
-// breaksOtherName reports whether the change takes the last address from a host, which is risky only in an update.
+// breaksOtherName reports whether the change takes the last address from a host, which a file may do to a pool or to
+// another zone.
 func (e *edit) breaksOtherName() bool {
 	strict := *e
 	strict.level = "strict"
 	err := strict.start(false).send(e.before.only(e.after), e.after.only(e.before))
 	risk, ok := errors.AsType[*publish.RiskError](err)
 	return ok && risk.Summary == breaksOtherName
+}
+
+// addsAliasBeforeTarget reports whether the change adds an ALIAS whose target is missing, which is risky only in a file.
+func (e *edit) addsAliasBeforeTarget() bool {
+	lacks := func(owner string) bool { return !strings.Contains(e.after["example.zone"], "\n"+owner+" ") }
+	missing := lacks("lb") || (strings.Contains(e.after["example.zone"], "lb CNAME www") && lacks("www"))
+	return missing && strings.Contains(e.after.only(e.before), "bare ALIAS lb")
 }
 
 // sparesUpdate reports whether an update may only get a warning although the file is refused.

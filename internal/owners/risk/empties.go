@@ -3,6 +3,7 @@ package risk
 import (
 	"slices"
 
+	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
 	"geodns/internal/steer/world"
 )
@@ -19,4 +20,22 @@ func empties(p *publish.Proposal, s Scope) bool {
 	return slices.ContainsFunc(s.Names, func(name string) bool {
 		return after.LacksAddress([]byte(name)) && !before.LacksAddress([]byte(name))
 	})
+}
+
+// awaitsTarget reports whether a flaw is the missing target of an ALIAS that an update may yet add. Programs send
+// their records in any order, and machines register after the file is written.
+func (j *Judge) awaitsTarget(p *publish.Proposal, f mistake.Flaw) bool {
+	if f.MissingTarget == "" {
+		return false
+	}
+	if p.Kind != publish.KindFile {
+		return true
+	}
+	z := p.After.Zone
+	for _, grants := range j.Settings.Zones().Zone(z.Apex()).Granted {
+		if grants.NameAddressesOf(z, []byte(f.MissingTarget)) {
+			return true
+		}
+	}
+	return false
 }

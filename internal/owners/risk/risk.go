@@ -147,6 +147,7 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c mistake.Change) {
 	file := fileOf(p)
 	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
+	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f mistake.Flaw) bool { return j.awaitsTarget(p, f) })
 	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 	}
