@@ -517,6 +517,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} gets no new commits; geodns status there says why'
           runbook: git.md#when-a-pull-fails
+      - alert: GeodnsDelegationBroken
+        expr: max by (job) (geodns_delegation_problems{problem=~"delegation-lost|delegation-ds-wrong"} > 0)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: 'A zone has lost its delegation, or has a wrong DS record; geodns status names the zone'
+          runbook: delegation.md#faults
+      - alert: GeodnsDelegationFaulty
+        expr: max by (job) (geodns_delegation_problems{problem!~"delegation-lost|delegation-ds-wrong"} > 0)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A delegation has a wrong or silent name server; geodns status names the server'
+          runbook: delegation.md#faults
       - alert: GeodnsKeysNotCopied
         expr: max by (job) (geodns_role_problems{problem="keys-not-copied"} > 0)
         for: 15m

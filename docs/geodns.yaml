@@ -93,6 +93,9 @@ risky-changes: warn
 # query-allow: This list makes the zone private: only clients in these networks get answers. See
 # access.md.
 #
+# watch-delegation: geodns compares the parent's records with the zone, and reports faults. With
+# "false", geodns does not, and forgets that the zone was delegated. See delegation.md.
+#
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
 # shared: A steering policy in another zone can use this zone's sites, nodes, checks and maps, with
@@ -332,8 +335,9 @@ dnssec:
   # "keys" beside the store. Include the directory in your backups.
   keys: ""
   # geodns asks this resolver (IP:PORT) for the DS records and the name servers of each zone that it
-  # signs. geodns uses the answers to verify that it signs with the right DNSSEC keys. With "",
-  # geodns uses the resolvers in /etc/resolv.conf. With "off", geodns asks no resolver.
+  # signs. geodns uses the answers to verify that it signs with the right DNSSEC keys. It also finds
+  # the parent of every public zone this way. With "", geodns uses the resolvers in /etc/resolv.conf.
+  # With "off", geodns asks no resolver, and watches no delegation.
   resolver: ""
 
 # Set the commands, files and secrets for health checks here. For security, you cannot write them in

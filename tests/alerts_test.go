@@ -236,6 +236,8 @@ var sick = []struct {
 	{alert: "GeodnsZoneFileHeld", metric: `geodns_role_problems{job="geodns", instance="two", problem="zone-file-held"}`, values: "1x3000", minute: 16},
 	{alert: "GeodnsMemberDrifted", metric: `geodns_role_problems{job="geodns", instance="two", problem="member-drifted"}`, values: "1x3000", minute: 2},
 	{alert: "GeodnsPullFailing", metric: `geodns_pull_failing{job="geodns", instance="two"}`, values: "1x3000", minute: 11},
+	{alert: "GeodnsDelegationBroken", metric: `geodns_delegation_problems{job="geodns", instance="two", problem="delegation-lost"}`, values: "1x3000", minute: 6},
+	{alert: "GeodnsDelegationFaulty", metric: `geodns_delegation_problems{job="geodns", instance="two", problem="delegation-glue-wrong"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsKeysNotCopied", metric: `geodns_role_problems{job="geodns", instance="two", problem="keys-not-copied"}`, values: "1x3000", minute: 16},
 	{alert: "GeodnsFleetPeerSilent", metric: `geodns_fleet_peer_problem{job="geodns", instance="one", peer="ns2", problem="silent"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsFleetUnreached", metric: `geodns_fleet_servers{job="geodns", instance="one", state="unreached"}`, values: "1x3000", minute: 6},

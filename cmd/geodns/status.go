@@ -179,6 +179,9 @@ func detailsText(w *printer, s *control.Status, now time.Time) {
 	fleetText(w, s.Fleet, s.Role, now)
 	nodesText(w, &s.Nodes, now)
 	aliasesText(w, s.Aliases, now)
+	if d := s.Delegations; d != nil && d.Advice != "" {
+		w.remark(yellow, d.Advice)
+	}
 }
 
 // incidentsText prints the summary that the status page begins with: the worst outage with its
@@ -243,6 +246,9 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 	}
 	w.printf("zones\t%d with %s, %d broken\n", s.Zones, plain.Count(s.Records, "record"), s.BrokenAll)
 	signingLine(w, s.DNSSEC, now)
+	if s.Delegations != nil {
+		w.printf("delegations\t%s\n", s.Delegations.Summary())
+	}
 	if note := s.UpgradeNote(); note != "" {
 		w.printf("note\t%s\n", note)
 	}

@@ -40,6 +40,14 @@ func (c *Config) KeyDirectory() string {
 	return c.DNSSEC.Keys
 }
 
+// DelegationsFile returns the file that lists the zones that were delegated to us, or "" without a store.
+func (c *Config) DelegationsFile() string {
+	if c.Store == "" {
+		return ""
+	}
+	return c.Store + ".delegations"
+}
+
 // SigningOf returns the "dnssec" setting of a zone, from its own entry or the closest wildcard. name
 // must be in lower case with the trailing dot.
 func (c *Config) SigningOf(name string) Signing {

@@ -37,6 +37,8 @@ type Zone struct {
 	// if the policy comes from an update key or primary that has no access to this zone (shared:
 	// false).
 	Shared bool
+	// Unwatched turns off the checks of the zone's delegation (watch-delegation: true).
+	Unwatched bool
 	// Transfer adds peers for this zone alone (transfer: {}).
 	Transfer ZoneTransfer
 	// Private is true if only the source addresses in QueryAllow get answers (query-allow: not set).
@@ -223,9 +225,23 @@ func zoneFields(n ast.Node, z *Zone) []field {
 		choice("zonemd", &z.ZONEMD, "off, make", false, true),
 		signing("dnssec", z.Name, &z.DNSSEC),
 		boolean("shared", &z.Shared),
+		negated("watch-delegation", &z.Unwatched),
 		updates("updates", z),
 		choice("drift", &z.Drift, "warn, refuse, ignore", DriftWarn, DriftRefuse, DriftIgnore),
 	}, zoneAccess(n, z)...)
+}
+
+// negated returns a field for a key that is true by default. The setting holds the opposite, so that it is unset
+// in the fingerprint that older members compare.
+func negated(name string, opposite *bool) field {
+	var value bool
+	f := boolean(name, &value)
+	read := f.read
+	f.read = func(r *reader, key string, n ast.Node) {
+		read(r, key, n)
+		*opposite = !value
+	}
+	return f
 }
 
 func hasKey(n ast.Node, key string) bool {

@@ -55,6 +55,8 @@ type Status struct {
 	// DNSSEC holds the totals of the signed zones, or is null if there are none. Their problems are
 	// in Warnings.
 	DNSSEC *SigningSummary `json:"dnssec"`
+	// Delegations is omitted if no zone's delegation is watched.
+	Delegations *Delegations `json:"delegations,omitempty"`
 	// Removed lists the zones removed in the last 24 hours.
 	Removed []Removed `json:"removed"`
 	// Restart lists the changed configuration keys that require a restart.

@@ -136,6 +136,7 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 			judged()
 		}
 		r.Warnings = append(r.Warnings, d.keys.Warnings()...) // only now is it known which zones are gone
+		d.admin.Delegations.Recheck()
 		d.admin.Notifications.Changed.Wake()
 		if d.member != nil {
 			d.member.Standby.Reloaded(force)

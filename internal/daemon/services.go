@@ -10,19 +10,26 @@ import (
 	"geodns/internal/daemon/process"
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/web"
+	"geodns/internal/owners/delegation"
+	"geodns/internal/owners/outside"
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
 // with a remedy. It cancels an upgrade, but not a normal start.
 func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
+	uses := delegation.Uses{Asker: outside.NewAsker(d.Settings), Log: d.Log, World: d.World, Fleet: d.probes.Fleet}
+	if d.store.DB != nil { // otherwise the file may be another process's
+		uses.File = d.Settings.Start.DelegationsFile()
+	}
+	delegations := delegation.New(uses)
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Owners{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography,
 		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys,
 		Member: d.member, Exchanger: d.exchanger, Journal: &d.journal,
-		API: &d.api, Judge: d.judge,
+		API: &d.api, Judge: d.judge, Delegations: delegations,
 	})
 	d.work.Go(func() {
 		d.geography.Follow(ctx, func() {

@@ -49,7 +49,7 @@ type remedy struct {
 
 func TestRemedies(t *testing.T) {
 	all := slices.Concat(serverCases, storeCases, zoneCases, aliasCases, steeringCases, emptyCases,
-		primaryCases, secondaryCases, fleetCases, roleCases, takeoverCases, mootCases)
+		primaryCases, secondaryCases, fleetCases, roleCases, takeoverCases, delegationCases, mootCases)
 	for _, c := range all {
 		t.Run(strings.TrimSpace(string(c.code)+" "+c.variant), func(t *testing.T) {
 			suite.Waits(t, c.delay)

@@ -8,6 +8,8 @@ const (
 	fleetEnd  Ending = "A minute passes without that failure."
 	exportEnd Ending = "Everything in the export that was acknowledged or committed is served again, or you delete the file."
 	heldEnd   Ending = "The file matches, is accepted or is deleted, or another server becomes the primary."
+
+	delegationEnd Ending = "A check finds it repaired, or the zone is no longer [watched](delegation.md)."
 )
 
 // The process, its sockets and its network.
@@ -111,6 +113,20 @@ var (
 		pullEnd)
 	DNSSEC = OfZones.remembered("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.",
 		"The next check finds no problem, or the zone is removed.")
+)
+
+// What the parents of zones say. Metrics export each of these codes.
+var (
+	DelegationLost = OfDelegation.remembered("delegation-lost",
+		"The parent no longer delegates a zone to any of its name servers.", delegationEnd)
+	DelegationForeignServer = OfDelegation.remembered("delegation-foreign-server",
+		"The parent lists a name server that the zone does not.", delegationEnd)
+	DelegationGlueWrong = OfDelegation.remembered("delegation-glue-wrong",
+		"The parent has a wrong address for a name server, or none.", delegationEnd)
+	DelegationServerSilent = OfDelegation.remembered("delegation-server-silent",
+		"A name server that the parent lists does not answer for the zone.", delegationEnd)
+	DelegationDSWrong = OfDelegation.remembered("delegation-ds-wrong",
+		"The parent's DS record matches no key of the zone.", delegationEnd)
 )
 
 // ALIAS records.

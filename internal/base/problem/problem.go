@@ -48,6 +48,11 @@ const (
 	OnlyUnready  Scope = false // for /readyz, which must be quick
 )
 
+// Oldest returns the problem that began first. The list must not be empty.
+func Oldest(list []Problem) Problem {
+	return slices.MinFunc(list, func(a, b Problem) int { return a.Since.Compare(b.Since) })
+}
+
 // Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
 // by zone. A group ends with a count after plain.MaxListed problems, unless it has only one more.
 func Arrange(all []Problem) []Problem {
@@ -66,7 +71,8 @@ func Arrange(all []Problem) []Problem {
 		slices.SortStableFunc(group, func(a, b Problem) int { return cmp.Compare(cmp.Or(a.Zone, "\xff"), cmp.Or(b.Zone, "\xff")) })
 		if more := len(group) - plain.MaxListed; more > 1 {
 			text := fmt.Sprintf("%d more problems of this kind (%s)", more, code)
-			group = append(group[:plain.MaxListed], Problem{Code: code, Text: text, Unready: group[0].Unready})
+			rest := Problem{Code: code, Text: text, Unready: group[0].Unready, Since: Oldest(group[plain.MaxListed:]).Since}
+			group = append(group[:plain.MaxListed], rest)
 		}
 		list = append(list, group...)
 	}

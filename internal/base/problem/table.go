@@ -8,16 +8,17 @@ import (
 type Area string
 
 const (
-	OfServer    Area = "The server"
-	OfStore     Area = "The store"
-	OfZones     Area = "Zones"
-	OfAliases   Area = "Aliases"
-	OfSteering  Area = "Steering and health"
-	OfPrimary   Area = "A primary"
-	OfSecondary Area = "A secondary"
-	OfFleet     Area = "The fleet's messages"
-	OfRole      Area = "The fleet's primary"
-	OfTakeover  Area = "Automatic takeover"
+	OfServer     Area = "The server"
+	OfStore      Area = "The store"
+	OfZones      Area = "Zones"
+	OfDelegation Area = "Delegations"
+	OfAliases    Area = "Aliases"
+	OfSteering   Area = "Steering and health"
+	OfPrimary    Area = "A primary"
+	OfSecondary  Area = "A secondary"
+	OfFleet      Area = "The fleet's messages"
+	OfRole       Area = "The fleet's primary"
+	OfTakeover   Area = "Automatic takeover"
 )
 
 // Row describes one code.

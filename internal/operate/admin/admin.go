@@ -15,6 +15,7 @@ import (
 	"geodns/internal/operate/notification"
 	"geodns/internal/operate/overview"
 	"geodns/internal/owners"
+	"geodns/internal/owners/delegation"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/geography"
 	"geodns/internal/owners/keys"
@@ -61,6 +62,7 @@ type Owners struct {
 	Secondary    *secondary.Secondary
 	Files        *files.Loader
 	Judge        *risk.Judge
+	Delegations  *delegation.Watcher
 	Keys         *keys.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger

@@ -46,7 +46,7 @@ func (ad *Admin) connectStatus(o *Owners) {
 	ad.Problems = &ProblemCollector{
 		ConfigFile: o.ConfigFile, Settings: o.Settings, Dir: o.Dir, World: o.World, Aliases: o.Aliases, API: o.API,
 		Monitor: o.Monitor, Fleet: o.Fleet, StatusFiles: o.StatusFiles, Judge: o.Judge, Keys: o.Keys, Member: o.Member,
-		Versions:  ad.versions,
+		Delegations: o.Delegations, Versions: ad.versions,
 		readiness: ad.Readiness, routing: ad.Routing, traffic: ad.traffic,
 	}
 	status := &statusReader{

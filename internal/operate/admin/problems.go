@@ -15,6 +15,7 @@ import (
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/notification"
 	"geodns/internal/owners/aliases"
+	"geodns/internal/owners/delegation"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/member"
 	"geodns/internal/owners/risk"
@@ -38,6 +39,7 @@ type ProblemCollector struct {
 	Fleet         *fleet.Fleet // nil without a fleet
 	StatusFiles   interface{ Problems() []problem.Problem }
 	Judge         *risk.Judge
+	Delegations   *delegation.Watcher
 	Keys          *keys.KeyKeeper
 	Member        *member.Member // nil without fleet.servers
 	Versions      *versions.Commands
@@ -79,11 +81,13 @@ func (pc *ProblemCollector) pullProblems() []problem.Problem {
 func (pc *ProblemCollector) addProblems(s *control.Status) {
 	var signing []problem.Problem
 	s.DNSSEC, signing = pc.Keys.Summary()
+	s.Delegations = pc.Delegations.Summary()
 	w := pc.World.Load()
 	list := slices.Concat(
 		pc.MountProblems(),
 		pc.Judge.Problems(),
 		pc.Member.Problems(),
+		pc.Delegations.Problems(),
 		signing,
 		pc.readiness.ownersProblems(problem.WithWarnings),
 		pc.Aliases.Problems(),

@@ -72,6 +72,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	peers(s, c.Primary.Watcher().Status(0).Peers)
 	fleetMetrics(s, c.FleetReader.FleetStatus(1), c.Fleet.Status())
 	roleMetrics(s, c.Member.Role(), append(c.Member.Problems(), c.Files.HeldFiles()...))
+	delegationMetrics(s, c.Delegations.Problems())
 	s.gauge(pullFailingDesc, boolValue(gitdir.Read(c.Settings.Start.Zones).Failure != ""))
 	s.gauge(buildDesc, 1, c.Version, runtime.Version())
 }

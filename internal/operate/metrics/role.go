@@ -35,6 +35,11 @@ func roleMetrics(s sink, r *control.Role, problems []problem.Problem) {
 		}
 		codes = append(codes, problem.OfTakeover.Codes()...)
 	}
+	s.gauges(roleProblemsDesc, countByCode(codes, problems))
+}
+
+// countByCode counts problems, with a zero for each of the codes that has none.
+func countByCode(codes []problem.Code, problems []problem.Problem) counts {
 	byCode := counts{}
 	for _, code := range codes {
 		byCode[string(code)] = 0
@@ -42,5 +47,5 @@ func roleMetrics(s sink, r *control.Role, problems []problem.Problem) {
 	for _, p := range problems {
 		byCode[string(p.Code)]++
 	}
-	s.gauges(roleProblemsDesc, byCode)
+	return byCode
 }

@@ -19,9 +19,13 @@ func fromProblems(s *survey) (list []control.Incident) {
 			continue
 		}
 		problems := s.problems(k.explains...)
+		// A young problem must not join the messages about an older one.
+		if lasting := where(problems, func(p problem.Problem) bool { return !s.isYoung(name, p.Since) }); len(lasting) > 0 {
+			problems = lasting
+		}
 		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
 			if k.patience > 0 {
-				x.Since = slices.MinFunc(problems, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) }).Since
+				x.Since = problem.Oldest(problems).Since
 			}
 			if name == kindPull && failingPulls(s) != nil {
 				x.Headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
@@ -40,7 +44,7 @@ func problemIncident(kind, headline, affected string, problems []problem.Problem
 	if len(problems) == 0 {
 		return nil
 	}
-	fix := todo(sentence(cmp.Or(problems[0].Remedy, "fix the cause")), "Reported: "+problems[0].Text+".")
+	fix := adviseOnProblem(problems[0])
 	detail := ""
 	if len(problems) > 1 {
 		detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
@@ -50,6 +54,10 @@ func problemIncident(kind, headline, affected string, problems []problem.Problem
 		Failed:          where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" }),
 		FailedTruncated: len(problems) > plain.MaxListed,
 	}}
+}
+
+func adviseOnProblem(p problem.Problem) control.Advice {
+	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+p.Text+".")
 }
 
 // subjectOf returns the node, file or zone that a problem is about, or "".

@@ -18,6 +18,7 @@ const (
 	queryUnanswered             // a secondary did not answer our query
 	fleetUnconfirmed            // a server of the fleet is silent, or its report proves nothing
 	secondaryLate               // a secondary may lack the latest changes
+	serverForeign               // the parent lists a server that is not ours
 )
 
 type doubts []doubt

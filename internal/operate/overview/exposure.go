@@ -110,6 +110,9 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	if len(e.unmonitored) > 0 {
 		e.doubts.add(serverUnmonitored, "The name "+notMonitored(e.unmonitored)+".")
 	}
+	if s.delegatesElsewhere(zones) {
+		e.doubts.add(serverForeign, "The delegation is wrong, so another name server may still send users there.")
+	}
 	e.zones = zones
 	return e
 }

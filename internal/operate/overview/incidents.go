@@ -25,7 +25,7 @@ const movedSome = "Moved the traffic where it could."
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), signingFaults(s), sitesDown(s), busyNodes(s),
+		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),

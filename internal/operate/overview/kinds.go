@@ -60,6 +60,10 @@ const (
 	kindUnreadable = "fleet-" + string(control.FleetUnreadable)
 	kindGeography  = "fleet-" + string(control.FleetGeography)
 
+	kindDelegationLost   = "delegation-lost"
+	kindDelegationWrong  = "delegation-wrong"
+	kindDelegationSilent = "delegation-server-silent"
+
 	kindZoneDown      = "zone-down"
 	kindZoneDiffers   = "zone-differs"
 	kindZoneFile      = "zone-file"
@@ -125,6 +129,7 @@ func kinds() map[string]kind {
 		general, fleet, lostSite    = "runbooks/README.md", "runbooks/fleet.md", "runbooks/lost-data-centre.md"
 		failback, alone, signatures = "runbooks/failback.md", "runbooks/isolated-name-server.md", "runbooks/expiring-signatures.md"
 		maintenance, probing        = "runbooks/planned-maintenance.md", "health.md#what-may-be-probed"
+		delegation                  = "delegation.md#faults"
 		server, unprotected         = fleet + "#a-server-has-a-problem", fleet + "#the-fleet-is-not-protected"
 	)
 	// A fault in this server's own network explains what it sees of all others.
@@ -281,6 +286,21 @@ func kinds() map[string]kind {
 			headline: "geodns pull is failing on this server.",
 			affected: "No. But the latest edits may not be served.", servers: withoutCommits,
 			patience: 5 * time.Minute, // the next runs of the timer may succeed
+		},
+
+		kindDelegationLost: {
+			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.DelegationLost},
+			headline: "A zone is no longer delegated to its name servers.", affected: "Yes, as the caches of resolvers expire.",
+		},
+		kindDelegationWrong: {
+			level: warning, runbook: delegation, patience: control.DelegationPatience,
+			explains: []problem.Code{problem.DelegationForeignServer, problem.DelegationGlueWrong},
+			headline: "A zone's delegation differs from its name servers.", affected: "Some may get outdated answers, or wait longer.",
+		},
+		kindDelegationSilent: {
+			level: warning, runbook: delegation, patience: control.DelegationPatience,
+			explains: []problem.Code{problem.DelegationServerSilent}, causes: []string{kindSecondary}, servers: failingListedSecondaries,
+			headline: "A name server in a delegation does not answer.", affected: "Some wait until their resolver tries another server.",
 		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},

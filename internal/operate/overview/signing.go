@@ -2,30 +2,50 @@ package overview
 
 import (
 	"cmp"
+	"slices"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
 )
 
-// signingFaults reports the zones that validating resolvers reject, and those that cannot be signed.
+// bogusZones reports the zones that validating resolvers reject.
+func bogusZones(s *survey) []control.Incident {
+	bogus := slices.Clone(cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).Bogus)
+	wrongDS := s.lastingWrongDS()
+	var fix control.Advice
+	switch {
+	case len(bogus) > 0:
+		fix = todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", bogus[0]))
+	case len(wrongDS) > 0:
+		fix = adviseOnProblem(wrongDS[0])
+	default:
+		return nil
+	}
+	for _, p := range wrongDS {
+		bogus = lists.AppendNew(bogus, p.Zone)
+	}
+	zones := lists.Map(bogus, short)
+	return []control.Incident{{
+		Kind: kindDNSSECBogus, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
+		Headline: "DNSSEC validation fails for " + plain.List(zones, 3) + ".",
+		Explains: []problem.Code{problem.DelegationDSWrong},
+		Advice: []control.Advice{
+			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
+			done("It serves the last version that it has.", ""),
+			fix,
+		},
+	}}
+}
+
+// signingFaults reports the zones that cannot be signed.
 func signingFaults(s *survey) (list []control.Incident) {
 	sum := s.Status.DNSSEC
 	if sum == nil {
 		return nil
-	}
-	if zones := lists.Map(sum.Bogus, short); len(zones) > 0 {
-		list = append(list, control.Incident{
-			Kind: kindDNSSECBogus, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
-			Headline: "DNSSEC validation fails for " + plain.List(zones, 3) + ".",
-			Advice: []control.Advice{
-				users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
-				done("It serves the last version that it has.", ""),
-				todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", sum.Bogus[0])),
-			},
-		})
 	}
 	if zones := lists.Map(sum.Failing, short); len(zones) > 0 {
 		next := sum.MostUrgent

@@ -206,3 +206,21 @@ func TestManyUnconfirmedZonesAreCheckedLessOften(t *testing.T) {
 		}
 	})
 }
+
+func TestZonesThatAwaitTheirDSSpareTheParent(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(on)
+		m.open()
+		defer m.run() // only to have the store closed
+		m.crowd()
+		e := m.zones.entry("z1.test.")
+		e.state.Phase = control.KeysAwaitingDS
+		e.state.Keys = []key{{Role: csk}}
+		for range 10 {
+			m.zones.schedule(e, true)
+		}
+		if rate := float64(len(m.zones.byName)) / time.Until(e.item.At).Seconds(); rate > 3 {
+			t.Errorf("%d such zones cause %.1f checks a second, want at most 3", len(m.zones.byName), rate)
+		}
+	})
+}

@@ -18,6 +18,9 @@ const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 // repeated checks a second. The waits that these checks start take over an hour.
 const pausePerZone = 50 * time.Millisecond
 
+// longestPerZone lengthens maxPause, so that 10,000 zones that await their DS cause under three queries a second.
+const longestPerZone = restPause / 10_000
+
 // roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.
 type roster struct {
 	byName map[string]*entry
@@ -106,6 +109,14 @@ func (r *roster) leastPause(e *entry) time.Duration {
 	return max(firstPause, time.Duration(zones)*pausePerZone)
 }
 
+// longestPause returns the pause at which a zone's checks stop backing off, unless it is at rest.
+func (r *roster) longestPause(e *entry) time.Duration {
+	if !e.routine() {
+		return maxPause
+	}
+	return max(maxPause, time.Duration(len(r.byName))*longestPerZone)
+}
+
 // schedule sets the time of a zone's next check, after one has ended. local is false for a secondary zone.
 func (r *roster) schedule(e *entry, local bool) {
 	s := &e.state
@@ -121,7 +132,7 @@ func (r *roster) schedule(e *entry, local bool) {
 		return // there is nothing to check
 	}
 	e.pause = min(max(r.leastPause(e), 2*e.pause), restPause)
-	pause := min(e.pause, maxPause)
+	pause := min(e.pause, r.longestPause(e))
 	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
 		pause = min(e.pause, left)
 	} else if e.atRest() || !local {

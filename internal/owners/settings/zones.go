@@ -41,6 +41,8 @@ type Zone struct {
 	Strict bool // the serial comes from the file
 	Sealed bool // generate a ZONEMD record
 	Drift  config.Drift
+	// Unwatched is true if the delegation is not checked.
+	Unwatched bool
 }
 
 // Zone returns the settings for apex, falling back to the closest wildcard entry. It does not
@@ -126,6 +128,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	t.Strict = z.Serial == config.SerialStrict
 	t.Sealed = z.ZONEMD
 	t.Drift = z.Drift
+	t.Unwatched = z.Unwatched
 	t.addPeers(z.Transfer)
 	t.Own = len(z.Transfer.Allow)
 	if z.Private {

@@ -127,6 +127,7 @@ func sources(configFile string) (c *config.Config, paths []string, err error) {
 	}
 	if c.Store != "" {
 		paths = append(paths, filepath.Join(filepath.Dir(c.Store), "exported"))
+		paths = append(paths, c.DelegationsFile())
 		// Without the token, restored servers would found a new etcd unasked. etcd's data must never be restored.
 		paths = append(paths, filepath.Join(c.EtcdDirectory(), config.EtcdTokenFile))
 	}

@@ -1,0 +1,50 @@
+package overview
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+)
+
+// withFaults adds a problem of each age. The first is about the scene's zone.
+func withFaults(code problem.Code, ages ...time.Duration) func(*Input) {
+	return func(in *Input) {
+		for i, age := range ages {
+			zone := strings.Repeat("sub.", i) + "example."
+			in.Status.Problems = append(in.Status.Problems, problem.Problem{Code: code, Zone: zone, Text: "wrong", Since: in.Now.Add(-age)})
+		}
+		in.Status.Problems = problem.Arrange(in.Status.Problems)
+	}
+}
+
+func TestOnlyLastingFaultsOfDelegationsNotify(t *testing.T) {
+	for code, want := range map[problem.Code]string{
+		problem.DelegationLost:          "critical delegation-lost [example]",
+		problem.DelegationForeignServer: "warning delegation-wrong [example]",
+		problem.DelegationGlueWrong:     "warning delegation-wrong [example]",
+		problem.DelegationServerSilent:  "warning delegation-server-silent [example]",
+		problem.DelegationDSWrong:       "critical dnssec-bogus [example]",
+	} {
+		sc := scene{edit: withFaults(code, 6*time.Minute, time.Minute)}
+		x := sc.overview(t).Incidents[0]
+		if got := fmt.Sprintf("%s %s %v", x.Level, x.ID, x.Failed); got != want {
+			t.Errorf("an old and a new %s give %q, want %q", code, got, want)
+		}
+		sc = scene{edit: withFaults(code, make([]time.Duration, 200)...)}
+		if x := sc.overview(t).Incidents[0]; x.Level != control.LevelNotice {
+			t.Errorf("200 new %s give the level %s, want a notice", code, x.Level)
+		}
+	}
+}
+
+func TestForeignServerKeepsTheOutageInDoubt(t *testing.T) {
+	sc := scene{down: "10.0.1.", after: time.Hour, edit: withFaults(problem.DelegationForeignServer, time.Minute)}
+	got := sc.overview(t).Incidents[0].Answer(control.UsersQuestion)
+	if got.Short != "Unknown." || !strings.Contains(got.Long, "delegation is wrong") {
+		t.Errorf("are users affected? got %q %q, want that to be unknown because of the delegation", got.Short, got.Long)
+	}
+}

@@ -1,0 +1,294 @@
+// Package delegation owns what a server knows about its zones' delegations. It asks each parent (parents.go), compares
+// the referral with the zone (compare.go), and asks the listed servers (servers.go). It only reports, and changes no answer.
+//
+// Every server of a fleet watches by itself, because only another server can see that its port is closed. So a takeover
+// loses nothing. A zone has faults only once it has been delegated to us, which a restarted server reads from a file,
+// and a rebuilt one hears from the others (memory.go).
+package delegation
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/due"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners/outside"
+	"geodns/internal/steer/world"
+)
+
+const (
+	// checkEvery is the pause between the checks of a zone, and recheckEvery the same while it has faults or has yet to arrive.
+	checkEvery, recheckEvery = 5 * time.Minute, time.Minute
+	// queryGap is the mean time between two queries of the whole fleet to parents.
+	queryGap = 500 * time.Millisecond
+	// tendEvery is how often the watcher looks for new zones, and exchanges its memory.
+	tendEvery = 10 * time.Second
+)
+
+// Fleet is what the watcher needs of *fleet.Fleet.
+type Fleet interface {
+	fleet.Carrier
+	Status() fleet.Status
+}
+
+// Uses holds the services that the watcher calls.
+type Uses struct {
+	outside.Asker
+	Log   *slog.Logger
+	World *world.Current
+	Fleet Fleet
+	File  string // "" to remember nothing across restarts
+}
+
+// Watcher checks the delegations of all public zones, one at a time. It is safe for concurrent use.
+type Watcher struct {
+	Uses
+	parents parents // only the goroutine of the checks uses it
+	loop    due.Loop
+
+	mu    sync.Mutex
+	zones map[string]*entry // by name
+	// listed is the table that zones was made from. It must not keep replaced zones in memory.
+	listed weak.Pointer[world.Table]
+	// sound and faulty order the zones by the start of their last check.
+	sound, faulty due.Queue
+	reloaded      time.Time
+	// silent names the zone that reports an address as silent. Other zones do not wait for that address.
+	silent map[netip.Addr]string
+	memory memory
+}
+
+// entry is what is known about one zone.
+type entry struct {
+	name string
+	record
+	last finding
+	item due.Item
+}
+
+// New returns a watcher with the memory of the last run.
+func New(u Uses) *Watcher {
+	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[string]*entry{}, silent: map[netip.Addr]string{}}
+	w.parents = parents{Asker: u.Asker, gap: w.gapPerServer}
+	w.restoreMemory()
+	w.listZones()
+	return w
+}
+
+func (w *Watcher) gapPerServer() time.Duration {
+	servers := max(1, len(w.Settings.Config().Fleet.Servers), len(w.Fleet.Status().Servers))
+	return queryGap * time.Duration(servers)
+}
+
+// Run watches until ctx is done.
+func (w *Watcher) Run(ctx context.Context) {
+	var checks sync.WaitGroup
+	checks.Go(func() { w.loop.Run(ctx, func() time.Duration { return w.checkNext(ctx) }) })
+	for due.Rest(ctx, tendEvery) {
+		w.listZones()
+		w.exchangeMemory()
+		w.saveMemory(savePausePerZone)
+	}
+	checks.Wait()
+	w.saveMemory(0)
+}
+
+// Recheck follows a reload: it applies the settings, and makes every zone due. The zones keep their order, so that frequent
+// reloads starve none.
+func (w *Watcher) Recheck() {
+	w.mu.Lock()
+	w.reloaded = time.Now()
+	w.listed = weak.Pointer[world.Table]{}
+	w.mu.Unlock()
+	w.listZones()
+}
+
+// listZones adds the new zones, and forgets those that are gone or no longer watched.
+func (w *Watcher) listZones() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	table := w.World.Load().Zones
+	if w.listed.Value() == table {
+		return
+	}
+	w.listed = weak.Make(table)
+	watched := map[string]*entry{}
+	if w.isOn() {
+		for s := range table.Each {
+			name := wire.NameString(s.Apex())
+			if w.watchesZone(s.Apex(), name) {
+				watched[name] = w.entryOf(name)
+			}
+			delete(w.memory.restored, name)
+		}
+	}
+	for name, e := range w.zones {
+		if watched[name] == nil {
+			w.setRecord(e, record{})
+			w.sound.Set(&e.item, time.Time{})
+		}
+	}
+	w.zones = watched
+	w.loop.Wake()
+}
+
+// isOn reports whether this server watches at all. One that only its own machine can reach is a demo or a test.
+func (w *Watcher) isOn() bool {
+	cfg := w.Settings.Config()
+	reachable := slices.ContainsFunc(cfg.Listen, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() })
+	return !cfg.DNSSEC.Resolver.Off && (reachable || cfg.DNSSEC.Resolver.Addr.IsValid())
+}
+
+// watchesZone leaves out the zones that no parent delegates, and whose names are not the parent's business.
+func (w *Watcher) watchesZone(apex []byte, name string) bool {
+	z := w.Settings.Zones().Zone(apex)
+	private := z.Catalog || (z.Access != nil && z.Access.Private)
+	reserved := slices.ContainsFunc([]string{"internal.", "invalid.", "local.", "localhost.", "home.arpa."},
+		func(top string) bool { return dns.IsSubDomain(top, name) })
+	return name != "." && !private && !reserved && !z.Unwatched
+}
+
+// entryOf returns a zone's entry. A new one is due before all others.
+func (w *Watcher) entryOf(name string) *entry {
+	if e := w.zones[name]; e != nil {
+		return e
+	}
+	e := &entry{name: name}
+	e.item.Value = e
+	w.setRecord(e, w.memory.restored[name])
+	w.queueOf(e).Set(&e.item, neverChecked())
+	return e
+}
+
+// neverChecked returns a time before all checks. The zero time would take an item out of its queue.
+func neverChecked() time.Time { return time.Unix(1, 0) }
+
+func (w *Watcher) queueOf(e *entry) *due.Queue {
+	if len(e.Faults) > 0 || e.last.unserved {
+		return &w.faulty
+	}
+	return &w.sound
+}
+
+// checkNext checks the next due zone of each queue, so that neither starves the other. It returns the time until more is due.
+func (w *Watcher) checkNext(ctx context.Context) time.Duration {
+	w.checkOldest(ctx, &w.faulty, recheckEvery)
+	w.checkOldest(ctx, &w.sound, checkEvery)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return min(w.timeUntilDue(&w.faulty, recheckEvery), w.timeUntilDue(&w.sound, checkEvery))
+}
+
+func (w *Watcher) timeUntilDue(queue *due.Queue, pause time.Duration) time.Duration {
+	if queue.Wait(w.outdatedUpTo(pause)) == 0 {
+		return 0
+	}
+	return queue.Wait(time.Now().Add(-pause))
+}
+
+// outdatedUpTo returns the time up to which checks must be repeated.
+func (w *Watcher) outdatedUpTo(pause time.Duration) time.Time {
+	return due.Later(time.Now().Add(-pause), w.reloaded.Add(-time.Nanosecond))
+}
+
+func (w *Watcher) checkOldest(ctx context.Context, queue *due.Queue, pause time.Duration) {
+	w.mu.Lock()
+	outdated := w.outdatedUpTo(pause)
+	item := queue.Take(outdated)
+	w.mu.Unlock()
+	if item == nil {
+		return
+	}
+	e := item.Value.(*entry)
+	began := time.Now()
+	found := w.examineZone(ctx, e, outdated)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ctx.Err() != nil || w.zones[e.name] != e {
+		return
+	}
+	next := e.record.after(found, time.Now())
+	w.logChanges(e, next)
+	w.setRecord(e, next)
+	e.last = found
+	w.queueOf(e).Set(&e.item, began)
+}
+
+// examineZone asks about one zone. What it has learned about the parent's own servers counts unless it is outdated.
+func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time) finding {
+	z := w.servedZone(e.name)
+	if z == nil {
+		return finding{why: "the zone is not served here", unserved: true}
+	}
+	ref, err := w.parents.fetchReferral(ctx, e.name, outdated)
+	if err != nil {
+		return finding{why: err.Error()}
+	}
+	w.mu.Lock()
+	wasDelegated := e.Delegated
+	w.mu.Unlock()
+
+	c := comparison{name: e.name, zone: z, referral: ref, us: w.describeUs(z.Apex())}
+	found := c.judgeReferral(wasDelegated)
+	if found.state == delegated {
+		w.askServers(ctx, &c, &found)
+	}
+	return found
+}
+
+func (w *Watcher) servedZone(name string) *zone.Zone {
+	if s := w.World.Load().Zones.Get([]byte(zonefile.Apex(name))); s != nil {
+		return s.Zone
+	}
+	return nil
+}
+
+// setRecord replaces a zone's record, and updates what is derived from it.
+func (w *Watcher) setRecord(e *entry, next record) {
+	if e.Delegated == next.Delegated && slices.Equal(e.Faults, next.Faults) {
+		return
+	}
+	for _, f := range e.Faults {
+		if w.silent[f.Address] == e.name {
+			delete(w.silent, f.Address)
+		}
+	}
+	for _, f := range next.Faults {
+		if f.Silent {
+			w.silent[f.Address] = e.name
+		}
+	}
+	queued := e.item.Scheduled()
+	checked := e.item.At
+	w.queueOf(e).Set(&e.item, time.Time{})
+	e.record = next
+	if queued {
+		w.queueOf(e).Set(&e.item, checked)
+	}
+	w.memory.unsaved = true
+}
+
+func (w *Watcher) logChanges(e *entry, next record) {
+	if next.Delegated && !e.Delegated {
+		w.Log.Info("the parent delegates the zone to our name servers", "event", "delegation-found", "zone", e.name)
+	}
+	for _, f := range next.Faults {
+		if !slices.ContainsFunc(e.Faults, f.isSameAs) {
+			w.Log.Warn("the delegation has a fault", "event", "delegation-faulty", "zone", e.name, "problem", f.Text, "remedy", f.Remedy)
+		}
+	}
+	if len(e.Faults) > 0 && len(next.Faults) == 0 {
+		w.Log.Info("the delegation has no known fault any more", "event", "delegation-repaired", "zone", e.name)
+	}
+}
