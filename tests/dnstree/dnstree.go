@@ -94,7 +94,7 @@ func (tree *Tree) StartResolver(address string, maxTTL time.Duration) *Resolver 
 	tree.t.Helper()
 	r := &Resolver{newHost(tree.t, "resolver-"+address, address)}
 	r.machine.Append("hints", ". NS "+tree.Registry.Host, tree.hosts[0])
-	r.machine.Write("unbound.conf", fmt.Sprintf(unboundConfig, address, tree.anchor, int(maxTTL.Seconds())))
+	r.machine.Write("unbound.conf", fmt.Sprintf(unboundConfig, address, tree.anchor, int(maxTTL.Seconds()), r.machine.Socket))
 	r.Start()
 	return r
 }
@@ -120,6 +120,9 @@ const unboundConfig = `server:
   infra-host-ttl: %[3]d
   val-bogus-ttl: %[3]d
   infra-cache-min-rtt: 1000 # a server on a busy machine is not down
+remote-control:
+  control-enable: yes
+  control-interface: %[4]s
 `
 
 // Start starts a stopped resolver with an empty cache.
@@ -130,4 +133,10 @@ func (r *Resolver) Start() {
 		_, err := r.Query("localhost", dns.TypeA)
 		return err == nil
 	})
+}
+
+// Forget removes one answer from the cache, and keeps the delegations and keys.
+func (r *Resolver) Forget(name string, qtype uint16) {
+	r.t.Helper()
+	r.machine.MustShell(fmt.Sprintf("unbound-control -c unbound.conf flush_type %s %s", name, dns.Type(qtype)))
 }

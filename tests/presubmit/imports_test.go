@@ -229,6 +229,7 @@ var mayImport = map[string][]string{
 	"tests/updates":     {"tests/harness"},
 
 	"tests/zonegen":      {"tests/needs"},
+	"tests/adoption":     {"tests/dnstree", "tests/harness"},
 	"tests/dnstree":      {"tests/harness", "tests/needs"},
 	"tests/differential": {"tests/harness", "tests/zonegen"},
 
