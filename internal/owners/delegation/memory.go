@@ -105,7 +105,7 @@ func (w *Watcher) noteDelegated(name string) {
 	}
 	w.setRecord(e, record{Delegated: true})
 	if e.item.Scheduled() { // otherwise it is being checked
-		w.sound.Set(&e.item, neverChecked())
+		w.queueOf(e).Set(&e.item, neverChecked())
 		w.loop.Wake()
 	}
 }

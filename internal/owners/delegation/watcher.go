@@ -135,7 +135,7 @@ func (w *Watcher) listZones() {
 	for name, e := range w.zones {
 		if watched[name] == nil {
 			w.setRecord(e, record{})
-			w.sound.Set(&e.item, time.Time{})
+			w.queueOf(e).Set(&e.item, time.Time{})
 		}
 	}
 	w.zones = watched
