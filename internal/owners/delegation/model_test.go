@@ -124,7 +124,10 @@ func (n *internet) locked(do func()) {
 	do()
 }
 
-func (n *internet) Exchange(_ context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (r *dns.Msg, err error) {
+func (n *internet) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (r *dns.Msg, err error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err() // as a socket, it sends nothing
+	}
 	address := to.Addr().String()
 	path := map[bool]string{false: "udp ", true: "tcp "}[c.OnlyTCP] + address
 	n.locked(func() {
