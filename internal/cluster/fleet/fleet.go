@@ -106,6 +106,7 @@ type Fleet struct {
 	outbox         []message             // shared values that are not sent yet
 	stops          map[string]Stop       // the last one of each server
 	listeners      map[string]due.Signal // by topic
+	renewals       renewals
 	joins
 	duplicate duplicate // of this server's name
 }
@@ -121,7 +122,8 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), letters: make(chan Letter, maxLetters),
 		commands: make(chan Letter, maxCommandLetters), listeners: map[string]due.Signal{},
 		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
-		joins: joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
+		renewals: renewals{sent: map[string]sentPacket{}},
+		joins:    joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
 	}
 	if err := f.setKeys(o.Config.Keys); err != nil {
 		return nil, fmt.Errorf("cannot use fleet.key-file: %w", err)
@@ -162,6 +164,7 @@ func (f *Fleet) Start(ctx context.Context, wait time.Duration, saved *Saved) (er
 		return nil
 	}
 	f.restore(saved)
+	f.renewals.lackedAt = time.Now()
 	// The process of a failed upgrade has used later numbers, but fewer than 1,000 a second.
 	f.sequence = max(f.sequence, uint64(time.Now().UnixMilli()))
 	if f.engine, err = memberlist.Create(f.engineConfig()); err != nil {

@@ -49,6 +49,10 @@ type message struct {
 	hearsYou     bool    // without a relay
 	summary      Summary // only if first is zero
 
+	// A report also renews shared values. Releases up to 1.3 set neither field.
+	renews          []byte // the digests of packets; only if first is zero
+	acceptsRenewals bool
+
 	// Shared values.
 	topic  string
 	values [][]byte // keys and values, alternating
@@ -79,7 +83,7 @@ func (m *message) fields() []field {
 		16: {flag: &s.Isolated}, 17: {number: &s.Down}, 18: {number: &m.lasts},
 		19: {text: &m.site}, 20: {text: &m.release}, 21: {number: &m.formats},
 		22: {bytes: &m.targets}, 23: {text: &m.topic}, 24: {list: &m.values}, 25: {flag: &m.relayed},
-		26: {number: &m.steering},
+		26: {number: &m.steering}, 27: {bytes: &m.renews}, 28: {flag: &m.acceptsRenewals},
 	}
 }
 

@@ -98,6 +98,7 @@ func (f *Fleet) identify(p *peer, id identity) {
 		p.boot = id.boot
 		p.sequence = 0
 		p.directSequence = 0
+		p.acceptsRenewals = false
 		f.setRoster(p, nil)
 	}
 	if p.Site != id.site {

@@ -31,7 +31,9 @@ type peer struct {
 	wanted     uint64    // the hash of its roster, while that is unknown
 	fetched    time.Time // when its roster was last requested
 
-	shared map[sharedKey]sharedValue
+	shared          map[sharedKey]sharedValue
+	kept            map[string]keptPacket // by topic
+	acceptsRenewals bool
 }
 
 // delegate receives the engine's callbacks.
@@ -146,11 +148,11 @@ func (f *Fleet) receive(m *message, packet []byte) []parcel {
 	case m.topic == topicStopped:
 		f.receiveStop(p, m)
 	case m.topic != "":
-		if p.receiveShared(m) {
-			f.listeners[m.topic].Wake() // it does nothing without a listener
-		}
+		p.keepPacket(m)
+		f.applyShared(p, m)
 	default:
 		f.receiveReport(p, m)
+		f.receiveRenewals(p, m)
 	}
 	if m.relayed {
 		return nil
@@ -163,6 +165,7 @@ func (f *Fleet) peer(name string) *peer {
 	if f.named[name] == nil {
 		f.named[name] = &peer{Server: Server{Name: name}, found: time.Now(), shared: map[sharedKey]sharedValue{}}
 		f.named[name].takers = map[*peer]taker{}
+		f.named[name].kept = map[string]keptPacket{}
 		f.peers = append(f.peers, f.named[name])
 	}
 	return f.named[name]

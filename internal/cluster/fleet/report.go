@@ -98,7 +98,9 @@ func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
 	for _, p := range f.peers {
 		to[p.direct()] = append(to[p.direct()], nodeAt(p.Name, p.Address))
 	}
-	shared := f.outbox
+	shared, digests := f.renewals.replaceRepeats(f.outbox, f.peers)
+	m.renews = digests
+	m.acceptsRenewals = f.renewals.areAccepted() && lasts == 0 // the process after an upgrade has no copies
 	f.outbox = nil
 	for _, s := range f.currentStops() {
 		shared = append(shared, s.message())
@@ -121,7 +123,9 @@ func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
 			send(&m, nodes)
 		}
 		m.first += m.count
-		m.summary = Summary{} // only the first packet has it
+		// Only the first packet has these.
+		m.summary = Summary{}
+		m.renews = nil
 	}
 	for _, s := range shared {
 		s.name = m.name
@@ -165,6 +169,7 @@ func (f *Fleet) noteHeard(p *peer, m *message, now time.Time) {
 	p.LastHeard = now
 	p.heardUntil = now.Add(m.countsFor())
 	p.retired = false
+	p.acceptsRenewals = m.acceptsRenewals
 	if m.site != "" && m.site != p.Site { // the engine's gossip about a move can miss a server
 		p.Site = m.site
 		f.touch(p.roster)

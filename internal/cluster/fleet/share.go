@@ -53,6 +53,13 @@ func (f *Fleet) Share(topic string, values map[string][]byte) {
 // replays reports whether a message is too old to have been delayed by the network.
 func (p *peer) replays(m *message) bool { return m.sequence+uint64(heardFor/reportGap) < p.sequence }
 
+// applyShared stores the values of one packet, and signals a change. f.mu is held.
+func (f *Fleet) applyShared(p *peer, m *message) {
+	if p.receiveShared(m) {
+		f.listeners[m.topic].Wake() // it does nothing without a listener
+	}
+}
+
 // receiveShared stores the values of one packet, and reports whether one has changed, or follows a silence.
 func (p *peer) receiveShared(m *message) (changed bool) {
 	if p.replays(m) {

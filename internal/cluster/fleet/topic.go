@@ -12,6 +12,7 @@ import (
 // never change; a new layout needs a new topic.
 //
 // A value counts for Lasts after it has arrived, so its sender must repeat it. A value is never deleted.
+// Repeating costs almost nothing while all values under a Name stay the same and fit into one packet.
 //
 // A key and its value must fit into MaxSharedSize. Text is shortened until they do. A value that is still too large is
 // not sent, and the sender logs that.

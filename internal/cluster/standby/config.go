@@ -16,6 +16,9 @@ import (
 // maxCredentials keeps a reference within the size of a shared value.
 const maxCredentials = 40
 
+// stampEvery is how often an unchanged reference gets a new time.
+const stampEvery = 5 * time.Minute
+
 // File is the configuration file.
 type File struct {
 	Path string
@@ -36,6 +39,7 @@ type reference struct {
 // localConfig is what is known of this server's configuration.
 type localConfig struct {
 	inForce    *config.Config
+	since      time.Time // when inForce was first seen
 	prints     map[string]config.Fingerprint
 	file       os.FileInfo
 	unreloaded bool
@@ -44,7 +48,7 @@ type localConfig struct {
 // update reads the file again if it has changed, or if the configuration in force has.
 func (l *localConfig) update(cfg *config.Config, f File) {
 	if cfg != l.inForce {
-		*l = localConfig{inForce: cfg, prints: cfg.Fingerprints()}
+		*l = localConfig{inForce: cfg, since: time.Now(), prints: cfg.Fingerprints()}
 	}
 	was := l.file
 	l.file, _ = os.Stat(f.Path) // without the file, Load fails too
@@ -68,7 +72,12 @@ func unchanged(was, now os.FileInfo) bool {
 func (l *localConfig) reference(as lineage.Role) reference {
 	key := l.inForce.Fleet.MemberKeys[0]
 	own := l.prints[key]
-	r := reference{Role: as, At: time.Now().UnixMilli(), Key: key, Sections: own.Sections}
+	// An unchanged value is cheap to repeat. The time must still advance, to overtake one from before the clock went back.
+	at := time.Now().Truncate(stampEvery)
+	if l.since.After(at) {
+		at = l.since
+	}
+	r := reference{Role: as, At: at.UnixMilli(), Key: key, Sections: own.Sections}
 	if len(own.Credentials) <= maxCredentials {
 		r.Credentials = []byte{}
 		for _, hash := range own.Credentials {

@@ -118,7 +118,7 @@ func (v *Voter) Start(r Role) {
 	v.role, v.stop = r, stop
 	v.tell()
 	v.work.Go(func() {
-		for ok := true; ok; ok = due.Sleep(ctx, idleEvery/2) { // a step can wait for etcd for longer than a report lasts
+		for ok := true; ok; ok = due.Rest(ctx, idleEvery/2) { // a step can wait for etcd for longer than a report lasts
 			topic.Set(v.o.Carrier, *v.own.Load())
 		}
 	})
