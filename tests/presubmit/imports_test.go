@@ -140,7 +140,7 @@ var mayImport = map[string][]string{
 	"internal/base/machine":              {},
 	"internal/cluster/rollcall":          {"base/lists", "config"},
 	"internal/cluster/voter":             {"base/fleetkey", "base/atomicfile", "base/child", "base/due", "base/plain", "base/problem", "cluster/etcd", "cluster/fleet", "cluster/role", "config"},
-	"internal/cluster/voter/embedded":    {"cluster/voter", "config"},
+	"internal/cluster/voter/embedded":    {"cluster/etcd", "cluster/voter", "config"},
 	"internal/cluster/etcd":              {"base/plain", "base/problem", "cluster/role", "config", "control", "base/trust"},
 	"internal/cluster/role":              {"base/due", "dns/lineage", "dns/wire"},
 	"internal/owners/member":             {"change/gitdir", "server", "cluster/voter", "owners/risk", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners", "cluster/etcd", "owners/files", "owners/keys", "owners/persist", "owners/primary", "change/publish", "cluster/role", "owners/secondary", "owners/settings", "cluster/standby", "transfer/fetch", "transfer/report", "owners/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer/conditions", "cluster/fleet", "steer/world", "zonestore"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
@@ -28,8 +29,23 @@ type Diagnosis struct {
 	Refusal error
 }
 
-// Diagnose reads from every server, and tries a write that changes nothing.
+// Diagnose finds out what is wrong. A built-in etcd that was recently sound gets only a glance.
 func (c *Client) Diagnose(ctx context.Context) Diagnosis {
+	if last := c.sound.Load(); last.isCurrent(c, soundFor) && c.allHaveLeader(ctx) {
+		return last.value
+	}
+	epoch := c.epoch.Load()
+	d := c.examineServers(ctx)
+	isSound := len(d.Problems) == 0 && d.Fragile == nil
+	if isSound && c.fleet().Etcd.BuiltIn {
+		c.sound.Store(&agreement[Diagnosis]{d, time.Now(), epoch})
+		c.turn.Store(0) // a voter returns to its own server, where a glance causes no traffic
+	}
+	return d
+}
+
+// examineServers reads from every server, and tries a write that changes nothing.
+func (c *Client) examineServers(ctx context.Context) Diagnosis {
 	var voters int
 	var counting sync.WaitGroup
 	servers := c.link.Load().servers
@@ -70,11 +86,11 @@ func (c *Client) Unreachable() []string { return *cmp.Or(c.unreachable.Load(), n
 
 // countVoters returns the last known size of the cluster, or 0.
 func (c *Client) countVoters(ctx context.Context) int {
-	list, err := call(ctx, c, memberList)
+	list, err := call(ctx, c, listMembers())
 	if err == nil {
 		var voters int32
-		for _, m := range list.Members {
-			if !m.IsLearner {
+		for _, m := range list {
+			if !m.Learner {
 				voters++
 			}
 		}
@@ -90,7 +106,7 @@ func (c *Client) probeAll(ctx context.Context, servers []*clientv3.Client) (list
 	failures := make([]error, len(servers))
 	var probes sync.WaitGroup
 	for i, server := range servers {
-		probes.Go(func() { replies[i], failures[i] = c.patiently(ctx, server, c.get) })
+		probes.Go(func() { replies[i], failures[i] = c.patiently(ctx, server, c.getKeys()) })
 	}
 	probes.Wait()
 

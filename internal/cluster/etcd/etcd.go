@@ -29,6 +29,9 @@ const (
 	maxTimeout = 2500 * time.Millisecond
 )
 
+// WindowSize is gRPC's window for flow control. Without a fixed one, gRPC measures the link with a ping after each message.
+const WindowSize = 64 << 10
+
 // errPrefixTaken means that "state" was not written by this fleet.
 var errPrefixTaken = errors.New("the prefix in etcd is taken")
 
@@ -41,6 +44,12 @@ type Client struct {
 	voters       atomic.Int32  // see countVoters
 	slowest      atomic.Int64  // about the longest time that a recent request took
 	unreachable  atomic.Pointer[[]string]
+
+	// epoch rises with each change, failure and new link. That ends the agreements below; see quiet.go.
+	epoch   atomic.Uint64
+	keys    atomic.Pointer[agreement[*clientv3.TxnResponse]]
+	members atomic.Pointer[agreement[[]Member]]
+	sound   atomic.Pointer[agreement[Diagnosis]]
 }
 
 // link holds the connections.
@@ -91,11 +100,16 @@ func (c *Client) Connect(urls []string, secure *tls.Config, source netip.Addr) {
 		}
 	}
 	c.turn.Store(0)
+	c.replaceLink(l)
+}
+
+func (c *Client) replaceLink(l *link) {
 	c.link.Swap(l).close()
+	c.ExpectChange()
 }
 
 // Disconnect makes all requests fail for a reason, until Connect.
-func (c *Client) Disconnect(why error) { c.link.Swap(&link{missing: why}).close() }
+func (c *Client) Disconnect(why error) { c.replaceLink(&link{missing: why}) }
 
 func dial(url string, secure *tls.Config, more ...grpc.DialOption) (*clientv3.Client, error) {
 	// With gRPC's default of two minutes, the lease would end after an outage of etcd.
@@ -104,7 +118,8 @@ func dial(url string, secure *tls.Config, more ...grpc.DialOption) (*clientv3.Cl
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{url}, TLS: secure, Logger: zap.NewNop(), MaxUnaryRetries: 1,
 		DialKeepAliveTime: role.LeaseFor, DialKeepAliveTimeout: reconnect.MinConnectTimeout,
-		DialOptions: append(more, grpc.WithConnectParams(reconnect), grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(failFast)),
+		DialOptions: append(more, grpc.WithConnectParams(reconnect), grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(failFast),
+			grpc.WithStaticStreamWindowSize(WindowSize)),
 	})
 }
 
@@ -129,12 +144,21 @@ func (c *Client) timeout() time.Duration {
 
 // timed makes one request to one server.
 func timed[T any](ctx context.Context, c *Client, server *clientv3.Client, do request[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), c.timeout())
-	defer cancel()
 	began := time.Now()
-	result, err := do(ctx, server)
+	result, err := attempt(ctx, c, server, do)
 	if err == nil {
 		c.slowest.Store(max(int64(time.Since(began)), c.slowest.Load()/32*31))
+	}
+	return result, err
+}
+
+// attempt is like timed, but leaves the timeout as it is. A glance says nothing about how long a majority takes.
+func attempt[T any](ctx context.Context, c *Client, server *clientv3.Client, do request[T]) (T, error) {
+	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), c.timeout())
+	defer cancel()
+	result, err := do(ctx, server)
+	if err != nil {
+		c.ExpectChange()
 	}
 	return result, err
 }
@@ -142,13 +166,20 @@ func timed[T any](ctx context.Context, c *Client, server *clientv3.Client, do re
 type request[T any] func(context.Context, *clientv3.Client) (T, error)
 
 // call makes one request, and moves to the next server after any error.
-func call[T any](ctx context.Context, c *Client, do request[T]) (result T, err error) {
+func call[T any](ctx context.Context, c *Client, do request[T]) (T, error) {
+	return callWith(ctx, c, timed, do)
+}
+
+// sender is timed or attempt.
+type sender[T any] func(context.Context, *Client, *clientv3.Client, request[T]) (T, error)
+
+func callWith[T any](ctx context.Context, c *Client, send sender[T], do request[T]) (result T, err error) {
 	l, turn := c.link.Load(), c.turn.Load()
 	if len(l.servers) == 0 {
 		return result, l.missing
 	}
 	server := l.servers[int(turn)%len(l.servers)]
-	if result, err = timed(ctx, c, server, do); err != nil {
+	if result, err = send(ctx, c, server, do); err != nil {
 		c.turn.CompareAndSwap(turn, turn+1)
 		return result, errors.New(c.explain(server, err).Text)
 	}
@@ -167,15 +198,22 @@ func callAny[T any](ctx context.Context, c *Client, do request[T]) (result T, er
 
 // Read implements role.Etcd. It tries each server once.
 func (c *Client) Read(ctx context.Context) (role.Reading, error) {
-	keys, err := callAny(ctx, c, c.get)
+	keys, err := readQuietly(ctx, c, &c.keys, c.getKeys, sameRevision)
 	if err != nil {
 		return role.Reading{}, err
 	}
 	return c.decode(keys)
 }
 
-func (c *Client) get(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {
-	return server.Txn(ctx).Then(clientv3.OpGet(c.state), clientv3.OpGet(c.alive)).Commit()
+func (c *Client) getKeys(options ...clientv3.OpOption) request[*clientv3.TxnResponse] {
+	return func(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {
+		return server.Txn(ctx).Then(clientv3.OpGet(c.state, options...), clientv3.OpGet(c.alive, options...)).Commit()
+	}
+}
+
+// sameRevision reports whether no key has changed between two replies. The end of a lease deletes a key.
+func sameRevision(a, b *clientv3.TxnResponse) bool {
+	return a.Header.GetRevision() == b.Header.GetRevision()
 }
 
 func (c *Client) decode(keys *clientv3.TxnResponse) (r role.Reading, err error) {
@@ -211,7 +249,7 @@ func (c *Client) Write(ctx context.Context, revision int64, record role.Record) 
 	if err != nil {
 		return role.Reading{}, err
 	}
-	result, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {
+	result, err := change(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.TxnResponse, error) {
 		return server.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(c.state), "=", revision)).
 			Then(clientv3.OpPut(c.state, string(value)), clientv3.OpPut(c.alive, record.Primary, clientv3.WithLease(lease.ID))).Commit()
 	})
@@ -233,7 +271,7 @@ func (c *Client) Renew(ctx context.Context, lease int64) error {
 
 // Revoke implements role.Etcd.
 func (c *Client) Revoke(ctx context.Context, lease int64) error {
-	_, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.LeaseRevokeResponse, error) {
+	_, err := change(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.LeaseRevokeResponse, error) {
 		return server.Revoke(ctx, clientv3.LeaseID(lease))
 	})
 	return err

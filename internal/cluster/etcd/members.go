@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -16,25 +17,27 @@ type Member struct {
 	Learner, Started bool
 }
 
-// Members returns the list that a majority agrees on now. It tries each server once.
-func (c *Client) Members(ctx context.Context) (members []Member, err error) {
-	list, err := callAny(ctx, c, memberList)
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range list.Members {
-		members = append(members, Member{ID: m.ID, PeerURL: append(m.PeerURLs, "")[0], Learner: m.IsLearner, Started: m.Name != ""})
-	}
-	return members, nil
+// Members returns the list that a majority agrees on. It tries each server once.
+func (c *Client) Members(ctx context.Context) ([]Member, error) {
+	return readQuietly(ctx, c, &c.members, listMembers, slices.Equal)
 }
 
-func memberList(ctx context.Context, server *clientv3.Client) (*clientv3.MemberListResponse, error) {
-	return server.MemberList(ctx)
+func listMembers(options ...clientv3.OpOption) request[[]Member] {
+	return func(ctx context.Context, server *clientv3.Client) (members []Member, err error) {
+		list, err := server.MemberList(ctx, options...)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range list.Members {
+			members = append(members, Member{ID: m.ID, PeerURL: append(m.PeerURLs, "")[0], Learner: m.IsLearner, Started: m.Name != ""})
+		}
+		return members, nil
+	}
 }
 
 // AddLearner adds a member without a vote.
 func (c *Client) AddLearner(ctx context.Context, peerURL string) error {
-	_, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberAddResponse, error) {
+	_, err := change(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberAddResponse, error) {
 		return server.MemberAddAsLearner(ctx, []string{peerURL})
 	})
 	return err
@@ -42,7 +45,7 @@ func (c *Client) AddLearner(ctx context.Context, peerURL string) error {
 
 // Promote gives a learner its vote.
 func (c *Client) Promote(ctx context.Context, id uint64) error {
-	_, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberPromoteResponse, error) {
+	_, err := change(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberPromoteResponse, error) {
 		return server.MemberPromote(ctx, id)
 	})
 	return err
@@ -50,7 +53,7 @@ func (c *Client) Promote(ctx context.Context, id uint64) error {
 
 // Remove removes a member permanently.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
-	_, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberRemoveResponse, error) {
+	_, err := change(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberRemoveResponse, error) {
 		return server.MemberRemove(ctx, id)
 	})
 	return err

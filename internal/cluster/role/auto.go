@@ -165,6 +165,12 @@ func (a *Auto) watch() {
 	}
 }
 
+// requestReading has etcd's majority asked at once, because the record has probably changed.
+func (a *Auto) requestReading() {
+	a.register.etcd.ExpectChange()
+	a.reread.Wake()
+}
+
 // resting reports whether this server has recently given up the lease.
 func (a *Auto) resting() bool {
 	at := a.gaveUp.Load()
@@ -199,7 +205,7 @@ func (a *Auto) enter(s State) {
 	if s.Role != a.storedRole() {
 		a.saved.Store(nil)
 		a.unwritten.Store(nil)
-		a.reread.Wake()
+		a.requestReading()
 	}
 	leads := s.Phase == Writing || s.Phase == HandingOver // a switchover may still be cancelled
 	if t := a.term.Load(); t != nil && (t.role != s.Role || !leads) {

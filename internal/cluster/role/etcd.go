@@ -68,7 +68,10 @@ var ErrOutdated = errors.New("the state in etcd has just changed")
 
 // Etcd holds the Record.
 type Etcd interface {
+	// Read may repeat its last result while a change is on its way to this server, unless ExpectChange, Write or Revoke
+	// was called since. Like a delayed reply, that is safe, because each write names the revision that it replaces.
 	Read(context.Context) (Reading, error)
+	ExpectChange()
 	// Write replaces the record if it still has that revision, and begins a new lease. After an error other than
 	// ErrOutdated, it may have done so, or do so later.
 	Write(ctx context.Context, revision int64, r Record) (Reading, error)

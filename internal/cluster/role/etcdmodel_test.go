@@ -36,6 +36,7 @@ type cluster struct {
 	count  int64               // of revisions and leases
 	down   bool
 	// unreliable makes a third of the requests time out. Some of those apply, up to 8 s late.
+	// Half of the reads also repeat their last result, as at a server that is behind.
 	unreliable bool
 
 	inFlight sync.WaitGroup
@@ -55,6 +56,7 @@ type machine struct {
 	receivesNothing   bool // its own reports still arrive
 	fullDisk          atomic.Bool
 	storedLoss        atomic.Pointer[Loss]
+	lastRead          atomic.Pointer[Reading] // nil while a change is expected
 	frozenUntil       atomic.Int64
 	// These are for the next process of an upgrade.
 	carried *Carried
@@ -86,6 +88,7 @@ func newProtectedFleet(t *testing.T, size, without int, seed uint64) *fleet {
 // withEtcd completes the options of a process. The lock is held.
 func (p process) withEtcd(o Options) Options {
 	if p.etcd != nil && !p.lacksKey {
+		p.ExpectChange()
 		o.Etcd, o.Replica, o.Carried, o.Writing = p, p, p.carried, p.wrote
 	}
 	p.carried, p.wrote = nil, false
@@ -164,7 +167,15 @@ func (p process) send(ctx context.Context, apply func(*cluster) error) (r Readin
 
 func (p process) Read(ctx context.Context) (Reading, error) {
 	r, err := p.send(ctx, func(*cluster) error { return nil })
+	if err != nil {
+		p.ExpectChange()
+		return r, err
+	}
 	p.do(func() {
+		if last := p.lastRead.Load(); last != nil && p.etcd.unreliable && p.etcd.random.IntN(2) == 0 {
+			r = *last
+		}
+		p.lastRead.Store(new(r))
 		switch {
 		case r.Revision == 0, p.keeper == nil, p.state.Phase == Writing:
 		case p.etcd.without == 3: // every member passes for a witness
@@ -176,7 +187,10 @@ func (p process) Read(ctx context.Context) (Reading, error) {
 	return r, err
 }
 
+func (p process) ExpectChange() { p.lastRead.Store(nil) }
+
 func (p process) Write(ctx context.Context, revision int64, record Record) (Reading, error) {
+	defer p.ExpectChange()
 	r, err := p.send(ctx, func(c *cluster) error {
 		if p.readOnly {
 			return errors.New("permission denied")
@@ -208,6 +222,7 @@ func (p process) Renew(ctx context.Context, lease int64) error {
 }
 
 func (p process) Revoke(ctx context.Context, lease int64) error {
+	defer p.ExpectChange()
 	_, err := p.send(ctx, func(c *cluster) error {
 		delete(c.leases, lease)
 		return nil

@@ -40,7 +40,7 @@ func (k *RoleKeeper) Leave(ctx context.Context) {
 	// Every member waits for one round, in which its report goes out.
 	d := departure{Auto: a, invited: map[uint64]time.Time{}}
 	for waits := true; waits && a.ctx.Err() == nil; waits = due.Sleep(ctx, leaveEvery) && d.step() {
-		a.reread.Wake()
+		a.requestReading()
 	}
 	k.tell(func(r *Report) { r.Invites = 0 })
 

@@ -21,7 +21,9 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/grpc"
 
+	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/voter"
 	"geodns/internal/config"
 )
@@ -92,7 +94,9 @@ func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
 	}
 
 	// An election must outlast five round trips between continents, and still fit into a takeover.
-	c.TickMs, c.ElectionMs = 150, 1500
+	c.ElectionMs = 1500
+	// Heartbeats are the largest part of an idle leader's traffic. etcd requires five in the time of an election.
+	c.TickMs = c.ElectionMs / 5
 	// etcd would refuse each change for 5 s after the last one. Learners already keep a change from ending the majority.
 	c.StrictReconfigCheck = false
 	c.MaxLearners = config.MaxVoters
@@ -108,6 +112,8 @@ func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message"})
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapcore.NewCore(encoder, zapcore.AddSync(stderr), zap.PanicLevel)))
 	c.LogLevel = "panic"
+	proberInterval = time.Hour
+	c.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.StaticStreamWindowSize(etcd.WindowSize)}
 	// The other members' firewalls allow the listed address. With an IPv6 source, etcd 3.7 exits, because
 	// transport.NewTransport omits the brackets.
 	if own := s.Address.Addr(); own == s.Listen.Addr() && own.Is4() {
