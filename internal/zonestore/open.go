@@ -138,6 +138,7 @@ func (s *Store) load(access int, wait time.Duration) error {
 			return nil, err
 		}
 		s.file = f
+		uncacheHead(f)
 		return f, inspect(f)
 	})
 	if err == nil {

@@ -7,12 +7,10 @@ const leastRoom = 1 << 20
 
 // Probe returns an error unless a write reaches the disk now. The contents stay as they are.
 func (s *Store) Probe() error {
+	// bbolt writes and syncs its meta page even if the transaction changes nothing.
 	return s.update(func(tx *bolt.Tx) error {
-		payload, err := get(tx, bucketMeta, keyLayout)
-		if err != nil {
-			return err
-		}
-		return put(tx, bucketMeta, keyLayout, payload)
+		_, err := get(tx, bucketMeta, keyLayout)
+		return err
 	})
 }
 

@@ -12,6 +12,13 @@ import (
 	"geodns/internal/zonestore"
 )
 
+const (
+	// probeStoreEvery is the pause after a write that has found nothing wrong. A change that fails shows a fault at once.
+	probeStoreEvery = 5 * time.Second
+	// storeProofLasts gives the next write as much time as any other step of the rehearsal has.
+	storeProofLasts = probeStoreEvery + role.ProofLasts - role.RehearseEvery
+)
+
 // storeProof keeps writing to the store, because an idle server would otherwise find a failed disk only in a takeover.
 type storeProof struct {
 	last atomic.Pointer[storeProbe]
@@ -26,9 +33,13 @@ type storeProbe struct {
 
 // run probes db, which may be nil, until ctx is done.
 func (p *storeProof) run(ctx context.Context, db *zonestore.Store) {
-	for pause := time.Duration(0); db != nil && due.Sleep(ctx, pause); pause = role.RehearseEvery {
+	for pause := time.Duration(0); db != nil && due.Sleep(ctx, pause); {
 		err := db.Probe()
 		p.last.Store(&storeProbe{at: time.Now(), err: err, nearlyFull: err == nil && db.NearlyFull()})
+		pause = role.RehearseEvery
+		if p.proven() {
+			pause = probeStoreEvery
+		}
 	}
 }
 
@@ -42,7 +53,7 @@ func (p *storeProof) failed() bool {
 func (p *storeProof) proven() bool {
 	last := p.last.Load()
 	succeeded := last != nil && last.err == nil
-	return succeeded && !last.nearlyFull && time.Since(last.at) < role.ProofLasts
+	return succeeded && !last.nearlyFull && time.Since(last.at) < storeProofLasts
 }
 
 // problems says why the last write to the store at path proves nothing.
