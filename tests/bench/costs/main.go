@@ -1,10 +1,10 @@
 //go:build linux
 
-// Command costs compares the CPU time and memory of two builds of geodns. It fails unless it has shown, for
-// every row, that the new build costs at most 15 % more. It needs root; run it with make costs.
+// Command costs compares the CPU time, memory, traffic and writes of two builds of geodns. It fails unless it has shown,
+// for every row without an exception, that the new build costs at most 15 % more. It needs root; run it with make costs.
 //
 // The speed of a shared machine varies, so the builds alternate on one CPU, and each ratio is taken
-// within a pair of short turns. The servers run in namespaces that have only loopback, and end with this program.
+// within a pair of short turns. The servers run in namespaces that have no route out, and end with this program.
 package main
 
 import (
@@ -42,7 +42,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.previous, "previous", "", "the commit or tag to build, unless -old is given")
+	flag.StringVar(&o.previous, "previous", "", "the commit or tag to build, unless -old is given; it also selects the exceptions")
 	flag.StringVar(&o.old, "old", "", "the binary to compare with")
 	flag.StringVar(&o.new, "new", "", "the binary to judge; by default, this tree is built")
 	flag.StringVar(&o.rows, "rows", "", "a regular expression that chooses rows")
@@ -58,7 +58,7 @@ func main() {
 }
 
 func run(ctx context.Context, o options) error {
-	chosen, err := choose(o.rows)
+	chosen, err := choose(o.rows, o.previous)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func run(ctx context.Context, o options) error {
 }
 
 // choose returns the scenes that have a matching row.
-func choose(rows string) ([]*contest, error) {
+func choose(rows, previous string) ([]*contest, error) {
 	pattern, err := regexp.Compile(rows)
 	if err != nil {
 		return nil, fmt.Errorf("ROWS is not a regular expression: %w", err)
@@ -91,7 +91,7 @@ func choose(rows string) ([]*contest, error) {
 		for i, f := range s.figures {
 			names = append(names, f.name)
 			if pattern.MatchString(f.name) {
-				c.rows = append(c.rows, &row{figure: f, index: i})
+				c.rows = append(c.rows, &row{figure: f, index: i, exception: findException(previous, f.name)})
 			}
 		}
 		if len(c.rows) > 0 {
@@ -150,7 +150,7 @@ func isolate(ctx context.Context, o options) error {
 	}
 	cmd := exec.CommandContext(ctx, "taskset", "--cpu-list", strconv.Itoa(cpu),
 		"unshare", "--net", "--pid", "--mount-proc", "--kill-child",
-		self, "-inside", o.inside, "-old", o.old, "-new", o.new, "-rows", o.rows)
+		self, "-inside", o.inside, "-previous", o.previous, "-old", o.old, "-new", o.new, "-rows", o.rows)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // GOGC would hide the servers' own tuning, and NOTIFY_SOCKET reaches the host
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
@@ -192,7 +192,7 @@ func measure(ctx context.Context, o options, chosen []*contest) error {
 }
 
 // furnish prepares the namespaces, and returns copies of the old and the new binary.
-// It keeps all files in memory, so that the disk adds no noise.
+// It keeps the files in memory, so that the disk adds no noise.
 func furnish(o options) (binaries [2]string, err error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {

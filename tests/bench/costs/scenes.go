@@ -4,12 +4,14 @@ package main
 
 // The units of the figures. All times are the server's CPU time.
 const (
-	perQuery  = "CPU µs/answer"
-	perUpdate = "CPU ms/update"
-	perProbe  = "CPU µs/probe"
-	perMinute = "CPU ms/minute"
-	cpuMs     = "CPU ms"
-	peakMiB   = "MiB at the peak"
+	perQuery        = "CPU µs/answer"
+	perUpdate       = "CPU ms/update"
+	perProbe        = "CPU µs/probe"
+	perMinute       = "CPU ms/minute"
+	cpuMs           = "CPU ms"
+	peakMiB         = "MiB at the peak"
+	mbPerDay        = "MB/day"
+	thousandsPerDay = "thousands/day"
 )
 
 // The sizes are just large enough to show a walk over all zones or names.
@@ -25,6 +27,10 @@ const (
 // scenes lists all rows. tests/README.md says which benchmark each one stands for.
 var scenes = []scene{
 	{figures: []figure{{"idle-primary", perMinute}, {"idle-member", perMinute}}, prepare: idleFleet, waits: true},
+	{
+		figures: []figure{{"guide-sent", mbPerDay}, {"guide-written", mbPerDay}, {"guide-requests", thousandsPerDay}},
+		prepare: idleGuideFleet, waits: true,
+	},
 	{figures: []figure{{"probes", perProbe}}, prepare: probes, waits: true},
 	{figures: []figure{{"update-plain", perUpdate}}, prepare: updateInLargeZone("plain"), waits: true},
 	{figures: []figure{{"update-steered", perUpdate}}, prepare: updateInLargeZone("steered"), waits: true},

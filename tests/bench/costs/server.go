@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,6 +36,8 @@ type server struct {
 	home    string
 	address string
 	pid     int
+	// launcher enters the network namespace of a server that has its own.
+	launcher []string
 }
 
 // serve starts a server for the side's zones, and waits until it has answered a question and is idle.
@@ -62,6 +65,11 @@ func (s *side) startAt(address, config string, flags ...string) (*server, error)
 
 func (s *server) file(name string) string { return filepath.Join(s.home, name) }
 
+func (s *server) prepareCommand(name string, flags ...string) *exec.Cmd {
+	line := slices.Concat(s.launcher, []string{s.binary, name, "--config", s.file("geodns.yaml")}, flags)
+	return exec.Command(line[0], line[1:]...)
+}
+
 func (s *server) launch(flags ...string) error {
 	if s.err != nil {
 		return s.err
@@ -71,7 +79,7 @@ func (s *server) launch(flags ...string) error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(s.binary, append([]string{"serve", "--config", s.file("geodns.yaml")}, flags...)...)
+	cmd := s.prepareCommand("serve", flags...)
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return err

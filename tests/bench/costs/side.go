@@ -43,6 +43,12 @@ func (s *side) close() {
 	_ = os.RemoveAll(s.dir)
 }
 
+// makeDiskDir returns a new directory beside the tmpfs. It is removed at the end of the run.
+func (s *side) makeDiskDir() (string, error) {
+	memory := filepath.Dir(s.binary)
+	return os.MkdirTemp(filepath.Dir(memory), "")
+}
+
 func (s *side) zonesDir() string { return filepath.Join(s.dir, "zones") }
 
 func (s *side) zoneFile(zone string) string { return filepath.Join(s.zonesDir(), zone+"zone") }

@@ -24,6 +24,8 @@ type verdict string
 
 const (
 	passed verdict = "ok"
+	// allowed means that the row passes only by its exception.
+	allowed verdict = "allowed"
 	// worse means that the whole interval is above the limit.
 	worse verdict = "WORSE"
 	// unclear means that the interval includes the limit, or that there are too few pairs for an interval.
@@ -34,9 +36,10 @@ const (
 // row holds the measurements of one figure.
 type row struct {
 	figure
-	index    int       // in the results of a turn
-	old, new []float64 // one for each pair of turns
-	err      error
+	index     int       // in the results of a turn
+	old, new  []float64 // one for each pair of turns
+	err       error
+	exception *exception // nil for most rows
 }
 
 // add records a pair of turns. A cost of zero means that the measurement is broken.
@@ -71,6 +74,14 @@ func (r *row) verdict() verdict {
 	if len(r.old) < leastPairs {
 		return unclear
 	}
+	byRatio := r.judgeRatio()
+	if byRatio != passed && r.exception != nil {
+		return r.judgeException(byRatio)
+	}
+	return byRatio
+}
+
+func (r *row) judgeRatio() verdict {
 	switch ratio := r.ratio(); {
 	case ratio.Hi <= limit:
 		return passed
@@ -99,7 +110,8 @@ func judge(rows []*row) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d of %d rows did not pass\n%s", len(rows)-len(names[passed]), len(rows), strings.Join(lines, "\n"))
+	good := len(names[passed]) + len(names[allowed])
+	return fmt.Errorf("%d of %d rows did not pass\n%s", len(rows)-good, len(rows), strings.Join(lines, "\n"))
 }
 
 const rowFormat = "%-20s %9s %9s  %-15s %5s  %-14s %5s  %s\n"
@@ -117,4 +129,7 @@ func (r *row) print(out io.Writer) {
 	ratio := r.ratio()
 	fmt.Fprintf(out, rowFormat, r.name, number(median(r.old).Center), number(median(r.new).Center), r.unit,
 		number(ratio.Center), number(ratio.Lo)+" to "+number(ratio.Hi), fmt.Sprint(len(r.old)), r.verdict())
+	if e := r.exception; e != nil && r.verdict() != passed {
+		fmt.Fprintf(out, "  exception: %s may add %v %s to %s\n", e.feature, e.extra, r.unit, e.previous)
+	}
 }

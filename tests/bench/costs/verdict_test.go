@@ -58,13 +58,41 @@ func TestNoTimeLeft(t *testing.T) {
 }
 
 func TestChoose(t *testing.T) {
-	chosen, err := choose("^first-scrape$")
+	chosen, err := choose("^first-scrape$", "")
 	if err != nil || len(chosen) != 1 || len(chosen[0].rows) != 1 || chosen[0].rows[0].index != 2 {
 		t.Errorf("choosing one row gave %v, %v; want only the third figure of one scene", chosen, err)
 	}
 	for _, pattern := range []string{"no-such-row", "("} {
-		if _, err := choose(pattern); err == nil {
+		if _, err := choose(pattern, ""); err == nil {
 			t.Errorf("choose(%q) gave no error, so a run without rows would pass", pattern)
+		}
+	}
+}
+
+func TestExceptions(t *testing.T) {
+	for _, c := range []struct {
+		previous, row string
+		cost          float64 // beside 100
+		want          verdict
+	}{
+		{release130, "start-steered-memory", 110, passed},
+		{release130, "start-steered-memory", 125, allowed},
+		{release130, "start-steered-memory", 126, worse},
+		{release130, "start-steered", 400, allowed},
+		{release130, "start-many-memory", 120, worse},
+		{"v1.4.0", "start-steered-memory", 120, worse},
+	} {
+		chosen, err := choose("^"+c.row+"$", c.previous)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := chosen[0].rows[0]
+		for range leastPairs {
+			r.add(100, c.cost)
+		}
+		err = judge([]*row{r})
+		if got := r.verdict(); got != c.want || (err != nil) != (c.want == worse) {
+			t.Errorf("%s costs %v against %s: got %s and the error %v, want %s", c.row, c.cost, c.previous, got, err, c.want)
 		}
 	}
 }
