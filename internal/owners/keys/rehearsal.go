@@ -45,17 +45,12 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 	if len(public) == 0 || max(len(public), len(hosts)) > outside.MaxServers {
 		return unknown
 	}
-	var filed []netip.Addr
 	for _, host := range hosts {
 		if slices.Contains(public, wire.NameString(host)) {
 			return no
 		}
-		addrs := outside.AddressesIn(z, host)
-		if addrs == nil {
-			addrs, _ = ob.LookUp(ctx, wire.NameString(host)) // a new server's name may not be public yet
-		}
-		filed = append(filed, addrs...)
 	}
+	filed := ob.filedAddresses(ctx, z)
 	isOwn := ob.Settings.OwnAddresses()
 	isOurs := func(a netip.Addr) bool {
 		_, notified := ob.portOf(z.Apex(), a)
@@ -72,4 +67,32 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 		}
 	}
 	return result
+}
+
+// filedAddresses returns the addresses of the servers in the NS records of z.
+func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []netip.Addr) {
+	hosts := outside.NameServers(z.Apex(), z)
+	for _, host := range hosts[:min(len(hosts), outside.MaxServers)] {
+		addrs := outside.AddressesIn(z, host)
+		if addrs == nil {
+			addrs, _ = ob.LookUp(ctx, wire.NameString(host)) // a new server's name may not be public yet
+		}
+		filed = append(filed, addrs...)
+	}
+	return filed
+}
+
+// isOutsideRehearsal reports whether a zone is being rehearsed, and a secondary is none of its new servers. That one may
+// feed the provider's name servers, where an unsigned version would replace the signed one.
+func (k *KeyKeeper) isOutsideRehearsal(e *entry, apex []byte, peer netip.Addr, key string) bool {
+	k.mu.Lock()
+	rehearsing := errors.Is(e.refusal, errRehearsal)
+	z := k.observer.held.Get(apex)
+	k.mu.Unlock()
+	if !rehearsing || z == nil || k.Settings.IsMemberKey(key) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
+	defer cancel()
+	return !slices.Contains(k.observer.filedAddresses(ctx, z), peer)
 }

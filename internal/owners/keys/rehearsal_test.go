@@ -88,6 +88,25 @@ func TestRehearsalEnds(t *testing.T) {
 	}
 }
 
+// A provider may be a secondary, which transfers at an address that answers no queries.
+func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		const transferHost = "203.0.113.9"
+		n.secure().stop()
+		n.silent[secondaryAddr] = true
+		n.silent[transferHost] = true
+		p := &provider{n, n.secondary, "ns.provider.example.", "203.0.113.1"}
+		m := p.startWithoutKeys()
+		contains(t, m.problems(), "served unsigned")
+		for _, hasCopy := range []bool{false, true} {
+			if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(transferHost), "", hasCopy); err == nil {
+				t.Errorf("MayTransfer with hasCopy = %t allows the unsigned zone, want it withheld", hasCopy)
+			}
+		}
+	})
+}
+
 // A primary that has lost its keys must not serve the zone unsigned.
 func TestLostKeysAreNoRehearsal(t *testing.T) {
 	t.Parallel()

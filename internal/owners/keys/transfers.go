@@ -50,6 +50,7 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 			v = k.observer.members(&s)
 		}
 	}
+	outsideRehearsal := k.isOutsideRehearsal(e, apex, peer, key)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -66,6 +67,8 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 	case theirs != nil && s.contradictedBy(theirs) && !ev.refutes(name, theirs):
 		why = "it answers with other keys (" + tagsText(keysOf(theirs)) + ")"
 		g.rival = &witness{Zone: theirs, from: fmt.Sprint("secondary ", to), notified: listed}
+	case outsideRehearsal:
+		why = "the zone is unsigned here while the parent has a DS, and its NS records do not name that server"
 	case v.is != yes && e.inDoubt() && (g.holders[peer] || silent):
 		why = "it may have other keys, but " + v.why + ", and the parent's DS has not confirmed ours"
 	}
