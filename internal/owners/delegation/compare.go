@@ -30,18 +30,26 @@ type comparison struct {
 	name string
 	zone *zone.Zone
 	referral
-	us us
+	us           us
+	providerKeys []*dns.DNSKEY
 }
 
 // judgeReferral decides whether the zone is delegated to us, and lists what the parent has wrong.
-func (c *comparison) judgeReferral(wasDelegated bool) finding {
+func (c *comparison) judgeReferral(was record) finding {
 	toUs := slices.ContainsFunc(c.servers, func(s server) bool { return slices.ContainsFunc(s.addrs, c.us.serves) })
 	// This alone proves little: a zone that was copied from the provider names the provider's servers.
 	asInZone := slices.ContainsFunc(c.servers, c.matchesZone)
+	wasProven := was.Delegated && was.Presumed == ""
+	hosts := strings.Join(lists.Map(c.servers, func(s server) string { return s.host }), " ")
+	sameAsPresumed := was.Presumed != "" && was.Presumed == hosts
 	switch {
-	case toUs, asInZone && (wasDelegated || c.us.mayBeHidden):
-		return finding{state: delegated, faults: slices.Concat(c.findForeignServers(), c.findWrongGlue(), c.findWrongDS())}
-	case wasDelegated:
+	case toUs, asInZone && wasProven:
+		return finding{state: delegated, faults: c.findFaults()}
+	case asInZone && (was.Delegated || c.us.mayBeHidden):
+		return finding{state: delegated, faults: c.findFaults(), presumed: hosts}
+	case sameAsPresumed && !slices.ContainsFunc(c.servers, c.zoneLists):
+		// Only the zone has changed, so those servers were the provider's, and the move is yet to come.
+	case was.Delegated:
 		return finding{state: lost, faults: []fault{c.describeLoss()}}
 	}
 	for _, s := range c.servers {
@@ -49,7 +57,11 @@ func (c *comparison) judgeReferral(wasDelegated bool) finding {
 			return finding{why: fmt.Sprintf("cannot look up name server %s: %v", display(s.host), s.err)}
 		}
 	}
-	return finding{state: undelegated, foreignDS: c.findWrongDS() != nil, foreignNS: asInZone}
+	return finding{state: undelegated, foreignDS: c.hasForeignDS(), foreignNS: asInZone}
+}
+
+func (c *comparison) findFaults() []fault {
+	return slices.Concat(c.findForeignServers(), c.findWrongGlue(), c.findWrongDS())
 }
 
 func nameServersOf(z *zone.Zone) []string {
@@ -88,7 +100,7 @@ func (c *comparison) describeLoss() fault {
 	if len(c.servers) > 0 {
 		f.Text = fmt.Sprintf("%s now delegates %s to %s", display(c.parent.name), display(c.name), listServers(c.servers))
 	}
-	if len(c.ds) > 0 && c.findWrongDS() == nil {
+	if c.hasDSFor(c.ownKeys()) {
 		f.Text += ", and still has our DS record, so validating resolvers reject answers that lack our signatures"
 	}
 	return f
@@ -128,11 +140,7 @@ func (c *comparison) findWrongGlue() (faults []fault) {
 }
 
 func (c *comparison) findWrongDS() []fault {
-	// Resolvers ignore the digests that they do not know (RFC 6840 5.2).
-	usable := slices.DeleteFunc(slices.Clone(c.ds), func(ds *dns.DS) bool {
-		return !slices.Contains([]uint8{dns.SHA1, dns.SHA256, dns.SHA384}, ds.DigestType)
-	})
-	if len(usable) == 0 || slices.ContainsFunc(usable, c.hasKeyFor) {
+	if !c.hasForeignDS() || c.hasDSFor(c.providerKeys) {
 		return nil
 	}
 	f := fault{
@@ -147,22 +155,40 @@ func (c *comparison) findWrongDS() []fault {
 	return []fault{f}
 }
 
-func (c *comparison) hasKeyFor(ds *dns.DS) bool {
+// hasForeignDS reports whether the parent's DS records make resolvers reject our version of the zone.
+func (c *comparison) hasForeignDS() bool {
+	return slices.ContainsFunc(c.ds, isUsable) && !c.hasDSFor(c.ownKeys())
+}
+
+// isUsable reports whether resolvers know a record's digest. They ignore the others (RFC 6840 5.2).
+func isUsable(ds *dns.DS) bool {
+	return slices.Contains([]uint8{dns.SHA1, dns.SHA256, dns.SHA384}, ds.DigestType)
+}
+
+func (c *comparison) hasDSFor(keys []*dns.DNSKEY) bool {
+	for _, ds := range c.ds {
+		for _, key := range keys {
+			right := key.ToDS(ds.DigestType)
+			namesKey := right != nil && right.KeyTag == ds.KeyTag && right.Algorithm == ds.Algorithm
+			if isUsable(ds) && namesKey && strings.EqualFold(right.Digest, ds.Digest) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (c *comparison) ownKeys() (keys []*dns.DNSKEY) {
 	for data := range wire.Records(c.zone.Set(c.zone.Apex(), wire.TypeDNSKEY).Records) {
 		if len(data) < 4 {
 			continue
 		}
-		key := dns.DNSKEY{ // RFC 4034 2.1
-			Hdr: ds.Hdr, Flags: binary.BigEndian.Uint16(data), Protocol: data[2], Algorithm: data[3],
+		keys = append(keys, &dns.DNSKEY{ // RFC 4034 2.1
+			Hdr: dns.RR_Header{Name: c.name}, Flags: binary.BigEndian.Uint16(data), Protocol: data[2], Algorithm: data[3],
 			PublicKey: base64.StdEncoding.EncodeToString(data[4:]),
-		}
-		own := key.ToDS(ds.DigestType)
-		namesKey := own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm
-		if namesKey && strings.EqualFold(own.Digest, ds.Digest) {
-			return true
-		}
+		})
 	}
-	return false
+	return keys
 }
 
 // display returns a name as messages show it.

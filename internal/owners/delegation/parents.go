@@ -196,10 +196,13 @@ func (ps *parents) askAddress(ctx context.Context, a netip.Addr, name string, tr
 func readReferral(p *parent, name string, r *dns.Msg) (referral, error) {
 	ref := referral{parent: p}
 	hosts := hostsOf(name, r.Ns)
-	if r.Authoritative {
+	isReferral := len(hosts) > 0 && len(r.Answer) == 0 // even with the AA bit
+	switch {
+	case isReferral:
+	case r.Authoritative:
 		hosts = hostsOf(name, r.Answer)
 		ref.fromChild = len(hosts) > 0
-	} else if len(hosts) == 0 || len(r.Answer) > 0 {
+	default:
 		// Only an authority can deny a delegation. This may be a resolver that intercepts port 53.
 		return referral{}, errors.New("the response is neither a referral nor authoritative")
 	}

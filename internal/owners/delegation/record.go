@@ -31,14 +31,23 @@ type finding struct {
 	// foreignNS is set if the zone's own NS records name the present provider.
 	foreignDS, foreignNS bool
 	faults               []fault
-	// unjudged lists the hosts whose silence or answer this server could not prove.
-	unjudged []string
+	presumed             string // see record
+	// unjudged lists where this server could prove neither silence nor an answer.
+	unjudged []endpoint
+}
+
+// endpoint is one address of a name server. Without an address, it stands for the whole host.
+type endpoint struct {
+	host string
+	addr netip.Addr
 }
 
 // record is what outlasts a restart. Later releases read its JSON.
 type record struct {
-	Delegated bool    `json:"delegated"`
-	Faults    []fault `json:"faults,omitempty"`
+	Delegated bool `json:"delegated"`
+	// Presumed lists the parent's hosts while only the zone's NS records suggest that they are ours.
+	Presumed string  `json:"presumed,omitempty"`
+	Faults   []fault `json:"faults,omitempty"`
 }
 
 type fault struct {
@@ -58,7 +67,13 @@ func (f fault) isSameAs(o fault) bool {
 
 // after returns the record that follows from a check.
 func (r record) after(found finding, now time.Time) record {
-	next := record{Delegated: r.Delegated || found.state == delegated}
+	next := record{Delegated: r.Delegated, Presumed: r.Presumed}
+	switch {
+	case found.state == delegated:
+		next = record{Delegated: true, Presumed: found.presumed}
+	case found.state == undelegated && r.Presumed != "":
+		next = record{}
+	}
 	for _, f := range found.faults {
 		f.Since = now
 		if i := slices.IndexFunc(r.Faults, f.isSameAs); i >= 0 {
@@ -78,5 +93,10 @@ func (r record) after(found finding, now time.Time) record {
 
 // leavesOpen reports whether a check could not tell if a fault has ended.
 func (found finding) leavesOpen(f fault) bool {
-	return found.state == unknown || (f.Code == problem.DelegationServerSilent && slices.Contains(found.unjudged, f.Host))
+	if found.state == unknown {
+		return true
+	}
+	wholeHost := slices.Contains(found.unjudged, endpoint{host: f.Host})
+	itsAddress := slices.Contains(found.unjudged, endpoint{f.Host, f.Address})
+	return f.Code == problem.DelegationServerSilent && (wholeHost || itsAddress)
 }

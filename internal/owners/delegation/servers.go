@@ -58,7 +58,7 @@ func (w *Watcher) askServers(ctx context.Context, c *comparison, found *finding)
 		if f, proven := w.proveFailure(ctx, c, at, all); proven && !w.isAway(c, at) {
 			found.faults = append(found.faults, f)
 		} else {
-			found.unjudged = append(found.unjudged, at.host)
+			found.unjudged = append(found.unjudged, endpoint{at.host, at.addr})
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (w *Watcher) listAddresses(c *comparison, found *finding) (all []*listedAdd
 				Remedy: "add its address to its own zone, and check that its domain has not expired",
 			})
 		case s.err != nil:
-			found.unjudged = append(found.unjudged, s.host)
+			found.unjudged = append(found.unjudged, endpoint{host: s.host})
 		}
 		for _, a := range c.rightAddresses(s) {
 			at := &listedAddress{server: s, addr: a}
@@ -85,7 +85,7 @@ func (w *Watcher) listAddresses(c *comparison, found *finding) (all []*listedAdd
 			case c.us.isOwn(a), c.us.mayNeedHairpin(a): // the query would not take the way of a resolver's
 			case refused, w.isReportedElsewhere(a, c.name):
 			case w.isAway(c, at):
-				found.unjudged = append(found.unjudged, s.host)
+				found.unjudged = append(found.unjudged, endpoint{s.host, a})
 			default:
 				all = append(all, at)
 			}
@@ -123,6 +123,31 @@ func (w *Watcher) askServer(ctx context.Context, a netip.Addr, name string, over
 		err = errors.New("no authoritative SOA record")
 	}
 	return reply{responded: r != nil, err: err}
+}
+
+// fetchProviderKeys returns the zone's keys at the first listed server that answers, because a provider may sign what it
+// transfers from us. It returns nil if resolvers also get the zone from the fleet.
+func (w *Watcher) fetchProviderKeys(ctx context.Context, c *comparison) (keys []*dns.DNSKEY) {
+	var addrs []netip.Addr
+	for _, s := range c.servers {
+		addrs = append(addrs, s.addrs...)
+	}
+	if slices.ContainsFunc(addrs, c.us.isInFleet) || !slices.ContainsFunc(c.servers, c.zoneLists) {
+		return nil
+	}
+	for _, a := range chooseAddresses(addrs) {
+		r, err := w.Ask(ctx, netip.AddrPortFrom(a, 53), c.name, dns.TypeDNSKEY, outside.Guarded)
+		if err != nil || !r.Authoritative {
+			continue
+		}
+		for _, rr := range recordsOf(c.name, r.Answer) {
+			if key, ok := rr.(*dns.DNSKEY); ok {
+				keys = append(keys, key)
+			}
+		}
+		break
+	}
+	return keys
 }
 
 // proveFailure describes how an address has failed, unless the cause may be in this server's network.

@@ -48,8 +48,10 @@ func isPublicIPv4(a netip.Addr) bool { return a.Is4() && a.IsGlobalUnicast() && 
 // serves reports whether an address is known to answer with our version of the zone.
 func (u us) serves(a netip.Addr) bool {
 	isNotified := slices.ContainsFunc(u.notified, func(p notify.Peer) bool { return p.Addr.Addr() == a })
-	return u.isOwn(a) || u.fleet.MemberWith(a) != nil || isNotified
+	return u.isInFleet(a) || isNotified
 }
+
+func (u us) isInFleet(a netip.Addr) bool { return u.isOwn(a) || u.fleet.MemberWith(a) != nil }
 
 // memberAt returns the member with one of a server's addresses, or nil. fleet.servers may list only another family.
 func (u us) memberAt(s server, a netip.Addr) *config.Member {

@@ -236,11 +236,14 @@ func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time)
 		return finding{why: err.Error()}
 	}
 	w.mu.Lock()
-	wasDelegated := e.Delegated
+	was := e.record
 	w.mu.Unlock()
 
 	c := comparison{name: e.name, zone: z, referral: ref, us: w.describeUs(z.Apex())}
-	found := c.judgeReferral(wasDelegated)
+	if c.hasForeignDS() {
+		c.providerKeys = w.fetchProviderKeys(ctx, &c)
+	}
+	found := c.judgeReferral(was)
 	if found.state == delegated {
 		w.askServers(ctx, &c, &found)
 	}
@@ -256,7 +259,7 @@ func (w *Watcher) servedZone(name string) *zone.Zone {
 
 // setRecord replaces a zone's record, and updates what is derived from it.
 func (w *Watcher) setRecord(e *entry, next record) {
-	if e.Delegated == next.Delegated && slices.Equal(e.Faults, next.Faults) {
+	if e.Delegated == next.Delegated && e.Presumed == next.Presumed && slices.Equal(e.Faults, next.Faults) {
 		return
 	}
 	for _, f := range e.Faults {

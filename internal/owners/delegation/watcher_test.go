@@ -16,6 +16,16 @@ import (
 
 const foreignDS = "@ DS 1 13 2 abababababababababababababababababababababababababababababababab\n"
 
+const key = "@ DNSKEY 257 3 15 AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
+
+// withOutsideSecondary lets a provider transfer the zones, so that its name servers may be serving our version.
+const withOutsideSecondary = commonConfig + "transfer: {allow: [203.0.113.9]}\n"
+
+func dsOfKey() string {
+	record := parseRecords("example.org.", key, dns.TypeDNSKEY)[0].(*dns.DNSKEY)
+	return record.ToDS(dns.SHA256).String() + "\n"
+}
+
 func TestFaultsAtTheParentEndWithTheirRepair(t *testing.T) {
 	for want, entered := range map[string]string{
 		"delegation-lost: org no longer delegates example.org":      "",
@@ -37,13 +47,11 @@ func TestFaultsAtTheParentEndWithTheirRepair(t *testing.T) {
 }
 
 func TestHarmlessDifferencesAreNoFaults(t *testing.T) {
-	const key = "@ DNSKEY 257 3 15 AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
-	ds := parseRecords("example.org.", key, dns.TypeDNSKEY)[0].(*dns.DNSKEY).ToDS(dns.SHA256)
 	for name, entered := range map[string]string{
 		"capitals":            strings.ToUpper(right),
 		"a server fewer":      strings.Replace(right, "@ NS ns2", "", 1),
 		"glue of one family":  strings.Replace(right, "ns3 AAAA 2001:db8::3", "", 1),
-		"one right DS of two": right + foreignDS + ds.String() + "\n",
+		"one right DS of two": right + foreignDS + dsOfKey(),
 	} {
 		simulate(t, func(t *testing.T, n *internet) {
 			n.serve(right+key, "example.org.")
@@ -73,6 +81,65 @@ func TestMoveFromAProvider(t *testing.T) {
 		expectAdvice("remove the provider's DS record")
 		n.change(func() { n.entered = provider + right })
 		m.expect("with the provider left in the first delegation", "delegation-foreign-server")
+	})
+}
+
+func TestNewNSRecordsInACopiedZoneAreNoLoss(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		n.config = withOutsideSecondary
+		n.entered = provider
+		n.serve(provider, "example.org.")
+		m := n.install("ns1")
+		n.change(func() { n.entered = "" })
+		m.expect("after the domain has expired", "delegation-lost")
+		n.change(func() { n.entered = provider })
+		m.stop()
+		n.serve(right, "example.org.")
+		n.change(m.start)
+		m.expect("before the change at the registrar")
+		n.change(func() { n.entered = right })
+		n.change(func() { n.entered = provider })
+		m.expect("after the registrar has undone the move", "delegation-lost")
+	})
+}
+
+func TestProviderMaySignOurZone(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		n.config = withOutsideSecondary
+		n.entered = provider + dsOfKey()
+		n.serve(provider, "example.org.")
+		n.tamper = func(to string, r *dns.Msg) {
+			if q := r.Question[0]; to == "203.0.113.3" && q.Qtype == dns.TypeDNSKEY {
+				r.Answer = parseRecords(q.Name, key, q.Qtype)
+			}
+		}
+		m := n.install("ns1")
+		m.expect("with the provider's DS")
+		n.change(func() { n.entered = provider + foreignDS })
+		m.expect("with nobody's DS", "delegation-ds-wrong")
+		n.change(func() {
+			n.entered = provider + right + dsOfKey()
+			n.serve(provider+right, "example.org.")
+		})
+		m.expect("with our unsigned servers beside the provider's", "delegation-ds-wrong")
+	})
+}
+
+func TestRepairCountsWithoutIPv6(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.install("ns1")
+		n.change(func() { n.dropped = []string{"udp 2001:", "tcp 2001:", "udp 192.0.2.3"} })
+		m.expect("with a closed port", "192.0.2.3")
+		n.change(func() { n.dropped = []string{"udp 2001:", "tcp 2001:"} })
+		m.expect("after the repair")
+	})
+}
+
+func TestReferralMayClaimAuthority(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.install("ns1")
+		n.change(func() { n.tamper = func(_ string, r *dns.Msg) { r.Authoritative = true } })
+		m.expect("with the AA bit in the referral")
 	})
 }
 
@@ -275,7 +342,8 @@ func checkPace(t *testing.T, n *internet, zones int) {
 
 // Later releases must read this file, and this topic.
 func TestFormats(t *testing.T) {
-	const stored = `{"example.org.":{"delegated":true,"faults":[{"code":"delegation-server-silent","host":"ns2.example.org.",` +
+	const stored = `{"example.org.":{"delegated":true,"presumed":"ns2.example.org.",` +
+		`"faults":[{"code":"delegation-server-silent","host":"ns2.example.org.",` +
 		`"address":"192.0.2.2","silent":true,"text":"closed","remedy":"open it","since":"1999-12-31T00:00:00Z"}]}}` + "\n"
 	simulate(t, func(t *testing.T, n *internet) {
 		n.dropped = []string{"udp"}
