@@ -410,7 +410,7 @@ func (sg *signers) problems(r *control.Role) []problem.Problem {
 		if x.Keys == control.KeysNone && x.Name == r.Primary {
 			return []problem.Problem{{
 				Code: problem.KeysNotCopied,
-				Text: fmt.Sprintf("the primary %sg is not a signer, so signed zones cannot change and their signatures will expire",
+				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
 					x.Name),
 				Remedy: "run geodns promote on a server that has the keys",
 			}}
@@ -426,6 +426,6 @@ func (sg *signers) problems(r *control.Role) []problem.Problem {
 		Code: problem.KeysNotCopied,
 		Text: fmt.Sprintf("some signing keys have not reached %s, so a promotion there would block signed zones",
 			strings.Join(names, ", ")),
-		Remedy: "check that a signer with the keys is running, and that TCP reaches the fleet'sg port",
+		Remedy: "check that a signer with the keys is running, and that TCP reaches the fleet's port",
 	}}
 }
