@@ -20,7 +20,10 @@ const (
 
 // Warnings names the files that have an SOA but are not served, and those that are served although
 // they do not seem to be zone files. lacksSOA says that a zone file has no SOA, as included ones do.
-func (f *Finder) Warnings(lacksSOA bool) (list []string) {
+func (f *Finder) Warnings(lacksSOA bool) []string { return slices.Concat(f.SplitWarnings(lacksSOA)) }
+
+// SplitWarnings is like Warnings, but separates the files that are ignored for their twins with xn--.
+func (f *Finder) SplitWarnings(lacksSOA bool) (list, twins []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.last
@@ -29,7 +32,7 @@ func (f *Finder) Warnings(lacksSOA bool) (list []string) {
 		f.outlines = nil
 	}
 	if s == nil {
-		return nil
+		return nil, nil
 	}
 	if f.layout.Detect && s.bindConfig != "" {
 		list = append(list, filepath.Join(f.dir, s.bindConfig)+
@@ -37,14 +40,18 @@ func (f *Finder) Warnings(lacksSOA bool) (list []string) {
 			"use geodns import bind, or move the file away")
 	}
 	for _, c := range s.notable {
-		if text := f.warning(s, c); text != "" {
+		switch text := f.warning(s, c); {
+		case text == "":
+		case f.hasTwin(c.name):
+			twins = append(twins, filepath.Join(f.dir, c.name)+" "+text)
+		default:
 			list = append(list, filepath.Join(f.dir, c.name)+" "+text)
 		}
 	}
 	if more := len(list) - maxWarnings; more > 0 {
 		list = append(list[:maxWarnings], fmt.Sprintf("%d more files in %s are ignored or misnamed", more, f.dir))
 	}
-	return list
+	return list, twins[:min(len(twins), maxWarnings)]
 }
 
 // surveyIfNeeded surveys a directory that is served without Detect. It returns nil if nothing is

@@ -234,6 +234,7 @@ type checker struct {
 	missingTargets []mistake.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
+	notes      []string // see Report.Notes
 }
 
 // check reads a file and applies the single-zone rules.
@@ -355,6 +356,7 @@ func reportOf(checks []*checker) Report {
 		}
 		r.Zones = append(r.Zones, c.summary())
 		r.Findings = append(r.Findings, c.found...)
+		r.Notes = append(r.Notes, c.notes...)
 		r.Version.Flaws = append(r.Version.Flaws, c.fileFlaws()...)
 		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(c.z.file, c.stats.Records, c.stats.Included)...)
 		r.Probes = append(r.Probes, c.steering.probes...)

@@ -121,10 +121,16 @@ func (c *checker) tryAdd(add func(*wire.RR) *zone.Problem, r recID, cut bool) bo
 		}
 	}
 	p := add(&rr)
-	if p != nil {
+	if p == nil {
+		return true
+	}
+	collides := p.Rule == "duplicate" || p.Rule == "ttl-differs"
+	if collides && rr.Type == wire.TypeSRV && c.stats.Respelled > 0 { // as _sip._tcp.@ does with _sip._tcp
+		c.noteSpelling(c.z.pos(r), p.Message, p.Remedy)
+	} else {
 		c.problem(c.z.pos(r), p)
 	}
-	return p == nil || p.Rule == "ttl-differs"
+	return p.Rule == "ttl-differs"
 }
 
 // markCuts marks the names that are delegated, hidden or eligible for glue.

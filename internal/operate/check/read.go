@@ -68,6 +68,10 @@ func (c *checker) read(path string) {
 // steering records to errors. The server would still load such a zone, but its steering would not
 // work as intended.
 func (c *checker) addParserFinding(f zonefile.Finding) {
+	if f.Rule == "duplicate" { // the parser finds only those with two spellings
+		c.noteSpelling(f.Pos, f.Message, f.Remedy)
+		return
+	}
 	last := recID(len(c.z.records))
 	cutSteering := f.Rule == zonefile.RuleCut && last != 0 && c.places.Knows(c.z.owner(c.z.rec(last).owner))
 	if f.Rule == steer.RuleMisplaced || cutSteering {
@@ -75,6 +79,14 @@ func (c *checker) addParserFinding(f zonefile.Finding) {
 	}
 	if !c.ignores(&f) {
 		c.found = append(c.found, f)
+	}
+}
+
+// noteSpelling reports records that collide because two spellings mean one name. Release 1.3.0 saw two names and
+// passed the file, so this must not fail --strict.
+func (c *checker) noteSpelling(pos zonefile.Pos, message, remedy string) {
+	if len(c.notes) < maxPerRule {
+		c.notes = append(c.notes, pos.String()+": "+message+"; "+remedy)
 	}
 }
 

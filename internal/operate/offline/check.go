@@ -17,6 +17,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
@@ -117,6 +118,7 @@ func CheckRevision(arg string, o check.Options) (report check.Report, err error)
 	for i, text := range report.Skipped {
 		report.Skipped[i] = v.Display(text)
 	}
+	report.Notes = lists.Map(report.Notes, v.Display)
 	report.Undownloaded = lists.Map(report.Undownloaded, v.Display)
 	report.Gaps = v.displayGaps(gaps)
 	return report, nil
@@ -130,9 +132,13 @@ func noZones(dir string, finder *zonedir.Finder) []zonefile.Finding {
 	return nil
 }
 
-// otherFiles returns the warnings about files that are wrongly ignored or served, placed at file.
+// otherFiles returns the warnings about files that are wrongly ignored or served, placed at file. A file
+// in two spellings only adds a note to r, because it passes --strict in release 1.3.0.
 func otherFiles(file string, finder *zonedir.Finder, r *check.Report) (list []zonefile.Finding) {
-	for _, text := range finder.Warnings(slices.ContainsFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == "no-soa" })) {
+	lacksSOA := slices.ContainsFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == "no-soa" })
+	warnings, twins := finder.SplitWarnings(lacksSOA)
+	r.Notes = append(r.Notes, twins...)
+	for _, text := range warnings {
 		list = append(list, fileFinding(file, 1, 1, zonefile.Warning, "configuration", text))
 	}
 	return list
@@ -208,8 +214,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		}
 	}
 	for _, z := range cfg.UnservedZones(served) {
-		line, column := config.Position(c.config, "zone."+z.Name)
-		c.warn(line, column, "zone."+z.Name+": "+config.Unserved)
+		c.reportUnserved(z.Name)
 	}
 	for _, p := range cfg.PublicChildren(served) {
 		line, column := config.Position(c.config, "zone")
@@ -219,6 +224,19 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil
+}
+
+// reportUnserved reports an entry under "zone" that has no zone. Release 1.3.0 served an international name as it was
+// written, so that name's entry must not fail --strict.
+func (c *configCheck) reportUnserved(name string) {
+	text := "zone." + name + ": " + config.Unserved
+	apex := zonefile.Apex(name)
+	if string(idn.WireToASCII([]byte(apex))) != apex {
+		c.notes = append(c.notes, text)
+		return
+	}
+	line, column := config.Position(c.config, "zone."+name)
+	c.warn(line, column, text)
 }
 
 // JudgeBy sets the options that decide which findings are flaws, so that a server and the commands agree on them.
