@@ -67,3 +67,9 @@ func TestInitHost(t *testing.T) {
 	term.refuses("geodns init gslb.example.net --host www.example.net", "--host has no effect")
 	term.refuses("geodns init www.example.org", "found no web servers")
 }
+
+func TestInitInternationalName(t *testing.T) {
+	term := inClone(t)
+	term.expect("geodns init --dir . gslb.Bücher.example --host www.bücher.example | grep ' CNAME '",
+		"www.xn--bcher-kva.example. CNAME www.gslb.xn--bcher-kva.example.")
+}

@@ -68,7 +68,7 @@ older release ignore such a drain.`,
 	x.networkFlags(cmd)
 	x.followPrimary(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&x.order.Zone, "zone", "", "drain only the site or node declared in this `ZONE`; default: all zones")
+	flags.Var(zoneFlag{&x.order.Zone}, "zone", "drain only the site or node declared in this `ZONE`; default: all zones")
 	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain only in the answers for this `NAME` (repeatable); default: all names")
 	flags.StringVar(&x.length, "for", "1h",
 		"end the drain after this `DURATION`, such as 90s, 30m, 2h or 3d; use 'forever' for no time limit")
@@ -167,7 +167,7 @@ cancels its active drains for single names (--name), or else any scheduled drain
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
 	r.followPrimary(cmd)
-	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel the drain only in this `ZONE`; default: all zones")
+	cmd.Flags().Var(zoneFlag{&o.Zone}, "zone", "cancel the drain only in this `ZONE`; default: all zones")
 	cmd.Flags().StringArrayVar(&o.Owners, "name", nil,
 		"cancel only the drain for this DNS `NAME`, such as a drain started with \"geodns drain fra --name www.example.org\" (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")

@@ -50,7 +50,7 @@ The default is "users" for text output, and "addresses" for JSON output.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
-	flags.StringVar(&x.question.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
+	flags.Var(zoneFlag{&x.question.Zone}, "zone", "if several zones declare SITE, use only this `ZONE`; default: all zones")
 	flags.StringVar(&x.queries, "queries", "", "analyze the real clients in this query log `FILE`; use - for standard input")
 	flags.StringVar(&x.question.Weight, "weight", "",
 		"the `UNIT` in which clients are counted: \"users\" (Internet users) or \"addresses\" (IPv4 addresses); not used with --queries")

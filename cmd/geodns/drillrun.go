@@ -47,7 +47,7 @@ otherwise.`,
 	x.flags(cmd, noTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&x.order.Site, "lose", "", "simulate an outage of this `SITE`")
-	flags.StringVar(&x.order.Zone, "zone", "", "if several zones declare SITE, use only this `ZONE`; default: all zones")
+	flags.Var(zoneFlag{&x.order.Zone}, "zone", "if several zones declare SITE, use only this `ZONE`; default: all zones")
 	flags.StringVar(&x.length, "for", "5m", "`DURATION` of the outage, such as 90s; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout),
 		"failure to simulate: timeout (no response) or refused (connection refused)")

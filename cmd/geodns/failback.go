@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/dns/idn"
 	"geodns/internal/steer"
 )
 
@@ -33,7 +34,7 @@ as writable.`,
   geodns failback imap.example.org --to nyc --reason "stale data in London"`,
 		Args: exactly(1, "specify one name with a failover policy, such as www.example.org; see geodns status"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Name = args[0]
+			o.Name = idn.ToASCII(args[0])
 			res, err := r.server.Failback(cmd.Context(), o)
 			if r.primary != "" && !res.Refused && slices.ContainsFunc(res.Failovers, isDecidedByEach) {
 				notef(cmd.ErrOrStderr(), "note: without failback=manual, each name server chooses the site itself; "+
@@ -46,7 +47,7 @@ as writable.`,
 	r.networkFlags(cmd)
 	r.followPrimary(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&o.Zone, "zone", "", "look for NAME only in this `ZONE`; NAME may then be relative, such as www")
+	flags.Var(zoneFlag{&o.Zone}, "zone", "look for NAME only in this `ZONE`; NAME may then be relative, such as www")
 	flags.StringVar(&o.To, "to", "",
 		"move the clients to this `STEP`, which is an entry in the \"order=\" list of the name's failover policy. "+
 			"For example, with order=lon,nyc you can give --to nyc. The default is the first healthy entry")

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/idn"
 	"geodns/internal/tools/starter"
 )
 
@@ -173,15 +174,21 @@ func isHostName(name string) bool {
 	return len(name) <= 200 && regexp.MustCompile(`^([a-z0-9]`+rest+`\.)*[a-z]`+rest+`$`).MatchString(name)
 }
 
+// normalizeHost returns a name as clients ask for it, in lower case and without the final dot.
+func normalizeHost(text string) string {
+	return strings.ToLower(idn.ToASCII(strings.TrimSuffix(text, ".")))
+}
+
 func parseSetup(s *starter.Setup, args, servers []string, listen string) (err error) {
 	if len(args) > 0 {
-		s.Zone, args = strings.ToLower(strings.TrimSuffix(args[0], ".")), args[1:]
+		s.Zone = normalizeHost(args[0])
+		args = args[1:]
 	}
 	if !isHostName(s.Zone) {
 		return fmt.Errorf("%q is not a valid zone name: expected a domain name such as example.org (at most 200 characters)", s.Zone)
 	}
 	if given := s.WebHost; given != "" {
-		s.WebHost = strings.ToLower(strings.TrimSuffix(given, "."))
+		s.WebHost = normalizeHost(given)
 		if !isHostName(s.WebHost) || !strings.Contains(s.WebHost, ".") {
 			return fmt.Errorf("--host %q is invalid: expected a full host name such as www.example.org (at most 200 characters)", given)
 		}
