@@ -95,6 +95,14 @@ func TestDiffWithServer(t *testing.T) {
 		p.diff(t, "zones/example.org.zone --export export.txt", 1,
 			"- unguessable.example.org. 3600 IN A 198.51.100.99\n", "1 record only on the server (-), 0 only in the files (+).")
 	})
+	t.Run("child at another provider", func(t *testing.T) {
+		p.edit(t, "zones/shop.example.org.zone", `NS ns1`, "NS ns2")
+		p.diff(t, "zones", 1, "cannot compare shop.example.org., which is delegated to ns1.example.org.")
+	})
+	t.Run("child that is not chosen", func(t *testing.T) {
+		write(t, filepath.Join(p.dir, "first/example.org.zone"), read(t, filepath.Join(p.dir, "export.txt")))
+		p.diff(t, "first/example.org.zone", 0, "www.example.org. has its own zone file, so its names are not compared")
+	})
 	t.Run("misread export", func(t *testing.T) {
 		write(t, filepath.Join(p.dir, "example.org.txt"), "www.example.org 60 A 198.51.100.1\ngo 60 REDIRECT there\nwww. 60 A 198.51.100.1\n")
 		p.diff(t, "zones --export example.org.txt", 1,

@@ -91,7 +91,11 @@ func (c *comparison) compareName(ctx context.Context, name string) zone.Changese
 // compareDelegation compares the NS records of a child that the files have too. geodns sets its DS records itself.
 func (c *comparison) compareDelegation(child *zone.Zone, r *reply) zone.Changeset {
 	if r.cut == "" {
-		return zone.Changeset{} // the server has the child's names, and those are compared with the child
+		// The server has the child's names, and those are compared with the child.
+		if !slices.ContainsFunc(c.Zones, func(z *zone.Zone) bool { return bytes.Equal(z.Apex(), child.Apex()) }) {
+			c.diff.notef("%s has its own zone file, so its names are not compared; specify that file too", wire.NameString(child.Apex()))
+		}
+		return zone.Changeset{}
 	}
 	servers := c.zone.Set(child.Apex(), wire.TypeNS)
 	if servers.Records == nil {

@@ -73,11 +73,11 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 	defer server.close()
 	d.Server.Address = server.address
 
-	delegated := map[string]bool{}
+	delegated := map[string][]wire.RR{}
 	for _, file := range o.Zones {
 		apex := string(file.Apex())
-		if delegated[apex] {
-			d.notef("%s is already delegated away from the server, so only its delegation is compared", nameText(apex))
+		if servers, ok := delegated[apex]; ok {
+			d.skipDelegated(file, servers)
 			continue
 		}
 		if err := server.checkAuthority(ctx, apex); err != nil {
@@ -90,7 +90,7 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 		c.report(ctx)
 		for name, r := range c.replies {
 			if r.cut == name {
-				delegated[name] = true
+				delegated[name] = ofType(r.records, wire.TypeNS)
 			}
 		}
 	}
@@ -98,6 +98,20 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 		return nil, errors.New(strings.Join(plain.Top(lists.Map(d.Gaps, func(g plain.Gap) string { return g.Text })), "\n"))
 	}
 	return d, nil
+}
+
+// skipDelegated reports a zone that the server delegates with the NS records in servers. Unless the zone has already moved,
+// its file will replace records that were not compared.
+func (d *Diff) skipDelegated(z *zone.Zone, servers []wire.RR) {
+	name := wire.NameString(z.Apex())
+	own := z.Set(z.Apex(), wire.TypeNS).AppendTo(nil, z.Apex())
+	if others := without(servers, own); len(others) > 0 {
+		d.Gaps.Add(plain.Skipped,
+			"cannot compare %s, which is delegated to %s; compare its file with that server, and specify only the other files here",
+			name, wire.NameString(others[0].Data))
+		return
+	}
+	d.notef("%s is already delegated away from the server, so only its delegation is compared", name)
 }
 
 func (d *Diff) notef(format string, args ...any) {
