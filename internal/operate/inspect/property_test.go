@@ -132,12 +132,14 @@ func TestOneVerdict(t *testing.T) {
 			if got := e.byUpdate(true); got != updated {
 				t.Errorf("the signed update is %s, want %s like the unsigned one", got, updated)
 			}
-			spared := updated == warned && want == refused && e.sparesUpdate()
-			stricter := want == accepted && e.breaksOtherName()
-			milder := (updated == accepted && want == warned) || (e.level == "strict" && want == refused)
-			early := milder && e.addsAliasBeforeTarget()
-			if updated != want && !spared && !stricter && !early {
-				t.Errorf("the update is %s, want %s like the file", updated, want)
+			like := want
+			if e.addsAliasBeforeTarget() {
+				like = e.awaitTarget().byFile(false)
+			}
+			spared := updated == warned && like == refused && e.sparesUpdate()
+			stricter := like == accepted && e.breaksOtherName()
+			if updated != like && !spared && !stricter {
+				t.Errorf("the update is %s, want %s like the file", updated, like)
 			}
 			if pulled := e.byPull(); !e.agrees(pulled, want) {
 				t.Errorf("the commit is %s, but the file is %s", pulled, want)
@@ -168,6 +170,14 @@ func (e *edit) addsAliasBeforeTarget() bool {
 	lacks := func(owner string) bool { return !strings.Contains(e.after["example.zone"], "\n"+owner+" ") }
 	missing := lacks("lb") || (strings.Contains(e.after["example.zone"], "lb CNAME www") && lacks("www"))
 	return missing && strings.Contains(e.after.only(e.before), "bare ALIAS lb")
+}
+
+// awaitTarget returns the same change in a zone where lb registers itself, so that only its other flaws count.
+func (e *edit) awaitTarget() *edit {
+	awaiting := *e
+	awaiting.settings = "keys: [{name: k, algorithm: hmac-sha256, secret: c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=}]\n" +
+		"zone: {example: {updates: [{key: k, names: [lb]}]}}\n"
+	return &awaiting
 }
 
 // sparesUpdate reports whether an update may only get a warning although the file is refused.
