@@ -188,10 +188,19 @@ func (f *Fleet) AwaitProtected() *Machine {
 	return f.awaitRoles("is protected", func(r role) bool { return r.Takeover.Protected })
 }
 
+// AwaitStandby is like AwaitPrimary, but etcd must also name a standby of that primary. Until then, none could take over.
+func (f *Fleet) AwaitStandby() (primary *Machine) {
+	f.t.Helper()
+	return f.awaitRoles("has a standby", func(r role) bool { return len(r.Takeover.Set) > 1 && r.Takeover.Set[0] == r.Primary })
+}
+
 // role is a part of the status. The harness cannot import package control, whose own tests import the harness.
 type role struct {
 	Primary, Phase string
-	Takeover       struct{ Protected bool }
+	Takeover       struct {
+		Protected bool
+		Set       []string
+	}
 }
 
 func (f *Fleet) awaitRoles(what string, ok func(role) bool) (primary *Machine) {

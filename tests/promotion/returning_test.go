@@ -24,6 +24,7 @@ func TestReturningPrimaryKeepsNewerDrains(t *testing.T) {
 	successor.MustRun("drain", second)
 	f.AwaitAnswer("pool", first)
 
+	f.AwaitStandby()
 	successor.Kill() // so that no transfer corrects the answers before the next takeover
 	former.Start()
 	harness.Await(t, "the former primary steps down", func() bool { return strings.Contains(former.Log(), `"phase":"following"`) })
