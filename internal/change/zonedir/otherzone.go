@@ -17,7 +17,10 @@ const RuleOtherZone = zonefile.RuleOtherZone
 // configuration (origin). Files that are not named after their zones may also swap zones.
 func (s *scan) displacedZone(name string, origin, apex []byte) []byte {
 	f := s.files[name]
-	if f == nil || !f.loaded || bytes.Equal(apex, f.apex) || bytes.Equal(apex, origin) || f.successor() == string(apex) {
+	if f == nil || !f.loaded {
+		return nil
+	}
+	if bytes.Equal(apex, f.apex) || bytes.Equal(apex, origin) || f.successor() == string(apex) {
 		return nil
 	}
 	_, known := s.owners[string(apex)]

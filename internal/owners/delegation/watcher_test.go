@@ -116,7 +116,7 @@ func TestProviderMaySignOurZone(t *testing.T) {
 		m := n.install("ns1")
 		m.expect("with the provider's DS")
 		n.change(func() { n.entered = provider + foreignDS })
-		m.expect("with nobody's DS", "delegation-ds-wrong")
+		m.expect("with the DS of an unknown key", "delegation-ds-wrong")
 		n.change(func() {
 			n.entered = provider + right + dsOfKey()
 			n.serve(provider+right, "example.org.")
