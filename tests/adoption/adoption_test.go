@@ -128,7 +128,8 @@ func (c *company) moveDomain() {
 	c.awaitDelegations(delegations{Delegated: 2})
 }
 
-func (c *company) stopWatching(entry string) {
+func (c *company) stopWatching(section string) {
+	entry := strings.TrimPrefix(section, "zone:\n")
 	c.Clone.Replace("geodns.yaml", "\nzone:\n", "\nzone:\n"+entry)
 	c.applyChange()
 }
