@@ -35,6 +35,18 @@ func TestBusyNodesAreOneIncident(t *testing.T) {
 	}
 }
 
+// A drain would keep the first site of a peak out, even after the other one has become too busy.
+func TestSlowSiteIsNotToBeDrained(t *testing.T) {
+	const shop = "shop A 10.0.3.5\nshop A 10.0.2.6\nsfo._site TXT \"v=site1; net=10.0.3.0/24; at=37,-122\"\n" +
+		"shop._steer TXT \"v=steer2; policy=nearest; check=http\"\n"
+	for nodes, want := range map[string]string{"bu": "Check the load.", "du": "Repair the site."} {
+		x := scene{records: shop, after: time.Hour, edit: func(in *Input) { makeBusy(in, nodes) }}.overview(t).Incidents[0]
+		if offersDrain := len(x.Next.Commands) > 0; x.Next.Short != want || offersDrain != (nodes == "du") {
+			t.Errorf("%s: the next step is %v, want %q, with a drain only for a dead site", nodes, x.Next, want)
+		}
+	}
+}
+
 func makeBusy(in *Input, nodes string) {
 	b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
 	var table health.Table

@@ -211,6 +211,10 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 		}
+		if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
+			fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
+				"Do not drain it if the other sites lack the capacity.")
+		}
 		dead := namesOf(nodes, (*node).deadNames)
 		switch cached := m.expires.After(s.Now); {
 		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):

@@ -125,6 +125,8 @@ type node struct {
 	drained         bool // for at least one name
 	// busy is set if it stays in some answers only because of a cascade, and struggles if its last probe failed too.
 	busy, struggles bool
+	// strained is set if it is down, but still gives right replies late or now and then.
+	strained bool
 	troubled        bool // it has failed probes in the last minutes
 	restarted       bool // it is down, but already back in some answers
 	// failures holds all of its probe targets that are down.
@@ -404,6 +406,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			continue
 		case t.Verdict == "down" && down:
 			n.fail(of, t, &of.inputs.Checks[of.inputs.Targets[local].Check], drained)
+			n.strained = n.strained || s.World.Verdicts.Has(health.Busy, of.inputs.Slots[local])
 			if !drained && s.World.Verdicts.Reached(of.inputs.Slots[local]) {
 				of.reached = append(of.reached, t)
 			}
