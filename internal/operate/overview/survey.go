@@ -126,9 +126,9 @@ type node struct {
 	// busy is set if it stays in some answers only because of a cascade, and struggles if its last probe failed too.
 	busy, struggles bool
 	// strained is set if it is down, but still gives right replies late or now and then.
-	strained bool
-	troubled        bool // it has failed probes in the last minutes
-	restarted       bool // it is down, but already back in some answers
+	strained  bool
+	troubled  bool // it has failed probes in the last minutes
+	restarted bool // it is down, but already back in some answers
 	// failures holds all of its probe targets that are down.
 	failures []*control.Target
 	// serving lists the names for which the node is neither down nor drained.
