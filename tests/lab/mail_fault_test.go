@@ -42,7 +42,8 @@ func everyMailFault(_ *run, hosts []*host) []mailFault {
 			faults = append(faults, fault)
 		}
 	}
-	for _, kind := range []mailFaultKind{mailKill, mailDrain, mailSlow} {
+	kinds := []mailFaultKind{mailKill, mailDrain, mailSlow}
+	for _, kind := range kinds {
 		for _, h := range hosts {
 			add(mailFault{kind: kind, target: h.name, hosts: []*host{h}})
 		}
@@ -55,6 +56,9 @@ func everyMailFault(_ *run, hosts []*host) []mailFault {
 			}
 			add(fault)
 		}
+	}
+	// These come last. Hosts that all start at once may reply late, and geodns then keeps slow hosts for five minutes.
+	for _, kind := range kinds {
 		add(mailFault{kind: kind, target: "all", hosts: hosts})
 	}
 	return faults
@@ -95,6 +99,8 @@ func (m *mailSystem) endure(fault mailFault) mailBatch {
 			r.geodns("drain", fault.site, "--force")
 		}
 	case mailSlow:
+		// The previous slow host must be back, or the two faults would be one cascade.
+		m.settle()
 		r.slow(fault.hosts...)
 	}
 	if fault.kind != mailNoFault {
