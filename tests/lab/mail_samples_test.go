@@ -53,6 +53,9 @@ func TestMailSamples(t *testing.T) {
 				name:   "dead mail servers",
 				zones:  []source{recipe("docs/steering.md", "Leave out dead mail servers")},
 				better: mailAvoidsFaultyHosts,
+				exceptions: []exception{{
+					phase: mailDirect + "slow site", atLeast: 0.2, why: "two slow hosts of three are a cascade, so both stay as in plain DNS",
+				}},
 			},
 			servers:   mailboxesAtBest,
 			batchSize: mailFullBatch,
