@@ -47,6 +47,9 @@ func everyMailFault(_ *run, hosts []*host) []mailFault {
 		for _, h := range hosts {
 			add(mailFault{kind: kind, target: h.name, hosts: []*host{h}})
 		}
+	}
+	// Wider faults come later. Hosts that start together may reply late, and geodns then keeps slow hosts for five minutes.
+	for _, kind := range kinds {
 		for _, site := range sitesOf(hosts) {
 			fault := mailFault{kind: kind, target: "site " + site, hosts: atSite(hosts, site)}
 			// A site that the zone does not declare is named by its network.
@@ -57,7 +60,6 @@ func everyMailFault(_ *run, hosts []*host) []mailFault {
 			add(fault)
 		}
 	}
-	// These come last. Hosts that all start at once may reply late, and geodns then keeps slow hosts for five minutes.
 	for _, kind := range kinds {
 		add(mailFault{kind: kind, target: "all", hosts: hosts})
 	}
