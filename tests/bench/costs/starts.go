@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os/exec"
 	"syscall"
+	"time"
 )
 
 // starting returns a turn that measures a server from its start until it has answered the questions and is idle.
@@ -63,6 +64,9 @@ func startSteered(s *side) (turn, error) {
 			return nil, err
 		}
 		costs := []float64{ms(srv.cpu()), srv.peak()}
+		if err := srv.awaitCleanHeap(); err != nil {
+			return nil, err
+		}
 		scrape, err := srv.cost(func() error {
 			text, err := srv.request("tcp", metrics, http.MethodGet, "/metrics")
 			if err == nil && !bytes.Contains(text, []byte(counted)) {
@@ -72,6 +76,13 @@ func startSteered(s *side) (turn, error) {
 		})
 		return append(costs, ms(scrape)), err
 	}, nil
+}
+
+// awaitCleanHeap waits until a server has collected the garbage of its start, which it does a second after it becomes idle.
+// Otherwise the heap's size would decide whether the next piece of work pays for that collection.
+func (s *server) awaitCleanHeap() error {
+	s.sleep(2 * time.Second)
+	return s.awaitIdle()
 }
 
 func check(s *side) (turn, error) {
