@@ -6,6 +6,7 @@ package builder
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,10 @@ import (
 
 // Release builds the server of a commit or tag below dir, and returns its path.
 func Release(ctx context.Context, dir, revision string) (string, error) {
+	dir, err := os.MkdirTemp(dir, "release") // a run may build several
+	if err != nil {
+		return "", err
+	}
 	tree := filepath.Join(dir, "previous")
 	archive := tree + ".tar"
 	if _, err := Output(ctx, ".", "git", "archive", "--prefix=previous/", "--output="+archive, "--end-of-options", revision); err != nil {

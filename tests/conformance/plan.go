@@ -51,8 +51,12 @@ func (r *runner) prepare(ctx context.Context, p *part) (env []string, err error)
 			return nil, err
 		}
 	}
+	release := p.release
 	if p.mixed && os.Getenv(suite.EnvPrevious) == "" {
-		binary, err := builder.Release(ctx, r.builds.dir, r.previous)
+		release = r.previous
+	}
+	if release != "" {
+		binary, err := builder.Release(ctx, r.builds.dir, release)
 		if err != nil {
 			return nil, err
 		}
@@ -91,11 +95,11 @@ func (r *runner) testsIn(ctx context.Context, p *part, f function) []*test {
 		return []*test{whole}
 	}
 	listing := r.run(ctx, round{test: whole, part: p, seed: 1, env: []string{suite.EnvList + "=1"}})
-	list := casesOf(listing.events, p, f.pkg)
-	if len(list) == 0 || listing.outcome == failed || listing.outcome == cutOff {
+	hasReported := slices.ContainsFunc(listing.events, func(e event) bool { return e.Key == suite.AttrPart })
+	if !hasReported || listing.outcome == failed || listing.outcome == cutOff {
 		return []*test{whole} // so that the summary shows what becomes of it
 	}
-	return list
+	return casesOf(listing.events, p, f.pkg)
 }
 
 // casesOf returns the cases of a part that have reported themselves.

@@ -63,6 +63,10 @@ func TestRun(t *testing.T) {
 	if want := []string{"fails 1m0s", "hangs 1m0s", "passes_[a/b] 1m0s", "skips 1m0s"}; !slices.Equal(names, want) {
 		t.Errorf("the cases are %q, want %q", names, want)
 	}
+	extra := &part{name: "extra", long: suite.Extra, kind: cases}
+	if got := r.testsIn(t.Context(), extra, function{pkg: ".", name: "TestFixture"}); len(got) > 0 {
+		t.Errorf("the cases of another part are %v, want none", got)
+	}
 
 	for _, c := range []struct {
 		name string

@@ -272,10 +272,7 @@ func halfMeasurement(name string, settings halfSettings, length time.Duration, b
 
 // TestHalfFailures prints the share of requests that succeed while nodes half fail. It enforces no figure.
 func TestHalfFailures(t *testing.T) {
-	length := suite.Duration(t, 0)
-	if length == 0 {
-		t.Skip("only a measurement; make bench-half runs it")
-	}
+	length := suite.Measurement(t)
 	t.Parallel()
 	needs.Programs(t, "nft")
 	for _, fault := range []struct {

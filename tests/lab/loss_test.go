@@ -206,10 +206,7 @@ func sampleLoss(r *run, length time.Duration) (samples []*lossSample) {
 
 // TestPacketLoss prints how often a healthy node is out with the default timings. It enforces no figure.
 func TestPacketLoss(t *testing.T) {
-	length := suite.Duration(t, 0)
-	if length == 0 {
-		t.Skip("only a measurement; tests/bench/README.md has its command")
-	}
+	length := suite.Measurement(t)
 	t.Parallel()
 	needs.Programs(t, "nginx", "nft", postfixMaster)
 	for _, roundTrip := range []time.Duration{0, 100 * time.Millisecond, 250 * time.Millisecond} {

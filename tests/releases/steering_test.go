@@ -70,7 +70,7 @@ func TestVersion2InNewFleet(t *testing.T) {
 func TestVersion2WaitsForUpgrade(t *testing.T) {
 	previous := suite.Previous(t)
 	if previous == "" || readsVersion2(t, previous) {
-		t.Skip("needs a previous release that cannot read version 2")
+		t.Skip("needs a previous release that cannot read version 2; run make conformance PART=version1")
 	}
 	both := startMembers(t, previous, zoneWithPolicy(1, "192.0.2.1"))
 	primary, secondary := both.primary, both.secondary

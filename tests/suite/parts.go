@@ -74,12 +74,29 @@ func (p Part) Only(t testing.TB) {
 // Case is like Only, but a quick case also runs in make test.
 func (p Part) Case(t testing.TB, quick bool) {
 	t.Helper()
+	reportIfListing(t, p)
+	if !quick && !p.Chosen() {
+		t.Skipf("a long case; set %s=%s, or run make conformance PART=%[2]s", EnvLong, p)
+	}
+}
+
+// Measurement marks a test that only prints figures, and so is a case of no part. It returns the duration in EnvFor,
+// and skips the test without one.
+func Measurement(t testing.TB) time.Duration {
+	t.Helper()
+	reportIfListing(t, "none")
+	length := Duration(t, 0)
+	if length == 0 {
+		t.Skipf("only a measurement; set its length in %s", EnvFor)
+	}
+	return length
+}
+
+func reportIfListing(t testing.TB, p Part) {
+	t.Helper()
 	if os.Getenv(EnvList) != "" {
 		t.Attr(AttrPart, string(p))
 		t.Skip("only listed")
-	}
-	if !quick && !p.Chosen() {
-		t.Skipf("a long case; set %s=%s, or run make conformance PART=%[2]s", EnvLong, p)
 	}
 }
 
