@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -82,17 +83,37 @@ func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []n
 	return filed
 }
 
-// isOutsideRehearsal reports whether a zone is being rehearsed, and a secondary is none of its new servers. That one may
-// feed the provider's name servers, where an unsigned version would replace the signed one.
-func (k *KeyKeeper) isOutsideRehearsal(e *entry, apex []byte, peer netip.Addr, key string) bool {
-	k.mu.Lock()
-	rehearsing := errors.Is(e.refusal, errRehearsal)
-	z := k.observer.held.Get(apex)
-	k.mu.Unlock()
-	if !rehearsing || z == nil || k.Settings.IsMemberKey(key) {
-		return false
+// containRehearsal returns an error if a zone may be a rehearsal, and a secondary is none of its new servers. That one may
+// feed the provider's name servers, where an unsigned version would replace the signed one. The gate cannot decide this,
+// because only the primary has one, and it knows nothing right after a start.
+func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) error {
+	z := k.Publisher.Serving(apex)
+	if z == nil || !k.mayRehearse(z) || k.Settings.IsMemberKey(key) {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
 	defer cancel()
-	return !slices.Contains(k.observer.filedAddresses(ctx, z), peer)
+	ob := k.observer
+	if k.Settings.OwnAddresses()(peer) || slices.Contains(ob.filedAddresses(ctx, z), peer) {
+		return nil
+	}
+	parent := ob.resolvedParent(ctx, wire.NameString(apex))
+	if !parent.known {
+		return fmt.Errorf("transfers to %s are withheld: the zone is not signed here yet, and its parent may have a DS: %s", peer, parent.why)
+	}
+	if len(parent.ds) == 0 || ob.delegatedElsewhere(ctx, z) == no {
+		return nil
+	}
+	return fmt.Errorf("transfers to %s, which the zone's NS records do not name, are withheld: %w", peer, errRehearsal)
+}
+
+// mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed.
+func (k *KeyKeeper) mayRehearse(z *zone.Zone) bool {
+	cfg := k.Settings.Config()
+	name := wire.NameString(z.Apex())
+	if z.Signed() || !cfg.SigningOf(name).On || cfg.DNSSEC.Resolver.Off {
+		return false
+	}
+	isOurs := !k.Settings.Secondary(z.Apex()) || k.Settings.FromMembers(z.Apex())
+	return isOurs && !k.observer.private(name)
 }

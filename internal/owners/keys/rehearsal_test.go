@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -99,11 +100,18 @@ func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 		p := &provider{n, n.secondary, "ns.provider.example.", "203.0.113.1"}
 		m := p.startWithoutKeys()
 		contains(t, m.problems(), "served unsigned")
-		for _, hasCopy := range []bool{false, true} {
-			if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(transferHost), "", hasCopy); err == nil {
-				t.Errorf("MayTransfer with hasCopy = %t allows the unsigned zone, want it withheld", hasCopy)
+		expectWithheld := func(when string) {
+			for _, hasCopy := range []bool{false, true} {
+				err := m.MayTransfer(apexOf(example), netip.MustParseAddr(transferHost), "", hasCopy)
+				// Confirming would sign the zone with a key that the DS does not name.
+				if err == nil || strings.Contains(err.Error(), "dnssec confirm") {
+					t.Errorf("%s, MayTransfer with hasCopy = %t: got %v, want a refusal without advice to confirm", when, hasCopy, err)
+				}
 			}
 		}
+		expectWithheld("at first")
+		n.locked(func() { n.silent[resolverAddr] = true })
+		expectWithheld("without a resolver")
 	})
 }
 

@@ -20,6 +20,9 @@ import (
 // the gate is settled, it asks each server for its keys before the first transfer. hasCopy is true if
 // the request shows that the server has a copy. key is the TSIG key of the request.
 func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error {
+	if err := k.containRehearsal(apex, peer, key); err != nil {
+		return err
+	}
 	name := wire.NameString(apex)
 	e, withheld := k.guarded(apex, name, peer)
 	to, listed := k.observer.portOf(apex, peer)
@@ -50,7 +53,6 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 			v = k.observer.members(&s)
 		}
 	}
-	outsideRehearsal := k.isOutsideRehearsal(e, apex, peer, key)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -67,8 +69,6 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 	case theirs != nil && s.contradictedBy(theirs) && !ev.refutes(name, theirs):
 		why = "it answers with other keys (" + tagsText(keysOf(theirs)) + ")"
 		g.rival = &witness{Zone: theirs, from: fmt.Sprint("secondary ", to), notified: listed}
-	case outsideRehearsal:
-		why = "the zone is unsigned here while the parent has a DS, and its NS records do not name that server"
 	case v.is != yes && e.inDoubt() && (g.holders[peer] || silent):
 		why = "it may have other keys, but " + v.why + ", and the parent's DS has not confirmed ours"
 	}

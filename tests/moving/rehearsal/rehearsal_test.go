@@ -3,6 +3,7 @@
 package rehearsal
 
 import (
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -32,6 +33,8 @@ func TestRehearsal(t *testing.T) {
 	tree.Delegate(atProvider, ds)
 	resolver := tree.StartResolver(f.Address(9, 3), 0)
 	f.Clone.Set(`dnssec: {resolver: "` + resolver.Addr + `:53"}`)
+	transferHost := f.Address(9, 2)
+	f.Clone.Set("transfer: {allow: [" + transferHost + "]}")
 	f.Clone.Append(f.ZoneFile, "mail A 198.51.100.25")
 	primary := f.Start()
 	awaitOutput := func(want string, command ...string) {
@@ -51,6 +54,11 @@ func TestRehearsal(t *testing.T) {
 	f.Pull()
 	f.AwaitAnswer("ftp", "198.51.100.21")
 	f.Clone.MustShell("geodns diff --no-secrets @" + primary.Addr + " .")
+	for _, m := range f.Members {
+		if got := requestTransfer(t, m.Addr, transferHost); got != "SERVFAIL" {
+			t.Errorf("%s answers the provider's transfer of the unsigned zone with %s, want SERVFAIL", m.Name, got)
+		}
+	}
 
 	// The operator changes the delegation too early, and takes that back.
 	tree.Delegate("example.org. NS ns1.example.org.", "ns1.example.org. A "+f.Members[0].Addr, ds)
@@ -67,5 +75,20 @@ func TestRehearsal(t *testing.T) {
 			r, err := dns.Exchange(new(dns.Msg).SetQuestion("example.org.", dns.TypeDNSKEY), m.Addr+":53")
 			return err == nil && len(r.Answer) == 1
 		})
+		if m != primary { // its gate also protects the provider's keys
+			harness.Await(t, m.Name+" transfers the signed zone", func() bool { return requestTransfer(t, m.Addr, transferHost) == "NOERROR" })
+		}
 	}
+}
+
+// requestTransfer returns the response code for an AXFR from a source address.
+func requestTransfer(t *testing.T, server, source string) string {
+	t.Helper()
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(source)}}
+	client := dns.Client{Net: "tcp", Dialer: dialer, Timeout: harness.Patience}
+	r, _, err := client.Exchange(new(dns.Msg).SetAxfr("example.org."), server+":53")
+	if err != nil {
+		t.Fatalf("AXFR from %s: got %v, want a response", server, err)
+	}
+	return dns.RcodeToString[r.Rcode]
 }
