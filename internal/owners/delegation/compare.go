@@ -32,6 +32,8 @@ type comparison struct {
 	referral
 	us           us
 	providerKeys []*dns.DNSKEY
+	// providerSilent is set if those keys are unknown.
+	providerSilent bool
 }
 
 // judgeReferral decides whether the zone is delegated to us, and lists what the parent has wrong.
@@ -140,7 +142,7 @@ func (c *comparison) findWrongGlue() (faults []fault) {
 }
 
 func (c *comparison) findWrongDS() []fault {
-	if !c.hasForeignDS() || c.hasDSFor(c.providerKeys) {
+	if !c.hasForeignDS() || c.providerSilent || c.hasDSFor(c.providerKeys) {
 		return nil
 	}
 	f := fault{

@@ -34,6 +34,8 @@ type finding struct {
 	presumed             string // see record
 	// unjudged lists where this server could prove neither silence nor an answer.
 	unjudged []endpoint
+	// unjudgedDS is set if the DS record may name the key of a provider that has not answered.
+	unjudgedDS bool
 }
 
 // endpoint is one address of a name server. Without an address, it stands for the whole host.
@@ -95,6 +97,9 @@ func (r record) after(found finding, now time.Time) record {
 func (found finding) leavesOpen(f fault) bool {
 	if found.state == unknown {
 		return true
+	}
+	if f.Code == problem.DelegationDSWrong {
+		return found.unjudgedDS
 	}
 	wholeHost := slices.Contains(found.unjudged, endpoint{host: f.Host})
 	itsAddress := slices.Contains(found.unjudged, endpoint{f.Host, f.Address})

@@ -126,14 +126,14 @@ func (w *Watcher) askServer(ctx context.Context, a netip.Addr, name string, over
 }
 
 // fetchProviderKeys returns the zone's keys at the first listed server that answers, because a provider may sign what it
-// transfers from us. It returns nil if resolvers also get the zone from the fleet.
-func (w *Watcher) fetchProviderKeys(ctx context.Context, c *comparison) (keys []*dns.DNSKEY) {
+// transfers from us. It returns nil if resolvers also get the zone from the fleet. silent is set if no server has answered.
+func (w *Watcher) fetchProviderKeys(ctx context.Context, c *comparison) (keys []*dns.DNSKEY, silent bool) {
 	var addrs []netip.Addr
 	for _, s := range c.servers {
 		addrs = append(addrs, s.addrs...)
 	}
 	if slices.ContainsFunc(addrs, c.us.isInFleet) || !slices.ContainsFunc(c.servers, c.zoneLists) {
-		return nil
+		return nil, false
 	}
 	for _, a := range chooseAddresses(addrs) {
 		r, err := w.Ask(ctx, netip.AddrPortFrom(a, 53), c.name, dns.TypeDNSKEY, outside.Guarded)
@@ -145,9 +145,10 @@ func (w *Watcher) fetchProviderKeys(ctx context.Context, c *comparison) (keys []
 				keys = append(keys, key)
 			}
 		}
-		break
+		return keys, false
 	}
-	return keys
+	// Behind NAT, the silent addresses may be our own.
+	return nil, !slices.ContainsFunc(addrs, c.us.mayNeedHairpin)
 }
 
 // proveFailure describes how an address has failed, unless the cause may be in this server's network.

@@ -241,10 +241,11 @@ func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time)
 
 	c := comparison{name: e.name, zone: z, referral: ref, us: w.describeUs(z.Apex())}
 	if c.hasForeignDS() {
-		c.providerKeys = w.fetchProviderKeys(ctx, &c)
+		c.providerKeys, c.providerSilent = w.fetchProviderKeys(ctx, &c)
 	}
 	found := c.judgeReferral(was)
 	if found.state == delegated {
+		found.unjudgedDS = c.providerSilent
 		w.askServers(ctx, &c, &found)
 	}
 	return found

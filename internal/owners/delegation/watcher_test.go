@@ -115,8 +115,14 @@ func TestProviderMaySignOurZone(t *testing.T) {
 		}
 		m := n.install("ns1")
 		m.expect("with the provider's DS")
+		n.change(func() { n.dropped = []string{"udp 203.0.113.3", "tcp 203.0.113.3"} })
+		m.expect("with a silent provider", "delegation-server-silent")
+		n.change(func() { n.dropped = nil })
 		n.change(func() { n.entered = provider + foreignDS })
 		m.expect("with the DS of an unknown key", "delegation-ds-wrong")
+		n.change(func() { n.dropped = []string{"udp 203.0.113.3", "tcp 203.0.113.3"} })
+		m.expect("with that DS and a silent provider", "delegation-ds-wrong", "delegation-server-silent")
+		n.change(func() { n.dropped = nil })
 		n.change(func() {
 			n.entered = provider + right + dsOfKey()
 			n.serve(provider+right, "example.org.")
