@@ -62,6 +62,21 @@ func (a *Auto) Protection() Protection {
 	return p
 }
 
+// MayBeReplaced reports whether a later term may have begun without this server's knowledge. That takes a witness
+// from the set (rule 3), so it cannot have happened while the rest of the set is heard with this server's role.
+func (a *Auto) MayBeReplaced() bool {
+	view := a.k.View()
+	r, _ := a.register.last() // a primary that does not reach etcd cannot have changed the set
+	for _, name := range namesOf(r.Set) {
+		report, heard := view.Heard[name]
+		agrees := heard && report.Role == view.Role
+		if name != a.k.o.Name && !agrees {
+			return true
+		}
+	}
+	return false
+}
+
 // writeFailure returns why the last write of a term or a set failed, or nil. ErrOutdated does not count, because it
 // only means that another write came first.
 func (a *Auto) writeFailure() error {

@@ -144,3 +144,25 @@ func TestNoLossWhileTheStoreFails(t *testing.T) {
 		}
 	})
 }
+
+func TestCutOffPrimaryMayBeReplaced(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		trouble func(cast)
+		want    bool
+	}{
+		{"no fault", func(cast) {}, false},
+		{"etcd is down", func(f cast) { f.setEtcd(false) }, false},
+		{"the standby is lost", func(f cast) { f.standby.crash() }, false},
+		{"the primary reaches only etcd", func(f cast) { f.primary.isolate(true) }, false},
+		{"the primary reaches nothing", func(f cast) { f.primary.cutOff() }, true},
+	} {
+		withCast(t, tt.name, 0, func(t *testing.T, f cast) {
+			tt.trouble(f)
+			time.Sleep(time.Minute)
+			if got := f.primary.running().Auto.MayBeReplaced(); got != tt.want {
+				t.Errorf("MayBeReplaced() = %t, want %t", got, tt.want)
+			}
+		})
+	}
+}

@@ -113,8 +113,8 @@ func (sg *signers) Unstored(name, tags string) (names []string) {
 
 // UnstoredOnSuccessors implements keys.Signers.
 func (sg *signers) UnstoredOnSuccessors(name, tags string) (names []string) {
-	if sg.takeover != nil && !isWriting(sg.Settings) {
-		// A primary that starts again has heard no successor yet, and one may have signed the zone with another key.
+	if sg.takeover != nil && (!isWriting(sg.Settings) || sg.takeover.auto.MayBeReplaced()) {
+		// A primary that starts again or is cut off hears no successor, and one may have signed the zone with another key.
 		return sg.Unstored(name, tags)
 	}
 	heard := sg.keeper.View().Heard
