@@ -148,6 +148,8 @@ func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 		}
 		_, why := failures(broken)
 		return todo("Repair "+join(failedNodes(broken))+".", why+" The other nodes return by themselves.")
+	case allAre(n.failures, s.returns) && !slices.ContainsFunc(s.broken(), s.staysDown):
+		return waitForPeers()
 	case allAre(n.failures, rejectsHost) && n.Records.Live == 0:
 		codes := join(lists.Map(n.failures, func(t *control.Target) string { return strconv.Itoa(t.HTTPStatus) }))
 		return todo("Check the host name and the path that the probes ask for.",

@@ -145,7 +145,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Detail = one.Name + " has " + one.Geography + "."
 		x.Advice = []control.Advice{
 			users("Slightly.", "A client can get a different site from each name server."),
-			todo("Use the same data everywhere.", "Copy the files that geo: names. The built-in data changes with the release."),
+			todo("Use the same data everywhere.", "Run the same release on all servers, and copy any files that geo: names."),
 		}
 	}
 	return x

@@ -74,12 +74,18 @@ func (s *survey) returns(t *control.Target) bool {
 // returning reports whether nodes that are down will all come up by themselves, and no user lacks them until then.
 func (s *survey) returning(nodes []*node) bool {
 	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || needsIPv4Text(nodes) != ""
-	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, func(n *node) bool { return !allAre(n.failures, s.returns) })
+	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, s.staysDown)
 }
+
+func (s *survey) staysDown(n *node) bool { return !allAre(n.failures, s.returns) }
 
 // usersOfRecovery is the effect on users of nodes that are returning.
 func usersOfRecovery() control.Advice {
 	return users("Probably not.", "Those who are still sent there reach nodes that pass their probes.")
+}
+
+func waitForPeers() control.Advice {
+	return todo("Wait.", "The other name servers only wait for more good probes.")
 }
 
 // asRecovery rewrites an incident about nodes that are returning. claim is the headline's first sentence.
@@ -91,7 +97,7 @@ func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) con
 	if back := where(nodes, func(n *node) bool { return n.restarted }); len(back) > 0 {
 		b.Done = done("Added "+join(back)+" to the answers again.", "After a restart, a node first serves beside those that replaced it.")
 	}
-	b.Todo = todo("Wait.", "The other name servers only wait for more good probes.")
+	b.Todo = waitForPeers()
 	if own := where(nodes, (*node).recovering); len(own) > 0 {
 		b.Todo = waitFor(lists.Map(own, func(n *node) *control.Target { return n.failure }))
 	}

@@ -164,3 +164,25 @@ func TestRecoveryHidesNoKeptHost(t *testing.T) {
 		t.Errorf("got %s and %q, want a warning that users are affected", level, got)
 	}
 }
+
+// Regression: a server that was only outvoted by the others' damping advised to bring back nodes that worked.
+func TestDeadNameWaitsForTheOtherServers(t *testing.T) {
+	const address = "10.0.1.5"
+	const shop = "shop A " + address + "\nshop._steer TXT \"v=steer2; check=http\"\n"
+	for peerWaits, want := range map[bool]string{true: "Wait.", false: "Bring back a node."} {
+		x := scene{records: shop, down: address, after: time.Hour, edit: func(in *Input) {
+			in.Target = func(uint32) control.Target {
+				return control.Target{Address: address, Verdict: "down", Own: "up", OK: true, Since: onset()}
+			}
+			inFleet(nil, func(*control.FleetServer, *DrainReport) {})(in)
+			against := []control.SiteVote{{Site: "nyc", Verdict: "down", Down: []string{"ns2"}}}
+			in.Status.Fleet.Disputes = []control.Vote{{Address: address, Verdict: "down", Decided: true, Sites: against}}
+			if peerWaits {
+				in.Reports = map[string]map[string]DrainReport{returnKey(address): {"ns2": {}}}
+			}
+		}}.overview(t).Incidents[0]
+		if x.Kind != kindNameDown || x.Next.Short != want {
+			t.Errorf("ns2 only waits: %t: got %s with %q, want %s with %q", peerWaits, x.Kind, x.Next.Short, kindNameDown, want)
+		}
+	}
+}
