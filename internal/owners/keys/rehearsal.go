@@ -18,7 +18,8 @@ import (
 // so it is served unsigned, for the operator to test. Its gate stays closed.
 
 var errRehearsal = errors.New("the zone is still delegated to other servers, and the parent has their DS, so it is served unsigned here " +
-	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
+	"for testing, and transferred only to members and its own name servers; " +
+	"before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
 	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
 
 // allowsRehearsal reports whether a zone that the gate refuses may be served unsigned. A zone with keys or signatures
@@ -104,7 +105,7 @@ func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) e
 	if len(parent.ds) == 0 || ob.delegatedElsewhere(ctx, z) == no {
 		return nil
 	}
-	return fmt.Errorf("transfers to %s, which the zone's NS records do not name, are withheld: %w", peer, errRehearsal)
+	return fmt.Errorf("transfers to %s are withheld: %w", peer, errRehearsal)
 }
 
 // mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed.
