@@ -258,3 +258,20 @@ func TestRestartElsewhereWidensNothing(t *testing.T) {
 		t.Errorf("the answer has another site, want only the nearest:\n%s", v)
 	}
 }
+
+// Regression: a client lost the live node of its usual answer, because the other one was dead.
+func TestStickyClientKeepsAnyUsualNodeInACascade(t *testing.T) {
+	for live := range 2 {
+		s := &scene{second: true, nearest: true, answers: 2, more: "pick=sticky"}
+		for n := range 30 {
+			s.machines = append(s.machines, machine{number: n, site: min(n/2, 1+n%2), is: [2]condition{down, absent}, ailment: busy})
+		}
+		s.machines[live].ail("", true)
+		s.machines[1-live].ailment = erring
+		v := newView(t, s, rankings(tableOf(t, t.TempDir(), sceneWorld)))
+		v.apply()
+		if v.query(1); !v.answersAll(v.machines, machine.sound) {
+			t.Errorf("the answer lacks m%d, want the client to keep it:\n%s", live, v)
+		}
+	}
+}

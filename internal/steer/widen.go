@@ -105,19 +105,20 @@ func (c *Chooser) collectServing(in *Inputs, r *Rule, f Family, spread bool, ord
 	}
 }
 
-// collectHome keeps a sticky client on the node that it gets when all are up, and reports whether that node serves.
+// collectHome keeps a sticky client on the nodes that it gets when all are up, and reports whether one of them serves.
 // If only live nodes kept their clients, each node that returns would get more than its share, and fail again.
 func (c *Chooser) collectHome(in *Inputs, r *Rule, f Family, spread bool, order []SiteID, res *Result) bool {
 	if !c.collect(in, r, f, pass{stage: AsIfLive, floors: true, spread: spread}, order, res, nil) {
 		return false
 	}
-	c.sticky(in, &r.family[f], c.candidates, 1)
+	usual := min(max(r.answers, 1), len(c.candidates))
+	c.sticky(in, &r.family[f], c.candidates, usual)
 	home := c.candidates
 	c.candidates = c.candidates[:0]
-	for _, i := range home {
+	for at, i := range home {
 		c.candidate(in, r, f, int(i), Serving, nil)
-		if len(c.candidates) == 0 {
-			return false // the first is the client's own node
+		if at+1 == usual && len(c.candidates) == 0 {
+			return false // none of the client's own nodes serves
 		}
 	}
 	return true
