@@ -90,6 +90,7 @@ func failedOnce() []string {
 		"alias@plain.2; kill@plain.1; locked@copied.3", // steering was lost when the stored records got a new serial
 		// Aliases.
 		"alias@plain.1; mistype@plain.0; dnssec@seeded.0; mistype@seeded.2",
+		"dnssec@plain.0; list@plain.4; mistype@plain.0",
 		"alias@seeded.3; resolver@plain.1; dnssec@seeded.0; resolver@plain.2; kill@plain.0; rollback@seeded.2",
 		"alias@seeded.2; steering@plain.2; delete@plain.0; restart@plain.0; return@plain.0; export@seeded.0",
 		"alias@plain.3; drain@plain.1; undrain@plain.1",

@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -98,7 +99,8 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	}
 	var c zone.Changeset
 	drop := func(name []byte) {
-		if !risk.HasOwnRecords(z, name) {
+		// Hidden names are no orphans. Without _sigs, the zone would seem to be signed elsewhere, and lose its aliases.
+		if !dnssec.Hidden(z.Relative(name)) && !risk.HasOwnRecords(z, name) {
 			c.Del = append(c.Del, check.RecordsAt(z, name)...)
 		}
 	}
