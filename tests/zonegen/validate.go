@@ -352,7 +352,8 @@ func (v *validator) noData3(name string, t uint16) error {
 	if err != nil {
 		return err
 	}
-	if m := v.match(WildcardOf(encloser)); m != nil {
+	// If opt-out has omitted a name that exists, the wildcard's NSEC3 may be the one that covers it (RFC 5155 7.2.4).
+	if m := v.match(WildcardOf(encloser)); m != nil && !v.zone.Exists(name) {
 		v.proofs["wildcard no data"]++
 		return lacking(m.TypeBitMap, t)
 	}
