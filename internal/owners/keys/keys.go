@@ -30,6 +30,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 )
@@ -66,7 +67,8 @@ type KeyKeeper struct {
 	faults    childFaults
 	summary   atomic.Pointer[summary]
 	inquiries inquiries
-	rereading chan struct{} // a lock
+	rereading chan struct{}      // a lock
+	rehearsed owners.Notes[bool] // see isRehearsed
 
 	mu     sync.Mutex // never held while publishing, or waiting for the network
 	zones  roster

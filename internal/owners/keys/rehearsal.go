@@ -94,18 +94,24 @@ func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) e
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
 	defer cancel()
-	ob := k.observer
-	if k.Settings.OwnAddresses()(peer) || slices.Contains(ob.filedAddresses(ctx, z), peer) {
-		return nil
-	}
-	parent := ob.resolvedParent(ctx, wire.NameString(apex))
-	if !parent.known {
-		return fmt.Errorf("transfers to %s are withheld: the zone is not signed here yet, and its parent may have a DS: %s", peer, parent.why)
-	}
-	if len(parent.ds) == 0 || ob.delegatedElsewhere(ctx, z) == no {
+	isOurs := k.Settings.OwnAddresses()(peer) || slices.Contains(k.observer.filedAddresses(ctx, z), peer)
+	if isOurs || !k.isRehearsed(ctx, z) {
 		return nil
 	}
 	return fmt.Errorf("transfers to %s are withheld: %w", peer, errRehearsal)
+}
+
+// isRehearsed reports whether z has been found at other servers with a DS, and that DS has not been seen to go.
+// So neither a silent resolver nor a delegation that comes too early lets the zone out.
+func (k *KeyKeeper) isRehearsed(ctx context.Context, z *zone.Zone) bool {
+	parent := k.observer.resolvedParent(ctx, wire.NameString(z.Apex()))
+	rehearsed := k.rehearsed.Get(z.Apex())
+	if !parent.known {
+		return rehearsed
+	}
+	rehearsed = len(parent.ds) > 0 && (rehearsed || k.observer.delegatedElsewhere(ctx, z) != no)
+	k.rehearsed.Edit(z.Apex(), func(note *bool) { *note = rehearsed })
+	return rehearsed
 }
 
 // mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed.

@@ -110,8 +110,31 @@ func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 			}
 		}
 		expectWithheld("at first")
+		synctest.Wait()
+		p.host = "ns1.example.org."
+		expectWithheld("after a delegation that came too early")
 		n.locked(func() { n.silent[resolverAddr] = true })
 		expectWithheld("without a resolver")
+	})
+}
+
+// A zone can also be unsigned because its first key waits. That withholds no transfer, even without a resolver.
+func TestSilenceBeginsNoRehearsal(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		n.silent[resolverAddr] = true
+		m := n.newMachine(on)
+		m.open()
+		m.Signers = &absentSigner{successor: true}
+		m.load()
+		m.run()
+		time.Sleep(time.Minute)
+		if z := m.serving(example); z == nil || z.Signed() {
+			t.Fatalf("got %+v, want the zone served unsigned", m.Brief())
+		}
+		if err := m.containRehearsal(apexOf(example), netip.MustParseAddr("203.0.113.9"), ""); err != nil {
+			t.Errorf("containRehearsal = %v, want the transfer", err)
+		}
 	})
 }
 
