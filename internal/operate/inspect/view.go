@@ -6,7 +6,6 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -100,7 +99,7 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	var c zone.Changeset
 	drop := func(name []byte) {
 		// Hidden names are no orphans. Without _sigs, the zone would seem to be signed elsewhere, and lose its aliases.
-		if !dnssec.Hidden(z.Relative(name)) && !risk.HasOwnRecords(z, name) {
+		if !steer.Hidden(z.Relative(name)) && !risk.HasOwnRecords(z, name) {
 			c.Del = append(c.Del, check.RecordsAt(z, name)...)
 		}
 	}
