@@ -109,7 +109,7 @@ func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[string]ca
 			list = append(list, config.Secondary{Zone: text, Primaries: primaries[by]})
 		}
 	}
-	return append(list, sec.unlisted(cfg, list)...)
+	return append(list, sec.unlisted(cfg, list, owners)...)
 }
 
 // Follow updates the set of secondary zones from the catalogs and cfg. A non-nil cfg is

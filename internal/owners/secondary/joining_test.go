@@ -4,9 +4,12 @@ import (
 	"net/netip"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
@@ -60,4 +63,23 @@ func TestRestoringKeepsTakenCopy(t *testing.T) {
 	if serial := f.Publisher.Serving(apex).Serial(); serial != p.serial {
 		t.Errorf("serial %d is served, want %d", serial, p.serial)
 	}
+}
+
+// Regression: the new primary's catalog arrived in the middle of Follow, and the former primary dropped its zones.
+func TestCatalogThatArrivesDuringFollowDropsNoZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, p, apex := consumerOfOneZone(t)
+		defer f.stop()
+		f.suppliers = []*supplier{p}
+		f.pass(time.Minute)
+		cfg := *f.Settings.Config()
+		cfg.Fleet.Self = "ns1"
+		cfg.Fleet.Catalog = p.name + "."
+		cfg.Fleet.MemberKeys = []string{""} // the supplier has no key
+		f.Settings.Set(&cfg, f.Settings.Zones())
+		var ownersBeforeArrival map[string]catalog.Owner
+		if got := namesOf(f.wantedSecondaries(&cfg, ownersBeforeArrival)); !got[wire.NameString(apex)] {
+			t.Errorf("the secondary zones are %v, want %s among them", got, wire.NameString(apex))
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
+	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -139,12 +140,9 @@ func (sec *Secondary) isLocal(cfg *config.Config, name string) bool {
 // unlisted returns the served zones of the members that list lacks, as long as this server has no
 // catalog from another member. A former primary keeps answering for them. One that gathers the newest copies
 // also needs the stored zones that are out of service, because a local zone with the wrong keys takes no copy.
-func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary) (more []config.Secondary) {
+func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary, owners map[string]catalog.Owner) (more []config.Secondary) {
 	defer func() { sec.keepsUnlisted.Store(len(more) > 0) }()
-	if !cfg.Fleet.Follows() {
-		return nil
-	}
-	if catalog := []byte(zonefile.Apex(cfg.Fleet.Catalog)); sec.Publisher.Serving(catalog) != nil && sec.storedCopy(catalog) {
+	if !cfg.Fleet.Follows() || sec.followsMembersCatalog(cfg, owners) {
 		return nil
 	}
 	listed := namesOf(list)
@@ -159,6 +157,21 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary) (mor
 		}
 	}
 	return more
+}
+
+// followsMembersCatalog reports whether this server has a catalog from another member, and owners was derived from it.
+// The first such catalog can arrive after owners was made.
+func (sec *Secondary) followsMembersCatalog(cfg *config.Config, owners map[string]catalog.Owner) bool {
+	apex := []byte(zonefile.Apex(cfg.Fleet.Catalog))
+	z := sec.Publisher.Serving(apex)
+	if z == nil || !sec.storedCopy(apex) {
+		return false
+	}
+	served, _ := sec.lastCatalog(apex).Next(z) // readCatalog reports the problems
+	if served == nil || len(served.Members) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(served.Members, func(m catalog.Member) bool { return owners[string(m.Name)].Catalog != "" })
 }
 
 // preserveRemoved exports a zone that the catalog of a later term does not list.
