@@ -11,12 +11,8 @@ type exception struct {
 	feature  string
 }
 
-const release130 = "f3fa53bf"
-
-var exceptions = []exception{
-	{release130, "start-steered", 300, "the built-in states and resolvers"},
-	{release130, "start-steered-memory", 25, "the built-in states and resolvers"},
-}
+// exceptions lists those that were granted since the last release.
+var exceptions []exception
 
 // findException returns nil unless a row has an exception against that release.
 func findException(previous, row string) *exception {

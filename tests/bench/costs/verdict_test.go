@@ -70,16 +70,22 @@ func TestChoose(t *testing.T) {
 }
 
 func TestExceptions(t *testing.T) {
+	granted := exceptions
+	t.Cleanup(func() { exceptions = granted })
+	exceptions = []exception{
+		{"v1.3.0", "start-steered", 300, "more data"},
+		{"v1.3.0", "start-steered-memory", 25, "more data"},
+	}
 	for _, c := range []struct {
 		previous, row string
 		cost          float64 // beside 100
 		want          verdict
 	}{
-		{release130, "start-steered-memory", 110, passed},
-		{release130, "start-steered-memory", 125, allowed},
-		{release130, "start-steered-memory", 126, worse},
-		{release130, "start-steered", 400, allowed},
-		{release130, "start-many-memory", 120, worse},
+		{"v1.3.0", "start-steered-memory", 110, passed},
+		{"v1.3.0", "start-steered-memory", 125, allowed},
+		{"v1.3.0", "start-steered-memory", 126, worse},
+		{"v1.3.0", "start-steered", 400, allowed},
+		{"v1.3.0", "start-many-memory", 120, worse},
 		{"v1.4.0", "start-steered-memory", 120, worse},
 	} {
 		chosen, err := choose("^"+c.row+"$", c.previous)
