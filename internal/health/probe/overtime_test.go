@@ -65,3 +65,23 @@ func TestOvertimeIsBounded(t *testing.T) {
 		}
 	})
 }
+
+// Regression: a name server that was short of CPU blamed its nodes for probes that it had never sent.
+func TestUnsentProbeIsALocalFailure(t *testing.T) {
+	at := serveHTTP(t, netip.MustParseAddr("127.0.0.1"), http.NotFoundHandler(), nil)
+	to := secondVersion(t, at, "type=http; host=www")
+	results := make(chan Result, 1)
+	s := NewSchedule(8)
+	s.Add(&Task{
+		Every: time.Hour, Timeout: 100 * time.Millisecond,
+		Probe: func(ctx context.Context) Result {
+			<-ctx.Done()
+			return Probe(ctx, to)
+		},
+		Report: func(r Result, _ time.Time) { results <- r },
+	})
+	go s.Run(t.Context())
+	if r := <-results; !r.Local || !r.Silent {
+		t.Errorf("the probe gives %+v, want a local timeout", r)
+	}
+}

@@ -150,6 +150,12 @@ func (r *Result) MayBeLoad() bool {
 	return r.Silent || r.Shed || r.Status >= http.StatusInternalServerError || r.Status == http.StatusTooManyRequests
 }
 
+// MayBeRestart reports whether a failure is that of a stopped service: a closed port, or a proxy that lacks its application.
+func (r *Result) MayBeRestart() bool {
+	byProxy := r.Status == http.StatusBadGateway || r.Status == http.StatusServiceUnavailable
+	return r.Closed || (byProxy && !r.Inferior)
+}
+
 // Probe probes a target once. The caller must apply the check's timeout to ctx.
 func Probe(ctx context.Context, t Target) Result {
 	r := begin(ctx, t, false)

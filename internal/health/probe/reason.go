@@ -95,6 +95,8 @@ func (r *attempt) failed(doing string, err error) error {
 	// route" (RFC 4443 3.1) as EACCES, like a prohibit route of its own.
 	case errors.Is(err, syscall.EACCES) && r.t.Addr.Is6() && r.routed(r.addrPort()):
 		text = "rejected by a firewall or router (administratively prohibited)"
+	case timedOut(err) && r.wasDelayedHere(err):
+		return &describedError{"the probe was not sent in time; this name server may be short of CPU", errors.Join(errLocal, os.ErrDeadlineExceeded)}
 	case r.ctx.Err() != nil || timedOut(err):
 		return &describedError{fmt.Sprintf("timeout after %s while %s", r.elapsed(), doing), os.ErrDeadlineExceeded}
 	case isLocalErrno(err):
@@ -111,6 +113,16 @@ func (r *attempt) failed(doing string, err error) error {
 		text = fmt.Sprintf("%v while %s", bare(err), doing)
 	}
 	return errors.New(text + r.serverNameHint(err))
+}
+
+// wasDelayedHere reports whether a timeout proves nothing about the target, because this process has used up the time.
+func (r *attempt) wasDelayedHere(timeout error) bool {
+	// Requests are small, so a write never waits for the target.
+	if op, ok := errors.AsType[*net.OpError](timeout); ok && op.Op == "write" && op.Net == "tcp" {
+		return true
+	}
+	f := flightOf(r.ctx)
+	return f != nil && r.start.Sub(f.began) > f.task.Timeout/lateness
 }
 
 // describedError wraps an error and replaces its message.
