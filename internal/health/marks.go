@@ -13,10 +13,13 @@ const (
 	Serving
 	// Busy means that the target is Serving, and has failed as nodes do under load: with late replies, or now and then.
 	Busy
-	// Restarted means that the target is down because it refused connections, once, and that it passes its probes again.
+	// Restarted means that the target is out because it was stopped once or was Busy, and that it passes its probes again.
 	Restarted
 	// Accepting means that the target is down, but accepts connections.
 	Accepting
+	// JustStopped means that the target is down, but worked a moment ago, and so may be restarting. Each server derives
+	// it from the verdicts, without a vote of its own.
+	JustStopped
 	// Marks is the number of marks.
 	Marks
 )

@@ -59,6 +59,15 @@ var loadRules = []struct {
 		func(v *view) bool { return v.answersOnly(func(m machine) bool { return !m.suffers(busy) }) },
 	},
 	{
+		"some minutes after a cascade began, a client gets only its nearest site, if that is sound",
+		func(v *view) bool {
+			atHome := func(m machine) bool { return m.site == 0 && m.sound() }
+			byPlace := v.kind == addresses && v.nearest && v.floor == 0 && v.getsAllCandidates()
+			return v.lasted >= 3*time.Minute && byPlace && slices.ContainsFunc(v.machines, atHome)
+		},
+		func(v *view) bool { return v.answersOnly(func(m machine) bool { return m.site == 0 }) },
+	},
+	{
 		"a restarted machine is not answered without a sound one",
 		func(v *view) bool {
 			return v.getsAllCandidates() && v.mayChoose() && slices.ContainsFunc(v.allowed(), machine.sound)
@@ -146,7 +155,8 @@ func (v *view) cascades() bool {
 	out := scene{machines: slices.DeleteFunc(slices.Clone(inService.machines), machine.sound)}
 	most := len(out.machines) > max(1, len(inService.machines)/2)
 	widespread := len(out.sites()) >= min(2, len(inService.sites()))
-	return v.second && most && widespread && slices.ContainsFunc(out.machines, func(m machine) bool { return m.suffers(busy) })
+	someCopes := v.lasted >= time.Minute && !v.nonePasses()
+	return v.second && !someCopes && most && widespread && slices.ContainsFunc(out.machines, func(m machine) bool { return m.suffers(busy) })
 }
 
 // ail gives a machine an ailment in all its families. With isUp, it has none.
@@ -186,7 +196,8 @@ func TestSpecificationUnderLoad(t *testing.T) {
 				s.machines[i].ail(oneOf(random, "", erring, busy, busy, restarted), random.IntN(4) == 0)
 			}
 			v.states = slices.Clone(calm)
-			v.apply()
+			v.lasted = oneOf(random, 20*time.Second, 20*time.Second, time.Minute, 3*time.Minute)
+			v.applyFor(v.lasted)
 			v.query(random.Uint64())
 			for i, rule := range loadRules {
 				if !rule.applies(v) {
@@ -236,11 +247,7 @@ func TestWideningDoesNotAllocate(t *testing.T) {
 		if more == "pick=weighted; weight=0@s0" && v.answered(both)[0].site != 1 {
 			t.Errorf("the answer has a machine of weight 0, want one of the other site:\n%s", v)
 		}
-		choose := func() {
-			v.chooser.Reset()
-			v.chooser.Address(&v.moment, v.program.Rule(0), steer.V4, nil)
-		}
-		if n := testing.AllocsPerRun(10, choose); n != 0 {
+		if n := v.countAllocations(); n != 0 {
 			t.Errorf("a choice with %q allocates %v times, want 0", more, n)
 		}
 	}
@@ -269,9 +276,42 @@ func TestStickyClientKeepsAnyUsualNodeInACascade(t *testing.T) {
 		s.machines[live].ail("", true)
 		s.machines[1-live].ailment = erring
 		v := newView(t, s, rankings(tableOf(t, t.TempDir(), sceneWorld)))
-		v.apply()
+		v.applyFor(0)
 		if v.query(1); !v.answersAll(v.machines, machine.sound) {
 			t.Errorf("the answer lacks m%d, want the client to keep it:\n%s", live, v)
 		}
 	}
+}
+
+// Among many overloaded machines, there is always one that passes for a moment.
+func TestMachinesThatTakeTurnsAtPassingDoNotCope(t *testing.T) {
+	v := cascadeAtTwoSites(t, "")
+	for turn := range 4 {
+		for i := range v.machines {
+			v.machines[i].ail(busy, i == turn)
+		}
+		v.applyFor(0)
+		if v.query(1); !v.answersAll(v.machines, machine.serves) {
+			t.Fatalf("a busy machine is left out, want all:\n%s", v)
+		}
+	}
+}
+
+func TestRankingFailuresDoesNotAllocate(t *testing.T) {
+	v := cascadeAtTwoSites(t, "")
+	for i := range v.machines {
+		v.machines[i].ail(erring, false)
+	}
+	v.apply()
+	v.query(1)
+	if n := v.countAllocations(); n != 0 {
+		t.Errorf("a choice allocates %v times, want 0", n)
+	}
+}
+
+func (v *view) countAllocations() float64 {
+	return testing.AllocsPerRun(10, func() {
+		v.chooser.Reset()
+		v.chooser.Address(&v.moment, v.program.Rule(0), steer.V4, nil)
+	})
 }

@@ -2,6 +2,7 @@ package steer_test
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -270,6 +271,7 @@ type view struct {
 	gets       [both + 1][]machine
 	lastResort [both + 1]bool
 	// These were the active step and the client's machine while all were up.
+	lasted        time.Duration // how long the machines have been as they are
 	stepBefore    string
 	machineBefore int
 }
@@ -281,7 +283,10 @@ func newView(t fataler, s *scene, k *steer.Rankings) *view {
 }
 
 // apply gives the server the machines' conditions and drains, and lets its failovers settle.
-func (v *view) apply() {
+func (v *view) apply() { v.applyFor(math.MaxInt64) }
+
+// applyFor is like apply, but follows the rule's timers only for a while.
+func (v *view) applyFor(d time.Duration) {
 	var table health.Table
 	for local, target := range v.program.Targets {
 		slot := v.moment.Slots[local]
@@ -313,7 +318,8 @@ func (v *view) apply() {
 		}
 	}
 	v.moment.Drained, _ = v.program.DrainedBy(steer.IndexDrains(drains, v.now))
-	for next := v.now.Add(time.Hour); !next.IsZero(); {
+	began := v.now.Add(time.Hour)
+	for next := began; !next.IsZero() && next.Sub(began) <= d; {
 		v.now = next
 		v.states, next = v.follow(v.states, v.now)
 	}

@@ -54,7 +54,7 @@ func busyNodes(s *survey) []control.Incident {
 	}
 	switch {
 	case signLasts:
-		did.Long += " This goes on for at least " + plain.Span(steer.CascadeLasts) + " after most nodes are back."
+		did.Long += " This goes on for at least " + plain.Span(steer.CascadeLasts) + " after a node is steady again."
 	case ends.After(s.Now):
 		did.Long += " This goes on until at least " + s.deadline(ends) + "."
 	}

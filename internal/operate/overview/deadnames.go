@@ -233,7 +233,7 @@ func fallbackOf(n *name) (affected, did control.Advice) {
 		affected = users("Probably.", "The nodes that they get seem too busy: their right replies come late, or only now and then.")
 		did = done("It uses what still works.", "It returns the nodes that still give right replies.")
 	default:
-		did.Long = "It returns the nodes that accept connections, in case some of them work."
+		did.Long = "It returns the nodes that accept connections or worked a moment ago, in case some of them work."
 	}
 	switch stage {
 	case steer.PartlyLive:

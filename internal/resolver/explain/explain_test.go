@@ -142,7 +142,7 @@ func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 	}
 	w.Verdicts = table.Verdicts()
 	if s.active > 0 || s.cascades {
-		b.Now = paged.Of([]*steer.QueryState{{Active: s.active, Cascades: s.cascades}})
+		b.Now = paged.Of([]*steer.QueryState{{Active: s.active, SpreadOver: map[bool]steer.Stage{true: steer.Serving}[s.cascades]}})
 	}
 }
 

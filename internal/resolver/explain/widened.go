@@ -14,11 +14,17 @@ var widenings = map[steer.Stage]struct{ name, kept, note, verdict string }{
 		note:    "the nodes seem too busy, so those that still serve count as live, at all sites that this client may use",
 		verdict: "; the nodes seem too busy, so all that still serve stay in use",
 	},
+	steer.Passing: {
+		name:    "busy",
+		kept:    "it passes its probes again",
+		note:    "the nodes seemed too busy, so those that pass their probes count as live, at all sites that this client may use",
+		verdict: "; the nodes seemed too busy, so all that pass their probes stay in use",
+	},
 	steer.Restarted: {
 		name:    "restarted",
-		kept:    "it has only restarted",
-		note:    "a node that has restarted serves beside those that replaced it, until it has passed enough probes",
-		verdict: "; a node that has restarted serves beside those that replaced it",
+		kept:    "it passes its probes again",
+		note:    "a node that has restarted or was busy serves beside those that replaced it, until it has passed enough probes",
+		verdict: "; a node that has restarted or was busy serves beside those that replaced it",
 	},
 }
 
@@ -46,5 +52,5 @@ func (ch *chain) narrowedNote() string {
 	case steer.Late:
 		return ", if their nodes still give right replies; they seem too busy"
 	}
-	return ", if their nodes accept connections"
+	return ", if their nodes accept connections or worked a moment ago"
 }

@@ -16,7 +16,7 @@ func TestAnswersWithNodesThatAreOut(t *testing.T) {
 		want       string
 	}{
 		{"busy", london + " 10.0.2.10", []health.Mark{health.Serving, health.Busy}, "gets a and c; the nodes seem too busy"},
-		{"restarted", london, []health.Mark{health.Restarted}, "a node that has restarted serves beside those that replaced it."},
+		{"restarted", london, []health.Mark{health.Restarted}, "a node that has restarted or was busy serves beside those that replaced it."},
 		{"accepting", all, []health.Mark{health.Accepting}, "if their nodes accept connections"},
 	} {
 		s := situation{probed: true, down: strings.Fields(c.down), marks: map[string][]health.Mark{london: c.marks}, cascades: c.name == "busy"}

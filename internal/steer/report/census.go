@@ -111,10 +111,10 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		one.Type = t
 		one.Stage = res.Stage
 		one.Narrowed = res.Narrowed
-		one.Spread = !b.Cascade(r).Since.IsZero() && answerServes(members, &res)
+		one.Spread = sharesClients(members, m.SpreadOver(r)) && answerServes(members, &res)
 		one.offered = res.Stage
 		if one.Spread && !r.Confines() && r.Kind() != steer.Targets {
-			one.offered = steer.Serving
+			one.offered = m.SpreadOver(r)
 		}
 		if r.Kind() == steer.Targets {
 			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
@@ -127,6 +127,23 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		list = append(list, one)
 	}
 	return list
+}
+
+// sharesClients reports whether a cascade's stage has any effect. It has none if a single steady node has all clients.
+func sharesClients(members []steer.Member, over steer.Stage) bool {
+	if over != steer.Passing {
+		return over == steer.Serving
+	}
+	passing := 0
+	for i := range members {
+		if members[i].Added() {
+			return true
+		}
+		if members[i].At(over) == steer.Eligible {
+			passing++
+		}
+	}
+	return passing > 1
 }
 
 // answerServes reports whether an answer has a record that still gives right replies.
