@@ -3,6 +3,7 @@ package monitor
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
@@ -42,7 +43,7 @@ func (ts *trials) editsOf(zone string, added, used []uint32) (list []edit) {
 		if f := old.fallback; f != nil { // after a second edit, the check that worked still decides
 			from = fallback{key: f.key, check: f.check}
 		}
-		from.wasUp = old.voted() == health.Up
+		from.wasUp = old.voted() == health.Up || (old.feelsLoad() && old.serves(time.Now()))
 		list = append(list, edit{target: t, from: from})
 	}
 	return list

@@ -12,6 +12,9 @@ import (
 // reportAge is how long a report of the fleet counts.
 const reportAge = 3 * time.Second
 
+// restartLasts is how long a target that has stopped working has the mark health.JustStopped.
+const restartLasts = 30 * time.Second
+
 // evidence is what the monitor knows of a target besides its verdict.
 type evidence struct {
 	// failedAt is the start of the last failed probe, and passingSince that of the first probe that passed
@@ -27,6 +30,8 @@ type evidence struct {
 	upSince time.Time
 	// downSince is since when the target has been down in answers, or zero.
 	downSince time.Time
+	// workedAt is when the target was last up in answers, or reached.
+	workedAt time.Time
 	// reached is the value of health.Verdicts.Reached.
 	reached bool
 }

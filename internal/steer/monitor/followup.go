@@ -11,15 +11,10 @@ import (
 // Rare turns must not make verdicts slow. So a probe that fails is repeated until there is a verdict, and the machine's
 // other targets need only one probe each to share it. A target that is out goes back to its turns.
 
-// doubtProbes is the value of followUp.doubt after a target that is out has failed again.
-const doubtProbes = 4
-
 // followUp is what a machine's probes have shown across its targets.
 type followUp struct {
 	// examined is the one target that is probed in every interval until it is found flaky or steady, or nil.
 	examined *target
-	// doubt is how many more probes must pass before the targets that are out count each other's successes.
-	doubt int
 	// anyReply is the last right reply for any target.
 	// anyConnection is the last connection. They show sooner than a target's own turns that a node that is out has died.
 	anyReply, anyConnection sighting
@@ -74,6 +69,7 @@ func (t *target) adoptFailures(r *probe.Result, began time.Time) {
 
 // countFleetsProbes is called before a success is judged. Between two successes, a target that takes turns has missed
 // probes that the fleet has made instead. They count too, so that a recovery takes as long as without turns.
+// They do not count against flakiness, because any of them may have failed.
 func (t *target) countFleetsProbes(began time.Time) {
 	s := &t.seat
 	every := t.rule.Every
@@ -85,10 +81,7 @@ func (t *target) countFleetsProbes(began time.Time) {
 	if !s.machine.takesTurns() || t.judged.Successes == 0 {
 		return
 	}
-	for range min(intervals, maxSharers+1) - 1 {
-		t.judged.Successes++
-		t.judgeFlaky(true, "")
-	}
+	t.judged.Successes += min(intervals, maxSharers+1) - 1
 }
 
 // countFleetsFailures is like countFleetsProbes for a target of a machine that has stopped replying. Otherwise it would
@@ -175,9 +168,6 @@ func (ms *machines) examine(t *target, r *probe.Result, now time.Time) {
 // informSiblings lets the machine's other targets fail and return together with t. changed is from seat.note.
 func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, began, now time.Time) {
 	mc := t.seat.machine
-	if !r.OK && changed && (t.symptoms.relapsed || t.flaky.own.Flaky()) {
-		mc.doubt = doubtProbes
-	}
 	if r.OK && t.symptoms.strained { // the others need not wait for a lucky turn to show that they serve too
 		for other := range t.siblings {
 			other.symptoms.strained = other.symptoms.strained || (other.failsItself() && other.last.MayBeLoad())
@@ -227,14 +217,9 @@ func (ms *machines) callWitnesses(t *target, began, now time.Time) {
 	}
 }
 
-// lendSuccess counts a success for the machine's targets that are on their way back too, unless its failures come and go.
+// lendSuccess counts a success for the machine's targets that are on their way back too.
 func (ms *machines) lendSuccess(from *target, r *probe.Result, began, now time.Time) {
-	mc := from.seat.machine
-	if mc.doubt > 0 {
-		mc.doubt--
-		return
-	}
-	for t := range mc.targets {
+	for t := range from.seat.machine.targets {
 		if t.isReturning() && !t.turn.asked && began.Sub(t.seat.countedTo) > t.rule.Every/2 {
 			ms.rotas.lendOwnCheck(t, t.borrowed(*r), began, now)
 		}

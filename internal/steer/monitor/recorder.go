@@ -75,6 +75,7 @@ func (r *recorder) record(t *target, now time.Time) {
 		Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.reduction,
 	})
 	r.recordReached(t, voted, now)
+	r.recordJustStopped(t, voted, now)
 	r.recordSigns(t, voted == health.Down || t.flaky.avoided, now)
 }
 
@@ -112,6 +113,19 @@ func (r *recorder) recordReached(t *target, voted health.State, now time.Time) {
 	if reached != t.evidence.reached {
 		t.evidence.reached = reached
 		r.table.SetMark(health.Reached, t.slot, reached)
+		r.dirty.Wake()
+	}
+}
+
+// recordJustStopped updates that mark, after recordReached.
+func (r *recorder) recordJustStopped(t *target, voted health.State, now time.Time) {
+	e := &t.evidence
+	works := voted == health.Up || e.reached
+	if works {
+		e.workedAt = now
+	}
+	has := !works && voted == health.Down && t.feelsLoad() && now.Sub(e.workedAt) < restartLasts
+	if r.table.SetMark(health.JustStopped, t.slot, has) {
 		r.dirty.Wake()
 	}
 }

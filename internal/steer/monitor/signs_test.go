@@ -39,7 +39,9 @@ func TestSignsSayHowANodeFails(t *testing.T) {
 		{"a restart", "", []probe.Result{portClosed, fine}, marks{health.Serving, health.Restarted}},
 		{"a restart with rise=", "; rise=30", []probe.Result{portClosed, fine}, marks{health.Serving}},
 		{"two restarts", "", []probe.Result{portClosed, fine, portClosed, fine}, marks{health.Serving}},
-		{"a repair", "", []probe.Result{unavailable, fine}, marks{health.Serving, health.Accepting}},
+		{"a deploy behind a proxy", "", []probe.Result{unavailable, fine}, marks{health.Serving, health.Restarted, health.Accepting}},
+		{"a repair", "", []probe.Result{unauthorized, fine}, marks{health.Serving, health.Accepting}},
+		{"two outages", "", []probe.Result{unavailable, fine, fine, fine, unavailable, fine}, marks{health.Serving, health.Accepting}},
 		{"errors come and go", "", []probe.Result{unavailable, fine, unavailable}, marks{health.Serving, health.Busy, health.Accepting}},
 		{"and then stay", "", []probe.Result{unavailable, fine, unavailable, unavailable}, marks{health.Accepting}},
 		{"and then the certificate expires", "", []probe.Result{timedOut, fine, timedOut, expired}, nil},
@@ -77,35 +79,52 @@ func TestSignsTravelInTheFleet(t *testing.T) {
 	})
 }
 
-func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := host(t, 2, always(fine))
-		oneIn := func(n int, r probe.Result) {
-			h.change(func(int) probe.Result {
-				if len(h.starts)%n == 0 {
-					return r
-				}
-				return throttled
-			})
+// oneASecond returns replies from behind a rate limit for each client address.
+func oneASecond(admitted probe.Result) func(int) probe.Result {
+	var last time.Time
+	return func(int) probe.Result {
+		if time.Since(last) < time.Second {
+			return throttled
 		}
-		oneIn(10, fine)
-		sleep(2 * throttledFor)
-		h.wantAll(health.Up, "while one probe in ten gets through")
-		oneIn(3, unavailable)
-		sleep(20 * time.Second)
-		h.wantAll(health.Down, "while the probes that get through fail")
-		oneIn(1, fine)
-		sleep(time.Minute)
-		h.change(always(throttled))
-		sleep(throttledFor + 10*time.Second)
-		h.wantAll(health.Down, "after minutes in which no probe got through")
-	})
+		last = time.Now()
+		return admitted
+	}
 }
 
-// after returns replies that begin with one result, and go on with another.
-func after(first, rest probe.Result) func(int) probe.Result {
-	return func(int) (r probe.Result) {
-		r, first = first, rest
+func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
+	for _, names := range []int{1, 2, 60} {
+		synctest.Test(t, func(t *testing.T) {
+			h := host(t, names, always(fine))
+			h.change(oneASecond(fine))
+			for range 30 {
+				sleep(5 * time.Second)
+				h.wantAll(health.Up, "while one probe a second gets through")
+			}
+			h.change(always(throttled))
+			sleep(10 * time.Second)
+			h.wantAll(health.Down, "while no probe gets through")
+		})
+	}
+}
+
+func TestRateLimitHidesNoFailure(t *testing.T) {
+	for _, names := range []int{1, 2, 60} {
+		synctest.Test(t, func(t *testing.T) {
+			h := host(t, names, always(fine))
+			h.change(oneASecond(unavailable))
+			sleep(20 * time.Second)
+			h.wantAll(health.Down, "while the probes that get through fail")
+		})
+	}
+}
+
+// inTurn returns replies that go through the results, and then repeat the last one.
+func inTurn(results ...probe.Result) func(int) probe.Result {
+	return func(int) probe.Result {
+		r := results[0]
+		if len(results) > 1 {
+			results = results[1:]
+		}
 		return r
 	}
 }
@@ -113,7 +132,7 @@ func after(first, rest probe.Result) func(int) probe.Result {
 func TestRateLimitConfirmsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 1, always(fine))
-		h.change(after(timedOut, throttled))
+		h.change(inTurn(timedOut, throttled, throttled, fine))
 		sleep(20 * time.Second)
 		h.wantAll(health.Up, "after one lost probe, whose repeats were throttled")
 	})

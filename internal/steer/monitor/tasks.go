@@ -15,18 +15,17 @@ import (
 func (m *Monitor) setTask(t *target, zone string) {
 	t.task = &probe.Task{
 		Every: t.rule.Every, Timeout: t.rule.Timeout,
+		Prepare: func(ctx context.Context) { m.prepare(ctx, t) },
 		Probe: func(ctx context.Context) probe.Result {
 			m.stats.inFlight.Add(1)
 			defer m.stats.inFlight.Add(-1)
-			m.prepare(t)
 			return m.attempt(ctx, t)
 		},
 		Report: func(r probe.Result, began time.Time) { m.report(t, r, began) },
 		Zone:   zone,
 	}
-	if host := t.key.host(); host != "" {
+	if t.key.host() != "" {
 		t.host = &hostProbe{}
-		t.task.Prepare = func(ctx context.Context) { t.host.resolve(ctx, m.o.Hosts, host) }
 	}
 	t.task.Late = m.lateReporter(t, &t.check)
 	if !m.o.Allowlisted(t.key.Addr) {
@@ -34,8 +33,11 @@ func (m *Monitor) setTask(t *target, zone string) {
 	}
 }
 
-// prepare is called when a probe begins.
-func (m *Monitor) prepare(t *target) {
+// prepare is called before a probe's timeout begins, because a busy server can wait long for the lock.
+func (m *Monitor) prepare(ctx context.Context, t *target) {
+	if t.host != nil {
+		t.host.resolve(ctx, m.o.Hosts, t.key.host())
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.portClosed = m.portClosed(t)
@@ -58,7 +60,9 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	}
 	now := time.Now()
 	defer m.recorder.record(t, now)
-	if t.fallback == nil && t.excuseThrottling(&r, now) { // a 429 does not prove that an edit works
+	if t.fallback != nil {
+		m.throttles.noteResult(t, &r, now) // a 429 does not prove that an edit works
+	} else if m.throttles.excuse(t, &r, now) {
 		return
 	}
 	failed := !r.OK && !r.Refused
@@ -114,7 +118,7 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 		return // see portClosed
 	}
 	m.stats.probed(f.check.Type, &r, now.Sub(began))
-	if t.excuseThrottling(&r, now) {
+	if m.throttles.excuse(t, &r, now) {
 		return
 	}
 	t.standing.noteResult(&r)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/health"
 	"geodns/internal/health/probe"
 )
 
@@ -50,7 +51,7 @@ type trial struct {
 type fallback struct {
 	key     Key
 	check   steertxt.Check
-	wasUp   bool        // the target passed that check
+	wasUp   bool        // the target passed that check, or was only busy or on its way back
 	task    *probe.Task // nil until the target fails the edited check, and while it borrows the results
 	failure string      // why it fails, or ""
 }
@@ -182,7 +183,7 @@ func (ts *trials) review(now time.Time) {
 		case tr.failed == nil && timeIsUp:
 			ts.end(tr)
 		case tr.failed == nil:
-			tr.failed = tr.failure()
+			tr.failed = tr.failure(now)
 			if tr.failed != nil {
 				tr.failed.log(ts.log)
 			}
@@ -197,13 +198,13 @@ func (ts *trials) review(now time.Time) {
 }
 
 // failure describes the trial, or returns nil while the edit is not proved to be at fault.
-func (tr *trial) failure() *Trial {
-	var example *target // the lowest slot that passes the previous check
+func (tr *trial) failure(now time.Time) *Trial {
+	var example *target // the lowest slot that passes the previous check, even if late
 	for t, f := range tr.targets {
 		if f.failure == "" {
 			return nil // this target has not failed the edited check yet
 		}
-		if t.last.OK && (example == nil || t.slot < example.slot) {
+		if (t.last.OK || t.busyBallot(now) == health.Up) && (example == nil || t.slot < example.slot) {
 			example = t
 		}
 	}

@@ -38,8 +38,7 @@ type rota struct {
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
-	proven                 bool      // some name has passed a probe of its own
-	throttledSince         time.Time // since when all replies have been 429, or zero
+	proven                 bool // some name has passed a probe of its own
 	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int
