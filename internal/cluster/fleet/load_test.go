@@ -20,9 +20,11 @@ type loadSetting struct {
 	servers int
 	sites   []int // the number of nodes at each
 	workers int
-	queue   time.Duration
-	load    float64 // the usual demand, as a share of the capacity
-	policy  string
+	// secondWorkers, unless 0, replaces workers at the second site.
+	secondWorkers int
+	queue         time.Duration
+	load          float64 // the usual demand, as a share of the capacity
+	policy        string
 	// Each of the names has all nodes. Visitors ask for the first name, over IPv4.
 	names     int
 	dualStack bool
@@ -34,6 +36,13 @@ const nearestSite = "policy=nearest; map=near"
 // guideSetting returns a small site with the guide's two names and two families.
 func guideSetting(servers int) *loadSetting {
 	return &loadSetting{servers: servers, sites: []int{1, 1}, workers: 3, queue: 5 * time.Second, policy: nearestSite, names: 2, dualStack: true}
+}
+
+func (s *loadSetting) workersAt(site int) int {
+	if site == 1 && s.secondWorkers > 0 {
+		return s.secondWorkers
+	}
+	return s.workers
 }
 
 func (s *loadSetting) addresses() (list []netip.Addr) {
@@ -80,7 +89,7 @@ type loadRun struct {
 	truth          *truth
 	random         *rand.Rand
 	steered, plain *farm
-	ticks          int
+	passed         time.Duration
 }
 
 func startLoadRun(t *testing.T, s *loadSetting, seed uint64) *loadRun {
@@ -113,21 +122,27 @@ const loadTick = 100 * time.Millisecond
 
 // pass lets time go by under a load.
 func (x *loadRun) pass(d time.Duration, load float64) {
-	const ticksPerCache = int(cacheTime / cachesPerSite / loadTick)
-	nodes := x.addresses()
-	perSecond := load * float64(len(nodes)*x.workers) / pageTime.Seconds()
-	for range d / loadTick {
-		// Visitors arrive one by one. In batches, they would leave gaps in the queues that the probes could always hit.
-		began := time.Now()
-		for at := x.random.ExpFloat64() / perSecond; at < loadTick.Seconds(); at += x.random.ExpFloat64() / perSecond {
-			time.Sleep(time.Duration(at*float64(time.Second)) - time.Since(began))
-			site := siteOf(nodes[x.random.IntN(len(nodes))])
-			x.steered.visit(site)
-			x.plain.visit(site)
-		}
-		time.Sleep(loadTick - time.Since(began))
-		if x.ticks++; x.ticks%ticksPerCache == 0 {
-			x.refreshCache(x.ticks / ticksPerCache % cachesPerSite)
+	for site := range x.sites {
+		x.setLoad(site, load)
+	}
+	x.runCaches(d)
+}
+
+// setLoad sets the demand near a site, as a share of the site's capacity.
+func (x *loadRun) setLoad(site int, load float64) {
+	perSecond := load * float64(x.sites[site]*x.workersAt(site)) / pageTime.Seconds()
+	x.steered.setDemand(site, perSecond)
+	x.plain.setDemand(site, perSecond)
+}
+
+// runCaches lets time go by, while the caches expire in turn.
+func (x *loadRun) runCaches(d time.Duration) {
+	const gap = cacheTime / cachesPerSite
+	for end := x.passed + d; x.passed < end; {
+		step := min(gap-x.passed%gap, end-x.passed)
+		time.Sleep(step)
+		if x.passed += step; x.passed%gap == 0 {
+			x.refreshCache(int(x.passed / gap % cachesPerSite))
 		}
 	}
 }
@@ -135,7 +150,8 @@ func (x *loadRun) pass(d time.Duration, load float64) {
 func (x *loadRun) refreshCache(cache int) {
 	for site := range x.sites {
 		asked := x.cluster.servers[x.random.IntN(x.servers)]
-		x.steered.caches[site][cache] = asked.lookUp(0, visitorAt(site, cache), x.random.Uint64())
+		answer := asked.lookUp(0, visitorAt(site, cache), x.random.Uint64())
+		x.steered.change(func() { x.steered.caches[site][cache] = answer })
 	}
 }
 
@@ -146,9 +162,11 @@ func (x *loadRun) suffer(a netip.Addr, d defect, lasts time.Duration) {
 	x.setDefect(a, "")
 }
 
-func (x *loadRun) setDefect(a netip.Addr, d defect) {
+func (x *loadRun) setDefect(a netip.Addr, d defect) { x.setAilment(a, ailment{defect: d}) }
+
+func (x *loadRun) setAilment(a netip.Addr, is ailment) {
 	for _, f := range []*farm{x.steered, x.plain} {
-		f.change(func() { f.servers[a].defect = d })
+		f.change(func() { f.servers[a].ailment = is })
 	}
 }
 
@@ -191,12 +209,13 @@ func drawLoadSetting(seed uint64) *loadSetting {
 // judge plays an event, and returns by how many points steering is behind plain DNS, and its share afterwards.
 func (x *loadRun) judge(event func(*loadRun)) (behind, afterwards float64) {
 	began := time.Now()
-	steered, plain := x.steered.visits, x.plain.visits
+	steered, plain := x.steered.countVisits(), x.plain.countVisits()
 	event(x)
 	x.pass(judgedTime-afterTime-time.Since(began), x.load)
-	over := x.steered.visits
+	over := x.steered.countVisits()
 	x.pass(afterTime, x.load)
-	return x.plain.percentSince(plain) - x.steered.percentSince(steered), x.steered.percentSince(over)
+	all := x.steered.countVisits()
+	return x.plain.countVisits().percentSince(plain) - all.percentSince(steered), all.percentSince(over)
 }
 
 // Steering must serve about as many visitors as plain DNS, and the trouble must end with its cause. Trouble within one site

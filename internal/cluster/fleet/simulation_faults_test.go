@@ -104,8 +104,8 @@ func (x *simulation) apply(what string, change func()) {
 }
 
 func (x *simulation) report() string {
-	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, version 1: %t, tied: %t, flaky=out: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
-		x.seed, x.servers, x.layout, x.rule, x.version1, x.tied, x.flakyOut, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
+	return fmt.Sprintf("GEODNS_TEST_SEED=%d: %d servers, %s, %+v, %d names, turns: %t, version 1: %t, tied: %t, flaky=out: %t, dead nodes hang: %t\n%s\n%8.2fs  now",
+		x.seed, x.servers, x.layout, x.rule, len(x.policies), x.turns, x.version1, x.tied, x.flakyOut, x.hangs, strings.Join(x.history, "\n"), time.Since(x.began).Seconds())
 }
 
 func (x *simulation) setDead(what string, dead bool, list []netip.Addr) {
@@ -134,7 +134,7 @@ func (x *simulation) moveOffFirstSite() {
 }
 
 // commonFault makes the same addresses at every site fail and return at the same instants. An outage that
-// is shorter than one interval can miss some nodes' probes, and then looks like a fault of the others.
+// is shorter than one round of probes can miss some nodes' probes, and then looks like a fault of the others.
 func (x *simulation) commonFault() {
 	hit := x.addresses
 	if x.random.IntN(2) == 0 {
@@ -150,7 +150,11 @@ func (x *simulation) commonFault() {
 	}
 	x.oracle.beginCommonFault()
 	x.setDead(fmt.Sprint(hit, " die"), true, hit)
-	x.pass(x.rule.Every + x.upTo(3*x.oracle.detection))
+	shortest := x.rule.Every
+	if x.turns {
+		shortest = x.oracle.detection
+	}
+	x.pass(shortest + x.upTo(3*x.oracle.detection))
 	x.setDead("all of them return", false, hit)
 	x.pass(x.oracle.recovery)
 	x.oracle.endCommonFault()
@@ -159,6 +163,9 @@ func (x *simulation) commonFault() {
 // makeFlaky lets a node fail a part of its probes.
 func (x *simulation) makeFlaky(node netip.Addr) {
 	pattern := flakyPatterns[x.random.IntN(len(flakyPatterns))]
+	if x.turns {
+		pattern = oneOf(x.random, "-+", "-++") // rare turns cannot tell longer runs from a death: see docs/fleet.md
+	}
 	x.apply(fmt.Sprintf("%s becomes flaky: %s", node, pattern), func() { x.machines[node].pattern = pattern })
 }
 
@@ -168,6 +175,9 @@ func (x *simulation) onlyFlakyNodeSurvives() {
 	node := v4At(x.random.IntN(len(siteNames)), 1)
 	x.makeFlaky(node)
 	x.pass(flakyWithin*x.rule.Every + heardFor)
+	if x.turns {
+		x.pass(time.Minute) // each name and address needs failures of its own
+	}
 	x.oracle.judgeFlakyAmongSteady(node)
 
 	others := x.addressesWhere(func(a netip.Addr) bool { return a != node && !slices.Contains(x.machines[node].behind, a) })

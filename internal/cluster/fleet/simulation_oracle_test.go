@@ -49,6 +49,9 @@ func newOracle(x *simulation, judged map[promise]int) *oracle {
 	o := &oracle{simulation: x, judged: judged, broken: map[promise]bool{}, previous: map[asked][]netip.Addr{}}
 	// A probe that takes longer than the interval delays the next one.
 	o.detection = time.Duration(x.rule.Fall)*max(x.rule.Every, x.rule.Timeout) + min(x.rule.Every, x.rule.Timeout)
+	if x.turns {
+		o.detection = 20 * time.Second // for a fault of one family: see "How soon" in docs/health.md
+	}
 	freshReport := x.rule.Every + x.rule.Timeout + heardFor
 	const returnGrace = 10 * time.Second // see "How long it takes" in docs/fleet.md
 	o.settling = o.detection + 2*freshReport + returnGrace

@@ -122,7 +122,7 @@ func (c *cluster) newServer(number int, facts *truth) *nameServer {
 	n := &nameServer{number: number, truth: facts, chooser: steer.NewChooser(), link: decision.Connected}
 	prober := func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
 		if facts.farm != nil {
-			return facts.farm.probe(ctx, k.Addr, check.Host)
+			return facts.farm.probe(ctx, k.Addr, check)
 		}
 		return facts.probe(ctx, number, k.Addr, check)
 	}

@@ -15,7 +15,7 @@ import (
 type machine struct {
 	dead     bool
 	readOnly bool
-	// pattern, unless empty, repeats for each server's probes: + passes, and - fails.
+	// pattern, unless empty, repeats for each server's probes of each name: + passes, and - fails.
 	pattern string
 	// behind lists the real servers of a balancer, which works while one of them does.
 	behind []netip.Addr
@@ -25,6 +25,12 @@ type machine struct {
 type path struct {
 	server int
 	to     netip.Addr
+}
+
+// request is a probe for one name.
+type request struct {
+	path
+	name string
 }
 
 // truth is the real state of nodes and links, of which the name servers see only probe results.
@@ -40,7 +46,7 @@ type truth struct {
 	mu       sync.Mutex
 	machines map[netip.Addr]*machine
 	blocked  map[path]bool
-	probes   map[path]int
+	probes   map[request]int
 	cutSince map[[2]int]time.Time // links between name servers, lower number first
 	// usableSince is when each path last began to lead to a node that works. Other paths have no entry,
 	// and neither has one to a flaky node.
@@ -52,7 +58,7 @@ type truth struct {
 func newTruth(servers int, hangs bool, machines map[netip.Addr]*machine) *truth {
 	x := &truth{
 		servers: servers, hangs: hangs, machines: machines,
-		blocked: map[path]bool{}, probes: map[path]int{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
+		blocked: map[path]bool{}, probes: map[request]int{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
 	}
 	x.change(func() {})
 	return x
@@ -152,8 +158,9 @@ func (x *truth) probe(ctx context.Context, server int, a netip.Addr, check *stee
 	}
 	m, blocked, works := *x.machines[a], x.blocked[path{server, a}], x.works(a)
 	if m.pattern != "" {
-		m.dead = m.dead || m.pattern[x.probes[path{server, a}]%len(m.pattern)] == '-'
-		x.probes[path{server, a}]++
+		sent := request{path{server, a}, check.Host}
+		m.dead = m.dead || m.pattern[x.probes[sent]%len(m.pattern)] == '-'
+		x.probes[sent]++
 	}
 	x.mu.Unlock()
 	if blocked || (m.dead && x.hangs) {

@@ -63,7 +63,7 @@ var nodePolicies = []policy{
 	{name: "auto-floor", tags: inOrder + "; floor=100%", failover: true},
 	{name: "auto-joint", tags: "policy=failover; order=lon+nyc,tyo", failover: true},
 	{name: "auto-sorry", tags: inOrder + "; empty=192.0.2.99,2001:db8::99", failover: true, lastResort: true},
-	{name: "timed", tags: inOrder + "; failback=10m", failover: true},
+	{name: "timed", tags: inOrder + "; failback=1h", failover: true},
 	{name: "timed-short", tags: inOrder + "; failback=20s", failover: true},
 	{name: "manual", tags: inOrder + "; failback=manual", failover: true, shared: true},
 	{name: "lead", tags: inOrder + "; failback=manual; lead=self", failover: true, shared: true, leads: true},
@@ -87,6 +87,7 @@ type setting struct {
 	tied     bool // a _node ties the two families of dualStack
 	flakyOut bool // the check has flaky=out
 	version1 bool // the records are of version 1
+	turns    bool // the check is the default one for HTTP, whose probes take turns
 	rule     health.Rule
 	policies []policy
 	// nodes lists the addresses in answers, and addresses all that exist.
@@ -105,13 +106,18 @@ func drawSetting(seed uint64, r *rand.Rand) *setting {
 	}
 	s.rule.Timeout = s.rule.Every / time.Duration(1+r.IntN(2))
 	s.flakyOut = seed/4%2 == 0
-	// Of five seeds in a row, one has version 1, and one the default timing of version 2, which is costly to play.
+	// Of five seeds in a row, one has version 1, one takes turns, and one more has the default timing of version 2, which is costly to play.
 	s.version1 = seed%5 == 0
 	if seed%5 == 4 {
 		s.rule = health.Rule{Fall: 3, Rise: 30, Every: time.Second, Timeout: 2 * time.Second}
 		if s.layout == databases {
 			s.rule = health.Rule{Fall: 3, Rise: 2, Every: 2 * time.Second, Timeout: 2 * time.Second}
 		}
+	}
+	s.turns = seed%5 == 1 && s.layout != databases
+	if s.turns {
+		s.flakyOut = true
+		s.rule = health.Rule{Fall: 3, Rise: 30, Every: time.Second, Timeout: 2 * time.Second}
 	}
 	// A failover that waits asks for extra probes, which could hide a mistake in another policy.
 	few := r.IntN(2) == 0
@@ -124,6 +130,11 @@ func drawSetting(seed uint64, r *rand.Rand) *setting {
 		s.policies = []policy{writerPolicy}
 	} else if s.policies == nil {
 		s.policies = nodePolicies
+	}
+	if s.turns {
+		// Two names, as in the guide, do not borrow each other's results, which would weaken the promises.
+		two := r.Perm(len(nodePolicies))
+		s.policies = []policy{nodePolicies[two[0]], nodePolicies[two[1]]}
 	}
 	s.machines = map[netip.Addr]*machine{}
 	for site := range siteNames {
@@ -183,7 +194,11 @@ func (s *setting) zone() string {
 	} else {
 		kind += "; flaky=report"
 	}
-	line(`up._check TXT "v=check2; %s; every=%v; timeout=%v; fall=%d; rise=%d"`, kind, s.rule.Every, s.rule.Timeout, s.rule.Fall, s.rule.Rise)
+	kind += fmt.Sprintf("; every=%v; timeout=%v; fall=%d; rise=%d", s.rule.Every, s.rule.Timeout, s.rule.Fall, s.rule.Rise)
+	if s.turns {
+		kind = "type=http"
+	}
+	line(`up._check TXT "v=check2; %s"`, kind)
 	line(`any._map TXT "v=map1; order=lon,nyc,tyo"`)
 	line(`some._map TXT "v=map1; order=lon,nyc; only=yes"`)
 	for site, name := range siteNames {

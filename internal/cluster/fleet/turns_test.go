@@ -280,3 +280,48 @@ func TestEditedCheckKeepsClientsSpread(t *testing.T) {
 		}
 	})
 }
+
+// Without machines.callWitnesses, the last of a machine's eight targets waits too long for its turn.
+func TestFourNamesLeaveADeadMachineTogether(t *testing.T) {
+	s := guideSetting(3)
+	s.names = 4
+	for delay := time.Duration(0); delay < 4*time.Second; delay += time.Second {
+		withLoadRun(t, delay.String(), s, func(t *testing.T, x *loadRun) {
+			x.pass(delay, 0)
+			x.setDefect(firstNode, hung)
+			x.await(t, v4At(1, 1), removalLimit(3), 0, 1, 2, 3)
+		})
+	}
+}
+
+// Without machines.followPeers, the vote waits until a second server has come round to the name.
+func TestOneServersFindingIsSoonConfirmed(t *testing.T) {
+	s := guideSetting(3)
+	s.names = 60
+	s.workers = 20
+	s.dualStack = false
+	withLoadRun(t, "one fails", s, func(t *testing.T, x *loadRun) {
+		x.pass(30*time.Second, 0)
+		met := false
+		x.breakPart(failing, func(name string, a netip.Addr) bool {
+			met = met || isSecondName(name, a)
+			return isSecondName(name, a)
+		})
+		for waits, began := true, time.Now(); waits && time.Since(began) < time.Minute; {
+			x.pass(loadTick, 0)
+			x.steered.change(func() { waits = !met })
+		}
+		x.await(t, v4At(1, 1), removalLimit(3), 1)
+	})
+}
+
+// Without machines.examine, eight failures take over a minute of turns.
+func TestScatteredFailuresAreSoonFound(t *testing.T) {
+	s := guideSetting(3)
+	s.names = 1
+	s.dualStack = false
+	withLoadRun(t, "one second in three", s, func(t *testing.T, x *loadRun) {
+		x.breakPart(failing, func(string, netip.Addr) bool { return time.Now().Unix()%3 == 0 })
+		x.await(t, v4At(1, 1), 50*time.Second, 0)
+	})
+}
