@@ -27,7 +27,7 @@ func (t *Tester) lackedData(x *expectation) string {
 }
 
 const outdatedRemedy = "; the line held with the built-in data of geodns 1.3, which had no states; " +
-	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade.md#traffic-moves-to-nearer-sites)"
+	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade-old.md#traffic-moves-to-nearer-sites)"
 
 // heldBefore reports whether a line passes with the built-in data of release 1.3.0.
 func (t *Tester) heldBefore(x *expectation, apex []byte) (held bool) {
