@@ -189,6 +189,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload, cause string) er
 	}
 	d.applyProbing(cfg, changed)
 	r.Warnings = append(r.Warnings, d.geography.ApplySettings(changed, d.Publisher.Programs.Rankings())...)
+	d.keys.NoteSwitches(running)
 	d.keys.Reconfigure()
 	if renewed && !slices.Contains(changed, "tls.certificate") {
 		changed = append(changed, "tls.certificate")

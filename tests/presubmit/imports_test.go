@@ -170,7 +170,7 @@ var mayImport = map[string][]string{
 	"internal/cluster/commandrelay":      {"base/plain", "change/gitdir", "cluster/fleet", "cluster/role", "config", "control"},
 	"internal/cluster/standby":           {"base/due", "base/plain", "base/problem", "change/gitdir", "cluster/role", "config", "dns/lineage", "control", "cluster/fleet"},
 	"internal/base/osfile":               nil,
-	"internal/owners/delegation":         {"base/atomicfile", "base/due", "base/lists", "base/machine", "base/plain", "base/problem", "cluster/fleet", "config", "control", "dns/wire", "dns/zone", "dns/zonefile", "owners/outside", "steer/world", "transfer", "transfer/notify"},
+	"internal/owners/delegation":         {"base/atomicfile", "base/due", "base/lists", "base/machine", "base/plain", "base/problem", "cluster/fleet", "config", "control", "dns/wire", "dns/zone", "dns/zonefile", "owners/outside", "steer/world", "transfer/notify"},
 	"internal/owners/outside":            {"dns/dnsclient", "dns/wire", "dns/zone", "owners/settings"},
 	"internal/owners/keys":               {"owners/outside", "base/lists", "base/osfile", "dns/dnsclient", "base/bulk", "owners", "base/atomicfile", "base/due", "base/plain", "base/problem", "owners/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "control", "steer/world", "change/publish"},
 	"internal/dns/alias":                 {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone"},

@@ -6,7 +6,6 @@ import (
 
 	"geodns/internal/base/machine"
 	"geodns/internal/config"
-	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
 )
 
@@ -36,7 +35,7 @@ func (w *Watcher) describeUs(apex []byte) us {
 	u.unplaced = !slices.ContainsFunc(known, isPublicIPv4)
 
 	// A provider transfers a zone at other addresses than those at which it answers.
-	hasOutsideSecondary := slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool { return !cfg.Fleet.IsMemberKey(p.Key) })
+	hasOutsideSecondary := w.Settings.HasOutsideSecondary(apex)
 	hasOutsidePrimary := w.Settings.Secondary(apex) && !w.Settings.FromMembers(apex)
 	hasBalancer := len(cfg.ProxyAllow) > 0
 	u.mayBeHidden = u.unplaced || hasOutsideSecondary || hasOutsidePrimary || hasBalancer

@@ -50,6 +50,7 @@ type override uint8
 
 const (
 	noOverride override = iota
+	switchedOn          // the parent's silence, by turning signing on: some servers never have a resolver
 	confirmed           // the answers of name servers, and their silence
 	forced              // the parent's DS too
 )
@@ -148,6 +149,9 @@ func (k *KeyKeeper) admit(e *entry, setting config.Signing, last *zone.Zone) err
 	e.value = nil // keysOf builds it from the new state
 	if s.active() {
 		return k.commit(e, s, pairs...)
+	}
+	if err := k.awaitParent(e); err != nil {
+		return err
 	}
 	if err := k.firstKey(e, s, setting); err != nil {
 		return noFirstKey{err}
@@ -304,13 +308,12 @@ func (ev *evidence) mayHaveLeft(s *state) bool {
 // refusal returns err, as a contradiction if the zone's last version must not be served either.
 func (ev *evidence) refusal(s *state, rival *witness, last, served *zone.Zone, err error) error {
 	wrongKeys := rival != nil || ev.wrongDS(s) || s.Doubt == contradicted
-	secureElsewhere := rival != nil && len(ev.ds) > 0
 	switch {
 	case !wrongKeys, dnssec.Presigned(last):
 		return err
 	case ev.allowsRehearsal(s, last):
 		return errRehearsal
-	case last.Signed(), served == nil, secureElsewhere:
+	case last.Signed(), served == nil, ev.secureOnOurs(s):
 		return contradiction{err}
 	}
 	return err // the zone stays unsigned
@@ -348,18 +351,21 @@ func (s *state) makeKey(fleet Signers, algorithm uint8) (*pair, error) {
 	return generate(s.Zone, algorithm, s.Keys)
 }
 
-// outdates reports whether the answers show that keys in service must pass the gate again. served may
-// be nil.
+// outdates reports whether the answers show that keys in service must pass the gate again.
 func (ev *evidence) outdates(s *state, served *zone.Zone) bool {
 	w := ev.newest(s)
 	switch {
 	case s.has(other):
 		return false
-	case s.Doubt == unanswered && (w != nil || ev.wrongDS(s)):
+	case w != nil && w.source == resolverCache:
+		return ev.relaysOurServer(w, served)
+	case s.Doubt == unanswered && w != nil:
 		return true
+	case ev.disputes(s):
+		return ev.parent.local // any other DS may come from a cache
 	case w != nil:
-		// Without a DS to decide, an older copy may as well be a former provider's.
-		return len(ev.ds) > 0 || served == nil || !wire.NewerSerial(served.Serial(), w.Serial())
+		// Unless it is on our servers and a DS decides, an older copy may as well be a former provider's.
+		return ev.secureOnOurs(s) || !wire.NewerSerial(served.Serial(), w.Serial())
 	}
 	return ev.unsigned && ev.parent.known && ev.hasLeft(s)
 }

@@ -244,13 +244,11 @@ func (g *gate) supplement(ev *evidence, s *state) {
 		}
 		// In a rehearsal, the earlier copy is the provider's, which counts only while the parent has a DS.
 		providerLeft := earlier.elsewhere == yes && len(ev.ds) == 0
-		if !ev.complete && len(ev.copies) == 0 && !providerLeft {
+		lacksCopies := len(ev.copies) == 0 || (earlier.signedOnOurs() && !ev.signedOnOurs())
+		if !ev.complete && lacksCopies && !providerLeft {
 			ev.copies = earlier.copies
 		}
 		// Nor does silence begin or end a rehearsal.
-		if !ev.complete && earlier.signedOnOurs {
-			ev.signedOnOurs = true
-		}
 		if ev.elsewhere == unknown {
 			ev.elsewhere = earlier.elsewhere
 		}
@@ -270,7 +268,7 @@ func (k *KeyKeeper) holdBackDS(e *entry) {
 // reassure ends the doubt about keys in use, as far as the answers allow.
 func (k *KeyKeeper) reassure(e *entry) {
 	s, ev := e.state, e.gate.seen
-	if len(ev.rivals(&s)) > 0 {
+	if len(ev.rivals(&s)) > 0 || ev.disputes(&s) {
 		return
 	}
 	if kept := s.keepReplaced(ev.copies, time.Now()); !kept.sameStep(&s) {
@@ -283,7 +281,7 @@ func (k *KeyKeeper) reassure(e *entry) {
 	if e.gate.settled {
 		ev.copies = nil // they would stay in memory permanently
 	}
-	if s.Doubt == unanswered && ev.answered() && !ev.wrongDS(&s) {
+	if s.Doubt == unanswered && ev.answered() {
 		s.Doubt = ""
 		e.unsaved = k.commit(e, s)
 	}

@@ -30,7 +30,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 )
@@ -67,8 +66,7 @@ type KeyKeeper struct {
 	faults    childFaults
 	summary   atomic.Pointer[summary]
 	inquiries inquiries
-	rereading chan struct{}      // a lock
-	rehearsed owners.Notes[bool] // see isRehearsed
+	rereading chan struct{} // a lock
 
 	mu     sync.Mutex // never held while publishing, or waiting for the network
 	zones  roster
@@ -162,7 +160,7 @@ func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 	}
 	e.refusal = err
 	switch {
-	case errors.As(err, new(noFirstKey)), errors.Is(err, errRehearsal):
+	case errors.As(err, new(noFirstKey)), errors.Is(err, errRehearsal), errors.Is(err, errParentUnknown):
 		return nil, nil // the zone stays unsigned, and the status shows why
 	case err != nil:
 		return nil, err

@@ -433,10 +433,11 @@ func (m *machine) edit(from, to string) {
 func (m *machine) reload(text string) string {
 	synctest.Wait()
 	m.text = text
-	cfg := m.config()
+	before, cfg := m.Settings.Config(), m.config()
 	m.Settings.Set(cfg, must(settings.NewZones(cfg, cfg.Secondaries())))
 	m.Settings.Guard.Allow(cfg.ProbeAllow)
 	defer synctest.Wait()
+	m.NoteSwitches(before)
 	m.Reconfigure()
 	return strings.Join(append(m.Warnings(), m.Await()...), "\n")
 }

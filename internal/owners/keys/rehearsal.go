@@ -18,15 +18,18 @@ import (
 // so it is served unsigned, for the operator to test. Its gate stays closed.
 
 var errRehearsal = errors.New("the zone is still delegated to other servers, and the parent has their DS, so it is served unsigned here " +
-	"for testing, and transferred only to members and its own name servers; " +
-	"before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
+	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
 	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
+
+var errParentUnknown = errors.New("the zone stays unsigned until it is known whether the parent has a DS")
+
+const whyContained = "the zone is unsigned, and its parent has a DS or has not answered"
 
 // allowsRehearsal reports whether a zone that the gate refuses may be served unsigned. A zone with keys or signatures
 // on our servers may not: its delegation may have just changed, so that some resolvers do ask us.
 func (ev *evidence) allowsRehearsal(s *state, last *zone.Zone) bool {
 	hasKeys := slices.ContainsFunc(s.Keys, key.signs) || s.Doubt != ""
-	hasSignatures := last.Signed() || ev.signedOnOurs
+	hasSignatures := last.Signed() || ev.signedOnOurs()
 	return ev.elsewhere == yes && len(ev.ds) > 0 && !hasKeys && !hasSignatures
 }
 
@@ -55,8 +58,7 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 	filed := ob.filedAddresses(ctx, z)
 	isOwn := ob.Settings.OwnAddresses()
 	isOurs := func(a netip.Addr) bool {
-		_, notified := ob.portOf(z.Apex(), a)
-		return notified || isOwn(a) || slices.Contains(filed, a) || ob.Settings.Config().Fleet.MemberWith(a) != nil
+		return isOwn(a) || slices.Contains(filed, a) || ob.Settings.Config().Fleet.MemberWith(a) != nil
 	}
 	result := yes
 	for _, host := range public {
@@ -84,43 +86,64 @@ func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []n
 	return filed
 }
 
-// containRehearsal returns an error if a zone may be a rehearsal, and a secondary is none of its new servers. That one may
+// awaitParent returns an error if a first key could end a rehearsal too early. After a restart or a takeover,
+// only the parent can tell whether an unsigned zone is one.
+func (k *KeyKeeper) awaitParent(e *entry) error {
+	ev := e.gate.seen
+	z := k.Publisher.Serving(apexOf(e.state.Zone))
+	if ev.parent.known || ev.answered() || e.gate.override >= switchedOn || !k.mayRehearse(z) {
+		return nil
+	}
+	return fmt.Errorf("%w (%s); if it has none, run %s", errParentUnknown, ev.parent.why, e.state.command("confirm"))
+}
+
+// containRehearsal returns an error if a zone may be a rehearsal, and peer is an outside server. That one may
 // feed the provider's name servers, where an unsigned version would replace the signed one. The gate cannot decide this,
 // because only the primary has one, and it knows nothing right after a start.
 func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) error {
-	z := k.Publisher.Serving(apex)
-	if z == nil || !k.mayRehearse(z) || k.Settings.IsMemberKey(key) {
+	if !k.mayRehearse(k.Publisher.Serving(apex)) || k.Settings.IsMemberKey(key) || k.Settings.OwnAddresses()(peer) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
 	defer cancel()
-	isOurs := k.Settings.OwnAddresses()(peer) || slices.Contains(k.observer.filedAddresses(ctx, z), peer)
-	if isOurs || !k.isRehearsed(ctx, z) {
+	name := wire.NameString(apex)
+	parent := k.observer.parent(ctx, name)
+	if !parent.known {
+		parent = k.recallParent(name)
+	}
+	if parent.allowsUnsigned() {
 		return nil
 	}
-	return fmt.Errorf("transfers to %s are withheld: %w", peer, errRehearsal)
+	return fmt.Errorf("transfers to %s are withheld: %s; see geodns dnssec status on the primary, and check dnssec.resolver here",
+		peer, whyContained)
 }
 
-// isRehearsed reports whether z has been found at other servers with a DS, and that DS has not been seen to go.
-// So neither a silent resolver nor a delegation that comes too early lets the zone out.
-func (k *KeyKeeper) isRehearsed(ctx context.Context, z *zone.Zone) bool {
-	parent := k.observer.resolvedParent(ctx, wire.NameString(z.Apex()))
-	rehearsed := k.rehearsed.Get(z.Apex())
-	if !parent.known {
-		return rehearsed
+// recallParent returns what the gate last learned about a zone's parent.
+func (k *KeyKeeper) recallParent(name string) delegation {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e := k.zones.byName[name]; e != nil && e.gate.seen != nil {
+		return e.gate.seen.parent
 	}
-	rehearsed = len(parent.ds) > 0 && (rehearsed || k.observer.delegatedElsewhere(ctx, z) != no)
-	k.rehearsed.Edit(z.Apex(), func(note *bool) { *note = rehearsed })
-	return rehearsed
+	return delegation{}
 }
 
-// mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed.
+func (p *delegation) allowsUnsigned() bool { return p.known && len(p.ds) == 0 }
+
+// describeContainment returns a problem if containRehearsal affects a server that may transfer z. z and ev may be nil.
+func (k *KeyKeeper) describeContainment(z *zone.Zone, ev *evidence) []string {
+	if ev == nil || ev.parent.allowsUnsigned() || !k.mayRehearse(z) || !k.Settings.HasOutsideSecondary(z.Apex()) {
+		return nil
+	}
+	return []string{"transfers to outside servers are withheld: " + whyContained + `; see "Rehearse a move" in dnssec.md`}
+}
+
+// mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed. z may be nil.
 func (k *KeyKeeper) mayRehearse(z *zone.Zone) bool {
-	cfg := k.Settings.Config()
-	name := wire.NameString(z.Apex())
-	if z.Signed() || !cfg.SigningOf(name).On || cfg.DNSSEC.Resolver.Off {
+	if z == nil || z.Signed() {
 		return false
 	}
+	name := wire.NameString(z.Apex())
 	isOurs := !k.Settings.Secondary(z.Apex()) || k.Settings.FromMembers(z.Apex())
-	return isOurs && !k.observer.private(name)
+	return isOurs && k.Settings.Config().SigningOf(name).On && k.observer.hasPublicParent(name)
 }

@@ -41,12 +41,37 @@ func (p *provider) Exchange(ctx context.Context, c dnsclient.Client, to netip.Ad
 
 // startWithoutKeys starts a new primary.
 func (p *provider) startWithoutKeys() *machine {
-	m := p.newMachine(on)
+	return p.launch(p.newMachine(on))
+}
+
+func (p *provider) launch(m *machine) *machine {
 	m.open()
 	m.observer.Network = p
 	m.load()
 	m.run()
 	return m
+}
+
+const providerAddr, transferHost = "203.0.113.1", "203.0.113.9"
+
+// newProvider returns a provider that signs the zone. The zone's new secondary has no copy.
+func newProvider(n *internet) *provider {
+	signed := signElsewhere(must(generate(example, dns.ECDSAP256SHA256, nil)))
+	n.delegate(signed)
+	return &provider{n, signed, "ns.provider.example.", providerAddr}
+}
+
+func (m *machine) requestTransfer(peer string) error {
+	return m.MayTransfer(apexOf(example), netip.MustParseAddr(peer), "", false)
+}
+
+func (m *machine) expectServed(when string, signed bool) {
+	m.n.t.Helper()
+	status := m.status(example)
+	if z := m.serving(example); z == nil || z.Signed() != signed {
+		m.n.t.Fatalf("%s: got %+v, want the zone served with signed = %t", when, status, signed)
+	}
+	synctest.Wait()
 }
 
 func TestRehearsalEnds(t *testing.T) {
@@ -72,9 +97,7 @@ func TestRehearsalEnds(t *testing.T) {
 					t.Fatalf("resolver silent = %t: got %+v, want the zone served unsigned", silent, m.Brief())
 				}
 			}
-			if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil {
-				t.Errorf("MayTransfer in a rehearsal = %v, want the transfer", err)
-			}
+			contains(t, m.requestTransfer(secondaryAddr), "withheld") // the NS records may name a provider
 			time.Sleep(day)
 			if remedy == "move the keys" {
 				must(m.Import(control.ImportRequest{Files: exported}))
@@ -93,7 +116,6 @@ func TestRehearsalEnds(t *testing.T) {
 func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
-		const transferHost = "203.0.113.9"
 		n.secure().stop()
 		n.silent[secondaryAddr] = true
 		n.silent[transferHost] = true
@@ -118,23 +140,110 @@ func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 	})
 }
 
-// A zone can also be unsigned because its first key waits. That withholds no transfer, even without a resolver.
-func TestSilenceBeginsNoRehearsal(t *testing.T) {
+// A zone can also be unsigned because its first key waits for another signer.
+func TestTransfersOfUnsignedZone(t *testing.T) {
+	t.Parallel()
+	const allow = "transfer: {allow: [" + transferHost + "]}\n"
+	for _, c := range []struct {
+		name, settings          string
+		silentAtFirst, withheld bool
+	}{
+		{"unknown parent", on, true, true},
+		{"no DS", on, false, false},
+		{"private zone", "zone: {example.org: {dnssec: on, query-allow: [10.0.0.0/8]}}\n", true, false},
+		{"dnssec: off", off, true, false},
+	} {
+		simulate(t, func(t *testing.T, n *internet) {
+			n.silent[resolverAddr] = c.silentAtFirst
+			m := n.newMachine(c.settings + allow)
+			m.open()
+			m.Signers = &absentSigner{successor: true}
+			m.load()
+			m.run()
+			m.expectServed(c.name, false)
+			n.locked(func() { n.silent[resolverAddr] = true })
+			err := m.requestTransfer(transferHost)
+			if (err != nil) != c.withheld || strings.Contains(m.problems(), "withheld") != c.withheld {
+				t.Errorf("%s: got %v and the problems %q, want withheld = %t in both", c.name, err, m.problems(), c.withheld)
+			}
+		})
+	}
+}
+
+func TestRestartWithoutResolverMakesNoKey(t *testing.T) {
+	t.Parallel()
+	for _, remedy := range []string{"resolver", "confirm"} {
+		simulate(t, func(t *testing.T, n *internet) {
+			p := newProvider(n)
+			m := p.startWithoutKeys()
+			m.stop()
+			n.silent[resolverAddr] = true
+			p.launch(m).expectServed("after a restart", false)
+			contains(t, m.requestTransfer(transferHost), "withheld")
+			contains(t, m.problems(), "dnssec.resolver", "dnssec confirm")
+			if remedy == "confirm" {
+				must(m.Confirm(example))
+			} else {
+				n.locked(func() { n.ds, n.silent[resolverAddr] = nil, false })
+			}
+			m.expectServed("after the remedy "+remedy, true)
+		})
+	}
+}
+
+// Some servers never have a resolver.
+func TestReloadWithoutResolverSigns(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		n.silent[resolverAddr] = true
-		m := n.newMachine(on)
+		m := n.newMachine(off)
+		m.start()
+		m.reload(on)
+		m.expectServed("after the reload", true)
+	})
+}
+
+// The domain has moved here without its DS, but the resolver still has that DS and the provider's key.
+func TestCacheWithdrawsNothing(t *testing.T) {
+	t.Parallel()
+	for _, before := range []string{"unsigned", "signed", "signed without answers"} {
+		t.Run(before, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				p := newProvider(n)
+				cached := n.ds
+				if before == "signed" {
+					n.ds = nil
+				}
+				n.silent[resolverAddr] = before == "signed without answers"
+				m := p.startWithoutKeys()
+				p.host = "ns1.example.org."
+				n.locked(func() { n.ds, n.silent[resolverAddr] = cached, false })
+				m.expectServed("after the move", before != "unsigned")
+				m.stop()
+				p.launch(m).expectServed("after a restart", before != "unsigned")
+				if before != "signed" {
+					contains(t, m.requestTransfer(transferHost), "withheld")
+				}
+			})
+		})
+	}
+}
+
+func TestNotifiedProviderIsNotOurs(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		p := newProvider(n)
+		m := n.newMachine(on + `transfer: {notify: ["` + providerAddr + `:53"]}` + "\n")
 		m.open()
-		m.Signers = &absentSigner{successor: true}
+		m.observer.Network = fixedServers{p, map[string]*zone.Zone{providerAddr: p.signed}}
 		m.load()
 		m.run()
-		time.Sleep(time.Minute)
-		if z := m.serving(example); z == nil || z.Signed() {
-			t.Fatalf("got %+v, want the zone served unsigned", m.Brief())
-		}
-		if err := m.containRehearsal(apexOf(example), netip.MustParseAddr("203.0.113.9"), ""); err != nil {
-			t.Errorf("containRehearsal = %v, want the transfer", err)
-		}
+		m.expectServed("before the move", false)
+		contains(t, m.problems(), "before you change the delegation")
+		contains(t, m.requestTransfer(providerAddr), "withheld")
+		synctest.Wait()
+		p.host = "ns1.example.org."
+		m.expectServed("after the move, with a cached DS", false)
 	})
 }
 

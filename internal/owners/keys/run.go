@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -219,6 +220,20 @@ func (e *entry) follows(on bool) bool {
 	}
 	signed := e.state.active() && e.state.Phase != control.KeysLeaving
 	return e.refusal == nil && signed == on
+}
+
+// NoteSwitches lets the zones whose signing a reload has turned on be signed even if their parent is silent. Those were
+// no rehearsals. Call it before Reconfigure.
+func (k *KeyKeeper) NoteSwitches(before *config.Config) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for served := range k.World.Load().Zones.Each {
+		name := wire.NameString(served.Apex())
+		if !before.SigningOf(name).On && k.setting(name).On {
+			g := &k.zones.entry(name).gate
+			g.override = max(g.override, switchedOn)
+		}
+	}
 }
 
 // Reconfigure follows a reload of the configuration, and looks for new files in the key directory.

@@ -197,6 +197,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	o := e.seen
 	refusal, unsaved, lost := e.refusal, e.unsaved, e.lost
 	withheld := e.gate.withheld()
+	ev := e.gate.seen
 	k.mu.Unlock()
 
 	apex := apexOf(s.Zone)
@@ -246,6 +247,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	if local && refusal != nil {
 		addRefusal(&out, s.Phase, refusal, now)
 	}
+	out.Problems = append(out.Problems, k.describeContainment(z, ev)...)
 	if unsaved != nil {
 		out.Problems = append(out.Problems, unsaved.Error())
 	}
@@ -299,6 +301,9 @@ func addRefusal(out *control.Signing, phase control.KeyPhase, refusal error, now
 	case errors.Is(refusal, errRehearsal):
 		out.Problems = append(out.Problems, refusal.Error())
 		out.WaitsFor = "the parent to remove the DS"
+	case errors.Is(refusal, errParentUnknown):
+		out.Problems = append(out.Problems, refusal.Error())
+		out.WaitsFor = "the parent to answer"
 	case errors.Is(refusal, errStandby):
 		out.Todo = errStandby.Error()
 	case errors.Is(refusal, publish.ErrPending):

@@ -69,6 +69,8 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 	case theirs != nil && s.contradictedBy(theirs) && !ev.refutes(name, theirs):
 		why = "it answers with other keys (" + tagsText(keysOf(theirs)) + ")"
 		g.rival = &witness{Zone: theirs, from: fmt.Sprint("secondary ", to), notified: listed}
+	case ev.disputes(s):
+		why = "the parent's DS names another key"
 	case v.is != yes && e.inDoubt() && (g.holders[peer] || silent):
 		why = "it may have other keys, but " + v.why + ", and the parent's DS has not confirmed ours"
 	}
@@ -97,7 +99,8 @@ func (k *KeyKeeper) guarded(apex []byte, name string, peer netip.Addr) (e *entry
 		return nil, "" // the zone is not signed here, and does not wait at the gate
 	}
 	withheld, asked := e.gate.peers[peer]
-	if asked && withheld == "" {
+	disputed := e.gate.seen != nil && e.gate.seen.disputes(&e.state)
+	if asked && withheld == "" && !disputed {
 		return nil, "" // the server has passed before
 	}
 	return e, withheld

@@ -22,12 +22,10 @@ type evidence struct {
 	// copies lists the answers that have keys. unsigned is set if a name server has the zone without any.
 	copies   []*witness
 	unsigned bool
-	// complete is set if no name server was silent, and heard if one besides this server has the zone.
+	// complete is set if no name server was silent, and heard if another has a copy that shows whether the domain has keys.
 	complete, heard bool
 	// elsewhere is yes if the zone is delegated only to other servers. It is asked only if the zone may be a rehearsal.
 	elsewhere answer
-	// signedOnOurs is set if one of the zone's own servers has keys, as opposed to the resolver.
-	signedOnOurs bool
 }
 
 // witness is the apex of another server's copy: its SOA, DNSKEY and CDS records, with their signatures.
@@ -35,6 +33,37 @@ type witness struct {
 	*zone.Zone
 	from     string
 	notified bool // the server is in transfer.notify
+	source   source
+}
+
+// source is the kind of server that has a copy.
+type source uint8
+
+const (
+	otherServer source = iota // it is only notified, or may transfer, so it may be a provider's
+	ourServer                 // a member, or a server in the zone's NS records
+	resolverCache
+)
+
+func (w *witness) isOurs() bool { return w.source == ourServer }
+
+func (ev *evidence) signedOnOurs() bool { return slices.ContainsFunc(ev.copies, (*witness).isOurs) }
+
+// secureOnOurs reports whether one of our servers has keys that s lacks, and that the DS names.
+func (ev *evidence) secureOnOurs(s *state) bool {
+	return len(ev.ds) > 0 && slices.ContainsFunc(ev.rivals(s), (*witness).isOurs)
+}
+
+// relaysOurServer reports whether the resolver's copy w stands for one of our servers that is silent, as after the restore
+// of an old backup. A former provider's copy names another primary in its SOA record.
+func (ev *evidence) relaysOurServer(w *witness, served *zone.Zone) bool {
+	return !ev.complete && wire.EqualFold(primaryOf(w.Zone), primaryOf(served))
+}
+
+func primaryOf(z *zone.Zone) []byte {
+	data, _, _ := wire.NextRecord(z.Set(z.Apex(), wire.TypeSOA).Records)
+	soa, _ := wire.ParseSOA(data)
+	return soa.Primary
 }
 
 func (ev *evidence) parentKnown() bool { return ev.parent.known && ev.parent.others.is != unknown }
@@ -46,6 +75,9 @@ func (ev *evidence) answered() bool { return ev.parentKnown() || (ev.complete &&
 func (ev *evidence) wrongDS(s *state) bool {
 	return len(ev.ds) > 0 && s.matches(ev.ds, key.signsKeys) == 0
 }
+
+// disputes reports whether the keys of s were put in use without answers, and the DS has turned out to name others.
+func (ev *evidence) disputes(s *state) bool { return s.Doubt == unanswered && ev.wrongDS(s) }
 
 // namesSeveralKeys reports whether the DS records are of more than one key, not only of several digests.
 func (ev *evidence) namesSeveralKeys() bool {
@@ -91,20 +123,27 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 	parent.Go(func() { ev.parent = ob.parent(ctx, name) })
 	var mu sync.Mutex
 	if z != nil {
+		filed := sync.OnceValue(func() []netip.Addr { return ob.filedAddresses(ctx, z) })
 		worst := ob.each(ctx, z, func(to netip.AddrPort) verdict {
 			w, v := z, verdict{is: yes} // a server that is known to serve z need not be asked
 			if !z.Signed() || !ob.mirrors(to, z) {
 				w, v = copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
 			}
+			isMember := ob.Settings.Config().Fleet.MemberWith(to.Addr()) != nil
+			_, notified := ob.portOf(z.Apex(), to.Addr())
+			from := ourServer
+			if w != nil && notified && !isMember && !slices.Contains(filed(), to.Addr()) {
+				from = otherServer
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if v.is == yes {
-				ev.heard = true
+				mayBeRehearsed := w == nil && isMember && ob.hasPublicParent(name)
+				ev.heard = ev.heard || !mayBeRehearsed
 				ev.unsigned = ev.unsigned || w == nil
 			}
 			if w != nil {
-				_, notified := ob.portOf(z.Apex(), to.Addr())
-				ev.copies = append(ev.copies, &witness{w, fmt.Sprint("name server ", to), notified})
+				ev.copies = append(ev.copies, &witness{w, fmt.Sprint("name server ", to), notified, from})
 			}
 			return v
 		})
@@ -115,18 +154,25 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 	if ev.ds = ev.parent.theirs; len(ev.ds) == 0 {
 		ev.ds = ev.parent.ds
 	}
-	ev.signedOnOurs = len(ev.copies) > 0
-	if !ev.signedOnOurs && len(ev.ds) > 0 && !ob.private(name) {
-		// In a move, the zone's new NS records may not name the servers that have it now. For a private
-		// zone, the resolver may show another view.
+	// For a private zone, the resolver may show another view.
+	if ev.signedOnOurs() || len(ev.ds) == 0 || ob.private(name) {
+		return ev
+	}
+	// In a move, the zone's new NS records may not name the servers that have it now.
+	if len(ev.copies) == 0 {
 		if w := ob.resolvedCopy(ctx, name); w != nil {
-			ev.copies = append(ev.copies, &witness{w, "the resolver", true})
-		}
-		if z != nil && !z.Signed() {
-			ev.elsewhere = ob.delegatedElsewhere(ctx, z)
+			ev.copies = append(ev.copies, &witness{w, "the resolver", true, resolverCache})
 		}
 	}
+	if z != nil && !z.Signed() {
+		ev.elsewhere = ob.delegatedElsewhere(ctx, z)
+	}
 	return ev
+}
+
+// hasPublicParent reports whether the resolver is expected to know a zone's DS records.
+func (ob *observer) hasPublicParent(name string) bool {
+	return !ob.Settings.Config().DNSSEC.Resolver.Off && !ob.private(name)
 }
 
 func (ob *observer) private(name string) bool {

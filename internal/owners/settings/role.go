@@ -61,6 +61,16 @@ func (c *Current) WhileRoleLasts(ctx context.Context) (context.Context, func()) 
 // IsMemberKey implements transfer.Rules.
 func (c *Current) IsMemberKey(name string) bool { return c.Config().Fleet.IsMemberKey(name) }
 
+// HasOutsideSecondary reports whether a server that is no member may transfer a zone.
+func (c *Current) HasOutsideSecondary(apex []byte) bool {
+	for _, peer := range c.Zones().Zone(apex).Allow {
+		if !c.IsMemberKey(peer.Key) {
+			return true
+		}
+	}
+	return false
+}
+
 // Withholds implements transfer.Rules. A primary that has not compared its versions yet may be out of date.
 func (c *Current) Withholds(key string) bool {
 	return c.Role().Phase.Compares() && c.IsMemberKey(key)
