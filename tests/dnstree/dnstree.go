@@ -120,6 +120,7 @@ const unboundConfig = `server:
   infra-host-ttl: %[3]d
   val-bogus-ttl: %[3]d
   infra-cache-min-rtt: 1000 # a server on a busy machine is not down
+  discard-timeout: 0 # or a client gets no response if the look-up takes two seconds
 remote-control:
   control-enable: yes
   control-interface: %[4]s
@@ -139,4 +140,16 @@ func (r *Resolver) Start() {
 func (r *Resolver) Forget(name string, qtype uint16) {
 	r.t.Helper()
 	r.machine.MustShell(fmt.Sprintf("unbound-control -c unbound.conf flush_type %s %s", name, dns.Type(qtype)))
+}
+
+// SaveCache keeps a copy of the cache for RestoreCache.
+func (r *Resolver) SaveCache() {
+	r.t.Helper()
+	r.machine.MustShell("unbound-control -c unbound.conf dump_cache > cache")
+}
+
+// RestoreCache adds the saved answers to the cache, however outdated they are.
+func (r *Resolver) RestoreCache() {
+	r.t.Helper()
+	r.machine.MustShell("unbound-control -c unbound.conf load_cache < cache")
 }

@@ -41,6 +41,19 @@ dnssec-dsfromkey -2 K$zone+*.key`)
 	return strings.TrimSpace(ds)
 }
 
+// ServeCopy is like Serve for the text of a zone transfer, which it serves unchanged.
+func (s *Server) ServeCopy(zone, text string) {
+	s.t.Helper()
+	first, err := dns.NewRR(text)
+	soa, ok := first.(*dns.SOA)
+	if !ok {
+		s.t.Fatalf("the copy of %s begins with %v (error: %v), want a SOA record", zone, first, err)
+	}
+	s.serials[zone] = soa.Serial
+	s.machine.Write("draft", text)
+	s.publishDraft(zone)
+}
+
 func (s *Server) writeDraft(zone string, records []string) {
 	s.serials[zone]++
 	s.machine.Write("draft", fmt.Sprintf("$TTL 3600\n@ SOA %s hostmaster %d 3600 600 604800 3600\n@ NS %[1]s\n", s.Host, s.serials[zone]))

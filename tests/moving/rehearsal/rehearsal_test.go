@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 
 // The guide's fleet serves a zone that its provider still signs, and signs it once the DS is gone.
 func TestRehearsal(t *testing.T) {
+	t.Parallel()
 	f := harness.NewFleet(t, target, "example.org")
 	tree := dnstree.Start(t, f.Address(9, 1))
 	old := tree.AddProvider("provider", f.Address(9, 2))
@@ -71,10 +72,7 @@ func TestRehearsal(t *testing.T) {
 	tree.Delegate(atProvider)
 	awaitOutput("example.org.: publishing", "dnssec", "status", "example.org")
 	for _, m := range f.Members {
-		harness.Await(t, m.Name+" has the key", func() bool {
-			r, err := dns.Exchange(new(dns.Msg).SetQuestion("example.org.", dns.TypeDNSKEY), m.Addr+":53")
-			return err == nil && len(r.Answer) == 1
-		})
+		harness.Await(t, m.Name+" has the key", func() bool { return hasKey(m) })
 		if m != primary { // its gate also protects the provider's keys
 			harness.Await(t, m.Name+" transfers the signed zone", func() bool { return requestTransfer(t, m.Addr, transferHost) == "NOERROR" })
 		}
