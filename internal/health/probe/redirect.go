@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/dns/idn"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -180,7 +181,7 @@ func (r *attempt) hostAtNode(host string) (string, bool) {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return "", a.Unmap() == r.t.Addr.WithZone("")
 	}
-	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	host = strings.ToLower(idn.ToASCII(strings.TrimSuffix(host, "."))) // as browsers send it
 	if host == "" {
 		return "", false
 	}

@@ -65,7 +65,7 @@ func (n *redirecting) last() string {
 	return n.requests[len(n.requests)-1]
 }
 
-// secondVersion returns a target with a check2 record. The served zones give its address to shop.example.
+// secondVersion returns a target with a check2 record. The served zones give its address to shop.example and büro.example.
 func secondVersion(t *testing.T, at netip.AddrPort, tags string) Target {
 	t.Helper()
 	text := fmt.Sprintf("v=check2; port=%d; %s", at.Port(), tags)
@@ -73,7 +73,8 @@ func secondVersion(t *testing.T, at netip.AddrPort, tags string) Target {
 	if steertxt.Failed(problems) {
 		t.Fatalf("parsing %s: %v", text, problems)
 	}
-	return Target{Addr: at.Addr(), Check: &c, Serves: func(host string) bool { return host == "shop.example" }}
+	serves := func(host string) bool { return host == "shop.example" || host == "xn--bro-hoa.example" }
+	return Target{Addr: at.Addr(), Check: &c, Serves: serves}
 }
 
 func TestRedirects(t *testing.T) {
@@ -89,6 +90,7 @@ func TestRedirects(t *testing.T) {
 		{"path=/moved/broken; status=301", true, false, "301", "http www.example /moved/broken"},
 		{"path=/to?broken", false, false, "502", "http www.example /broken"},
 		{"path=/to?https://SHOP.example.:PORT/a", true, false, "another of our names", "https shop.example /a shop.example"},
+		{"path=/to?https://B%C3%9CRO.example:PORT/a", true, false, "another of our names", "https xn--bro-hoa.example /a xn--bro-hoa.example"},
 		{"path=/to?https://127.0.0.1:PORT/a", true, false, "200", "https 127.0.0.1 /a"},
 		{"path=/to?https://www.example:1/", false, false, "connection refused, after a redirect to HTTPS on port 1", "http www.example /to"},
 		{"path=/loop", false, false, "more than 5 redirects", "http www.example /loop"},
