@@ -9,6 +9,8 @@ const RuleHash = "hash-comment"
 
 const hashRemedy = `start comments with ";"`
 
+const proxiedMark = "cf-proxied:true"
+
 // foreignComments lists the comments in which exports state how a record is served.
 var foreignComments = []struct{ mark, message, remedy string }{
 	{
@@ -16,7 +18,7 @@ var foreignComments = []struct{ mark, message, remedy string }{
 		foreignSyntax["AWS"].remedy,
 	},
 	{
-		"cf-proxied:true", "Cloudflare proxied this record, but geodns publishes your origin's address or name",
+		proxiedMark, "Cloudflare proxied this record, but geodns publishes your origin's address or name",
 		"remove the comment if clients may reach the origin directly (docs/moving.md)",
 	},
 }

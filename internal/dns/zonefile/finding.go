@@ -42,7 +42,8 @@ const RuleCut = "text-cut"
 // RuleComment is the rule for a ";" between two quoted strings, which makes the second a comment.
 const RuleComment = "text-comment"
 
-const ruleSize = "size-limit"
+// RuleSize is the rule for a file that exceeds Options.MaxSize.
+const RuleSize = "size-limit"
 
 // Finding is an error or warning in a file.
 type Finding struct {
@@ -99,6 +100,8 @@ type Options struct {
 	MaxSize int64
 	// Strings, if not nil, lets the callback map the current TXT record's text to file positions.
 	Strings *Strings
+	// Entry, if not nil, describes the current record to the callback.
+	Entry *Entry
 }
 
 // forRereading returns the options for a second reading, which cannot start a third.

@@ -35,7 +35,7 @@ func (e *expansion) measure(p *parser) {
 	defer f.Close()
 	var over *Finding
 	m := newParser(f, p.o.forRereading(), func(*wire.RR, Pos) error { return nil }, func(found Finding) {
-		if found.Rule == ruleSize {
+		if found.Rule == RuleSize {
 			over = &found
 		}
 	})

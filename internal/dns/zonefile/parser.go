@@ -367,7 +367,7 @@ func (p *parser) emit(typ wire.Type, ttl uint32) {
 	if !p.charge(&p.lx.toks[0], recordSize+int64(len(p.data))) {
 		return
 	}
-	if p.ownerRespelled && yieldToTwin(p, typ) {
+	if p.ownerRespelled && yieldToTwin(p, typ, keyOf(p.owner, typ, p.data)) {
 		return
 	}
 	p.rr.Owner = p.owner
@@ -380,6 +380,9 @@ func (p *parser) emit(typ wire.Type, ttl uint32) {
 // deliver passes p.rr to the callback.
 func deliver(p *parser, pos Pos) {
 	p.stats.Records++
+	if p.o.Entry != nil {
+		p.o.Entry.p = p
+	}
 	err := p.rec(&p.rr, pos)
 	if err == nil {
 		return
@@ -397,7 +400,7 @@ func (p *parser) charge(t *token, octets int64) bool {
 	if p.o.MaxSize == 0 || p.size <= p.o.MaxSize {
 		return true
 	}
-	p.fail(t, 0, ruleSize, "parsing stopped: the file exceeds "+itoa(int(p.o.MaxSize>>20))+" MiB after expanding $INCLUDE and $GENERATE",
+	p.fail(t, 0, RuleSize, "parsing stopped: the file exceeds "+itoa(int(p.o.MaxSize>>20))+" MiB after expanding $INCLUDE and $GENERATE",
 		"raise \"limits.zone-file\" in the configuration, or split the zone")
 	p.done = true
 	return false

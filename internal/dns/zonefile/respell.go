@@ -38,13 +38,32 @@ func respellName(text string, origin []byte) string {
 	return idn.ToASCIIBelow(text, origin)
 }
 
-// twins has the types of the records whose owners a file writes with xn--, by owner. Servers that read bücher
+// RuleSpelling is the rule for a record that is lost, because the file spells its owner in two ways.
+const RuleSpelling = "two-spellings"
+
+// twins describes the records whose owners a file writes with xn--. Servers that read bücher
 // literally, such as release 1.3.0, accept a file with both spellings, and clients get only those records.
-type twins map[string][]wire.Type
+type twins struct {
+	types map[string][]wire.Type // by owner
+	// served also has the records whose owners get their xn-- from the origin.
+	served map[recordKey]bool
+}
+
+// recordKey is equal for records that differ only in their TTL, or in the case of a name.
+type recordKey struct {
+	owner, data string
+	typ         wire.Type
+}
+
+func keyOf(owner []byte, typ wire.Type, data []byte) recordKey {
+	from, to := wire.FoldedNames(typ, data)
+	folded := slices.Concat(data[:from], wire.AppendLower(nil, data[from:to]), data[to:])
+	return recordKey{string(owner), string(folded), typ}
+}
 
 // readTwins reads the file a second time.
 func readTwins(p *parser) twins {
-	found := twins{}
+	found := twins{map[string][]wire.Type{}, map[recordKey]bool{}}
 	if p.o.Reopen == nil {
 		return found
 	}
@@ -64,8 +83,11 @@ func readTwins(p *parser) twins {
 		if !bytes.Equal(rr.Owner, second.owner) { // the TXT record of an ALIAS
 			typ = wire.TypeA
 		}
-		if types := found[string(second.owner)]; encoded && !slices.Contains(types, typ) {
-			found[string(second.owner)] = append(types, typ)
+		if types := found.types[string(second.owner)]; encoded && !slices.Contains(types, typ) {
+			found.types[string(second.owner)] = append(types, typ)
+		}
+		if !second.ownerRespelled && bytes.Contains(second.owner, []byte("xn--")) {
+			found.served[keyOf(second.owner, rr.Type, rr.Data)] = true
 		}
 		return nil
 	}
@@ -83,17 +105,22 @@ func rivalType(typ wire.Type) wire.Type {
 
 // yieldToTwin warns and returns true if the current record, whose owner was respelled, would change or contradict
 // the records that the file has under the owner's xn-- spelling.
-func yieldToTwin(p *parser, typ wire.Type) bool {
+func yieldToTwin(p *parser, typ wire.Type, record recordKey) bool {
 	if !bytes.Contains(p.owner, []byte("xn--")) {
 		return false
 	}
-	if p.twins == nil {
+	if p.twins.types == nil {
 		p.twins = readTwins(p)
 	}
-	yields := slices.ContainsFunc(p.twins[string(p.owner)], func(other wire.Type) bool {
+	yields := slices.ContainsFunc(p.twins.types[string(p.owner)], func(other wire.Type) bool {
 		return other == rivalType(typ) || other == wire.TypeCNAME || typ == wire.TypeCNAME
 	})
-	if yields {
+	switch {
+	case !yields:
+	case !p.twins.served[record]:
+		p.warn(&p.lx.toks[0], RuleSpelling, "the record is not served, because the file also spells its owner "+wire.NameString(p.owner),
+			"use one spelling for all records of the name")
+	case p.stats.Warnings < maxFindings/2: // harmless twins must leave room for the report of a loss
 		p.warn(&p.lx.toks[0], "duplicate", "the record is ignored, because the file also spells its owner "+wire.NameString(p.owner),
 			"remove the record, or use one spelling for all records of the name")
 	}

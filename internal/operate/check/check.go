@@ -235,6 +235,8 @@ type checker struct {
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
 	notes      []string // see Report.Notes
+
+	relativeTargets []relativeTarget
 }
 
 // check reads a file and applies the single-zone rules.
@@ -265,6 +267,9 @@ func (c *checker) checkZone(b *zone.Builder) {
 	for i := range z.names {
 		c.cur.load(z, nameID(i+1))
 		c.checkName(&c.cur)
+	}
+	for _, target := range c.relativeTargets {
+		c.checkHiddenDot(target)
 	}
 	c.nameServers()
 	c.signatures()

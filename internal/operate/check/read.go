@@ -45,11 +45,13 @@ func (c *checker) read(path string) {
 	o := zonefile.Options{File: path, Origin: origin, MaxSize: cmp.Or(c.o.MaxSize, zonedir.DefaultMaxSize), Strings: c.places.Strings()}
 	o.FollowSOA, o.SearchAbove = c.o.Layout.Detect, c.o.Layout.Detect
 	o.Open, o.Reopen = zonedir.Reopener(root, ""), zonedir.Reopener(root, path)
+	o.Entry = new(zonefile.Entry)
 	var full error
 	c.stats, err = zonefile.Parse(f, o, func(rr *wire.RR, pos zonefile.Pos) error {
 		if full = c.z.add(rr, pos); full != nil {
 			return zonefile.ErrStop
 		}
+		c.collectRelativeTarget(rr, o.Entry.LastWord())
 		return c.places.Note(rr, pos)
 	}, c.addParserFinding)
 	switch {
@@ -68,8 +70,8 @@ func (c *checker) read(path string) {
 // steering records to errors. The server would still load such a zone, but its steering would not
 // work as intended.
 func (c *checker) addParserFinding(f zonefile.Finding) {
-	if f.Rule == "duplicate" { // the parser finds only those with two spellings
-		c.noteSpelling(f.Pos, f.Message, f.Remedy)
+	if f.Rule == "duplicate" { // the parser finds only those with two spellings, which release 1.3.0 passed
+		c.addNote(f.Pos, f.Message, f.Remedy)
 		return
 	}
 	last := recID(len(c.z.records))
@@ -82,9 +84,8 @@ func (c *checker) addParserFinding(f zonefile.Finding) {
 	}
 }
 
-// noteSpelling reports records that collide because two spellings mean one name. Release 1.3.0 saw two names and
-// passed the file, so this must not fail --strict.
-func (c *checker) noteSpelling(pos zonefile.Pos, message, remedy string) {
+// addNote reports something that must not fail --strict.
+func (c *checker) addNote(pos zonefile.Pos, message, remedy string) {
 	if len(c.notes) < maxPerRule {
 		c.notes = append(c.notes, pos.String()+": "+message+"; "+remedy)
 	}
