@@ -73,7 +73,7 @@ public, or the input was not fully read. See docs/review.md.`,
 		"exit with 1 if more than this `PERCENT` of clients get another site, or if a private zone becomes public. "+
 			"Without this flag, the command exits with 1 on any difference")
 	flags.StringArrayVar(&f.exports, "export", nil,
-		"with @SERVER, also ask for the names in this zone `FILE`, such as the provider's export (repeatable)")
+		"with @SERVER, also compare the records in this zone `FILE`, such as the provider's export (repeatable)")
 	flags.BoolVar(&f.all, "all", false, "do not truncate long lists of changes")
 	flags.StringVar(&f.source.Path, "config", "",
 		"read the settings from this configuration `FILE` if OLD and NEW are directories without geodns.yaml. "+

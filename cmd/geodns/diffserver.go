@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -79,7 +81,7 @@ func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []str
 		return err
 	}
 	d, err := live.Compare(cmd.Context(), live.Options{
-		Addresses: addresses, Exports: f.exports, LookUp: lookUpHost,
+		Addresses: addresses, Exports: f.exports, MaxSize: files.MaxSize(), LookUp: lookUpHost, Progress: showProgress(cmd.ErrOrStderr()),
 		Files: files.Model.Model, Zones: slices.Collect(maps.Values(files.Model.Zones)),
 	})
 	if err != nil {
@@ -95,6 +97,18 @@ func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []str
 		err = newDiffPrinter(cmd.OutOrStdout(), f.output == "markdown", f.all).printServerDiff(d, len(f.exports) > 0)
 	}
 	return failedIf(!d.Empty() || len(d.Gaps) > 0, err)
+}
+
+// showProgress returns a function that prints a line every few seconds, so that a short comparison prints none.
+func showProgress(stderr io.Writer) func(zone string, asked, total int) {
+	const pause = 3 * time.Second
+	last := time.Now()
+	return func(zone string, asked, total int) {
+		if time.Since(last) >= pause {
+			last = time.Now()
+			notef(stderr, "comparing %s: asked for %d of %d names\n", zone, asked, total)
+		}
+	}
 }
 
 func areZoneFiles(paths []string) bool {
@@ -168,6 +182,7 @@ func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
 		w.printf("\n")
 	}
 	w.omitted(len(d.Server.Notes), w.most, "notes")
+	w.printExportWarnings(d.Server.Warnings)
 	sources := "the files"
 	advice := "; add the provider's export with --export FILE"
 	if hasExport {
@@ -182,4 +197,18 @@ func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
 		w.printf("%s\n", summary)
 	}
 	return w.err
+}
+
+func (w *diffPrinter) printExportWarnings(warnings []string) {
+	if len(warnings) == 0 {
+		return
+	}
+	for _, warning := range firstOf(warnings, w.most) {
+		if w.markdown {
+			w.printf("- ")
+		}
+		w.printf("%s\n", w.escape(warning))
+	}
+	w.printf("\n")
+	w.omitted(len(warnings), w.most, "warnings")
 }

@@ -7,7 +7,10 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review/live"
@@ -68,7 +71,9 @@ func TestDiffOfOutsideAlias(t *testing.T) {
 	for address, want := range map[string]string{
 		"198.51.100.1": "equal: true, complete: true", "198.51.100.2": "equal: false, complete: true", "": "equal: false, complete: false",
 	} {
+		left := -1
 		d, err := live.Compare(t.Context(), live.Options{
+			Progress:  func(_ string, asked, total int) { left = total - asked },
 			Addresses: []netip.AddrPort{netip.MustParseAddrPort(server.Addr())},
 			Files:     files.Model.Model, Zones: slices.Collect(maps.Values(files.Model.Zones)),
 			LookUp: func(_ context.Context, host string) ([]netip.Addr, error) {
@@ -81,8 +86,25 @@ func TestDiffOfOutsideAlias(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if left != 0 {
+			t.Errorf("the progress ended with %d names left, want 0", left)
+		}
 		if got := fmt.Sprintf("equal: %v, complete: %v", d.Empty(), d.Gaps == nil); got != want {
 			t.Errorf("with the target at %q, got %s, want %s: %+v", address, got, want, d)
 		}
 	}
+}
+
+func TestDiffShowsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		report := showProgress(&out)
+		for asked := range 5 {
+			report("a.example.", asked, 5)
+			time.Sleep(time.Second)
+		}
+		if want := "comparing a.example.: asked for 3 of 5 names\n"; out.String() != want {
+			t.Errorf("with one name a second, got %q, want %q", out.String(), want)
+		}
+	})
 }

@@ -29,21 +29,24 @@ func startProvider(t *testing.T, options string) provider {
 	return provider{dir, addr.String()}
 }
 
-// diff runs geodns diff against the provider, and checks the exit code and parts of the output.
+// diff runs geodns diff against the provider, and checks the exit code and parts of the output. It returns stdout.
 func (p provider) diff(t *testing.T, args string, code int, parts ...string) string {
 	t.Helper()
 	cmd := exec.Command(target.Binary, strings.Fields("diff @"+p.addr+" "+args)...)
 	cmd.Dir = p.dir
-	out, _ := cmd.CombinedOutput()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	stdout, _ := cmd.Output()
+	out := stderr.String() + string(stdout)
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		t.Errorf("diff %s: got exit code %d, want %d:\n%s", args, got, code, out)
 	}
 	for _, part := range parts {
-		if !strings.Contains(string(out), part) {
+		if !strings.Contains(out, part) {
 			t.Errorf("diff %s: want %q, got:\n%s", args, part, out)
 		}
 	}
-	return string(out)
+	return string(stdout)
 }
 
 // edit replaces the matches of a pattern in a file, until the test ends.

@@ -192,6 +192,9 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 // Dir returns the zones directory.
 func (f *Files) Dir() string { return f.config.Zones }
 
+// MaxSize returns the size limit of a zone file.
+func (f *Files) MaxSize() int64 { return f.config.Limits.ZoneFile }
+
 // World returns the loaded zones.
 func (f *Files) World() *world.World { return f.world.Load() }
 

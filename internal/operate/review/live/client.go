@@ -102,7 +102,7 @@ func (c *client) checkAuthority(ctx context.Context, apex string) error {
 }
 
 // askAll returns a reply for each name. The names are in the zone apex.
-func (c *client) askAll(ctx context.Context, apex []byte, list questions) map[string]*reply {
+func (c *client) askAll(ctx context.Context, apex []byte, list questions, countName func()) map[string]*reply {
 	replies := make(map[string]*reply, len(list))
 	queue := make(chan string, len(list))
 	for _, name := range sortedNames(list) {
@@ -110,6 +110,7 @@ func (c *client) askAll(ctx context.Context, apex []byte, list questions) map[st
 		queue <- name
 	}
 	close(queue)
+	var counting sync.Mutex
 	var work sync.WaitGroup
 	for i := range c.lines {
 		work.Go(func() {
@@ -123,6 +124,9 @@ func (c *client) askAll(ctx context.Context, apex []byte, list questions) map[st
 				} else {
 					c.failures.Store(0)
 				}
+				counting.Lock()
+				countName()
+				counting.Unlock()
 			}
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/alias"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -25,11 +26,12 @@ const wildcard = "\x01*"
 // comparison compares one zone.
 type comparison struct {
 	*Options
-	diff *Diff
-	zone *zone.Zone
-	// exported holds the names of all exports, and listed those that the exports or the files have in this zone.
-	exported, listed questions
-	replies          map[string]*reply
+	diff     *Diff
+	zone     *zone.Zone
+	exported *exports
+	// listed holds the names that the exports or the files have in this zone.
+	listed  questions
+	replies map[string]*reply
 }
 
 // report adds the zone's results to c.diff.
@@ -46,6 +48,7 @@ func (c *comparison) report(ctx context.Context) {
 		default:
 			change := c.compareName(ctx, name)
 			all.Del = append(all.Del, change.Del...)
+			all.Del = append(all.Del, c.compareExport(name)...)
 			all.Add = append(all.Add, change.Add...)
 			c.diff.Server.Names++
 		}
@@ -71,7 +74,7 @@ func (c *comparison) compareName(ctx context.Context, name string) zone.Changese
 	theirs := c.keepCompared(r, r.records)
 	ours := c.keepCompared(r, recordsOf(node, name))
 	switch {
-	case len(theirs)+len(ours) == 0 && r.cut == "" && c.exported[name] != nil:
+	case len(theirs)+len(ours) == 0 && r.cut == "" && c.exported.questions[name] != nil:
 		c.diff.Gaps.Add(plain.Skipped,
 			"the export has %s, but neither the server nor the files do; correct that name, or make a new export", nameText(name))
 	case c.repeatsWildcard(name, node):
@@ -86,6 +89,41 @@ func (c *comparison) compareName(ctx context.Context, name string) zone.Changese
 		c.excuseSteering(name, &change)
 	}
 	return change
+}
+
+// compareExport returns the records at a name that only the exports have, such as the standby of a provider's failover.
+func (c *comparison) compareExport(name string) []wire.RR {
+	if c.exported.questions[name] == nil || c.childAt(name) != nil {
+		return nil
+	}
+	r := c.replies[name]
+	node := c.findNode(name)
+	ours := recordsOf(node, name)
+	if node.Valid() {
+		targets, _ := alias.Targets(c.zone, node.Rel())
+		_, pool := c.findSteering(forecast.Question{Name: name, Type: wire.TypeCNAME})
+		ours = slices.Concat(ours, lists.Map(targets, cnameTo), pool)
+	}
+	for _, target := range without(lists.Map(c.exported.aliases[name], cnameTo), ours) {
+		c.diff.notef("%s is an ALIAS of %s in the export, but not in the files", nameText(name), wire.NameString(target.Data))
+	}
+	lacking := without(c.keepCompared(r, c.exported.records[name]), slices.Concat(ours, r.records))
+	for _, line := range zonefile.Lines(lacking, math.MaxInt) {
+		c.diff.notef("only the export has %s; it may be a standby, for other clients, or outdated", line)
+	}
+	return lacking
+}
+
+func cnameTo(target steertxt.Name) wire.RR {
+	return wire.RR{Type: wire.TypeCNAME, Data: []byte(target)}
+}
+
+// findSteering reports whether the files steer a question. It also returns all targets of a steered CNAME,
+// because the zone has only one of them as a record.
+func (c *comparison) findSteering(q forecast.Question) (steered bool, targets []wire.RR) {
+	anyone := &forecast.Client{Prefix: netip.PrefixFrom(netip.IPv4Unspecified(), 0)}
+	answer := c.Files.Resolve(q, anyone)
+	return answer.Steered, lists.Map(answer.Choice.Members, func(m steer.Member) wire.RR { return cnameTo(steertxt.Name(m.WireHost())) })
 }
 
 // compareDelegation compares the NS records of a child that the files have too. geodns sets its DS records itself.
@@ -172,18 +210,15 @@ func (c *comparison) repeatsWildcard(name string, node zone.Node) bool {
 
 // excuseSteering removes the differences of a steered type if the policy can give all that the server answers.
 func (c *comparison) excuseSteering(name string, change *zone.Changeset) {
-	anyone := &forecast.Client{Prefix: netip.PrefixFrom(netip.IPv4Unspecified(), 0)}
 	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeSRV} {
 		more := ofType(change.Add, t)
 		if len(more) == 0 || len(ofType(c.replies[name].records, t)) == 0 {
 			continue
 		}
 		q := forecast.Question{Name: name, Type: t}
-		answer := c.Files.Resolve(q, anyone)
-		// The zone has only one of a steered CNAME's targets as a record.
-		targets := lists.Map(answer.Choice.Members, func(m steer.Member) wire.RR { return wire.RR{Type: wire.TypeCNAME, Data: m.WireHost()} })
+		steered, targets := c.findSteering(q)
 		lost := ofType(change.Del, t)
-		if !answer.Steered || len(without(lost, targets)) > 0 {
+		if !steered || len(without(lost, targets)) > 0 {
 			continue
 		}
 		change.Del = without(change.Del, lost)
@@ -197,7 +232,7 @@ func (c *comparison) excuseSteering(name string, change *zone.Changeset) {
 func (c *comparison) excuseAlias(ctx context.Context, name string, node zone.Node, change *zone.Changeset) {
 	targets, _ := alias.Targets(c.zone, node.Rel())
 	for _, target := range targets {
-		if rest := without(change.Del, []wire.RR{{Type: wire.TypeCNAME, Data: []byte(target)}}); len(rest) < len(change.Del) {
+		if rest := without(change.Del, []wire.RR{cnameTo(target)}); len(rest) < len(change.Del) {
 			change.Del = rest
 			change.Add = slices.DeleteFunc(change.Add, func(rr wire.RR) bool { return addressOf(rr).IsValid() })
 			c.diff.notef("%s is a CNAME of %s on the server, and an ALIAS in the files", nameText(name), target)

@@ -37,6 +37,8 @@ type Coverage struct {
 	Names int      `json:"names"`
 	// Notes describes the differences that belong to a move, and do not count.
 	Notes []string `json:"notes"`
+	// Warnings lists those of geodns check about the exports. They do not count either.
+	Warnings []string `json:"warnings"`
 }
 
 // Options configures Compare.
@@ -46,8 +48,11 @@ type Options struct {
 	// Files holds all zones, and Zones those of them that are compared. Zones must not be empty.
 	Files *forecast.Model
 	Zones []*zone.Zone
-	// Exports lists the paths of zone files with more names to ask for.
+	// Exports lists the paths of zone files that show what the provider has. MaxSize limits each, in octets.
 	Exports []string
+	MaxSize int64
+	// Progress, if not nil, is called after each name, by one goroutine at a time. Answers can raise the total.
+	Progress func(zone string, asked, total int)
 	// LookUp returns the addresses of an ALIAS target outside the files.
 	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
 }
@@ -56,13 +61,13 @@ type Options struct {
 func Compare(ctx context.Context, o Options) (*Diff, error) {
 	d := &Diff{
 		Diff:   review.Diff{Zones: []review.ZoneDiff{}, Names: []review.NameDiff{}, WeighedBy: string(forecast.ByUsers)},
-		Server: Coverage{Notes: []string{}},
+		Server: Coverage{Notes: []string{}, Warnings: []string{}},
 	}
 	// Parents come first, because their delegations explain why the server lacks a child.
 	o.Zones = slices.SortedFunc(slices.Values(o.Zones), func(a, b *zone.Zone) int { return wire.CompareNames(a.Apex(), b.Apex()) })
-	exported := questions{}
+	exported := newExports()
 	for _, path := range o.Exports {
-		if err := exported.readExport(path, o.Zones, &d.Gaps); err != nil {
+		if err := exported.readFile(path, &o, d); err != nil {
 			return nil, err
 		}
 	}
@@ -87,6 +92,7 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 		// Unlike the file, the served zone has the addresses of its ALIAS records.
 		c := comparison{Options: &o, diff: d, zone: o.Files.ZoneOf(apex).Zone, exported: exported}
 		c.askServer(ctx, server)
+		c.undoProxy()
 		c.report(ctx)
 		for name, r := range c.replies {
 			if r.cut == name {

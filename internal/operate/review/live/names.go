@@ -81,12 +81,20 @@ func (c *comparison) askServer(ctx context.Context, server *client) {
 	for name, types := range c.listed {
 		wanted.add(name, slices.Concat(types, usualTypes())...)
 	}
+	asked, total := 0, 0
+	countName := func() {
+		asked++
+		if c.Progress != nil {
+			c.Progress(wire.NameString(c.zone.Apex()), asked, total)
+		}
+	}
 	for range maxRounds {
 		open := c.openQuestions(wanted)
 		if len(open) == 0 {
 			return
 		}
-		replies := server.askAll(ctx, c.zone.Apex(), open)
+		total += len(open)
+		replies := server.askAll(ctx, c.zone.Apex(), open, countName)
 		maps.Copy(c.replies, replies)
 		for name, r := range replies {
 			c.followReply(name, r, wanted)
@@ -109,7 +117,7 @@ func (c *comparison) listNames() {
 		}
 		return true
 	})
-	for name, types := range c.exported {
+	for name, types := range c.exported.questions {
 		if c.zone.Contains([]byte(name)) {
 			c.listed.add(name, types...)
 		}
