@@ -119,3 +119,16 @@ func TestMistypedCheckIsOnTrialOnBusyNodes(t *testing.T) {
 		x.await(t, secondNode, 15*time.Second, 0, 1)
 	})
 }
+
+func TestSlowFirstPageIsPartOfARestart(t *testing.T) {
+	s := newDay(0, 1, 1).loadSetting
+	s.servers = 1
+	withLoadRun(t, "cold start", &s, func(t *testing.T, x *loadRun) {
+		x.suffer(firstNode, stopped, 10*time.Second)
+		x.suffer(firstNode, slow, time.Second)
+		x.pass(9*time.Second, 0)
+		if got := x.cluster.servers[0].lookUp(0, visitorAt(0, 0), 0); len(got) != 2 {
+			t.Errorf("ten seconds after the restart, the answer is %v, want both nodes", got)
+		}
+	})
+}

@@ -107,7 +107,6 @@ type Monitor struct {
 	bindings  *bindings       // the bound programs, and what they place at this server's site
 	startup   *startup        // the wait for first results
 	pauses    *pauseDetector  // when this process was last unable to probe
-	throttles throttles       // the nodes that reply with 429
 	kept      *keptVerdicts   // verdicts for targets that are bound later
 	unsaved   *unsavedKeys    // verdicts that have changed since the last export
 	agents    *agents         // the drains and weights that agents request
@@ -131,7 +130,6 @@ func New(o Options) *Monitor {
 		bindings:  newBindings(o.Site),
 		startup:   newStartup(),
 		pauses:    &pauseDetector{},
-		throttles: throttles{},
 		unsaved:   &unsavedKeys{},
 	}
 	m.kept = newKeptVerdicts(m.startup)

@@ -62,7 +62,6 @@ func (m *Monitor) sweep() {
 	before := m.pauses.noteSweep(now)
 	m.agents.publishShares()
 	m.kept.expire(now)
-	m.throttles.expire(now)
 	m.trials.review(now)
 	m.machines.review(now)
 	for t := range m.targets.all {

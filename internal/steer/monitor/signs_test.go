@@ -174,3 +174,13 @@ func TestWrittenIntervalHoldsWhileItsZoneIsBound(t *testing.T) {
 		expectRate(1)
 	})
 }
+
+func TestAnotherCheckExcusesNoRateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 1, always(fine))
+		h.m.Bind(namesOf(t, "; path=/exempt", 1, 1), nil)
+		h.change(func(name int) probe.Result { return []probe.Result{throttled, fine}[name] })
+		sleep(10 * time.Second)
+		h.wantAll(health.Down, "while only another check's probes get through")
+	})
+}

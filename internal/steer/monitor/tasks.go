@@ -61,8 +61,8 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	now := time.Now()
 	defer m.recorder.record(t, now)
 	if t.fallback != nil {
-		m.throttles.noteResult(t, &r, now) // a 429 does not prove that an edit works
-	} else if m.throttles.excuse(t, &r, now) {
+		t.noteThrottling(&r, now) // a 429 does not prove that an edit works
+	} else if t.excuseThrottling(&r, now) {
 		return
 	}
 	failed := !r.OK && !r.Refused
@@ -118,7 +118,7 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 		return // see portClosed
 	}
 	m.stats.probed(f.check.Type, &r, now.Sub(began))
-	if m.throttles.excuse(t, &r, now) {
+	if t.excuseThrottling(&r, now) {
 		return
 	}
 	t.standing.noteResult(&r)

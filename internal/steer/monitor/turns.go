@@ -39,6 +39,7 @@ type rota struct {
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
 	proven                 bool // some name has passed a probe of its own
+	throttle               throttle
 	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int

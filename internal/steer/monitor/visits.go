@@ -251,7 +251,7 @@ func (m *Monitor) newTourTask(to *tour, t *target) *probe.Task {
 func (m *Monitor) reportVisit(to *tour, v *visit, r *probe.Result, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.throttles.noteResult(v.target, r, time.Now())
+	v.target.noteThrottling(r, time.Now())
 	unconfirmed := v.outcome == serverError && v.repeats > 0
 	if turned := v.noteResult(r, began); turned && unconfirmed {
 		to.hurriesFrom = began.Add(restAfterScatter)
