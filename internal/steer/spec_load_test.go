@@ -63,7 +63,7 @@ var loadRules = []struct {
 		func(v *view) bool {
 			atHome := func(m machine) bool { return m.site == 0 && m.sound() }
 			byPlace := v.kind == addresses && v.nearest && v.floor == 0 && v.getsAllCandidates()
-			return v.lasted >= 3*time.Minute && byPlace && slices.ContainsFunc(v.machines, atHome)
+			return v.lasted >= 10*time.Minute && byPlace && slices.ContainsFunc(v.machines, atHome)
 		},
 		func(v *view) bool { return v.answersOnly(func(m machine) bool { return m.site == 0 }) },
 	},
@@ -196,7 +196,10 @@ func TestSpecificationUnderLoad(t *testing.T) {
 				s.machines[i].ail(oneOf(random, "", erring, busy, busy, restarted), random.IntN(4) == 0)
 			}
 			v.states = slices.Clone(calm)
-			v.lasted = oneOf(random, 20*time.Second, 20*time.Second, time.Minute, 3*time.Minute)
+			v.lasted = oneOf(random, 20*time.Second, 20*time.Second, 3*time.Minute, 10*time.Minute)
+			if hasSpares := v.confined || v.kind == mx || v.kind == srv; hasSpares {
+				v.lasted = 20 * time.Second // see TestMachineWithoutClientsDoesNotCope
+			}
 			v.applyFor(v.lasted)
 			v.query(random.Uint64())
 			for i, rule := range loadRules {
@@ -314,4 +317,24 @@ func (v *view) countAllocations() float64 {
 		v.chooser.Reset()
 		v.chooser.Address(&v.moment, v.program.Rule(0), steer.V4, nil)
 	})
+}
+
+func TestMachineWithoutClientsDoesNotCope(t *testing.T) {
+	for _, s := range []*scene{{nearest: true, confined: true}, {kind: srv}, {kind: mx}, {more: "pick=weighted; weight=0@s1"}} {
+		s.second = true
+		for n, a := range []ailment{busy, busy, busy, "", ""} {
+			s.machines = append(s.machines, machine{number: n, site: n / 3, priority: n / 3, is: [2]condition{down, absent}, ailment: a})
+		}
+		s.machines[4].ail("", true)
+		v := newView(t, s, rankings(tableOf(t, t.TempDir(), sceneWorld)))
+		v.apply()
+		if v.query(1); v.moment.SpreadOver(v.program.Rule(0)) != steer.Serving {
+			t.Errorf("the idle m4 has ended the cascade, want it to go on:\n%s", v)
+		}
+		s.machines[0].ail("", true)
+		v.apply()
+		if v.query(1); !v.answersOnly(machine.sound) {
+			t.Errorf("the answer has a failing machine although m0 copes, want only sound ones:\n%s", v)
+		}
+	}
 }

@@ -111,7 +111,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		one.Type = t
 		one.Stage = res.Stage
 		one.Narrowed = res.Narrowed
-		one.Spread = sharesClients(members, m.SpreadOver(r)) && answerServes(members, &res)
+		one.Spread = m.SpreadOver(r) != steer.Normal && answerServes(members, &res)
 		one.offered = res.Stage
 		if one.Spread && !r.Confines() && r.Kind() != steer.Targets {
 			one.offered = m.SpreadOver(r)
@@ -127,23 +127,6 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		list = append(list, one)
 	}
 	return list
-}
-
-// sharesClients reports whether a cascade's stage has any effect. It has none if a single steady node has all clients.
-func sharesClients(members []steer.Member, over steer.Stage) bool {
-	if over != steer.Passing {
-		return over == steer.Serving
-	}
-	passing := 0
-	for i := range members {
-		if members[i].Added() {
-			return true
-		}
-		if members[i].At(over) == steer.Eligible {
-			passing++
-		}
-	}
-	return passing > 1
 }
 
 // answerServes reports whether an answer has a record that still gives right replies.
