@@ -238,10 +238,14 @@ func (g *gate) supplement(ev *evidence, s *state) {
 		ev.copies = append(ev.copies, g.rival) // a server that nothing else leads to
 	}
 	// Silence does not take back an earlier contradiction.
-	if earlier := g.seen; earlier != nil && !g.open {
-		if !ev.parentKnown() && len(ev.ds) == 0 {
-			ev.ds = earlier.ds
-		}
+	earlier := g.seen
+	if earlier == nil {
+		return
+	}
+	if !ev.parentKnown() && len(ev.ds) == 0 && (!g.open || earlier.disputes(s)) {
+		ev.ds = earlier.ds
+	}
+	if !g.open {
 		// In a rehearsal, the earlier copy is the provider's, which counts only while the parent has a DS.
 		providerLeft := earlier.elsewhere == yes && len(ev.ds) == 0
 		lacksCopies := len(ev.copies) == 0 || (earlier.signedOnOurs() && !ev.signedOnOurs())
@@ -378,12 +382,13 @@ func (k *KeyKeeper) awaitAll() {
 	}
 }
 
-// awaitAnswers waits until the first answers have taken effect for a zone that waits at the gate.
+// awaitAnswers waits until the first answers have taken effect for a zone that waits at the gate, or has unchecked keys.
 func (k *KeyKeeper) awaitAnswers(ctx context.Context, e *entry) {
 	k.mu.Lock()
-	asked, inService := e.gate.asked, e.gate.open && e.gate.seen == nil
+	asked := e.gate.asked
+	trusted := e.gate.open && e.gate.seen == nil && e.state.Doubt != unanswered
 	k.mu.Unlock()
-	if asked != nil && !inService {
+	if asked != nil && !trusted {
 		select {
 		case <-asked:
 		case <-ctx.Done():

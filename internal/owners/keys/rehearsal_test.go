@@ -273,3 +273,51 @@ func TestLostKeysAreNoRehearsal(t *testing.T) {
 		}
 	})
 }
+
+// The zone got a key while the resolver was away, and the parent has since shown the provider's DS.
+func TestDisputedKeyIsNotTransferred(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"silent resolver", "restart"} {
+		t.Run(fault, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				p := newProvider(n)
+				n.silent[resolverAddr] = true
+				m := p.startWithoutKeys()
+				n.locked(func() { n.silent[resolverAddr] = false })
+				m.expectServed("with the DS", true)
+				contains(t, m.requestTransfer(transferHost), "names another key")
+				if fault == "restart" {
+					m.stop()
+					m.open()
+					m.observer.Network = slowResolver{p, time.Now().Add(time.Second)}
+					m.load()
+					m.run()
+				} else {
+					n.locked(func() { n.silent[resolverAddr] = true })
+					m.expectServed("without a resolver", true)
+				}
+				contains(t, m.requestTransfer(transferHost), "names another key")
+
+				time.Sleep(time.Minute)
+				n.locked(func() { n.ds, n.silent[resolverAddr] = nil, false })
+				m.expectServed("without the DS", true)
+				if err := m.requestTransfer(transferHost); err != nil {
+					t.Errorf("without the DS: got %v, want a transfer", err)
+				}
+			})
+		})
+	}
+}
+
+// slowResolver returns no DS before it is ready, so a notified server asks for its transfer first.
+type slowResolver struct {
+	*provider
+	ready time.Time
+}
+
+func (s slowResolver) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	if q.Question[0].Qtype == dns.TypeDS {
+		time.Sleep(time.Until(s.ready))
+	}
+	return s.provider.Exchange(ctx, c, to, q)
+}
