@@ -22,7 +22,8 @@ type relativeTarget struct {
 func (c *checker) collectRelativeTarget(rr *wire.RR, lastWord []byte) {
 	isAlias := rr.Type == wire.TypeTXT && steertxt.IsAlias(rr.Data)
 	hasTarget := isAlias || rr.Type == wire.TypeMX || rr.Type == wire.TypeCNAME || rr.Type == wire.TypeSRV
-	if !hasTarget {
+	isDeliberate := bytes.HasSuffix(lastWord, []byte(".@")) || bytes.Contains(lastWord, []byte(`\.`))
+	if !hasTarget || isDeliberate {
 		return
 	}
 	if dot := bytes.LastIndexByte(lastWord, '.'); dot > 0 && dot < len(lastWord)-1 {
