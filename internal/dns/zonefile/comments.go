@@ -19,7 +19,7 @@ var foreignComments = []struct{ mark, message, remedy string }{
 	},
 	{
 		proxiedMark, "Cloudflare proxied this record, but geodns publishes your origin's address or name",
-		"remove the comment if clients may reach the origin directly (docs/moving.md)",
+		"if clients may reach the origin directly, remove the comment from your zone file, but not from the export (docs/moving.md)",
 	},
 }
 
