@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -29,9 +30,9 @@ its hash. The token is not stored anywhere. --token-file reads the first line of
 				return usageError{err}
 			}
 			text, hash := config.NewToken()
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nAdd this to api.tokens in geodns.yaml, "+
-				"list what it may drain, and run geodns reload:\n"+
-				"    %s: {sha256: %q, drain: [], drain-for: 2h}\n", text, args[0], hash)
+			steps := problem.AnyWorkflow.Apply("Add this to api.tokens in geodns.yaml, list what it may drain,")
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n\n%s:\n"+
+				"    %s: {sha256: %q, drain: [], drain-for: 2h}\n", text, steps, args[0], hash)
 			return err
 		},
 	})

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -31,7 +32,7 @@ resolvers reject the zone. With -o json it also prints the DNSKEY, which some re
 		newKeyCommand("off", "Stop signing a zone", `This command asks the parent to remove the DS (RFC 8078), and stops signing once it has
 expired from caches.
 
-Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
+Set "dnssec: off" for the zone and apply that first. To cancel, set "dnssec: on" again.`,
 			"stop signing at once; validating resolvers reject the zone until its DS is gone from the parent and their caches"),
 		newKeyCommand("confirm", "Continue a DNSSEC change that is stuck because geodns cannot query the parent or a name server",
 			`Confirm lets a zone move to its next DNSSEC state although the server cannot query a name server
@@ -121,7 +122,7 @@ name, the server first asks their name servers and parent again.`,
 
 func signingsText(w *printer, list []control.Signing, now time.Time) {
 	if len(list) == 0 {
-		w.printf("no zone is signed; set \"dnssec: on\" for a zone in the \"zone\" section and run geodns reload\n")
+		w.printf("no zone is signed; %s\n", problem.AnyWorkflow.Apply(`set "dnssec: on" for a zone in the "zone" section`))
 	}
 	moment := func(t time.Time) string {
 		return t.UTC().Format("2006-01-02 15:04 UTC") + " (in " + plain.Age(t.Sub(now)) + ")"

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
@@ -302,7 +303,7 @@ func TestNodesText(t *testing.T) {
 	n := nodesAt(now)
 	var out bytes.Buffer
 	w := &printer{w: &out}
-	nodesText(w, &n, now)
+	nodesText(w, &n, problem.InPlace, now)
 	want := `
 targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped
 ! lon of s. will be drained from 04:00:00 UTC (in 1h0m) until 06:00:00 UTC (in 3h0m): why?

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -65,7 +66,7 @@ func TestVerdictStates(t *testing.T) {
 	}
 	var b bytes.Buffer
 	w := &printer{w: &b}
-	nodesText(w, &control.Nodes{Isolation: &control.Isolation{Anchors: []control.Anchor{{OK: true}, {OK: true}}}}, now)
+	nodesText(w, &control.Nodes{Isolation: &control.Isolation{Anchors: []control.Anchor{{OK: true}, {OK: true}}}}, problem.InPlace, now)
 	if got := b.String(); !strings.Contains(got, "anchors: 2 of 2 responding\n") {
 		t.Errorf("status prints %q, want 2 of 2 anchors responding", got)
 	}

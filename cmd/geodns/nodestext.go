@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
 // nodesText prints the node status tables, skipping empty ones.
-func nodesText(w *printer, n *control.Nodes, now time.Time) {
+func nodesText(w *printer, n *control.Nodes, workflow problem.Workflow, now time.Time) {
 	failoversText(w, n, now)
 	if n.TargetsAll > 0 {
 		w.printf("\ntargets: %s\n", countsText(&n.Counts))
 	}
 	if n.Unprobed != nil {
-		w.remarkWith(yellow, control.UnprobedText+" this in geodns.yaml and run geodns reload:", n.Unprobed.ProbeAllow)
+		w.remarkWith(yellow, workflow.Apply(control.UnprobedText+" this in geodns.yaml")+":", n.Unprobed.ProbeAllow)
 	}
 	if n.Isolation != nil {
 		w.printf("anchors: %s\n", anchorsText(n.Isolation))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
@@ -143,8 +144,8 @@ func (x *logCommand) logs(args []string, c config.Dnstap) ([]string, error) {
 		return nil, fmt.Errorf("%s sends its query log to a collector at %s; specify the collector's files: geodns log FILE",
 			x.config, c.Socket)
 	case c.File == "":
-		return nil, fmt.Errorf(
-			"%s has no query log file; add \"dnstap: {file: /var/log/geodns/dnstap}\" and reload, or specify a collector's files", x.config)
+		return nil, fmt.Errorf("%s has no query log file; %s, or specify a collector's files",
+			x.config, problem.AnyWorkflow.Apply(`add "dnstap: {file: /var/log/geodns/dnstap}"`))
 	}
 	return []string{c.File}, nil
 }

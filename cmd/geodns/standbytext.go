@@ -46,7 +46,8 @@ func configChangeText(w *printer, c *control.ConfigChange, former string) {
 		w.remark(yellow, "the configuration of "+former+" is unknown; check that this server has the same tokens, keys and grants")
 	case control.MatchDiffers:
 		w.remark(yellow, fmt.Sprintf("the configuration in force here differs from that of %s in %s; "+
-			"if this one is older, update geodns.yaml and the key files, and run geodns reload", former, strings.Join(c.Differing, ", ")))
+			"if this one is older, update geodns.yaml and the key files, and run geodns reload (with git, geodns pull brings geodns.yaml)",
+			former, strings.Join(c.Differing, ", ")))
 	}
 	if len(c.Revived) > 0 {
 		w.remark(red, fmt.Sprintf("this server accepts what %s had revoked or never had: %s", former, plain.List(c.Revived, plain.MaxListed)))

@@ -170,14 +170,14 @@ func detailsText(w *printer, s *control.Status, now time.Time) {
 		w.remark(yellow, "restart required for: "+strings.Join(s.Restart, ", "))
 	}
 	for _, z := range firstOf(s.Removed, maxRemoved) {
-		w.remark(yellow, z.Name+" removed "+plain.Age(now.Sub(z.At))+" ago; to recover it, run geodns zone restore "+z.Name)
+		w.remark(yellow, z.Name+" removed "+plain.Age(now.Sub(z.At))+" ago; to recover it, "+s.Workflows.Zones.RestoreZone(z.Name))
 	}
 	w.more(len(s.Removed)-maxRemoved, "removed zones")
 	if s.Drill != nil {
 		w.remark(yellow, drillStateText(s.Drill, now))
 	}
 	fleetText(w, s.Fleet, s.Role, now)
-	nodesText(w, &s.Nodes, now)
+	nodesText(w, &s.Nodes, s.Workflows.Config, now)
 	aliasesText(w, s.Aliases, now)
 	if d := s.Delegations; d != nil && d.Advice != "" {
 		w.remark(yellow, d.Advice)

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -44,6 +45,9 @@ func restoreText(w *printer, res *control.RestoreResult) {
 			what = "not written"
 		}
 		w.printf("%s: %s with %s %s, serial %d\n", res.Zone, res.File, plain.Count(res.Records, "record"), what, res.Serial)
+		if res.Workflow == problem.Pulled {
+			w.remark(yellow, "a file that git lacks can stop geodns pull; "+res.Workflow.Apply("save an identical copy"))
+		}
 		return
 	}
 	from, what := "the corrupt store", "restored"
@@ -64,7 +68,8 @@ func restoreText(w *printer, res *control.RestoreResult) {
 		w.remark(yellow, "the zone's file is not loaded: "+res.FileError)
 	} else if res.OnlyInFile.All+res.OnlyServed.All > 0 {
 		w.remark(yellow, "the zone differs from its file, because of updates, or of edits that the store has lost track of; "+
-			"if a record is wrong, send an update, or save a copy of the file, run geodns zone export --write "+res.Zone+" and edit it")
+			res.Workflow.Redirect("if a record is wrong, send an update, or save a copy of the file, "+
+				res.Workflow.SaveZone(res.Zone)+" and edit it"))
 		recordsText(w, "only in the file", res.OnlyInFile.First, res.OnlyInFile.All, "")
 		recordsText(w, "only served", res.OnlyServed.First, res.OnlyServed.All, "")
 	}

@@ -70,16 +70,15 @@ func rollbackText(w *printer, res *control.RollbackResult, primary string) {
 	if primary != "" {
 		target += " on " + primary // these commands do not follow the primary
 	}
+	save := res.Workflow.Redirect(res.Workflow.SaveZone(target))
 	switch {
 	case res.OnlyUpdates:
 		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
 	case res.Merged:
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+
-			"if the file is right, run geodns zone reload %s; otherwise correct it or run geodns zone export --write %[2]s\n", res.File, target)
+			"if the file is right, run geodns zone reload %s; otherwise correct it or %s\n", res.File, target, save)
 	default:
-		w.printf(
-			"%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n",
-			res.File, target)
+		w.printf("%s differs from the served zone, so editing it will undo the rollback; correct the file or %s\n", res.File, save)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"geodns/internal/base/problem"
 )
 
 // NotServedError reports a zone that this server does not serve.
@@ -122,6 +124,8 @@ type RollbackResult struct {
 	OnlyUpdates bool `json:"only-updates"`
 	// Warnings lists the zone's risky changes that are in service afterwards.
 	Warnings []string `json:"warnings,omitempty"`
+	// Workflow is "git" if the server pulls its zone files.
+	Workflow problem.Workflow `json:"workflow,omitempty"`
 }
 
 // RestoreRequest is the body of POST /v1/zones/NAME/restore.
@@ -151,6 +155,8 @@ type RestoreResult struct {
 	FileError string `json:"file-error,omitempty"`
 	// Shared is true if the other servers of fleet.servers take the restored version in place of theirs.
 	Shared bool `json:"shared,omitempty"`
+	// Workflow is "git" if the server pulls its zone files.
+	Workflow problem.Workflow `json:"workflow,omitempty"`
 }
 
 // RecordList holds the first records of a list, and counts them all.

@@ -57,6 +57,8 @@ type Status struct {
 	DNSSEC *SigningSummary `json:"dnssec"`
 	// Delegations is omitted if no zone's delegation is watched.
 	Delegations *Delegations `json:"delegations,omitempty"`
+	// Workflows says which files this server pulls from git. It is omitted if there are none.
+	Workflows problem.Workflows `json:"workflows,omitzero"`
 	// Removed lists the zones removed in the last 24 hours.
 	Removed []Removed `json:"removed"`
 	// Restart lists the changed configuration keys that require a restart.

@@ -136,6 +136,7 @@ func (d *instance) prepare() (err error) {
 	if d.Settings, err = settings.New(cfg); err != nil {
 		return err
 	}
+	d.Settings.File = d.o.Config
 	if !d.o.Embedded {
 		process.LimitMemory(cfg.Limits.Memory)
 		process.LimitGarbage()

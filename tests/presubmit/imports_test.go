@@ -95,7 +95,7 @@ var mayImport = map[string][]string{
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
 	"internal/steer/conditions": {"steer/decision", "base/due", "base/paged", "base/plain", "dns/wire", "steer/world", "steer", "health", "steer/spill", "dns/zonefile", "steer/report", "dns/steertxt"},
-	"internal/change/publish":   {"base/plain", "steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health", "base/due", "base/background", "dns/dnssec", "dns/zonefile", "dns/lineage", "steer/tables", "dns/alias"},
+	"internal/change/publish":   {"base/problem", "base/plain", "steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health", "base/due", "base/background", "dns/dnssec", "dns/zonefile", "dns/lineage", "steer/tables", "dns/alias"},
 	"internal/transfer":         {"base/limit", "dns/dnssec", "dns/wire", "dns/zone", "steer/world", "server", "steer", "transfer/report", "transfer/send", "change/update", "change/publish", "steer/conditions", "dns/catalog"},
 
 	// What goes to secondaries, and what comes from primaries.
@@ -128,7 +128,7 @@ var mayImport = map[string][]string{
 	"internal/operate/web":          {"base/handover", "base/limit", "health/probe", "operate/admin", "operate/metrics", "operate/page", "server", "control", "steer/world"},
 	"internal/config":               {"dns/idn", "base/fleetkey", "base/sealed", "base/machine", "base/lists", "base/bulk", "base/plain", "base/problem", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile", "base/mistake"},
 
-	"internal/operate/page":        {"base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
+	"internal/operate/page":        {"base/problem", "base/lists", "base/due", "base/limit", "control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
 
 	"internal/base/atomicfile": {"base/osfile"},
@@ -150,8 +150,8 @@ var mayImport = map[string][]string{
 	"internal/owners/persist":            {"base/due", "base/plain", "base/problem", "owners", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
 	"internal/owners/primary":            {"base/lists", "base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer", "transfer/converge", "transfer/fetch", "transfer/notify", "transfer/report", "transfer/send", "change/update", "owners/aliases", "base/guard", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "control", "steer", "steer/world", "zonestore", "dns/dnssec"},
 	"internal/owners/secondary":          {"base/due", "base/limit", "base/plain", "base/problem", "owners", "owners/persist", "change/publish", "owners/settings", "transfer/fetch", "transfer/refresh", "transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "cluster/role", "dns/lineage"},
-	"internal/owners/settings":           {"base/machine", "base/guard", "change/publish", "transfer", "transfer/fetch", "transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "cluster/role"},
-	"internal/owners/versions":           {"owners/risk", "base/atomicfile", "base/plain", "owners/files", "owners/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "dns/dnssec", "owners/settings", "steer/world", "dns/alias", "dns/steertxt"},
+	"internal/owners/settings":           {"change/gitdir", "base/problem", "base/machine", "base/guard", "change/publish", "transfer", "transfer/fetch", "transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile", "steer/world", "cluster/role"},
+	"internal/owners/versions":           {"base/problem", "owners/risk", "base/atomicfile", "base/plain", "owners/files", "owners/persist", "change/publish", "change/zonedir", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "control", "steer", "zonestore", "dns/dnssec", "owners/settings", "steer/world", "dns/alias", "dns/steertxt"},
 	"internal/daemon/placing":            {"base/atomicfile", "base/due", "base/machine", "cluster/rollcall", "config", "server"},
 	"internal/daemon/probing":            {"base/problem", "base/due", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "cluster/fleet", "base/handover", "base/limit", "owners/settings", "steer/world"},
 	"internal/daemon/process":            {"base/due", "base/garbage", "config", "server"},

@@ -33,9 +33,10 @@ func TestReceiversAreAddedInTheClone(t *testing.T) {
 	t.Parallel()
 	s := newLab(t, remedy{}).server().start()
 	for _, c := range []struct{ before, want string }{
-		{"true", "in geodns.yaml, and run geodns reload"},
-		{"git init -q zones", "in geodns.yaml, and run geodns reload"},
-		{"git init -q", "in your clone, push, and run geodns pull here"},
+		{"true", "in geodns.yaml and run geodns reload"},
+		{"git init -q zones; git -C zones remote add origin ~/remote", "in geodns.yaml and run geodns reload"},
+		{"rm -rf zones/.git; git init -q", "in geodns.yaml and run geodns reload"}, // as etckeeper does
+		{"git remote add origin ~/remote", "in geodns.yaml in your clone and push"},
 	} {
 		if got := s.sh(c.before + "; ! geodns notifications test"); !strings.Contains(got, c.want) {
 			t.Errorf("after %s, the test prints %q, want %q in it", c.before, got, c.want)

@@ -100,7 +100,7 @@ var zoneCases = []remedy{
 	{code: problem.RiskyRefused, play: func(l *lab) {
 		s := l.server(acceptsUpdates, refusesRisky).start()
 		_ = s.add(mailRoute)
-		s.reload(s.reports().find(`set "(.*?)" in the configuration, reload or push it, and send the update again`))
+		s.reload(s.reports().find(`set "(.*?)" in the configuration, apply it, and send the update again`))
 		l.must(s.add(mailRoute))
 		s.reportsOther(problem.RiskyChange).run("geodns zone reload")
 	}},

@@ -49,9 +49,12 @@ func MadeByJoin(dir string) bool {
 	return err == nil
 }
 
+// commonDir returns the directory that all work trees of a repository share.
+func commonDir(dir string) string { return resolve(dir, text(filepath.Join(dir, "commondir"))) }
+
 // head returns the commit that is checked out, or "" if it is unknown.
 func head(dir string) string {
-	common := resolve(dir, text(filepath.Join(dir, "commondir")))
+	common := commonDir(dir)
 	value := looseValue
 	if info, err := os.Stat(filepath.Join(common, "reftable")); err == nil && info.IsDir() {
 		value = reftableValue

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -28,8 +29,8 @@ type RiskError struct {
 }
 
 // FileRemedy returns the remedy of a RiskError about a file.
-func FileRemedy(apex []byte) string {
-	return "correct the files and run geodns reload, or accept the change with geodns zone reload " + wire.NameString(apex) + " --force"
+func FileRemedy(w problem.Workflow, apex []byte) string {
+	return w.Apply("correct the files") + ", or accept the change with geodns zone reload " + wire.NameString(apex) + " --force"
 }
 
 // Error implements error.

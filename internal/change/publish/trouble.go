@@ -13,7 +13,7 @@ const (
 	HistoryReadFailed Trouble = "cannot read zone history from the store: starting a new history"
 	// RewindFailed means that the merge baseline could not be reverted after a rollback.
 	RewindFailed Trouble = "the zone was rolled back, but future file edits may merge incorrectly: " +
-		"run geodns zone export --write before editing the file"
+		"base the next edit on the output of geodns zone export"
 	// SigningFailed means that a zone's keys, or the clock, keep it from being signed.
 	SigningFailed Trouble = "cannot sign the zone: no new signed version is published until this is fixed"
 	// CommandsUnsigned means that the _state records are out of date because the zone can't be signed.

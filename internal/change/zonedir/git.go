@@ -125,9 +125,3 @@ func (g *gitTree) staleLock() string {
 	}
 	return filepath.Join(g.dir, "index.lock")
 }
-
-// InCheckout reports whether the directory is in a git work tree.
-func (d *Dir) InCheckout() bool {
-	top, _ := gitdir.Locate(d.path)
-	return top != ""
-}

@@ -201,7 +201,7 @@ func (c *Client) explain(server *clientv3.Client, err error) problem.Problem {
 	case has("etcdserver:"):
 		remedy = "see etcd's log; this server must be allowed to read and write below fleet.etcd.prefix"
 	case has(trust.UnknownCA):
-		remedy = "add etcd's CA to fleet.etcd.ca-file, or install the CA on this machine if that key is not set; then run geodns reload"
+		remedy = problem.AnyWorkflow.Apply("add etcd's CA to fleet.etcd.ca-file") + "; if that key is not set, " + trust.Remedy
 	case has("x509:"):
 		remedy = "etcd's certificate must be valid, name this address, and come from the CA in fleet.etcd.ca-file"
 	case has("not look like a TLS handshake"), closed && has("handshake failed"):

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -31,6 +32,7 @@ type Options struct {
 	Settings interface {
 		Config() *config.Config
 		Role() role.State
+		Workflows() problem.Workflows
 	}
 	Fleet interface {
 		fleet.Carrier

@@ -41,6 +41,7 @@ type testMember struct {
 
 func (m *testMember) Config() *config.Config              { return m.cfg }
 func (m *testMember) Role() role.State                    { return role.State{Writer: lineage.Writer{Role: m.fleet.role}} }
+func (m *testMember) Workflows() problem.Workflows        { return problem.Workflows{} }
 func (m *testMember) Status() fleet.Status                { return fleet.Status{} }
 func (m *testMember) Share(_ string, v map[string][]byte) { m.sent = v }
 

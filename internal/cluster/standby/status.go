@@ -147,7 +147,8 @@ func remedy(s, primary *control.RoleServer) string {
 	case primary.Unreloaded:
 		steps = append(steps, "run geodns reload on "+primary.Name)
 	default:
-		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both")
+		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both "+
+			"(with git, geodns pull brings geodns.yaml)")
 	}
 	switch {
 	case s.Checkout != control.MatchDiffers:

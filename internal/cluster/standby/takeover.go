@@ -62,7 +62,8 @@ func (t *Tracker) TakeoverProblems() []problem.Problem {
 	if len(c.Revived) > 0 {
 		text += ", and accepts what that server had revoked or never had: " + plain.List(c.Revived, plain.MaxListed)
 	}
-	remedy := "if this geodns.yaml is older, update it and run geodns reload; if it is newer, run geodns reload --force"
+	update := t.o.Settings.Workflows().Config.Update("update it")
+	remedy := "if this geodns.yaml is older, " + update + "; if it is newer, run geodns reload --force"
 	if slices.Contains(c.Differing, "keys") {
 		remedy = "first compare the key files, which a pull does not bring, and install the newer ones; " + remedy
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/base/trust"
 	"geodns/internal/dns/steertxt"
 )
@@ -29,7 +30,7 @@ func (t *Target) trusted() *x509.CertPool {
 // unknownCARemedy says how to make the check trust another CA.
 func (t *Target) unknownCARemedy() string {
 	if t.roots() != nil {
-		return "add the CA to the entry's ca-file, then run geodns reload"
+		return problem.AnyWorkflow.Apply("add the CA to the entry's ca-file")
 	}
 	return trust.Remedy
 }

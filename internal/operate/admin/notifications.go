@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
 	"geodns/internal/operate/notification"
 )
@@ -11,10 +10,7 @@ func newSender(o *Owners, incidents func(thorough bool) []control.Incident) *not
 	if o.Store.DB != nil {
 		u.File = o.Settings.Start.Store + ".notified"
 	}
-	u.InCheckout = func() bool {
-		_, repository := gitdir.Locate(o.ConfigFile)
-		return repository != ""
-	}
+	u.Workflows = o.Settings.Workflows
 	u.Incidents = incidents
 	return notification.New(u)
 }

@@ -120,6 +120,10 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 			})
 		}
 	}
+	s.Workflows = pc.Settings.Workflows()
+	for i, p := range list {
+		list[i] = s.Workflows.Redirect(p)
+	}
 	s.Problems = problem.Arrange(list)
 	s.Reasons, s.Warnings = problem.Lines(s.Problems)
 }

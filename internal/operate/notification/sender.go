@@ -52,8 +52,8 @@ type Uses struct {
 	Config func() *config.Config
 	Fleet  *fleet.Fleet // nil without a fleet
 	File   string       // keeps the records across restarts and upgrades; "" without a store
-	// InCheckout reports whether the configuration is in a git checkout.
-	InCheckout func() bool
+	// Workflows returns how edits reach this server.
+	Workflows func() problem.Workflows
 	// Incidents waits for what the secondaries answer only if thorough is set.
 	Incidents func(thorough bool) []control.Incident
 }
@@ -337,11 +337,8 @@ func (s *Sender) listReceivers() []config.Receiver {
 func (s *Sender) Test(ctx context.Context, o control.NotificationTest) ([]control.Delivery, error) {
 	receivers := s.listReceivers()
 	if len(receivers) == 0 {
-		remedy := "in geodns.yaml, and run geodns reload"
-		if s.InCheckout() { // a local edit would stop geodns pull
-			remedy = "in geodns.yaml in your clone, push, and run geodns pull here"
-		}
-		return nil, errors.New("no receiver is configured; add one to notifications.receivers " + remedy)
+		remedy := s.Workflows().Config.Apply("add one to notifications.receivers in geodns.yaml")
+		return nil, errors.New("no receiver is configured; " + remedy)
 	}
 	x := control.Incident{ID: "test", Kind: "test", Level: control.LevelOK, Headline: "Notifications from this server arrive here."}
 	if o.Critical {

@@ -91,7 +91,7 @@ func unsteered(s *survey) []control.Incident {
 		Advice: []control.Advice{
 			users("Possibly.", "They can be sent to dead, drained or distant nodes, and no failure there is reported."),
 			done("It serves the records that it could read.", ""),
-			todo("Fix the steering records.", list[0].Reason),
+			todo(redirect(s.Status.Workflows.Zones, "Fix the steering records."), list[0].Reason),
 		},
 	}}
 }

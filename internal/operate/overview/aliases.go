@@ -21,7 +21,7 @@ func aliasTargets(s *survey) []control.Incident {
 	for i := range a.Targets {
 		switch t := &a.Targets[i]; t.State {
 		case control.AliasGone:
-			gone = append(gone, aliasGone(t))
+			gone = append(gone, aliasGone(s, t))
 		case control.AliasFailing:
 			failing = append(failing, aliasFailing(t))
 		}
@@ -40,14 +40,15 @@ func firstAliases(list []control.Incident) []control.Incident {
 	return kept
 }
 
-func aliasGone(t *control.AliasTarget) control.Incident {
+func aliasGone(s *survey, t *control.AliasTarget) control.Incident {
 	did := aliasAbsent("none")
 	if len(t.Addresses) > 0 {
 		did = done("It keeps the last addresses for an hour.", "Then it removes them, because a stranger may get them next.")
 	}
-	fix := todo("Correct or remove the ALIAS.", "The host may be mistyped, or its provider may have removed it.")
+	fix := todo(redirect(s.Status.Workflows.Zones, "Correct or remove the ALIAS."),
+		"The host may be mistyped, or its provider may have removed it.")
 	if t.Dropped != "" {
-		fix = todo("If the address is meant to be published, add it to probe-allow.", t.Dropped+".")
+		fix = todo(redirect(s.Status.Workflows.Config, "If the address is meant to be published, add it to probe-allow."), t.Dropped+".")
 	}
 	return control.Incident{
 		Kind: kindAliasGone, Subjects: []string{short(t.Target)}, Since: t.Since,

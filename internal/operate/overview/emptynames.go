@@ -128,7 +128,7 @@ func emptyNames(s *survey) []control.Incident {
 		x.Detail = "No address is left at " + join(hosts) + "."
 	}
 	n := s.Empty[0]
-	fix := todo("Add the records again, or remove the name's policy or ALIAS.",
+	fix := todo(redirect(s.Status.Workflows.Zones, "Add the records again, or remove the name's policy or ALIAS."),
 		"To see which change deleted them, run:", s.here().Command("zone", "history", short(s.sourcesOf(n)[0])))
 	x.Advice = []control.Advice{
 		users("Yes.", "They get no address, unless the policy's empty= or a wildcard gives one."),

@@ -60,9 +60,8 @@ func misaddressed(s *survey) (list []control.Incident) {
 			Headline: "The name server " + x.Name + " is at " + x.Address + ", but fleet.servers on " + s.Server + " has " + address + ".",
 			Advice: []control.Advice{
 				users("Possibly.", "Zones and updates are sent to the listed address, so they may not arrive."),
-				todo("Correct the entry of "+x.Name+" in fleet.servers.",
-					"All servers need the same list. If the list is right, run geodns upgrade on "+x.Name+" instead. Otherwise correct it, and run:",
-					s.CLI.Command("reload")),
+				addSteps(s, s.Status.Workflows.Config, todo("Correct the entry of "+x.Name+" in fleet.servers.",
+					"All servers need the same list. If the list is right, run geodns upgrade on "+x.Name+" instead. Otherwise correct it.")),
 			},
 		})
 	}

@@ -114,7 +114,7 @@ func unprobed(s *survey) []control.Incident {
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
-			todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml. Then run:", s.CLI.Command("reload")),
+			addSteps(s, s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
 		},
 	}}
 }
@@ -409,7 +409,7 @@ func spills(s *survey) (list []control.Incident) {
 				Advice: []control.Advice{
 					users("Some may see delays.", "They are served by their second choice."),
 					done(fmt.Sprintf("It diverts %.0f\u00a0%% of the clients.", l.Spill), "They stay if there is no room elsewhere."),
-					todo("Add capacity if this lasts.", "Then raise "+tag+" in "+short(l.Zone)+"."),
+					todo("Add capacity if this lasts.", redirect(s.Status.Workflows.Zones, "Then raise "+tag+" in "+short(l.Zone))),
 				},
 			})
 		}

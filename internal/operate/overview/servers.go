@@ -91,15 +91,15 @@ func unavailableZones(s *survey) []control.Incident {
 const maxFileIncidents = 3
 
 // keptZone reports a zone that is still served although its file was refused.
-func keptZone(z *control.Zone) control.Incident {
-	b := adviseOnFile(z)
+func keptZone(s *survey, z *control.Zone) control.Incident {
+	b := adviseOnFile(s, z)
 	return control.Incident{
 		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
 		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".", Advice: b.list(),
 	}
 }
 
-func adviseOnFile(z *control.Zone) briefing {
+func adviseOnFile(s *survey, z *control.Zone) briefing {
 	effect, remedy := "But the latest edit is not being served.", "Correct the file."
 	if z.Missing {
 		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
@@ -107,7 +107,7 @@ func adviseOnFile(z *control.Zone) briefing {
 	return briefing{
 		Users: users("No.", effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
-		Todo:  todo(remedy, z.Findings[0].String()),
+		Todo:  todo(redirect(s.Status.Workflows.Zones, remedy), z.Findings[0].String()),
 	}
 }
 
@@ -127,7 +127,7 @@ func degraded(s *survey) (list []control.Incident) {
 	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
 	for _, z := range broken {
 		reasons = where(reasons, func(p problem.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
-		list = append(list, keptZone(&z))
+		list = append(list, keptZone(s, &z))
 	}
 	if len(list) > maxFileIncidents {
 		count := plain.Count(len(list), "zone file")
@@ -140,7 +140,7 @@ func degraded(s *survey) (list []control.Incident) {
 		list = truncateIncidents(list, 1)
 		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
-		b := adviseOnFile(&broken[0])
+		b := adviseOnFile(s, &broken[0])
 		b.Done = done("Kept the last good versions.", "")
 		b.Todo.Short = "Restore or correct the files. The first problem:"
 		list[0].Advice = b.list()

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
 )
@@ -104,8 +105,8 @@ func (s *Sources) Refusal(r *http.Request) string {
 		// patterns.
 		return "health checks are not allowed to access the status page; use path=/healthz"
 	case !slices.ContainsFunc(s.Allow(), func(p netip.Prefix) bool { return p.Contains(peer) }):
-		return fmt.Sprintf(
-			"%s is not allowed to access the status page; add the address to \"page-allow\" in geodns.yaml and run geodns reload", peer)
+		return fmt.Sprintf("%s is not allowed to access the status page; %s",
+			peer, problem.AnyWorkflow.Apply(`add the address to "page-allow" in geodns.yaml`))
 	case (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document",
 		// Browsers omit Sec-Fetch-Site over plain HTTP. Fall back to Origin, which is only set on a
 		// GET if it is cross-origin.

@@ -164,14 +164,14 @@ func (s site) Command() string {
 	return cmp.Or(strings.Join(commands, "; "), cli.CommandOn(verb, s.Label, args...))
 }
 
-// problem groups nodes that are out of service, or flaky, for the same reason.
-type problem struct {
+// trouble groups nodes that are out of service, or flaky, for the same reason.
+type trouble struct {
 	Health             control.Health
 	Nodes, Reason, Age string
 }
 
-func (s site) Problems() folded[problem] {
-	var list []problem
+func (s site) Problems() folded[trouble] {
+	var list []trouble
 	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n control.NodeView) bool {
 		flaky := n.Health == control.HealthUp && n.Reason != ""
 		return !troubled(n.Health) && !flaky
@@ -183,7 +183,7 @@ func (s site) Problems() folded[problem] {
 			names = append(names, n.Name)
 			since = due.Later(since, n.Since)
 		}
-		p := problem{Health: g[0].Health, Nodes: plain.List(names, 6), Reason: cmp.Or(g[0].Reason, stateOf(g[0].Health))}
+		p := trouble{Health: g[0].Health, Nodes: plain.List(names, 6), Reason: cmp.Or(g[0].Reason, stateOf(g[0].Health))}
 		if len(g) == s.NodesAll && len(g) > 1 {
 			p.Nodes = "All nodes"
 		} else if !since.IsZero() {

@@ -84,8 +84,8 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 				fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, "+
 					"but missing from the file), starting with: %s",
 					plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
-				fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file",
-					wire.NameString(r.Apex), c.Before.Serial()))
+				fmt.Sprintf("to keep them, run geodns zone rollback %s %d, then %s",
+					wire.NameString(r.Apex), c.Before.Serial(), ld.Settings.Workflows().Zones.SaveZone(wire.NameString(r.Apex))))
 		}
 	}
 }
@@ -94,7 +94,8 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 // file is accepted, noteIneffective reports them.
 func (ld *Loader) refuseIneffective(r *zonedir.Result) {
 	if ld.Settings.Config().RefusesRisky() && r.Served != nil && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
-		r.Risk = &publish.RiskError{Harm: "fails geodns check: " + r.Ineffective[0].Message, Remedy: publish.FileRemedy(r.Apex)}
+		remedy := publish.FileRemedy(ld.Settings.Workflows().Zones, r.Apex)
+		r.Risk = &publish.RiskError{Harm: "fails geodns check: " + r.Ineffective[0].Message, Remedy: remedy}
 	}
 }
 

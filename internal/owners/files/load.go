@@ -84,7 +84,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		ld.reportRisks(results, before)
 	}
 	ld.forgetLosses(results)
-	ld.store.ZonesRemoved(removed, "its file was deleted", "restore the file")
+	ld.store.ZonesRemoved(removed, "its file was deleted", ld.Settings.Workflows().Zones.Revert("restore the file"))
 	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {
 		ld.primary.Catalog.Refresh()
 		ld.secondary.Refresh()

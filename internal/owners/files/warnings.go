@@ -146,7 +146,7 @@ func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 	}
 	name := wire.NameString([]byte(apex))
 	text := name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited"
-	remedy := "fix the file or run geodns zone export --write " + name
+	remedy := "fix the file or " + ld.Settings.Workflows().Zones.SaveZone(name)
 	if merged {
 		text = name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes"
 		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -70,8 +71,8 @@ func (e *entry) mustSign() error {
 	case e.refusal != nil:
 		return fmt.Errorf("cannot sign %s: %w", e.state.Zone, e.refusal)
 	case !e.state.active():
-		return fmt.Errorf(`%s is not signed by this server; set "dnssec: on" for it in the "zone" section and run geodns reload`,
-			e.state.Zone)
+		return fmt.Errorf("%s is not signed by this server; %s",
+			e.state.Zone, problem.AnyWorkflow.Apply(`set "dnssec: on" for it in the "zone" section`))
 	}
 	return nil
 }
@@ -214,8 +215,8 @@ func (k *KeyKeeper) Off(name string, force bool) (control.Signing, error) {
 		apex := apexOf(s.Zone)
 		switch {
 		case k.setting(s.Zone).On && k.World.Load().Zones.Get(apex) != nil:
-			return fmt.Errorf(`%s has "dnssec: on"; `+
-				`set "dnssec: off" for it and run geodns reload first, which changes nothing while the parent has a DS`, s.Zone)
+			return fmt.Errorf(`%s has "dnssec: on"; %s first, which changes nothing while the parent has a DS`,
+				s.Zone, k.Settings.Workflows().Config.Apply(`set "dnssec: off" for it`))
 		case force:
 			return k.commit(e, s.dismiss(keysOf(k.observer.zone(apex))).end(time.Now()))
 		case s.has(other) && !s.active():

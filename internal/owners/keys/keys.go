@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -174,7 +175,7 @@ func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 type noFirstKey struct{ error }
 
 // errStandby keeps an unsigned file from replacing a signed one in the middle of a move.
-var errStandby = errors.New(`set "dnssec: on" and reload before you install the unsigned zone file`)
+var errStandby = errors.New(problem.AnyWorkflow.Apply(`set "dnssec: on"`) + " before you install the unsigned zone file")
 
 // prepare starts or ends signing, as the setting and the previous version require.
 func (k *KeyKeeper) prepare(e *entry, setting config.Signing, last *zone.Zone) error {

@@ -46,7 +46,7 @@ func (s *state) describe(o *observation) (waits, todo string) {
 		return s.describeMove(o)
 	case control.KeysStandby:
 		if s.has(other) {
-			todo = `set "dnssec: on", remove any "secondary" entry, and run geodns reload`
+			todo = problem.AnyWorkflow.Apply(`set "dnssec: on", remove any "secondary" entry,`)
 		}
 		return `this server to become the zone's primary, with "dnssec: on"`, cmp.Or(todo, "nothing until then")
 	case control.KeysPublishing, control.KeysRollAlgorithm, control.KeysRollPublish, control.KeysRollSign:

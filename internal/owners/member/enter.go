@@ -56,7 +56,7 @@ func (tr *transition) enterPhase(s role.State) {
 		if c := tr.Standby.TakeOver(was.Role); c.Match == control.MatchDiffers {
 			tr.Log.Warn("this server takes over with a configuration that differs from the former primary's",
 				"event", "takeover-config-differs", "differs", c.Differing, "revived", c.Revived,
-				"remedy", "if this one is older, update it and run geodns reload")
+				"remedy", "if this one is older, "+tr.Settings.Workflows().Config.Update("update it"))
 		}
 	}
 	if s.Phase != role.Writing {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -108,6 +109,7 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 	if len(apexes) == 0 {
 		return
 	}
+	workflow := st.Settings.Workflows().Zones
 	for i, apex := range apexes {
 		if i == plain.MaxListed {
 			st.Log.Warn("more zones were removed: see geodns status", "event", "more-zones-removed", "zones", len(apexes)-i)
@@ -115,8 +117,8 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 		}
 		name := wire.NameString(apex)
 		remedy := "if that was a mistake, " + back
-		if st.DB != nil {
-			remedy += ", or run geodns zone restore " + name
+		if st.DB != nil && workflow == problem.InPlace {
+			remedy += ", or " + workflow.RestoreZone(name)
 		}
 		attrs := []any{"zone", name, "remedy", remedy}
 		if list := st.Publisher.Programs.Dependents(apex); len(list) > 0 {

@@ -141,9 +141,8 @@ func (pr *Primary) peersChanged(z *zone.Zone) bool {
 func (pr *Primary) Notify(z *zone.Zone) error {
 	peers := pr.peersToNotify(z)
 	if len(peers) == 0 {
-		return fmt.Errorf(
-			"no servers to notify for %s: list its secondaries under transfer.notify in the configuration, then run geodns reload",
-			wire.NameString(z.Apex()))
+		return fmt.Errorf("no servers to notify for %s: %s", wire.NameString(z.Apex()),
+			pr.Settings.Workflows().Config.Apply("list its secondaries under transfer.notify in the configuration"))
 	}
 	pr.Publisher.Storage.WaitStored(z.Apex())
 	pr.notifier.Notify(z.Apex(), z.SOA(), peers)

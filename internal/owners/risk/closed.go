@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -24,7 +25,7 @@ func (j *Judge) Removed(was *world.Served, file string) {
 	hadClients := was != nil && was.Zone != nil && was.QueryCount() > 0
 	if hadClients && j.World.Load().Zones.Get(was.Apex()) == nil {
 		h := &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
-		undo := j.revert("restore the file, or run geodns zone restore " + wire.NameString(was.Apex()))
+		undo := j.Settings.Workflows().Zones.Revert("restore the file, or " + problem.InPlace.RestoreZone(wire.NameString(was.Apex())))
 		j.warn(was.Apex(), "deleting or editing "+file, h, undo)
 	}
 }
@@ -54,7 +55,8 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 		for s, h := range closed {
 			if s.QueryCount() > 0 && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
 				h.local = true
-				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, "revert the configuration and reload or push it")
+				undo := j.Settings.Workflows().Config.Apply("revert the configuration")
+				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, undo)
 			}
 		}
 	}, nil

@@ -206,12 +206,12 @@ func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
 	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
 	switch p.Kind {
 	case publish.KindFile:
-		e.Remedy = publish.FileRemedy(p.After.Zone.Apex())
+		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Apex())
 	case publish.KindRollback:
 		e.Remedy = "if that is intended, add --force"
 	default:
 		e.Remedy = `stop or correct the program that sent it; if it is intended, set "risky-changes: warn" in the configuration, ` +
-			`reload or push it, and send the update again`
+			`apply it, and send the update again`
 		if len(p.By) == 1 { // a batch is split and tried again
 			j.warnRefused(p, h, e)
 		}
@@ -243,15 +243,7 @@ func (j *Judge) undo(p *publish.Proposal, h *harm) string {
 	case p.Kind != publish.KindFile:
 		return text
 	case rules.Strict && !rules.Updates, dnssec.Presigned(z), j.Settings.Start.Store == "": // a rollback is not possible
-		return j.revert("revert the file") + ", with a newer serial"
+		return j.Settings.Workflows().Zones.Revert("revert the file") + ", with a newer serial"
 	}
-	return j.revert("revert the file") + ", or " + text
-}
-
-// revert says how to undo an edit. In a checkout, a local edit would stop geodns pull.
-func (j *Judge) revert(withoutGit string) string {
-	if j.Dir.InCheckout() {
-		return "revert the commit and push"
-	}
-	return withoutGit
+	return j.Settings.Workflows().Zones.Revert("revert the file") + ", or " + text
 }

@@ -62,8 +62,8 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 		sec.Reached.Add(limit.CatalogZones)
 		sec.endForced(apex)
 		err := fmt.Errorf(
-			"the catalog lists %d zones, but the limit is %d; if that is intended, raise limits.catalog-zones and run geodns reload",
-			len(c.Members), most)
+			"the catalog lists %d zones, but the limit is %d; if that is intended, %s",
+			len(c.Members), most, sec.Settings.Workflows().Config.Apply("raise limits.catalog-zones"))
 		sec.hold(c, err)
 		return err
 	}

@@ -287,7 +287,8 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		}
 		sec.Conditions.ForgetSteps(apex) // the primary can resend the failover state
 	}
-	sec.store.ZonesRemoved(removed, "it is no longer configured as a secondary", "add it back to the configuration")
+	undo := sec.Settings.Workflows().Config.Revert("add it back to the configuration")
+	sec.store.ZonesRemoved(removed, "it is no longer configured as a secondary", undo)
 	return removed
 }
 

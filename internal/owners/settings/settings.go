@@ -12,6 +12,8 @@ import (
 
 	"geodns/internal/base/guard"
 	"geodns/internal/base/machine"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
 	"geodns/internal/cluster/role"
@@ -21,10 +23,12 @@ import (
 	"geodns/internal/transfer/fetch"
 )
 
-// Current holds the settings in force. Its methods do not block.
+// Current holds the settings in force. Its methods take no lock.
 type Current struct {
 	// Start is the configuration at startup.
 	Start *config.Config
+	// File is the path of the configuration. It is set before the owners start.
+	File string
 	// Guard restricts the addresses that zones can make us contact.
 	Guard *guard.Guard
 
@@ -55,6 +59,9 @@ func (c *Current) Set(cfg *config.Config, zones *Zones) {
 	c.config.Store(cfg)
 	c.zones.Store(zones)
 }
+
+// Workflows returns how edits reach this server. It reads the file system, because a running server can join a repository.
+func (c *Current) Workflows() problem.Workflows { return gitdir.FindWorkflows(c.File, c.Start.Zones) }
 
 // Config returns the current configuration.
 func (c *Current) Config() *config.Config { return c.config.Load() }

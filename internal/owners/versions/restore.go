@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -24,9 +25,13 @@ import (
 // Restore recovers a zone whose newest version is lost, from salvaged data or from its file. The
 // new serial is newer than any served before.
 func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (control.RestoreResult, error) {
-	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile}
+	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile, Workflow: vs.Settings.Workflows().Zones}
 	apex, kept, err := vs.Find(name)
-	if e, ok := errors.AsType[*control.NotServedError](err); ok && len(vs.Settings.Config().Catalog.Consume) > 0 {
+	e, unknown := errors.AsType[*control.NotServedError](err)
+	if unknown && res.Workflow == problem.Pulled {
+		return res, fmt.Errorf("%w; if the zone was removed, %s", err, res.Workflow.RestoreZone(e.Zone))
+	}
+	if unknown && len(vs.Settings.Config().Catalog.Consume) > 0 {
 		return res,
 			fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
 	}
@@ -138,7 +143,8 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	case res.FromFile:
 		return res, fmt.Errorf("%s was removed and has no zone file: omit --from-file", res.Zone)
 	case vs.Settings.Config().Fleet.Follows(): // the file would not be loaded, and would stand in the way of a pull
-		return res, fmt.Errorf("only the primary can restore %s: run geodns promote here first, or bring its file back from git", res.Zone)
+		return res, fmt.Errorf("only the primary can restore %s: %s",
+			res.Zone, res.Workflow.Revert("run geodns promote here first, or bring its file back from git"))
 	}
 	z, err := vs.asFile(z)
 	if err != nil {
@@ -161,7 +167,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	}
 	_ = os.MkdirAll(filepath.Dir(res.File), 0o755) // writeAtomically reports a failure
 	if err := writeAtomically(res.File, text.Bytes(), nil); err != nil {
-		return res, fmt.Errorf("%w; run geodns zone export %s to print the zone", err, res.Zone)
+		return res, fmt.Errorf("%w; %s", err, res.Workflow.Revert("run geodns zone export "+res.Zone+" to print the zone"))
 	}
 	vs.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{name}}})
 	if served := vs.Publisher.Serving(z.Apex()); served != nil {

@@ -26,6 +26,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		return res, err
 	}
 	res.Zone = wire.NameString(apex)
+	res.Workflow = vs.Settings.Workflows().Zones
 	if err := vs.mayRollBack(apex, z, &res); err != nil {
 		return res, err
 	}
@@ -78,7 +79,7 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 	res.Merged = rules.Zone(apex).Updates != nil
 	switch {
 	case vs.Store.WasRemoved(apex):
-		return fmt.Errorf("cannot roll back %s: the zone was removed; run geodns zone restore %s first", res.Zone, res.Zone)
+		return fmt.Errorf("cannot roll back %s: the zone was removed; %s first", res.Zone, res.Workflow.RestoreZone(res.Zone))
 	case z == nil:
 		return ErrNoVersion(apex)
 	case res.File == "" && !rules.Lists(string(apex)):
