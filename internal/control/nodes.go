@@ -70,6 +70,9 @@ type Counts struct {
 	Damped     int `json:"damped"`  // flapping targets that need extra successful probes
 	Flaky      int `json:"flaky"`   // targets that fail many of their probes; also counted in their state
 	Probes     int `json:"probes"`  // probes in flight
+	// Busy and Returning targets are answered in spite of their verdicts. They are also counted in their state.
+	Busy      int `json:"busy,omitempty"`
+	Returning int `json:"returning,omitempty"`
 }
 
 // Drain is a command that takes a site or node out of the answers.
@@ -107,9 +110,13 @@ func (d *Drain) For() string {
 
 // Records counts records by availability.
 type Records struct {
-	Live    int `json:"live"`    // live and not drained
+	Live    int `json:"live"`    // those that the policy chooses among
 	Drained int `json:"drained"` // drained, whether healthy or not
 	All     int `json:"all"`
+	// Busy and Returning records are live. Flaky ones are live only while some clients get them.
+	Busy      int `json:"busy,omitempty"`
+	Returning int `json:"returning,omitempty"`
+	Flaky     int `json:"flaky,omitempty"`
 }
 
 // AllLive reports whether all records are live and not drained.
@@ -188,6 +195,10 @@ type Target struct {
 	// zero if it has not changed since startup.
 	Verdict string    `json:"verdict"`
 	Since   time.Time `json:"since"`
+	// Standing is set if it says more than Verdict: flaky, recovering, returning or busy.
+	Standing Standing `json:"standing,omitempty"`
+	// Slot identifies the target in the server's verdicts. Only Nodes.Targets has it.
+	Slot uint32 `json:"-"`
 	// Own is the verdict of this server's probes, if the fleet overrules it. Since is then the start
 	// of the dispute.
 	Own     string `json:"own-verdict,omitempty"`
@@ -274,6 +285,8 @@ type Name struct {
 	Zone   string `json:"zone"`
 	Type   string `json:"type"`
 	Policy string `json:"policy"`
+	// State is empty if the server is older than the field.
+	State NameState `json:"state,omitempty"`
 	// Stage is the fallback stage that produces the answer: normal, below-floor, partly-live, reached, held,
 	// as-if-live, as-if-undrained, last-resort, nothing, no-writer, other-family or invalid-policy.
 	Stage string `json:"stage"`
@@ -320,6 +333,9 @@ func StrandedText(sites []string) string {
 
 // Healthy reports whether all expected records are available.
 func (n *Name) Healthy() bool {
+	if n.State != "" {
+		return n.State == NameWhole
+	}
 	if n.Stage != StageNormal && n.Stage != StageOtherFamily {
 		return false
 	}

@@ -171,6 +171,10 @@ type NodeView struct {
 	Health    Health    `json:"health"`
 	Reason    string    `json:"reason"` // empty if the node is up and steady
 	Since     time.Time `json:"since,omitzero"`
+	// Standing is the word for people. It is finer than Health, which is up for a busy node and down for a returning one.
+	Standing Standing `json:"standing"`
+	// Live is set if the policy of some name can choose the node.
+	Live bool `json:"live"`
 }
 
 // Region is a continent, represented by a client in one city.
@@ -182,12 +186,13 @@ type Region struct {
 
 // NameView shows where a steered RRset sends clients.
 type NameView struct {
-	Name    string  `json:"name"` // without the trailing dot
-	Type    string  `json:"type"`
-	Policy  string  `json:"policy"`
-	Level   Level   `json:"level"`
-	Records Records `json:"records"`
-	TTL     uint32  `json:"ttl"` // TTL of the current answers
+	Name    string    `json:"name"` // without the trailing dot
+	Type    string    `json:"type"`
+	Policy  string    `json:"policy"`
+	Level   Level     `json:"level"`
+	State   NameState `json:"state"`
+	Records Records   `json:"records"`
+	TTL     uint32    `json:"ttl"` // TTL of the current answers
 	// Routes has one entry per Region, or a single entry if the location doesn't matter.
 	Routes []Route `json:"routes"`
 }

@@ -113,7 +113,7 @@ www AAAA as-if-undrained 0/1/1 lon 0/1/1`},
 
 func TestUnitCount(t *testing.T) {
 	b, v := bound(t, counted, "192.0.2.25")
-	units := report.UnitCounts(b, v)
+	units := report.UnitCounts(b, v, steer.NewChooser())
 	got := map[string]report.Count{}
 	for i := range b.Nodes {
 		got[b.Nodes[i].Name] = units[b.NodeUnit(i)]
@@ -121,7 +121,7 @@ func TestUnitCount(t *testing.T) {
 	for i := range b.Sites {
 		got[b.Sites[i].Name] = units[b.SiteUnit(i)]
 	}
-	want := map[string]report.Count{"n1": {Live: 2, All: 2}, "lon": {Live: 4, All: 5}, "nyc": {Drained: 3, All: 3}}
+	want := map[string]report.Count{"n1": {Live: 2, Up: 2, All: 2}, "lon": {Live: 4, Up: 4, All: 5}, "nyc": {Drained: 3, All: 3}}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -39,8 +39,17 @@ func (c *Chooser) AppendReason(b []byte, in *Inputs, r *Rule, t wire.Type, res *
 			b = append(b, "located=source "...)
 		}
 	}
-	if bySite {
+	// In a cascade no site is preferred, so none is skipped for another. A failover keeps its order.
+	isSpread := in.cascades(r) && res.Widened != Normal && r.steps == nil
+	if bySite && !isSpread {
 		b = x.appendSkipped(b, order)
+	}
+	switch res.Widened {
+	case Normal:
+	case Restarted:
+		b = appendPair(b, "widened=", StandsReturning.String())
+	default:
+		b = appendPair(b, "widened=", StandsBusy.String())
 	}
 	if res.Stage != Normal {
 		b = appendPair(b, "stage=", res.Stage.String())
@@ -209,24 +218,27 @@ func (x *reason) whyNotSite(s SiteID) string {
 		return why
 	case !x.r.up(x.in, s, x.f, Normal, nil):
 		return "below-floor"
+	case x.in.avoidsFlaky(x.r) && !x.r.up(x.in, s, x.f, x.r.stageAt(x.in, s, pass{stage: Steady}), nil):
+		return StandsFlaky.String() // in the other address family
 	case x.r.spread == nil || x.r.active(x.in) >= 0:
 		return "standby"
 	}
 	return "full"
 }
 
-// whyNone returns why none of the members is eligible, or "" if one is.
+// whyNone returns the best standing among the members, or "" if one of them is eligible and steady.
 func (x *reason) whyNone(f Family, members []uint16) string {
-	why := "no-record"
-	for _, i := range members {
-		switch w := x.r.eligible(x.in, &x.r.family[f].members[i], Normal); {
-		case w == Eligible:
-			return ""
-		case w != Drained:
-			why = "down"
-		case why != "down":
-			why = "drained"
-		}
+	if len(members) == 0 {
+		return "no-record"
 	}
-	return why
+	best := StandsDrained
+	for _, i := range members {
+		m := &x.r.family[f].members[i]
+		standing := x.r.findStanding(x.in, m, x.res.Stage)
+		if standing <= StandsUnknown && x.r.eligible(x.in, m, Normal) == Eligible {
+			return ""
+		}
+		best = min(best, standing)
+	}
+	return best.String()
 }

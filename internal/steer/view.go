@@ -33,7 +33,18 @@ func (p *Program) Maps() []string { return p.maps }
 func (c *Chooser) Candidates(in *Inputs, r *Rule, f Family, order []SiteID, only bool) []uint16 {
 	var res Result
 	c.reach = ranking.Reach{Only: only}
-	c.descend(in, r, f, Steady, BelowFloor, false, order, &res, nil)
+	last := BelowFloor
+	if in.cascades(r) { // busy records are live, if the ladder finds anything to widen
+		last = Reached
+		if in.revives(r) {
+			last = AsIfUndrained
+		}
+	}
+	c.descend(in, r, f, Steady, last, false, order, &res, nil)
+	c.widen(in, r, f, false, order, &res)
+	if !res.Stage.IsLive() && res.Widened == Normal {
+		return nil
+	}
 	return c.candidates
 }
 

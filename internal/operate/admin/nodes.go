@@ -12,6 +12,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
+	"geodns/internal/operate/overview"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
@@ -102,6 +103,7 @@ func convert[T, U any](list []T, f func(*T) U) []U {
 
 func listedTargetOf(t *monitor.Listed) control.Target {
 	out := TargetOf(&t.Target)
+	out.Slot = t.Slot
 	out.For = t.SentName
 	out.OtherNames = t.OtherNames
 	return out
@@ -139,14 +141,9 @@ func TargetOf(t *monitor.Target) control.Target {
 	return out
 }
 
-// RecordsOf converts a count of records.
-func RecordsOf(c report.Count) control.Records {
-	return control.Records{Live: c.Live, Drained: c.Drained, All: c.All}
-}
-
 func placesOf(places []conditions.Place, list health.Drains, now time.Time) []control.Place {
 	return convert(places, func(p *conditions.Place) control.Place {
-		out := control.Place{Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Records: RecordsOf(p.Count)}
+		out := control.Place{Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Records: overview.RecordsOf(p.Count)}
 		switch {
 		case p.Declared:
 			out.Drained = "by the zone"
@@ -164,7 +161,7 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 	n.PlacesAll = len(places)
 	rank := func(p *conditions.Place) int {
 		r := 0
-		if p.Live == p.All {
+		if p.AllSteady() {
 			r = 2
 		}
 		if p.Node {
@@ -180,16 +177,16 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 type nameList struct{ well, ill names }
 
 // visit implements overview.Input.Visit.
-func (l *nameList) visit(zone string, z *world.Served, r *steer.Rule, census []report.Census) {
-	for i, c := range census {
-		to := &l.ill
-		if (&control.Name{Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count)}).Healthy() {
-			to = &l.well
-		}
-		to.count++
-		if to.lastZone == "" || zone <= to.lastZone {
-			to.add(nameOf(zone, wire.NameString(slices.Concat(r.Owner, z.Apex())), r.PolicyName(), &census[i]))
-		}
+func (l *nameList) visit(zone string, z *world.Served, r *steer.Rule, c *report.Census, state control.NameState) {
+	to := &l.ill
+	if state == control.NameWhole {
+		to = &l.well
+	}
+	to.count++
+	if to.lastZone == "" || zone <= to.lastZone {
+		name := nameOf(zone, wire.NameString(slices.Concat(r.Owner, z.Apex())), r.PolicyName(), c)
+		name.State = state // only the overview can tell that a name is broken
+		to.add(name)
 	}
 }
 
@@ -202,12 +199,12 @@ func (l *nameList) addTo(n *control.Nodes) {
 
 func nameOf(zone, name, policy string, c *report.Census) control.Name {
 	out := control.Name{
-		Name: name, Zone: zone, Type: wire.TypeString(c.Type), Policy: policy,
-		Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
-		Unfiltered: c.Unfiltered, Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: RecordsOf(c.Step.Count)},
+		Name: name, Zone: zone, Type: wire.TypeString(c.Type), Policy: policy, State: overview.StateOf(c),
+		Stage: c.Stage.String(), Writer: c.Writer, Records: overview.RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
+		Unfiltered: c.Unfiltered, Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: overview.RecordsOf(c.Step.Count)},
 	}
 	for i := range c.Sites {
-		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: RecordsOf(c.Sites[i].Count)})
+		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: overview.RecordsOf(c.Sites[i].Count)})
 	}
 	slices.SortFunc(out.Sites, func(a, b control.SiteRecord) int { return cmp.Compare(a.Site, b.Site) })
 	return out

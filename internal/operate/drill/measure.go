@@ -174,7 +174,7 @@ func (s *sampler) live(w *world.World, x *watch) int {
 	if r == nil {
 		return 0
 	}
-	return censusOf(steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, r, x.subject.typ, s.chooser).Live
+	return censusOf(steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, r, x.subject.typ, s.chooser).Up
 }
 
 // ask resolves one client's query, counts the first record and reports whether any record points to

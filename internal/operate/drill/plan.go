@@ -304,7 +304,7 @@ func (p *planner) name(x *subject) Name {
 	}
 	n.At, n.Unnoticed = x.at()
 	n.Lost = after.LosesLastNode(&before)
-	if after.Live == 0 && (x.typ != wire.TypeCNAME || after.Stage != steer.Normal) {
+	if after.Up == 0 && (x.typ != wire.TypeCNAME || after.Stage != steer.Normal) {
 		n.Then = describeFallback(x.rule.Spec, &after)
 	} else if n.Stranded = after.Stranded; n.Stranded != nil {
 		n.Then = "they get no other site"
@@ -313,7 +313,7 @@ func (p *planner) name(x *subject) Name {
 	return n
 }
 
-func countOf(c *report.Census) Count { return Count{Live: c.Live, All: c.All, Stage: c.Stage.String()} }
+func countOf(c *report.Census) Count { return Count{Live: c.Up, All: c.All, Stage: c.Stage.String()} }
 
 // describeFallback describes how a name with no live records is answered, according to its empty= setting.
 func describeFallback(spec *steertxt.Steer, c *report.Census) string {

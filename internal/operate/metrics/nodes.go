@@ -221,11 +221,10 @@ func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Cho
 
 func (c *nameCounts) addRule(p *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, chooser *steer.Chooser) {
 	for _, x := range report.CensusOf(p, r, v, chooser) {
-		name := control.Name{Stage: x.Stage.String(), Writer: x.Writer, Records: admin.RecordsOf(x.Count)}
 		switch {
-		case name.Healthy():
+		case x.Whole():
 			c.whole++
-		case x.Live == 0 && (!x.Writer || x.Stage != steer.AsIfUndrained), x.Stranded != nil:
+		case x.Dead():
 			c.none++
 		default:
 			c.reduced++

@@ -17,7 +17,7 @@ func TestBusyNodesAreOneIncident(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"bbbu": "warning nodes-busy; ",
 		"bbbb": "critical nodes-busy; ",
-		"dbbb": "critical nodes-busy; notice nodes-down; ",
+		"dbbb": "critical nodes-busy; warning nodes-down; ",
 		"dbbu": "warning nodes-busy; warning nodes-down; ",
 	} {
 		list := scene{records: shop, after: time.Hour, edit: func(in *Input) { makeBusy(in, nodes) }}.overview(t).Incidents

@@ -28,11 +28,11 @@ const (
 
 func (n *name) loss() loss {
 	switch {
-	case !n.dead():
+	case !n.dead(), n.isBroken(): // see brokenNames
 		return noLoss
 	case n.census.Stranded != nil:
 		return stranded
-	case n.Records.Live == 0 || !n.rule.FailsOver():
+	case n.census.Up == 0 || !n.rule.FailsOver():
 		return noNode
 	case n.addresses() && n.atBestStep():
 		return lostFamily
@@ -80,7 +80,7 @@ func isStuck(n *name) bool { return n.loss() == stuck }
 
 func (n *node) deadNames() []*name {
 	return where(n.names, func(of *name) bool {
-		return of.dead() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
+		return of.dead() && !of.isBroken() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
 	})
 }
 

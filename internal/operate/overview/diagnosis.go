@@ -58,7 +58,7 @@ func forNames(nodes []*node) string {
 	var shared []string
 	alike := true
 	for i, n := range nodes {
-		failed := distinct(where(n.names, func(of *name) bool { return slices.Contains(of.failed, n) }))
+		failed := distinct(n.failedFor)
 		slices.Sort(failed)
 		servesAnother := slices.ContainsFunc(n.serving, func(of *name) bool { return of.probed && !slices.Contains(failed, of.Name) })
 		if !servesAnother {

@@ -151,7 +151,7 @@ func (e *exposure) add(s *survey, o *cached.Offer) {
 		}
 	case o.Plain:
 		e.plain = append(e.plain, cmp.Or(plainName(o), otherNames))
-	case o.Checked:
+	case o.Checked, s.brokenNames[name]: // the users of a broken name get errors on any node
 		e.steered = append(e.steered, name)
 	default:
 		e.steered, e.unchecked = append(e.steered, name), append(e.unchecked, name)

@@ -25,7 +25,7 @@ const movedSome = "Moved the traffic where it could."
 func incidents(s *survey) []control.Incident {
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s),
+		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s), brokenNames(s),
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
@@ -306,6 +306,9 @@ func nodesDown(s *survey) []control.Incident {
 	}
 	if slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
 		x.Level = control.LevelWarning // fewer nodes are left, and the drain must not hide that
+	}
+	if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.census.Spread }) {
+		x.Level = control.LevelWarning // the remaining nodes are too busy
 	}
 	if m.ongoing || m.elsewhere != "" || m.needsIPv4 != "" {
 		x.Level = control.LevelWarning

@@ -74,7 +74,7 @@ func inventory(s *survey, limit int) (out Inventory) {
 	for _, x := range first(where(s.sites, func(x *site) bool { return x.ID != "" }), maxSites) {
 		c := SiteCount{ID: x.ID, Health: x.Health, key: x.key}
 		for _, n := range x.nodes {
-			c.add(len(n.serving) > 0)
+			c.add(n.Live)
 		}
 		out.Sites = append(out.Sites, c)
 	}
@@ -93,7 +93,7 @@ func inventory(s *survey, limit int) (out Inventory) {
 		for _, of := range n.names {
 			live[of.zone] = false
 		}
-		for _, of := range n.serving {
+		for _, of := range n.liveFor {
 			live[of.zone] = true
 		}
 		for zone, is := range live {

@@ -75,7 +75,7 @@ func (s *survey) unsteadyHosts(n *name) (hosts []steer.Member) {
 
 // mostHosts returns how many MX or SRV records a steered answer can have. Flaky hosts count as live, because
 // another name server may find them steady.
-func (n *name) mostHosts() int { return n.Records.Live + len(n.keptHosts()) }
+func (n *name) mostHosts() int { return max(n.census.Live, n.census.Up) + len(n.keptHosts()) }
 
 // keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
 func keptText(nodes []*node) string {

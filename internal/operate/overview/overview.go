@@ -66,8 +66,9 @@ type Input struct {
 	// Catalog lists the zones of fleet.servers. PrimaryOf, if not nil, names the server in that list that a zone comes from.
 	Catalog   string
 	PrimaryOf func(apex []byte) string
-	// Visit, if not nil, receives the census of each rule, so that the caller need not repeat it.
-	Visit func(zone string, z *world.Served, r *steer.Rule, census []report.Census)
+	// Visit, if not nil, receives the census of each name, so that the caller need not repeat it. The targets in Status then
+	// get their standings too.
+	Visit func(zone string, z *world.Served, r *steer.Rule, census *report.Census, state control.NameState)
 }
 
 // Incidents returns only Overview.Incidents. Like Build, it marks the retired drains in in.Status.

@@ -36,7 +36,7 @@ func regions() []region {
 
 // route fills in a name's Routes, and records which sites took over clients from which.
 func (s *survey) route(n *name) {
-	if !n.census.Writer && !n.Records.AllLive() {
+	if !n.census.Writer && !n.census.AllSteady() {
 		for usual, now := range report.Moves(s.chooser, n.inputs, n.rule, n.census.Type) {
 			to := s.sitesOf(now)
 			for _, from := range where(s.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {

@@ -31,6 +31,8 @@ func (s *survey) judge(x *site) {
 	var since time.Time
 	for _, n := range x.nodes {
 		s.judgeNode(n)
+		n.Standing = n.findStanding()
+		n.Live = len(n.liveFor) > 0
 		count[n.Health]++
 		since = due.Later(since, n.Since)
 		// A node can fail one name's check and pass another's.
@@ -56,7 +58,6 @@ func (s *survey) judge(x *site) {
 func (n *name) checked() bool { return len(n.rule.Spec.Check) > 0 }
 
 func (s *survey) judgeNode(n *node) {
-	failing := n.failure != nil && slices.ContainsFunc(n.names, func(of *name) bool { return slices.Contains(of.failed, n) })
 	var drain *control.Drain // one for all names, if there is any
 	for i := range s.drains {
 		d := &s.drains[i]
@@ -67,7 +68,7 @@ func (s *survey) judgeNode(n *node) {
 	}
 	partly := drain != nil && drain.Owner != "" && len(n.serving) > 0
 	switch {
-	case failing:
+	case len(n.failedFor) > 0:
 		n.Health = control.HealthDown
 		n.Reason = reasonOf(n.failure)
 		n.Since = n.failure.Since
@@ -100,6 +101,9 @@ func (s *survey) judgeNode(n *node) {
 func reasonOf(t *control.Target) string {
 	if t.Own != "" {
 		return "down by the fleet's vote, though up from here"
+	}
+	if t.OK && t.Standing == control.StandingReturning {
+		return fmt.Sprintf("returning, %d of %d good probes", t.Successes, t.Rise)
 	}
 	if t.OK && t.Damped {
 		return fmt.Sprintf("damped, %d of %d good probes", t.Successes, t.Rise)

@@ -26,6 +26,8 @@ type survey struct {
 	sites []*site
 	nodes []*node
 	names []*name
+	// brokenNames holds the names whose own application fails: see broken.go.
+	brokenNames map[string]bool
 	// splits lists the failovers that answer A and AAAA from different steps.
 	splits []split
 	// unavailable lists the zones that return SERVFAIL.
@@ -127,12 +129,15 @@ type node struct {
 	busy, struggles bool
 	// strained is set if it is down, but still gives right replies late or now and then.
 	strained  bool
-	troubled  bool // it has failed probes in the last minutes
-	restarted bool // it is down, but already back in some answers
+	troubled  bool           // it has failed probes in the last minutes
+	standing  steer.Standing // the worst among its names, without drains and the faults of broken names
+	restarted bool           // it is down, but already back in some answers
 	// failures holds all of its probe targets that are down.
 	failures []*control.Target
 	// serving lists the names for which the node is neither down nor drained.
 	serving []*name
+	// liveFor lists the names whose policy can choose the node, and failedFor those for which it is down and not drained.
+	liveFor, failedFor []*name
 }
 
 func (n *node) String() string { return n.Name }
@@ -148,11 +153,12 @@ type name struct {
 	nodes  []*node
 	// probed and refused are set if that is true of any of its nodes.
 	probed, refused bool
-	failed          []*node // the nodes that fail this name's checks
+	faults          []fault
+	failed          []*node // the nodes that fail this name's checks, unless the name is broken
 	unchecked       []*node // the nodes whose probes fail on this machine
 	uncheckedWhy    string
 	withoutIPv6     []steer.Member // see hostsWithoutIPv6
-	// failures holds the probe targets of failed that are down, and reached those of them that still respond.
+	// failures holds the targets of the undrained faults, and reached those of them that still respond.
 	failures, reached []*control.Target
 	failedCheck       *steer.Check // the check of the first of failures
 	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
@@ -172,20 +178,7 @@ func (n *name) zoneSetOf(t wire.Type) (set zone.RRset) {
 	return set
 }
 
-// dead reports whether the name has no usable record, at least for the clients of an only=yes.
-func (n *name) dead() bool {
-	c := &n.census
-	if c.Writer && c.Stage == steer.AsIfUndrained {
-		return false // a drained writer serves until another takes over
-	}
-	if c.Writer && c.Stage == steer.AsIfLive && !n.probed {
-		return false // without probes the writer is unknown, not down
-	}
-	if c.Stage == steer.OtherFamily {
-		return c.LostFamily && !c.Writer // a writer that works in one family is still the writer
-	}
-	return (!c.Stage.IsLive() && !c.Spread) || c.Stranded != nil
-}
+func (n *name) dead() bool { return n.census.Dead() }
 
 func newSurvey(in *Input) *survey {
 	s := &survey{
@@ -203,6 +196,8 @@ func newSurvey(in *Input) *survey {
 	}
 	slices.Sort(s.unavailable)
 	markOnlyDeadFamilies(s.names)
+	s.blameSuspects()
+	s.completeStatus()
 	seen := map[control.Drain]bool{}
 	for _, d := range in.Status.Nodes.Drains {
 		key := d
@@ -253,16 +248,13 @@ func (s *survey) addNames(z *world.Served) {
 	s.byName[zone] = z
 	for _, r := range m.Rules() {
 		census := report.CensusOf(m.LiveProgram, r, m.Verdicts, s.chooser)
-		if s.Visit != nil {
-			s.Visit(zone, z, r, census)
-		}
 		owner := slices.Concat(r.Owner, z.Apex())
 		start := len(s.names)
 		for _, c := range census {
 			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
 			n.NameView = control.NameView{
 				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
-				Records: control.Records(c.Count),
+				Records: RecordsOf(c.Count), State: StateOf(&c),
 			}
 			for _, u := range report.Uses(m, r, c.Type) {
 				s.addUse(n, s.node(&u), &u)
@@ -272,6 +264,9 @@ func (s *survey) addNames(z *world.Served) {
 					x := s.site(&m.Sites[m.SiteOf(r, at.Site)])
 					x.aliases = append(x.aliases, n)
 				}
+			}
+			if !n.mayBeBroken() {
+				n.blameNodes()
 			}
 			n.withoutIPv6 = s.hostsWithoutIPv6(n)
 			n.Level = n.level()
@@ -285,7 +280,7 @@ func (n *name) level() control.Level {
 	switch {
 	case n.dead():
 		return control.LevelCritical
-	case len(n.failed) > 0, n.census.Spread:
+	case len(n.failed) > 0, n.census.Spread, n.census.Flaky+n.census.Returning > 0:
 		return control.LevelWarning
 	case n.Records.Drained > 0:
 		return control.LevelPlanned
@@ -373,16 +368,23 @@ func (s *survey) node(u *steer.Member) *node {
 
 // addUse records the state of a node for one name.
 func (s *survey) addUse(of *name, n *node, u *steer.Member) {
-	busy := of.census.Spread && u.Busy()
-	down := u.Health() == steer.Down && !busy
+	standing, live := of.census.Judge(u)
+	busy := of.census.Spread && standing == steer.StandsBusy
+	down := standing != steer.StandsUp && u.Health() == steer.Down && !busy
 	n.busy = n.busy || busy
-	n.restarted = n.restarted || (down && u.Added() && !of.rule.FailsOver())
-	drained := u.Drainer() != steer.NotDrained
+	n.restarted = n.restarted || (standing == steer.StandsReturning && !of.rule.FailsOver())
+	drained := standing == steer.StandsDrained
 	of.nodes = append(of.nodes, n)
 	n.names = append(n.names, of)
 	n.drained = n.drained || drained
 	if !down && !drained {
 		n.serving = append(n.serving, of)
+	}
+	if !down && !drained && standing != steer.StandsUnknown { // a name without a check says nothing about the node
+		n.standing = max(n.standing, standing)
+	}
+	if live {
+		n.liveFor = append(n.liveFor, of)
 	}
 	if of.inputs.Slots == nil {
 		return
@@ -393,6 +395,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
 		}
+		noteStanding(t, standing)
 		n.troubled = n.troubled || (t != nil && !t.Joining)
 		n.struggles = n.struggles || (busy && t != nil && !passes(t))
 		flaky := t != nil && t.Flaky != nil && !isDead(t)
@@ -405,11 +408,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 			n.refused, of.refused = true, true
 			continue
 		case t.Verdict == "down" && down:
-			n.fail(of, t, &of.inputs.Checks[of.inputs.Targets[local].Check], drained)
-			n.strained = n.strained || s.World.Verdicts.Has(health.Busy, of.inputs.Slots[local])
-			if !drained && s.World.Verdicts.Reached(of.inputs.Slots[local]) {
-				of.reached = append(of.reached, t)
-			}
+			of.noteFault(fault{n, t, local, standing})
 		case t.Held, t.Joining, t.Verdict == "unknown":
 			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
 		}
@@ -426,23 +425,4 @@ func (s *survey) target(slot uint32) *control.Target {
 		s.targets[slot] = new(s.Target(slot))
 	}
 	return s.targets[slot]
-}
-
-// fail records that the node fails a check of a name.
-func (n *node) fail(of *name, t *control.Target, check *steer.Check, drained bool) {
-	// A target whose last probe failed explains more than one that is recovering. Among equals, the newest counts.
-	if was := n.failure; was == nil || (was.OK && !t.OK) || (was.OK == t.OK && t.Since.After(was.Since)) {
-		n.failure = t
-		n.failedCheck = nil
-		if len(of.rule.Spec.Check) > 1 {
-			n.failedCheck = check
-		}
-	}
-	n.failures = append(n.failures, t)
-	n.failsOtherwise = n.failsOtherwise || !t.Expired
-	if !drained {
-		of.failed = append(of.failed, n)
-		of.failures = append(of.failures, t)
-		of.failedCheck = cmp.Or(of.failedCheck, check)
-	}
 }

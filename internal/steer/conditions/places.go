@@ -133,15 +133,14 @@ func (k *WorldKeeper) Places() []Place {
 		x := &list[i]
 		x.Declared = x.Declared || drained
 		x.Commanded = x.Commanded || commanded
-		x.Live += c.Live
-		x.Drained += c.Drained
-		x.All += c.All
+		x.Add(c)
 	}
+	chooser := steer.NewChooser()
 	for s := range w.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
-		counts := report.UnitCounts(s.Steering, w.Verdicts)
+		counts := report.UnitCounts(s.Steering, w.Verdicts, chooser)
 		for i := range s.Steering.Nodes {
 			n := &s.Steering.Nodes[i]
 			unit := s.Steering.NodeUnit(i)

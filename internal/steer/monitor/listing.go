@@ -13,6 +13,8 @@ import (
 // Listed is a target as the status lists it.
 type Listed struct {
 	Target
+	// Slot is the target's slot in the verdicts.
+	Slot uint32
 	// SentName is the name that steering has filled in as the default of host= and sni=, or "".
 	SentName string
 	// OtherNames counts the targets that this one stands for: they take turns with it, and fare alike.
@@ -44,7 +46,7 @@ func (m *Monitor) Listing(limit int, fold bool) (list []Listed, all Counts) {
 		if fold && g.rota.isLarge() {
 			listedAt[g] = len(list)
 		}
-		list = append(list, Listed{Target: t.snapshot(m.schedules, now), SentName: t.sentName})
+		list = append(list, Listed{Target: t.snapshot(m.schedules, now), Slot: t.slot, SentName: t.sentName})
 	}
 	return list, all
 }

@@ -17,20 +17,56 @@ import (
 
 // Count is a tally of records by availability.
 type Count struct {
-	Live    int // live and not drained
+	Live    int // see Census.Judge
 	Drained int // drained by the zone or by command, regardless of health
 	All     int
+	// Up counts the undrained records that their verdicts allow. Drains and drills rely only on these.
+	Up int
+	// These count the records with each standing.
+	Busy, Returning, Flaky, unknown int
 }
 
-// add counts a record. It is live if it is eligible at the given stage.
-func (c *Count) add(x *steer.Member, live steer.Stage) {
-	c.All++
-	if x.At(live) == steer.Eligible {
-		c.Live++
+// AllSteady reports whether all records are up and steady.
+func (c *Count) AllSteady() bool { return c.Up == c.All && c.Busy+c.Returning+c.Flaky == 0 }
+
+// Add adds another tally.
+func (c *Count) Add(o Count) {
+	c.Live += o.Live
+	c.Drained += o.Drained
+	c.All += o.All
+	c.Up += o.Up
+	c.Busy += o.Busy
+	c.Returning += o.Returning
+	c.Flaky += o.Flaky
+	c.unknown += o.unknown
+}
+
+// countOne returns the tally of one record.
+func (c *Census) countOne(x *steer.Member) Count {
+	one := Count{All: 1}
+	standing, live := c.Judge(x)
+	switch standing {
+	case steer.StandsUp:
+		return Count{All: 1, Live: 1, Up: 1}
+	case steer.StandsBusy:
+		one.Busy = 1
+	case steer.StandsReturning:
+		one.Returning = 1
+	case steer.StandsFlaky:
+		one.Flaky = 1
+	case steer.StandsUnknown:
+		one.unknown = 1
+	}
+	if live {
+		one.Live = 1
+	}
+	if x.At(liveAt(c.Stage)) == steer.Eligible {
+		one.Up = 1
 	}
 	if x.At(steer.AsIfLive) == steer.Drained {
-		c.Drained++
+		one.Drained = 1
 	}
+	return one
 }
 
 // SiteCount counts a rule's records at one site.
@@ -57,6 +93,7 @@ type Census struct {
 	Spread   bool
 	Narrowed steer.Stage
 	offered  steer.Stage // the stage of the records that some client can get
+	avoided  []string    // see listAvoided
 	// LostFamily is set at steer.OtherFamily if the failover step has records of this type, but none that works.
 	LostFamily bool
 	// Writer is set if only the writable node is returned (role=writable).
@@ -79,11 +116,11 @@ type Census struct {
 // LosesLastNode reports whether some clients had a live record before, and have none now. With cname=, the
 // ordinary CNAME counts as one.
 func (c *Census) LosesLastNode(before *Census) bool {
-	if before.Live == 0 {
+	if before.Up == 0 {
 		return false
 	}
 	hasOrdinaryCNAME := c.Type == wire.TypeCNAME && c.Stage == steer.Normal
-	if c.Live == 0 && !hasOrdinaryCNAME {
+	if c.Up == 0 && !hasOrdinaryCNAME {
 		return true
 	}
 	return slices.ContainsFunc(c.Stranded, func(site string) bool { return !slices.Contains(before.Stranded, site) })
@@ -107,11 +144,10 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 			f, _ := steer.FamilyOf(t)
 			res = c.Address(m, r, f, nil)
 		}
-		one := count(b.Program, r, members, liveAt(res.Stage))
-		one.Type = t
-		one.Stage = res.Stage
-		one.Narrowed = res.Narrowed
+		one := Census{Type: t, Stage: res.Stage, Narrowed: res.Narrowed}
 		one.Spread = m.SpreadOver(r) != steer.Normal && answerServes(members, &res)
+		one.avoided = one.listAvoided(c, m, r, members, trace.Candidates)
+		one.countRecords(b.Program, r, members)
 		one.offered = res.Stage
 		if one.Spread && !r.Confines() && r.Kind() != steer.Targets {
 			one.offered = m.SpreadOver(r)
@@ -121,7 +157,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 			one.noteKept(r, members, trace.Candidates)
 		} else {
 			one.Writer = r.Traits().Writer
-			one.Step = countStep(r, members, &res)
+			one.Step = one.countStep(r, members, &res)
 			one.LostFamily = res.Stage == steer.OtherFamily && servingStepHas(m, r, t, c)
 		}
 		list = append(list, one)
@@ -155,7 +191,7 @@ func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []ui
 	c.Queued = c.Kept != nil && !bestWorks && r.Spec.Backup == steertxt.BackupForwards
 }
 
-func countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {
+func (c *Census) countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {
 	at := -1
 	switch {
 	case !r.FailsOver() || !res.Stage.HasOwnRecords():
@@ -171,36 +207,36 @@ func countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out St
 		out.Name = name
 		for i := range members {
 			if members[i].Step() == at {
-				out.add(&members[i], liveAt(res.Stage))
+				out.Add(c.countOne(&members[i]))
 			}
 		}
 	}
 	return out
 }
 
-func count(p *steer.Program, r *steer.Rule, members []steer.Member, live steer.Stage) (out Census) {
+func (c *Census) countRecords(p *steer.Program, r *steer.Rule, members []steer.Member) {
 	sites := make([]Count, r.Sites())
 	for i := range members {
 		x := &members[i]
 		if x.Stray() {
 			continue
 		}
-		out.add(x, live)
+		one := c.countOne(x)
+		c.Add(one)
 		if x.SiteID != steer.NoSite {
-			sites[x.SiteID].add(x, live)
+			sites[x.SiteID].Add(one)
 		}
 	}
 	for s := range steer.SiteID(len(sites)) {
 		if sites[s].All > 0 {
-			out.Sites = append(out.Sites, SiteCount{s, p.SiteName(r, s), sites[s]})
+			c.Sites = append(c.Sites, SiteCount{s, p.SiteName(r, s), sites[s]})
 		}
 	}
 	for _, x := range slices.Concat(stranded(r, members)...) {
-		if !slices.Contains(out.Stranded, x.SiteName()) {
-			out.Stranded = append(out.Stranded, x.SiteName())
+		if !slices.Contains(c.Stranded, x.SiteName()) {
+			c.Stranded = append(c.Stranded, x.SiteName())
 		}
 	}
-	return out
 }
 
 // stranded returns the groups of records that an only=yes keeps clients at, if none in the group is
@@ -216,7 +252,7 @@ func stranded(r *steer.Rule, members []steer.Member) (groups [][]*steer.Member) 
 		if x.SiteID != steer.NoSite {
 			bySite[x.SiteID] = append(bySite[x.SiteID], x)
 		}
-		if x.At(steer.BelowFloor) == steer.Eligible || (x.Busy() && r.Spec.Empty.KeepsRecords()) {
+		if x.At(steer.BelowFloor) == steer.Eligible || (x.Standing(steer.AsIfLive) == steer.StandsBusy && r.Spec.Empty.KeepsRecords()) {
 			live[x.SiteID] = true
 		}
 	}
@@ -237,21 +273,21 @@ func stranded(r *steer.Rule, members []steer.Member) (groups [][]*steer.Member) 
 
 // UnitCounts returns the record counts of each node and site across all rules, indexed like
 // steer.LiveProgram.Drained.
-func UnitCounts(b *steer.LiveProgram, v *health.Verdicts) []Count {
+func UnitCounts(b *steer.LiveProgram, v *health.Verdicts, c *steer.Chooser) []Count {
 	m := &steer.Inputs{LiveProgram: b, Verdicts: v}
 	units := make([]Count, len(b.Nodes)+len(b.Sites))
 	for _, r := range b.Rules() {
 		if r.Traits().OnlySites {
 			continue
 		}
-		for _, x := range m.AllMembers(r) {
+		countMembers(m, r, c, func(x *steer.Member, one Count) {
 			if x.Node != nil {
-				units[x.Unit].add(&x, steer.Normal)
+				units[x.Unit].Add(one)
 			}
 			if x.Site != nil {
-				units[b.SiteUnit(x.SiteIndex)].add(&x, steer.Normal)
+				units[b.SiteUnit(x.SiteIndex)].Add(one)
 			}
-		}
+		})
 	}
 	return units
 }
@@ -265,13 +301,34 @@ func AddressCount(b *steer.LiveProgram, a netip.Addr, v *health.Verdicts) (c Cou
 		return c, false
 	}
 	m := &steer.Inputs{LiveProgram: b, Verdicts: v}
+	chooser := steer.NewChooser()
 	for _, r := range b.Rules() {
-		for _, x := range m.AllMembers(r) {
+		countMembers(m, r, chooser, func(x *steer.Member, one Count) {
 			if units[x.Unit] || units[x.Own] {
-				c.add(&x, steer.Normal)
+				c.Add(one)
 				declared = declared || x.Drainer() == steer.DrainedInZone
 			}
-		}
+		})
 	}
 	return c, declared
+}
+
+// countMembers calls add with the tally of each record of a rule, and of each address of their hosts.
+func countMembers(m *steer.Inputs, r *steer.Rule, c *steer.Chooser, add func(*steer.Member, Count)) {
+	countAll := func(census *Census, members []steer.Member) {
+		for i := range members {
+			add(&members[i], census.countOne(&members[i]))
+		}
+	}
+	if v := m.Verdicts; !v.Any(health.Flaky) && !v.Any(health.Serving) && !v.Any(health.Restarted) {
+		countAll(&Census{}, m.AllMembers(r)) // no record's standing depends on the others
+		return
+	}
+	for _, census := range CensusOf(m.LiveProgram, r, m.Verdicts, c) {
+		members := m.Members(r, census.Type)
+		countAll(&census, members)
+		for i := range members {
+			countAll(&census, members[i].Addresses())
+		}
+	}
 }

@@ -57,13 +57,17 @@ func pick(members []steer.Member, indexes []uint16) (list []steer.Member) {
 func bestTargets(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, t wire.Type) (list []steer.Member) {
 	var trace steer.Trace
 	c.Reset()
-	stage := liveAt(c.FilterHosts(m, r, &trace).Stage)
+	census := Census{Stage: c.FilterHosts(m, r, &trace).Stage}
+	isOut := func(x steer.Member) bool {
+		_, live := census.Judge(&x)
+		return !live
+	}
 	targets := pick(m.Members(r, t), trace.Candidates)
-	live := slices.DeleteFunc(targets, func(x steer.Member) bool { return x.At(stage) != steer.Eligible })
+	live := slices.DeleteFunc(targets, isOut)
 	slices.SortStableFunc(live, func(a, b steer.Member) int { return cmp.Compare(a.Priority, b.Priority) })
 	for _, host := range live {
 		for _, a := range host.Addresses() {
-			if host.Priority == live[0].Priority && a.At(stage) != steer.Down && a.Drainer() == steer.NotDrained {
+			if host.Priority == live[0].Priority && !isOut(a) {
 				list = append(list, a)
 			}
 		}

@@ -36,7 +36,9 @@ func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (l
 }
 
 // offers reports whether a record's health and drains allow it in answers.
-func (c *Census) offers(x *steer.Member) bool { return x.At(c.offered) == steer.Eligible || x.Added() }
+func (c *Census) offers(x *steer.Member) bool {
+	return x.At(c.offered) == steer.Eligible || x.Standing(steer.Normal).Widens()
+}
 
 func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := steer.FamilyOf(census.Type)

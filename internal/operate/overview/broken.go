@@ -1,0 +1,180 @@
+package overview
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+)
+
+// A name that fails on all its nodes, while other names work on the same service there, has a broken application. If
+// its nodes counted as down, nobody would hear when one of them really dies.
+
+// fault is a probe target that keeps a node out of a name's answers.
+type fault struct {
+	node     *node
+	target   *control.Target
+	local    uint32 // the index of the target in the name's program
+	standing steer.Standing
+}
+
+func (f fault) isDrained() bool { return f.standing == steer.StandsDrained }
+
+// service is what the probes of several names can have in common.
+type service struct {
+	addr     netip.Addr
+	host     string
+	protocol steertxt.CheckType
+	port     uint16
+}
+
+func (n *name) checkOf(local uint32) *steer.Check {
+	return &n.inputs.Checks[n.inputs.Targets[local].Check]
+}
+
+func (n *name) serviceOf(local uint32) service {
+	t := &n.inputs.Targets[local]
+	check := n.checkOf(local)
+	return service{t.Addr, t.Host, check.Type, check.Port}
+}
+
+// mayBeBroken reports whether the name fails on all its undrained nodes. Only web checks can ask for one application.
+func (n *name) mayBeBroken() bool {
+	isOfWeb := func(f fault) bool { return !f.isDrained() && n.checkOf(f.local).Path != "" }
+	return n.dead() && n.Records.Live == 0 && slices.ContainsFunc(n.faults, isOfWeb)
+}
+
+// blameSuspects decides whether the faults of names that may be broken are their own, or those of their nodes.
+func (s *survey) blameSuspects() {
+	suspects := where(s.names, (*name).mayBeBroken)
+	if len(suspects) == 0 {
+		return
+	}
+	s.brokenNames = map[string]bool{}
+	works := s.listWitnesses()
+	for _, n := range suspects {
+		if !slices.ContainsFunc(n.faults, func(f fault) bool { return !f.isDrained() && works[n.serviceOf(f.local)] }) {
+			n.blameNodes()
+			continue
+		}
+		n.State = control.NameBroken
+		s.brokenNames[n.Name] = true
+		for _, f := range n.faults {
+			// Where other names use the service, they show whether the node is down.
+			if _, isShared := works[n.serviceOf(f.local)]; !isShared {
+				f.node.noteFault(n, f)
+			}
+		}
+	}
+}
+
+// listWitnesses returns the services of the names that are not dead, and whether some name works on each.
+func (s *survey) listWitnesses() map[service]bool {
+	works := map[service]bool{}
+	for _, n := range s.names {
+		if n.dead() || n.inputs.Slots == nil {
+			continue
+		}
+		n.rule.EachTarget(func(local uint32) {
+			at := n.serviceOf(local)
+			works[at] = works[at] || s.World.Verdicts.State(n.inputs.Slots[local]) == health.Up
+		})
+	}
+	return works
+}
+
+// blameNodes counts the faults of a name as those of its nodes.
+func (n *name) blameNodes() {
+	for _, f := range n.faults {
+		f.node.noteFault(n, f)
+		if !f.isDrained() {
+			n.failed = append(n.failed, f.node)
+		}
+	}
+}
+
+// noteFault records a fault, before it is known whose it is.
+func (n *name) noteFault(f fault) {
+	n.faults = append(n.faults, f)
+	if f.isDrained() {
+		return
+	}
+	n.failures = append(n.failures, f.target)
+	n.failedCheck = cmp.Or(n.failedCheck, n.checkOf(f.local))
+	if n.inputs.Verdicts.Reached(n.inputs.Slots[f.local]) {
+		n.reached = append(n.reached, f.target)
+	}
+}
+
+// noteFault records that the node fails a check of a name.
+func (n *node) noteFault(of *name, f fault) {
+	t := f.target
+	// A target whose last probe failed explains more than one that is recovering. Among equals, the newest counts.
+	if was := n.failure; was == nil || (was.OK && !t.OK) || (was.OK == t.OK && t.Since.After(was.Since)) {
+		n.failure = t
+		n.failedCheck = nil
+		if len(of.rule.Spec.Check) > 1 {
+			n.failedCheck = of.checkOf(f.local)
+		}
+	}
+	n.failures = append(n.failures, t)
+	n.failsOtherwise = n.failsOtherwise || !t.Expired
+	n.strained = n.strained || of.inputs.Verdicts.Has(health.Busy, of.inputs.Slots[f.local])
+	if !f.isDrained() {
+		n.failedFor = append(n.failedFor, of)
+		n.standing = max(n.standing, f.standing)
+	}
+}
+
+func (n *name) isBroken() bool { return n.State == control.NameBroken }
+
+// brokenNames reports the names whose own application fails. They explain no other incident.
+func brokenNames(s *survey) []control.Incident {
+	names := where(s.names, (*name).isBroken)
+	if len(names) == 0 {
+		return nil
+	}
+	x := control.Incident{
+		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
+		Headline: clause(names, "is broken on all its", "are broken on all their") + " nodes" + sharedFamily(names) + "." + deadNote(names),
+	}
+	// The advice is about the first name, which must not be one that is nearly well again.
+	slices.SortStableFunc(names, func(a, b *name) int { return trueFirst(!a.recovering(), !b.recovering()) })
+	n := names[0]
+	for _, t := range n.failures {
+		x.Since = due.First(x.Since, t.Since)
+	}
+	reasons := first(distinct(lists.Map(n.failures, reasonOf)), 3)
+	x.Detail = "For " + n.Name + ": " + strings.Join(reasons, "; ") + ". Other names work on the same nodes."
+	affected, did := fallbackOfFirst(names)
+	if n.census.Stage == steer.AsIfLive {
+		did.Long = "It still returns the nodes, in case some requests work."
+	}
+	x.Advice = []control.Advice{affected, did, adviseOnBroken(s, n)}
+	return []control.Incident{x}
+}
+
+// sharedFamily is like name.overFamily for a claim about several names.
+func sharedFamily(names []*name) string {
+	if limits := distinct(lists.Map(names, (*name).overFamily)); len(limits) == 1 {
+		return limits[0]
+	}
+	return ""
+}
+
+func adviseOnBroken(s *survey, n *name) control.Advice {
+	switch {
+	case allAre(n.failures, isExpired):
+		return todo("Renew the certificate of "+n.Name+".", "Then reload the service on its nodes.")
+	case n.recovering():
+		return waitFor(n.awaited())
+	}
+	return adviseOnDead(s, todo("Repair the application of "+n.Name+".", "Look at its log, and at its last deployment."), n)
+}
