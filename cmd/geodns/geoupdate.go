@@ -123,12 +123,12 @@ func licenceKey(cfg *config.Config, stderr io.Writer) (string, error) {
 
 // databaseSource returns where database i is downloaded from. It has no URLs if the file is not downloaded.
 func databaseSource(u *config.GeoUpdate, i int, key string) (s download.Source) {
-	switch {
-	case u.MaxMind != nil && u.MaxMind[i] != "":
+	switch u.SupplierOf(i) {
+	case config.FromMaxMind:
 		s = download.MaxMind(u.MaxMind[i], u.Account, key)
-	case u.DBIP != nil && u.DBIP[i] != "":
+	case config.FromDBIP:
 		s = download.DBIP(u.DBIP[i], time.Now())
-	case u.URL != nil && u.URL[i].Reveal() != nil:
+	case config.FromURL:
 		s.URLs = []string{string(u.URL[i].Reveal())}
 		if u.ChecksumURL != nil {
 			s.Checksum = string(u.ChecksumURL[i].Reveal())

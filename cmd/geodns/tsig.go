@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/tools/starter"
 )
 
@@ -33,7 +34,7 @@ func runTSIGKeygen(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	forService := os.Geteuid() == 0 && isBelow(file, filepath.Dir(defaultConfig))
+	forService := os.Geteuid() == 0 && osfile.Inside(filepath.Dir(defaultConfig), file)
 	if err := starter.WriteTSIGKey(file, name, forService); err != nil {
 		return err
 	}
@@ -41,10 +42,4 @@ func runTSIGKeygen(cmd *cobra.Command, args []string) error {
 	w.printf("wrote the key %s (%s) to %s\n", name, starter.TSIGAlgorithm, args[1])
 	w.printf("keep that file out of git, and add it to \"keys\" in geodns.yaml\n")
 	return w.err
-}
-
-// isBelow reports whether an absolute path is inside dir.
-func isBelow(path, dir string) bool {
-	relative, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(relative)
 }

@@ -53,13 +53,3 @@ func TestTSIGKeygenWritesAPrivateKeyOnce(t *testing.T) {
 		t.Errorf("after the refused commands the directory has %v, want the two keys unchanged", files)
 	}
 }
-
-func TestIsBelow(t *testing.T) {
-	for path, want := range map[string]bool{
-		"/etc/geodns/a.key": true, "/etc/geodns/keys/a.key": true, "/etc/geodns2/a.key": false, "/etc/a.key": false,
-	} {
-		if got := isBelow(path, "/etc/geodns"); got != want {
-			t.Errorf("isBelow(%q, /etc/geodns) = %v, want %v", path, got, want)
-		}
-	}
-}

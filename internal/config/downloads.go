@@ -13,17 +13,37 @@ func LoadWithDownloads(path string) (*Config, error) {
 	return load(&reader{name: path, needsDownloads: true})
 }
 
+// Supplier is where a database is downloaded from.
+type Supplier uint8
+
+// Supplier values.
+const (
+	NotDownloaded Supplier = iota
+	FromMaxMind
+	FromDBIP
+	FromURL
+)
+
+// SupplierOf returns where database i is downloaded from.
+func (u *GeoUpdate) SupplierOf(i int) Supplier {
+	switch {
+	case i < len(u.MaxMind) && u.MaxMind[i] != "":
+		return FromMaxMind
+	case i < len(u.DBIP) && u.DBIP[i] != "":
+		return FromDBIP
+	case i < len(u.URL) && u.URL[i].Reveal() != nil:
+		return FromURL
+	}
+	return NotDownloaded
+}
+
 // Downloaded returns the files that "geodns geo update" writes, and that may therefore be absent.
 func (g *Geo) Downloaded() (files []string) {
 	if g.AllRequired {
 		return nil
 	}
-	u := &g.Update
 	for i, file := range g.Databases {
-		fromMaxMind := i < len(u.MaxMind) && u.MaxMind[i] != ""
-		fromDBIP := i < len(u.DBIP) && u.DBIP[i] != ""
-		fromURL := i < len(u.URL) && u.URL[i].Reveal() != nil
-		if fromMaxMind || fromDBIP || fromURL {
+		if g.Update.SupplierOf(i) != NotDownloaded {
 			files = append(files, file)
 		}
 	}
@@ -53,10 +73,7 @@ func (r *reader) checkDownloadDirectories(c *Config) {
 	}
 	for _, file := range c.Geo.Awaited() {
 		dir := filepath.Dir(file)
-		isBelow := func(sibling string) bool {
-			rel, err := filepath.Rel(filepath.Dir(sibling), dir)
-			return err == nil && filepath.IsLocal(rel)
-		}
+		isBelow := func(sibling string) bool { return osfile.Inside(filepath.Dir(sibling), dir) }
 		mayBeCreated := slices.ContainsFunc([]string{c.Store, Default().Store, located(r, r.name)}, isBelow)
 		if slices.Contains(c.Geo.Databases, file) && !mayBeCreated && !osfile.IsDir(dir) {
 			r.failKey("geo.database", "%s: directory not found; correct the path, or use one below %s", dir, filepath.Dir(Default().Store))

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"strconv"
@@ -52,6 +53,14 @@ func (f *Fleet) Enabled() bool { return f.Listen.IsValid() }
 
 // Address returns the address at which other servers reach this one.
 func (f *Fleet) Address() netip.AddrPort { return cmp.Or(f.Advertise, f.Listen) }
+
+// CountServers returns how many name servers there can be, including this one. Without fleet.servers, any number can join.
+func (f *Fleet) CountServers() int {
+	if len(f.Servers) == 0 && f.Enabled() {
+		return math.MaxInt
+	}
+	return max(1, len(f.Servers))
+}
 
 func fleetSection(f *Fleet) field {
 	keys := reread(path("key-file", &f.KeyFile, true))

@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/sealed"
 )
 
@@ -30,8 +31,7 @@ func isSealedFile(file string) bool {
 
 // comesSealed reports whether a file has the name of a sealed one, and lies where git delivers it with the configuration.
 func comesSealed(r *reader, file string) bool {
-	relative, err := filepath.Rel(filepath.Dir(located(r, r.name)), file)
-	return err == nil && filepath.IsLocal(relative) && strings.HasSuffix(file, sealed.Suffix)
+	return osfile.Inside(filepath.Dir(located(r, r.name)), file) && strings.HasSuffix(file, sealed.Suffix)
 }
 
 // skipsSealed reports whether a file is sealed and may be skipped, because this machine lacks the fleet's key.

@@ -19,17 +19,7 @@ const (
 	DampingWindow = 10 * time.Minute
 	// maxDamping limits flap damping to four doublings, or 16 times Rise.
 	maxDamping = 4
-	// staleAfter is how many probe intervals a target stays up without a new result.
-	staleAfter = 3
 )
-
-// Lifetime returns how long a target stays up without a new probe result.
-func (r *Rule) Lifetime() time.Duration { return staleAfter*max(r.Every, r.Timeout) + r.Timeout }
-
-// Detection returns the longest time from a failure to the verdict. A probe waits for the previous one to end.
-func (r *Rule) Detection() time.Duration {
-	return r.Every + time.Duration(r.Fall-1)*max(r.Every, r.Timeout) + r.Timeout
-}
 
 // Target is the health state of one target. The zero Target has never been probed.
 type Target struct {
@@ -186,14 +176,6 @@ func (t Target) switchRole(s State, at time.Time) Target {
 	}
 	t.Turned = at
 	return t.take(s, at)
-}
-
-// LongestRecovery returns how long a target can stay down while its probes pass, with the most damping.
-func (r Rule) LongestRecovery() time.Duration {
-	if r.Writer {
-		return time.Duration(r.Rise+1)*r.Every + r.Timeout
-	}
-	return time.Duration(r.Rise<<maxDamping)*r.Every + r.Timeout
 }
 
 // SuccessesNeeded returns the number of consecutive successes the target needs to recover, including damping.

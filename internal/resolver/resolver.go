@@ -56,9 +56,6 @@ type Request struct {
 	Trace *Trace
 }
 
-// maxSteps limits the length of a CNAME or DNAME chain.
-const maxSteps = 16
-
 // Resolver resolves one query at a time. Each worker needs its own, because it holds per-query
 // state.
 type Resolver struct {
@@ -238,7 +235,7 @@ func (r *Resolver) follow() Outcome {
 			}
 			return o
 		}
-		if steps == maxSteps {
+		if steps == steer.MaxAliases {
 			return Loop
 		}
 		if !r.name.Set(target) || !r.z.Contains(r.name.Bytes()) {

@@ -91,8 +91,18 @@ func (r *Rule) Probed() (probed bool) {
 	return probed
 }
 
-// Detection returns the longest time from a node's failure to the check's verdict.
-func (k *Check) Detection() time.Duration {
-	rule := health.Rule{Fall: k.Fall, Every: k.Every, Timeout: k.Timeout}
-	return rule.Detection()
+// HealthRule returns the rule by which a check's results are judged.
+func HealthRule(c *steertxt.Check) health.Rule {
+	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout, Writer: c.Role == steertxt.RoleWritable}
+}
+
+// FailureSpan is that of the check's health.Rule.
+func (k *Check) FailureSpan() time.Duration { return HealthRule(&k.Check).FailureSpan() }
+
+// Detection returns the longest time from a machine's failure to the check's verdict, on each of so many name servers.
+func (k *Check) Detection(servers int) time.Duration {
+	if takesTurns := k.AsksForPage() && k.SendsName && !k.Written().Every && !k.NoVote; !takesTurns {
+		servers = 1
+	}
+	return HealthRule(&k.Check).Detection(servers)
 }

@@ -51,7 +51,7 @@ type copingTimes map[string]time.Time
 
 func (r *Rule) nextCopingTimes(in *Inputs, records []ownRecord, was copingTimes, at time.Time) copingTimes {
 	next := copingTimes{}
-	usual := max(copesAfter, copesAfterVerdicts*r.detectionTime(in))
+	usual := max(copesAfter, copesAfterVerdicts*r.failureSpan(in))
 	for _, x := range records {
 		if x.spare || r.eligible(in, x.member, Passing) != Eligible {
 			continue

@@ -51,7 +51,7 @@ func (r *Rule) lastLive(in *Inputs, was *RuleState, at time.Time) (now keptSet, 
 		return now, lost, false
 	}
 	before := r.bits(&was.kept)
-	sameOutage := r.detectionTime(in)
+	sameOutage := r.failureSpan(in)
 	// note fills in now[of] and lost[of] from the n records of one type.
 	note := func(of, n int, record func(i int) (id string, live bool)) {
 		outlived := map[time.Time]bool{} // cached, because many records fail at the same time
@@ -153,10 +153,10 @@ func (in *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) 
 	return held
 }
 
-// detectionTime returns the longest time that the rule's checks need to detect a failure.
-func (r *Rule) detectionTime(in *Inputs) (most time.Duration) {
+// failureSpan returns the longest FailureSpan of the rule's checks.
+func (r *Rule) failureSpan(in *Inputs) (most time.Duration) {
 	r.EachTarget(func(local uint32) {
-		most = max(most, in.Checks[in.Targets[local].Check].Detection())
+		most = max(most, in.Checks[in.Targets[local].Check].FailureSpan())
 	})
 	return most
 }

@@ -7,8 +7,12 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// MaxAliases limits the names visited on the way from a host to its addresses.
-const MaxAliases = 16
+const (
+	// MaxAliases is the longest chain of CNAMEs or DNAMEs that an answer follows.
+	MaxAliases = 16
+	// ResolverAliases is the longest chain that most resolvers follow. It applies wherever geodns acts like one.
+	ResolverAliases = 8
+)
 
 // Follow takes one step from a host in z towards its addresses. If the host is an alias, Follow
 // returns the CNAME or DNAME and sets host to its target. n is the node that matched, exactly or as

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 )
@@ -143,7 +144,7 @@ func (c Cell) add(lane int, asker uint64) {
 // single host may own. It returns 0 for private and loopback sources, since local resolvers and
 // proxies represent many clients.
 func asker(source *Client) uint64 {
-	if a := source.Addr(); a.IsPrivate() || a.IsLoopback() {
+	if isLocalResolver(source.Addr()) {
 		return 0
 	}
 	if source.V4 {
@@ -151,6 +152,9 @@ func asker(source *Client) uint64 {
 	}
 	return source.Hi>>16 | 1<<63
 }
+
+// isLocalResolver is narrower than guard.IsInternal, because 100.64.0.0/10 can also hold a carrier's other customers.
+func isLocalResolver(a netip.Addr) bool { return a.IsPrivate() || a.IsLoopback() }
 
 // TopNetworks returns the busiest public source networks of a site or node, with approximate answer
 // counts since the last call.

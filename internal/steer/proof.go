@@ -121,7 +121,7 @@ func (fo failover) settlingTime() (least time.Duration) {
 		if fo.in.stateAt(local, Normal) != health.Down {
 			return
 		}
-		if d := fo.in.Checks[fo.in.Targets[local].Check].Detection(); least == 0 || d < least {
+		if d := fo.in.Checks[fo.in.Targets[local].Check].FailureSpan(); least == 0 || d < least {
 			least = d
 		}
 	})

@@ -23,7 +23,7 @@ func (r *Rule) timed() bool { return r.delaysFailback() || r.ramped() }
 // or a ramp.
 func (p *Program) MayMiss(absence time.Duration) bool {
 	return slices.ContainsFunc(p.Rules(), (*Rule).timed) && (len(p.Checks) == 0 || slices.ContainsFunc(p.Checks, func(c Check) bool {
-		return absence >= time.Duration(max(1, c.Fall-1))*c.Every
+		return absence >= HealthRule(&c.Check).ShortestOutage()
 	}))
 }
 

@@ -96,3 +96,9 @@ func embedded(a netip.Addr) (netip.Addr, bool) {
 	}
 	return netip.Addr{}, false
 }
+
+// sharedSpace is the range of RFC 6598, which carrier-grade NAT, overlay networks and containers use.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// IsInternal reports whether an address is one that machines in internal networks have.
+func IsInternal(a netip.Addr) bool { return a.IsPrivate() || sharedSpace.Contains(a.Unmap()) }

@@ -24,14 +24,14 @@ func (standalone) OldSteering() []string { return nil }
 // admitFileSteering returns a *RiskError if a file would bring version 2 into its zone too early.
 func (p *Publisher) admitFileSteering(d *draft) error {
 	old := p.o.Members.OldSteering()
-	if len(old) == 0 || !hasVersion2(d.zone) {
+	if len(old) == 0 || !hasRecordOfVersion2(d.zone) {
 		return nil
 	}
 	last := d.cur
 	if last == nil && d.kept.whole { // the server is starting
 		last = p.Storage.loadNewest(d.apex)
 	}
-	if hasVersion2(last) {
+	if hasRecordOfVersion2(last) {
 		return nil
 	}
 	return unreadableBy(old, "the file then loads automatically")
@@ -48,7 +48,7 @@ func (p *Publisher) admitEditedSteering(k Kind, cur *zone.Zone, editions []Versi
 		return nil
 	}
 	old := p.o.Members.OldSteering()
-	if len(old) == 0 || hasVersion2(cur) {
+	if len(old) == 0 || hasRecordOfVersion2(cur) {
 		return nil
 	}
 	refusal := unreadableBy(old, "then repeat the change")
@@ -74,8 +74,8 @@ func unreadableBy(members []string, afterwards string) *RiskError {
 	}
 }
 
-// hasVersion2 reports whether a zone has a steering record above version 1. z may be nil.
-func hasVersion2(z *zone.Zone) bool {
+// hasRecordOfVersion2 reports whether a zone has a steering record above version 1, even an unused one. z may be nil.
+func hasRecordOfVersion2(z *zone.Zone) bool {
 	if z == nil {
 		return false
 	}

@@ -325,3 +325,26 @@ func TestScatteredFailuresAreSoonFound(t *testing.T) {
 		x.await(t, v4At(1, 1), 50*time.Second, 0)
 	})
 }
+
+// A drill promises this time, in which each server goes by its own probes.
+func TestDetectionIncludesTurns(t *testing.T) {
+	for servers := 1; servers <= 3; servers++ {
+		withLoadRun(t, "power cut", guideSetting(servers), func(t *testing.T, x *loadRun) {
+			check := x.cluster.servers[0].keeper.World().Zones.Get([]byte(simulatedApex)).Steering.Checks[0]
+			promised := check.Detection(servers) + loadTick
+			if promised > removalLimit(servers) {
+				t.Errorf("the check promises %v, want at most the manual's %v", promised, removalLimit(servers))
+			}
+			x.setDefect(firstNode, unplugged)
+			x.pass(promised, 0)
+			for _, n := range x.cluster.servers {
+				targets, _ := n.monitor.Targets(0)
+				for _, target := range targets {
+					if siteOf(target.Addr) == 0 && !target.Judged.Dead() {
+						t.Errorf("after %v, %s finds %s %s, want down", promised, n, target.Addr, target.Judged.State)
+					}
+				}
+			}
+		})
+	}
+}

@@ -179,7 +179,7 @@ func largestPlace(regions []servedRegion, site string) *place.Place {
 
 // doubtUndivided marks a country that the data does not divide, although it should be split.
 func (s *survey) doubtUndivided(row *Country, c country.Country, chosen int) {
-	if share, better := s.net.MisroutedShare(c, s.targets, chosen); share >= 0.1 {
+	if share, better := s.net.MisroutedPopulation(c, s.targets, chosen); share >= 0.1 {
 		row.Doubt = "split"
 		row.Why = fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, s.Sites[better].Name)
 	}

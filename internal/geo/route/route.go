@@ -251,10 +251,10 @@ func (f *From) To(s *Site) Route {
 	return r
 }
 
-// MisroutedShare returns the fraction of a country's population that is more than MuchFarther km closer to
+// MisroutedPopulation returns the fraction of a country's population that is more than MuchFarther km closer to
 // another site than to the chosen one. better is the best site for the largest part of that group.
 // Nil sites are skipped.
-func (n *Network) MisroutedShare(c country.Country, sites []*Site, chosen int) (share float64, better int) {
+func (n *Network) MisroutedPopulation(c country.Country, sites []*Site, chosen int) (share float64, better int) {
 	l := n.land(c.Code)
 	shares := make([]float64, len(sites))
 	for _, p := range l.people {

@@ -90,13 +90,18 @@ func (c *chainCache) isTrusted(chain []*x509.Certificate, roots *x509.CertPool) 
 	if known {
 		return trusted
 	}
-	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-	for _, cert := range chain[1:] {
-		opts.Intermediates.AddCert(cert)
-	}
-	_, err := chain[0].Verify(opts)
+	_, err := verifyChain(chain, roots)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.trusted[key] = err == nil
 	return err == nil
+}
+
+// verifyChain returns the paths from a server's certificates to a root, whatever name they are for.
+func verifyChain(presented []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Certificate, error) {
+	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, cert := range presented[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	return presented[0].Verify(opts)
 }

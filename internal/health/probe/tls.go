@@ -154,11 +154,7 @@ func (r *attempt) chains(s tls.ConnectionState) [][]*x509.Certificate {
 	chain := slices.Clone(s.PeerCertificates[:1])
 	rest := slices.Clone(s.PeerCertificates[1:])
 	if r.c.CertDays > 0 { // only cert-days= needs to know which chains a client would trust
-		opts := x509.VerifyOptions{Roots: r.t.trusted(), Intermediates: x509.NewCertPool()}
-		for _, c := range rest {
-			opts.Intermediates.AddCert(c)
-		}
-		if trusted, err := chain[0].Verify(opts); err == nil {
+		if trusted, err := verifyChain(s.PeerCertificates, r.t.trusted()); err == nil {
 			return trusted
 		}
 	}

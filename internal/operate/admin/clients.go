@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/guard"
 	"geodns/internal/base/problem"
 	"geodns/internal/steer"
 )
@@ -31,9 +32,6 @@ const (
 	// suspectsNamed limits the addresses in the warning.
 	suspectsNamed = 3
 )
-
-// sharedSpace is the range for carrier-grade NAT (RFC 6598), which container networks use too.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // clientTally counts where the queries come from whose answers depend on the client's place. It reads the samples that
 // the workers take anyway. A suspect is a private source address about which steering knows nothing.
@@ -72,7 +70,7 @@ func (t *clientTally) count(now time.Time, s *steer.Sample, weight int, known fu
 		t.chooser = steer.NewChooser()
 	}
 	a := s.Client.Addr()
-	private := a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || sharedSpace.Contains(a)
+	private := guard.IsInternal(a) || a.IsLoopback() || a.IsLinkLocalUnicast()
 	suspect := private && !known(a) && !t.chooser.Places(s.Rule, &s.Client)
 
 	t.mu.Lock()

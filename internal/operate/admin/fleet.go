@@ -144,14 +144,13 @@ func partialLoads(f *control.Fleet, loads []control.Load) []problem.Problem {
 }
 
 func (fr *FleetReader) voteOn(t *monitor.Target) control.Vote {
-	return voteOf(t, fleet.Ballot{
-		Server: fr.Settings.Start.ServerName(), Site: fr.Settings.Config().Site, State: t.Judged.State,
-	}, fr.Fleet.Ballots(t.ID))
+	return voteOf(t, fr.Settings.Start.ServerName(), fr.Settings.Config().Site, fr.Fleet.Ballots(t.ID))
 }
 
-// voteOf groups the ballots on a target by site.
-func voteOf(t *monitor.Target, own fleet.Ballot, peers []fleet.Ballot) control.Vote {
-	v := control.Vote{Address: t.Node(), Check: t.Name, Zone: t.Zone, Verdict: t.Voted.String(), Own: own.State.String(), Since: t.Disputed}
+// voteOf groups the ballots on a target by site. self and here are this server's name and site.
+func voteOf(t *monitor.Target, self, here string, peers []fleet.Ballot) control.Vote {
+	own := fleet.Ballot{Server: self, Site: here, State: t.Ballot}
+	v := control.Vote{Address: t.Node(), Check: t.Name, Zone: t.Zone, Verdict: t.Voted.String(), Own: t.Judged.State.String(), Since: t.Disputed}
 	if !t.Last.OK {
 		v.Reason = t.Last.Reason
 	}

@@ -55,7 +55,9 @@ func TestVoteText(t *testing.T) {
 		}
 		target := monitor.Target{Voted: map[bool]health.State{true: health.Up, false: health.Down}[strings.HasPrefix(want, "up")]}
 		target.Last.Reason = "timeout"
-		if got := voteOf(&target, fleet.Ballot{Server: "me", Site: "lon", State: health.Down}, ballots).String(); got != want {
+		target.Judged.State = health.Down
+		target.Ballot = health.Down
+		if got := voteOf(&target, "me", "lon", ballots).String(); got != want {
 			t.Errorf("%q:\ngot  %s\nwant %s", peers, got, want)
 		}
 	}
@@ -104,5 +106,13 @@ func TestPartialLoads(t *testing.T) {
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("partialLoads(%+v) warns %q, want %q", test, got, test.want)
 		}
+	}
+}
+
+func TestAbstentionIsNoBallot(t *testing.T) {
+	target := monitor.Target{Voted: health.Up, Judged: health.Target{State: health.Down, Stale: true}}
+	got := voteOf(&target, "me", "lon", []fleet.Ballot{{Server: "a", Site: "nyc", State: health.Up}}).String()
+	if want := "up by vote: nyc says up; lon (here) is undecided"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

@@ -145,7 +145,7 @@ func unableToSteer(oldMembers []string, w *world.World) []string {
 		return nil
 	}
 	for s := range w.Zones.Each {
-		if advice.UsesVersion2(s.Program()) {
+		if advice.NeedsVersion2(s.Program()) {
 			return oldMembers
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
 )
 
 // isSPF reports whether a text is an SPF record: the version is followed by a space or the end of
@@ -81,7 +82,7 @@ func (zs *zoneSet) steeredInclude(c *checker, r recID, term string) {
 	if !ok || name == nil {
 		return
 	}
-	for range maxAliases {
+	for range steer.ResolverAliases {
 		other, k, n := zs.resolve(name)
 		if !k.found() || !n.HasCNAME() {
 			return

@@ -125,9 +125,6 @@ func (c *checker) hostTarget(r recID, target []byte, what string) {
 		"use only letters, digits and interior hyphens (RFC 1123 2.1)")
 }
 
-// maxAliases is the longest CNAME chain that most resolvers follow.
-const maxAliases = 8
-
 // maxChainWalk is the chain length at which the checker gives up.
 const maxChainWalk = 64
 
@@ -176,7 +173,7 @@ func (c *checker) alias(n *node, r recID) {
 		}
 		at = alias(next)
 	}
-	if steps > maxAliases {
+	if steps > steer.ResolverAliases {
 		c.at("cname-chain", r, fmt.Sprintf("the CNAME chain is %d records long, so resolvers may give up", steps),
 			"point the CNAME directly to the final target")
 		return

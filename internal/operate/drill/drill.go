@@ -59,6 +59,7 @@ type Input struct {
 	// with that address.
 	Refused func(a netip.Addr, own bool) bool
 	Now     time.Time
+	Servers int // the name servers that probe the nodes, or 0 for one
 }
 
 func (in *Input) refused(t *steer.Target) bool { return t.Host == "" && in.Refused(t.Addr, t.Own) }

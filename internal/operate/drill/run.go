@@ -12,6 +12,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/querylog"
+	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
 
@@ -57,6 +58,9 @@ type Server struct {
 
 // Runner runs drills, one at a time.
 type Runner struct {
+	// CountServers, if set before the first plan, returns Input.Servers.
+	CountServers func() int
+
 	loss   *Loss
 	server Server
 
@@ -79,6 +83,9 @@ func NewRunner(l *Loss, s Server) *Runner { return &Runner{loss: l, server: s} }
 // Plan forecasts the effect of losing a site now.
 func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *querylog.Log) (*Plan, error) {
 	in := Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
+	if r.CountServers != nil {
+		in.Servers = r.CountServers()
+	}
 	p, err := Make(&Options{Input: in, Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log})
 	if p != nil {
 		p.Source = "server"
@@ -281,7 +288,7 @@ func (d *drill) recoveryTimeout() (most time.Duration) {
 				continue
 			}
 			c := &w.subject.Before.Checks[w.subject.Before.Targets[i].Check]
-			most = max(most, time.Duration(c.Rise)<<4*c.Every+c.Timeout+time.Second)
+			most = max(most, steer.HealthRule(&c.Check).LongestRecovery()+time.Second)
 		}
 	}
 	return min(most, maxReturn)

@@ -25,6 +25,7 @@ type scene struct {
 func newScene(in *Input, site Site, all bool) (*scene, error) {
 	m := forecast.New(in.World, func() *place.Table { return in.Table })
 	m.Unprobed, m.Now = in.refused, in.Now
+	m.Servers = in.Servers
 	s := &scene{site: site, before: m, after: m.With(forecast.Outage{Site: site.Name, Zone: site.Zone})}
 	found := false
 	for z := range in.World.Zones.Each {

@@ -86,13 +86,10 @@ func Distinct(list []string) []string {
 	return slices.DeleteFunc(slices.Compact(list), func(s string) bool { return s == "" })
 }
 
-// maxAliases limits the length of the alias chains that are followed.
-const maxAliases = 8
-
 // Follow asks a question, and then asks for the targets of its aliases as a resolver would.
 func Follow(q Question, ask func(Question) Answer, path ...string) Answer {
 	a := ask(q)
-	if q.Type == wire.TypeCNAME || a.Records[0].alias == "" || len(path) == maxAliases {
+	if q.Type == wire.TypeCNAME || a.Records[0].alias == "" || len(path) == steer.ResolverAliases {
 		return a
 	}
 	path = append(slices.Clip(path), q.Name)

@@ -52,14 +52,8 @@ type Fate struct {
 	Remains bool
 }
 
-// probeGrace is the time allowed for publishing a verdict. The guaranteed detection time is fall x
-// every + timeout + probeGrace.
+// probeGrace is the time allowed for publishing a verdict.
 const probeGrace = 100 * time.Millisecond
-
-// detectionTime returns the longest time that a check needs to mark a target down.
-func detectionTime(c *steer.Check) time.Duration {
-	return c.Detection() + probeGrace
-}
 
 // Fates returns the effect of the outage on each of a rule's records of one type, in RRset order.
 func (s *Scene) Fates(r *steer.Rule, t wire.Type) (list []Fate) {
@@ -89,7 +83,7 @@ func (s *Scene) fate(x *steer.Member) Fate {
 		if left >= need {
 			continue
 		}
-		within := detectionTime(&s.Before.Checks[s.Before.Targets[targets[0]].Check])
+		within := s.Before.Checks[s.Before.Targets[targets[0]].Check].Detection(s.servers) + probeGrace
 		if !f.Noticed || within < f.Within {
 			f.Noticed, f.Within = true, within
 		}

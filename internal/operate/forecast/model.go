@@ -41,6 +41,8 @@ type version struct {
 	// OnDemand simulates an outage only for the policies that a question meets, so that its cost hardly grows with
 	// the zone. The policies must have no state, and a Scene serves only Resolve.
 	OnDemand bool
+	// Servers is the number of name servers that probe the nodes, or 0 for one.
+	Servers int
 	// Now is the time at which outages begin.
 	Now time.Time
 

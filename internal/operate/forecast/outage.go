@@ -63,7 +63,8 @@ type Scene struct {
 	Unreachable   *Unreachable
 	Before, After steer.Inputs
 
-	world *world.World // answers as After does
+	servers int          // see Model
+	world   *world.World // answers as After does
 	// simulated lists the rules that have the state of the outage, if Model.OnDemand is set.
 	simulated map[*steer.Rule]bool
 }
@@ -92,7 +93,7 @@ func (m *Model) Scene(z *world.Served) *Scene {
 }
 
 func (m *Model) simulate(z *world.Served) *Scene {
-	s := &Scene{Zone: z, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
+	s := &Scene{Zone: z, servers: m.Servers, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
 	before := *z.Steering
 	before.Slots = make([]uint32, len(before.Targets))
 	for i := range before.Slots {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/child"
+	"geodns/internal/base/osfile"
 	"geodns/internal/config"
 )
 
@@ -53,7 +54,7 @@ func (n Candidate) adopt(root *os.Root, name, zones string) error {
 	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
-	if !Inside(zones, to) {
+	if !osfile.Inside(zones, to) {
 		return root.Symlink(from, name)
 	}
 	// $INCLUDE follows no link out of the zones directory.
@@ -74,7 +75,7 @@ func (n Candidate) Locate(path string) string {
 			return filepath.Join(dir, filepath.Base(path))
 		}
 	}
-	if target, err := filepath.EvalSymlinks(path); err == nil && Inside(n.c.top, target) {
+	if target, err := filepath.EvalSymlinks(path); err == nil && osfile.Inside(n.c.top, target) {
 		return n.c.own(target)
 	}
 	return path

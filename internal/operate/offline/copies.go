@@ -76,7 +76,7 @@ func SharedInputs(before, after *Version) (gaps plain.Gaps) {
 
 // UnreadExpectations lists a copy of the zones directory beside the configuration, if it has expectations.
 func (v *Version) UnreadExpectations() (gaps plain.Gaps) {
-	if v.home == "" || Inside(v.home, v.Dir()) {
+	if v.home == "" || osfile.Inside(v.home, v.Dir()) {
 		return nil
 	}
 	for _, end := range endings(v.Dir()) {

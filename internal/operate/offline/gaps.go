@@ -33,19 +33,11 @@ func (v *Version) displayGaps(gaps plain.Gaps) plain.Gaps {
 	return gaps
 }
 
-// Inside reports whether path is dir or below it.
-func Inside(dir, path string) bool {
-	dir, _ = filepath.Abs(dir)
-	path, _ = filepath.Abs(path)
-	rel, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(rel)
-}
-
 // mayHoldZones reports whether a path that cannot be read may be, or contain, a part of the zones directory.
 func mayHoldZones(cfg *config.Config, path string) bool {
 	ext := filepath.Ext(path)
 	mayBeLoaded := cfg.DetectZones || ext == zonedir.Suffix || ext == zonedir.ExpectSuffix
-	return Inside(path, cfg.Zones) || (Inside(cfg.Zones, path) && mayBeLoaded)
+	return osfile.Inside(path, cfg.Zones) || (osfile.Inside(cfg.Zones, path) && mayBeLoaded)
 }
 
 var submodulePath = regexp.MustCompile(`(?m)^\s*path\s*=\s*(.*?)\s*$`)

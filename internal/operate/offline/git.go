@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/child"
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -115,7 +116,7 @@ func (c *checkout) cutLinks() error {
 }
 
 // contains reports whether a path is in the copy.
-func (c *checkout) contains(path string) bool { return Inside(c.tree, path) }
+func (c *checkout) contains(path string) bool { return osfile.Inside(c.tree, path) }
 
 // load reads a configuration in the revision, without the secrets and other files that only a server
 // needs.

@@ -26,7 +26,7 @@ func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes 
 		switch refusal := g.Check(p.Addr); {
 		case refusal != nil && guard.IsExample(p.Addr):
 			examples = append(examples, p.Addr)
-		case refusal != nil && !refusal.Own && !isInternal(p.Addr):
+		case refusal != nil && !refusal.Own && !guard.IsInternal(p.Addr):
 			special = append(special, p.Addr)
 		case !p.Own && g.MayProbe(p.Addr, p.Own) != "":
 			realServers = append(realServers, p.Addr)
@@ -65,15 +65,6 @@ func distinct(list []netip.Addr) []netip.Addr {
 // listOf names the first addresses of a list, and counts the rest.
 func listOf(list []netip.Addr) string {
 	return plain.List(lists.Strings(distinct(list)), plain.MaxListed)
-}
-
-// sharedSpace is the range of RFC 6598, which overlay networks use.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
-
-// isInternal reports whether an address is one that nodes in internal networks have.
-func isInternal(a netip.Addr) bool {
-	a = a.Unmap()
-	return a.IsPrivate() || sharedSpace.Contains(a)
 }
 
 // registers implements check.Options.Registers.

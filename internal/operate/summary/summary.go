@@ -14,6 +14,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/resolver/explain"
+	"geodns/internal/steer"
 )
 
 // Summary describes the answers at one name. JSON keys may be added but never changed; see docs/protocol.md.
@@ -123,15 +124,12 @@ func (s *summariser) ask(t wire.Type) *explain.Report {
 	return s.report(s.asked.Name, t, s.asked.Client)
 }
 
-// maxCNAMEs ends a chain that is too long.
-const maxCNAMEs = 8
-
 // followCNAMEs moves the request along ordinary CNAME records while their targets are served here, as a resolver would.
 func (s *summariser) followCNAMEs() []explain.RR {
 	followed := []explain.RR{}
 	start := s.asked.Name
 	for r := s.ask(wire.TypeCNAME); len(r.Choices) == 0 && len(r.Answer.Answer) > 0; {
-		if len(followed) == maxCNAMEs {
+		if len(followed) == steer.ResolverAliases {
 			// The report on a query that follows the whole chain shows the loop.
 			s.asked.Name = start
 			s.hasType = true

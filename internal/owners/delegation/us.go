@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/guard"
 	"geodns/internal/base/machine"
 	"geodns/internal/config"
 	"geodns/internal/transfer/notify"
@@ -11,9 +12,10 @@ import (
 
 // us tells our addresses from those of others.
 type us struct {
-	isOwn    func(netip.Addr) bool // of this server
-	fleet    *config.Fleet
-	notified []notify.Peer
+	isOwn     func(netip.Addr) bool // of this server
+	isInFleet func(netip.Addr) bool
+	fleet     *config.Fleet
+	notified  []notify.Peer
 	// unplaced is set if no public IPv4 address of ours is known, so that any may lead here through NAT.
 	unplaced bool
 	// mayBeHidden is set if the zone may be served at addresses that the configuration does not name.
@@ -23,7 +25,7 @@ type us struct {
 func (w *Watcher) describeUs(apex []byte) us {
 	cfg := w.Settings.Config()
 	z := w.Settings.Zones().Zone(apex)
-	u := us{isOwn: w.Settings.OwnAddresses(), fleet: &cfg.Fleet, notified: z.Notify}
+	u := us{isOwn: w.Settings.OwnAddresses(), isInFleet: w.Settings.FleetAddresses(), fleet: &cfg.Fleet, notified: z.Notify}
 
 	known := slices.DeleteFunc(machine.Addresses(), func(a netip.Addr) bool { return !u.isOwn(a) })
 	for _, at := range cfg.Listen {
@@ -42,15 +44,13 @@ func (w *Watcher) describeUs(apex []byte) us {
 	return u
 }
 
-func isPublicIPv4(a netip.Addr) bool { return a.Is4() && a.IsGlobalUnicast() && !a.IsPrivate() }
+func isPublicIPv4(a netip.Addr) bool { return a.Is4() && a.IsGlobalUnicast() && !guard.IsInternal(a) }
 
 // serves reports whether an address is known to answer with our version of the zone.
 func (u us) serves(a netip.Addr) bool {
 	isNotified := slices.ContainsFunc(u.notified, func(p notify.Peer) bool { return p.Addr.Addr() == a })
 	return u.isInFleet(a) || isNotified
 }
-
-func (u us) isInFleet(a netip.Addr) bool { return u.isOwn(a) || u.fleet.MemberWith(a) != nil }
 
 // memberAt returns the member with one of a server's addresses, or nil. fleet.servers may list only another family.
 func (u us) memberAt(s server, a netip.Addr) *config.Member {

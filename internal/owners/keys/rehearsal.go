@@ -56,14 +56,14 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 		}
 	}
 	filed := ob.filedAddresses(ctx, z)
-	isOwn := ob.Settings.OwnAddresses()
-	isOurs := func(a netip.Addr) bool {
-		return isOwn(a) || slices.Contains(filed, a) || ob.Settings.Config().Fleet.MemberWith(a) != nil
+	isInFleet := ob.Settings.FleetAddresses()
+	isNameServer := func(a netip.Addr) bool {
+		return isInFleet(a) || slices.Contains(filed, a)
 	}
 	result := yes
 	for _, host := range public {
 		addrs, err := ob.LookUp(ctx, host)
-		if slices.ContainsFunc(addrs, isOurs) {
+		if slices.ContainsFunc(addrs, isNameServer) {
 			return no
 		}
 		if err != nil {

@@ -165,6 +165,13 @@ func (c *Current) SourceFor(to netip.Addr) netip.Addr {
 	return c.Start.ListenSources(c.Config().Fleet.MemberWith(to) != nil).For(to)
 }
 
+// FleetAddresses is like OwnAddresses, and also counts the members of fleet.servers.
+func (c *Current) FleetAddresses() func(netip.Addr) bool {
+	isOwn := c.OwnAddresses()
+	fleet := &c.Config().Fleet
+	return func(a netip.Addr) bool { return isOwn(a) || fleet.MemberWith(a) != nil }
+}
+
 // OwnAddresses returns a function that reports whether an address belongs to this server.
 func (c *Current) OwnAddresses() func(netip.Addr) bool {
 	var own []netip.Addr

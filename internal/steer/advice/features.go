@@ -10,7 +10,7 @@ import (
 // NewerFeatures describes what the program uses that older releases lack. It is for
 // warnings about secondaries. p may be nil.
 //
-// It skips records of version 2: a release that reads them has all these features. See UsesVersion2.
+// It skips records of version 2: a release that reads them has all these features. See NeedsVersion2.
 func NewerFeatures(p *steer.Program) (list []string) {
 	if p == nil {
 		return nil
@@ -49,8 +49,8 @@ func NewerFeatures(p *steer.Program) (list []string) {
 	return list
 }
 
-// UsesVersion2 reports whether the program needs a record that release 1.2.0 cannot read. p may be nil.
-func UsesVersion2(p *steer.Program) bool {
+// NeedsVersion2 reports whether the program needs a record that release 1.2.0 cannot read, in any zone. p may be nil.
+func NeedsVersion2(p *steer.Program) bool {
 	if p == nil {
 		return false
 	}

@@ -23,8 +23,8 @@ func TestDefaultsOfVersion2AreNoNewerFeatures(t *testing.T) {
 		if got := NewerFeatures(p); !slices.Equal(got, tt.want) {
 			t.Errorf("NewerFeatures with %q = %q, want %q", tt.check, got, tt.want)
 		}
-		if got := UsesVersion2(p); got != tt.wantVersion2 {
-			t.Errorf("UsesVersion2 with %q = %t, want %t", tt.check, got, tt.wantVersion2)
+		if got := NeedsVersion2(p); got != tt.wantVersion2 {
+			t.Errorf("NeedsVersion2 with %q = %t, want %t", tt.check, got, tt.wantVersion2)
 		}
 	}
 }

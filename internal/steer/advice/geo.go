@@ -77,7 +77,7 @@ func (s *survey) examine(c country.Country) detour {
 	if class == ranking.ByCountry || s.routes[chosen] == nil {
 		return detour{}
 	}
-	share, better := s.order.Net.MisroutedShare(c, s.routes, int(chosen))
+	share, better := s.order.Net.MisroutedPopulation(c, s.routes, int(chosen))
 	byTag := class == ranking.ByContinent && !slices.Contains(s.order.Sites[better].Continents, c.Continent)
 	if !byTag && !s.undivided()[c.Code] {
 		return detour{}

@@ -12,9 +12,13 @@ import (
 
 // This file compares mail servers by their TLSA records. It reads the records for each probe, because any zone may hold them.
 
+func tlsaNameOf(host string, port uint16) []byte {
+	return []byte(zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", port, host)))
+}
+
 // findSignedTLSA returns the TLSA records of a host, unless senders ignore them for lack of signatures (RFC 7672 2.2).
 func findSignedTLSA(w *world.World, host string, port uint16) [][]byte {
-	name := []byte(zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", port, host)))
+	name := tlsaNameOf(host, port)
 	records, owner := w.Records(name, wire.TypeTLSA)
 	if len(records) == 0 || !isSigned(w, name) || !isSigned(w, owner) {
 		return nil

@@ -9,9 +9,6 @@ import (
 	"geodns/internal/steer"
 )
 
-// reportAge is how long a report of the fleet counts.
-const reportAge = 3 * time.Second
-
 // restartLasts is how long a target that has stopped working has the mark health.JustStopped.
 const restartLasts = 30 * time.Second
 
@@ -104,7 +101,7 @@ func (t *target) successesNeeded(now time.Time) int {
 // onlyExpired reports whether the target works, apart from its certificate. One lost probe does not change that.
 func (t *target) onlyExpired() bool {
 	at := t.evidence.expiredAt
-	return !at.IsZero() && t.lastAt.Sub(at) <= t.rule.Detection() && !t.judged.Stale
+	return !at.IsZero() && t.lastAt.Sub(at) <= t.rule.FailureSpan() && !t.judged.Stale
 }
 
 // onlyDamped reports whether the target would be up here by now, were it not for flap damping or a long rise=.
@@ -124,11 +121,11 @@ func (t *target) worksInPart() bool {
 
 // ballotAge returns how long after a change a peer's report can still be that of its previous probe.
 func (t *target) ballotAge() time.Duration {
-	between := t.rule.Every
+	sharers := 1
 	if mc := t.seat.machine; mc.takesTurns() {
-		between *= time.Duration(mc.sharers)
+		sharers = mc.sharers
 	}
-	return between + t.rule.Timeout + reportAge
+	return t.rule.NextResult(sharers) + health.ReportAge
 }
 
 // upForSome reports whether this server or a peer finds the target up. A writer that most sites cannot

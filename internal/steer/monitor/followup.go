@@ -75,13 +75,13 @@ func (t *target) countFleetsProbes(began time.Time) {
 	every := t.rule.Every
 	intervals := max(1, int(began.Sub(s.countedTo).Round(every)/every))
 	s.countedTo = s.countedTo.Add(time.Duration(intervals) * every)
-	if farAhead := s.countedTo.Sub(began) > maxSharers*every; farAhead || t.judged.Successes == 0 {
+	if farAhead := s.countedTo.Sub(began) > health.MaxSharers*every; farAhead || t.judged.Successes == 0 {
 		s.countedTo = began
 	}
 	if !s.machine.takesTurns() || t.judged.Successes == 0 {
 		return
 	}
-	t.judged.Successes += min(intervals, maxSharers+1) - 1
+	t.judged.Successes += min(intervals, health.MaxSharers+1) - 1
 }
 
 // countFleetsFailures is like countFleetsProbes for a target of a machine that has stopped replying. Otherwise it would
@@ -97,7 +97,7 @@ func (t *target) countFleetsFailures(r *probe.Result, began time.Time) {
 		return
 	}
 	missed := int(began.Sub(t.lastBegan)/t.rule.Every) - 1
-	for range min(missed, probe.Turns*maxSharers) {
+	for range min(missed, probe.Turns*health.MaxSharers) {
 		t.judged.Fails++
 		t.judgeFlaky(false, r.Reason)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/health"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 )
@@ -17,15 +18,8 @@ import (
 // and each spends its turns on the machine's names and addresses in rotation. This file has those routine turns, and
 // followup.go the probes that a failure adds.
 
-const (
-	// maxSharers limits the servers that share one rate. With more, each would need too long for its verdict.
-	maxSharers = 3
-	// fleetSlack lengthens a fleet's gaps by this fraction, which its time for a verdict allows. A page often comes with
-	// a redirect that runs the application too.
-	fleetSlack = 8
-	// suspectsTurn gives every so many turns at a machine with many names to the names that have failed.
-	suspectsTurn = 4
-)
+// suspectsTurn gives every so many turns at a machine with many names to the names that have failed.
+const suspectsTurn = 4
 
 // machines owns the turns at each machine.
 //
@@ -182,7 +176,7 @@ func (mc *machine) arrange() {
 	}
 	mostVoters := slices.MaxFunc(mc.ring, func(a, b *target) int { return a.poll.tally.Servers.Total() - b.poll.tally.Servers.Total() })
 	tally := mostVoters.poll.tally
-	mc.sharers = min(1+tally.Servers.Total(), maxSharers)
+	mc.sharers = min(1+tally.Servers.Total(), health.MaxSharers)
 	mc.rank = int(tally.Before) % mc.sharers
 }
 
@@ -227,14 +221,12 @@ func scramble(text string) uint64 {
 
 // gap returns the time between this server's turns.
 func (mc *machine) gap() time.Duration {
-	gap := mc.ring[0].check.Every * time.Duration(mc.sharers)
+	every := mc.ring[0].check.Every
 	if mc.manyNames {
 		// Each address needs enough results of its own to lend.
-		gap /= time.Duration(max(probe.Turns, 2*mc.addresses))
-	} else if mc.sharers > 1 {
-		gap += gap / fleetSlack
+		return every * time.Duration(mc.sharers) / time.Duration(max(probe.Turns, 2*mc.addresses))
 	}
-	return gap
+	return health.TurnGap(every, mc.sharers)
 }
 
 // clock returns the wall clock, shifted so that this server's turns fall on multiples of gap. The servers' turns

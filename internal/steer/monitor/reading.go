@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/guard"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
@@ -40,6 +41,8 @@ type Target struct {
 	Why string
 	// ID identifies the target in the fleet. It is zero if the target is not voted on.
 	ID health.TargetID
+	// Ballot is what this server reports to its peers. It is Unknown while the server abstains.
+	Ballot health.State
 	// Voted is the state that answers use. It differs from Judged.State if the fleet overrules this server.
 	Voted health.State
 	// FromPeers is true if this machine has no route to the target, so that Voted is the peers' verdict.
@@ -105,7 +108,7 @@ func (m *Monitor) Unprobed() (list []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
-		if t.refused != "" && (t.last.Refused || t.addr.Unmap().IsPrivate()) {
+		if t.refused != "" && (t.last.Refused || guard.IsInternal(t.addr)) {
 			list = append(list, t.addr)
 		}
 	}
@@ -188,7 +191,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
-		FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now),
+		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now),
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)

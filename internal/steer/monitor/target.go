@@ -74,12 +74,8 @@ type target struct {
 func newTarget(slot uint32, key Key, check *steer.Check, refused string) *target {
 	return &target{
 		key: key, addr: key.Addr, slot: slot, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
-		sentName: check.For, rule: ruleOf(&check.Check),
+		sentName: check.For, rule: steer.HealthRule(&check.Check),
 	}
-}
-
-func ruleOf(c *steertxt.Check) health.Rule {
-	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout, Writer: c.Role == steertxt.RoleWritable}
 }
 
 // subject returns the node for messages, with the name that tells the target from the node's others.

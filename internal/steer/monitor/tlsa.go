@@ -34,8 +34,8 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []problem.Problem) {
 				if c.sni != "" && zonefile.Apex(c.sni) != zonefile.Apex(host) {
 					continue // senders ask for the host's name, and may get another certificate
 				}
-				tlsaName := zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", c.port, host))
-				records, owner := w.Records([]byte(tlsaName), wire.TypeTLSA)
+				// Unlike in gradeByTLSA, unsigned records count, so that a mistake shows before the zone is signed.
+				records, owner := w.Records(tlsaNameOf(host, c.port), wire.TypeTLSA)
 				if record := c.Mismatch(records); record != "" {
 					list = append(list, problem.Problem{
 						Code: problem.TLSAMismatch,

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
+	"geodns/internal/steer"
 )
 
 // An edited check is on trial until one node passes it. Meanwhile a target that fails it is also probed
@@ -103,7 +104,7 @@ func (ts *trials) excuse(t *target, r *probe.Result) bool {
 		return false
 	}
 	f.failure = r.Reason
-	t.rule = ruleOf(&f.check)
+	t.rule = steer.HealthRule(&f.check)
 	if f.task == nil && t.mayRunFallback() {
 		ts.startFallback(t, f)
 	}
@@ -154,7 +155,7 @@ func (ts *trials) stopFallback(t *target) {
 	ts.unsaved.mark(f.key)
 	ts.unsaved.mark(t.key)
 	t.fallback = nil
-	t.rule = ruleOf(&t.check)
+	t.rule = steer.HealthRule(&t.check)
 }
 
 // leave removes a target from its trial, if it has one. The trial ends with its last target.

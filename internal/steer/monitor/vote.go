@@ -8,7 +8,7 @@ import (
 
 // This file is the fleet's vote on one target.
 
-// editWait is how long the peers may take to vote on a new or edited check, in addition to the time for a verdict.
+// editWait is how long the peers may take to vote on a new or edited check, in addition to the time for a first result.
 // It covers the zone transfer and the delay before the peers list the new target.
 const editWait = 15 * time.Second
 
@@ -36,7 +36,7 @@ type poll struct {
 
 // votesDue returns when the peers should have reported on a target that is bound now.
 func (t *target) votesDue() time.Time {
-	return time.Now().Add(editWait + t.rule.Every + t.rule.Timeout)
+	return time.Now().Add(editWait + t.rule.NextResult(1))
 }
 
 // inheritVote keeps a server overruled while the peers catch up with an edited check.
@@ -153,8 +153,8 @@ func (t *target) proofTime(own, voted health.State, tally health.Tally, now time
 // peers found it down.
 func (t *target) failedWithPeers(now time.Time) bool {
 	unproven := t.poll.provenAt.IsZero() || now.Before(t.poll.provenAt)
-	justVotedDown := t.poll.disputed.IsZero() || now.Sub(t.poll.disputed) <= t.rule.Detection()
-	return unproven && justVotedDown && now.Sub(t.evidence.failedAt) <= t.rule.Detection()
+	justVotedDown := t.poll.disputed.IsZero() || now.Sub(t.poll.disputed) <= t.rule.FailureSpan()
+	return unproven && justVotedDown && now.Sub(t.evidence.failedAt) <= t.rule.FailureSpan()
 }
 
 // noteDispute records when the servers began to disagree.

@@ -45,7 +45,7 @@ func (l *loan) renew(tally health.Tally, lasts time.Duration, now time.Time) boo
 	}
 	silent := tally.Servers.Total() == 0
 	// A shorter loan may rest on the last report of servers that vanished together with the database.
-	established := l.confirmed.Sub(l.since) > reportAge
+	established := l.confirmed.Sub(l.since) > health.ReportAge
 	if silent && established && now.Sub(l.confirmed) <= lasts {
 		return true
 	}

@@ -39,9 +39,9 @@ type block struct {
 	bits  int
 }
 
-// private lists the unroutable blocks that IPv4 and IPv6 clients use (RFC 6890). The blocks for documentation
+// unroutable lists the blocks without a location that IPv4 and IPv6 clients use (RFC 6890). The blocks for documentation
 // and benchmarks are left out, because they stand in for public networks.
-var private = [2][]block{
+var unroutable = [2][]block{
 	{
 		{0, 8},
 		{10 << 56, 8},
@@ -59,10 +59,10 @@ var private = [2][]block{
 // is the same.
 func privateScope(c *Client) (inside bool, scope uint8) {
 	a := c.Hi
-	list := private[1]
+	list := unroutable[1]
 	if c.V4 {
 		a = c.Lo << 32
-		list = private[0]
+		list = unroutable[0]
 	}
 	for _, b := range list {
 		common := bits.LeadingZeros64(a ^ b.first)

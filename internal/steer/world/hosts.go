@@ -28,9 +28,6 @@ func (w *World) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) 
 	return s.Steering, rules
 }
 
-// maxAliases limits the CNAMEs that find follows.
-const maxAliases = 8
-
 // HostAddresses returns all IPv4 and IPv6 addresses that the served zones have for a host, whatever
 // their steering. If the host or its CNAME is outside these zones, it returns that name instead.
 // ok is false if its zone is configured here, but not loaded.
@@ -68,7 +65,7 @@ func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byt
 func (w *World) find(host []byte) (node zone.Node, owner []byte, outside string, ok bool) {
 	next := host
 	var name wire.Name
-	for i := 0; i <= maxAliases && name.Set(next); i++ {
+	for i := 0; i <= steer.ResolverAliases && name.Set(next); i++ {
 		s, _ := w.Zones.Find(&name, false)
 		if s == nil || s.Zone == nil {
 			return node, next, wire.NameString(next), s == nil

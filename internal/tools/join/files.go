@@ -21,7 +21,6 @@ import (
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
-	"geodns/internal/operate/offline"
 	"geodns/internal/tools/pull"
 )
 
@@ -62,7 +61,7 @@ func (j *Job) checkOwnFiles(clone string, cfg *config.Config) error {
 		case path == j.scratch:
 			return fs.SkipDir
 		case absent != nil:
-			inZones := offline.Inside(cfg.Zones, path) && cfg.Zones != j.top
+			inZones := osfile.Inside(cfg.Zones, path) && cfg.Zones != j.top
 			if inZones && !e.IsDir() {
 				own = append(own, path)
 			}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/config"
 	"geodns/internal/operate/offline"
 	"geodns/internal/tools/pull"
@@ -84,7 +85,7 @@ func (j *Job) download(ctx context.Context, from pull.Checkout, cfg *config.Conf
 
 // fetch runs a download as the server's user, because that user can place links in the directory.
 func (j *Job) fetch(ctx context.Context, d Download) error {
-	if offline.Inside(stateDir, d.File) {
+	if osfile.Inside(stateDir, d.File) {
 		if err := j.makeStateDir(stateDir); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/operate/offline"
+	"geodns/internal/base/osfile"
 )
 
 // Settings collects the keys of geodns.yaml. Values are YAML: use Quote and List for text from the
@@ -117,7 +117,7 @@ func (im *Import) Database(path string, at Pos) {
 		return
 	}
 	name, _ := filepath.Abs(path)
-	if offline.Inside(im.Source.Dir, path) {
+	if osfile.Inside(im.Source.Dir, path) {
 		if slices.ContainsFunc(im.files, func(f file) bool { return f.from == path }) {
 			return
 		}

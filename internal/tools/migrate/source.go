@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/operate/offline"
+	"geodns/internal/base/osfile"
 )
 
 // Limits on a source. A file counts each time it is read.
@@ -131,7 +131,7 @@ func (s *Source) Locate(base, path string, at Pos) string {
 	dir, _ := filepath.Abs(s.Dir)
 	// This machine's /etc may hold another server's files.
 	foreign := strings.HasPrefix(filepath.ToSlash(path), "/etc/") && !strings.HasPrefix(dir+"/", "/etc/")
-	if (exists(path) && !foreign) || offline.Inside(s.Dir, path) {
+	if (exists(path) && !foreign) || osfile.Inside(s.Dir, path) {
 		return path
 	}
 	parts := strings.Split(strings.TrimLeft(filepath.ToSlash(path), "/"), "/")

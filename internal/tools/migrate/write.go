@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -51,7 +52,7 @@ func (im *Import) CheckOutput(dir string) error {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return at.Errorf("%v; choose another --out", errors.Unwrap(err))
 	}
-	if s := im.Source; s.Dir == s.Path && offline.Inside(resolve(s.Dir), resolve(dir)) {
+	if s := im.Source; s.Dir == s.Path && osfile.Inside(resolve(s.Dir), resolve(dir)) {
 		return at.Errorf("the directory is inside the source, which import never changes; choose another --out")
 	}
 	return nil
@@ -209,7 +210,7 @@ func (im *Import) verify(temp, dir string) (warnings int) {
 	for _, f := range report.Findings {
 		switch text := strings.TrimPrefix(f.String(), f.Pos.String()+": "); {
 		case f.Severity != zonefile.Error:
-		case served[f.Pos.File] || (allServed && offline.Inside(filepath.Join(temp, "zones"), f.Pos.File)):
+		case served[f.Pos.File] || (allServed && osfile.Inside(filepath.Join(temp, "zones"), f.Pos.File)):
 			im.Note(Pos{moved.Replace(f.Pos.File), f.Pos.Line},
 				"the zone is served, but geodns check reports an error: %s", moved.Replace(text))
 		default:

@@ -6,13 +6,11 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
 )
 
 // For a proxied name, Cloudflare answers with its own addresses and HTTPS record. Those work only with the proxy,
 // so this file puts the exported records in their place.
-
-// maxChain ends the search in a loop of CNAMEs.
-const maxChain = 16
 
 func isReplacedByProxy(rr wire.RR) bool {
 	return slices.Contains([]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, dns.TypeHTTPS}, rr.Type)
@@ -42,7 +40,7 @@ func (c *comparison) undoProxy() {
 
 // isProxied reports whether a name, or one that its CNAME leads to, has a proxied record.
 func (e *exports) isProxied(name string) bool {
-	for range maxChain {
+	for range steer.MaxAliases {
 		owner := e.findOwner(name)
 		cnames := ofType(e.records[owner], wire.TypeCNAME)
 		if e.proxied[owner] || len(cnames) == 0 {
