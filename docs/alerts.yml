@@ -5,11 +5,17 @@
 # severity: page alerts the engineer on call at any hour; ticket can wait until
 # morning. The rules expect the scrape job to be named geodns. What several name
 # servers see pages once, and so does a site with its name server or the primary.
+#
+# A fault of a name or a zone pages only while its incident is critical. That is what
+# "unless (geodns_incidents unless ...)" means. Releases up to 1.4.0 lack that metric,
+# so their faults always page.
 groups:
   - name: geodns-nodes
     rules:
       - alert: GeodnsNothingLive
-        expr: max by (job) (geodns_steered_names{state="nothing-live"} > 0)
+        expr: >-
+          max by (job) (geodns_steered_names{state="nothing-live"} > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="name-down", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -23,28 +29,42 @@ groups:
           summary: 'The node {{ $labels.node }}{{ with $labels.site }} at {{ . }}{{ end }} is down'
           runbook: runbooks/lost-data-centre.md#some-nodes-are-down
       - alert: GeodnsManyNodesDown
-        expr: max by (job) (geodns_nodes{state="down"} / ignoring(state) sum without (state) (geodns_nodes{state=~"up|down"})) > 0.3
+        # It does not start while the nodes pass their probes again, as after a deploy.
+        expr: >-
+          max by (job) (geodns_nodes{state="down"} / ignoring(state) sum without (state) (geodns_nodes{state=~"up|down"})) > 0.3
+          unless on (job) (max by (job) ((geodns_nodes{state="down"} - ignoring(state) geodns_nodes_recovering)
+              / sum without (state) (geodns_nodes{state=~"up|down"})) <= 0.3
+            and on (job) geodns_nodes_recovering > 0
+            unless on (job) ALERTS{alertname="GeodnsManyNodesDown", alertstate="firing"})
         for: 1m
         labels: {severity: page}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the nodes are down, apart from lost sites; check for a shared dependency'
           runbook: runbooks/lost-data-centre.md#some-nodes-are-down
       - alert: GeodnsSiteDown
-        expr: max by (job, site) (geodns_site_state{state="down"} == 1 and on (job, instance) geodns_sites_down > 0)
+        # It does not start while the nodes pass their probes again, as after a deploy.
+        expr: >-
+          max by (job, site) (geodns_site_state{state="down"} == 1 and on (job, instance) geodns_sites_down > 0)
+          unless on (job, site) (min by (job, site) (geodns_site_recovering_nodes) > 0
+            unless on (job, site) ALERTS{alertname="GeodnsSiteDown", alertstate="firing"})
         for: 1m
         labels: {severity: page}
         annotations:
           summary: 'The site {{ $labels.site }} has no live node; geodns status says what was lost with it, and what to do'
           runbook: runbooks/lost-data-centre.md#a-data-centre-is-lost
       - alert: GeodnsUnsteered
-        expr: max by (job) (geodns_unsteered_zones > 0)
+        expr: >-
+          max by (job) (geodns_unsteered_zones > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="unsteered", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
           summary: 'Zones whose steering does not work as written, so dead nodes can be in the answers: {{ $value }}; geodns status gives the remedy'
           runbook: runbooks/README.md#steering-does-not-work
       - alert: GeodnsAliasTargetGone
-        expr: max by (job, target) (geodns_alias_trouble_seconds{state="gone"}) >= 0
+        expr: >-
+          max by (job, target) (geodns_alias_trouble_seconds{state="gone"} >= 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="alias-gone", level="critical"}))
         labels: {severity: page}
         annotations:
           summary: 'The ALIAS target {{ $labels.target }} has no address, and its names lose theirs after an hour; correct the ALIAS'
@@ -70,14 +90,18 @@ groups:
           summary: 'The name servers disagree on the number of targets that are down, by {{ $value }}; compare their zones and their network paths to the nodes'
           runbook: runbooks/fleet.md#the-servers-disagree-about-a-node
       - alert: GeodnsWriters
-        expr: max by (job, zone, name) (geodns_writers != 1)
+        expr: >-
+          max by (job, zone, name) (geodns_writers != 1
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="writer", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
           summary: '{{ $labels.name }} has {{ if $value }}several writable nodes{{ else }}no writable node{{ end }}; keeping the previous answer'
           runbook: runbooks/failback.md#no-writer-or-several
       - alert: GeodnsFailoverHeld
-        expr: max by (job) (geodns_failovers{step="held"} > 0)
+        expr: >-
+          max by (job) (geodns_failovers{step="held"} > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="name-down", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -186,7 +210,9 @@ groups:
           summary: '{{ $labels.instance }} drops the queries of a load balancer; geodns status names it, and gives the remedy'
           runbook: balancer.md
       - alert: GeodnsCheckEditFails
-        expr: max by (job) (geodns_check_edits_failing) > 0
+        expr: >-
+          max by (job) (geodns_check_edits_failing > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="check-edit", level="critical"}))
         labels: {severity: page}
         annotations:
           summary: 'No node passes an edited check, which applies ten minutes after the edit; geodns status names it'
@@ -227,14 +253,20 @@ groups:
           summary: '{{ $labels.instance }} does not use AF_XDP on {{ $labels.interface }}; geodns status says why'
           runbook: xdp.md
       - alert: GeodnsServfail
-        expr: sum by (job) (rate(geodns_responses_total{rcode="SERVFAIL"}[5m]) > 1)
+        # This also pages if no incident explains it.
+        expr: >-
+          sum by (job) (rate(geodns_responses_total{rcode="SERVFAIL"}[5m]) > 1
+            unless on (job, instance) (geodns_incidents{kind=~"zone-down|writer|unsteered|alias-gone"}
+              unless on (job, instance) geodns_incidents{kind=~"zone-down|writer|unsteered|alias-gone", level="critical"}))
         for: 5m
         labels: {severity: page}
         annotations:
           summary: '{{ $value | humanize }} queries per second get SERVFAIL on{{ range query "rate(geodns_responses_total{rcode=\"SERVFAIL\"}[5m]) > 1" }} {{ .Labels.instance }}{{ end }}; check for zones that never loaded or a failover without a writer'
           runbook: runbooks/README.md#queries-get-servfail
       - alert: GeodnsRiskyChange
-        expr: max by (job) (geodns_risky_changes{outcome="served"} > 0)
+        expr: >-
+          max by (job) (geodns_risky_changes{outcome="served"} > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="risky-change", level="critical"}))
         labels: {severity: page}
         annotations:
           summary: 'A change that looks like a mistake is being served; geodns status says how to undo it'
@@ -253,7 +285,9 @@ groups:
           summary: '{{ $labels.instance }}: broken zone files: {{ $value }}; any last good versions stay in service; run geodns status for the errors'
           runbook: runbooks/README.md#a-zone-file-is-broken
       - alert: GeodnsZoneExpired
-        expr: max by (job) (geodns_secondary_zones{state="expired"} > 0)
+        expr: >-
+          max by (job) (geodns_secondary_zones{state="expired"} > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="zone-down", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -332,14 +366,20 @@ groups:
   - name: geodns-dnssec
     rules:
       - alert: GeodnsZoneBogus
-        expr: max by (job) (geodns_dnssec_problem_zones{kind="bogus"} > 0)
+        expr: >-
+          max by (job) (geodns_dnssec_problem_zones{kind="bogus"} > 0
+            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="dnssec-bogus", level="critical"}))
         for: 1m
         labels: {severity: page}
         annotations:
           summary: 'Zones that validating resolvers reject: {{ $value }}; geodns dnssec status gives the cause'
           runbook: runbooks/expiring-signatures.md#resolvers-reject-the-zone
       - alert: GeodnsSignaturesExpiring
-        expr: min by (job, zone) (geodns_dnssec_signatures_expire_seconds < 3 * 86400)
+        # This also pages if no incident explains it.
+        expr: >-
+          min by (job, zone) (geodns_dnssec_signatures_expire_seconds < 3 * 86400
+            unless on (job, instance) (geodns_incidents{kind=~"dnssec-failing|dnssec-bogus"}
+              unless on (job, instance) geodns_incidents{kind=~"dnssec-failing|dnssec-bogus|refresh", level="critical"}))
         for: 5m
         labels: {severity: page}
         annotations:
@@ -518,8 +558,13 @@ groups:
           summary: '{{ $labels.instance }} gets no new commits; geodns status there says why'
           runbook: git.md#when-a-pull-fails
       - alert: GeodnsDelegationBroken
-        expr: max by (job) (geodns_delegation_problems{problem=~"delegation-lost|delegation-ds-wrong"} > 0)
-        for: 5m
+        # An incident has already waited for five minutes. The last part waits as long for an older server.
+        expr: >-
+          max by (job) (
+            geodns_delegation_problems{problem="delegation-lost"} > 0 and on (job, instance) geodns_incidents{kind="delegation-lost", level="critical"}
+            or geodns_delegation_problems{problem="delegation-ds-wrong"} > 0 and on (job, instance) geodns_incidents{kind="dnssec-bogus", level="critical"}
+            or min_over_time(geodns_delegation_problems{problem=~"delegation-lost|delegation-ds-wrong"}[5m]) > 0
+              and geodns_delegation_problems and geodns_delegation_problems offset 5m > 0 unless on (job, instance) geodns_incidents)
         labels: {severity: page}
         annotations:
           summary: 'A zone has lost its delegation, or has a wrong DS record; geodns status names the zone'
@@ -538,3 +583,61 @@ groups:
         annotations:
           summary: 'A signer lacks signing keys, so a promotion there would block signed zones; geodns status names it'
           runbook: runbooks/fleet.md#the-primary-is-waiting
+  # These two rules report the incidents that the rules above miss, so a new kind needs no rule. The incidents of one fault have
+  # the same label "cause". Each line in the brackets leaves a fault to a rule above, but only while that one is pending or firing.
+  - name: geodns-incidents
+    rules:
+      - alert: GeodnsCriticalIncident
+        # One server that is cut off from the others does not page.
+        expr: >-
+          max by (job, cause) (geodns_incidents{level="critical", cause!="cut-off"} > 0)
+          unless on (job, cause) (
+            geodns_incidents{kind="name-down"} and on (job) ALERTS{alertname=~"Geodns(NothingLive|FailoverHeld)"}
+            or geodns_incidents{kind="site-down"} and on (job) ALERTS{alertname="GeodnsSiteDown"}
+            or geodns_incidents{kind=~"nodes-down|nodes-busy"} and on (job) ALERTS{alertname="GeodnsManyNodesDown"}
+            or geodns_incidents{kind="writer"} and on (job) ALERTS{alertname="GeodnsWriters"}
+            or geodns_incidents{kind="unsteered"} and on (job) ALERTS{alertname="GeodnsUnsteered"}
+            or geodns_incidents{kind="alias-gone"} and on (job) ALERTS{alertname="GeodnsAliasTargetGone"}
+            or geodns_incidents{kind="check-edit"} and on (job) ALERTS{alertname="GeodnsCheckEditFails"}
+            or geodns_incidents{kind="risky-change"} and on (job) ALERTS{alertname="GeodnsRiskyChange"}
+            or geodns_incidents{kind="isolated"} and on (job) ALERTS{alertname="GeodnsIsolated"}
+            or geodns_incidents{kind="route-none"} and on (job) ALERTS{alertname="GeodnsNoRoute"}
+            or geodns_incidents{kind="primary"} and on (job) ALERTS{alertname=~"Geodns(PrimaryLost|PrimaryWaiting|NoPrimary)"}
+            or geodns_incidents{kind="zone-down"} and on (job) ALERTS{alertname=~"Geodns(ZoneExpired|Servfail)"}
+            or geodns_incidents{kind="dnssec-bogus"} and on (job) ALERTS{alertname="GeodnsZoneBogus"}
+            or geodns_incidents{kind=~"dnssec-failing|refresh"} and on (job) ALERTS{alertname="GeodnsSignaturesExpiring"}
+            or geodns_incidents{kind=~"delegation-lost|dnssec-bogus"} and on (job) ALERTS{alertname="GeodnsDelegationBroken"})
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: 'A critical incident has the cause {{ $labels.cause }}; geodns status says what to do'
+          runbook: incidents.md#all-kinds
+      - alert: GeodnsIncident
+        # What only follows from a drain is planned.
+        expr: >-
+          max by (job, cause) (geodns_incidents{level="warning", cause!="drain"} > 0 or geodns_incidents{level="warning", kind="drain"} > 0)
+          unless on (job, cause) (
+            geodns_incidents{level="critical", cause!="cut-off"}
+            or geodns_incidents{kind=~"site-down|nodes-down"} and on (job) ALERTS{alertname="GeodnsNodesDown"}
+            or geodns_incidents{kind="nodes-flaky"} and on (job) ALERTS{alertname="GeodnsNodeFlaky"}
+            or geodns_incidents{kind="unchecked"} and on (job) ALERTS{alertname="GeodnsCannotProbe"}
+            or geodns_incidents{kind="alias-failing"} and on (job) ALERTS{alertname="GeodnsAliasLookupsFail"}
+            or geodns_incidents{kind="tlsa-mismatch"} and on (job) ALERTS{alertname="GeodnsTLSAMismatch"}
+            or geodns_incidents{kind="isolated"} and on (job) ALERTS{alertname="GeodnsIsolated"}
+            or geodns_incidents{kind="overload"} and on (job) ALERTS{alertname="GeodnsOverloaded"}
+            or geodns_incidents{kind="store"} and on (job) ALERTS{alertname="GeodnsStoreFails"}
+            or geodns_incidents{kind="zone-file"} and on (job) ALERTS{alertname="GeodnsZoneBroken"}
+            or geodns_incidents{kind="risky-update-refused"} and on (job) ALERTS{alertname="GeodnsRiskyUpdateRefused"}
+            or geodns_incidents{kind="refresh"} and on (job) ALERTS{alertname="GeodnsPrimariesFail"}
+            or geodns_incidents{kind="secondary"} and on (job) ALERTS{alertname=~"Geodns(Secondary.*)"}
+            or geodns_incidents{kind="dnssec-failing"} and on (job) ALERTS{alertname=~"Geodns(SignaturesOverdue|DNSSECProblem)"}
+            or geodns_incidents{kind=~"cut-off|fleet-.*"} and on (job) ALERTS{alertname=~"Geodns(FleetPeerSilent|FleetUnreached|FleetRelayed|FleetOneWay|FleetDuplicateName|FleetDispute)"}
+            or geodns_incidents{kind=~"etcd.*|no-standby|unprotected"} and on (job) ALERTS{alertname=~"Geodns(EtcdUnusable|PrimaryAlone|Unprotected)"}
+            or geodns_incidents{kind=~"updates-unrecovered|exported"} and on (job) ALERTS{alertname=~"Geodns(UpdatesUnrecovered|VersionsExported)"}
+            or geodns_incidents{kind=~"pull|drifted|file-held"} and on (job) ALERTS{alertname=~"Geodns(PullFailing|MemberDrifted|ZoneFileHeld)"}
+            or geodns_incidents{kind=~"delegation-wrong|delegation-server-silent"} and on (job) ALERTS{alertname="GeodnsDelegationFaulty"})
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A warning has the cause {{ $labels.cause }}; geodns status says what to do'
+          runbook: incidents.md#all-kinds

@@ -175,6 +175,8 @@ var sick = []struct {
 	with                  []string
 }{
 	{alert: "GeodnsNothingLive", metric: `geodns_steered_names{job="geodns", instance="one", state="nothing-live"}`, values: "2x3000", minute: 2},
+	{alert: "GeodnsCriticalIncident", metric: incidentSeries("nodes-busy", "critical", "nodes-busy"), values: "1x3000", minute: 2},
+	{alert: "GeodnsIncident", metric: incidentSeries("nodes-busy", "warning", "nodes-busy"), values: "1x3000", minute: 5},
 	{alert: "GeodnsNodesDown", metric: `geodns_node_down{job="geodns", instance="one", node="web1", site="fra"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsManyNodesDown", metric: `geodns_nodes{job="geodns", instance="one", state="down"}`, values: "20x3000", minute: 2},
 	{alert: "GeodnsSiteDown", metric: `geodns_sites_down{job="geodns", instance="one"}`, values: "1x3000", minute: 2},

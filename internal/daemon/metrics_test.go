@@ -107,6 +107,9 @@ geodns_drains{state="active"} 0
 geodns_drains{state="scheduled"} 1
 geodns_steered_names{state="nothing-live"} 1
 geodns_sites_down 1
+geodns_incidents{cause="site-down",kind="site-down",level="critical"} 1
+geodns_incidents{cause="site-down",kind="name-down",level="critical"} 1
+geodns_site_recovering_nodes{site="lon"} 0
 geodns_site_state{site="lon",state="down"} 1
 geodns_site_state{site="lon",state="up"} 0
 geodns_site_nodes{site="lon"} 1

@@ -51,6 +51,15 @@ func (fi *IncidentFinder) Overview() control.Overview {
 	return o
 }
 
+// Inventory returns this server's own incidents, and the state of the sites and of up to limit zones.
+func (fi *IncidentFinder) Inventory(limit int) overview.Inventory {
+	sv := fi.surveyor
+	if recent, ok := sv.alarms.RecentInventory(fi.World.Load(), sv.meter, time.Now()); ok {
+		return recent
+	}
+	return sv.alarms.Inventory(sv.overviewInput(new(fi.status.readStatus(false))), limit)
+}
+
 // SwitchOff reports whether a drained site or node can be switched off.
 func (fi *IncidentFinder) SwitchOff(zone, name string) (control.SwitchOff, error) {
 	if name == "" {

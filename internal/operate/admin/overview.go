@@ -99,8 +99,3 @@ func (sv *Surveyor) Unsteered() []control.Unsteered {
 func (sv *Surveyor) EmptyNames(w *world.World) []overview.EmptyName {
 	return sv.alarms.EmptyNames(w, sv.meter.Ledger)
 }
-
-// Inventory returns the state of the sites, and of up to limit zones.
-func (sv *Surveyor) Inventory(limit int) overview.Inventory {
-	return sv.alarms.Inventory(sv.briefInput(), limit)
-}

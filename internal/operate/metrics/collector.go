@@ -39,7 +39,8 @@ const MaxPeers = 100
 // collector reads the server's owners on every scrape.
 type collector struct {
 	*admin.Admin
-	totals totals
+	totals     totals
+	zoneSeries zoneSeries
 }
 
 // NewRegistry returns a registry with the server, Go runtime and process metrics.
@@ -58,7 +59,7 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	s := sink{out}
+	s := newSink(out)
 	c.traffic(s)
 	c.zones(s)
 	c.safeguards(s)
@@ -67,7 +68,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.reloads(s)
 	c.probes(s)
 	c.steering(s)
-	inventory(s, c.Surveyor.Inventory(MaxZones))
+	all := c.Incidents.Inventory(MaxZones)
+	inventory(s, all)
+	c.zoneSeries.collect(s, all.Zones)
 	busiestZones(s, c.World.Load().Zones)
 	peers(s, c.Primary.Watcher().Status(0).Peers)
 	fleetMetrics(s, c.FleetReader.FleetStatus(1), c.Fleet.Status())
@@ -250,14 +253,16 @@ func boolValue(b bool) float64 {
 
 // sink converts values to Prometheus metrics. An invalid metric, such as one with a non-UTF-8
 // label, causes a scrape error but does not affect the others.
-type sink struct{ out chan<- prometheus.Metric }
+type sink struct{ send func(prometheus.Metric) }
+
+func newSink(out chan<- prometheus.Metric) sink { return sink{func(m prometheus.Metric) { out <- m }} }
 
 func (s sink) value(desc *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
 	m, err := prometheus.NewConstMetric(desc, kind, v, labels...)
 	if err != nil {
 		m = prometheus.NewInvalidMetric(desc, err)
 	}
-	s.out <- m
+	s.send(m)
 }
 
 func (s sink) gauge(desc *prometheus.Desc, v float64, labels ...string) {
@@ -297,5 +302,5 @@ func (s sink) histogram(desc *prometheus.Desc, bounds []float64, counts []uint64
 	if err != nil {
 		m = prometheus.NewInvalidMetric(desc, err)
 	}
-	s.out <- m
+	s.send(m)
 }

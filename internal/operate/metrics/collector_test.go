@@ -24,7 +24,7 @@ import (
 type collecting func(sink)
 
 func (collecting) Describe(chan<- *prometheus.Desc)       {}
-func (f collecting) Collect(out chan<- prometheus.Metric) { f(sink{out}) }
+func (f collecting) Collect(out chan<- prometheus.Metric) { f(newSink(out)) }
 
 func registryOf(f collecting) *prometheus.Registry {
 	r := prometheus.NewRegistry()
@@ -88,7 +88,7 @@ func TestScrapeIgnoresZoneCount(t *testing.T) {
 		}
 		var cached totals
 		scrape(t, func(s sink) { cached.collect(s, k.World(), nil) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
-		return testing.AllocsPerRun(20, func() { cached.collect(sink{make(chan prometheus.Metric, 10)}, k.World(), nil) })
+		return testing.AllocsPerRun(20, func() { cached.collect(newSink(make(chan prometheus.Metric, 10)), k.World(), nil) })
 	}
 	if one, many := cost(1), cost(200); many > one+50 {
 		t.Errorf("%v allocations with 200 zones, %v with one", many, one)

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -26,6 +29,12 @@ var (
 		"state")
 	nodeDownDesc = desc("node_down", "1 for a node that is down, and neither drained nor in a drill; up to 100.", "node", "site")
 
+	recoveringDesc     = desc("nodes_recovering", "Nodes in the state down that pass their probes again.")
+	siteRecoveringDesc = desc("site_recovering_nodes", "Nodes of a site that are down, but pass their probes again.", "site")
+
+	incidentsDesc = desc("incidents",
+		"Incidents that this server sees; cause is the kind of the incident that explains them, or their own.", "kind", "level", "cause")
+
 	siteAnswersDesc = desc("site_answers_total",
 		"Steered address answers that pointed to a site; estimated from a sample under load.", "site")
 	siteStateDesc = desc("site_state", "1 for the state of a site: up, down, drained, unknown, unprobed.", "site", "state")
@@ -36,7 +45,11 @@ var (
 const zoneQueriesHelp = "Queries for names in a zone."
 
 func inventory(s sink, all overview.Inventory) {
+	for class, n := range all.Incidents {
+		s.gauge(incidentsDesc, float64(n), class.Kind, string(class.Level), class.Cause)
+	}
 	s.gauge(sitesDownDesc, float64(all.SitesDown))
+	s.gauge(recoveringDesc, float64(all.Recovering))
 	n := &all.Nodes
 	s.gauges(nodesDesc, counts{"up": n.Up, "down": n.Down, "site-down": n.SiteDown, "planned": n.Planned})
 	for _, x := range n.Failed {
@@ -45,6 +58,7 @@ func inventory(s sink, all overview.Inventory) {
 	for _, x := range all.Sites {
 		s.counter(siteAnswersDesc, uint64(x.Answers), x.ID)
 		s.gauge(siteNodesDesc, float64(x.All), x.ID)
+		s.gauge(siteRecoveringDesc, float64(x.Recovering), x.ID)
 		s.gauge(siteLiveDesc, float64(x.Live), x.ID)
 		for _, h := range []control.Health{
 			control.HealthUp, control.HealthDown, control.HealthDrained, control.HealthUnknown, control.HealthUnprobed,
@@ -52,10 +66,33 @@ func inventory(s sink, all overview.Inventory) {
 			s.gauge(siteStateDesc, boolValue(h == x.Health), x.ID, string(h))
 		}
 	}
+}
+
+// zoneSeries keeps the series of the zones' states between scrapes, because they are most of a large server's series.
+type zoneSeries struct {
+	mu     sync.Mutex
+	zones  []overview.ZoneCount
+	series []prometheus.Metric
+}
+
+func (zs *zoneSeries) collect(s sink, zones []overview.ZoneCount) {
+	zs.mu.Lock()
+	defer zs.mu.Unlock()
+	if !slices.Equal(zs.zones, zones) {
+		zs.zones = zones
+		zs.series = nil
+		exportZoneStates(sink{func(m prometheus.Metric) { zs.series = append(zs.series, m) }}, zones)
+	}
+	for _, m := range zs.series {
+		s.send(m)
+	}
+}
+
+func exportZoneStates(s sink, zones []overview.ZoneCount) {
 	states := map[control.Level]string{
 		control.LevelOK: "ok", control.LevelPlanned: "drained", control.LevelWarning: "degraded", control.LevelCritical: "down",
 	}
-	for _, z := range all.Zones {
+	for _, z := range zones {
 		s.gauge(zoneNodesDesc, float64(z.All), z.Name)
 		s.gauge(zoneLiveDesc, float64(z.Live), z.Name)
 		for level, state := range states {

@@ -58,7 +58,7 @@ func BenchmarkZoneUsage(b *testing.B) {
 	zones := usedZones(100_000)
 	b.Run("busiest", func(b *testing.B) {
 		for b.Loop() {
-			busiestZones(sink{make(chan prometheus.Metric, MaxZones)}, zones)
+			busiestZones(newSink(make(chan prometheus.Metric, MaxZones)), zones)
 		}
 	})
 	b.Run("all", func(b *testing.B) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-	"weak"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
@@ -23,9 +23,8 @@ type Alarms struct {
 	lost     world.Summaries[[]lostZone]
 	suspects world.Summaries[suspects]
 
-	inventory Inventory
-	counted   weak.Pointer[world.World] // unset with fewNames
-	reuseTill time.Time
+	inventory atomic.Pointer[takenInventory]
+	routine   Routine
 }
 
 type lostZone struct {
@@ -66,10 +65,10 @@ func addLost(list *[]lostZone, s *world.Served) {
 	}
 }
 
-// With more than fewNames steered names, an Inventory is reused while the World is the same. With more
-// than manyNames, it is also reused for inventoryReused.
+// With more than fewNames steered names, an Inventory is reused for inventoryReused, unless the World changes.
+// With more than manyNames, it is reused even then.
 const (
-	fewNames        = 1000
+	fewNames        = 300
 	manyNames       = 20_000
 	inventoryReused = time.Minute
 )

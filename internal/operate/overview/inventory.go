@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 	"weak"
 
 	"geodns/internal/control"
@@ -17,8 +18,12 @@ type Inventory struct {
 	SitesDown int
 	Sites     []SiteCount
 	Nodes     NodeStates
+	// Recovering is like SiteCount.Recovering, for the nodes in Nodes.Down.
+	Recovering int
 	// Zones lists the zones that are steered or cannot be served.
 	Zones []ZoneCount
+	// Incidents is never empty, because a healthy server has the kind none.
+	Incidents map[IncidentClass]int
 }
 
 // NodeCount counts nodes. A node is live if at least one name may be answered with it.
@@ -36,6 +41,8 @@ type SiteCount struct {
 	NodeCount
 	ID     string
 	Health control.Health
+	// Recovering counts the nodes that are down, but pass their probes again.
+	Recovering int
 	// Answers estimates the steered address answers that pointed to the site since startup.
 	Answers float64
 	key     siteKey
@@ -48,31 +55,90 @@ type ZoneCount struct {
 	Level control.Level
 }
 
-// Inventory returns the state of the sites, and of up to limit zones. The caller must not modify Zones.
+// Inventory returns the incidents, and the state of the sites and of up to limit zones. The caller must not modify it.
 func (a *Alarms) Inventory(in *Input, limit int) Inventory {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if in.Now.After(a.reuseTill) && a.counted.Value() != in.World {
-		s := newSurvey(in)
-		a.inventory, a.counted = inventory(s, limit), weak.Pointer[world.World]{}
-		if len(s.names) > fewNames {
-			a.counted = weak.Make(in.World)
-		}
-		if len(s.names) > manyNames {
-			a.reuseTill = in.Now.Add(inventoryReused)
-		}
+	if out, ok := a.RecentInventory(in.World, in.Meter, in.Now); ok {
+		return out
 	}
-	out := a.inventory
+	if last := a.inventory.Load(); last.stillHolds(in) {
+		renewed := *last
+		renewed.at = in.Now
+		a.inventory.Store(&renewed)
+		return renewed.withTotals(in.Meter)
+	}
+	s := a.routine.startSurvey(*in)
+	last := &takenInventory{Inventory: inventory(s, limit), world: weak.Make(in.World), at: in.Now, names: len(s.names)}
+	last.Incidents = countIncidents(incidents(s))
+	last.steady = len(s.targets) == 0 && len(s.drains) == 0 && len(in.Empty) == 0
+	a.inventory.Store(last)
+	return last.withTotals(in.Meter)
+}
+
+// RecentInventory returns the last Inventory if it may be reused, which spares the caller the cost of an Input.
+func (a *Alarms) RecentInventory(w *world.World, m *Meter, now time.Time) (Inventory, bool) {
+	last := a.inventory.Load()
+	if last == nil || last.names <= fewNames || now.Sub(last.at) > inventoryReused {
+		return Inventory{}, false
+	}
+	if last.names <= manyNames && last.world.Value() != w {
+		return Inventory{}, false
+	}
+	return last.withTotals(m), true
+}
+
+// takenInventory is an Inventory with the facts that decide on its reuse.
+type takenInventory struct {
+	Inventory
+	world weak.Pointer[world.World]
+	at    time.Time
+	names int
+	// steady is set if no node or name is in a state that changes with time alone.
+	steady bool
+}
+
+// stillHolds reports whether a survey of all names would find nothing new. Steady names change only with the World,
+// so it looks for the incidents of the server alone.
+func (t *takenInventory) stillHolds(in *Input) bool {
+	if t == nil || t.names <= fewNames || !t.steady || t.world.Value() != in.World {
+		return false
+	}
+	bare := *in
+	bare.World = &world.World{Zones: world.NewTable(), Verdicts: in.World.Verdicts}
+	return maps.Equal(t.Incidents, countIncidents(new(Routine).FindIncidents(bare)))
+}
+
+func (t *takenInventory) withTotals(m *Meter) Inventory {
+	out := t.Inventory
 	out.Sites = slices.Clone(out.Sites)
-	in.Meter.addTotals(out.Sites)
+	m.addTotals(out.Sites)
 	return out
+}
+
+// IncidentClass is what the metrics tell about an incident. Cause is the kind of the incident that explains it, or else its own.
+type IncidentClass struct {
+	Kind, Cause string
+	Level       control.Level
+}
+
+func countIncidents(list []control.Incident) map[IncidentClass]int {
+	kindOf := map[string]string{}
+	for _, x := range list {
+		kindOf[x.ID] = x.Kind
+	}
+	counts := map[IncidentClass]int{}
+	for _, x := range list {
+		class := IncidentClass{Kind: x.Kind, Cause: cmp.Or(kindOf[x.Cause], x.Kind), Level: x.Level}
+		counts[class]++
+	}
+	return counts
 }
 
 func inventory(s *survey, limit int) (out Inventory) {
 	out.Nodes = nodeStates(s)
+	out.Recovering = countRecovering(s.failedAtLiveSites())
 	out.SitesDown = len(where(s.sites, func(x *site) bool { return x.down() && !s.drilled(x) }))
 	for _, x := range first(where(s.sites, func(x *site) bool { return x.ID != "" }), maxSites) {
-		c := SiteCount{ID: x.ID, Health: x.Health, key: x.key}
+		c := SiteCount{ID: x.ID, Health: x.Health, Recovering: countRecovering(x.nodes), key: x.key}
 		for _, n := range x.nodes {
 			c.add(n.Live)
 		}
@@ -109,6 +175,10 @@ func inventory(s *survey, limit int) (out Inventory) {
 		out.Zones = append(out.Zones, *z)
 	}
 	return out
+}
+
+func countRecovering(nodes []*node) int {
+	return len(where(nodes, func(n *node) bool { return n.down() && n.recovering() }))
 }
 
 // maxFailedNodes limits NodeStates.Failed.

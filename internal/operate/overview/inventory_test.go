@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -85,6 +87,43 @@ func TestNodeStates(t *testing.T) {
 			n := new(Alarms).Inventory(tt.input(t), 1).Nodes
 			if n.Down != tt.down || n.SiteDown != tt.siteDown || n.Planned != tt.planned || uint64(len(n.Failed)) != tt.down+tt.siteDown {
 				t.Errorf("the counts of %+v do not match the inventory's nodes %+v", tt, n)
+			}
+		}
+	})
+}
+
+// A fault of the server does not change the World.
+func TestReusedInventoryFollowsIncidents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var records strings.Builder
+		for i := range fewNames + 1 {
+			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer1; answers=1\"\n", i)
+		}
+		var a Alarms
+		in := scene{records: records.String()}.input(t)
+		a.Inventory(in, 1)
+		if !a.inventory.Load().stillHolds(in) {
+			t.Error("an unchanged server needs a new survey, want none")
+		}
+		for _, problems := range [][]problem.Problem{nil, {{Code: problem.StoreFailed}}, nil} {
+			in.Now = in.Now.Add(inventoryReused + time.Second)
+			in.Status.Problems = problems
+			got := a.Inventory(in, 1).Incidents
+			if got[IncidentClass{kindStore, kindStore, control.LevelWarning}] != len(problems) {
+				t.Errorf("got the incidents %v, want %d of the store", got, len(problems))
+			}
+		}
+	})
+}
+
+func TestInventoryCountsRecoveringNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for down, want := range map[string][2]int{"10.0.1.1": {1, 1}, "10.0.1.": {2, 0}} {
+			in := scene{down: down}.input(t)
+			in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", OK: true, Successes: 1, Rise: 3} }
+			all := new(Alarms).Inventory(in, 1)
+			if got := [2]int{all.Sites[0].Recovering, all.Recovering}; got != want {
+				t.Errorf("with %s down, got %v recovering nodes in London and at live sites, want %v", down, got, want)
 			}
 		}
 	})

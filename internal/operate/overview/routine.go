@@ -40,7 +40,9 @@ type datedReply struct {
 
 // FindIncidents is like Incidents, but queries secondaries only while a site is down, because only then can a reply make
 // an incident critical. It never queries the members of fleet.servers, which report by themselves.
-func (r *Routine) FindIncidents(in Input) []control.Incident {
+func (r *Routine) FindIncidents(in Input) []control.Incident { return incidents(r.startSurvey(in)) }
+
+func (r *Routine) startSurvey(in Input) *survey {
 	direct := in
 	s := newSurvey(&in)
 	siteIsDown := s.failedSites() != nil
@@ -59,7 +61,7 @@ func (r *Routine) FindIncidents(in Input) []control.Incident {
 		go r.renewReply(&direct, q)
 		return reply, err
 	}
-	return incidents(s)
+	return s
 }
 
 func (r *Routine) recallReply(q secondaryQuery) (cached.Reply, error) {

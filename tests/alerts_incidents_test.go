@@ -1,0 +1,110 @@
+package tests
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"geodns/internal/operate/overview"
+	"geodns/tests/suite"
+)
+
+func incidentSeries(kind, level, cause string) string {
+	return fmt.Sprintf(`geodns_incidents{job="geodns", instance="one", kind=%q, level=%q, cause=%q}`, kind, level, cause)
+}
+
+// faultSeries returns the series that make an alert fire for the server "one", without an incident, and the minute.
+func faultSeries(t *testing.T, alert string) (series, int) {
+	for _, s := range sick {
+		if s.alert == alert {
+			all := well()
+			all[strings.Replace(s.metric, `"two"`, `"one"`, 1)] = s.values
+			return all, max(s.minute, 5)
+		}
+	}
+	t.Fatalf("the table sick lacks %s", alert)
+	return nil, 0
+}
+
+func TestEveryIncidentAlerts(t *testing.T) {
+	text, _ := readAlerts(t)
+	kinds := []string{"of-a-later-release"}
+	for _, row := range overview.KindRows() {
+		kinds = append(kinds, row.Kind)
+	}
+	for _, m := range regexp.MustCompile(`geodns_incidents\w*\{kind=~?"([^"]+)"`).FindAllStringSubmatch(text, -1) {
+		for pattern := range strings.SplitSeq(m[1], "|") {
+			if !slices.ContainsFunc(kinds, regexp.MustCompile("^"+pattern+"$").MatchString) {
+				t.Errorf("the rules use %s, want a kind of incident", pattern)
+			}
+		}
+	}
+	var b strings.Builder
+	for level, severity := range map[string]string{"critical": "page", "warning": "ticket", "planned": "", "notice": "", "ok": ""} {
+		var want []string
+		b.WriteString("- interval: 1m\n  input_series:\n")
+		for _, kind := range kinds {
+			fmt.Fprintf(&b, "  - {series: '%s', values: 1x6}\n", incidentSeries(kind, level, kind))
+			if severity != "" && (kind != "cut-off" || level != "critical") { // that kind is always a warning
+				want = append(want, fmt.Sprintf("{labels: '{cause=%q, severity=%q}', value: 1}", kind, severity))
+			}
+		}
+		const query = `count by (cause, severity) (ALERTS{alertstate="firing"})`
+		fmt.Fprintf(&b, "  promql_expr_test:\n  - {expr: '%s', eval_time: 5m, exp_samples: [%s]}\n", query, strings.Join(want, ", "))
+	}
+	// One fault with a consequence raises one alert, and none if it is planned.
+	for _, c := range []struct{ cause, level, effect, effectLevel, want string }{
+		{"drain", "planned", "fleet-silent", "warning", ""},
+		{"drain", "planned", "primary", "critical", "GeodnsCriticalIncident"},
+		{"cut-off", "warning", "primary", "critical", "GeodnsIncident"},
+		{"etcd", "warning", "primary", "critical", "GeodnsCriticalIncident"},
+		{"name-down", "critical", "site-down", "critical", "GeodnsCriticalIncident"},
+	} {
+		all := series{incidentSeries(c.cause, c.level, c.cause): "1x6", incidentSeries(c.effect, c.effectLevel, c.cause): "1x6"}
+		trial(&b, all, 5, strings.Fields(c.want))
+	}
+	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
+}
+
+// TestAlerts has the same faults on a server that exports no incidents.
+func TestPagesFollowIncidents(t *testing.T) {
+	suite.Extra.Only(t)
+	text, _ := readAlerts(t)
+	var b strings.Builder
+	for alert, kind := range map[string]string{
+		"GeodnsNothingLive": "name-down", "GeodnsFailoverHeld": "name-down", "GeodnsWriters": "writer", "GeodnsUnsteered": "unsteered",
+		"GeodnsAliasTargetGone": "alias-gone", "GeodnsCheckEditFails": "check-edit", "GeodnsRiskyChange": "risky-change",
+		"GeodnsZoneExpired": "zone-down", "GeodnsServfail": "zone-down", "GeodnsZoneBogus": "dnssec-bogus",
+		"GeodnsSignaturesExpiring": "dnssec-failing", "GeodnsDelegationBroken": "delegation-lost",
+	} {
+		all, minute := faultSeries(t, alert)
+		all[incidentSeries(kind, "warning", kind)] = "1x3000"
+		trial(&b, all, minute, []string{"GeodnsIncident"})
+		all[incidentSeries(kind, "critical", kind)] = "1x3000" // of another zone
+		trial(&b, all, minute, []string{alert})
+	}
+	const wrongDS = `geodns_delegation_problems{job="geodns", instance="one", problem="delegation-ds-wrong"}`
+	for level, want := range map[string]string{"critical": "GeodnsDelegationBroken", "warning": "GeodnsIncident"} {
+		trial(&b, series{wrongDS: "1x7", incidentSeries("dnssec-bogus", level, "dnssec-bogus"): "1x7"}, 6, []string{want})
+	}
+	trial(&b, series{wrongDS: "1x7"}, 4, nil)
+	// An upgraded server does not silence an older one.
+	trial(&b, series{
+		incidentSeries("none", "ok", "none"):                                       "1x3",
+		`geodns_steered_names{job="geodns", instance="two", state="nothing-live"}`: "1x3",
+	}, 2, []string{"GeodnsNothingLive"})
+	// Nodes that pass their probes again start no page, and end none.
+	for alert, metric := range map[string]string{
+		"GeodnsSiteDown":      `geodns_site_recovering_nodes{job="geodns", instance="one", site="fra"}`,
+		"GeodnsManyNodesDown": `geodns_nodes_recovering{job="geodns", instance="one"}`,
+	} {
+		for recovering, want := range map[string][]string{"0 10x4": nil, "0 0 10x3": {alert}} {
+			all, _ := faultSeries(t, alert)
+			all[metric] = recovering
+			trial(&b, all, 4, want)
+		}
+	}
+	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
+}
