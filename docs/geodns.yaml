@@ -96,6 +96,9 @@ risky-changes: warn
 # watch-delegation: geodns compares the parent's records with the zone, and reports faults. With
 # "false", geodns does not, and forgets that the zone was delegated. See delegation.md.
 #
+# critical: With "false", the zone's own faults, such as a broken application or an expired domain,
+# are warnings at most. Faults of nodes and name servers stay critical. See incidents.md.
+#
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #
 # shared: A steering policy in another zone can use this zone's sites, nodes, checks and maps, with

@@ -39,6 +39,8 @@ type Zone struct {
 	Shared bool
 	// Unwatched turns off the checks of the zone's delegation (watch-delegation: true).
 	Unwatched bool
+	// NonCritical makes the zone's own faults warnings at most (critical: true).
+	NonCritical bool
 	// Transfer adds peers for this zone alone (transfer: {}).
 	Transfer ZoneTransfer
 	// Private is true if only the source addresses in QueryAllow get answers (query-allow: not set).
@@ -226,6 +228,7 @@ func zoneFields(n ast.Node, z *Zone) []field {
 		signing("dnssec", z.Name, &z.DNSSEC),
 		boolean("shared", &z.Shared),
 		negated("watch-delegation", &z.Unwatched),
+		negated("critical", &z.NonCritical),
 		updates("updates", z),
 		choice("drift", &z.Drift, "warn, refuse, ignore", DriftWarn, DriftRefuse, DriftIgnore),
 	}, zoneAccess(n, z)...)

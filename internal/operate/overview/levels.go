@@ -10,7 +10,7 @@ import (
 	"geodns/internal/control"
 )
 
-// This file decides how time changes the level of an incident.
+// This file decides how time and the settings of zones change the level of an incident.
 
 // isYoung reports whether a fault is still within the patience of its kind. One whose start is unknown is not.
 func (s *survey) isYoung(kind string, since time.Time) bool {
@@ -24,6 +24,14 @@ func (s *survey) levelOf(x *control.Incident) control.Level {
 		return cmp.Or(x.Level, control.LevelNotice)
 	}
 	return cmp.Or(x.Level, s.kinds[x.Kind].level)
+}
+
+// capLevel returns the level of a fault that is one zone's own. The zone's name has its final dot.
+func (s *survey) capLevel(zone string, level control.Level) control.Level {
+	if level == control.LevelCritical && s.NonCritical != nil && s.NonCritical(zone) {
+		return control.LevelWarning
+	}
+	return level
 }
 
 func (s *survey) isNear(e control.Expiry) bool { return !s.Now.Before(e.CriticalFrom()) }

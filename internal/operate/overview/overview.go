@@ -63,6 +63,8 @@ type Input struct {
 	LookedUp func(host []byte) []netip.Addr
 	// OnlyFromNS, if not nil, reports whether a secondary is known only from NS records.
 	OnlyFromNS func(address string) bool
+	// NonCritical, if not nil, reports whether a zone has "critical: false". The name has its final dot.
+	NonCritical func(zone string) bool
 	// Catalog lists the zones of fleet.servers. PrimaryOf, if not nil, names the server in that list that a zone comes from.
 	Catalog   string
 	PrimaryOf func(apex []byte) string
