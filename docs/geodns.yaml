@@ -80,6 +80,9 @@ risky-changes: warn
 # updates.steering: If true, the TSIG key may also update steering records (_site, _node, _check,
 # _map and _steer). The entry's "names" and "types" lists still apply.
 #
+# updates.acme: If true, the TSIG key may update only the TXT records of ACME challenges, for all
+# hosts, with dns-01 or dns-account-01. With names: ["*.web"], that covers only web and the hosts below it.
+#
 # drift: Choose what happens if a dynamic update deletes or replaces a record that came from the
 # zone file. With "warn", geodns accepts the update and reports it. With "refuse", geodns rejects the
 # update. With "ignore", geodns accepts the update silently.

@@ -87,6 +87,8 @@ type Updates struct {
 	Types []string
 	// Steering also allows changes below _site, _node, _check and _steer.
 	Steering bool
+	// ACME narrows the grant to the TXT records of ACME challenges.
+	ACME bool
 }
 
 // ZoneOf returns the settings for a zone, or nil if it has no entry of its own. name must be in
@@ -261,6 +263,8 @@ func updates(name string, z *Zone) field {
 		case !valid:
 		case u.Key == "":
 			r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
+		case u.ACME && (u.Steering || slices.ContainsFunc(u.Types, func(t string) bool { return t != "TXT" })):
+			r.fail(key, n, "\"acme\" allows only the TXT records of challenges; grant other types or steering in a separate entry")
 		default:
 			r.warnLiteralStars(key+".names", u.Names)
 			z.Updates = append(z.Updates, u)
@@ -298,6 +302,7 @@ func updatesFields(u *Updates, zone string) []field {
 			return nil
 		}),
 		boolean("steering", &u.Steering),
+		boolean("acme", &u.ACME),
 	}
 }
 
@@ -307,7 +312,7 @@ func (r *reader) warnLiteralStars(key string, names []string) {
 		if name != "*" && strings.Contains(strings.TrimPrefix(name, "*."), "*") {
 			r.warnKey(item(key, i),
 				"%s matches only names with a literal \"*\"; "+
-					"a wildcard must be the whole first label, as in \"*.farm\", so list each name instead", quote(name))
+					"a wildcard must be the whole first label, as in \"*.farm\", so list each name instead, or use \"acme: true\" for challenges", quote(name))
 		}
 	}
 }

@@ -23,7 +23,7 @@ http: ""
 `
 
 const firstKeyOnly = `keys: [{file: acme.key}]
-zone: {example.org: {updates: [{key: acme., names: [_acme-challenge], types: [TXT]}]}}
+zone: {example.org: {updates: [{key: acme., acme: true}]}}
 `
 
 // codeBlock matches a block of commands or settings in the manual.

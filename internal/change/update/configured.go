@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -11,7 +12,10 @@ import (
 func GrantsOf(z *config.Zone, apex []byte) (map[string]Grants, error) {
 	all := map[string]Grants{}
 	for _, u := range z.Updates {
-		g := Grant{Steering: u.Steering}
+		g := Grant{Steering: u.Steering, ACME: u.ACME}
+		if u.ACME {
+			g.Types = []wire.Type{wire.TypeTXT}
+		}
 		for _, text := range u.Names {
 			p, err := ParsePattern(text, apex, zonefile.ParseNameLower)
 			if err != nil {

@@ -28,6 +28,8 @@ type Grant struct {
 	// Steering also allows updates to maps and the steering subtrees, except _state, which only geodns
 	// commands may change.
 	Steering bool
+	// ACME narrows Names to those of ACME challenges.
+	ACME bool
 }
 
 // Pattern matches one name or all its descendants.
@@ -187,7 +189,22 @@ func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
 	if !g.Steering && steer.Hidden(name) {
 		return false
 	}
+	if g.ACME && !isChallengeName(name) {
+		return false
+	}
 	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(name) })
+}
+
+// isChallengeName reports whether a name in lower case is _acme-challenge.HOST (RFC 8555 8.4), or has an account's label
+// before that (dns-account-01).
+func isChallengeName(name []byte) bool {
+	const accountLabel = 1 + 16 // an underscore, and ten octets in base32
+	if len(name) > accountLabel && name[0] == accountLabel && name[1] == '_' {
+		name = name[1+accountLabel:]
+	}
+	host, found := bytes.CutPrefix(name, []byte("\x0f_acme-challenge"))
+	// No certificate is for a host with an underscore, and below _domainkey, the record would be a DKIM key.
+	return found && !bytes.Contains(host, []byte("_"))
 }
 
 // coversType reports whether g covers type t at a name, which is given without the apex. all

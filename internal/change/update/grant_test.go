@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 )
 
@@ -79,6 +80,12 @@ func TestGrants(t *testing.T) {
 	)
 	names := func(texts ...string) []Pattern { return patterns(t, texts...) }
 	farm := Grants{{Names: names("*.farm"), Types: []wire.Type{a, txt}}}
+	acme, err := GrantsOf(&config.Zone{Updates: []config.Updates{
+		{Key: "all", ACME: true}, {Key: "farm", ACME: true, Names: []string{"*.farm"}}, {Key: "apex", Names: []string{"_acme-challenge"}},
+	}}, nameOf(t, "example."))
+	if err != nil {
+		t.Fatal(err)
+	}
 	z := zoneOf(t, "w.farm.example. 60 A 192.0.2.1", "w.farm.example. 60 TXT x", "both.farm.example. 60 A 192.0.2.1",
 		"both.farm.example. 60 MX 1 a.", "www._steer.example. 60 TXT \"v=steer1\"", "lon._state.example. 60 TXT \"v=state1; drain\"")
 	for _, test := range []struct {
@@ -107,6 +114,20 @@ func TestGrants(t *testing.T) {
 		{"of another name with nothing", farm, "- none.example.", no},
 		{"of a name, by several grants", append(slices.Clone(farm), Grant{Names: names("both.farm"), Types: []wire.Type{mx}}), "- both.farm.example.", ok},
 		{"of a name, by several grants, the other not here", append(slices.Clone(farm), Grant{Names: names("farm"), Types: []wire.Type{mx}}), "- both.farm.example.", no},
+
+		{"the apex's challenge", acme["all"], "+ _acme-challenge.example. 60 TXT x", ok},
+		{"a host's challenge", acme["all"], "+ _acme-challenge.a.b.example. 60 TXT x", ok},
+		{"an account's challenge", acme["all"], "+ _abcdefghijklmn27._acme-challenge.w.example. 60 TXT x", ok},
+		{"the end of a challenge", acme["all"], "- _acme-challenge.w.example.", ok},
+		{"a challenge's CNAME", acme["all"], "+ _acme-challenge.w.example. 60 CNAME a.", no},
+		{"SPF as a challenge", acme["all"], "+ example. 60 TXT x", no},
+		{"DKIM below a challenge", acme["all"], "+ s._domainkey._acme-challenge.example. 60 TXT x", no},
+		{"DKIM with a challenge as its selector", acme["all"], "+ _acme-challenge._domainkey.example. 60 TXT x", no},
+		{"DMARC below a challenge", acme["all"], "+ _dmarc._acme-challenge.example. 60 TXT x", no},
+		{"steering as a challenge", acme["all"], "+ _acme-challenge._steer.example. 60 TXT x", no},
+		{"a challenge within the names", acme["farm"], "+ _acme-challenge.w.farm.example. 60 TXT x", ok},
+		{"a challenge outside them", acme["farm"], "+ _acme-challenge.w.example. 60 TXT x", no},
+		{"a challenge that is not listed", acme["apex"], "+ _acme-challenge.w.example. 60 TXT x", no},
 
 		{"SOA unnamed", Grants{{}}, "+ example. 300 SOA ns1.example. host.example. 9 1 1 1 1", no},
 		{"SOA named", Grants{{Types: []wire.Type{wire.TypeSOA}}}, "+ example. 300 SOA ns1.example. host.example. 9 1 1 1 1", ok},
