@@ -19,7 +19,8 @@ Drains and other active commands are kept.
 
 The zone file is not changed. The rollback survives restarts, but lasts only until the
 file is edited or you run geodns zone reload. To make it permanent, correct the file or
-run geodns zone export --write. Secondary zones must be rolled back on their primary.`,
+run geodns zone export --write (with git, commit the output of geodns zone export instead).
+Secondary zones must be rolled back on their primary.`,
 		Args: exactly(2, "specify one zone and a serial; geodns zone history NAME lists the serials"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if o.Serial, err = parseSerial("the serial", args[1]); err != nil {

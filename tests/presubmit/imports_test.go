@@ -221,7 +221,7 @@ var mayImport = map[string][]string{
 	"tests/recipes":     {"tests/harness"},
 	"tests/pager":       {"tests/harness"},
 	"tests/delegation":  {"tests/harness"},
-	"tests/remedies":    {"tests/harness"},
+	"tests/remedies":    {"base/problem", "tests/harness"},
 	"tests/rotation":    {"tests/harness"},
 	"tests/takeover":    {"tests/harness"},
 	"tests/steering":    {"tests/harness"},

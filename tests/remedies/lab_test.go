@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
@@ -38,6 +39,7 @@ type lab struct {
 	parent   string // the directory for the machines that are added from now on
 	servers  []*server
 	followed bool // the case has read a remedy
+	ignored  bool // the case ends the problem without its remedy
 }
 
 func newLab(t *testing.T, c remedy) *lab {
@@ -134,6 +136,9 @@ type server struct {
 	*harness.Machine
 	lab     *lab
 	control *control.Client
+
+	reported []problem.Code // the problems that the case has read here
+	before   editable       // the files when it read the first
 }
 
 // server prepares a server. Each setting is a top-level key of geodns.yaml with its value, in one line.

@@ -116,7 +116,10 @@ var mootCases = []remedy{
 }
 
 // ignore stands in place of the remedy, in a case that must not need it.
-func (r report) ignore() { r.from.lab.followed = true }
+func (r report) ignore() {
+	r.from.lab.followed = true
+	r.from.lab.ignored = true
+}
 
 // removeZone removes shop.example.
 func (s *server) removeZone() {

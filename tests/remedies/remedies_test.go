@@ -61,6 +61,7 @@ func TestRemedies(t *testing.T) {
 				t.Fatal("the case neither ran nor quoted a remedy, want a call of report.run or report.says")
 			}
 			l.awaitNoProblems()
+			l.checkEdits()
 		})
 	}
 }
@@ -86,6 +87,7 @@ func (s *server) reportsOther(code problem.Code) report {
 		return err
 	})
 	s.lab.Logf("%s reports %s: %s", s.Name, code, p)
+	s.noteFiles(code)
 	return report{from: s, line: p.String()}
 }
 

@@ -1,0 +1,105 @@
+package presubmit
+
+import (
+	"go/scanner"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// applying matches the words for applying an edit. A forced reload only accepts what the server already has.
+var applying = regexp.MustCompile(`(?i)(?:run|and|then)\s+(?:geodns\s+)?reload\b(?: --force)?|Command\(reload|` +
+	`zone export --write|run geodns zone restore|in your clone|and push`)
+
+// ownWording counts the texts in each file that do not come from problem.Workflow, because they are right with and without git.
+var ownWording = map[string]int{
+	// The repair is to something that git does not hold, such as a key, a certificate or a dynamic record.
+	"internal/base/trust/trust.go":           1,
+	"internal/change/zonedir/judge.go":       2,
+	"internal/change/zonedir/read.go":        1,
+	"internal/cluster/fleet/problems.go":     1,
+	"internal/operate/overview/cutoff.go":    1,
+	"internal/operate/overview/fleet.go":     1,
+	"internal/owners/keys/directory.go":      4,
+	"internal/owners/persist/restore.go":     1,
+	"internal/owners/persist/store.go":       1,
+	"internal/server/certs/certs.go":         3,
+	"internal/steer/monitor/certificates.go": 1,
+	// The repair may be an edit, and Workflows.Redirect then says where it belongs.
+	"internal/operate/api/server.go":        1,
+	"internal/owners/files/warnings.go":     1,
+	"internal/owners/secondary/overlaps.go": 1,
+	// The file has been edited already.
+	"cmd/geodns/zone.go":                 1,
+	"internal/daemon/takeover.go":        1,
+	"internal/owners/persist/removed.go": 1,
+	// The text names both ways, or is printed for only one.
+	"cmd/geodns/inittext.go":              1,
+	"cmd/geodns/standbytext.go":           2,
+	"cmd/geodns/zonerollback.go":          1,
+	"internal/cluster/standby/status.go":  3,
+	"internal/owners/files/held.go":       1,
+	"internal/owners/versions/restore.go": 1,
+	// The command runs in the clone.
+	"cmd/geodns/check.go":            1,
+	"cmd/geodns/rotate.go":           5,
+	"cmd/geodns/seal.go":             1,
+	"internal/base/sealed/sealed.go": 1,
+	"internal/config/sealed.go":      1,
+}
+
+// findApplying returns the matches in a source file. It joins added strings, and skips comments.
+func findApplying(source []byte) []string {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(source)), source, nil, 0)
+	var text strings.Builder
+	for {
+		switch _, kind, literal := s.Scan(); kind {
+		case token.EOF:
+			matches := applying.FindAllString(text.String(), -1)
+			return slices.DeleteFunc(matches, func(m string) bool { return strings.HasSuffix(m, "--force") })
+		case token.STRING:
+			text.WriteString(literal[1 : len(literal)-1])
+		case token.IDENT:
+			text.WriteString(" " + literal)
+		case token.ADD:
+		default:
+			text.WriteString(kind.String())
+		}
+	}
+}
+
+// "Edit the file and reload" stops the pulls of a server that has joined a repository.
+func TestOnePlaceSaysHowToApply(t *testing.T) {
+	for _, p := range list(t) {
+		ofServer := p.name() == "cmd/geodns" || strings.HasPrefix(p.name(), "internal/") && !strings.HasPrefix(p.name(), "internal/tools/")
+		if !p.ours() || !ofServer || p.name() == "internal/base/problem" {
+			continue
+		}
+		for _, file := range p.files() {
+			name := p.name() + "/" + filepath.Base(file)
+			if got := findApplying(read(t, file)); len(got) != ownWording[name] {
+				t.Errorf("%s has %q, want %d such texts; let problem.Workflow say how an edit is applied, or correct ownWording",
+					name, got, ownWording[name])
+			}
+		}
+	}
+}
+
+func TestFindApplying(t *testing.T) {
+	for source, want := range map[string]int{
+		`return "raise it and reload"`:            1,
+		`return "run geodns " + "reload"`:         1,
+		`s.CLI.Command("reload")`:                 1,
+		`f("edit it in your clone")`:              1,
+		`f("run geodns reload --force")`:          0,
+		`w.Apply("raise it") // and then reload.`: 0,
+	} {
+		if got := findApplying([]byte(source)); len(got) != want {
+			t.Errorf("findApplying(%s) = %q, want %d matches", source, got, want)
+		}
+	}
+}
