@@ -86,18 +86,27 @@ func zoneSource(z *control.Zone) string {
 }
 
 func newZoneReload() *cobra.Command {
-	var r remote
+	r := remote{onlyOnPrimary: true}
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "reload NAME",
 		Short: "Reload one zone file, even if it is unchanged",
-		Args:  exactly(1, "specify one zone, or run geodns reload to reload all changed zones"),
+		Long: `Reload reads one zone's file again. With --force, it accepts a refused change to that zone, or
+removes the zone if its file was deleted. Refused changes to other zones stay refused.
+
+With fleet.relay-commands, --force on a secondary acts on the primary, which must have the
+same commit checked out.`,
+		Args: exactly(1, "specify one zone, or run geodns reload to reload all changed zones"),
 		RunE: func(cmd *cobra.Command, names []string) error {
+			if !force {
+				r.server = r.server.Local()
+			}
 			res, err := r.server.ReloadZone(cmd.Context(), names[0], force)
 			return r.showReload(cmd, &res, err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if the change looks like a mistake, such as deleting most records")
+	r.followPrimary(cmd)
+	cmd.Flags().BoolVar(&force, "force", false, "accept a change that looks like a mistake, such as deleting the file or most of its records")
 	return cmd
 }

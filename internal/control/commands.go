@@ -142,7 +142,7 @@ func (h *Handlers) routes() map[string]route {
 		zonePrefix + "history":          get(h.history),
 		zonePrefix + "history/{serial}": get(h.change),
 		zonePrefix + "export":           {http.MethodGet, h.export},
-		zonePrefix + "reload": postZone(h, "zone reload", func(c Commands, zone string, o options, _ string) (Reload, error) {
+		pathZoneReload: postZone(h, "zone reload", func(c Commands, zone string, o options, _ string) (Reload, error) {
 			r, err := c.ReloadZone(zone, o.Force)
 			return r, withStatus(http.StatusNotFound, err)
 		}, exampleReload, (*options).logAttrs),

@@ -13,14 +13,17 @@ import (
 // relayHeader asks a secondary to pass a request to its primary. In the response, it names the primary that answered.
 const relayHeader = "Geodns-Relay"
 
-const pathReload = "/v1/reload"
+const (
+	pathReload     = "/v1/reload"
+	pathZoneReload = zonePrefix + "reload"
+)
 
 // relayable lists all that a primary does for another server. No route that exports or imports keys belongs here.
 var relayable = []string{
 	"/v1/drain", "/v1/undrain", "/v1/switch-off", "/v1/failback",
 	zonePrefix + "history", zonePrefix + "history/{serial}", zonePrefix + "rollback",
 	"/v1/dnssec", zonePrefix + "dnssec", zonePrefix + "dnssec/ds",
-	pathReload,
+	pathReload, pathZoneReload,
 }
 
 // Relay carries requests from the control socket to the primary of fleet.servers. The API has none, so a token
@@ -126,7 +129,7 @@ func (h *Handlers) ServeRelayed(ctx context.Context, from string, req RelayedReq
 	switch _, path := mux.Handler(r); {
 	case path == "":
 		return RelayedResponse{}, fmt.Errorf("it does not accept %s from another server; run the command there", r.URL.Path)
-	case path == pathReload && otherFiles != nil:
+	case (path == pathReload || path == pathZoneReload) && otherFiles != nil:
 		return RelayedResponse{}, otherFiles
 	}
 	w := &recorder{header: http.Header{}, status: http.StatusOK}

@@ -25,8 +25,7 @@ func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 		x.fail("%v", err)
 		return
 	}
-	refuse := func(level string) { x.riskyChanges = level; x.configure(); x.reload() }
-	refuse(level)
+	x.setRiskyChanges(level)
 	// An update may add an ALIAS before its target.
 	if !strings.Contains(record, " ALIAS ") && x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
 		x.fail("%s accepts the update %q", z.name, record)
@@ -38,5 +37,30 @@ func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 	x.truths("a restart with a refused file")
 	x.write(path, string(good))
 	x.reload()
-	refuse("")
+	x.setRiskyChanges("")
+}
+
+// confirmRemoval deletes a file while removals are refused, and then confirms the removal of that zone alone.
+func (x *stage) confirmRemoval(z *actedZone, n int) {
+	if x.reload(); z.served == nil || z.copied || z.file.broken || z.file.deleted {
+		return
+	}
+	x.setRiskyChanges("strict")
+	_ = os.Remove(filepath.Join(x.dir, "zones", z.fileName()))
+	actNamed([...]string{"reload", "restart", "upgrade"}[n%3]).do(x, z, 0)
+	x.truths("a refused removal")
+	if r, err := x.control().ReloadZone(x.ctx, z.name, true); err != nil || r.GoneAll != 1 {
+		x.fail("confirming the removal of %s: got %+v, %v; want one removed zone", z.name, r, err)
+	}
+	z.file.deleted = true
+	x.save(z)
+	z.hasRead()
+	x.truths("a confirmed removal")
+	x.setRiskyChanges("")
+}
+
+func (x *stage) setRiskyChanges(level string) {
+	x.riskyChanges = level
+	x.configure()
+	x.reload()
 }

@@ -60,6 +60,7 @@ func acts() []act {
 		{"mistype", (*stage).mistypeAlias},
 		{"rename", (*stage).rename},
 		{"restore", (*stage).restore},
+		{"confirm", (*stage).confirmRemoval},
 
 		{"reload", func(x *stage, _ *actedZone, _ int) { x.reload() }},
 		{"restart", func(x *stage, _ *actedZone, _ int) { x.server.stop(); x.start() }},

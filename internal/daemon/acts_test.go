@@ -94,6 +94,9 @@ func failedOnce() []string {
 		"alias@seeded.3; resolver@plain.1; dnssec@seeded.0; resolver@plain.2; kill@plain.0; rollback@seeded.2",
 		"alias@seeded.2; steering@plain.2; delete@plain.0; restart@plain.0; return@plain.0; export@seeded.0",
 		"alias@plain.3; drain@plain.1; undrain@plain.1",
+		// The removal of one zone.
+		"list@plain.0; update@seeded.1; confirm@seeded.1; kill@plain.0; return@seeded.0",
+		"alias@seeded.2; confirm@plain.0; confirm@seeded.2",
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",

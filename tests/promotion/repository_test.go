@@ -165,7 +165,7 @@ func (h *history) restoreZone(successor *server) {
 	h.push(with, h.servers[h.random.IntN(len(h.servers))])
 }
 
-// confirmRemoval follows docs/guide/domains.md, and waits until the members know. Otherwise one of them would keep the
+// confirmRemoval accepts all removals, and waits until the members know. Otherwise one of them would keep the
 // warning if the primary were lost in the next second.
 func (h *history) confirmRemoval() {
 	h.primary.MustRun("reload", "--force")

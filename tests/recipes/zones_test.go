@@ -120,7 +120,7 @@ func moveZoneAway(o operator) {
 	o.runOn(o.AwaitPrimary(), strings.ReplaceAll(page.findCode("geodns dnssec off"), "example.org", "shop.example"))
 	o.runInClone(removal.findBlock("git rm"))
 	o.pullEverywhere()
-	o.runOn(o.Members[2], removal.findCode("geodns reload"))
+	o.runOn(o.Members[2], removal.findCode("geodns zone reload"))
 	o.Clone.Write("geodns.yaml", before)
 	o.applyChange()
 	o.awaitDig("shop.example SOA", "REFUSED")

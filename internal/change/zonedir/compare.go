@@ -167,17 +167,21 @@ func (t *reconciler) defined(away []string, readings []reading) map[string]bool 
 func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy string) {
 	limited := t.ShrinkLimit > 0
 	keptBefore := f.reported.what == missing
+	confirm := "run geodns zone reload " + wire.NameString(f.apex) + " --force"
+	const checkMount = "check that the zones directory is mounted and complete; "
 	switch {
 	case t.HasDS != nil && t.HasDS(f.apex):
 		return ", but the parent zone still has a DS record for it",
-			"restore the file; if the zone has moved away with its keys, run geodns reload --force; otherwise run geodns dnssec off first"
+			"restore the file; if the zone has moved away with its keys, " + confirm + "; otherwise run geodns dnssec off first"
+	case a.tooMany && a.lost > 1:
+		return a.count(), checkMount + "to remove the zones, run geodns reload --force; to remove only this one, " + confirm
 	case a.tooMany:
-		return a.count(), "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force"
+		return a.count(), checkMount + "to remove the zone, " + confirm
 	case user != "" && (limited || t.KeepZones):
 		return ", but " + user + " still uses the zone in a with= setting, so secondaries need it",
-			"restore the file, or remove the with= setting and run geodns reload --force"
+			"restore the file, or remove the with= setting and " + confirm
 	case t.KeepZones, limited && keptBefore:
-		return a.count(), "restore the file; to remove the zone, run geodns reload --force"
+		return a.count(), "restore the file; to remove the zone, " + confirm
 	}
 	return "", ""
 }

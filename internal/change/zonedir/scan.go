@@ -57,7 +57,8 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 	if o.Names != nil {
 		s.names = make(map[string]bool, len(o.Names))
 		for _, name := range o.Names {
-			if d.places.named().mayBeZone(name) {
+			// A zone may be kept although the configuration no longer names its file.
+			if d.places.named().mayBeZone(name) || (o.Force && d.files[name] != nil) {
 				s.names[name] = true
 			}
 		}

@@ -56,9 +56,12 @@ func (zc *zoneCommands) Notify(name string) ([]control.NotifyStatus, error) {
 	return zc.Primary.NotifyStatus(apex), nil
 }
 
-// ReloadZone reads one zone's file, whether it changed or not.
+// ReloadZone reads one zone's file, whether it changed or not. force also confirms the removal of that zone.
 func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, error) {
 	zones, err := zc.zones.Zones([]string{name})
+	if gone, ok := errors.AsType[*control.NotServedError](err); ok && force && len(zc.Judge.Lines(gone.Zone)) > 0 {
+		return zc.acceptRemoved(gone.Zone), nil
+	}
 	if err != nil {
 		return control.Reload{}, err
 	}
@@ -83,6 +86,9 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 		apex := []byte(zonefile.Apex(zones[0].Name))
 		zc.Judge.AcceptZone(apex)
 		zc.Primary.AcceptZone(apex)
+		if r.GoneAll > 0 {
+			zc.Primary.Catalog.AcceptRemoval(apex)
+		}
 	}
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
@@ -99,6 +105,17 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	}
 	r.BrokenAll = len(r.Broken)
 	return r, nil
+}
+
+// acceptRemoved ends the warning about a zone that was removed without a confirmation.
+func (zc *zoneCommands) acceptRemoved(name string) control.Reload {
+	r := zc.Files.Serially(false, func(r *control.Reload) ([]zonedir.Result, error) {
+		zc.Judge.AcceptZone([]byte(zonefile.Apex(name)))
+		r.Gone, r.GoneAll = []string{name}, 1
+		return nil, nil
+	})
+	r.Broken, r.BrokenAll = []control.Zone{}, 0 // those are other zones
+	return r
 }
 
 func (zc *zoneCommands) fileFindings(file string) []control.Finding {

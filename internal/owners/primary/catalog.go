@@ -51,7 +51,27 @@ func (ct *Catalog) Rebuild() {
 }
 
 // Produce updates the catalog of local zones. If force is set, it ignores shrink-limit.
-func (ct *Catalog) Produce(force bool) {
+func (ct *Catalog) Produce(force bool) { ct.produce(force, nil) }
+
+// AcceptRemoval updates the catalog, and ignores shrink-limit if the catalog loses no zone but this one.
+func (ct *Catalog) AcceptRemoval(apex []byte) { ct.produce(false, apex) }
+
+// checkLoss applies shrink-limit to a new catalog. confirmed is a zone whose removal is intended, or nil.
+func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed []byte) error {
+	was, _ := catalog.Members(old)
+	is, _ := catalog.Members(next)
+	err := catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, "geodns reload --force")
+	if err == nil {
+		return nil
+	}
+	if c := catalog.Compare(was, is); len(c.Reset) == 0 && len(c.Removed) == 1 && string(c.Removed[0].Name) == string(confirmed) {
+		return nil
+	}
+	ct.Reached.Add(limit.ZonesLost)
+	return err
+}
+
+func (ct *Catalog) produce(force bool, confirmed []byte) {
 	ct.mu.Lock()
 	defer ct.mu.Unlock()
 	if !ct.Settings.Role().Phase.Writes() {
@@ -91,11 +111,7 @@ func (ct *Catalog) Produce(force bool) {
 		z, changes, err = ct.passUnstored(z, changes)
 	}
 	if err == nil && z != old && old != nil && !force {
-		was, _ := catalog.Members(old)
-		is, _ := catalog.Members(z)
-		if err = catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, "geodns reload --force"); err != nil {
-			ct.Reached.Add(limit.ZonesLost)
-		}
+		err = ct.checkLoss(old, z, confirmed)
 	}
 	if err != nil {
 		text := "catalog " + name + " was not updated: " + err.Error()

@@ -105,7 +105,7 @@ func (j *Judge) problem(w *warning) problem.Problem {
 	}
 	switch {
 	case p.Code != problem.RiskyChange:
-	case w.rollback, j.Settings.Secondary(w.apex), j.World.Load().Zones.Get(w.apex) == nil:
+	case w.rollback, j.Settings.Secondary(w.apex), j.Settings.Config().Fleet.Follows():
 		p.Remedy += ifIntended + j.Settings.Config().Mistakes().ForceHere() + where + ", which also accepts all refused files"
 	default:
 		p.Remedy += ifIntended + "geodns zone reload " + p.Zone + " --force" + where
