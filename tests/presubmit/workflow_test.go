@@ -10,29 +10,30 @@ import (
 	"testing"
 )
 
-// applying matches the words for applying an edit. A forced reload only accepts what the server already has.
-var applying = regexp.MustCompile(`(?i)(?:run|and|then)\s+(?:geodns\s+)?reload\b(?: --force)?|Command\(reload|` +
+// applying matches the words for applying an edit. A forced reload only accepts what the server already has,
+// and the reload of a service concerns a node.
+var applying = regexp.MustCompile(`(?i)(?:run|and|then)\s+(?:geodns\s+)?reload\b(?: --force| \w+ service)?|Command\(reload|` +
 	`zone export --write|run geodns zone restore|in your clone|and push`)
 
 // ownWording counts the texts in each file that do not come from problem.Workflow, because they are right with and without git.
 var ownWording = map[string]int{
 	// The repair is to something that git does not hold, such as a key, a certificate or a dynamic record.
-	"internal/base/trust/trust.go":           1,
-	"internal/change/zonedir/judge.go":       2,
-	"internal/change/zonedir/read.go":        1,
-	"internal/cluster/fleet/problems.go":     1,
-	"internal/operate/overview/cutoff.go":    1,
-	"internal/operate/overview/fleet.go":     1,
-	"internal/owners/keys/directory.go":      4,
-	"internal/owners/persist/restore.go":     1,
-	"internal/owners/persist/store.go":       1,
-	"internal/server/certs/certs.go":         3,
-	"internal/steer/monitor/certificates.go": 1,
+	"internal/base/trust/trust.go":        1,
+	"internal/change/zonedir/judge.go":    2,
+	"internal/change/zonedir/read.go":     1,
+	"internal/cluster/fleet/problems.go":  1,
+	"internal/operate/overview/cutoff.go": 1,
+	"internal/operate/overview/fleet.go":  1,
+	"internal/owners/keys/directory.go":   4,
+	"internal/owners/persist/restore.go":  1,
+	"internal/owners/persist/store.go":    1,
+	"internal/server/certs/certs.go":      3,
 	// The repair may be an edit, and Workflows.Redirect then says where it belongs.
 	"internal/operate/api/server.go":        1,
 	"internal/owners/files/warnings.go":     1,
 	"internal/owners/secondary/overlaps.go": 1,
-	// The file has been edited already.
+	// The text asks for no edit.
+	"internal/daemon/services.go":        1,
 	"cmd/geodns/zone.go":                 1,
 	"internal/daemon/takeover.go":        1,
 	"internal/owners/persist/removed.go": 1,
@@ -45,7 +46,7 @@ var ownWording = map[string]int{
 	"internal/owners/versions/restore.go": 1,
 	// The command runs in the clone.
 	"cmd/geodns/check.go":            1,
-	"cmd/geodns/rotate.go":           5,
+	"cmd/geodns/rotate.go":           6,
 	"cmd/geodns/seal.go":             1,
 	"internal/base/sealed/sealed.go": 1,
 	"internal/config/sealed.go":      1,
@@ -60,7 +61,7 @@ func findApplying(source []byte) []string {
 		switch _, kind, literal := s.Scan(); kind {
 		case token.EOF:
 			matches := applying.FindAllString(text.String(), -1)
-			return slices.DeleteFunc(matches, func(m string) bool { return strings.HasSuffix(m, "--force") })
+			return slices.DeleteFunc(matches, func(m string) bool { return strings.HasSuffix(m, "--force") || strings.HasSuffix(m, "service") })
 		case token.STRING:
 			text.WriteString(literal[1 : len(literal)-1])
 		case token.IDENT:

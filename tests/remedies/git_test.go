@@ -20,6 +20,7 @@ type guideFleet struct {
 
 // Each case follows advice on the guide's fleet. Afterwards the next commit must be served, and no problem may be left.
 func TestRemediesWithGit(t *testing.T) {
+	suite.Remedies.Only(t)
 	for name, play := range map[string]func(guideFleet){
 		"probe-allow":            guideFleet.allowProbes,
 		"no receiver":            guideFleet.addReceiver,
@@ -32,7 +33,6 @@ func TestRemediesWithGit(t *testing.T) {
 		"removal and a takeover": guideFleet.removeAfterTakeover,
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Remedies.Case(t, name == "removal")
 			t.Parallel()
 			g := startGuideFleet(t)
 			play(g)
@@ -54,7 +54,9 @@ func startGuideFleet(t *testing.T) guideFleet {
 		g.fleet.ServeWeb(address)
 	}
 	for _, m := range g.fleet.Members {
-		g.servers = append(g.servers, &server{Machine: m, lab: g.lab, control: control.NewClient(m.Socket)})
+		s := &server{Machine: m, lab: g.lab, control: control.NewClient(m.Socket)}
+		s.control.Timeout = patience
+		g.servers = append(g.servers, s)
 	}
 	g.fleet.Clone.MustShell("geodns init baker.example; geodns init tailor.example")
 	g.fleet.Start()
@@ -140,9 +142,9 @@ func (g guideFleet) allowProbes() {
 	g.addRecords("www 30 A " + node)
 	_, s := g.findRoles()
 	details := s.prints("geodns status --long", "to probe them.*")
-	r := s.prints("geodns status --short", "Add the addresses to probe-allow.*")
+	r := s.prints("geodns status --short", `Add the addresses to probe-allow.*\s+.*`)
 	g.edit(r, func(m *harness.Machine) { m.Replace("geodns.yaml", "probe-allow: [", "probe-allow: ["+node+", ") })
-	r.says("geodns pull")
+	s.sh("geodns " + r.find(` (pull.*)$`))
 	details.says("in your clone")
 	s.prints("geodns status --short", "Nodes: 3 up")
 }

@@ -11,7 +11,11 @@ import (
 func addSteps(s *survey, w problem.Workflow, fix control.Advice) control.Advice {
 	text, command := w.Steps()
 	fix.Long = strings.TrimSpace(fix.Long + " " + text)
-	fix.Commands = append(fix.Commands, s.CLI.Command(command))
+	cli := s.CLI
+	if w == problem.Pulled {
+		cli.Socket = "" // geodns pull has no such flag
+	}
+	fix.Commands = append(fix.Commands, cli.Command(command))
 	return fix
 }
 
