@@ -327,8 +327,8 @@ func answerText(n *control.Name) string {
 		}
 	}
 	text += plain.Aside(strings.Join(at, ", "))
-	if n.Stage != control.StageNormal {
-		text += ", " + control.StageText(n.Stage)
+	if fallback := n.FallbackText(); fallback != "" {
+		text += ", " + fallback
 	}
 	return text
 }

@@ -74,7 +74,7 @@ manual._steer TXT "v=steer1; policy=failover; order=n1,n2; check=c; failback=man
 		list := s.status().Nodes.Sides
 		return len(list) == 2 && list[0].Step == "n1" && list[1].Step == "n1"
 	})
-	const move = " A: n1 (127.0.1.1), partly-live -> n2 (127.0.1.2), partly-live"
+	const move = " A: n1 (127.0.1.1; down but working in part) -> n2 (127.0.1.2; down but working in part)"
 	s.previews("n1", "auto.d.example."+move+"\n", "manual.d.example."+move+"; stays there until you run geodns failback\n")
 }
 

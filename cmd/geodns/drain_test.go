@@ -93,7 +93,7 @@ solo._steer TXT "v=steer1"
 // immediately when forced, survives a reload, and can be cancelled.
 func TestDrain(t *testing.T) {
 	s := drainSite(t, "")
-	const lost = "solo.s.example. A: 1 of 1 (lon 1) -> 0 of 1, as-if-undrained: no live nodes left\n"
+	const lost = "solo.s.example. A: 1 of 1 (lon 1) -> 0 of 1, answered although drained: no live nodes left\n"
 	const moved = "www.s.example. A: lon (192.0.2.1) -> nyc (198.51.100.1)\n"
 	active := func(want int) control.Status {
 		t.Helper()

@@ -97,16 +97,12 @@ func failbackText(w *printer, stderr io.Writer, res *control.FailbackResult) {
 
 // activeStepText formats the failover step that answers, and its addresses.
 func activeStepText(s *control.FailoverState, a *control.AnswerSet) string {
-	step := cmp.Or(a.StandIn, s.Step, "no step")
+	step := cmp.Or(a.StandIn, s.Step, "none")
 	addresses := strings.Join(a.Addresses, ", ")
-	switch stage := control.StageText(a.Stage); {
-	case a.Stage == control.StageNormal:
+	if a.Stage == control.StageNormal {
 		return step + plain.Aside(addresses)
-	case stage == a.Stage:
-		return step + plain.Aside(addresses) + ", " + stage
-	default: // several words would break the sentence that follows
-		return step + plain.Aside(strings.TrimPrefix(addresses+"; "+stage, "; "))
 	}
+	return step + plain.Aside(strings.TrimPrefix(addresses+"; "+control.StageText(a.Stage), "; "))
 }
 
 // doneText describes the action taken and what happens next.
@@ -129,7 +125,7 @@ func nextText(x *control.Failback) string {
 		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. " +
 			"When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"
 	case !x.After.Back.IsZero():
-		return fmt.Sprintf("; a preferred step takes over after %s (failback=)", x.Policy)
+		return fmt.Sprintf("; a preferred choice takes over after %s (failback=)", x.Policy)
 	}
 	return ""
 }
@@ -185,7 +181,7 @@ func failoverLine(s *control.FailoverState, now time.Time) string {
 	}
 	text += fmt.Sprintf(" (for %s, %s); ", plain.Age(max(0, now.Sub(s.Since))), s.Why)
 	if !s.Back.IsZero() {
-		return text + "a preferred step takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
+		return text + "a preferred choice takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
 	}
 	return text + s.Next
 }

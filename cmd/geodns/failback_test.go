@@ -139,10 +139,10 @@ func TestFailbackWhileDrained(t *testing.T) {
 func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})
 	code, out, errs := s.geodns("failback", "www.s.example", "--to", "nyc")
-	if code != exitOK || !strings.Contains(out, "nyc is now active; a preferred step takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: no store is available\n" {
+	if code != exitOK || !strings.Contains(out, "nyc is now active; a preferred choice takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: no store is available\n" {
 		t.Errorf("failback --to nyc: exit code %d; want success, the time of the return, and a warning about the store:\n%s%s", code, out, errs)
 	}
-	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred step takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
+	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred choice takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
 		t.Errorf("the status does not announce the return in 30 minutes:\n%s", out)
 	}
 }
@@ -196,7 +196,7 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 	if run([]string{"explain", "db.s.example", "A", "--client", "192.0.2.9", "--socket", filepath.Join(s.dir, "run/control.sock")}, &out, &errs); !strings.Contains(out.String(), "no current or previous writer is known") || !strings.Contains(out.String(), "SERVFAIL") {
 		t.Errorf("explain:\n%s%s", &out, &errs)
 	}
-	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != exitOK || !strings.Contains(out, "no step, no-writer -> 127.0.0.99 (127.0.0.99), as-if-live\n") {
+	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != exitOK || !strings.Contains(out, "none (no writable node) -> 127.0.0.99 (127.0.0.99; answered although down)\n") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 }

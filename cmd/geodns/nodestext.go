@@ -47,11 +47,13 @@ func nodesText(w *printer, n *control.Nodes, workflow problem.Workflow, now time
 }
 
 func countsText(c *control.Counts) string {
-	text := fmt.Sprintf("%d up, %d down, %d unknown", c.Up, c.Down, c.Unknown)
+	text := fmt.Sprintf("%d up, %d down, %d unknown", c.Up, max(0, c.Down-c.Busy-c.Returning), c.Unknown)
 	for _, more := range []struct {
 		n    int
 		what string
 	}{
+		{c.Busy, "busy"},
+		{c.Returning, "returning"},
 		{c.Ineligible, "ineligible"},
 		{c.Refused, "not probed"},
 		{c.Joining, "joining"},
@@ -157,14 +159,17 @@ func fromText(n *control.Name) string {
 		if n.Records.Drained > 0 {
 			parts[0] = fmt.Sprintf("%d drained", n.Records.Drained)
 		} else if n.Stage == control.StageNormal && n.Policy == "failover" {
-			parts[0] = "the active step"
+			parts[0] = "the active choice"
 		} else if n.Stage == control.StageNormal && !n.Records.AllLive() {
 			parts[0] = "those that are live"
 		}
 	}
 	text := strings.Join(parts, ", ")
-	if n.Stage != control.StageNormal {
-		text += "; " + control.StageText(n.Stage)
+	if unsteady := unsteadyText(&n.Records); unsteady != "" {
+		text += "; " + unsteady
+	}
+	if fallback := n.FallbackText(); fallback != "" {
+		text += "; " + fallback
 	}
 	if kept := n.KeptText(); kept != "" {
 		text += "; " + kept
@@ -173,6 +178,20 @@ func fromText(n *control.Name) string {
 		text += "; no live nodes" + control.StrandedText(n.Stranded)
 	}
 	return text
+}
+
+// unsteadyText counts the records that are neither plainly up nor down, as in "2 busy, 1 flaky".
+func unsteadyText(r *control.Records) string {
+	var parts []string
+	add := func(n int, standing control.Standing) {
+		if n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, standing))
+		}
+	}
+	add(r.Busy, control.StandingBusy)
+	add(r.Returning, control.StandingReturning)
+	add(r.Flaky, control.StandingFlaky)
+	return strings.Join(parts, ", ")
 }
 
 func placesTable(w *printer, n *control.Nodes) {
@@ -237,11 +256,11 @@ func checkText(t *control.Target) string {
 func verdictText(w *printer, t *control.Target, now time.Time) styled {
 	code := map[string]string{"up": green, "ineligible": green, "down": red}[t.Verdict]
 	failing := t.Verdict == "up" && t.Fails > 0
-	if code == "" || failing {
+	if code == "" || failing || t.Standing != "" {
 		code = yellow
 	}
-	text := w.paint(code, t.Verdict)
-	if !t.Since.IsZero() {
+	text := w.paint(code, cmp.Or(string(t.Standing), t.Verdict))
+	if !t.Since.IsZero() && t.Standing == "" { // the time is that of the verdict
 		text += cells(" for " + plain.Age(now.Sub(t.Since)))
 	}
 	var notes []string
@@ -259,7 +278,7 @@ func verdictText(w *printer, t *control.Target, now time.Time) styled {
 		notes = append(notes, "health change deferred: this server may be isolated")
 	}
 	if t.Flaky != nil {
-		notes = append(notes, t.Flaky.String())
+		notes = append(notes, strings.TrimPrefix(t.Flaky.String(), string(t.Standing)+": "))
 	}
 	if t.Stale {
 		notes = append(notes, "no recent probe result")

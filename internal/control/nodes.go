@@ -70,7 +70,7 @@ type Counts struct {
 	Damped     int `json:"damped"`  // flapping targets that need extra successful probes
 	Flaky      int `json:"flaky"`   // targets that fail many of their probes; also counted in their state
 	Probes     int `json:"probes"`  // probes in flight
-	// Busy and Returning targets are answered in spite of their verdicts. They are also counted in their state.
+	// Busy and Returning count those of Down that are answered in spite of their verdicts.
 	Busy      int `json:"busy,omitempty"`
 	Returning int `json:"returning,omitempty"`
 }
@@ -268,13 +268,31 @@ const (
 	StageOtherFamily = "other-family"
 )
 
-// StageText returns a stage for people. Most keywords are clear enough, and stay as they are.
+// StageText returns a stage for people. The keywords are for programs.
 func StageText(stage string) string {
 	switch stage {
 	case "below-floor": // also without floor=
 		return "lacks nodes or an address family"
 	case "reached":
 		return "down but responding"
+	case "partly-live":
+		return "down but working in part"
+	case "held":
+		return "down but held"
+	case "as-if-live":
+		return "answered although down"
+	case "as-if-undrained":
+		return "answered although drained"
+	case "last-resort":
+		return "the last resort"
+	case "nothing":
+		return "an empty answer"
+	case "no-writer":
+		return "no writable node"
+	case StageOtherFamily:
+		return "only the other address family"
+	case "invalid-policy":
+		return "the policy is not valid"
 	}
 	return stage
 }
@@ -302,6 +320,19 @@ type Name struct {
 	Unfiltered bool `json:"unfiltered,omitempty"`
 	// Kept lists the MX or SRV hosts that stay in the answer only because some clients have no better one.
 	Kept []string `json:"kept,omitempty"`
+}
+
+// FallbackText says why the name does not have its usual answers, or returns "".
+func (n *Name) FallbackText() string {
+	switch {
+	case n.State == NameBusy:
+		return "spread over all nodes that still serve"
+	case n.State == NameBroken:
+		return "broken, but other names work on its nodes"
+	case n.Stage != StageNormal:
+		return StageText(n.Stage)
+	}
+	return ""
 }
 
 // KeptText explains Name.Kept. It returns "" if no host is kept.

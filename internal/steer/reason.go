@@ -40,7 +40,7 @@ func (c *Chooser) AppendReason(b []byte, in *Inputs, r *Rule, t wire.Type, res *
 		}
 	}
 	// In a cascade no site is preferred, so none is skipped for another. A failover keeps its order.
-	isSpread := in.cascades(r) && res.Widened != Normal && r.steps == nil
+	isSpread := res.IsSpread() && r.steps == nil
 	if bySite && !isSpread {
 		b = x.appendSkipped(b, order)
 	}
@@ -231,10 +231,14 @@ func (x *reason) whyNone(f Family, members []uint16) string {
 	if len(members) == 0 {
 		return "no-record"
 	}
+	answers := x.res.Stage
+	if x.res.Confined {
+		answers = Normal // a standing holds for the whole name, and its other clients get live records
+	}
 	best := StandsDrained
 	for _, i := range members {
 		m := &x.r.family[f].members[i]
-		standing := x.r.findStanding(x.in, m, x.res.Stage)
+		standing := x.r.findStanding(x.in, m, answers)
 		if standing <= StandsUnknown && x.r.eligible(x.in, m, Normal) == Eligible {
 			return ""
 		}

@@ -53,7 +53,7 @@ func (r *Rule) findStanding(in *Inputs, x *member, answers Stage) Standing {
 
 func (r *Rule) findStandingWhileOut(in *Inputs, x *member, answers Stage) Standing {
 	wider := in.widerStage(r)
-	isAdded := r.widensAt(wider, answers) && r.eligible(in, x, wider) == Eligible
+	isAdded := widensAt(wider, answers) && r.eligible(in, x, wider) == Eligible
 	switch {
 	case isAdded && wider == Restarted:
 		return StandsReturning

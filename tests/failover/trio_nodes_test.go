@@ -111,7 +111,7 @@ func TestTrioAllDown(t *testing.T) {
 	}
 	failed := x.fail(all...)
 	// The counts of targets change before the answers do. A name's line comes from the same state as its answers.
-	x.shows(`pool\.cluster\.example.*; held`, x.servers...)
+	x.shows(`pool\.cluster\.example.*; down but held`, x.servers...)
 	down := time.Now()
 	x.flush(x.servers...)
 	for _, n := range x.servers {

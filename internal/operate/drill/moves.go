@@ -22,6 +22,7 @@ type Outcome struct {
 	// Records is the sorted list of records that may be returned to the group's first client.
 	Records []string `json:"records"`
 
+	busy   bool            // the clients are spread over busy nodes
 	shares map[int]float64 // keyed by index in Program.Sites, or -1 for no site
 }
 
@@ -51,6 +52,8 @@ func (o *Outcome) String() string {
 		return "SERVFAIL"
 	case len(o.Sites) == 0 && o.Stage == steer.Normal.String():
 		return "the default CNAME"
+	case o.busy:
+		text += " (" + steer.StandsBusy.String() + ")"
 	case o.Stage == steer.BelowFloor.String(): // also without floor=
 		text += " (lacks nodes or an address family)"
 	case o.Stage != steer.Normal.String():
@@ -180,6 +183,7 @@ func (x *subject) outcome(a forecast.Answer) Outcome {
 		o.Stage = steer.Nothing.String()
 		return o
 	}
+	o.busy = a.Choice.Spread
 	for _, r := range a.Records {
 		if r.Member >= 0 && a.Choice.Stage.HasOwnRecords() {
 			o.shares[x.fates[r.Member].Site] += 100 * r.Share

@@ -318,10 +318,12 @@ func countOf(c *report.Census) Count { return Count{Live: c.Up, All: c.All, Stag
 // describeFallback describes how a name with no live records is answered, according to its empty= setting.
 func describeFallback(spec *steertxt.Steer, c *report.Census) string {
 	switch {
+	case c.Spread:
+		return "the busy nodes that still serve share the clients"
 	case c.Stage == steer.Nothing:
 		return "the answer is empty (empty=none)"
 	case c.Stage == steer.OtherFamily:
-		return "the answer is empty: the active failover step only has records of the other address family"
+		return "the answer is empty: the active failover choice only has records of the other address family"
 	case c.Stage == steer.LastResort:
 		return "the fallback addresses are served (empty=)"
 	case spec.Empty == steertxt.EmptyHold:

@@ -58,6 +58,8 @@ type Choice struct {
 	Rule  *steer.Rule
 	Type  wire.Type
 	Stage steer.Stage
+	// Spread is set if a cascade spreads the clients over busy nodes.
+	Spread bool
 	// Members lists what the policy, or that of its last resort, chose from.
 	Members []steer.Member
 }

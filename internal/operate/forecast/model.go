@@ -166,7 +166,7 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 			break
 		}
 		if choice == nil {
-			a.Choice = Choice{Rule: x.Rule, Type: x.Type, Stage: x.Result.Stage}
+			a.Choice = Choice{Rule: x.Rule, Type: x.Type, Stage: x.Result.Stage, Spread: x.Result.IsSpread()}
 		}
 		choice, a.Choice.Members = x, m.membersOf(x.Moment.Program, x.Rule, x.Type)
 		m.used.add(x, c, a.Choice.Members)

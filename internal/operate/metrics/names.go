@@ -79,7 +79,7 @@ var (
 	flakyDesc  = desc("targets_flaky", "Targets that fail many of their probes, whether they are up or down at the moment.")
 	drainsDesc = desc("drains", "Drains set by command, by state: active, scheduled.", "state")
 	namesDesc  = desc("steered_names",
-		"Steered RRsets, by state: whole (all live), reduced (partly live), nothing-live (also without an address); omitted if there are too many.", "state")
+		"Steered RRsets, by state: whole (all up), reduced (some are not), nothing-live (also without an address); omitted if there are too many.", "state")
 	sitesDownDesc = desc("sites_down", "Sites whose probed nodes are all down, unless the site is drained.")
 	unsteeredDesc = desc("unsteered_zones", "Zones with steering records that do not work as written; geodns status gives the reasons.")
 	failoversDesc = desc("failovers",

@@ -50,7 +50,7 @@ func busyNodes(s *survey) []control.Incident {
 	}
 	did := done("Spread the users over all nodes that still serve.", "Removing busy nodes would overload the others.")
 	if !slices.ContainsFunc(names, func(n *name) bool { return !n.rule.FailsOver() }) {
-		did.Short = "Spread the users over the nodes of one failover step."
+		did.Short = "Spread the users over the nodes of one failover choice."
 	}
 	switch {
 	case signLasts:

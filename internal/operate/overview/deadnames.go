@@ -98,11 +98,11 @@ func noneLive(names []*name, what string) string {
 		without = sentences(without, clause(rest, "has", "have")+" "+what+limit+".")
 	}
 	if failovers := where(names, isStuck); len(failovers) > 0 {
-		pointing = clause(failovers, "points", "point") + " to a step that is down."
+		pointing = clause(failovers, "points", "point") + " to a choice that is down."
 	}
 	for _, family := range []string{"IPv4", "IPv6"} {
 		if failovers := where(names, func(n *name) bool { return hasLostFamily(n) && n.family() == family }); len(failovers) > 0 {
-			pointing = sentences(pointing, clause(failovers, "points", "point")+" to a step that has lost "+family+".")
+			pointing = sentences(pointing, clause(failovers, "points", "point")+" to a choice that has lost "+family+".")
 		}
 	}
 	return sentences(without, pointing)
@@ -165,7 +165,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 	case why == lostFamily && n.Records.Drained == 0:
 		step := n.inputs.ActiveStep(n.rule).Step
 		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
-		did = done("It keeps "+n.Name+" at "+step+".", "No other step is better, and all clients must use one step.")
+		did = done("It keeps "+n.Name+" at "+step+".", "No other choice is better, and all clients must use one choice.")
 		fix = todo("Repair "+n.family()+" at "+step+".", "")
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
@@ -297,5 +297,5 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
 		return done("It has not switched yet.", condition), todo("Wait a few seconds.", byHand, failback)
 	}
-	return done("It did not switch.", condition), todo("Switch to a live step.", at, failback)
+	return done("It did not switch.", condition), todo("Switch to a live choice.", at, failback)
 }

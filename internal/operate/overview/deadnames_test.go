@@ -36,8 +36,8 @@ func TestBestStepHasLostFamily(t *testing.T) {
 	const records = "a._site TXT \"v=site1; net=10.1.0.0/16; net=fd00:1::/32\"\nb._site TXT \"v=site1; net=10.2.0.0/16; net=fd00:2::/32\"\n" +
 		"db A 10.1.0.1\ndb AAAA fd00:1::1\ndb A 10.2.0.1\ndb AAAA fd00:2::1\n" +
 		"db._steer TXT \"v=steer1; policy=failover; order=a,b; failback=manual; check=web\"\n"
-	repair := []string{"db.example points to a step that has lost IPv6.", "Repair IPv6 at b."}
-	failBack := []string{"a step that is down", "did not switch", "geodns failback"}
+	repair := []string{"db.example points to a choice that has lost IPv6.", "Repair IPv6 at b."}
+	failBack := []string{"a choice that is down", "did not switch", "geodns failback"}
 	for _, tt := range []struct {
 		name, down     string
 		want, unwanted []string
@@ -122,7 +122,7 @@ func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 	waitsForProbes := steer.FailoverState{Unproven: true}
 	followsPrimary := steer.FailoverState{Follows: true, Link: decision.Connected}
 	lostPrimary := steer.FailoverState{Follows: true, Link: decision.Lost}
-	const wait, act = "Wait a few seconds.", "Switch to a live step."
+	const wait, act = "Wait a few seconds.", "Switch to a live choice."
 	for _, c := range []struct {
 		name     string
 		db, ldap steer.FailoverState

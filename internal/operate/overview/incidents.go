@@ -219,7 +219,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		switch cached := m.expires.After(s.Now); {
 		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
 			x.Level = control.LevelCritical
-			did = done("It has not switched yet.", "A failover waits for new probes of both steps.")
+			did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
 		case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
 			x.Level = control.LevelCritical
 			did, fix = adviseOnStuck(s, dead)
@@ -374,7 +374,7 @@ func failbacks(s *survey) []control.Incident {
 	}
 	return []control.Incident{{
 		Kind: kindFailback, Headline: clause(names, "is", "are") + " still failed over.",
-		Detail: "The preferred step is up again.",
+		Detail: "The preferred choice is up again.",
 		Advice: []control.Advice{
 			users("No.", "The standby serves them."), done("It did not switch back.", "The policy has failback=manual."), fix,
 		},

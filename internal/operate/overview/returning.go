@@ -92,6 +92,12 @@ func waitForPeers() control.Advice {
 func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) control.Incident {
 	x.Recovering = true
 	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
+	if !slices.ContainsFunc(nodes, func(n *node) bool { return n.Standing != control.StandingReturning }) {
+		claim = clause(nodes, "is", "are") + " returning."
+		if x.Kind == kindSiteDown {
+			claim = nodes[0].site.Name + " is returning."
+		}
+	}
 	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is in progress.")
 	b.Users = usersOfRecovery()
 	if back := where(nodes, func(n *node) bool { return n.restarted }); len(back) > 0 {

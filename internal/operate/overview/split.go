@@ -51,7 +51,7 @@ func splitFailovers(s *survey) []control.Incident {
 		Headline: one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + ".",
 	}
 	if len(splits) > 1 {
-		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different steps."
+		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
 	}
 	var failed []*node
 	for _, each := range first(splits, maxNames) {
@@ -59,9 +59,9 @@ func splitFailovers(s *survey) []control.Incident {
 	}
 	x.Since, x.Detail = failures(failed)
 	b := briefing{
-		Users: users("Possibly.", "Two steps are in use at once, which matters if they do not share their data."),
-		Done:  done("It chose a step for each address family.", "Each family gets a step where it still works."),
-		Todo:  todo("Make one step work over both IPv4 and IPv6.", "To keep all clients at one step, add failback=manual to the policy."),
+		Users: users("Possibly.", "Two choices are in use at once, which matters if they do not share their data."),
+		Done:  done("It chose a choice for each address family.", "Each family gets a choice where it still works."),
+		Todo:  todo("Make one choice work over both IPv4 and IPv6.", "To keep all clients at one choice, add failback=manual to the policy."),
 	}
 	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
 }

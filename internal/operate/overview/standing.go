@@ -60,7 +60,9 @@ func (s *survey) completeStatus() {
 	nodes := &s.Status.Nodes
 	count := map[control.Standing]int{}
 	for _, t := range s.targets {
-		count[t.Standing]++
+		if t.Verdict == "down" {
+			count[t.Standing]++
+		}
 	}
 	nodes.Counts.Busy = count[control.StandingBusy]
 	nodes.Counts.Returning = count[control.StandingReturning]

@@ -100,10 +100,12 @@ func (e *Entry) reason() string {
 	if skipped != "" {
 		parts = append(parts, "skipped "+strings.ReplaceAll(skipReason.ReplaceAllString(skipped, " ($1)$2"), ",", ", "))
 	}
-	if stage != "" {
+	switch widened := e.text("widened="); {
+	case widened != "":
+		parts = append(parts, "clients are spread because of "+widened+" nodes")
+	case stage != "":
 		parts = append(parts, "fallback "+stage)
-	}
-	if skipped == "" && stage == "" && parts != nil && e.note("site=") != nil {
+	case skipped == "" && parts != nil && e.note("site=") != nil:
 		parts = append(parts, "first choice")
 	}
 	if limited := e.text("rrl="); limited != "" {

@@ -23,10 +23,12 @@ type chain struct {
 	r       *steer.Rule
 	f       steer.Family
 	members []steer.Member // indexed by record
-	drawn   bool
-	only    bool                     // the client's map record has only=yes
-	failure func(slot uint32) string // see Query.Failure
-	flaky   func(slot uint32) string // see Query.Flaky
+	// nameStage is the stage of the name as a whole, so that records have the same standing as in the status.
+	nameStage steer.Stage
+	drawn     bool
+	only      bool                     // the client's map record has only=yes
+	failure   func(slot uint32) string // see Query.Failure
+	flaky     func(slot uint32) string // see Query.Flaky
 }
 
 func (ch *chain) stage() steer.Stage { return ch.choice.Result.Stage }
@@ -102,6 +104,11 @@ func (ch *chain) targets() []Step {
 // eligible explains which records were excluded as drained or down. It also returns the number of
 // live, undrained records.
 func (ch *chain) eligible(what string) (steps []Step, live int) {
+	for _, census := range report.CensusOf(ch.m.LiveProgram, ch.r, ch.m.Verdicts, steer.NewChooser()) {
+		if census.Type == ch.choice.Type {
+			ch.nameStage = census.Stage
+		}
+	}
 	members := newStep("members", what)
 	undrained := newStep("not-drained", "")
 	alive := newStep("live", ch.healthNote())
@@ -110,7 +117,7 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		it := itemOf(m)
 		members.In = append(members.In, it)
 		if why := ch.keptWhy(i); why != "" {
-			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m), "flaky") + ", but kept, because " + why
+			it.Why = cmp.Or(drainedWhy(m), ch.liveWhy(m)) + ", but kept, because " + why
 			it.Kept = why
 			undrained.In = append(undrained.In, itemOf(m))
 			alive.In = append(alive.In, it)
@@ -125,9 +132,8 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 			live++
 		}
 		it.Why = ch.liveWhy(m)
+		it.Standing = m.Standing(ch.nameStage)
 		if ch.avoided(i) {
-			it.Why = cmp.Or(it.Why, "flaky")
-			it.Flaky = true
 			alive.Out = append(alive.Out, it)
 			continue
 		}
@@ -230,10 +236,17 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 	if m.Foreign {
 		return "external host: assumed to be live"
 	}
+	standing := m.Standing(ch.nameStage)
 	if m.Health() == steer.Eligible {
-		return ch.flakyWhy(m)
+		return ch.flakyWhy(m, standing)
 	}
-	why := m.Health().String()
+	why := standing.String()
+	switch standing {
+	case steer.StandsDrained, steer.StandsUnknown:
+		why = m.Health().String()
+	case steer.StandsJoining:
+		why += ", " + m.Health().String()
+	}
 	probes := ch.probesOf(m)
 	for i, p := range probes {
 		if i == maxProbes {
@@ -277,7 +290,7 @@ func (ch *chain) picked() []Step {
 	case steer.Confined:
 		return []Step{newStep("answers", confinedWhy)}
 	case steer.OtherFamily:
-		return []Step{newStep("answers", "A and AAAA share the active failover step, which has no live "+ch.typ()+" record: no data")}
+		return []Step{newStep("answers", "A and AAAA share the active failover choice, which has no live "+ch.typ()+" record: no data")}
 	}
 	candidates, taken := ch.choice.Candidates, ch.choice.Picked
 	answers := newStep("answers", "no limit: answers= is not set")
@@ -325,14 +338,14 @@ func (ch *chain) picked() []Step {
 	return []Step{pick, answers, order}
 }
 
-const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover step is not writable"
+const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover choice is not writable"
 
 const confinedWhy = "returning SERVFAIL because the client's map record has only=yes, and its sites have no record to return"
 
 // noneLive returns the reason for a fallback.
 func (ch *chain) noneLive() string {
 	if ch.m.ActiveStep(ch.r).Unproven {
-		return "the move to another step waits for new probes, and no record of the active step is live"
+		return "the move to another choice waits for new probes, and no record of the active choice is live"
 	}
 	if ch.only {
 		return "no record is live at the sites that only=yes allows"
@@ -351,7 +364,7 @@ func (ch *chain) nothingWhy() string {
 	if ch.r.Spec.Empty == steertxt.EmptyNone {
 		return "no record is live, so the answer is empty (empty=none)"
 	}
-	return "no failover step has a record, so the answer is empty"
+	return "no failover choice has a record, so the answer is empty"
 }
 
 // pick returns the step that lists the candidates and their shares of the clients.

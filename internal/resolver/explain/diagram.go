@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/steer"
 )
 
 // Diagram shows a Choice as a grid, with one lane per site and one gate per selection step.
@@ -156,8 +157,12 @@ func drainGate(l *Lane) Cell {
 func (d *Diagram) liveGate(l *Lane) Cell {
 	in := l.in["live"]
 	text := fmt.Sprintf("%d of %d", len(in), len(in)+len(l.out["live"]))
-	if len(in) == 0 && slices.ContainsFunc(l.out["live"], func(it Item) bool { return it.Flaky }) {
-		return Cell{"flaky", Short, isFlaky}
+	best := steer.StandsDown
+	for _, it := range l.out["live"] {
+		best = min(best, it.Standing)
+	}
+	if len(in) == 0 && best > steer.StandsUnknown && best != steer.StandsDown {
+		return Cell{best.String(), Short, "is " + best.String()}
 	}
 	if len(in) == 0 {
 		return Cell{text, Down, "is down"}

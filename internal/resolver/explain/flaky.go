@@ -2,6 +2,7 @@ package explain
 
 import (
 	"slices"
+	"strings"
 
 	"geodns/internal/steer"
 )
@@ -9,7 +10,18 @@ import (
 const isFlaky = "is flaky"
 
 // flakyWhy describes a live record whose probes often fail, or returns "".
-func (ch *chain) flakyWhy(m *steer.Member) string {
+func (ch *chain) flakyWhy(m *steer.Member, standing steer.Standing) string {
+	detail := ch.describeFlakyProbe(m)
+	switch {
+	case standing.Widens():
+		return strings.TrimSuffix(standing.String()+": "+detail, ": ")
+	case standing == steer.StandsFlaky && detail == "":
+		return standing.String()
+	}
+	return detail
+}
+
+func (ch *chain) describeFlakyProbe(m *steer.Member) string {
 	if ch.flaky == nil || ch.m.Slots == nil {
 		return ""
 	}

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/geo/towns"
+	"geodns/internal/steer"
 )
 
 // Report explains one answer. JSON keys may be added but never changed; see docs/explain.md.
@@ -220,8 +221,8 @@ type Item struct {
 	Takes *float64 `json:"takes"`
 	// After names the item that was preferred, if that is why this one was removed.
 	After string `json:"-"`
-	// Flaky is set if the record is live, but was removed because it fails many of its probes.
-	Flaky bool `json:"-"`
+	// Standing is set for the records whose health was judged.
+	Standing steer.Standing `json:"-"`
 	// Kept says why an MX or SRV host stays in the answer, if it is down or drained.
 	Kept string `json:"-"`
 }

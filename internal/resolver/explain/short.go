@@ -98,7 +98,7 @@ func (r *Report) Notes() (notes []string) {
 
 func (c *Choice) notes() (notes []string) {
 	if a := c.Active; a != nil {
-		notes = append(notes, fmt.Sprintf("Active step: %s (since %s, %s); %s", a.Step, a.Since.Format(time.RFC3339), a.Why, a.Next))
+		notes = append(notes, fmt.Sprintf("Active choice: %s (since %s, %s); %s", a.Step, a.Since.Format(time.RFC3339), a.Why, a.Next))
 	}
 	steps := map[string]Step{}
 	for _, s := range c.Steps {

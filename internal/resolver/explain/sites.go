@@ -61,7 +61,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 func (ch *chain) retryWhy() string {
 	what := "no site is up"
 	if stays := ch.r.Shared() || ch.m.ActiveStep(ch.r).Unproven; stays && ch.m.ActiveIndex(ch.r) >= 0 {
-		what = "the active step is not up"
+		what = "the active choice is not up"
 	}
 	liveOverIPv4 := func(m steer.Member) bool { return m.At(steer.BelowFloor) != m.At(steer.Normal) }
 	dualStack := len(ch.m.Members(ch.r, wire.TypeA)) > 0 && len(ch.m.Members(ch.r, wire.TypeAAAA)) > 0
@@ -187,7 +187,7 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		}
 	}
 	if active := ch.m.ActiveIndex(ch.r); active >= 0 {
-		s.Note += "; the active step is " + names[active]
+		s.Note += "; the active choice is " + names[active]
 		if ch.m.ActiveStep(ch.r).By == steer.ByForce {
 			s.Note += " (forced)"
 		}
@@ -224,7 +224,7 @@ func (ch *chain) unusedReason(p steer.Step, floor *Floor) string {
 	case floor != nil && floor.Live < floor.Need:
 		return "has too few live nodes"
 	}
-	return "another step is active"
+	return "another choice is active"
 }
 
 // unranked adds the sites to s when there is no ranking, in which case the answer may include

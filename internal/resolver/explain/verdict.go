@@ -201,7 +201,7 @@ func (d *Diagram) reason() string {
 	first := d.Lanes[0]
 	switch {
 	case d.bypassed != "":
-		return ", because the active step, " + d.bypassed + ", has no live " + d.Type + " record"
+		return ", because the active choice, " + d.bypassed + ", has no live " + d.Type + " record"
 	case d.Policy == "nearest" && len(d.Ranking) == 0:
 		return ", because its location is unknown"
 	case len(d.preference()) == 0:
@@ -212,7 +212,7 @@ func (d *Diagram) reason() string {
 	case first.cause != "":
 		return ", because " + first.Name + " " + first.cause
 	case len(d.Ranking) == 0:
-		return ", the active failover step"
+		return ", the active failover choice"
 	case first.End != Chosen || d.Ranking[0].Basis == ByNothing:
 		return ", the best remaining site"
 	case d.Map != nil && d.Ranking[0].Basis == ByMap:

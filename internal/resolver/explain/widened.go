@@ -31,7 +31,7 @@ var widenings = map[steer.Stage]struct{ name, kept, note, verdict string }{
 // added reports whether record i is a candidate only because it is busy or has restarted.
 func (ch *chain) added(i int) bool {
 	isWidened := ch.choice.Result.Widened != steer.Normal
-	return isWidened && ch.members[i].Standing(ch.stage()).Widens() && slices.Contains(ch.choice.Candidates, uint16(i))
+	return isWidened && ch.members[i].Standing(steer.Normal).Widens() && slices.Contains(ch.choice.Candidates, uint16(i))
 }
 
 // widenedSites returns the site selection step of an answer that was widened.

@@ -88,7 +88,7 @@ func TestStatusNamesTheWaitForProof(t *testing.T) {
 		c.dead.Store(true)
 		sleep(4 * time.Second)
 		step := activeSteps(c)[0]
-		const want = "another step is up; switches when new probes show that it works and that 192.0.2.1 still fails"
+		const want = "another choice is up; switches when new probes show that it works and that 192.0.2.1 still fails"
 		if got := report.SwitchCondition(step.Rule, &step.FailoverState); got != want {
 			t.Errorf("while only the peers reach the standby, the status says %q, want %q", got, want)
 		}

@@ -53,21 +53,21 @@ func trigger(r *steer.Rule, s *steer.FailoverState) string {
 	}
 	switch {
 	case s.Role:
-		return "switches when another step is the only writable one"
+		return "switches when another choice is the only writable one"
 	case s.By == steer.ByForce:
 		return "stays until " + s.Step + " recovers or you run geodns failback"
 	case s.Unproven:
-		return "another step is up; switches when new probes show that it works and that " + s.Step + " still fails"
+		return "another choice is up; switches when new probes show that it works and that " + s.Step + " still fails"
 	case s.Held:
-		return "switches when another step is up, unless " + s.Step + " recovers first"
+		return "switches when another choice is up, unless " + s.Step + " recovers first"
 	case r.Shared():
 		return leaves + " or you run geodns failback"
 	case s.First:
 		return leaves
 	case r.Spec.Failback.Mode == steertxt.FailbackAfter:
-		return leaves + " or a preferred step has been up for " + FailbackName(r)
+		return leaves + " or a preferred choice has been up for " + FailbackName(r)
 	}
-	return leaves + " or a preferred step is up"
+	return leaves + " or a preferred choice is up"
 }
 
 // Why describes who chose the active step, and why.
