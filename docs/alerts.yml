@@ -105,14 +105,14 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'Failovers that still answer with a step that is not healthy: {{ $value }}'
+          summary: 'Failovers that still answer with a site or node that is not healthy: {{ $value }}'
           runbook: runbooks/failback.md#the-active-step-is-down
       - alert: GeodnsFailedOver
         expr: max by (job) (geodns_failovers{step="other"} > 0)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: 'Failovers that are not on their first step: {{ $value }}'
+          summary: 'Failovers that are not on their preferred site or node: {{ $value }}'
           runbook: runbooks/failback.md
       - alert: GeodnsFlapping
         expr: max by (job) (changes(geodns_verdict_turns_total{state="down"}[10m]) > 5)

@@ -41,6 +41,8 @@ type Version struct {
 	Note   string    `json:"note"`
 	// Rollback is set if geodns zone rollback made it. Only the overview uses it.
 	Rollback bool `json:"-"`
+	// Commit is the git commit that was checked out just before, if that is known. Only the overview uses it.
+	Commit string `json:"-"`
 	// Added and Deleted count records, without the SOA.
 	Added   int `json:"added"`
 	Deleted int `json:"deleted"`

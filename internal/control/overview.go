@@ -175,6 +175,8 @@ type NodeView struct {
 	Standing Standing `json:"standing"`
 	// Live is set if the policy of some name can choose the node.
 	Live bool `json:"live"`
+	// ResponseSeconds is how long a recent probe took. It is 0 if the node is down or not probed.
+	ResponseSeconds float64 `json:"response-seconds,omitempty"`
 }
 
 // Region is a continent, represented by a client in one city.

@@ -72,6 +72,15 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 	c.kill("lon1", "lon2", "lon3")
 	b.await(".warning h1", "London is down")
 	b.await("[data-key=lon] .problem", "refused")
+	b.await(".verdict .runbook", "runbooks/lost-data-centre.md")
+	b.await("[data-key=nyc] .chips", `nyc1 · \S+ ms`)
+	eventually(t, func() string {
+		const want = "WARNING: London is down"
+		if got := eval[string](b, "document.title"); !strings.HasPrefix(got, want) {
+			return fmt.Sprintf("the title is %q, want %q", got, want)
+		}
+		return ""
+	})
 	b.await("#map .down", "London down")
 	b.await("#names", "nyc was lon")
 	pose()

@@ -44,6 +44,7 @@ type Surveyor struct {
 	peers *peerReader
 
 	alarms overview.Alarms
+	edits  versions.EditFinder
 }
 
 func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
@@ -69,16 +70,16 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 	return in
 }
 
-// newestVersions returns a zone's newest stored versions. Unlike History, it doesn't wait for writes.
-func (sv *Surveyor) newestVersions(name string) (list []control.Version) {
+// newestVersions returns a zone's newest stored edits. Unlike History, it doesn't wait for writes.
+func (sv *Surveyor) newestVersions(name string) []control.Version {
 	if sv.Store.DB == nil || name == "" {
 		return nil
 	}
-	stored, _ := sv.Store.DB.History([]byte(zonefile.Apex(name)), versionsShown) // store errors are reported separately
-	for i := range stored {
-		list = append(list, versions.Describe(&stored[i], false))
+	served := sv.World.Load().Zones.Get([]byte(zonefile.Apex(name)))
+	if served == nil || served.Zone == nil {
+		return nil
 	}
-	return list
+	return sv.edits.FindNewest(sv.Store.DB, served.Zone, sv.Settings.Start.Zones, versionsShown)
 }
 
 // briefInput is like overviewInput, with a status that has only the drill and the drains.

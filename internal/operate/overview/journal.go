@@ -249,8 +249,17 @@ func describe(s *survey, e entry) control.Event {
 	a, _ := netip.ParseAddr(out.Subject)
 	if n := cmp.Or(s.byAddr[a], s.byHost[e.fields["address"]]); n != nil {
 		out.Subject, out.Site = n.Name, n.site.ID
+		if wentDown && n.failsWithoutBeingDown() {
+			out.Text = because("failed a check", e.fields["reason"])
+		}
 	} else if x := s.siteNamed(out.Subject, e.fields["zone"]); x != nil {
 		out.Subject, out.Site = x.Name, x.ID
 	}
 	return out
+}
+
+// failsWithoutBeingDown reports whether the verdict "down" would contradict the node's standing.
+func (n *node) failsWithoutBeingDown() bool {
+	servesBrokenName := slices.ContainsFunc(n.names, func(of *name) bool { return of.State == control.NameBroken })
+	return n.Standing == control.StandingBusy || n.Standing == control.StandingFlaky || (servesBrokenName && !n.down())
 }

@@ -48,7 +48,7 @@ type Input struct {
 	Reported []IncidentReport
 	// Target returns the probe target in a slot of World.Verdicts.
 	Target func(slot uint32) control.Target
-	// Zones returns the status of the named zones, and Versions the newest versions of one.
+	// Zones returns the status of the named zones, and Versions the newest edits of one.
 	Zones    func(names map[string]bool) []control.Zone
 	Versions func(zone string) []control.Version
 	Journal  *Journal
@@ -86,6 +86,7 @@ func Build(in *Input) control.Overview {
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in),
 	}
 	o.Regions = lists.Map(regions(), func(r region) control.Region { return r.Region })
+	s.addResponseTimes()
 	ids := map[siteKey]string{}
 	for _, x := range first(s.sites, maxSites) {
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID

@@ -354,12 +354,17 @@ func addZones(s *survey, o *control.Overview) {
 			if version.Origin == "file" {
 				by = "zone file"
 			}
+			if version.Commit != "" {
+				by += ", after commit " + version.Commit
+			}
 			if i == 0 {
 				v.Changed, v.By = version.At, by
 			}
-			// Versions that only replicate a drain or a decision are listed as those.
-			if !version.Initial && (version.Origin != "command" || version.Rollback) {
+			if !version.Initial {
 				text := fmt.Sprintf("changed: %s added, %d removed", plain.Count(version.Added, "record"), version.Deleted)
+				if version.DiffOmitted {
+					text = "changed"
+				}
 				o.Changes = append(o.Changes, control.Event{At: version.At, Subject: v.Name, Text: text, By: by})
 			}
 		}

@@ -29,7 +29,7 @@ type renderer struct {
 func newRenderer() *renderer {
 	r := &renderer{assets: map[string]*response{}}
 	r.templates = template.New("").Funcs(template.FuncMap{
-		"number": number, "rate": rate, "percent": percent, "mark": mark,
+		"number": number, "rate": rate, "percent": percent, "mark": mark, "look": lookOf, "word": wordOf, "response": responseTime,
 		"count": plain.Count, "list": plain.List, "revision": func() string { return r.revision },
 	})
 	types := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}

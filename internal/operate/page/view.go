@@ -207,7 +207,7 @@ func (v *view) NameList() folded[nameRow] {
 		if len(v.Names) <= shownRows {
 			return n.Name + " " + n.Type
 		}
-		return fmt.Sprint(n.Policy, n.Level, n.Records, n.TTL, n.Routes)
+		return fmt.Sprint(n.Policy, n.Level, n.State, n.Records, n.TTL, n.Routes)
 	}) {
 		rows = append(rows, nameRow{g[0], v, g})
 	}

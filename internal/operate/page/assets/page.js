@@ -85,6 +85,7 @@ function showAge() {
   const age = Date.now() - built;
   const s = Math.floor(age / 1000);
   const text = s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
+  document.title = document.querySelector(root.classList.contains("lost") ? "#lost" : "[data-title]").dataset.title;
   root.classList.toggle("stale", age > STALE);
   document.getElementById("age").textContent = age > STALE ? `Data is ${text} old` : !confirmed ? "" : s < 2 ? " · live" : ` · ${text} ago`;
 }

@@ -1,0 +1,37 @@
+package overview
+
+import (
+	"time"
+
+	"geodns/internal/steer/report"
+)
+
+// timedNames limits the names of a node whose probes are looked at, because each look takes the monitor's lock.
+const timedNames = 8
+
+// addResponseTimes gives each node the duration of its newest good probe. For a busy node, a failed one counts too.
+func (s *survey) addResponseTimes() {
+	newest := map[*node]time.Time{}
+	looks := map[*node]int{}
+	for _, of := range first(s.names, maxNames) {
+		if of.inputs.Slots == nil || !of.probed {
+			continue
+		}
+		for _, u := range report.Uses(of.inputs, of.rule, of.census.Type) {
+			n := s.byAddr[u.Addr]
+			if u.Host != "" {
+				n = s.byHost[u.Host]
+			}
+			looks[n]++
+			if n == nil || looks[n] > timedNames || n.down() {
+				continue
+			}
+			for _, local := range report.TargetsOf(&u) {
+				if t := s.Target(of.inputs.Slots[local]); (t.OK || n.busy) && t.At.After(newest[n]) {
+					newest[n] = t.At
+					n.ResponseSeconds = t.Seconds
+				}
+			}
+		}
+	}
+}
