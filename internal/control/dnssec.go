@@ -65,6 +65,8 @@ type Signing struct {
 	// Expires is when the first signature expires. Overdue is set if it should have been renewed.
 	Expires time.Time `json:"expires,omitzero"`
 	Overdue bool      `json:"overdue"`
+	// KeyOnlyInMemory is set if a restart would lose a key that signs the zone.
+	KeyOnlyInMemory bool `json:"-"`
 	// Lifetime is how long the signer makes its signatures valid, judging by that of the SOA.
 	Lifetime time.Duration `json:"-"`
 }
@@ -87,6 +89,10 @@ type SigningSummary struct {
 	// that are blocked or overdue.
 	Bogus   []string `json:"bogus"`
 	Failing []string `json:"failing"`
+	// Misconfigured lists all bogus zones whose signatures are current. Usually, their DS record is wrong.
+	Misconfigured []string `json:"-"`
+	// KeysOnlyInMemory lists the zones that have Signing.KeyOnlyInMemory set.
+	KeysOnlyInMemory []string `json:"-"`
 	// MostUrgent belongs to one of the failing zones, listed or not. It is zero if none of them has signatures.
 	MostUrgent Expiry `json:"-"`
 }

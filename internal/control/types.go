@@ -39,6 +39,8 @@ type Status struct {
 	Incidents []Incident `json:"incidents"`
 	// Problems holds the entries of Reasons and Warnings, each with its code.
 	Problems []problem.Problem `json:"problems"`
+	// AllProblems also has those that Problems only counts. It is nil outside the server.
+	AllProblems []problem.Problem `json:"-"`
 	// Reasons lists why the server is degraded, as in /readyz.
 	Reasons    []string `json:"reasons"`
 	LastReload *Reload  `json:"last-reload"` // null before the first reload

@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.9. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.10. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -53,5 +53,6 @@
 //     addresses that stand in for its own. A state entry marks a server that started unconfigured, and
 //     another that acknowledged updates were lost. The file of package notification lists the parts of each incident.
 //   - 1.9 changed no encoding. Package delegation keeps a file beside the store.
+//   - 1.10 added two fields to that file: the resolver that has returned a zone, and since when its checks have failed.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

@@ -359,7 +359,7 @@ func TestLayouts(t *testing.T) {
 		before, err := os.ReadFile(path)
 		must(t, err)
 		_, err = open(path, log.logger(), 0)
-		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.9)") {
+		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.10)") {
 			t.Errorf("opening format 2.0 returned %v, want an error that it is too new", err)
 		}
 		after, err := os.ReadFile(path)
@@ -384,8 +384,8 @@ func TestLayouts(t *testing.T) {
 			mustClose(t, s)
 		}
 		writeRaw(t, path, func(tx *bolt.Tx) error {
-			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.9" {
-				t.Errorf("the stored layout is %q (error %v), want 1.9", text, err)
+			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.10" {
+				t.Errorf("the stored layout is %q (error %v), want 1.10", text, err)
 			}
 			return nil
 		})
@@ -412,7 +412,7 @@ func TestLayouts(t *testing.T) {
 			if err := put(tx, "journals", "a.example.", []byte("newer bucket")); err != nil {
 				return err
 			}
-			return layout("1.9")(tx)
+			return layout("1.99")(tx)
 		}
 		writeRaw(t, path, newer)
 		s = mustOpen(t, path, &log)
@@ -428,8 +428,8 @@ func TestLayouts(t *testing.T) {
 			if journal, err := get(tx, "journals", "a.example."); err != nil || string(journal) != "newer bucket" {
 				t.Errorf("the newer release's bucket holds %q (error %v), want it unchanged", journal, err)
 			}
-			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.9" {
-				t.Errorf("the stored layout is %q (error %v), want 1.9", text, err)
+			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.99" {
+				t.Errorf("the stored layout is %q (error %v), want 1.99", text, err)
 			}
 			return nil
 		})

@@ -129,7 +129,7 @@ func (c *company) awaitEnd(since time.Time, id string) {
 func (c *company) awaitStatus(what string, ok func(control.Status) bool) {
 	c.t.Helper()
 	for _, m := range c.Running() {
-		err := harness.Retry(3*time.Minute, time.Second, func() error {
+		err := harness.Retry(promised, time.Second, func() error {
 			s, err := control.NewClient(m.Socket).Status(c.t.Context(), false)
 			if err == nil && !ok(s) {
 				return fmt.Errorf("it has the delegations %+v and the problems %v", s.Delegations, s.Problems)
@@ -155,9 +155,11 @@ func TestMistakesAtTheRegistry(t *testing.T) {
 		"bogus DS 1 13 2 "+strings.Repeat("ab", 32))...)
 	mistaken := time.Now()
 	expected := map[string][]string{
-		"delegation-wrong": {"mixed.org", "typo.org"},
-		"delegation-lost":  {"unsigned.org", "expired.org", "moved.org"},
-		"dnssec-bogus":     {"bogus.org"},
+		"delegation-wrong":             {"mixed.org", "typo.org"},
+		"delegation-lost:unsigned.org": {"unsigned.org"},
+		"delegation-lost:expired.org":  {"expired.org"},
+		"delegation-lost:moved.org":    {"moved.org"},
+		"dnssec-bogus:bogus.org":       {"bogus.org"},
 	}
 	for id, zones := range expected {
 		for _, zone := range zones {
@@ -186,12 +188,49 @@ func TestClosedPort(t *testing.T) {
 			suite.Outages.Only(t)
 			needs.Programs(t, "nft")
 			c := startCompany(t)
-			c.primary.MustShell("nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; " +
-				"add rule ip wall in iif != lo " + transport + " dport 53 drop'")
+			closePort(c.primary, transport)
 			c.awaitMessage(time.Now(), "delegation-server-silent", "over "+strings.ToUpper(transport)+".")
 			c.primary.MustShell("nft delete table ip wall")
 			c.awaitEnd(time.Now(), "delegation-server-silent")
 		})
+	}
+}
+
+func closePort(m *harness.Machine, transport string) {
+	m.MustShell("nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; " +
+		"add rule ip wall in iif != lo " + transport + " dport 53 drop'")
+}
+
+func TestPortClosedEverywhereIsOnePage(t *testing.T) {
+	suite.Waits(t, promised)
+	suite.Outages.Only(t)
+	needs.Programs(t, "nft")
+	var labels []string
+	for i := range 59 {
+		labels = append(labels, fmt.Sprint("customer", i))
+	}
+	c := startCompany(t, labels...)
+	c.primary.Kill()
+	c.AwaitPrimary()
+	c.primary.Start()
+	c.AwaitProtected()
+	earlier := len(c.readChat())
+	c.tree.Delegate(slices.DeleteFunc(slices.Clone(c.right), func(record string) bool { return strings.Contains(record, "customer7.") })...)
+	for _, m := range c.Members {
+		closePort(m, "udp")
+	}
+	closed := time.Now()
+	want := []string{"name-servers-failing", "delegation-lost:customer7.org"}
+	c.awaitMessage(closed, want[0], "CRITICAL")
+	for _, m := range c.Members {
+		m.MustShell("nft delete table ip wall")
+	}
+	c.awaitEnd(time.Now(), want[0])
+	for _, m := range c.readChat()[earlier:] {
+		t.Log(m.body)
+		if strings.Contains(m.body, "CRITICAL") && !slices.Contains(want, m.Incident.ID) {
+			t.Errorf("got %s, want no pages but %q", m.body, want)
+		}
 	}
 }
 
@@ -208,11 +247,11 @@ func TestRebootAndLostSiteAreNoFaults(t *testing.T) {
 
 	// A false alarm would come before the end of a real one that begins later.
 	c.tree.Delegate(c.listRecords("example")...)
-	c.awaitMessage(time.Now(), "delegation-lost", "later.org")
+	c.awaitMessage(time.Now(), "delegation-lost:later.org", "later.org")
 	c.tree.Delegate(c.right...)
-	c.awaitEnd(time.Now(), "delegation-lost")
+	c.awaitEnd(time.Now(), "delegation-lost:later.org")
 	for _, m := range c.readChat() {
-		if m.Incident.ID != "delegation-lost" && strings.Contains(m.body, "delegation") {
+		if m.Incident.ID != "delegation-lost:later.org" && strings.Contains(m.body, "delegation") {
 			t.Errorf("got %s, want no other message about the delegation", m.body)
 		}
 	}

@@ -127,6 +127,12 @@ var (
 		"A name server that the parent lists does not answer for the zone.", delegationEnd)
 	DelegationDSWrong = OfDelegation.remembered("delegation-ds-wrong",
 		"The parent's DS record matches no key of the zone.", delegationEnd)
+	ZoneUnresolvable = OfDelegation.remembered("zone-unresolvable",
+		"Resolvers no longer return a zone, although they return others from the same name servers.", delegationEnd)
+	NameServersFailing = OfDelegation.remembered("name-servers-failing",
+		"Resolvers no longer return the zones of these name servers.", delegationEnd)
+	DelegationUnknown = OfDelegation.remembered("delegation-unknown",
+		"A delegation could not be checked for a day.", delegationEnd)
 )
 
 // ALIAS records.

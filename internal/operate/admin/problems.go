@@ -124,6 +124,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 	for i, p := range list {
 		list[i] = s.Workflows.Redirect(p)
 	}
+	s.AllProblems = list
 	s.Problems = problem.Arrange(list)
 	s.Reasons, s.Warnings = problem.Lines(s.Problems)
 }

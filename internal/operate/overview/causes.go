@@ -190,7 +190,7 @@ func covers(s *survey, cause, effect *control.Incident) bool {
 	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), s.kinds[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }
 	switch cause.Kind {
-	case kindIsolated, kindEtcd:
+	case kindIsolated, kindEtcd, kindNameServers:
 		return true
 	case kindCutOff:
 		home, _ := cutOff(s.Status)

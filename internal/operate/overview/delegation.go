@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -8,7 +9,62 @@ import (
 	"geodns/internal/control"
 )
 
-// This file joins the faults of delegations with other incidents. Their own kinds are rows in kinds.go.
+// This file reports the zones that resolvers cannot reach, and joins the faults of delegations with other incidents.
+// The lesser faults are only rows in kinds.go.
+
+const asCachesExpire = "Yes, as the caches of resolvers expire."
+
+// failingNameServers lists no zones as failed, because each server notices the fault with other zones.
+func failingNameServers(s *survey) []control.Incident {
+	faults := where(s.problems(problem.NameServersFailing), func(p problem.Problem) bool { return !s.isKnownAsBogus(p.Zone) })
+	if len(faults) == 0 {
+		return nil
+	}
+	p := problem.Oldest(faults)
+	return []control.Incident{{
+		Kind: kindNameServers, Since: p.Since, Headline: "Resolvers get no valid answers from the name servers.",
+		Advice: []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)},
+	}}
+}
+
+func (s *survey) isKnownAsBogus(zone string) bool {
+	return s.Status.DNSSEC != nil && slices.Contains(s.Status.DNSSEC.Bogus, zone)
+}
+
+// unreachableZones gives each zone an incident, so that its open alert does not swallow that of the next.
+func unreachableZones(s *survey) (list []control.Incident) {
+	shared := s.problems(problem.NameServersFailing)
+	for _, p := range s.allProblems(problem.DelegationLost) {
+		x := s.describeUnreachable(kindDelegationLost, p, "is no longer delegated to its name servers.")
+		holdsNameServers := slices.ContainsFunc(shared, func(o problem.Problem) bool { return o.Zone == p.Zone })
+		if holdsNameServers && !s.isKnownAsBogus(p.Zone) {
+			x.Cause = kindNameServers
+		}
+		list = append(list, x)
+	}
+	for _, p := range s.allProblems(problem.ZoneUnresolvable) {
+		if !s.isKnownAsBogus(p.Zone) {
+			list = append(list, s.describeUnreachable(kindUnresolvable, p, "can no longer be resolved."))
+		}
+	}
+	list = append(list, misconfiguredZones(s)...)
+	// The newest come first, because the others have had their message.
+	slices.SortStableFunc(list, func(a, b control.Incident) int { return cmp.Or(worstFirst(a, b), b.Since.Compare(a.Since)) })
+	return truncateIncidents(list, maxIncidents)
+}
+
+// allProblems includes the problems that the status only counts, so that no zone hides behind others.
+func (s *survey) allProblems(code problem.Code) []problem.Problem {
+	return where(s.Status.AllProblems, func(p problem.Problem) bool { return p.Code == code })
+}
+
+func (s *survey) describeUnreachable(kind string, p problem.Problem, predicate string) control.Incident {
+	x := control.Incident{Kind: kind, Since: p.Since, Advice: []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)}}
+	x.Subjects = []string{short(p.Zone)}
+	x.Headline = short(p.Zone) + " " + predicate
+	x.Level = s.capLevel(p.Zone, s.levelOf(&x))
+	return x
+}
 
 // failingListedSecondaries returns, for each listed name server that fails, the outside secondary at its address, or "".
 // A member's closed port has a remedy of its own, so it is no mere consequence.
@@ -28,8 +84,8 @@ func failingListedSecondaries(s *survey) (names []string) {
 // lastingWrongDS returns the wrong DS records that are worth a message. The signer may find the same fault, so both
 // share one incident.
 func (s *survey) lastingWrongDS() []problem.Problem {
-	return where(s.problems(problem.DelegationDSWrong), func(p problem.Problem) bool {
-		return p.Zone != "" && s.Now.Sub(p.Since) >= control.DelegationPatience
+	return where(s.allProblems(problem.DelegationDSWrong), func(p problem.Problem) bool {
+		return s.Now.Sub(p.Since) >= control.DelegationPatience
 	})
 }
 

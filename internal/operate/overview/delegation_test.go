@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,17 +18,20 @@ func withFaults(code problem.Code, ages ...time.Duration) func(*Input) {
 			zone := strings.Repeat("sub.", i) + "example."
 			in.Status.Problems = append(in.Status.Problems, problem.Problem{Code: code, Zone: zone, Text: "wrong", Since: in.Now.Add(-age)})
 		}
+		in.Status.AllProblems = in.Status.Problems
 		in.Status.Problems = problem.Arrange(in.Status.Problems)
 	}
 }
 
 func TestOnlyLastingFaultsOfDelegationsNotify(t *testing.T) {
 	for code, want := range map[problem.Code]string{
-		problem.DelegationLost:          "critical delegation-lost [example]",
+		problem.DelegationLost:          "critical delegation-lost:example []",
+		problem.ZoneUnresolvable:        "critical zone-unresolvable:example []",
+		problem.NameServersFailing:      "critical name-servers-failing []",
 		problem.DelegationForeignServer: "warning delegation-wrong [example]",
 		problem.DelegationGlueWrong:     "warning delegation-wrong [example]",
 		problem.DelegationServerSilent:  "warning delegation-server-silent [example]",
-		problem.DelegationDSWrong:       "critical dnssec-bogus [example]",
+		problem.DelegationDSWrong:       "critical dnssec-bogus:example [example]",
 	} {
 		sc := scene{edit: withFaults(code, 6*time.Minute, time.Minute)}
 		x := sc.overview(t).Incidents[0]
@@ -46,5 +50,28 @@ func TestForeignServerKeepsTheOutageInDoubt(t *testing.T) {
 	got := sc.overview(t).Incidents[0].Answer(control.UsersQuestion)
 	if got.Short != "Unknown." || !strings.Contains(got.Long, "delegation is wrong") {
 		t.Errorf("are users affected? got %q %q, want that to be unknown because of the delegation", got.Short, got.Long)
+	}
+}
+
+func TestCustomersFaultsHideNoOtherOutage(t *testing.T) {
+	const customers = 30
+	own := strings.Repeat("sub.", customers) + "example."
+	for code, kind := range map[problem.Code]string{
+		problem.DelegationLost: kindDelegationLost, problem.ZoneUnresolvable: kindUnresolvable, problem.DelegationDSWrong: kindDNSSECBogus,
+	} {
+		sc := scene{edit: func(in *Input) {
+			in.NonCritical = func(zone string) bool { return zone != own }
+			withFaults(problem.NameServersFailing, time.Hour, time.Hour)(in)
+			withFaults(code, slices.Repeat([]time.Duration{time.Hour}, customers+1)...)(in)
+		}}
+		var got []string
+		for _, x := range sc.overview(t).Incidents {
+			if x.Level == control.LevelCritical {
+				got = append(got, x.ID)
+			}
+		}
+		if want := []string{kindNameServers, idOf(kind, short(own))}; !slices.Equal(got, want) {
+			t.Errorf("with %s in %d other zones, the critical incidents are %q, want %q", code, customers, got, want)
+		}
 	}
 }

@@ -30,8 +30,9 @@ func incidents(s *survey) []control.Incident {
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
 		removedNames(s), warnings(s))
-	list = slices.Concat(isolation(s), list, aliasTargets(s), cutOffServer(s), etcdDown(s), fromProblems(s),
-		waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
+	ofZones := unreachableZones(s)
+	list = slices.Concat(isolation(s), failingNameServers(s), list, aliasTargets(s), cutOffServer(s), etcdDown(s), fromProblems(s),
+		ofZones, waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
 	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}
@@ -45,7 +46,7 @@ func incidents(s *survey) []control.Incident {
 		}
 	}
 	slices.SortStableFunc(list, worstFirst)
-	list = truncateIncidents(list, maxIncidents)
+	list = truncateIncidents(list, maxIncidents+len(ofZones)) // expired domains must not displace the rest
 	tidyHidden(list)
 	link(s, list)
 	calmStops(list)

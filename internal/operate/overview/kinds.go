@@ -63,6 +63,9 @@ const (
 	kindDelegationLost   = "delegation-lost"
 	kindDelegationWrong  = "delegation-wrong"
 	kindDelegationSilent = "delegation-server-silent"
+	kindDelegationBlind  = "delegation-unknown"
+	kindUnresolvable     = "zone-unresolvable"
+	kindNameServers      = "name-servers-failing"
 
 	kindZoneDown      = "zone-down"
 	kindZoneDiffers   = "zone-differs"
@@ -290,7 +293,16 @@ func kinds() map[string]kind {
 
 		kindDelegationLost: {
 			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.DelegationLost},
-			headline: "A zone is no longer delegated to its name servers.", affected: "Yes, as the caches of resolvers expire.",
+		},
+		kindUnresolvable: {
+			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.ZoneUnresolvable},
+		},
+		kindNameServers: {
+			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.NameServersFailing},
+		},
+		kindDelegationBlind: {
+			level: warning, runbook: delegation, explains: []problem.Code{problem.DelegationUnknown}, causes: networkOr(),
+			headline: "A delegation can no longer be checked.", affected: "Unknown. An expired domain may go unnoticed.",
 		},
 		kindDelegationWrong: {
 			level: warning, runbook: delegation, patience: control.DelegationPatience,
@@ -299,7 +311,8 @@ func kinds() map[string]kind {
 		},
 		kindDelegationSilent: {
 			level: warning, runbook: delegation, patience: control.DelegationPatience,
-			explains: []problem.Code{problem.DelegationServerSilent}, causes: []string{kindSecondary}, servers: failingListedSecondaries,
+			explains: []problem.Code{problem.DelegationServerSilent}, servers: failingListedSecondaries,
+			causes:   []string{kindNameServers, kindSecondary},
 			headline: "A name server in a delegation does not answer.", affected: "Some wait until their resolver tries another server.",
 		},
 

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -12,33 +13,55 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// bogusZones reports the zones that validating resolvers reject.
+// bogusZones reports the zones whose signatures have expired, which is the fault of the name servers.
 func bogusZones(s *survey) []control.Incident {
-	bogus := slices.Clone(cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).Bogus)
-	wrongDS := s.lastingWrongDS()
-	var fix control.Advice
-	switch {
-	case len(bogus) > 0:
-		fix = todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", bogus[0]))
-	case len(wrongDS) > 0:
-		fix = adviseOnProblem(wrongDS[0])
-	default:
+	sum := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{})
+	expired := where(sum.Bogus, func(zone string) bool { return !slices.Contains(sum.Misconfigured, zone) })
+	if len(expired) == 0 {
 		return nil
 	}
-	for _, p := range wrongDS {
-		bogus = lists.AppendNew(bogus, p.Zone)
+	return []control.Incident{describeBogus(s.adviseOnBogus(expired[0]), expired...)}
+}
+
+// misconfiguredZones reports each zone that validating resolvers reject for a reason of its own.
+func misconfiguredZones(s *survey) (list []control.Incident) {
+	addZone := func(zone string, since time.Time, fix control.Advice) {
+		x := describeBogus(fix, zone)
+		x.Subjects = x.Failed
+		x.Since = since
+		x.Level = s.capLevel(zone, control.LevelCritical)
+		x.Explains = []problem.Code{problem.DelegationDSWrong}
+		list = append(list, x)
 	}
-	zones := lists.Map(bogus, short)
-	return []control.Incident{{
+	fromSigner := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).Misconfigured
+	since := map[string]time.Time{}
+	for _, p := range s.lastingWrongDS() {
+		since[p.Zone] = p.Since
+		if !slices.Contains(fromSigner, p.Zone) {
+			addZone(p.Zone, p.Since, adviseOnProblem(p))
+		}
+	}
+	for _, zone := range fromSigner {
+		addZone(zone, since[zone], s.adviseOnBogus(zone))
+	}
+	return list
+}
+
+func (s *survey) adviseOnBogus(zone string) control.Advice {
+	return todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", zone))
+}
+
+func describeBogus(fix control.Advice, names ...string) control.Incident {
+	zones := lists.Map(names, short)
+	return control.Incident{
 		Kind: kindDNSSECBogus, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
 		Headline: "DNSSEC validation fails for " + plain.List(zones, 3) + ".",
-		Explains: []problem.Code{problem.DelegationDSWrong},
 		Advice: []control.Advice{
 			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 			done("It serves the last version that it has.", ""),
 			fix,
 		},
-	}}
+	}
 }
 
 // signingFaults reports the zones that cannot be signed.

@@ -38,14 +38,13 @@ type comparison struct {
 
 // judgeReferral decides whether the zone is delegated to us, and lists what the parent has wrong.
 func (c *comparison) judgeReferral(was record) finding {
-	toUs := slices.ContainsFunc(c.servers, func(s server) bool { return slices.ContainsFunc(s.addrs, c.us.serves) })
 	// This alone proves little: a zone that was copied from the provider names the provider's servers.
 	asInZone := slices.ContainsFunc(c.servers, c.matchesZone)
 	wasProven := was.Delegated && was.Presumed == ""
 	hosts := strings.Join(lists.Map(c.servers, func(s server) string { return s.host }), " ")
 	sameAsPresumed := was.Presumed != "" && was.Presumed == hosts
 	switch {
-	case toUs, asInZone && wasProven:
+	case c.leadsToUs(), asInZone && wasProven:
 		return finding{state: delegated, faults: c.findFaults()}
 	case asInZone && (was.Delegated || c.us.mayBeHidden):
 		return finding{state: delegated, faults: c.findFaults(), presumed: hosts}
@@ -60,6 +59,10 @@ func (c *comparison) judgeReferral(was record) finding {
 		}
 	}
 	return finding{state: undelegated, foreignDS: c.hasForeignDS(), foreignNS: asInZone}
+}
+
+func (c *comparison) leadsToUs() bool {
+	return slices.ContainsFunc(c.servers, func(s server) bool { return slices.ContainsFunc(s.addrs, c.us.serves) })
 }
 
 func (c *comparison) findFaults() []fault {

@@ -104,16 +104,13 @@ func (w *Watcher) noteDelegated(name string) {
 		return
 	}
 	w.setRecord(e, record{Delegated: true})
-	if e.item.Scheduled() { // otherwise it is being checked
-		w.queueOf(e).Set(&e.item, neverChecked())
-		w.loop.Wake()
-	}
+	w.checkSoon(e)
 }
 
 func (w *Watcher) drawLostZones() map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.faulty.Len() == 0 {
+	if w.faulty.Len()+w.failing.Len() == 0 {
 		return nil
 	}
 	names := map[string]bool{}

@@ -34,6 +34,7 @@ import (
 const (
 	resolverAddr = "203.0.113.1"
 	registryAddr = "203.0.113.2"
+	companyAddr  = "203.0.113.7" // a second resolver
 	registryIPv6 = "2001:db8:f::2"
 
 	// right is each zone's own name servers, and so its right delegation.
@@ -78,17 +79,19 @@ type internet struct {
 	dropped []string // beginnings of paths such as "tcp 192.0.2.2"
 	tamper  func(to string, r *dns.Msg)
 	away    string // a member that is not heard
-	shared  map[string][]fleet.Shared
-	// parentQueries holds the times of the queries to the registry, and asked counts all by their name.
+	shared  map[sharedKey]fleet.Shared
+	// parentQueries holds the times of the queries to the registry and the resolvers, and asked counts all by their name.
 	parentQueries []time.Time
 	asked         map[string]int
 }
+
+type sharedKey struct{ topic, key, server string }
 
 func simulate(t *testing.T, test func(t *testing.T, n *internet)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &internet{
 			t: t, world: world.NewCurrent(), config: commonConfig, entered: right,
-			shared: map[string][]fleet.Shared{}, asked: map[string]int{}, tamper: func(string, *dns.Msg) {},
+			shared: map[sharedKey]fleet.Shared{}, asked: map[string]int{}, tamper: func(string, *dns.Msg) {},
 		}
 		n.serve(right, "example.org.")
 		test(t, n)
@@ -137,7 +140,7 @@ func (n *internet) Exchange(ctx context.Context, c dnsclient.Client, to netip.Ad
 			n.tamper(address, r)
 		}
 	})
-	if r == nil {
+	if r == nil || !r.Response { // tamper may clear the flag
 		time.Sleep(c.Timeout)
 		return nil, dnsclient.ErrTimeout
 	}
@@ -148,7 +151,11 @@ func (n *internet) answer(address string, q *dns.Msg) *dns.Msg {
 	r := new(dns.Msg).SetReply(q)
 	name := q.Question[0].Name
 	switch address {
-	case resolverAddr:
+	case resolverAddr, companyAddr:
+		n.parentQueries = append(n.parentQueries, time.Now())
+		if n.world.Load().Zones.Get([]byte(zonefile.Apex(name))) != nil {
+			r.Ns = []dns.RR{&dns.SOA{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSOA}, Ns: "ns1." + name}}
+		}
 		r.RecursionAvailable = true
 		known := "@ NS tld\ntld A " + registryAddr + "\ntld AAAA " + registryIPv6 + "\nns.provider A 203.0.113.3\n"
 		r.Answer = recordsOf(name, parseRecords("org.", known, q.Question[0].Qtype))
@@ -240,19 +247,21 @@ func (m *member) Status() (s fleet.Status) {
 	return s
 }
 
-func (m *member) Share(_ string, values map[string][]byte) {
+func (m *member) Share(topic string, values map[string][]byte) {
 	m.n.locked(func() {
 		for key, value := range values {
-			m.n.shared[key] = append(m.n.shared[key], fleet.Shared{Server: m.name, Value: value, At: time.Now()})
+			m.n.shared[sharedKey{topic, key, m.name}] = fleet.Shared{Server: m.name, Value: value, At: time.Now()}
 		}
 	})
 }
 
-func (m *member) Shared(string) map[string][]fleet.Shared {
+func (m *member) Shared(topic string) map[string][]fleet.Shared {
 	all := map[string][]fleet.Shared{}
 	m.n.locked(func() {
-		for key, list := range m.n.shared {
-			all[key] = slices.DeleteFunc(slices.Clone(list), func(s fleet.Shared) bool { return s.Server == m.name })
+		for at, value := range m.n.shared {
+			if at.topic == topic && at.server != m.name {
+				all[at.key] = append(all[at.key], value)
+			}
 		}
 	})
 	return all

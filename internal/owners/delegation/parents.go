@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
+	"geodns/internal/dns/dnsclient"
 	"geodns/internal/owners/outside"
 )
 
@@ -22,8 +23,6 @@ const maxParentHosts = 3
 // zone's own NS records and no glue. It is not safe for concurrent use.
 type parents struct {
 	outside.Asker
-	gap   func() time.Duration // between two queries
-	asked time.Time
 	// zones holds the closest zone at or above a name, and hosts the addresses of name servers.
 	zones cache[*parent]
 	hosts cache[[]netip.Addr]
@@ -84,10 +83,17 @@ func (c *cache[T]) get(name string, outdated time.Time, fetch func() (T, error))
 	return value, err
 }
 
-// awaitTurn paces all that can reach a parent, which includes what the resolver may not have cached.
-func (ps *parents) awaitTurn(ctx context.Context) {
-	due.Sleep(ctx, ps.gap()-time.Since(ps.asked))
-	ps.asked = time.Now()
+// pacedNetwork keeps a gap between the queries to parents and resolvers. It is not safe for concurrent use.
+type pacedNetwork struct {
+	outside.Network
+	gap   func() time.Duration
+	asked time.Time
+}
+
+func (n *pacedNetwork) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	due.Sleep(ctx, n.gap()-time.Since(n.asked))
+	n.asked = time.Now()
+	return n.Network.Exchange(ctx, c, to, q)
 }
 
 // fetchReferral asks a zone's parent. An error means that the delegation is unknown.
@@ -96,6 +102,10 @@ func (ps *parents) fetchReferral(ctx context.Context, name string, outdated time
 	if err != nil {
 		return referral{}, fmt.Errorf("cannot find the parent: %w", err)
 	}
+	return ps.fetchReferralFrom(ctx, p, name, outdated)
+}
+
+func (ps *parents) fetchReferralFrom(ctx context.Context, p *parent, name string, outdated time.Time) (referral, error) {
 	ref, err := ps.askParent(ctx, p, name, outdated)
 	for i := range ref.servers {
 		s := &ref.servers[i]
@@ -117,7 +127,6 @@ func nameAbove(name string) string {
 // findZone returns the closest zone at or above a name. After a domain has expired, that is its registry.
 func (ps *parents) findZone(ctx context.Context, name string, outdated time.Time) (*parent, error) {
 	return ps.zones.get(name, outdated, func() (*parent, error) {
-		ps.awaitTurn(ctx)
 		r, err := ps.Resolve(ctx, name, dns.TypeNS, outside.Unchecked)
 		if err != nil {
 			return nil, err
@@ -134,7 +143,6 @@ func (ps *parents) findZone(ctx context.Context, name string, outdated time.Time
 
 func (ps *parents) lookUpHost(ctx context.Context, host string, outdated time.Time) ([]netip.Addr, error) {
 	return ps.hosts.get(host, outdated, func() ([]netip.Addr, error) {
-		ps.awaitTurn(ctx)
 		addrs, err := ps.LookUp(ctx, host)
 		return chooseAddresses(addrs), err
 	})
@@ -188,7 +196,6 @@ func (ps *parents) askAddress(ctx context.Context, a netip.Addr, name string, tr
 	if refusal := ps.Settings.GuardFor(to).Check(a); refusal != nil {
 		return nil, fmt.Errorf("%w; add it to probe-allow", refusal)
 	}
-	ps.awaitTurn(ctx)
 	return ps.Ask(ctx, to, name, dns.TypeNS, transport)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -16,7 +17,7 @@ func (w *Watcher) Problems() (list []problem.Problem) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.zones {
-		for _, f := range e.Faults {
+		for _, f := range e.agreedFaults() {
 			p := problem.Problem{Code: f.Code, Zone: e.name, Text: f.Text, Remedy: f.Remedy, Since: f.Since}
 			if f.Address.IsValid() {
 				p.Peer = f.Address.String()
@@ -30,7 +31,27 @@ func (w *Watcher) Problems() (list []problem.Problem) {
 	slices.SortFunc(list, func(a, b problem.Problem) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Text, b.Text))
 	})
-	return list
+	return append(list, w.describeBlindness()...)
+}
+
+// describeBlindness returns one problem for all zones whose checks used to work. Those with an outage are reported anyway.
+func (w *Watcher) describeBlindness() []problem.Problem {
+	var names []string
+	for name, e := range w.zones {
+		if !e.Blind.IsZero() && time.Since(e.Blind) >= blindPatience && !e.Faults.stopResolvers() {
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	why := plain.Aside(w.zones[names[0]].last.whyBlind())
+	return []problem.Problem{{
+		Code:   problem.DelegationUnknown,
+		Text:   "the delegation of " + plain.List(lists.Map(names, display), maxNamed) + " could not be checked for a day" + why,
+		Remedy: "check that this server reaches its resolver, and port 53 of the parent's name servers",
+	}}
 }
 
 // Summary counts the zones by their state, or returns nil if none is watched.
@@ -45,7 +66,7 @@ func (w *Watcher) Summary() *control.Delegations {
 	unanswered := ""
 	for name, e := range w.zones {
 		switch {
-		case len(e.Faults) > 0:
+		case len(e.agreedFaults()) > 0:
 			sum.Faulty++
 		case e.last.state == delegated:
 			sum.Delegated++

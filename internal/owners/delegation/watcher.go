@@ -1,5 +1,6 @@
 // Package delegation owns what a server knows about its zones' delegations. It asks each parent (parents.go), compares
-// the referral with the zone (compare.go), and asks the listed servers (servers.go). It only reports, and changes no answer.
+// the referral with the zone (compare.go), and asks the listed servers (servers.go) and the resolvers (resolve.go).
+// It only reports, and changes no answer.
 //
 // Every server of a fleet watches by itself, because only another server can see that its port is closed. So a takeover
 // loses nothing. A zone has faults only once it has been delegated to us, which a restarted server reads from a file,
@@ -29,8 +30,12 @@ import (
 const (
 	// checkEvery is the pause between the checks of a zone, and recheckEvery the same while it has faults or has yet to arrive.
 	checkEvery, recheckEvery = 5 * time.Minute, time.Minute
-	// queryGap is the mean time between two queries of the whole fleet to parents.
-	queryGap = 500 * time.Millisecond
+	// queryGap is the mean time between two queries of the whole fleet to parents and resolvers.
+	queryGap = 334 * time.Millisecond
+	// Below fewZones, the gap shrinks, because a whole round is only a few queries.
+	fewZones = 10
+	// blindPatience is how long the checks of a zone may fail before that is a problem.
+	blindPatience = 24 * time.Hour
 	// tendEvery is how often the watcher looks for new zones, and exchanges its memory.
 	tendEvery = 10 * time.Second
 )
@@ -53,16 +58,19 @@ type Uses struct {
 // Watcher checks the delegations of all public zones, one at a time. It is safe for concurrent use.
 type Watcher struct {
 	Uses
-	parents parents // only the goroutine of the checks uses it
+	parents parents                     // only the goroutine of the checks uses it
+	views   map[netip.AddrPort]*parents // likewise; see parentsAt
 	loop    due.Loop
 
 	mu    sync.Mutex
 	zones map[string]*entry // by name
 	// listed is the table that zones was made from. It must not keep replaced zones in memory.
 	listed weak.Pointer[world.Table]
-	// sound and faulty order the zones by the start of their last check.
-	sound, faulty due.Queue
-	reloaded      time.Time
+	// These order the zones by the start of their last check. Those that resolvers fail on do not wait behind lesser faults.
+	sound, faulty, failing due.Queue
+	reloaded               time.Time
+	// sampled is when a zone was last resolved, or drawn by keepSampling.
+	sampled time.Time
 	// silent names the zone that reports an address as silent. Other zones do not wait for that address.
 	silent map[netip.Addr]string
 	memory memory
@@ -74,12 +82,16 @@ type entry struct {
 	record
 	last finding
 	item due.Item
+	// checked is when the last check began, and disputed when another server last said that the zone works.
+	checked, disputed time.Time
 }
 
 // New returns a watcher with the memory of the last run.
 func New(u Uses) *Watcher {
 	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[string]*entry{}, silent: map[netip.Addr]string{}}
-	w.parents = parents{Asker: u.Asker, gap: w.gapPerServer}
+	w.parents.Asker = u.Asker
+	w.parents.Network = &pacedNetwork{Network: u.Network, gap: w.gapPerServer}
+	w.views = map[netip.AddrPort]*parents{}
 	w.restoreMemory()
 	w.listZones()
 	return w
@@ -87,7 +99,9 @@ func New(u Uses) *Watcher {
 
 func (w *Watcher) gapPerServer() time.Duration {
 	servers := max(1, len(w.Settings.Config().Fleet.Servers), len(w.Fleet.Status().Servers))
-	return queryGap * time.Duration(servers)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return queryGap * time.Duration(servers*min(len(w.zones), fewZones)) / fewZones
 }
 
 // Run watches until ctx is done.
@@ -97,6 +111,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	for due.Rest(ctx, tendEvery) {
 		w.listZones()
 		w.exchangeMemory()
+		w.exchangeOpinions()
+		w.keepSampling()
 		w.saveMemory(savePausePerZone)
 	}
 	checks.Wait()
@@ -165,6 +181,9 @@ func (w *Watcher) entryOf(name string) *entry {
 	}
 	e := &entry{name: name}
 	e.item.Value = e
+	if z := w.servedZone(name); z != nil {
+		e.last.service.hosts = nameServersOf(z)
+	}
 	w.setRecord(e, w.memory.restored[name])
 	w.queueOf(e).Set(&e.item, neverChecked())
 	return e
@@ -173,20 +192,48 @@ func (w *Watcher) entryOf(name string) *entry {
 // neverChecked returns a time before all checks. The zero time would take an item out of its queue.
 func neverChecked() time.Time { return time.Unix(1, 0) }
 
+// checkSoon puts a zone even before the new ones.
+func (w *Watcher) checkSoon(e *entry) {
+	if e.item.Scheduled() { // otherwise it is being checked
+		w.queueOf(e).Set(&e.item, neverChecked().Add(-time.Millisecond))
+		w.loop.Wake()
+	}
+}
+
+// keepSampling keeps hours of new or undelegated zones from delaying the news that all zones fail.
+func (w *Watcher) keepSampling() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.sampled) < checkEvery+recheckEvery {
+		return
+	}
+	w.sampled = time.Now()
+	for _, e := range w.zones {
+		if e.Resolver.IsValid() && !e.Faults.breakDelegation() && !e.Faults.stopResolvers() {
+			w.checkSoon(e)
+			return
+		}
+	}
+}
+
 func (w *Watcher) queueOf(e *entry) *due.Queue {
+	if e.Faults.stopResolvers() {
+		return &w.failing
+	}
 	if len(e.Faults) > 0 || e.last.unserved {
 		return &w.faulty
 	}
 	return &w.sound
 }
 
-// checkNext checks the next due zone of each queue, so that neither starves the other. It returns the time until more is due.
+// checkNext checks the next due zone of each queue, so that none starves another. It returns the time until more is due.
 func (w *Watcher) checkNext(ctx context.Context) time.Duration {
+	w.checkOldest(ctx, &w.failing, recheckEvery)
 	w.checkOldest(ctx, &w.faulty, recheckEvery)
 	w.checkOldest(ctx, &w.sound, checkEvery)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return min(w.timeUntilDue(&w.faulty, recheckEvery), w.timeUntilDue(&w.sound, checkEvery))
+	return min(w.timeUntilDue(&w.failing, recheckEvery), w.timeUntilDue(&w.faulty, recheckEvery), w.timeUntilDue(&w.sound, checkEvery))
 }
 
 func (w *Watcher) timeUntilDue(queue *due.Queue, pause time.Duration) time.Duration {
@@ -218,10 +265,14 @@ func (w *Watcher) checkOldest(ctx context.Context, queue *due.Queue, pause time.
 	if ctx.Err() != nil || w.zones[e.name] != e {
 		return
 	}
-	next := e.record.after(found, time.Now())
+	next := e.record.after(found, began)
 	w.logChanges(e, next)
 	w.setRecord(e, next)
 	e.last = found
+	e.checked = began
+	if found.resolution.outcome == resolved {
+		w.sampled = began
+	}
 	w.queueOf(e).Set(&e.item, began)
 }
 
@@ -231,24 +282,39 @@ func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time)
 	if z == nil {
 		return finding{why: "the zone is not served here", unserved: true}
 	}
-	ref, err := w.parents.fetchReferral(ctx, e.name, outdated)
-	if err != nil {
-		return finding{why: err.Error()}
-	}
 	w.mu.Lock()
 	was := e.record
 	w.mu.Unlock()
 
-	c := comparison{name: e.name, zone: z, referral: ref, us: w.describeUs(z.Apex())}
-	if c.hasForeignDS() {
-		c.providerKeys, c.providerSilent = w.fetchProviderKeys(ctx, &c)
+	c := comparison{name: e.name, zone: z, us: w.describeUs(z.Apex())}
+	found := w.judgeParent(ctx, &w.parents, &c, was, outdated)
+	if found.faults.breakDelegation() || (found.state == unknown && was.Delegated) {
+		found = w.confirmFinding(ctx, &c, was, found, outdated)
 	}
-	found := c.judgeReferral(was)
 	if found.state == delegated {
 		found.unjudgedDS = c.providerSilent
 		w.askServers(ctx, &c, &found)
 	}
+	found.service = c.describeService()
+	w.addOutage(ctx, &c, was, &found)
 	return found
+}
+
+func (w *Watcher) judgeParent(ctx context.Context, ps *parents, c *comparison, was record, outdated time.Time) finding {
+	ref, err := ps.fetchReferral(ctx, c.name, outdated)
+	if err != nil {
+		return finding{why: err.Error()}
+	}
+	return w.judge(ctx, c, ref, was)
+}
+
+// judge puts a referral into c, and compares it with the zone.
+func (w *Watcher) judge(ctx context.Context, c *comparison, ref referral, was record) finding {
+	*c = comparison{name: c.name, zone: c.zone, us: c.us, referral: ref}
+	if c.hasForeignDS() {
+		c.providerKeys, c.providerSilent = w.fetchProviderKeys(ctx, c)
+	}
+	return c.judgeReferral(was)
 }
 
 func (w *Watcher) servedZone(name string) *zone.Zone {
@@ -260,7 +326,7 @@ func (w *Watcher) servedZone(name string) *zone.Zone {
 
 // setRecord replaces a zone's record, and updates what is derived from it.
 func (w *Watcher) setRecord(e *entry, next record) {
-	if e.Delegated == next.Delegated && e.Presumed == next.Presumed && slices.Equal(e.Faults, next.Faults) {
+	if e.equals(next) {
 		return
 	}
 	for _, f := range e.Faults {

@@ -224,9 +224,11 @@ func TestUnreachableParentChangesNothing(t *testing.T) {
 		"cannot find the parent":         func(n *internet) { n.dropped = []string{"udp " + resolverAddr} },
 		"name servers of org: timed out": func(n *internet) { n.dropped = []string{"udp " + registryAddr, "udp " + registryIPv6} },
 		"neither a referral nor authoritative": func(n *internet) {
-			n.tamper = func(_ string, r *dns.Msg) {
-				r.Ns = nil
-				r.Authoritative = false
+			n.tamper = func(to string, r *dns.Msg) {
+				if to != resolverAddr {
+					r.Ns = nil
+					r.Authoritative = false
+				}
 			}
 		},
 	} {
@@ -318,13 +320,9 @@ func TestManyZonesSpareTheParent(t *testing.T) {
 }
 
 func checkPace(t *testing.T, n *internet, zones int) {
-	var names []string
-	for i := range zones {
-		names = append(names, fmt.Sprintf("z%d.org.", i))
-	}
-	n.serve(right, names...)
+	n.serve(right, nameZones(zones)...)
 	members := []*member{n.install("ns1"), n.install("ns2"), n.install("ns3")}
-	for range zones / 30 { // frequent reloads must neither add queries, nor keep any zone waiting
+	for range zones / 25 { // frequent reloads must neither add queries, nor keep any zone waiting
 		members[0].Recheck()
 		time.Sleep(time.Minute)
 	}
@@ -342,11 +340,11 @@ func checkPace(t *testing.T, n *internet, zones int) {
 	}
 	t.Logf("%.2f queries a second, and at most %d", float64(len(n.parentQueries))/time.Since(n.parentQueries[0]).Seconds(), most)
 	if most > 5 {
-		t.Errorf("the parent got %d queries in one second, want at most 5", most)
+		t.Errorf("the parent and the resolver got %d queries in one second, want at most 5", most)
 	}
 }
 
-// Later releases must read this file, and this topic.
+// Later releases must read this file, and these topics.
 func TestFormats(t *testing.T) {
 	const stored = `{"example.org.":{"delegated":true,"presumed":"ns2.example.org.",` +
 		`"faults":[{"code":"delegation-server-silent","host":"ns2.example.org.",` +
@@ -358,11 +356,18 @@ func TestFormats(t *testing.T) {
 		must(0, os.WriteFile(m.File, []byte(stored), 0o600))
 		n.change(m.start)
 		m.expect("with the file of format 1.9", "closed; open it")
-		if got := string(must(os.ReadFile(m.File))); got != stored {
-			t.Errorf("the file was rewritten as %s, want %s", got, stored)
+		m.stop()
+		newer := strings.Replace(stored, "]", `],"resolver":"203.0.113.1:53","blind":"1999-12-01T00:00:00Z"`, 1)
+		must(0, os.WriteFile(m.File, []byte(newer), 0o600))
+		n.change(m.start)
+		m.expect("with the file of format 1.10", "closed; open it", "delegation-unknown")
+		if got := string(must(os.ReadFile(m.File))); got != newer {
+			t.Errorf("the file was rewritten as %s, want %s", got, newer)
 		}
 	})
 	pair := fleettest.NewPair(t)
 	send := func() { topicLost.SetEach(pair.Sender, map[string]bool{"example.org.": true}) }
 	pair.ExpectBytes("delegation-lost", send, map[string]string{"example.org.": "true"})
+	send = func() { topicWorks.SetEach(pair.Sender, map[string]bool{"example.org.": false}) }
+	pair.ExpectBytes("delegation-works", send, map[string]string{"example.org.": "false"})
 }

@@ -4,6 +4,7 @@ package outside
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,12 @@ func (sockets) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPo
 type Asker struct {
 	Settings *settings.Current
 	Network  Network
+	// Only, if set, takes the place of all resolvers.
+	Only netip.AddrPort
 }
 
 // NewAsker returns an Asker that uses real sockets.
-func NewAsker(s *settings.Current) Asker { return Asker{s, sockets{}} }
+func NewAsker(s *settings.Current) Asker { return Asker{Settings: s, Network: sockets{}} }
 
 // Target is the kind of server that a query goes to.
 type Target uint8
@@ -82,13 +85,17 @@ func (a Asker) Ask(ctx context.Context, to netip.AddrPort, name string, t uint16
 	return r, err
 }
 
-// Resolve asks the configured resolver, or else the system's.
+// Resolvers returns the configured resolver, or else the system's.
+func (a Asker) Resolvers() ([]netip.AddrPort, error) {
+	return dnsclient.Resolvers(cmp.Or(a.Only, a.Settings.Config().DNSSEC.Resolver.Addr), dnsclient.ResolvConf)
+}
+
+// Resolve asks the resolvers until one answers.
 func (a Asker) Resolve(ctx context.Context, name string, t uint16, kind Target) (r *dns.Msg, err error) {
-	configured := a.Settings.Config().DNSSEC.Resolver
-	if configured.Off {
+	if a.Settings.Config().DNSSEC.Resolver.Off {
 		return nil, errors.New("dnssec.resolver is off")
 	}
-	list, err := dnsclient.Resolvers(configured.Addr, dnsclient.ResolvConf)
+	list, err := a.Resolvers()
 	for _, to := range list {
 		if r, err = a.Ask(ctx, to, name, t, kind); err == nil && !r.RecursionAvailable && !r.Authoritative {
 			err = errors.New("it does not offer recursion")
