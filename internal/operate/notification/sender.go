@@ -68,6 +68,7 @@ type Sender struct {
 	mu       sync.Mutex
 	trackers map[string]*tracker // by receiver
 	failures map[string]failure  // by receiver, until it accepts a message
+	backlogs map[string]backlog  // by receiver
 }
 
 type failure struct {
@@ -84,7 +85,10 @@ func (f failure) concerns(to config.Receiver) bool {
 
 // New returns a Sender that does nothing before Run.
 func New(u Uses) *Sender {
-	return &Sender{Uses: u, Changed: due.NewSignal(), trackers: map[string]*tracker{}, failures: map[string]failure{}}
+	return &Sender{
+		Uses: u, Changed: due.NewSignal(),
+		trackers: map[string]*tracker{}, failures: map[string]failure{}, backlogs: map[string]backlog{},
+	}
 }
 
 // Run sends messages until ctx is done. Without receivers or a heartbeat, it only waits for Changed.
@@ -99,7 +103,9 @@ func (s *Sender) Run(ctx context.Context) {
 		for _, to := range heartbeatOf(c) {
 			if time.Since(lastBeat) >= routinePause(c.Wait) {
 				lastBeat = time.Now()
-				sending.Go(func() { _ = s.attempt(ctx, to, message{routine: true}) }) // the status shows a failure
+				if s.mayBeat(c) {
+					sending.Go(func() { _ = s.attempt(ctx, to, message{routine: true}) }) // the status shows a failure
+				}
 			}
 			again = time.After(routinePause(c.Wait) - time.Since(lastBeat))
 		}
@@ -161,6 +167,7 @@ func (s *Sender) decide(ctx context.Context, to config.Receiver, v view) (job fu
 			job = func() { s.renew(ctx, to, list) }
 		}
 	}
+	s.backlogs[to.Name] = s.backlogs[to.Name].update(t, v)
 	s.shareClaims(to.Name, t.claims(v.now))
 	return job
 }

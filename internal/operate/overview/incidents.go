@@ -32,7 +32,7 @@ func incidents(s *survey) []control.Incident {
 		removedNames(s), warnings(s))
 	ofZones := unreachableZones(s)
 	list = slices.Concat(isolation(s), failingNameServers(s), list, aliasTargets(s), cutOffServer(s), etcdDown(s), fromProblems(s),
-		ofZones, waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
+		lostKeyFiles(s), ofZones, waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
 	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}

@@ -74,6 +74,7 @@ const (
 	kindRiskyRefused  = "risky-update-refused"
 	kindDNSSECBogus   = "dnssec-bogus"
 	kindDNSSECFailing = "dnssec-failing"
+	kindKeyFileLost   = "dnssec-key-lost"
 	kindDNSSECWaiting = "dnssec-waiting"
 	kindStore         = "store"
 	kindOverload      = "overload"
@@ -320,6 +321,7 @@ func kinds() map[string]kind {
 		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
 		kindDNSSECBogus:   {level: critical, runbook: signatures, hides: []string{kindDNSSECFailing}},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
+		kindKeyFileLost:   {level: warning, runbook: signatures, about: ofThisServer},
 		kindDNSSECWaiting: {
 			level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers,
 			causes: networkOr(kindSilent, kindStopped, kindRelayed, kindSecondary),

@@ -93,6 +93,24 @@ func signingFaults(s *survey) (list []control.Incident) {
 	return list
 }
 
+// lostKeyFiles reports the keys that the running server can still save.
+func lostKeyFiles(s *survey) []control.Incident {
+	names := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).KeysOnlyInMemory
+	if len(names) == 0 {
+		return nil
+	}
+	zones := lists.Map(names, short)
+	return []control.Incident{{
+		Kind: kindKeyFileLost, Failed: first(zones, plain.MaxListed), FailedTruncated: len(zones) > plain.MaxListed,
+		Headline: "A DNSSEC key file of " + plain.List(zones, 3) + " is gone or unreadable.",
+		Advice: []control.Advice{
+			users("Not yet.", "But a restart may destroy the last copy of the key."),
+			done("It signs with the key in its memory.", ""),
+			todo("Save the key before any restart.", "This shows how:", s.here().CommandOn("dnssec status", names[0])),
+		},
+	}}
+}
+
 // waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
 func waitingKeys(s *survey) []control.Incident {
 	peers := where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() })

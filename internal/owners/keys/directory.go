@@ -171,6 +171,8 @@ func versionOf(info os.FileInfo) fileVersion {
 	return fileVersion{int64(osfile.ID(info).Inode), info.Size(), info.ModTime().UnixNano()}
 }
 
+var errFileLost = errors.New("a restart would stop signing")
+
 // check returns an error if a restart would not find a zone's keys. It parses only the .private files
 // that are not among those known to be intact.
 func (d directory) check(s *state, known []fileVersion) (intact []fileVersion, err error) {
@@ -184,11 +186,10 @@ func (d directory) check(s *state, known []fileVersion) (intact []fileVersion, e
 		}
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			return nil, fmt.Errorf("a restart would stop signing: %w; make the file readable for the server's user", err)
+			return nil, fmt.Errorf("%w: %w; make the file readable for the server's user", errFileLost, err)
 		case err != nil:
-			return nil,
-				fmt.Errorf("a restart would stop signing: %w; "+
-					"to put the keys back from memory, run %s DIRECTORY and then geodns dnssec import DIRECTORY", err, s.command("export"))
+			return nil, fmt.Errorf("%w: %w; to put the keys back from memory, run %s DIRECTORY and then geodns dnssec import DIRECTORY",
+				errFileLost, err, s.command("export"))
 		case info.Mode()&0o007 != 0:
 			return nil, fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)
 		}

@@ -250,6 +250,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	}
 	if lost != nil && out.State != control.KeysBlocked { // it would repeat why the zone is blocked
 		out.Problems = append(out.Problems, lost.Error())
+		out.KeyOnlyInMemory = local && errors.Is(lost, errFileLost)
 	}
 	return out
 }

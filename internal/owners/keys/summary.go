@@ -53,6 +53,9 @@ func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem
 		} else if s.Bogus {
 			sum.Misconfigured = append(sum.Misconfigured, s.Zone)
 		}
+		if s.KeyOnlyInMemory {
+			sum.KeysOnlyInMemory = append(sum.KeysOnlyInMemory, s.Zone)
+		}
 		if !s.Bogus && (s.Overdue || s.State == control.KeysBlocked) {
 			addFailing(sum, &s)
 		}
