@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -129,6 +130,33 @@ func TestSlowFirstPageIsPartOfARestart(t *testing.T) {
 		x.pass(9*time.Second, 0)
 		if got := x.cluster.servers[0].lookUp(0, visitorAt(0, 0), 0); len(got) != 2 {
 			t.Errorf("ten seconds after the restart, the answer is %v, want both nodes", got)
+		}
+	})
+}
+
+// Regression: an application that always failed borrowed the late replies of other names, and was reported as a cascade.
+func TestBrokenNameIsNotBusyAfterAPause(t *testing.T) {
+	s := newDay(0, 1, 1).loadSetting
+	s.servers = 1
+	s.names = 20
+	withLoadRun(t, "pause", &s, func(t *testing.T, x *loadRun) {
+		breakName := func(d defect) {
+			x.steered.change(func() {
+				x.steered.broken = func(name string, a netip.Addr) defect { return map[bool]defect{true: d}[isSecondName(name, a)] }
+			})
+		}
+		breakName(failing)
+		x.pass(time.Minute, 0)
+		breakName(hung)
+		x.setDefect(firstNode, slow)
+		x.setDefect(secondNode, slow)
+		x.pass(20*time.Second, 0)
+		program := x.cluster.servers[0].keeper.World().Zones.Get([]byte(simulatedApex)).Steering
+		for _, rule := range program.Rules() {
+			name := string(rule.Owner[1:])
+			if got, want := !program.Cascade(rule).Since.IsZero(), name != "n1"; got != want {
+				t.Errorf("%s has a cascade: got %t, want %t", name, got, want)
+			}
 		}
 	})
 }
