@@ -75,7 +75,7 @@ func TestFailback(t *testing.T) {
 	}
 	restart()
 	serves("nyc", "")
-	if !strings.Contains(s.log.String(), "active failover step restored") {
+	if !strings.Contains(s.log.String(), "active choice of a failover restored") {
 		t.Errorf("the log does not report the restored failover:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"
@@ -107,7 +107,7 @@ func TestFailback(t *testing.T) {
 	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
 		t.Errorf("failback of a name without a failover says %q, want the known failovers", errs)
 	}
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a failover step in order=lon,nyc") {
+	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a choice in order=lon,nyc") {
 		t.Errorf("failback to an unknown step says %q, want the steps of order=", errs)
 	}
 }

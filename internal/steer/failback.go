@@ -27,7 +27,7 @@ func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bo
 	step := 0
 	if to != "" {
 		if step = r.stepNamed(to); step < 0 {
-			return s, nil, fmt.Errorf("%s is not a failover step in order=%s", to, strings.Join(r.Order(), ","))
+			return s, nil, fmt.Errorf("%s is not a choice in order=%s", to, strings.Join(r.Order(), ","))
 		}
 	} else if first := r.under(in).firstUp(); first >= 0 {
 		step = first
@@ -63,7 +63,7 @@ func (fo failover) refuseStep(step int) *Refusal {
 	if first := fo.firstUp(); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
 		return &Refusal{
 			Text: fmt.Sprintf("%s is up and is preferred over %s, so failback=auto would switch back immediately; "+
-				"drain the preferred step, or set failback=manual in the zone", fo.steps[first].name, name),
+				"drain the preferred choice, or set failback=manual in the zone", fo.steps[first].name, name),
 		}
 	}
 	return nil

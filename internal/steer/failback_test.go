@@ -210,7 +210,7 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, c, false, "", "3", "command"},
 			{"-++", 1, "", false, "", "2", "command"},
 			{"-++", 1, a, false, a + " is down (true)", "2", "command"},
-			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a failover step in order=" + threeSteps, "2", "command"},
+			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a choice in order=" + threeSteps, "2", "command"},
 			{"+-+", 1, "-", false, "", "1", ""},
 		}},
 		{"forced", "; failback=manual", "", []step{
@@ -240,8 +240,8 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, "-", false, "", "1", ""},
 		}},
 		{"by itself", "", "", []step{
-			{"+++", 1, b, false, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred step, or set failback=manual in the zone (false)", "1", ""},
-			{"+++", 1, b, true, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred step, or set failback=manual in the zone (false)", "1", ""},
+			{"+++", 1, b, false, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred choice, or set failback=manual in the zone (false)", "1", ""},
+			{"+++", 1, b, true, "192.0.2.1 is up and is preferred over 192.0.2.2, so failback=auto would switch back immediately; drain the preferred choice, or set failback=manual in the zone (false)", "1", ""},
 			{"+-+", 1, b, true, "", "2 as-if-live", "force"},
 			{"+++", 1, "-", false, "", "1", ""},
 		}},

@@ -38,7 +38,7 @@ func (b *ruleBuilder) order() {
 		switch {
 		case len(names) > 1 && r.needsWriter != nil:
 			b.problemAtValue(steertxt.RuleTogether, "order", what, what+" could return two writable nodes, which role=writable rules out",
-				"separate the steps with commas", false)
+				"separate the choices with commas", false)
 		case len(names) == 1:
 			r.steps = append(r.steps, whole.parts...)
 		case len(whole.parts) == len(names):

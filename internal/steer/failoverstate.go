@@ -203,9 +203,9 @@ func (fo failover) move(s *FailoverState, to string, at time.Time) {
 	case old < 0 && s.Since.IsZero():
 		s.Reason = ""
 	case old < 0:
-		s.Reason = "the active failover step was removed from the zone"
+		s.Reason = "the active choice was removed from the zone"
 	case s.Role:
-		s.Reason = to + " was the only writable step"
+		s.Reason = to + " was the only writable choice"
 	case fo.isUp(old):
 		s.Reason = to + " recovered"
 	default:

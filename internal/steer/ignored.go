@@ -160,7 +160,7 @@ func (b aliasBuilder) warnPerSite() {
 func (b *ruleBuilder) warnFailover() {
 	b.noEffect("ramp", "with policy=failover, which moves all clients at once", "remove the tag")
 	if !b.rule.hasSiteStep() {
-		const why = "here: each step in order= is a single node or address"
+		const why = "here: each choice in order= is a single node or address"
 		b.noEffect("floor", why, "remove the tag, or list sites in order=")
 		if b.spec.Pick != steertxt.PickRotate && !hasJointStep(b.rule) {
 			b.noEffect("pick", why, "remove the tag, or list sites in order=")

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/steer/ranking"
 )
 
-// maxJoints limits the different steps of several sites in a policy's map.
+// maxJoints limits the different choices of several sites in a policy's map.
 const maxJoints = 1024
 
 // mapBuilder applies a policy's map to its rule.
@@ -113,7 +113,7 @@ func (b mapBuilder) newMapping(found *item[*ranking.Map], ids map[string]SiteID)
 // join adds a group for each step of several sites, so that the fast path treats it as one site.
 func (b mapBuilder) join(joints [][]SiteID) {
 	if len(joints) > maxJoints {
-		b.problem(RuleTooMany, "map", fmt.Sprintf("the map has more than %d different steps of several sites", maxJoints),
+		b.problem(RuleTooMany, "map", fmt.Sprintf("the map has more than %d different choices of several sites", maxJoints),
 			"use fewer combinations", false)
 		return
 	}

@@ -72,7 +72,7 @@ func (r *Rule) delayFailback(x, other *RuleState, at time.Time) {
 	x.up = up
 	x.Back = time.Time{}
 	if step != own {
-		reason := cmp.Or(other.Reason, "a preferred step was down")
+		reason := cmp.Or(other.Reason, "a preferred choice was down")
 		x.Step = r.steps[step].name
 		x.Since = due.First(other.Since, at)
 		x.By = ""

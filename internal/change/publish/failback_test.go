@@ -178,7 +178,7 @@ func TestFailback(t *testing.T) {
 		{conditions.FailbackOrder{Name: "DB.A.example."}, nil, goes, "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "db", Zone: "A.example", To: "192.0.2.2"}, nil, "db.a.example. A manual 192.0.2.1>192.0.2.2 true[192.0.2.1]>[192.0.2.2]", "192.0.2.2"},
 		{conditions.FailbackOrder{Name: "db.a.example", To: "192.0.2.1", Force: true}, []string{"192.0.2.1"}, goes, "192.0.2.1"},
-		{conditions.FailbackOrder{Name: "db.a.example", To: "lon"}, nil, "db.a.example.: lon is not a failover step in order=192.0.2.1,192.0.2.2", "192.0.2.1"},
+		{conditions.FailbackOrder{Name: "db.a.example", To: "lon"}, nil, "db.a.example.: lon is not a choice in order=192.0.2.1,192.0.2.2", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "www.a.example"}, nil, "www.a.example uses policy=all, which is not a failover policy; known failovers: db.a.example.", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "dbs.a.example"}, nil, "dbs.a.example has no failover policy; known failovers: db.a.example.", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "db", Zone: "b.example"}, nil, "zone b.example. is not served here", "192.0.2.1"},

@@ -98,7 +98,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 			}
 			all.Drains = append(all.Drains, d)
 		case st.Kind == kindActive && rule:
-			s.Log.Info("active failover step restored", "event", "failover-restored", "name", st.Name, "type", types,
+			s.Log.Info("active choice of a failover restored", "event", "failover-restored", "name", st.Name, "type", types,
 				"step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(zonefile.Apex(st.Name), zonefile.Apex(st.Zone))
 			restoreFailover(all.Zones, st.Zone, append([]byte{byte(parseTypes(types))}, owner...),

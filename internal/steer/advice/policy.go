@@ -92,10 +92,10 @@ func (b *policy) adviseFamilies() {
 		some := slices.ContainsFunc(steps[f], func(s steer.Step) bool { return !s.Empty })
 		for i, s := range steps[f] {
 			if some && s.Empty && !steps[1-f][i].Empty {
-				const format = "failover step %q has no %s record, but other steps do: while it is active, %[2]s queries return %s"
+				const format = "the failover's choice %q has no %s record, but other choices do: while it is active, %[2]s queries return %s"
 				result := "no data"
 				if steer.Family(f) == steer.V4 && !b.Shared() {
-					result = "another step's addresses"
+					result = "another choice's addresses"
 				}
 				b.Warn(steer.RuleOneFamily, "order", s.Name, fmt.Sprintf(format, s.Name, name, result),
 					"add the missing record, use a dual-stack node, or steer A and AAAA separately with type=")

@@ -176,7 +176,7 @@ func (k *WorldKeeper) logTurn(id ruleID, t turn) {
 		if s.Server != "" {
 			attrs = append(attrs, "server", s.Server)
 		}
-		log.With("event", "failover-moved").Warn("failover switched step", attrs...)
+		log.With("event", "failover-moved").Warn("failover switched to another choice", attrs...)
 		// A secondary that only followed its primary had no decision of its own to lose.
 		decidedHere := was.Server == "" && (was.Ahead || !was.Copy)
 		if s.Server != "" && decidedHere {
@@ -215,10 +215,10 @@ func alarmText(s *steer.FailoverState) string {
 		return what + ": queries still get the previous writer; make exactly one node writable"
 	case s.Writers == "":
 		return what +
-			" and no previous writer is known: queries get SERVFAIL, or the first failover step while its role is unknown; " +
+			" and no previous writer is known: queries get SERVFAIL, or the first choice while its role is unknown; " +
 			"make exactly one node writable"
 	}
 	return what +
-		" and no previous writer is known: queries get the first failover step if it is writable, otherwise SERVFAIL; " +
+		" and no previous writer is known: queries get the first choice if it is writable, otherwise SERVFAIL; " +
 		"make exactly one node writable"
 }

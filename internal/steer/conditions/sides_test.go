@@ -48,12 +48,12 @@ func TestTold(t *testing.T) {
 			want    []string // a required substring for each log line
 		}{
 			{side("one", false, ""), lon, nil},
-			{side("one", false, ""), nyc, []string{`level=WARN msg="failover switched step" event=failover-moved name=www. zone=www. type="" from=lon to=nyc by=verdict`}},
+			{side("one", false, ""), nyc, []string{`level=WARN msg="failover switched to another choice" event=failover-moved name=www. zone=www. type="" from=lon to=nyc by=verdict`}},
 			{side("one", true, ""), nyc, []string{`level=ERROR msg="no node is writable: queries still get the previous writer; make exactly one node writable" event=writer-alarm-raised name=db. zone=db. type="" writers="" answered=one`}},
 			{side("one", true, ""), nyc, nil},
 			{side("one", true, "one,two"), nyc, []string{`level=ERROR msg="several nodes are writable: queries still get the previous writer; make exactly one node writable" event=writer-alarm-raised name=db. zone=db. type="" writers="one two" answered=one`}},
-			{side("two", false, ""), nyc, []string{`failover switched step" event=failover-moved name=db.`, `level=WARN msg="writer alarm cleared: exactly one node is writable again" event=writer-alarm-ended name=db.`}},
-			{side("", true, ""), nyc, []string{`level=WARN msg="failover switched step"`, `msg="no node is writable and no previous writer is known: queries get SERVFAIL, or the first failover step while its role is unknown; make exactly one node writable"`}},
+			{side("two", false, ""), nyc, []string{`failover switched to another choice" event=failover-moved name=db.`, `level=WARN msg="writer alarm cleared: exactly one node is writable again" event=writer-alarm-ended name=db.`}},
+			{side("", true, ""), nyc, []string{`level=WARN msg="failover switched to another choice"`, `msg="no node is writable and no previous writer is known: queries get SERVFAIL, or the first choice while its role is unknown; make exactly one node writable"`}},
 			{nil, nyc, []string{`msg="writer alarm cleared: the failover no longer exists" event=writer-alarm-ended name=db.`}},
 		} {
 			out.Reset()

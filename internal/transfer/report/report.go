@@ -102,7 +102,7 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 	err := cmp.Or(errors.Join(errs...), errors.New("the primary accepted the report but did not publish it"))
 	if commands := s.Abandon(apex, records); len(commands) > 0 {
 		s.Log.Error("primary did not adopt this server's failover decisions: this server now follows the primary, so traffic moves to "+
-			"the primary's active steps wherever they differ", "event", "decisions-abandoned",
+			"the primary's active choices wherever they differ", "event", "decisions-abandoned",
 			"zone", wire.NameString(apex), "error", err,
 			"remedy", "on the primary, check that transfer.decisions lists this server's key; to move the traffic back, run there: "+
 				plain.List(commands, maxCommands))
