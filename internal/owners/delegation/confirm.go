@@ -89,6 +89,9 @@ func (w *Watcher) answerOpinions(others []fleet.Heard[bool]) map[string]bool {
 			w.checkSoon(e)
 		}
 	}
+	if w.faulty.Len()+w.failing.Len() == 0 {
+		return own
+	}
 	for name, e := range w.zones {
 		if e.Faults.stopResolvers() || (e.Faults.have(problem.DelegationLost) && len(own) < maxShared) {
 			own[name] = false

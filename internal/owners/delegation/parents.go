@@ -12,7 +12,6 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
-	"geodns/internal/dns/dnsclient"
 	"geodns/internal/owners/outside"
 )
 
@@ -83,17 +82,15 @@ func (c *cache[T]) get(name string, outdated time.Time, fetch func() (T, error))
 	return value, err
 }
 
-// pacedNetwork keeps a gap between the queries to parents and resolvers. It is not safe for concurrent use.
-type pacedNetwork struct {
-	outside.Network
+// pacer keeps a gap between the queries to parents and resolvers. It is not safe for concurrent use.
+type pacer struct {
 	gap   func() time.Duration
 	asked time.Time
 }
 
-func (n *pacedNetwork) Exchange(ctx context.Context, c dnsclient.Client, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
-	due.Sleep(ctx, n.gap()-time.Since(n.asked))
-	n.asked = time.Now()
-	return n.Network.Exchange(ctx, c, to, q)
+func (p *pacer) awaitTurn(ctx context.Context) {
+	due.Sleep(ctx, p.gap()-time.Since(p.asked))
+	p.asked = time.Now()
 }
 
 // fetchReferral asks a zone's parent. An error means that the delegation is unknown.

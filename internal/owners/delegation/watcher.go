@@ -90,7 +90,7 @@ type entry struct {
 func New(u Uses) *Watcher {
 	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[string]*entry{}, silent: map[netip.Addr]string{}}
 	w.parents.Asker = u.Asker
-	w.parents.Network = &pacedNetwork{Network: u.Network, gap: w.gapPerServer}
+	w.parents.AwaitTurn = (&pacer{gap: w.gapPerServer}).awaitTurn
 	w.views = map[netip.AddrPort]*parents{}
 	w.restoreMemory()
 	w.listZones()

@@ -48,6 +48,8 @@ type Asker struct {
 	Network  Network
 	// Only, if set, takes the place of all resolvers.
 	Only netip.AddrPort
+	// AwaitTurn, if set, is called before each query.
+	AwaitTurn func(context.Context)
 }
 
 // NewAsker returns an Asker that uses real sockets.
@@ -77,6 +79,9 @@ func (a Asker) Ask(ctx context.Context, to netip.AddrPort, name string, t uint16
 	}
 	if kind == Guarded || kind == GuardedTCP {
 		c.Control = a.Settings.GuardFor(to).Control
+	}
+	if a.AwaitTurn != nil {
+		a.AwaitTurn(ctx)
 	}
 	r, err = a.Network.Exchange(ctx, c, to, q)
 	if err == nil && r.Rcode != dns.RcodeSuccess && r.Rcode != dns.RcodeNameError {
