@@ -29,12 +29,14 @@ groups:
           summary: 'The node {{ $labels.node }}{{ with $labels.site }} at {{ . }}{{ end }} is down'
           runbook: runbooks/lost-data-centre.md#some-nodes-are-down
       - alert: GeodnsManyNodesDown
-        # It does not start while the nodes pass their probes again, as after a deploy.
+        # It does not start while the nodes pass their probes again, as after a deploy, unless they keep failing for ten minutes.
         expr: >-
           max by (job) (geodns_nodes{state="down"} / ignoring(state) sum without (state) (geodns_nodes{state=~"up|down"})) > 0.3
           unless on (job) (max by (job) ((geodns_nodes{state="down"} - ignoring(state) geodns_nodes_recovering)
               / sum without (state) (geodns_nodes{state=~"up|down"})) <= 0.3
             and on (job) geodns_nodes_recovering > 0
+            unless on (job) (resets(geodns_nodes_recovering[10m]) > 3 and on (job, instance)
+              min_over_time(geodns_nodes{state="down"}[10m]) / ignoring(state) sum without (state) (geodns_nodes{state=~"up|down"}) > 0.3)
             unless on (job) ALERTS{alertname="GeodnsManyNodesDown", alertstate="firing"})
         for: 1m
         labels: {severity: page}
@@ -42,10 +44,12 @@ groups:
           summary: '{{ $value | humanizePercentage }} of the nodes are down, apart from lost sites; check for a shared dependency'
           runbook: runbooks/lost-data-centre.md#some-nodes-are-down
       - alert: GeodnsSiteDown
-        # It does not start while the nodes pass their probes again, as after a deploy.
+        # It does not start while the nodes pass their probes again, as after a deploy, unless they keep failing for ten minutes.
         expr: >-
           max by (job, site) (geodns_site_state{state="down"} == 1 and on (job, instance) geodns_sites_down > 0)
           unless on (job, site) (min by (job, site) (geodns_site_recovering_nodes) > 0
+            unless on (job, site) (resets(geodns_site_recovering_nodes[10m]) > 3
+              and ignoring(state) min_over_time(geodns_site_state{state="down"}[10m]) == 1)
             unless on (job, site) ALERTS{alertname="GeodnsSiteDown", alertstate="firing"})
         for: 1m
         labels: {severity: page}
@@ -588,9 +592,10 @@ groups:
   - name: geodns-incidents
     rules:
       - alert: GeodnsCriticalIncident
-        # One server that is cut off from the others does not page.
+        # One server that is cut off from the others does not page. Busy nodes take turns at failing, so their level wavers.
         expr: >-
-          max by (job, cause) (geodns_incidents{level="critical", cause!="cut-off"} > 0)
+          max by (job, cause) (geodns_incidents{level="critical", cause!="cut-off"} > 0
+            or max_over_time(geodns_incidents{kind="nodes-busy", level="critical", cause="nodes-busy"}[1m]))
           unless on (job, cause) (
             geodns_incidents{kind="name-down"} and on (job) ALERTS{alertname=~"Geodns(NothingLive|FailoverHeld)"}
             or geodns_incidents{kind="site-down"} and on (job) ALERTS{alertname="GeodnsSiteDown"}
@@ -615,9 +620,11 @@ groups:
       - alert: GeodnsIncident
         # What only follows from a drain is planned.
         expr: >-
-          max by (job, cause) (geodns_incidents{level="warning", cause!="drain"} > 0 or geodns_incidents{level="warning", kind="drain"} > 0)
+          max by (job, cause) (geodns_incidents{level="warning", cause!="drain"} > 0 or geodns_incidents{level="warning", kind="drain"} > 0
+            or geodns_incidents{kind="nodes-busy", level="critical", cause="nodes-busy"})
           unless on (job, cause) (
-            geodns_incidents{level="critical", cause!="cut-off"}
+            geodns_incidents{level="critical", cause!~"cut-off|nodes-busy"}
+            or ALERTS{alertname="GeodnsCriticalIncident", alertstate="firing"}
             or geodns_incidents{kind=~"site-down|nodes-down"} and on (job) ALERTS{alertname="GeodnsNodesDown"}
             or geodns_incidents{kind="nodes-flaky"} and on (job) ALERTS{alertname="GeodnsNodeFlaky"}
             or geodns_incidents{kind="unchecked"} and on (job) ALERTS{alertname="GeodnsCannotProbe"}

@@ -108,3 +108,36 @@ func TestPagesFollowIncidents(t *testing.T) {
 	}
 	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
 }
+
+// Regression: each good probe restarted the wait of these rules, so they never paged.
+func TestUnsteadyFaultsPage(t *testing.T) {
+	suite.Extra.Only(t) // TestAlerts has the steady faults
+	text, _ := readAlerts(t)
+	var b strings.Builder
+	busy := func(critical, warning string) series {
+		return series{
+			incidentSeries("nodes-busy", "critical", "nodes-busy"): critical,
+			incidentSeries("nodes-busy", "warning", "nodes-busy"):  warning,
+		}
+	}
+	trial(&b, busy(strings.Repeat("1 1 stale ", 3)+"1", strings.Repeat("stale stale 1 ", 3)+"stale"), 4, []string{"GeodnsCriticalIncident"})
+	// Its critical moments are too short for a page.
+	trial(&b, busy(strings.Repeat("1 stale _x4 ", 2)+"1", strings.Repeat("stale 1x4 ", 2)+"stale"), 6, []string{"GeodnsIncident"})
+	for recovering, pages := range map[string]bool{strings.Repeat("0 2 ", 15) + "0": true, "0 2x30": false} {
+		all := series{
+			`geodns_sites_down{job="geodns", instance="one"}`:                           "1x30",
+			`geodns_site_state{job="geodns", instance="one", site="fra", state="down"}`: "0 1x30",
+			`geodns_site_recovering_nodes{job="geodns", instance="one", site="fra"}`:    recovering,
+			`geodns_nodes{job="geodns", instance="one", state="up"}`:                    "4 2x30",
+			`geodns_nodes{job="geodns", instance="one", state="down"}`:                  "0 2x30",
+			`geodns_nodes_recovering{job="geodns", instance="one"}`:                     recovering,
+		}
+		trial(&b, all, 9, nil) // so far, it could be a series of deploys
+		var want []string
+		if pages {
+			want = []string{"GeodnsSiteDown", "GeodnsManyNodesDown"}
+		}
+		trial(&b, all, 13, want)
+	}
+	promtool(t, "test", "rules", writeTrials(t, text, "30s", strings.ReplaceAll(b.String(), "interval: 1m", "interval: 30s")))
+}
