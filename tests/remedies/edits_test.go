@@ -37,13 +37,10 @@ var coversGit = []problem.Code{
 	problem.Exported, // its case deletes a file that was never committed
 }
 
-// quotesError lists the codes that only quote an error, which is seldom in a file of the repository.
-var quotesError = []problem.Code{problem.UpgradeFailed, problem.GeographyWarning}
-
 // checkEdits fails if the case has edited a file, and a server that pulls would not have said where that edit belongs.
 func (l *lab) checkEdits() {
 	l.Helper()
-	if l.ignored || slices.Contains(coversGit, l.remedy.code) || slices.Contains(quotesError, l.remedy.code) {
+	if l.ignored || slices.Contains(coversGit, l.remedy.code) {
 		return
 	}
 	for _, s := range l.servers {

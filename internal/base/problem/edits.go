@@ -6,9 +6,9 @@ import "slices"
 // editing a file, and its code is missing here.
 var (
 	editsConfig = []Code{
-		ReloadFailed, XDPUnavailable, ProxyHeaderInvalid, ProxyUnlisted, APIListenFailed, NotificationFailed, StoreOpenFailed,
+		ReloadFailed, UpgradeFailed, XDPUnavailable, ProxyHeaderInvalid, ProxyUnlisted, APIListenFailed, NotificationFailed, StoreOpenFailed,
 		FileBroken, RiskyRefused, ChildZonePublic, DelegationLost, AliasLookupFailed, AliasAddressDropped,
-		WithZoneMissing, WithZoneRefused, TagUnmatched, ClientsHidden, GeographyLoadFailed,
+		WithZoneMissing, WithZoneRefused, TagUnmatched, ClientsHidden, GeographyLoadFailed, GeographyWarning,
 		NotNotified, DecisionsNotAllowed, CatalogMembersRefused,
 		FleetCannotListen, FleetDuplicateName, FleetFull, FleetCapacityLocal, KeysLeft, EtcdPrefixTaken,
 	}
