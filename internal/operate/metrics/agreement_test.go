@@ -154,7 +154,7 @@ func checkForecast(t *rapid.T, s *situation) {
 		var got, want []string
 		client := forecast.ExactClient(testPlaces(), netip.PrefixFrom(a.client, 24).Masked())
 		for _, r := range m.Ask(forecast.Question{Name: testName, Type: s.typ}, client).Records {
-			if n := s.nodes[strings.TrimPrefix(r.Data, "0 0 80 ")]; n != nil {
+			if n := s.nodes[r.Data[strings.LastIndex(r.Data, " ")+1:]]; n != nil {
 				got = append(got, n.address)
 			}
 		}

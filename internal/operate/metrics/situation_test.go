@@ -44,6 +44,15 @@ var testPlaces = sync.OnceValue(func() *place.Table {
 	return b.Table()
 })
 
+// testFamilies has the formats of a site's network and of a node's address.
+var testFamilies = []struct {
+	typ                          wire.Type
+	network, address, lastResort string
+}{
+	{wire.TypeA, "10.0.%d.0/24", "10.0.%d.%d", "192.0.2.1"},
+	{wire.TypeAAAA, "fd00:%d::/64", "fd00:%d::%d", "2001:db8::1"},
+}
+
 // symptoms holds what the monitor publishes for each behaviour of a node.
 var symptoms = map[string]struct {
 	state health.State
@@ -83,29 +92,35 @@ type situation struct {
 }
 
 func drawSituation(t *rapid.T) *situation {
-	s := &situation{nodes: map[string]*testNode{}, typ: wire.TypeA}
+	s := &situation{nodes: map[string]*testNode{}}
 	s.tags = rapid.SampledFrom([]string{
-		"policy=nearest", "policy=all", "policy=nearest; floor=2", "policy=nearest; map=eu", "policy=failover; order=fra,chi,hkg", "type=SRV",
+		"policy=nearest", "policy=all", "policy=nearest; floor=2", "policy=nearest; map=eu", "policy=failover; order=fra,chi,hkg",
+		"type=SRV", "type=MX",
 	}).Draw(t, "policy")
-	if s.tags == "type=SRV" {
+	family := rapid.SampledFrom(testFamilies).Draw(t, "family")
+	switch s.tags {
+	case "type=SRV":
 		s.typ = wire.TypeSRV
-	} else {
-		s.tags += rapid.SampledFrom([]string{"", "", "; empty=none", "; empty=192.0.2.1"}).Draw(t, "empty")
+	case "type=MX":
+		s.typ = wire.TypeMX
+	default:
+		s.typ = family.typ
+		s.tags += rapid.SampledFrom([]string{"", "", "; empty=none", "; empty=" + family.lastResort}).Draw(t, "empty")
 	}
 	text := "$ORIGIN example.\n$TTL 30\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns.test.\n" +
 		"eu._map TXT \"v=map1; order=fra; only=yes; group=EU\"\nwww._steer TXT \"v=steer2; check=http; " + s.tags + "\"\n"
 	// With few behaviours at a time, whole sites fare alike, and cascades are common.
 	behaviours := rapid.SliceOfN(rapid.SampledFrom(slices.Sorted(maps.Keys(symptoms))), 1, 4).Draw(t, "behaviours")
 	for i, p := range testSites {
-		text += fmt.Sprintf("%s._site TXT \"v=site1; net=10.0.%d.0/24; at=%v,%v\"\n", p.City, i, p.Lat, p.Lon)
+		text += fmt.Sprintf("%s._site TXT \"v=site1; net=%s; at=%v,%v\"\n", p.City, fmt.Sprintf(family.network, i+1), p.Lat, p.Lon)
 		for j := range 2 {
-			n := &testNode{address: fmt.Sprintf("10.0.%d.%d", i, j+1), site: p.City}
+			n := &testNode{address: fmt.Sprintf(family.address, i+1, j+1), site: p.City}
 			n.behaviour = rapid.SampledFrom(behaviours).Draw(t, n.address)
 			n.drained = rapid.IntRange(0, 7).Draw(t, "drained if 7") == 7
 			host := fmt.Sprintf("%s%d.example.", p.City, j+1)
 			s.nodes[n.address] = n
 			s.nodes[host] = n
-			text += fmt.Sprintf("www A %[1]s\nwww SRV 0 0 80 %[2]s\n%[2]s A %[1]s\n", n.address, host)
+			text += fmt.Sprintf("www %[1]s\nwww SRV 0 0 80 %[2]s\nwww MX 10 %[2]s\n%[2]s %[1]s\n", wire.TypeString(family.typ)+" "+n.address, host)
 		}
 	}
 	s.compile(t, text)
