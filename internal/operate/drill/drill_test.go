@@ -192,7 +192,7 @@ func TestPlan(t *testing.T) {
 	want := []string{
 		"last A 1/1>0/1 LOST empty= 17.1s+300 [[US GB ] lon>the last resort]",
 		"none A 1/1>0/1 LOST empty=none 17.1s+300 [[US GB ] lon>no data]",
-		"solo A 1/1>0/1 LOST empty=all 17.1s+300 [[US GB ] lon>lon (as-if-live)]",
+		"solo A 1/1>0/1 LOST empty=all 17.1s+300 [[US GB ] lon>lon (answered although down)]",
 		"blind A 2/2>2/2 unnoticed 1 of 1",
 		"cdn CNAME 2/2>2/2 unnoticed 1 of 1",
 		"c.example. MX 2/2>1/2 65.1s+300",
@@ -252,7 +252,7 @@ func TestPlanSituations(t *testing.T) {
 			"the other one is down", "policy=nearest; check=web",
 			[]string{"198.51.100.10"},
 			0, false, false,
-			"www A 1/2>0/2 LOST empty=all 3.1s+60 [[US] lon>nyc (as-if-live)] [[GB] lon>lon (as-if-live)] [[] 1 sites>2]",
+			"www A 1/2>0/2 LOST empty=all 3.1s+60 [[US] lon>nyc (answered although down)] [[GB] lon>lon (answered although down)] [[] 1 sites>2]",
 		},
 		{"it is down already", "policy=failover; order=lon,nyc; check=web", []string{"192.0.2.10"}, 2, false, false, "www A 1/2>1/2 3.1s+60"},
 		{"fallback stays", "policy=failover; order=lon,nyc; failback=manual; check=web", nil, 2, false, false, "www A 2/2>1/2 3.1s+60"},
@@ -260,7 +260,7 @@ func TestPlanSituations(t *testing.T) {
 			"holds", "policy=failover; order=lon,nyc; check=web",
 			[]string{"198.51.100.10"},
 			0, false, false,
-			"www A 1/2>0/2 LOST empty=hold 3.1s+60 [[US GB ] lon>lon (as-if-live)]",
+			"www A 1/2>0/2 LOST empty=hold 3.1s+60 [[US GB ] lon>lon (answered although down)]",
 		},
 		{"drained already", "policy=nearest; check=web", nil, 0, true, false, "www A 1/2>1/2 3.1s+60"},
 		{

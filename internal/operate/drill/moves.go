@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/control"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
 )
@@ -21,8 +22,9 @@ type Outcome struct {
 	Stage string `json:"stage"`
 	// Records is the sorted list of records that may be returned to the group's first client.
 	Records []string `json:"records"`
+	// Busy is set if the clients are spread over busy nodes.
+	Busy bool `json:"busy,omitempty"`
 
-	busy   bool            // the clients are spread over busy nodes
 	shares map[int]float64 // keyed by index in Program.Sites, or -1 for no site
 }
 
@@ -52,12 +54,10 @@ func (o *Outcome) String() string {
 		return "SERVFAIL"
 	case len(o.Sites) == 0 && o.Stage == steer.Normal.String():
 		return "the default CNAME"
-	case o.busy:
+	case o.Busy:
 		text += " (" + steer.StandsBusy.String() + ")"
-	case o.Stage == steer.BelowFloor.String(): // also without floor=
-		text += " (lacks nodes or an address family)"
 	case o.Stage != steer.Normal.String():
-		text += " (" + o.Stage + ")"
+		text += " (" + control.StageText(o.Stage) + ")"
 	}
 	return text
 }
@@ -183,7 +183,7 @@ func (x *subject) outcome(a forecast.Answer) Outcome {
 		o.Stage = steer.Nothing.String()
 		return o
 	}
-	o.busy = a.Choice.Spread
+	o.Busy = a.Choice.Spread
 	for _, r := range a.Records {
 		if r.Member >= 0 && a.Choice.Stage.HasOwnRecords() {
 			o.shares[x.fates[r.Member].Site] += 100 * r.Share
