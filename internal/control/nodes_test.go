@@ -25,8 +25,8 @@ func TestDrain(t *testing.T) {
 		Drains: []Drain{{Name: "lon", Zone: "example.", Active: true, From: time.Unix(1800000000, 0).UTC(), Until: time.Unix(1800003600, 0).UTC(), Reason: "why"}},
 		Places: []Place{{Kind: KindSite, Name: "lon", Zone: "example.", Records: Records{Live: 1, Drained: 2, All: 3}}},
 		Changed: []NameChange{{
-			Before: Name{Name: "www.example.", Zone: "example.", Type: "A", Policy: "nearest", Stage: StageNormal, Records: Records{3, 0, 3}, Sites: []SiteRecord{{"lon", Records{3, 0, 3}}}},
-			After:  Name{Name: "www.example.", Zone: "example.", Type: "A", Policy: "nearest", Stage: "nothing", Records: Records{0, 3, 3}},
+			Before: Name{Name: "www.example.", Zone: "example.", Type: "A", Policy: "nearest", Stage: StageNormal, Records: Records{Live: 3, All: 3}, Sites: []SiteRecord{{"lon", Records{Live: 3, All: 3}}}},
+			After:  Name{Name: "www.example.", Zone: "example.", Type: "A", Policy: "nearest", Stage: "nothing", Records: Records{Drained: 3, All: 3}},
 			Lost:   true,
 		}},
 		ChangedAll: 1, Lost: 1, Refused: true, DryRun: true, Unstored: "no store",

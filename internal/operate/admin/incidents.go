@@ -31,6 +31,7 @@ type IncidentFinder struct {
 func (fi *IncidentFinder) Status(all bool) control.Status {
 	reported := fi.critical.fetchReports() // first, because it may wait
 	s := fi.status.readStatus(all)
+	fi.nodes.addListings(&s.Nodes, all)
 	fi.peers.markInSync(s.Role)
 	in, list := fi.surveyor.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
 	in.Reported = reported

@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/base/guard"
@@ -40,17 +41,28 @@ type nodeReader struct {
 	readiness *Readiness
 }
 
-// readNodes returns the node status, without the names. Lists are truncated unless all is set.
+// readNodes returns the node status, without the names and what addListings adds. Lists are truncated unless all is set.
 func (nr *nodeReader) readNodes(all bool) control.Nodes {
 	limit := listLimit(all)
 	now := time.Now()
 	list, foreign := nr.Conditions.Drains()
-	places := nr.Conditions.Places()
+	places := sync.OnceValue(nr.Conditions.Places)
 	n := control.Nodes{Drains: drainsOf(list, foreign, now), Unstored: nr.Conditions.Unstored()}
 	for i := range list {
-		n.Drains[i].Unmatched = !nr.matchesAny(places, &list[i])
+		n.Drains[i].Unmatched = !nr.matchesAny(places(), &list[i])
 	}
-	list = append(list, foreign...)
+	if list := nr.Monitor.Unprobed(); len(list) > 0 {
+		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(nr.Settings.Config().ProbeAllow, list)}
+	}
+	n.Isolation = nr.readiness.Isolation()
+	nr.addFailovers(&n, limit)
+	nr.addLoads(&n, limit)
+	return n
+}
+
+// addListings adds the targets, sites and nodes. They are most of the cost of a status, and incidents do not need them.
+func (nr *nodeReader) addListings(n *control.Nodes, all bool) {
+	limit := listLimit(all)
 	targets, counts := nr.Monitor.Listing(limit, !all)
 	n.Targets, n.TargetsAll = convert(targets, listedTargetOf), counts.Targets
 	n.Counts = control.Counts{
@@ -58,14 +70,8 @@ func (nr *nodeReader) readNodes(all bool) control.Nodes {
 		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Flaky: counts.Flaky,
 		Probes: nr.Monitor.Stats().InFlight,
 	}
-	if list := nr.Monitor.Unprobed(); len(list) > 0 {
-		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(nr.Settings.Config().ProbeAllow, list)}
-	}
-	n.Isolation = nr.readiness.Isolation()
-	nr.addFailovers(&n, limit)
-	addPlaces(&n, places, list, now, limit)
-	nr.addLoads(&n, limit)
-	return n
+	own, foreign := nr.Conditions.Drains()
+	addPlaces(n, nr.Conditions.Places(), slices.Concat(own, foreign), time.Now(), limit)
 }
 
 // matchesAny reports whether a drain matches any site or node.

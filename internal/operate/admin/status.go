@@ -56,7 +56,7 @@ type statusReader struct {
 	problems    *ProblemCollector
 }
 
-// readStatus returns the server status without its incidents and steered names.
+// readStatus returns the server status without its incidents, steered names, targets and places.
 func (sr *statusReader) readStatus(all bool) control.Status {
 	zones := sr.Files.Counts()
 	broken := sr.Files.Broken()

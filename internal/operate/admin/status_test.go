@@ -56,7 +56,7 @@ func TestTruncatedNames(t *testing.T) {
 	listed := func(limit int) (n control.Nodes) {
 		list := nameList{names{limit: limit}, names{limit: limit}}
 		for _, r := range slices.Backward(z.Steering.Rules()) {
-			list.visit("a.example.", z, r, report.CensusOf(z.Steering, r, nil, steer.NewChooser()))
+			list.visit("a.example.", z, r, &report.CensusOf(z.Steering, r, nil, steer.NewChooser())[0], control.NameWhole)
 		}
 		list.addTo(&n)
 		return n
