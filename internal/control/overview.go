@@ -84,6 +84,8 @@ type Incident struct {
 	ReportedBy string `json:"reported-by,omitempty"`
 	// Recovering is set if its nodes pass their probes again, and only wait for more. No notification starts then.
 	Recovering bool `json:"-"`
+	// Downgraded is set if it is a warning only because the answered nodes pass their probes again. A page stays open then.
+	Downgraded bool `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.
 	Explains []problem.Code `json:"explains,omitempty"`
 	// Next is what to do first about it and its consequences. It is nil if there is a Cause.

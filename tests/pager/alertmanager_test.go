@@ -91,6 +91,12 @@ func (a *alertmanager) takePage(body []byte) {
 	a.pages = append(a.pages, page.Status+" "+page.CommonLabels.Severity+" "+page.CommonLabels.Kind)
 }
 
+func (a *alertmanager) countPages() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.pages)
+}
+
 // awaitPages requires exactly these pages since its last call.
 func (a *alertmanager) awaitPages(occasion string, want ...string) {
 	a.t.Helper()

@@ -40,10 +40,7 @@ func followGuide(t *testing.T) (f *harness.Fleet, a *alertmanager, stopNodes []f
 	f.UsePackagePaths()
 	f.Start()
 
-	hosts := strings.NewReplacer("https://chat.example", "http://"+a.Addr+":8065", "TOKEN", secret,
-		"https://alerts.example", "http://me:"+secret+"@"+a.Addr+":9093")
-	f.Clone.MustShell(hosts.Replace(findBlock(t, "seal chat") + findBlock(t, "seal pager")))
-	f.Clone.Set(findBlock(t, "format: alertmanager"))
+	addReceivers(t, f, a)
 	f.Clone.MustShell(findBlock(t, "git push"))
 	command, want, _ := strings.Cut(strings.TrimPrefix(findBlock(t, "--critical"), "ns1# "), "\n")
 	for _, m := range f.Members {
@@ -54,6 +51,14 @@ func followGuide(t *testing.T) (f *harness.Fleet, a *alertmanager, stopNodes []f
 		a.awaitPages(command, "firing critical test")
 	}
 	return f, a, stopNodes
+}
+
+// addReceivers puts the chat and the pager of the guide into the clone.
+func addReceivers(t *testing.T, f *harness.Fleet, a *alertmanager) {
+	hosts := strings.NewReplacer("https://chat.example", "http://"+a.Addr+":8065", "TOKEN", secret,
+		"https://alerts.example", "http://me:"+secret+"@"+a.Addr+":9093")
+	f.Clone.MustShell(hosts.Replace(findBlock(t, "seal chat") + findBlock(t, "seal pager")))
+	f.Clone.Set(findBlock(t, "format: alertmanager"))
 }
 
 func runOn(t *testing.T, m *harness.Machine, command string) string {

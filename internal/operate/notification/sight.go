@@ -2,6 +2,7 @@ package notification
 
 import (
 	"slices"
+	"strings"
 
 	"geodns/internal/control"
 )
@@ -29,7 +30,8 @@ func (t *tracker) dropHearsay(all []control.Incident) []control.Incident {
 func isHidden(id string, reported []string, all []control.Incident) bool {
 	return slices.ContainsFunc(all, func(x control.Incident) bool {
 		sharesPart := slices.ContainsFunc(reported, func(name string) bool { return slices.Contains(x.Failed, name) })
-		return slices.Contains(x.Hides, id) && (sharesPart || !listsHiddenParts(&x, id))
+		hidesAllNames := strings.HasPrefix(id, "name-down:") && slices.Contains(x.Hides, "name-down")
+		return (slices.Contains(x.Hides, id) || hidesAllNames) && (sharesPart || !listsHiddenParts(&x, id))
 	})
 }
 

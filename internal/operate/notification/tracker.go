@@ -99,6 +99,9 @@ type entry struct {
 	// seen and explained are when any server last claimed that.
 	seen, explained, retry time.Time
 
+	downtime    downtime
+	wasDownLong bool // see noteDowntimes
+
 	parts    parts
 	changeAt time.Time // when a message about its parts is due, or zero
 	sending  change    // what the message in flight says
@@ -149,7 +152,8 @@ func (t *tracker) entry(id string, now time.Time) *entry {
 // next returns the message to send now, if any. There is no other until done is called.
 func (t *tracker) next(v view) (id string, r record, ok bool) {
 	t.findStandIns(v)
-	v.incidents = t.dropHearsay(v.incidents)
+	t.noteDowntimes(v)
+	v.incidents = t.restoreLevels(t.dropHearsay(v.incidents))
 	t.observe(v)
 	if v.alone {
 		t.alone = v.now
@@ -311,6 +315,8 @@ func (e *entry) updateSight(peers map[string]claim, v view) {
 		e.root, e.explained = time.Time{}, now
 	case !deservesMessage(&e.incident), !v.admits(e.Level):
 		e.root, e.explained = time.Time{}, time.Time{}
+	case e.incident.Downgraded && e.incident.Recovering && e.extent.Critical == 0:
+		e.root = time.Time{} // the next deploy gets the whole wait again
 	case e.root.IsZero():
 		e.root = now
 	}

@@ -85,6 +85,7 @@ func unsteered(s *survey) []control.Incident {
 	}
 	return []control.Incident{{
 		Kind: kindUnsteered, Hides: s.hiddenWithSteering(), Headline: "Steering does not work as written in " + which + ".",
+		Level:           s.capForAll(lists.Map(list, func(u control.Unsteered) string { return u.Zone })),
 		Failed:          lists.Map(list, func(u control.Unsteered) string { return short(u.Zone) }),
 		FailedTruncated: s.Status.UnsteeredAll > len(list),
 		Advice: []control.Advice{

@@ -6,6 +6,8 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 // maxAliasIncidents limits the targets that get an incident of each kind. The warnings list all of them.
@@ -27,6 +29,7 @@ func aliasTargets(s *survey) []control.Incident {
 		}
 	}
 	slices.SortStableFunc(failing, func(a, b control.Incident) int { return control.WorstFirst(s.levelOf(&a), s.levelOf(&b)) })
+	slices.SortStableFunc(gone, worstFirst)
 	return append(firstAliases(gone), firstAliases(failing)...)
 }
 
@@ -51,10 +54,20 @@ func aliasGone(s *survey, t *control.AliasTarget) control.Incident {
 		fix = todo(redirect(s.Status.Workflows.Config, "If the address is meant to be published, add it to probe-allow."), t.Dropped+".")
 	}
 	return control.Incident{
-		Kind: kindAliasGone, Subjects: []string{short(t.Target)}, Since: t.Since,
+		Kind: kindAliasGone, Level: s.capForAll(lists.Map(t.Names, s.findZone)), Subjects: []string{short(t.Target)}, Since: t.Since,
 		Headline: "No address is left at the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
 		Advice: []control.Advice{users("Probably.", aliasUsers(t)), did, fix},
 	}
+}
+
+// findZone returns the served zone that a name belongs to, or "".
+func (s *survey) findZone(name string) string {
+	for apex := []byte(zonefile.Apex(name)); len(apex) > 1; apex = wire.Parent(apex) {
+		if s.World.Zones.Get(apex) != nil {
+			return wire.NameString(apex)
+		}
+	}
+	return ""
 }
 
 func aliasFailing(t *control.AliasTarget) control.Incident {

@@ -2,9 +2,11 @@ package overview
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
@@ -58,36 +60,74 @@ func (s *survey) blameSuspects() {
 		return
 	}
 	s.brokenNames = map[string]bool{}
-	works := s.listWitnesses()
+	up := s.listWitnesses()
+	passing := s.addRecoveringWitnesses(up)
 	for _, n := range suspects {
-		if !slices.ContainsFunc(n.faults, func(f fault) bool { return !f.isDrained() && works[n.serviceOf(f.local)] }) {
+		witnesses := passing
+		if s.getsWorkingNodes(n) { // names that recover together prove nothing about each other
+			witnesses = up
+		}
+		own := where(n.faults, func(f fault) bool { return !f.isDrained() && witnesses[n.serviceOf(f.local)].works })
+		if len(own) == 0 {
 			n.blameNodes()
 			continue
 		}
 		n.State = control.NameBroken
 		s.brokenNames[n.Name] = true
+		for _, f := range own {
+			since := witnesses[n.serviceOf(f.local)].since
+			n.followsOthers = n.followsOthers || s.Now.Sub(since) < health.DampingWindow
+			n.awaitsTurn = n.awaitsTurn || (f.target.At.Before(since) && s.Now.Sub(f.target.At) > sameFault)
+		}
 		for _, f := range n.faults {
 			// Where other names use the service, they show whether the node is down.
-			if _, isShared := works[n.serviceOf(f.local)]; !isShared {
+			if _, isShared := witnesses[n.serviceOf(f.local)]; !isShared {
 				f.node.noteFault(n, f)
 			}
 		}
 	}
 }
 
+// witness is what other names show about a service.
+type witness struct {
+	works bool
+	since time.Time // when the first of them came up, or zero if that was long ago
+}
+
 // listWitnesses returns the services of the names that are not dead, and whether some name works on each.
-func (s *survey) listWitnesses() map[service]bool {
-	works := map[service]bool{}
+func (s *survey) listWitnesses() map[service]witness {
+	all := map[service]witness{}
 	for _, n := range s.names {
 		if n.dead() || n.inputs.Slots == nil {
 			continue
 		}
 		n.rule.EachTarget(func(local uint32) {
 			at := n.serviceOf(local)
-			works[at] = works[at] || s.World.Verdicts.State(n.inputs.Slots[local]) == health.Up
+			slot := n.inputs.Slots[local]
+			w := witness{works: s.World.Verdicts.State(slot) == health.Up}
+			if t := s.targets[slot]; t != nil {
+				w.since = t.Since
+			}
+			if !all[at].works || (w.works && w.since.Before(all[at].since)) {
+				all[at] = w
+			}
 		})
 	}
-	return works
+	return all
+}
+
+// addRecoveringWitnesses returns a copy that also counts the dead names whose nodes pass again. Otherwise a broken
+// name would turn each rolling deploy into an outage.
+func (s *survey) addRecoveringWitnesses(up map[service]witness) map[service]witness {
+	all := maps.Clone(up)
+	for _, n := range where(s.names, func(n *name) bool { return n.dead() && s.getsWorkingNodes(n) }) {
+		for _, f := range n.faults {
+			if at := n.serviceOf(f.local); !all[at].works {
+				all[at] = witness{works: s.works(f.target), since: s.Now}
+			}
+		}
+	}
+	return all
 }
 
 // blameNodes counts the faults of a name as those of its nodes.
@@ -138,9 +178,42 @@ func (n *name) isBroken() bool { return n.State == control.NameBroken }
 // brokenNames reports the names whose own application fails. They explain no other incident.
 func brokenNames(s *survey) []control.Incident {
 	names := where(s.names, (*name).isBroken)
-	if len(names) == 0 {
-		return nil
+	if breakTogether(where(names, func(n *name) bool { return !s.onlyWaits(n) })) {
+		return []control.Incident{reportBroken(s, names)}
 	}
+	var list []control.Incident
+	var waiting []*name
+	for _, group := range groupBy(names, func(n *name) string { return n.zone }) {
+		if s.allOnlyWait(group) {
+			waiting = append(waiting, group...)
+		} else {
+			list = append(list, reportBroken(s, group))
+		}
+	}
+	// The newest come first, because the others have had their messages.
+	slices.SortStableFunc(list, func(a, b control.Incident) int { return cmp.Or(worstFirst(a, b), b.Since.Compare(a.Since)) })
+	list = truncateIncidents(list, maxIncidents)
+	if waiting != nil {
+		list = append(list, reportBroken(s, waiting))
+	}
+	return list
+}
+
+// reportBroken returns one incident for broken names. If they are in several zones, the fault is not a zone's own.
+func reportBroken(s *survey, names []*name) control.Incident {
+	x := describeBroken(s, names)
+	if zones := zonesOf(names); len(zones) == 1 {
+		x.ID = idOfBroken(zones[0])
+		x.Level = s.capLevel(zones[0], control.LevelCritical)
+	} else {
+		x.ID = idOfManyBroken
+		x.Hides = lists.Map(zones, idOfBroken)
+	}
+	s.downgradeIfWaiting(&x, names)
+	return x
+}
+
+func describeBroken(s *survey, names []*name) control.Incident {
 	x := control.Incident{
 		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
 		Headline: clause(names, "is broken on all its", "are broken on all their") + " nodes" + sharedFamily(names) + "." + deadNote(names),
@@ -158,7 +231,7 @@ func brokenNames(s *survey) []control.Incident {
 		did.Long = "It still returns the nodes, in case some requests work."
 	}
 	x.Advice = []control.Advice{affected, did, adviseOnBroken(s, n)}
-	return []control.Incident{x}
+	return x
 }
 
 // sharedFamily is like name.overFamily for a claim about several names.

@@ -27,6 +27,9 @@ func fromProblems(s *survey) (list []control.Incident) {
 			if k.patience > 0 {
 				x.Since = problem.Oldest(problems).Since
 			}
+			if name == kindRisky {
+				x.Level = s.capForAll(zonesOfProblems(problems))
+			}
 			if name == kindPull && failingPulls(s) != nil {
 				x.Headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
 				x.Failed = members(s, func(m control.RoleServer) bool {
@@ -56,6 +59,10 @@ func problemIncident(kind, headline, affected string, problems []problem.Problem
 	}}
 }
 
+func zonesOfProblems(problems []problem.Problem) []string {
+	return lists.Map(problems, func(p problem.Problem) string { return p.Zone })
+}
+
 func adviseOnProblem(p problem.Problem) control.Advice {
 	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+p.Text+".")
 }
@@ -83,7 +90,8 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	if k.about == ofThisServer {
 		x.Subjects = []string{s.Server}
 	}
-	x.ID, x.Subjects = x.Kind, slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
+	x.ID = cmp.Or(x.ID, x.Kind)
+	x.Subjects = slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
 	// Nodes and names come and go during one incident.
 	if k.about != ofNodes && k.about != ofNames {
 		x.ID = idOf(x.Kind, x.Subjects...)

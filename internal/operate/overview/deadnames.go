@@ -134,9 +134,18 @@ func nodesNeeded(names []*name) string {
 func deadNames(s *survey, why loss) []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
 	names = slices.DeleteFunc(names, s.isEmpty)
-	if len(names) == 0 {
-		return nil
-	}
+	ids := s.identifyLosses(names)
+	groups := groupBy(names, func(n *name) string { return ids[n] })
+	return lists.Map(groups, func(group []*name) control.Incident {
+		x := describeLoss(s, why, group)
+		x.ID = ids[group[0]]
+		x.Hides = s.hiddenByLoss(x.ID, group)
+		s.downgradeIfWaiting(&x, group)
+		return x
+	})
+}
+
+func describeLoss(s *survey, why loss, names []*name) control.Incident {
 	var failed []*node
 	for _, n := range first(names, maxNames) {
 		failed = append(failed, n.failed...)
@@ -189,7 +198,7 @@ func deadNames(s *survey, why loss) []control.Incident {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
 	b := briefing{Users: affected, Done: did, Todo: fix}
-	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
+	return qualify(s, x, b, x.Headline, failed)
 }
 
 // fallbackOfFirst is fallbackOf for the first name. It says which name that is, if the others fare differently.

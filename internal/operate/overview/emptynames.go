@@ -104,18 +104,46 @@ func (n EmptyName) asFailed() []string {
 
 // emptyNames reports the empty names. It shares its kind with deadNames, so that a name whose nodes first fail
 // and then deregister has one incident.
-func emptyNames(s *survey) []control.Incident {
-	if len(s.Empty) == 0 {
-		return nil
+func emptyNames(s *survey) (list []control.Incident) {
+	zoneOf := func(n EmptyName) string { return n.Zone }
+	var shared, own []EmptyName
+	for _, group := range groupBy(s.Empty, func(n EmptyName) string { return s.sourcesOf(n)[0] }) {
+		if len(groupBy(group, zoneOf)) > 1 {
+			shared = append(shared, group...)
+		} else {
+			own = append(own, group...)
+		}
 	}
-	names := distinct(s.Empty)
+	if shared != nil {
+		list = append(list, describeEmpty(s, shared))
+	}
+	groups := groupBy(own, zoneOf)
+	if len(groups) > fewZones {
+		x := describeEmpty(s, own)
+		zones := distinct(lists.Map(own, zoneOf))
+		x.ID = idOfManyPools
+		x.Level = s.capForAll(zones)
+		x.Hides = lists.Map(zones, s.idOfPool)
+		return append(list, x)
+	}
+	for _, group := range groups {
+		x := describeEmpty(s, group)
+		x.ID = s.idOfPool(group[0].Zone)
+		x.Level = s.capLevel(group[0].Zone, control.LevelCritical)
+		list = append(list, x)
+	}
+	return list
+}
+
+func describeEmpty(s *survey, empty []EmptyName) control.Incident {
+	names := distinct(empty)
 	x := control.Incident{
 		Kind: kindNameDown, Runbook: "runbooks/everything-is-down.md#a-name-has-no-address", Subjects: names,
 		Headline: clause(names, "has", "have") + " no address left.",
 		Explains: []problem.Code{problem.PolicyIdle, problem.AliasEmpty},
 	}
 	var hosts []string
-	for _, n := range s.Empty {
+	for _, n := range empty {
 		x.Since = due.Later(x.Since, n.loss.At)
 		x.Failed = append(x.Failed, n.asFailed()...)
 		x.Failed = append(x.Failed, control.EmptyPart(n.String())) // this is news, even if its nodes were down before
@@ -127,7 +155,7 @@ func emptyNames(s *survey) []control.Incident {
 	if hosts != nil {
 		x.Detail = "No address is left at " + join(hosts) + "."
 	}
-	n := s.Empty[0]
+	n := empty[0]
 	fix := todo(redirect(s.Status.Workflows.Zones, "Add the records again, or remove the name's policy or ALIAS."),
 		"To see which change deleted them, run:", s.here().Command("zone", "history", short(s.sourcesOf(n)[0])))
 	x.Advice = []control.Advice{
@@ -135,7 +163,7 @@ func emptyNames(s *survey) []control.Incident {
 		done("It serves the zone as it is.", "It does not bring deleted records back."),
 		fix,
 	}
-	return []control.Incident{x}
+	return x
 }
 
 // isEmpty reports whether emptyNames reports a name, whose probes then fail only for that reason.
@@ -160,7 +188,8 @@ const sameChange = 10 * time.Second
 // only about those names and their hosts, or have begun with a loss. A name may be empty for days, and must not
 // hide what else happens in its zone.
 func (s *survey) emptiedBy(cause *control.Incident, codes []problem.Code) bool {
-	if len(s.Empty) == 0 || !slices.Contains(cause.Subjects, s.Empty[0].String()) {
+	isSubject := func(n EmptyName) bool { return slices.Contains(first(cause.Subjects, 1), n.String()) }
+	if !slices.ContainsFunc(s.Empty, isSubject) {
 		return false
 	}
 	names := map[string]bool{}

@@ -23,9 +23,10 @@ const movedSome = "Moved the traffic where it could."
 
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
+	broken := brokenNames(s)
 	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s), brokenNames(s),
+		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s), broken,
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
 		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
 		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
@@ -46,7 +47,7 @@ func incidents(s *survey) []control.Incident {
 		}
 	}
 	slices.SortStableFunc(list, worstFirst)
-	list = truncateIncidents(list, maxIncidents+len(ofZones)) // expired domains must not displace the rest
+	list = truncateIncidents(list, maxIncidents+len(ofZones)+len(broken)) // the faults of customers must not displace the rest
 	tidyHidden(list)
 	link(s, list)
 	calmStops(list)
@@ -251,6 +252,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		case len(at.movedTo) > 0 && m.over:
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
+		s.downgradeIfWaiting(&x, dead)
 		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
 		}

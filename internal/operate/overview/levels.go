@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -32,6 +33,18 @@ func (s *survey) capLevel(zone string, level control.Level) control.Level {
 		return control.LevelWarning
 	}
 	return level
+}
+
+// capForAll returns the level of a critical fault that each of some zones has. An unknown zone keeps it critical, and
+// so does a list that may have been cut short.
+func (s *survey) capForAll(zones []string) control.Level {
+	isCritical := func(zone string) bool {
+		return zone == "" || s.capLevel(zone, control.LevelCritical) == control.LevelCritical
+	}
+	if len(zones) == 0 || len(zones) >= plain.MaxListed || slices.ContainsFunc(zones, isCritical) {
+		return control.LevelCritical
+	}
+	return control.LevelWarning
 }
 
 func (s *survey) isNear(e control.Expiry) bool { return !s.Now.Before(e.CriticalFrom()) }

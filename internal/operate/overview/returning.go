@@ -25,13 +25,17 @@ func (s *survey) awaitedHere() map[string]bool {
 		return s.awaited
 	}
 	s.awaited = map[string]bool{}
+	ofBroken := map[*control.Target]bool{} // they say nothing about their nodes
+	for _, t := range failuresOf(where(s.names, (*name).isBroken)) {
+		ofBroken[t] = true
+	}
 	heldDown := where(slices.Collect(maps.Values(s.targets)), func(t *control.Target) bool {
 		return cmp.Or(t.Own, t.Verdict) == "down" && !t.FromPeers
 	})
-	for _, t := range heldDown {
+	for _, t := range where(heldDown, passes) {
 		s.awaited[t.Address] = true
 	}
-	for _, t := range where(heldDown, func(t *control.Target) bool { return !passes(t) }) {
+	for _, t := range where(heldDown, func(t *control.Target) bool { return !passes(t) && !ofBroken[t] }) {
 		delete(s.awaited, t.Address)
 	}
 	return s.awaited

@@ -161,6 +161,9 @@ type name struct {
 	// failures holds the targets of the undrained faults, and reached those of them that still respond.
 	failures, reached []*control.Target
 	failedCheck       *steer.Check // the check of the first of failures
+	// followsOthers is set for a broken name if the other names on its nodes have only just recovered, and awaitsTurn
+	// if it has not been probed since.
+	followsOthers, awaitsTurn bool
 	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
 	onlyDeadFamily bool
 }

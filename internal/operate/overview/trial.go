@@ -14,5 +14,7 @@ func checkEdits(s *survey, code problem.Code) []control.Incident {
 	if code == problem.CheckTrialExpired {
 		affected = "Probably. The nodes now count as down."
 	}
-	return problemIncident(kindCheckEdit, "An edited check in "+short(problems[0].Zone)+" fails on every node.", affected, problems)
+	list := problemIncident(kindCheckEdit, "An edited check in "+short(problems[0].Zone)+" fails on every node.", affected, problems)
+	list[0].Level = s.capForAll(zonesOfProblems(problems))
+	return list
 }

@@ -1,0 +1,99 @@
+package overview
+
+import (
+	"maps"
+	"slices"
+
+	"geodns/internal/base/lists"
+)
+
+// This file gives the faults of names their IDs. A pager has one alert for each ID, so a fault of one zone must not
+// take the ID that the loss of shared nodes needs. That ID is plain kindNameDown.
+
+const (
+	// fewZones is how many zones can have the same fault by chance.
+	fewZones = 3
+
+	idOfManyBroken = kindNameDown + ":applications"
+	idOfManyPools  = kindNameDown + ":nodes"
+)
+
+// idOfBroken returns the ID for the broken applications of a zone.
+func idOfBroken(zone string) string { return idOf(kindNameDown, short(zone)) }
+
+// idOfPool returns the ID for the loss of nodes that only one zone misses.
+func (s *survey) idOfPool(zone string) string {
+	if len(s.byName) < 2 {
+		return kindNameDown
+	}
+	return idOfManyPools + "," + short(zone)
+}
+
+func zonesOf(names []*name) []string {
+	return slices.Compact(slices.Sorted(slices.Values(lists.Map(names, func(n *name) string { return n.zone }))))
+}
+
+// groupBy splits a list into the entries with the same key, in the order of the keys.
+func groupBy[T any](list []T, keyOf func(T) string) [][]T {
+	groups := map[string][]T{}
+	for _, x := range list {
+		key := keyOf(x)
+		groups[key] = append(groups[key], x)
+	}
+	return lists.Map(slices.Sorted(maps.Keys(groups)), func(key string) []T { return groups[key] })
+}
+
+// identifyLosses returns the ID of the incident for each name that has lost its nodes.
+func (s *survey) identifyLosses(names []*name) map[*name]string {
+	ids := map[*name]string{}
+	for _, n := range names {
+		ids[n] = kindNameDown
+	}
+	alone := where(names, (*name).failsAlone)
+	isMany := len(zonesOf(alone)) > fewZones
+	for _, n := range alone {
+		ids[n] = s.idOfPool(n.zone)
+		if isMany {
+			ids[n] = idOfManyPools
+		}
+	}
+	return ids
+}
+
+// failsAlone reports whether a name has lost a node that no other zone has lost, by itself or with its site.
+func (n *name) failsAlone() bool {
+	failsOtherZone := func(x *node) bool {
+		return slices.ContainsFunc(x.failedFor, func(of *name) bool { return of.zone != n.zone })
+	}
+	return slices.ContainsFunc(n.failed, func(x *node) bool {
+		withSharedSite := x.site.down() && slices.ContainsFunc(x.site.nodes, failsOtherZone)
+		return !failsOtherZone(x) && !withSharedSite
+	})
+}
+
+// hiddenByLoss returns the narrower incidents that cannot be judged while names have lost their nodes.
+func (s *survey) hiddenByLoss(id string, names []*name) (ids []string) {
+	for _, zone := range zonesOf(names) {
+		ids = append(ids, idOfBroken(zone), s.idOfPool(zone))
+	}
+	if id == kindNameDown {
+		ids = append(ids, idOfManyBroken, idOfManyPools)
+	}
+	return ids
+}
+
+// breakTogether reports whether broken names hit most zones of their nodes, as when a shared database fails.
+func breakTogether(names []*name) bool {
+	nodes := map[*node]bool{}
+	for _, n := range names {
+		for _, x := range n.nodes {
+			nodes[x] = true
+		}
+	}
+	var hosted []*name
+	for x := range nodes {
+		hosted = append(hosted, where(x.names, func(n *name) bool { return n.probed })...)
+	}
+	broken := len(zonesOf(names))
+	return broken > fewZones && 2*broken > len(zonesOf(hosted))
+}

@@ -1,0 +1,70 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+)
+
+// This file finds the names that have no live node only because rise= or damping is not over, as after a rolling deploy.
+
+// longestRecovery outlasts all damping. Nodes that are still down after it have failed again and again.
+const longestRecovery = health.DampingWindow + 5*time.Minute
+
+// getsWorkingNodes reports whether the clients of a dead name get only nodes that pass their probes.
+func (s *survey) getsWorkingNodes(n *name) bool {
+	stage := n.census.Stage
+	if stage < steer.PartlyLive || stage > steer.AsIfLive || n.census.Stranded != nil {
+		return false
+	}
+	if stage != steer.Reached { // no node has passed several probes in a row
+		return n.recovering()
+	}
+	return allAre(n.awaited(), s.works)
+}
+
+// works reports whether a target that is down passes this server's probes. A server whose probes fail pages by itself.
+func (s *survey) works(t *control.Target) bool {
+	if t.FromPeers {
+		return s.returns(t)
+	}
+	justFailed := t.Fails > 0 && t.Fails < t.Fall // a live node would still count as up
+	return (t.OK || justFailed) && t.Flaky == nil && !t.Expired && !t.Inferior
+}
+
+// onlyWaits reports whether a dead name is likely to need nothing but more probes.
+func (s *survey) onlyWaits(n *name) bool {
+	// After a long outage, names return one by one. The last ones seem broken, and must not page again.
+	if n.isBroken() && n.awaitsTurn {
+		return true
+	}
+	return s.getsWorkingNodes(n) && (n.followsOthers || !s.keepsFailing(n))
+}
+
+// keepsFailing reports whether no node of a dead name has been up for longer than a recovery takes.
+func (s *survey) keepsFailing(n *name) bool {
+	var lastUp time.Time
+	for _, t := range n.failures {
+		lastUp = due.Later(lastUp, t.Since)
+	}
+	return s.Now.Sub(lastUp) > longestRecovery
+}
+
+func (s *survey) allOnlyWait(names []*name) bool {
+	return len(names) > 0 && !slices.ContainsFunc(names, func(n *name) bool { return !s.onlyWaits(n) })
+}
+
+// downgradeIfWaiting makes an incident a warning if its dead names only wait. A node that still fails keeps its message.
+func (s *survey) downgradeIfWaiting(x *control.Incident, names []*name) {
+	if !s.allOnlyWait(names) {
+		return
+	}
+	x.Downgraded = s.levelOf(x) == control.LevelCritical
+	x.Level = control.LevelWarning
+	stillFails := func(n *node) bool { return !slices.ContainsFunc(n.failures, s.works) }
+	x.Recovering = !slices.ContainsFunc(names, func(n *name) bool { return slices.ContainsFunc(n.failed, stillFails) })
+}
