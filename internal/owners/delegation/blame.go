@@ -99,12 +99,19 @@ func (w *Watcher) areOthersSilent(c *comparison) bool {
 		if slices.ContainsFunc(s.addrs, c.us.isOwn) {
 			continue
 		}
-		silent = slices.ContainsFunc(s.addrs, func(a netip.Addr) bool { return c.us.isInFleet(a) && w.silent[a] != "" })
+		silent = slices.ContainsFunc(s.addrs, func(a netip.Addr) bool { return c.us.isInFleet(a) && w.isWhollySilent(s, a) })
 		if !silent {
 			break
 		}
 	}
 	return silent
+}
+
+// isWhollySilent reports whether an address is silent, and its server lacks more than TCP or one address family.
+func (w *Watcher) isWhollySilent(s server, a netip.Addr) bool {
+	reporter := w.zones[w.silent[a]]
+	belongsToServer := func(other netip.Addr) bool { return slices.Contains(s.addrs, other) }
+	return reporter != nil && !slices.ContainsFunc(reporter.last.answering, belongsToServer)
 }
 
 // drawWitness returns any zone without a fault of its own that a fault of the name servers would also hit, or "".

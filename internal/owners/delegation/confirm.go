@@ -96,6 +96,9 @@ func (w *Watcher) answerOpinions(others []fleet.Heard[bool]) map[string]bool {
 		if e.Faults.stopResolvers() || (e.Faults.have(problem.DelegationLost) && len(own) < maxShared) {
 			own[name] = false
 		}
+		if e.Delegated && len(e.agreedFaults()) != e.savedFaults {
+			w.memory.unsaved = true
+		}
 	}
 	return own
 }

@@ -80,7 +80,10 @@ func (w *Watcher) takeUnsaved(pausePerZone time.Duration) map[string]record {
 	records := map[string]record{}
 	for name, e := range w.zones {
 		if e.Delegated {
-			records[name] = e.record
+			r := e.record
+			r.Faults = e.agreedFaults() // after a restart, a disputed outage would page before the others are heard
+			e.savedFaults = len(r.Faults)
+			records[name] = r
 		}
 	}
 	return records

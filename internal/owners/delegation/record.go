@@ -35,6 +35,8 @@ type finding struct {
 	presumed             string // see record
 	// unjudged lists where this server could prove neither silence nor an answer.
 	unjudged []endpoint
+	// answering lists the addresses that have the zone over UDP, which is enough for resolvers.
+	answering []netip.Addr
 	// unjudgedDS is set if the DS record may name the key of a provider that has not answered.
 	unjudgedDS bool
 	resolution resolution

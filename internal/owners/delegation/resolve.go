@@ -92,7 +92,11 @@ func comesFrom(r *dns.Msg, z *zone.Zone) bool {
 	server, mailbox := namesInSOA(z)
 	return slices.ContainsFunc(recordsOf(wire.NameString(z.Apex()), r.Ns), func(rr dns.RR) bool {
 		soa, ok := rr.(*dns.SOA)
-		return ok && (strings.EqualFold(soa.Ns, server) || (strings.EqualFold(soa.Mbox, mailbox) && soa.Serial == z.Serial()))
+		if !ok {
+			return false
+		}
+		knownServer := strings.EqualFold(soa.Ns, server) || slices.Contains(nameServersOf(z), dns.CanonicalName(soa.Ns))
+		return knownServer || (strings.EqualFold(soa.Mbox, mailbox) && soa.Serial == z.Serial())
 	})
 }
 

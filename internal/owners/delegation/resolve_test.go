@@ -186,3 +186,59 @@ func TestBlindForADay(t *testing.T) {
 		m.expect("after the repair")
 	})
 }
+
+func TestRestartRevivesNoDisputedOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		n.config = strings.Replace(commonConfig, resolverAddr, companyAddr, 1)
+		n.install("ns2")
+		n.config = commonConfig
+		m := n.install("ns1")
+		n.change(func() { n.spoil(resolverAddr, "example", fail) })
+		m.stop()
+		m.start()
+		if got := m.listOutages(); got != nil {
+			t.Errorf("before it hears ns2 again, ns1 reports %q, want no outage", got)
+		}
+		n.change(func() {})
+		n.change(func() { n.spoil(companyAddr, "example", fail) })
+		m.stop()
+		m.start()
+		if m.listOutages() == nil {
+			t.Error("after a restart, ns1 reports no outage, want the one that ns2 sees too")
+		}
+	})
+}
+
+func TestHalfClosedPortsBlameNoNameServers(t *testing.T) {
+	const two = "@ NS ns1\n@ NS ns3\nns1 A 192.0.2.1\nns3 A 192.0.2.3\n"
+	simulate(t, func(t *testing.T, n *internet) {
+		n.serve(two, nameZones(3)...)
+		n.entered = two
+		m := n.install("ns1")
+		n.change(func() { n.dropped = []string{"tcp 192.0.2.3"} })
+		n.change(func() { n.spoil(resolverAddr, "z1", fail) })
+		m.expect("with TCP closed", "delegation-server-silent", "zone-unresolvable")
+		n.change(func() { n.dropped = []string{"udp 192.0.2.3"} })
+		n.change(func() { n.spoil(resolverAddr, "z2", fail) })
+		m.expect("with UDP closed", "delegation-server-silent", "name-servers-failing", "zone-unresolvable")
+	})
+}
+
+func TestProviderWithAnotherSerialIsNoOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		serveSerial := func(serial string) {
+			n.spoil(resolverAddr, "example", func(r *dns.Msg) {
+				r.Ns = parseRecords("example.org.", "@ SOA ns.provider.org. hostmaster "+serial+" 1 1 1 1\n", dns.TypeSOA)
+			})
+		}
+		n.config += "transfer: {allow: [203.0.113.9]}\n"
+		n.serve(provider, "example.org.")
+		n.entered = provider
+		serveSerial("1")
+		m := n.install("ns1")
+		n.change(func() { serveSerial("2") })
+		m.expect("with another serial")
+		n.change(func() { n.spoil(resolverAddr, "example", fail) })
+		m.expect("after a failure", "name-servers-failing")
+	})
+}

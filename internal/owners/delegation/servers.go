@@ -51,6 +51,9 @@ func (w *Watcher) askServers(ctx context.Context, c *comparison, found *finding)
 	}
 	queries.Wait()
 	for _, at := range all {
+		if at.replies[0].err == nil {
+			found.answering = append(found.answering, at.addr)
+		}
 		if at.replies[0].err == nil && at.replies[1].err == nil {
 			continue
 		}

@@ -84,6 +84,8 @@ type entry struct {
 	item due.Item
 	// checked is when the last check began, and disputed when another server last said that the zone works.
 	checked, disputed time.Time
+	// savedFaults counts its faults in the file. A dispute changes that without a new record.
+	savedFaults int
 }
 
 // New returns a watcher with the memory of the last run.
