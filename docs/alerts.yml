@@ -13,9 +13,12 @@ groups:
   - name: geodns-nodes
     rules:
       - alert: GeodnsNothingLive
+        # A few good probes do not end it.
         expr: >-
           max by (job) (geodns_steered_names{state="nothing-live"} > 0
-            unless on (job, instance) (geodns_incidents unless on (job, instance) geodns_incidents{kind="name-down", level="critical"}))
+            unless on (job, instance) (geodns_incidents unless on (job, instance) (geodns_incidents{kind="name-down", level="critical"}
+              or last_over_time(geodns_incidents{kind="name-down", level="critical"}[5m])
+                and on (job) ALERTS{alertname="GeodnsNothingLive", alertstate="firing"})))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -565,7 +568,8 @@ groups:
         # An incident has already waited for five minutes. The last part waits as long for an older server.
         expr: >-
           max by (job) (
-            geodns_delegation_problems{problem="delegation-lost"} > 0 and on (job, instance) geodns_incidents{kind="delegation-lost", level="critical"}
+            geodns_delegation_problems{problem="delegation-lost"} > 0
+              and on (job, instance) geodns_incidents{kind="delegation-lost", level="critical", cause!="name-servers-failing"}
             or geodns_delegation_problems{problem="delegation-ds-wrong"} > 0 and on (job, instance) geodns_incidents{kind="dnssec-bogus", level="critical"}
             or min_over_time(geodns_delegation_problems{problem=~"delegation-lost|delegation-ds-wrong"}[5m]) > 0
               and geodns_delegation_problems and geodns_delegation_problems offset 5m > 0 unless on (job, instance) geodns_incidents)
@@ -574,7 +578,10 @@ groups:
           summary: 'A zone has lost its delegation, or has a wrong DS record; geodns status names the zone'
           runbook: delegation.md#faults
       - alert: GeodnsDelegationFaulty
-        expr: max by (job) (geodns_delegation_problems{problem!~"delegation-lost|delegation-ds-wrong"} > 0)
+        expr: >-
+          max by (job) (geodns_delegation_problems{problem=~"delegation-foreign-server|delegation-glue-wrong"} > 0
+            or geodns_delegation_problems{problem="delegation-server-silent"} > 0
+              unless on (job, instance) geodns_incidents{kind="name-servers-failing"})
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -611,7 +618,7 @@ groups:
             or geodns_incidents{kind="zone-down"} and on (job) ALERTS{alertname=~"Geodns(ZoneExpired|Servfail)"}
             or geodns_incidents{kind="dnssec-bogus"} and on (job) ALERTS{alertname="GeodnsZoneBogus"}
             or geodns_incidents{kind=~"dnssec-failing|refresh"} and on (job) ALERTS{alertname="GeodnsSignaturesExpiring"}
-            or geodns_incidents{kind=~"delegation-lost|dnssec-bogus"} and on (job) ALERTS{alertname="GeodnsDelegationBroken"})
+            or geodns_incidents{kind=~"delegation-lost|dnssec-bogus", cause!="name-servers-failing"} and on (job) ALERTS{alertname="GeodnsDelegationBroken"})
         for: 2m
         labels: {severity: page}
         annotations:

@@ -141,3 +141,42 @@ func TestUnsteadyFaultsPage(t *testing.T) {
 	}
 	promtool(t, "test", "rules", writeTrials(t, text, "30s", strings.ReplaceAll(b.String(), "interval: 1m", "interval: 30s")))
 }
+
+func TestOutagesOfZonesAlertOnce(t *testing.T) {
+	suite.Extra.Only(t) // TestEveryIncidentAlerts has these kinds without their problems
+	text, _ := readAlerts(t)
+	const servers, lost = "name-servers-failing", "delegation-lost"
+	addFault := func(all series, kind, level, cause string) series {
+		all[fmt.Sprintf(`geodns_delegation_problems{job="geodns", instance="one", problem=%q}`, kind)] = "1x7"
+		all[incidentSeries(kind, level, cause)] = "1x7"
+		return all
+	}
+	fault := func(kind, level string) series { return addFault(series{}, kind, level, kind) }
+	page, ticket := []string{"GeodnsCriticalIncident"}, []string{"GeodnsIncident"}
+	var b strings.Builder
+	trial(&b, fault("zone-unresolvable", "critical"), 6, page)
+	trial(&b, fault("zone-unresolvable", "warning"), 6, ticket)
+	trial(&b, fault("delegation-unknown", "warning"), 6, ticket)
+	trial(&b, addFault(fault(servers, "critical"), "delegation-server-silent", "warning", servers), 6, page)
+	// The domain of the name servers expires. The open alert for another domain must not swallow that.
+	expired := addFault(fault(servers, "critical"), lost, "critical", servers)
+	trial(&b, expired, 6, page)
+	trial(&b, addFault(expired, lost, "critical", lost), 6, []string{"GeodnsCriticalIncident", "GeodnsDelegationBroken"})
+	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
+}
+
+// The incident is a warning whenever the nodes pass a probe.
+func TestPageForDeadNameStaysOpen(t *testing.T) {
+	suite.Extra.Only(t) // TestAlerts has the steady fault
+	text, _ := readAlerts(t)
+	const dead = `geodns_steered_names{job="geodns", instance="one", state="nothing-live"}`
+	critical, warning := incidentSeries("name-down", "critical", "name-down"), incidentSeries("name-down", "warning", "name-down")
+	var b strings.Builder
+	paged := series{dead: "1x9", critical: "1 1 1 stale", warning: "_ _ _ 1x6"}
+	trial(&b, paged, 4, []string{"GeodnsNothingLive"})
+	trial(&b, paged, 9, []string{"GeodnsIncident"}) // a zone with "critical: false" may stay broken
+	trial(&b, series{dead: "1x9", critical: "1 stale", warning: "_ 1x8"}, 3, nil)
+	paged[dead] = "1 1 1 0x6"
+	trial(&b, paged, 3, nil)
+	promtool(t, "test", "rules", writeTrials(t, text, "1m", b.String()))
+}
