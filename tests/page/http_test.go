@@ -99,7 +99,7 @@ func TestExplain(t *testing.T) {
 		"www.example.org&client=198.18.1.0/24": "because Tokyo is drained.*--ecs 198.18.1.0/24",
 		"www.example.org&client=10.0.0.1":      "gets London and New York, because its location is unknown",
 		"www.example.org&example=200.160.0.1":  "gets New York.* is in BR",
-		"shop.example.org":                     "gets London, the active failover choice",
+		"shop.example.org":                     "gets London, the active failover step",
 		"cdn.example.org":                      "gets London and New York; Tokyo is drained",
 		"example.org&type=mx":                  "gets mx2.example.org; mx1.example.org is down",
 		"edge.example.org":                     "gets London, the nearest site.*Answer, for 30 s a.cdn.example",

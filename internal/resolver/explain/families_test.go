@@ -42,7 +42,7 @@ func TestLostFamilies(t *testing.T) {
 			"no site is up in both address families; retrying with A alone",
 		},
 		{"family-joint-step", "policy=failover; order=a+c,b", "A", "fd00:1::10", 0, "a+c is not live in the other address family"},
-		{"family-joint-standby", "policy=failover; order=a+c,b", "A", "fd00:1::10", 2, "gets b, the active failover choice."},
+		{"family-joint-standby", "policy=failover; order=a+c,b", "A", "fd00:1::10", 2, "gets b, the active failover step."},
 		{
 			"family-no-fallback", "empty=fd00:9::1", "AAAA", "fd00:1::10 fd00:2::10", 0,
 			"is live, and the fallback would take it from nodes that work over IPv4.",
@@ -73,8 +73,8 @@ func TestStepsOfAddressPairs(t *testing.T) {
 		active    uint8
 		want      string
 	}{
-		{"AAAA", "", 1, "fd00:1::10, the active failover choice"},
-		{"AAAA", "10.0.1.10", 2, "fd00:2::10, the active failover choice"},
+		{"AAAA", "", 1, "fd00:1::10, the active failover step"},
+		{"AAAA", "10.0.1.10", 2, "fd00:2::10, the active failover step"},
 		{"AAAA", "fd00:1::10", 2, "fd00:2::10, because fd00:1::10 is down"},
 		{"A", "10.0.1.10", 2, "10.0.2.10, because 10.0.1.10 is down"},
 	} {

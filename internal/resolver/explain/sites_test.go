@@ -38,8 +38,8 @@ func TestWhyASiteIsLeftOut(t *testing.T) {
 		{bySite, situation{flaky: fra}, "dub, because fra is flaky", "fra 1 of 1 live, minimum 1, is flaky"},
 		{bySite, situation{flaky: fra, active: 2}, "dub, because fra is flaky", "fra 1 of 1 live, minimum 1, is flaky"},
 		{bySite, situation{down: fra, active: 2}, "dub, because fra is down", "fra 0 of 1 live, minimum 1, has too few live nodes"},
-		{bySite, situation{active: 2}, "dub, the active failover choice", "fra 1 of 1 live, minimum 1, another choice is active"},
-		{bySite, situation{active: 1}, "fra, the active failover choice", "dub 1 of 1 live, minimum 1, fra comes first"},
+		{bySite, situation{active: 2}, "dub, the active failover step", "fra 1 of 1 live, minimum 1, another choice is active"},
+		{bySite, situation{active: 1}, "fra, the active failover step", "dub 1 of 1 live, minimum 1, fra comes first"},
 		{byAddress, situation{flaky: fra}, "198.51.100.1, because 192.0.2.1 is flaky", "192.0.2.1 is flaky"},
 		{byAddress, situation{down: fra, active: 2}, "198.51.100.1, because 192.0.2.1 is down", "192.0.2.1 down"},
 	} {

@@ -212,7 +212,7 @@ func (d *Diagram) reason() string {
 	case first.cause != "":
 		return ", because " + first.Name + " " + first.cause
 	case len(d.Ranking) == 0:
-		return ", the active failover choice"
+		return ", the active failover step" // programs may compare the JSON field verdict
 	case first.End != Chosen || d.Ranking[0].Basis == ByNothing:
 		return ", the best remaining site"
 	case d.Map != nil && d.Ranking[0].Basis == ByMap:
