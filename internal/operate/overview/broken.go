@@ -104,7 +104,8 @@ func (s *survey) listWitnesses() map[service]witness {
 		n.rule.EachTarget(func(local uint32) {
 			at := n.serviceOf(local)
 			slot := n.inputs.Slots[local]
-			w := witness{works: s.World.Verdicts.State(slot) == health.Up}
+			isOnlyBusy := n.census.Spread && s.World.Verdicts.Has(health.Serving, slot)
+			w := witness{works: s.World.Verdicts.State(slot) == health.Up || isOnlyBusy}
 			if t := s.targets[slot]; t != nil {
 				w.since = t.Since
 			}

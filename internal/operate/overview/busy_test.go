@@ -47,11 +47,24 @@ func TestSlowSiteIsNotToBeDrained(t *testing.T) {
 	}
 }
 
+// Regression: during an overload, a name that was broken before paged as the loss of all nodes.
+func TestBusyNamesShowThatAnotherIsBroken(t *testing.T) {
+	const name = "NAME A 10.0.1.5\nNAME A 10.0.2.6\nNAME._steer TXT \"v=steer2; check=http\"\n"
+	records := strings.ReplaceAll(name, "NAME", "shop") + strings.ReplaceAll(name, "NAME", "broken")
+	list := scene{records: records, after: time.Hour, edit: func(in *Input) { makeBusy(in, "bb") }}.overview(t).Incidents
+	if text := fmt.Sprint(list); len(list) != 2 || !strings.Contains(text, "broken.example is broken") || !strings.Contains(text, "too busy") {
+		t.Errorf("got %v\nwant only the busy nodes and the broken name", list)
+	}
+}
+
 func makeBusy(in *Input, nodes string) {
 	b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
 	var table health.Table
 	for slot, target := range b.Targets {
 		is := ("uuuuu" + nodes)[target.Addr.As4()[3]]
+		if b.Checks[target.Check].For == "broken.example" {
+			is = 'd'
+		}
 		table.Set(health.StateOf(is == 'u'), false, health.AgentRequest{Slot: uint32(slot), Share: health.WholeShare})
 		table.SetMark(health.Serving, uint32(slot), is == 'b')
 		table.SetMark(health.Busy, uint32(slot), is == 'b')
