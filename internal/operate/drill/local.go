@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"time"
 
 	"geodns/internal/base/guard"
 	"geodns/internal/base/plain"
@@ -74,6 +75,25 @@ func Local(l *Loss, w *world.Current, g *guard.Guard, r *steer.Rankings, log *sl
 // ParseWeighting is like forecast.ParseWeighting, but accepts "" for the default of Options.
 func ParseWeighting(weight string) (forecast.Weighting, error) {
 	return forecast.ParseWeighting(cmp.Or(weight, string(forecast.ByAddresses)))
+}
+
+// Setup is what plans know of the name servers.
+type Setup struct {
+	// CountServers, if set before the first plan, returns Input.Servers.
+	CountServers func() int
+}
+
+// Plan forecasts the effect of losing a site now.
+func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *querylog.Log) (*Plan, error) {
+	in := Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
+	if r.CountServers != nil {
+		in.Servers = r.CountServers()
+	}
+	p, err := Make(&Options{Input: in, Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log})
+	if p != nil {
+		p.Source = "server"
+	}
+	return p, err
 }
 
 // PlanSite is like Plan for the named site, and adds what a drain of it would miss.

@@ -11,7 +11,6 @@ import (
 
 	"geodns/internal/geo/place"
 	"geodns/internal/operate/forecast"
-	"geodns/internal/operate/querylog"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -58,8 +57,7 @@ type Server struct {
 
 // Runner runs drills, one at a time.
 type Runner struct {
-	// CountServers, if set before the first plan, returns Input.Servers.
-	CountServers func() int
+	Setup
 
 	loss   *Loss
 	server Server
@@ -79,19 +77,6 @@ type drill struct {
 
 // NewRunner returns a Runner that simulates outages through l.
 func NewRunner(l *Loss, s Server) *Runner { return &Runner{loss: l, server: s} }
-
-// Plan forecasts the effect of losing a site now.
-func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *querylog.Log) (*Plan, error) {
-	in := Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
-	if r.CountServers != nil {
-		in.Servers = r.CountServers()
-	}
-	p, err := Make(&Options{Input: in, Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log})
-	if p != nil {
-		p.Source = "server"
-	}
-	return p, err
-}
 
 // Now returns the state of the running drill, or false if none is running.
 func (r *Runner) Now() (State, bool) {
