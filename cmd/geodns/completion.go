@@ -11,7 +11,10 @@ install these scripts. Without a package, add one line to your shell's startup f
 
   source <(geodns completion bash)    # needs bash-completion
   source <(geodns completion zsh)     # after compinit
-  geodns completion fish | source`,
+  geodns completion fish | source
+
+Sites, nodes, zones and steered names are completed too, if you may ask the running server.
+If the command needs --socket, --config or --server to find it, type that flag first.`,
 		Args:      exactly(1, "expected one shell: bash, zsh or fish"),
 		ValidArgs: []string{"bash", "zsh", "fish"},
 		RunE: func(cmd *cobra.Command, args []string) error {

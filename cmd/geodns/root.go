@@ -66,6 +66,7 @@ func newRoot() *cobra.Command {
 		newGeo(), newMap())
 	addSection(root, "other", "Other commands:",
 		newSchema(), newVersion(), newCompletion())
+	addNameCompletion(root)
 	root.SetHelpCommandGroupID("other")
 	root.SetUsageTemplate(joinSections(root.UsageTemplate()))
 	return root
