@@ -150,6 +150,7 @@ func TestDemo(t *testing.T) {
 	term.expect("bin/geodns drain lon"+socket, "...")
 	term.expect("bin/geodns demo stop nyc1", "...")
 	term.refuses(ports.Replace("curl -S 127.0.202.1:8054"), `curl: \(7\)`)
+	term.refuses(ports.Replace("curl -S smtp://127.0.202.1:8053"), `curl: \(7\)`)
 	term.expect(noTraffic, "1")
 	term.expect("bin/geodns demo blind ns1 lon1", "...")
 	killed.end(syscall.SIGKILL)
@@ -159,7 +160,11 @@ func TestDemo(t *testing.T) {
 	tour, _ := running.start(demo, endOfTour)
 	term.expect("while "+noTraffic+" > /dev/null; do sleep 0.2; done", "")
 	term.expect("bin/geodns reload"+socket, "...")
-	term.follow(transcriptOf(tour), 12)
+	term.follow(transcriptOf(tour), 16)
+	term.expect(ports.Replace("dig @127.0.202.53 -p 5353 +short mail.demo.example MX"),
+		"10 lon1.demo.example.\n10 nyc1.demo.example.\n10 tyo1.demo.example.")
+	term.expect(ports.Replace(`printf 'Subject: test\r\n\r\n.\r\nQUIT\r\n' | curl -v -T - smtp://127.0.201.1:8053 `+
+		`--mail-from me@example.org --mail-rcpt you@mail.demo.example 2>&1 | grep -c '^< 250 .*discarded'`), "1")
 	term.expect("curl -f "+regexp.MustCompile(`http://\S+`).FindString(tour), "...")
 	term.expect("bin/geodns demo stop tyo1", "...")
 	term.expect("bin/geodns demo start tyo1", "tyo1 has failed recently, so geodns waits for 4 successful probes (flap damping)\n...")
@@ -177,7 +182,8 @@ func TestDemo(t *testing.T) {
 func TestDemoErrors(t *testing.T) {
 	term, ports := withBinary(t)(), freePorts(t)
 	demo := ports.Replace("bin/geodns demo --port 5353")
-	for _, busy := range strings.Fields(ports.Replace("127.0.0.1:5353 127.0.202.2:8054 127.0.0.1:8053 127.0.202.53:5353 127.0.203.53:8054")) {
+	const used = "127.0.0.1:5353 127.0.202.2:8054 127.0.202.1:8053 127.0.0.1:8053 127.0.202.53:5353 127.0.203.53:8054"
+	for _, busy := range strings.Fields(ports.Replace(used)) {
 		l, err := net.Listen("tcp", busy)
 		must(t, err)
 		term.refuses(demo, busy+".*already in use.*choose another port with --port")

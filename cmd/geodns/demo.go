@@ -19,9 +19,9 @@ func newDemo() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demo cluster on this machine",
-		Long: `Demo runs three name servers and six web nodes at three sites, all on loopback addresses, and
-prints a tour of things to try. It needs neither root nor a configuration, and every run
-starts from the same state. Its files are in ~/.cache/geodns-demo.
+		Long: `Demo runs three name servers and six nodes for web and mail at three sites, all on loopback
+addresses, and prints a tour of things to try. It needs neither root nor a configuration, and
+every run starts from the same state. Its files are in ~/.cache/geodns-demo.
 
 Commands such as status and explain reach the demo only if you give them its control socket:
 
@@ -40,13 +40,13 @@ shows the path in use.`,
 	}
 	flags := cmd.Flags()
 	flags.Uint16Var(&o.Port, "port", 5353,
-		"the demo's base `PORT`. The status page listens on PORT+2700, the web nodes listen on PORT+2701, and DNS uses PORT itself")
+		"the demo's base `PORT`. The status page and the mail servers use PORT+2700, the web servers PORT+2701, and DNS PORT itself")
 	flags.BoolVar(&o.Here, "here", false, "keep the demo's files in ./run (used by make run)")
 	flags.BoolVar(&o.Samples, "samples", false, "also serve the sample zones in ./zones, and keep files in ./run (used by make samples)")
 	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback to populate the status page")
 	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true),
-		newDemoBlind("blind", "Simulate a broken link from one demo name server to web nodes", true),
-		newDemoBlind("unblind", "Let a demo name server reach web nodes again", false))
+		newDemoBlind("blind", "Simulate a broken link from one demo name server to nodes", true),
+		newDemoBlind("unblind", "Let a demo name server reach nodes again", false))
 	return cmd
 }
 
@@ -66,7 +66,7 @@ func serveDemo(ctx context.Context, s demo.Server) error {
 func newDemoSwitch(name, verb string, up bool) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NODE|SITE",
-		Short: verb + " demo web nodes and wait for geodns to detect the change",
+		Short: verb + " demo nodes and wait for geodns to detect the change",
 		Args:  exactly(1, "specify one node or site, such as tyo1 or tyo"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return demo.Switch(cmd.Context(), args[0], up, cmd.OutOrStdout())

@@ -81,12 +81,12 @@ func zoneBlock(t testing.TB, page, heading string, n int) string {
 
 var demoCapacity = regexp.MustCompile(`; capacity=\d+`)
 
-// demoDeclarations returns the demo's sites and check, and the nodes that the demo generates. It
+// demoDeclarations returns the demo's sites and web check, and the nodes that the demo generates. It
 // omits the capacities, which are tiny so that the demo's own traffic fills them.
 func demoDeclarations(t testing.TB) string {
 	var b strings.Builder
 	for line := range strings.Lines(readTree(t, "internal/tools/demo/zone.tmpl")) {
-		if strings.Contains(line, "._site ") || strings.Contains(line, "._check ") {
+		if strings.Contains(line, "._site ") || strings.HasPrefix(line, "web._check ") {
 			line = strings.ReplaceAll(line, "{{.Web}}", "8054")
 			b.WriteString(demoCapacity.ReplaceAllString(line, ""))
 		}

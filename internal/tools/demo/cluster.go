@@ -1,4 +1,4 @@
-// Package demo owns the demo cluster: its zone, name servers, web nodes, sample traffic and printed walkthrough.
+// Package demo owns the demo cluster: its zone, name servers, web and mail nodes, sample traffic and printed walkthrough.
 //
 // The demo runs normal name servers, which detect stopped nodes only by probing them. All traffic
 // stays on loopback, and every run starts from a clean state, even after a crash.
@@ -21,12 +21,25 @@ var templates embed.FS
 type node struct {
 	Name, Site, City string
 	Addr             netip.Addr
+	Mail             bool // it is also its site's mail server
+}
+
+func (n node) hostName() string { return n.Name + "." + strings.TrimSuffix(apex, ".") }
+func (n node) greeting() string { return "Hello from " + n.Name + " in " + n.City }
+
+// countPolicies returns how many policies of zone.tmpl use the node. It is a separate probe target for each.
+func (n node) countPolicies() int {
+	if n.Mail {
+		return 3
+	}
+	return 2
 }
 
 func nodes() (all []node) {
 	for i, site := range [][2]string{{"lon", "London"}, {"nyc", "New York"}, {"tyo", "Tokyo"}} {
 		for n := byte(1); n <= 2; n++ {
-			all = append(all, node{fmt.Sprint(site[0], n), site[0], site[1], netip.AddrFrom4([4]byte{127, 0, byte(201 + i), n})})
+			addr := netip.AddrFrom4([4]byte{127, 0, byte(201 + i), n})
+			all = append(all, node{Name: fmt.Sprint(site[0], n), Site: site[0], City: site[1], Addr: addr, Mail: n == 1})
 		}
 	}
 	return all

@@ -21,10 +21,11 @@ import (
 )
 
 // The status page and the web nodes listen at fixed offsets from the DNS port. The fleet uses the
-// nodes' port, at other addresses.
+// web nodes' port and the mail servers use the page's, at other addresses.
 const (
 	pageOffset = 2700
 	webOffset  = 2701
+	mailOffset = pageOffset
 	// MaxPort is the highest DNS port for which the derived ports are valid.
 	MaxPort = 65535 - webOffset
 )
@@ -53,7 +54,7 @@ type Server struct {
 // Serve runs a name server until ctx is done, or a signal stops it.
 type Serve func(ctx context.Context, s Server) error
 
-// Run starts the web nodes and the name servers, and returns when the demo ends.
+// Run starts the nodes and the name servers, and returns when the demo ends.
 func Run(ctx context.Context, o Options, serve Serve) error {
 	err := run(ctx, o, serve)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -66,7 +67,7 @@ func Run(ctx context.Context, o Options, serve Serve) error {
 }
 
 func run(ctx context.Context, o Options, serve Serve) error {
-	w, err := openWorkspace(&o, render("zone", map[string]any{"Nodes": nodes(), "Web": o.Port + webOffset}))
+	w, err := openWorkspace(&o, render("zone", map[string]any{"Nodes": nodes(), "Web": o.Port + webOffset, "Mail": o.Port + mailOffset}))
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func run(ctx context.Context, o Options, serve Serve) error {
 			return fmt.Errorf("cannot open the fleet's port: %w", err)
 		}
 	}
-	farm, err := openFarm(o.Port+webOffset, w.path(demoSocket))
+	farm, err := openFarm(o.Port, w.path(demoSocket))
 	if err != nil {
 		return err
 	}
@@ -105,7 +106,7 @@ func run(ctx context.Context, o Options, serve Serve) error {
 	if failure != nil {
 		cancel()
 	}
-	awaitFleet(ctx, w.dir, steeredNames*len(nodes()))
+	awaitFleet(ctx, w.dir, countTargets())
 	awaitKeys(ctx, w.dir)
 	if ctx.Err() == nil {
 		farm.acceptCommands()
@@ -181,7 +182,7 @@ func (o *Options) tour(w *workspace) string {
 		"Dig":     fmt.Sprint("dig @127.0.0.1 -p ", o.Port),
 		"Demo":    control.CLI{Program: o.Program}.Command("demo"),
 		"Explain": server.Command("explain", "www.demo.example", "A", "--client", "127.81.0.1"),
-		"Web":     o.Port + webOffset, "Page": o.page(), "Zone": w.zone(), "Log": w.log.Name(),
+		"Web":     o.Port + webOffset, "Mail": o.Port + mailOffset, "Page": o.page(), "Zone": w.zone(), "Log": w.log.Name(),
 		"Traffic": o.Traffic, "Rate": queriesPerSecond, "Off": o.spell("--traffic=false", "TRAFFIC=false"),
 	})
 }

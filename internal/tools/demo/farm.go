@@ -2,6 +2,7 @@ package demo
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,9 +10,9 @@ import (
 	"time"
 )
 
-// farm runs the web nodes, and stops, starts and hides them on request.
+// farm runs the nodes, and stops, starts and hides them on request.
 type farm struct {
-	port         uint16
+	port         uint16 // the DNS port, from which the others are derived
 	commands     net.Listener
 	stopCommands func()
 
@@ -101,20 +102,52 @@ func (f *farm) set(list []node, up bool) error {
 			stop()
 			delete(f.running, n)
 		case !running && up:
-			l, err := net.Listen("tcp", netip.AddrPortFrom(n.Addr, f.port).String())
+			stop, err := f.startNode(n)
 			if err != nil {
-				return fmt.Errorf("cannot start web node %s: %w", n.Name, err)
+				return fmt.Errorf("cannot start node %s: %w", n.Name, err)
 			}
-			f.running[n] = serveHTTP(l, func(w http.ResponseWriter, r *http.Request) {
-				if from, _ := netip.ParseAddrPort(r.RemoteAddr); f.hides(sight{from.Addr(), n}) {
-					<-r.Context().Done() // the probe times out, as behind a firewall
-					return
-				}
-				fmt.Fprintf(w, "Hello from %s in %s\n", n.Name, n.City)
-			})
+			f.running[n] = stop
 		}
 	}
 	return nil
+}
+
+// startNode starts a node's servers. They never reply to a blinded name server, so its probes time out as behind a firewall.
+func (f *farm) startNode(n node) (stop func(), err error) {
+	isBlinded := func(client string) bool {
+		from, _ := netip.ParseAddrPort(client)
+		return f.hides(sight{from.Addr(), n})
+	}
+	web, err := net.Listen("tcp", netip.AddrPortFrom(n.Addr, f.port+webOffset).String())
+	if err != nil {
+		return nil, err
+	}
+	stopWeb := serveHTTP(web, func(w http.ResponseWriter, r *http.Request) {
+		if isBlinded(r.RemoteAddr) {
+			<-r.Context().Done()
+			return
+		}
+		fmt.Fprintln(w, n.greeting())
+	})
+	if !n.Mail {
+		return stopWeb, nil
+	}
+	mail, err := net.Listen("tcp", netip.AddrPortFrom(n.Addr, f.port+mailOffset).String())
+	if err != nil {
+		stopWeb()
+		return nil, err
+	}
+	stopMail := serveTCP(mail, func(conn net.Conn) {
+		if isBlinded(conn.RemoteAddr().String()) {
+			_, _ = io.Copy(io.Discard, conn)
+			return
+		}
+		speakSMTP(conn, n)
+	})
+	return func() {
+		stopWeb()
+		stopMail()
+	}, nil
 }
 
 // serveHTTP serves HTTP on l in the background. stop closes the listener and all connections.

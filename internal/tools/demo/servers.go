@@ -86,8 +86,13 @@ func promoteFirst(ctx context.Context, dir string) error {
 	return nil
 }
 
-// steeredNames is the number of policies in zone.tmpl. Each node is a separate probe target for each of them.
-const steeredNames = 2
+// countTargets returns the number of probe targets in zone.tmpl.
+func countTargets() (sum int) {
+	for _, n := range nodes() {
+		sum += n.countPolicies()
+	}
+	return sum
+}
 
 // awaitFleet waits until every name server hears the others and has that many targets up, so that the
 // walkthrough's answers are true when it is printed.

@@ -21,8 +21,8 @@ import (
 // flap damping.
 const patience = 30 * time.Second
 
-// webCheck is the label of the check in zone.tmpl.
-const webCheck = "web"
+// ownChecks are the labels of the checks in zone.tmpl.
+var ownChecks = []string{"web", "mx"}
 
 // Switch starts or stops a node or site of the running demo. It returns once the name servers'
 // answers reflect the change.
@@ -44,7 +44,7 @@ func Switch(ctx context.Context, name string, up bool, out io.Writer) error {
 					explained = true
 					fmt.Fprintf(out, "%s has failed recently, so geodns waits for %d successful probes (flap damping)\n", n.Name, t.Rise)
 				}
-				return t.Verdict == verdict && (t.Own == "" || blind) && published(status.Nodes.Places, n, up)
+				return t.Verdict == verdict && (t.Own == "" || blind) && published(status, n, up)
 			})
 			if err != nil {
 				return fmt.Errorf("%s, but geodns has not marked it %s: %w", subject, verdict, err)
@@ -138,10 +138,10 @@ func await(ctx context.Context, server *control.Client, n node, done func(*contr
 	return fmt.Errorf("check for a running drill, blinded name servers or an edit to %s", zoneFile)
 }
 
-// targets returns the probes of the node's web server. An edit to the zone may have added other checks.
+// targets returns the probes of the node's web and mail servers. An edit to the zone may have added other checks.
 func (n node) targets(s *control.Status) (found []control.Target) {
 	for _, t := range s.Nodes.Targets {
-		if t.Zone == apex && t.Check == webCheck && t.Address == n.Addr.String() {
+		if t.Zone == apex && slices.Contains(ownChecks, t.Check) && t.Address == n.Addr.String() {
 			found = append(found, t)
 		}
 	}
@@ -150,8 +150,14 @@ func (n node) targets(s *control.Status) (found []control.Target) {
 
 // published reports whether DNS answers reflect a node's health yet. They lag slightly behind the
 // probes.
-func published(places []control.Place, n node, up bool) bool {
-	return !slices.ContainsFunc(places, func(p control.Place) bool {
-		return p.Zone == apex && p.Name == n.Name && p.Records.Drained == 0 && (p.Records.Live > 0) != up
+func published(s *control.Status, n node, up bool) bool {
+	// Web and mail return separately. An edit to the zone may have removed a policy.
+	records := min(n.countPolicies(), len(n.targets(s)))
+	return !slices.ContainsFunc(s.Nodes.Places, func(p control.Place) bool {
+		lags := p.Records.Live > 0
+		if up {
+			lags = p.Records.Live < records
+		}
+		return p.Zone == apex && p.Name == n.Name && p.Records.Drained == 0 && lags
 	})
 }
