@@ -40,7 +40,7 @@ func TestReadme(t *testing.T) {
 	}
 	first.startDemo(run[1])
 	second.expectCalm("bin/geodns status --socket run/control.sock")
-	second.follow(blocks(readme, "console"), 4)
+	second.follow(blocks(below(t, readme, "Install, run, test"), "console"), 4)
 	second.expect("git ls-files --modified --others --exclude-standard", "")
 	first.end(syscall.SIGTERM)
 
@@ -96,11 +96,13 @@ func (term *terminal) expectCalm(command string) {
 	}
 }
 
-func TestReadmeZonePassesStrictCheck(t *testing.T) {
+func TestReadmeZoneIsValidAndServed(t *testing.T) {
 	term := withBinary(t)()
-	zone := blocks(document(t, "README.md", strings.NewReplacer()), "zone")
+	section := below(t, document(t, "README.md", freePorts(t)), "A complete zone")
+	zone := blocks(section, "zone")
 	term.expect("cat > example.org.zone <<'END'\n"+zone+"END", "")
 	term.expect("bin/geodns check --strict example.org.zone", "...")
+	term.follow(blocks(section, "console"), 3)
 }
 
 // The guide's commands run in tests/packages, so the README's set-up may have no others.
