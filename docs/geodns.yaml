@@ -6,6 +6,7 @@
 # A key without a value keeps its default.
 
 # geodns answers over UDP and TCP on these addresses, each written as "IPv4:port" or "[IPv6]:port".
+# You can omit port 53 here, and in the address of any other name server or resolver.
 # To use all addresses of the machine, list "0.0.0.0:53" and "[::]:53".
 listen: ["127.0.0.1:5353", "[::1]:5353"]
 
@@ -302,10 +303,10 @@ transfer:
 #
 # zone: geodns transfers the zone with this name.
 #
-# primaries: geodns transfers the zone from these servers. Write each server as "IP:port", or as a
+# primaries: geodns transfers the zone from these servers (masters). Write each server as "IP:port", or as a
 # mapping such as {at: "192.0.2.54:853", tls: verify}.
 #
-# primaries.at: Give the primary's address as "IP:port".
+# primaries.at: Give the primary's address as "IP:port". The default port is 53, or 853 with TLS.
 #
 # primaries.key: For this primary, geodns uses this TSIG key instead of secondary[].key.
 #

@@ -202,6 +202,9 @@ func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
 	for _, z := range r.Zones {
 		w.printf("%s: %s\n", z.File, zoneSummary(w, &z))
 	}
+	if len(r.Zones) == 0 && len(r.Findings) == 0 && len(r.Gaps) == 0 { // as on a secondary
+		w.line(green, "ok; there are no zone files to check")
+	}
 	if n := r.NonZoneErrors(); n > 0 && len(r.Zones) > 0 { // the output must not end with "ok"
 		w.line(red, plain.Count(n, "error")+" outside the zone files; see above")
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -132,6 +133,7 @@ func fetchExplanation[T any](x *explanation, cmd *cobra.Command, fromFiles func(
 		if x.files, err = x.readFiles(cmd.ErrOrStderr()); err != nil {
 			return nil, err
 		}
+		x.mentionServer(cmd.ErrOrStderr())
 		return fromFiles(x.files)
 	}
 	client, err := x.client(cmd, readTimeout)
@@ -143,6 +145,13 @@ func fetchExplanation[T any](x *explanation, cmd *cobra.Command, fromFiles func(
 		return nil, fmt.Errorf("%w (to work offline, use --config FILE)", err)
 	}
 	return result, nil
+}
+
+// mentionServer helps those who expect --config to select a running server, as it does for geodns status.
+func (x *explanation) mentionServer(stderr io.Writer) {
+	if _, err := os.Stat(x.files.Socket()); err == nil && x.output != "json" && !x.noSecrets {
+		notef(stderr, "note: with --config, explain reads only the files; to ask the running server, use --socket %s instead\n", x.files.Socket())
+	}
 }
 
 func (x *explanation) printSummary(w *printer, s *summary.Summary) {

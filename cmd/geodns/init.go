@@ -213,7 +213,7 @@ func parseSetup(s *starter.Setup, args, servers []string, listen string) (err er
 	if len(servers) > 0 && listen != "" {
 		return errors.New("--listen is not valid with --server; add the port there, as in ns1=127.0.0.1:5301@fra")
 	}
-	s.Listen, err = netip.ParseAddrPort(listen)
+	s.Listen, err = netip.ParseAddrPort(config.AddMissingPort(listen, config.DNSPort))
 	if listen != "" && (err != nil || s.Listen.Port() == 0 || !starter.IsHost(s.Address())) {
 		return fmt.Errorf("--listen %q is invalid: expected ADDRESS:PORT, such as 127.0.0.1:53 or [::1]:53", listen)
 	}

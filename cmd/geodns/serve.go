@@ -72,7 +72,7 @@ func parseListen(o *daemon.Options, listen []string, http string) (err error) {
 		}
 	}
 	for _, text := range listen {
-		at, err := netip.ParseAddrPort(text)
+		at, err := netip.ParseAddrPort(config.AddMissingPort(text, config.DNSPort))
 		if err != nil {
 			return fmt.Errorf("--listen %q is invalid: expected ADDRESS:PORT, such as 127.0.0.1:53 or [::1]:53", text)
 		}

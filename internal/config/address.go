@@ -7,6 +7,31 @@ import (
 	"strings"
 )
 
+// These are the standard ports of a name server.
+const (
+	DNSPort = 53
+	tlsPort = 853
+)
+
+// AddMissingPort appends a port to an IP address that has none. It returns any other text unchanged.
+func AddMissingPort(s string, port uint16) string {
+	if a, err := netip.ParseAddr(s); err == nil {
+		return netip.AddrPortFrom(a, port).String()
+	}
+	if strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") {
+		return fmt.Sprintf("%s:%d", s, port)
+	}
+	return s
+}
+
+// parseNameServer parses the address of a name server, whose port is optional.
+func parseNameServer(s string) (netip.AddrPort, error) {
+	if s != "" && !strings.Contains(s, ":") {
+		s = fmt.Sprintf("%s:%d", s, DNSPort) // also for a host name, so that the error does not ask for a port
+	}
+	return parseAddress(AddMissingPort(s, DNSPort), DNSPort)
+}
+
 // parseAddress parses IP:PORT. It rejects ":53", whose address family is ambiguous. examplePort is
 // the port to suggest in error messages.
 func parseAddress(s string, examplePort uint16) (netip.AddrPort, error) {

@@ -69,7 +69,7 @@ func parseAnchor(s string) (a Anchor, err error) {
 	a.Kind = AnchorKind(kind)
 	switch a.Kind {
 	case AnchorDNS:
-		a.Addr, err = parseAddress(rest, 53)
+		a.Addr, err = parseNameServer(rest)
 	case AnchorTCP:
 		a.Addr, err = parseAddress(rest, 443)
 	case AnchorICMP:

@@ -149,6 +149,9 @@ func (r *reader) checkFiles(c *Config) {
 	if !r.failed["zones"] {
 		info, err := os.Stat(c.Zones)
 		switch {
+		case err != nil && c.HasSecondaries():
+			r.failKey("zones", "%s: %v", c.Zones,
+				fileError(err, "directory not found; create it with mkdir, and leave it empty if all zones come by transfer"))
 		case err != nil:
 			r.failKey("zones", "%s: %v", c.Zones,
 				fileError(err, "directory not found; create it or specify the directory that contains the zone files"))

@@ -61,7 +61,7 @@ func (c *Config) SigningOf(name string) Signing {
 func (c *Config) Signs(name string) bool { return c.SigningOf(name).On }
 
 func dnssecSection(d *DNSSEC) field {
-	resolver := anAddress("|off|").or("boolean")
+	resolver := aNameServer("|off|").or("boolean")
 	return section("dnssec",
 		atStart(path("keys", &d.Keys, true)),
 		field{name: "resolver", value: &d.Resolver, shape: resolver, read: func(r *reader, key string, n ast.Node) {
@@ -69,7 +69,7 @@ func dnssecSection(d *DNSSEC) field {
 				d.Resolver.Off = true
 				return
 			}
-			optionalAddress("", &d.Resolver.Addr, 53).read(r, key, n)
+			optionalResolver("", &d.Resolver.Addr).read(r, key, n)
 		}},
 	)
 }

@@ -93,6 +93,13 @@ func listen(key string, dst *[]netip.AddrPort, example string) field {
 	}).as(aList(anAddress("")))
 }
 
+// listenForQueries is like listen for the top-level key, where ports are optional.
+func listenForQueries(dst *[]netip.AddrPort) field {
+	return listOf("listen", dst, `["127.0.0.1:53", "[::1]:53"]`, func(r *reader, _ string, n ast.Node) (netip.AddrPort, bool) {
+		return r.readNameServer("listen", n)
+	}).as(aList(aNameServer("")))
+}
+
 // networks returns a field for a list of addresses and prefixes that replaces the default.
 func networks(name string, dst *[]netip.Prefix, example string) field {
 	return listOf(name, dst, example, (*reader).prefix).as(prefixList())
@@ -106,6 +113,24 @@ func optionalAddress(name string, dst *netip.AddrPort, examplePort uint16) field
 		}
 		return r.address(key, n, examplePort)
 	}).as(anAddress("|"))
+}
+
+// optionalResolver is like optionalAddress for a resolver, whose port is optional.
+func optionalResolver(name string, dst *netip.AddrPort) field {
+	return single(name, dst, func(r *reader, key string, n ast.Node) (netip.AddrPort, bool) {
+		if s, ok := n.(*ast.StringNode); ok && s.Value == "" {
+			return netip.AddrPort{}, true
+		}
+		return r.readNameServer(key, n)
+	}).as(aNameServer("|"))
+}
+
+// readNameServer parses n as an IP address with an optional port.
+func (r *reader) readNameServer(key string, n ast.Node) (netip.AddrPort, bool) {
+	if _, ok := n.(*ast.StringNode); !ok {
+		return r.address(key, n, DNSPort) // reports the wrong type
+	}
+	return parsed(parseNameServer)(r, key, n)
 }
 
 // address parses n as IP:PORT. examplePort is the port to suggest in error messages.

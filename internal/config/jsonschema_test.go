@@ -177,7 +177,7 @@ func TestSchemaRejectsMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		`lisen: ["127.0.0.1:53"]`:                                  "'lisen' not allowed",
 		`listen: "127.0.0.1:53"`:                                   "at '/listen'",
-		`listen: [127.0.0.1]`:                                      "at '/listen/0'",
+		`listen: [localhost]`:                                      "at '/listen/0'",
 		`http: localhost:8053`:                                     "at '/http'",
 		`level: debug`:                                             "'level' not allowed",
 		`log: {level: verbose}`:                                    "at '/log/level'",
@@ -192,7 +192,7 @@ func TestSchemaRejectsMistakes(t *testing.T) {
 		`zone: {example.org: {dnsec: on}}`:                         "'dnsec' not allowed",
 		`zone: {example.org: {dnssec: yes}}`:                       "at '/zone/example.org/dnssec'",
 		`zone: {example.org: {updates: [{names: [www]}]}}`:         "missing property 'key'",
-		`secondary: [{zone: example.org, primaries: [192.0.2.1]}]`: "at '/secondary/0/primaries/0'",
+		`secondary: [{zone: example.org, primaries: [ns.example]}]`: "at '/secondary/0/primaries/0'",
 		`secondary: [{zone: example.org}]`:                         "missing property 'primaries'",
 		`transfer: {allow: [xfer.]}`:                               "at '/transfer/allow/0'",
 		`keys: [{name: a., algorithm: sha256, secret-file: a}]`:    "at '/keys/0/algorithm'",

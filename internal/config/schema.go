@@ -248,7 +248,7 @@ func Default() *Config {
 // restart.
 func schema(c *Config) []field {
 	return []field{
-		atStart(listen("listen", &c.Listen, `["127.0.0.1:53", "[::1]:53"]`).then(func(r *reader, key string, n ast.Node) {
+		atStart(listenForQueries(&c.Listen).then(func(r *reader, key string, n ast.Node) {
 			if len(c.Listen) == 0 {
 				r.fail(key, n, "is empty; add at least one address, such as \"127.0.0.1:53\"")
 			}
@@ -281,7 +281,7 @@ func schema(c *Config) []field {
 		section("transfer",
 			peers("allow", &c.Transfer.Allow),
 			notifyTargets("notify", &c.Transfer.Notify, &c.Transfer.NotifyNS),
-			listOf("decisions", &c.Transfer.Decisions, "[xfer.]", citedKey),
+			listOf("decisions", &c.Transfer.Decisions, "[xfer.]", citedPeerKey),
 			integer("max", &c.Transfer.Max, 1, 1000),
 			sources("source", &c.Transfer.Source),
 		),
@@ -296,7 +296,7 @@ func schema(c *Config) []field {
 			"lets any zone author probe everything this server can reach; list only the networks of your nodes"),
 		probeSend("probe-send", &c.ProbeSend),
 		sources("probe-source", &c.ProbeSource),
-		optionalAddress("probe-resolver", &c.ProbeResolver, 53),
+		optionalResolver("probe-resolver", &c.ProbeResolver),
 		duration("start-wait", &c.StartWait, 0, time.Minute),
 		anchors("anchors", &c.Anchors),
 		label("site", &c.Site),

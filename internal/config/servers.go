@@ -175,10 +175,9 @@ func memberAddresses(name string, m *Member) field {
 
 // memberAddress returns a field for an address whose port is optional.
 func memberAddress(name string, dst *netip.AddrPort, port uint16) field {
-	form := matching(addressPattern+`|[0-9A-Fa-f:.]+`, "an IP address, with or without a port")
 	return single(name, dst, parsed(func(s string) (at netip.AddrPort, err error) {
-		if a, err := netip.ParseAddr(s); err == nil {
-			s = netip.AddrPortFrom(a, port).String()
+		if full := AddMissingPort(s, port); full != s {
+			s = full
 		} else if isPeerName(s) {
 			return at, fmt.Errorf("%s is a host name; use the server's IP address, which also works while DNS does not", quote(s))
 		}
@@ -186,7 +185,7 @@ func memberAddress(name string, dst *netip.AddrPort, port uint16) field {
 			err = fmt.Errorf("other servers cannot reach %s; use the server's own address", at.Addr())
 		}
 		return at, err
-	})).as(form)
+	})).as(aNameServer(""))
 }
 
 // distinct reports an error and returns false if m cannot be in one list with the earlier entries.

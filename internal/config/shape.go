@@ -33,6 +33,11 @@ func anAddress(others string) *shape {
 	return matching(addressPattern+others, `IP:PORT, such as "192.0.2.1:53" or "[2001:db8::1]:53"`)
 }
 
+// aNameServer is like anAddress, but the port is optional.
+func aNameServer(others string) *shape {
+	return matching(addressPattern+`|[0-9A-Fa-f:.]+|\[[0-9A-Fa-f:.]+\]`+others, "an IP address, with or without a port")
+}
+
 func prefixList() *shape {
 	return aList(matching(`[0-9A-Fa-f:.]+(/[0-9]+)?`, "an address or a prefix, such as 192.0.2.0/24"))
 }

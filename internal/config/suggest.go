@@ -11,9 +11,12 @@ import (
 	"geodns/internal/base/plain"
 )
 
-// suggest returns a hint for an unknown key under prefix: the closest match in fields, a key with
-// that name elsewhere, or the list of valid keys.
+// suggest returns a hint for an unknown key under prefix: our word for it, the closest match in fields,
+// a key with that name elsewhere, or the list of valid keys.
 func suggest(prefix, name string, fields []field) string {
+	if remedy := translateKey(prefix, name); remedy != "" {
+		return remedy
+	}
 	best, least := "", max(1, utf8.RuneCountInString(name)/3)+1
 	for _, f := range fields {
 		if d := plain.Distance(name, f.name); d < least {

@@ -95,6 +95,15 @@ func citedKey(r *reader, key string, n ast.Node) (string, bool) {
 	return name, ok
 }
 
+// citedPeerKey is like citedKey, but also accepts "key:NAME", the spelling of transfer.allow.
+func citedPeerKey(r *reader, key string, n ast.Node) (string, bool) {
+	if s, ok := n.(*ast.StringNode); ok && strings.HasPrefix(s.Value, keyPrefix) {
+		p, valid := r.peer(key, n)
+		return p.Key, valid
+	}
+	return citedKey(r, key, n)
+}
+
 const secondaryExample = "[{zone: example.org, primaries: [\"192.0.2.53:53\"], key: xfer.}]"
 
 func secondaryZones(name string, dst *[]Secondary) field {
@@ -130,6 +139,7 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 		p.Key = cmp.Or(p.Key, all.Key)
 		p.TLS = cmp.Or(p.TLS, all.TLS)
 		p.TLSName = cmp.Or(p.TLSName, all.TLSName)
+		p.Addr = completePort(p.Addr, p.TLS != TLSOff)
 		s.Primaries = append(s.Primaries, p)
 		authenticated := p.Key != "" || p.TLS == TLSVerify
 		if !authenticated && !p.Addr.Addr().IsLoopback() {
@@ -145,7 +155,7 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 }
 
 func secondaryFields(s *Secondary, own *[]Primary, all *Primary) []field {
-	primary := aMapping(primaryFields(&Primary{}), "at").orText(anAddress(""))
+	primary := aMapping(primaryFields(&Primary{}), "at").orText(aNameServer(""))
 	const example = `["192.0.2.53:53", {at: "192.0.2.54:853", tls: verify}]`
 	return append([]field{
 		domain("zone", &s.Zone, false),
@@ -166,10 +176,10 @@ func connectionFields(p *Primary) []field {
 	}
 }
 
-// server reads an entry that is either IP:PORT, or a mapping of fields whose first one sets addr.
+// server reads an entry that is either an address, or a mapping of fields whose first one sets addr.
 func (r *reader) server(key string, n ast.Node, addr *netip.AddrPort, fields []field, example string) {
 	if _, ok := n.(*ast.MappingNode); !ok {
-		*addr, _ = r.address(key, n, 53)
+		*addr, _ = r.readPeerAddress(key, n)
 		return
 	}
 	r.mapping(key, n, fields)
@@ -183,14 +193,29 @@ func primaryFields(p *Primary) []field {
 }
 
 func oneAddress(name string, dst *netip.AddrPort) field {
-	return single(name, dst, func(r *reader, key string, n ast.Node) (netip.AddrPort, bool) {
-		return r.address(key, n, 53)
-	}).as(anAddress(""))
+	return single(name, dst, (*reader).readPeerAddress).as(aNameServer(""))
+}
+
+// readPeerAddress leaves a missing port 0 for completePort, because "tls" may follow later in the file.
+func (r *reader) readPeerAddress(key string, n ast.Node) (netip.AddrPort, bool) {
+	at, valid := r.readNameServer(key, n)
+	if s, ok := n.(*ast.StringNode); ok && AddMissingPort(s.Value, DNSPort) != s.Value {
+		at = netip.AddrPortFrom(at.Addr(), 0)
+	}
+	return at, valid
+}
+
+// completePort replaces port 0 with the standard port.
+func completePort(at netip.AddrPort, overTLS bool) netip.AddrPort {
+	if overTLS {
+		return netip.AddrPortFrom(at.Addr(), cmp.Or(at.Port(), tlsPort))
+	}
+	return netip.AddrPortFrom(at.Addr(), cmp.Or(at.Port(), DNSPort))
 }
 
 // notifyTargets returns the field for transfer.notify. The special entry "ns" sets *ns.
 func notifyTargets(name string, dst *[]Target, ns *bool) field {
-	form := aList(aMapping(targetFields(&Target{}), "to").orText(anAddress("|ns")))
+	form := aList(aMapping(targetFields(&Target{}), "to").orText(aNameServer("|ns")))
 	const example = `["192.0.2.1:53", {to: "192.0.2.2:53", key: xfer.}]`
 	return items(name, []any{dst, ns}, form, example, func(r *reader, key string, n ast.Node) {
 		var t Target
@@ -199,6 +224,7 @@ func notifyTargets(name string, dst *[]Target, ns *bool) field {
 			return
 		}
 		r.server(key, n, &t.Addr, targetFields(&t), "192.0.2.1:53")
+		t.Addr = completePort(t.Addr, false)
 		switch {
 		case !t.Addr.IsValid():
 		case t.Addr.Addr().IsUnspecified():

@@ -331,7 +331,11 @@ func (p *parser) wrongVersion(v *Tag, want string) {
 	case ok && !digit(rest[0]) && strings.ContainsAny(rest, " ="):
 		bad("missing \";\" after "+want, "separate tags with \";\"")
 	case name == p.record && name != v.Value:
-		bad("version "+quote(v.Value[len(name):])+" of _"+p.record+" records is not supported", "use "+want+", or upgrade geodns")
+		remedy := "use " + want + ", or upgrade geodns"
+		if v.Value == newest(steer).tag(p.record) { // the author expects one version for all kinds of records
+			remedy = "use " + want + ", which also goes with v=" + newest(steer).tag(steer)
+		}
+		bad("version "+quote(v.Value[len(name):])+" of _"+p.record+" records is not supported", remedy)
 	case name != p.record && len(docsOf(name)) > 0:
 		bad("this is a _"+name+" record in the _"+p.record+" subtree",
 			"move the record to the _"+name+" subtree, or change its first tag to "+want)

@@ -166,6 +166,11 @@ func TestVersion(t *testing.T) {
 		{steer, "v=spf1 -all", `2 v: "spf1 -all" is not a valid version for a _steer record; begin the record with v=steer2`},
 		{steer, "v=", `2 v: "" is not a valid version for a _steer record; begin the record with v=steer2`},
 		{steer, "v=steer", `2 v: "steer" is not a valid version for a _steer record; begin the record with v=steer2`},
+		{site, "v=site2", `2 v: version "2" of _site records is not supported; use v=site1, which also goes with v=steer2`},
+		{steer, "v=steer1; policy=Round-Robin", `17 policy: policy="Round-Robin" is not a valid value; for round robin, use policy=all`},
+		{steer, "v=steer1; pick=rr", `15 pick: pick="rr" is not a valid value; for round robin, use pick=rotate`},
+		{steer, "v=steer2; check=http:8080", `16 check: "http:8080" is not a valid check name; ` +
+			`add the record http8080._check TXT "v=check2; type=http; port=8080", and use check=http8080`},
 		{steer, "v=steer3; policy=x", `2 v: version "3" of _steer records is not supported; use v=steer2, or upgrade geodns`},
 		{check, "v=site1; net=192.0.2.0/24", "2 v: this is a _site record in the _check subtree; move the record to the _site subtree, or change its first tag to v=check2"},
 		{node, "v=node1 addr=192.0.2.1", `2 v: missing ";" after v=node1; separate tags with ";"`},

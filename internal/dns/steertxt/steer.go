@@ -58,7 +58,7 @@ const noCheck = "none"
 
 // checks parses check=.
 func (s *Steer) checks(p *parser, t *Tag) {
-	s.Check = p.labels(t, (*parser).label)
+	s.Check = p.labels(t, readCheckName)
 	if !s.Version.defaults().needsCheck || !slices.Contains(s.Check, noCheck) {
 		return
 	}

@@ -8,8 +8,8 @@ import (
 func TestSteerProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
-			`v=steer1; policy=closest`,
-			`17 policy: policy="closest" is not a valid value; valid values are all, nearest, failover`,
+			`v=steer1; policy=cheapest`,
+			`17 policy: policy="cheapest" is not a valid value; valid values are all, nearest, failover`,
 		},
 		{
 			`v=steer1; policy=neares`,

@@ -39,7 +39,9 @@ func (p *parser) word(t *Tag, words ...string) (string, bool) {
 	if len(words) == 1 {
 		remedy = "the only valid value is " + values
 	}
-	if near := Nearest(t.Value, words); near != "" {
+	if ours := translateValue(t); ours != "" {
+		remedy = ours
+	} else if near := Nearest(t.Value, words); near != "" {
 		remedy = "did you mean " + near + "? Valid values are " + values
 	}
 	p.bad(t, t.Key+"="+quote(t.Value)+" is not a valid value", remedy)

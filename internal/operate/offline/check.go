@@ -196,6 +196,8 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	}
 	if !cfg.HasSecondaries() {
 		c.found = append(c.found, noZones(cfg.Zones, o.Finder)...)
+	} else if len(files) == 0 && len(cfg.ProbeAllow) == 0 && !cfg.Fleet.Listed() {
+		c.notes = append(c.notes, "a transfer does not carry probe-allow; if the primary has that setting, copy it, or dead nodes stay in the answers")
 	}
 	o.AllZones = true
 	report := check.Files(files, o)

@@ -192,6 +192,9 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 // Dir returns the zones directory.
 func (f *Files) Dir() string { return f.config.Zones }
 
+// Socket returns the path of the control socket of a server with this configuration.
+func (f *Files) Socket() string { return f.config.Control }
+
 // MaxSize returns the size limit of a zone file.
 func (f *Files) MaxSize() int64 { return f.config.Limits.ZoneFile }
 

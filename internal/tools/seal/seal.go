@@ -31,7 +31,8 @@ func File(path string) (written string, warnings []string, err error) {
 	top := findAbove(path, fleetkey.RecipientsFile)
 	if top == "" {
 		return "", nil, fmt.Errorf("found no %s in the directory of %s or above it; "+
-			"move the file into your clone, or run geodns fleet public there", fleetkey.RecipientsFile, path)
+			"move the file into your clone, or run geodns fleet public there. "+
+			"Without a fleet, do not seal the file, and name it in geodns.yaml as it is", fleetkey.RecipientsFile, path)
 	}
 	to, err := sealed.ReadRecipients(filepath.Join(top, fleetkey.RecipientsFile))
 	if err != nil {

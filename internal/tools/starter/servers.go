@@ -52,10 +52,7 @@ func (s *Setup) AddServer(text string) error {
 
 // serverAddress parses a host's address with an optional port. The result is zero if the text is invalid.
 func serverAddress(text string) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(text) // checked below
-	if a, err := netip.ParseAddr(text); err == nil {
-		at = netip.AddrPortFrom(a, 53)
-	}
+	at, _ := netip.ParseAddrPort(config.AddMissingPort(text, config.DNSPort)) // checked below
 	if !IsHost(at.Addr()) || at.Port() == 0 {
 		return netip.AddrPort{}
 	}

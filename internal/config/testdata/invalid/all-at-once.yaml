@@ -7,7 +7,7 @@ limits:
   tcp-idle: 1ms
 site: lon.example
 geo: {database: missing.mmdb}
-# want 1:26: listen: "bad" has no port; expected IP:PORT, such as 127.0.0.1:53
+# want 1:26: listen: "bad" is not an IP address; expected something like 127.0.0.1:53 or [::1]:53
 # want 2:1: wokers: unknown key; did you mean workers?
 # want 3:8: zones: testdata/invalid/nowhere: directory not found; create it or specify the directory that contains the zone files
 # want 4:14: log.level: "loud" is not a valid value; expected one of debug, info, warn, error

@@ -1,6 +1,6 @@
 zones: ../valid/zones
 anchors:
-  - 192.0.2.1
+  - anchor.example
   - tcp://192.0.2.1
   - icmp://192.0.2.1:7
   - icmp://[2001:db8::1]:7
@@ -18,7 +18,7 @@ anchors:
   - https://192.0.2.1:443
   - 53
   - ""
-# want 3:5: anchors[0]: "192.0.2.1" has no port; use 192.0.2.1:53
+# want 3:5: anchors[0]: "anchor.example" is not an IP address; expected something like 127.0.0.1:53 or [::1]:53
 # want 4:5: anchors[1]: "192.0.2.1" has no port; use 192.0.2.1:443
 # want 5:5: anchors[2]: "192.0.2.1:7" has a port, but ICMP does not use ports; use icmp://192.0.2.1
 # want 6:5: anchors[3]: "[2001:db8::1]:7" has a port, but ICMP does not use ports; use icmp://2001:db8::1

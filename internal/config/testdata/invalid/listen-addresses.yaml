@@ -1,14 +1,14 @@
 listen:
-  - 127.0.0.1
-  - ::1
-  - ::1:53:80
+  - localhost
+  - 224.0.0.1
+  - ::1:53535
   - localhost:53
   - ":53"
   - "*:53"
   - 127.0.0.1:0
   - 127.0.0.1:65536
   - 127.0.0.1:domain
-  - "[::1]"
+  - "[::1]53"
   - "[::1"
   - "[127.0.0.1]:53"
   - "[fe80::1%eth0]:53"
@@ -17,16 +17,16 @@ listen:
   - ""
   - 53
   - 127.0.0.256:53
-# want 2:5: listen: "127.0.0.1" has no port; use 127.0.0.1:53
-# want 3:5: listen: "::1" has no port; use [::1]:53
-# want 4:5: listen: "::1:53:80" has no port; use [::1:53:80]:53
+# want 2:5: listen: "localhost" is not an IP address; expected something like 127.0.0.1:53 or [::1]:53
+# want 3:5: listen: "224.0.0.1" is a multicast address; use a unicast address
+# want 4:5: listen: "::1:53535" needs brackets; use [::1]:53535
 # want 5:5: listen: "localhost" is not an IP address; expected something like 127.0.0.1:53 or [::1]:53
 # want 6:5: listen: ":53" has no address; use 0.0.0.0:53 and [::]:53 for all addresses
 # want 7:5: listen: "*:53" has no address; use 0.0.0.0:53 and [::]:53 for all addresses
 # want 8:5: listen: "0" is not a valid port; expected a number from 1 to 65535
 # want 9:5: listen: "65536" is not a valid port; expected a number from 1 to 65535
 # want 10:5: listen: "domain" is not a valid port; expected a number from 1 to 65535
-# want 11:5: listen: "[::1]" has no port; use [::1]:53
+# want 11:5: listen: "[::1]53" has no port; use [::1]:53
 # want 12:5: listen: "[::1" has no closing bracket; expected [ADDRESS]:PORT
 # want 13:5: listen: "[127.0.0.1]:53": brackets are only for IPv6; use 127.0.0.1:53
 # want 14:5: listen: "fe80::1%eth0" has a scope (%eth0), which is not supported; use an unscoped address
