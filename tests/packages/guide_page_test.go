@@ -28,29 +28,37 @@ var (
 	varying = regexp.MustCompile(`\d{4}-\d\d-\d\d|\d\d:\d\d(?::\d\d)?\b|\b(?:[\d.]+(?:ms|[smhd]))+\b|\b[0-9a-f]{7,12}\b`)
 )
 
+const guideFolder = "../../docs/guide/"
+
+// readPage returns the steps of a page, and the page that follows it, if any.
+func readPage(t *testing.T, page string) (steps []guideStep, next string) {
+	text, err := os.ReadFile(guideFolder + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range guidePart.FindAllStringSubmatch(string(text), -1) {
+		step := guideStep{page: page, language: part[2], text: part[3]}
+		for _, act := range guideAct.FindAllStringSubmatch(part[1]+part[4], -1) {
+			step.acts = append(step.acts, act[1])
+		}
+		steps = append(steps, step)
+	}
+	if link := nextPage.FindSubmatch(text); link != nil {
+		next = string(link[1])
+	}
+	return steps, next
+}
+
 // readGuide returns the steps of all pages, in the order in which the pages lead to each other.
 func readGuide(t *testing.T) (steps []guideStep) {
-	const folder = "../../docs/guide/"
 	read := []string{"one-name.md"} // an alternative to the main way, which tests/adoption follows
 	for page := "how-it-works.md"; page != ""; {
 		read = append(read, page)
-		text, err := os.ReadFile(folder + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, part := range guidePart.FindAllStringSubmatch(string(text), -1) {
-			step := guideStep{page: page, language: part[2], text: part[3]}
-			for _, act := range guideAct.FindAllStringSubmatch(part[1]+part[4], -1) {
-				step.acts = append(step.acts, act[1])
-			}
-			steps = append(steps, step)
-		}
-		page = ""
-		if next := nextPage.FindSubmatch(text); next != nil {
-			page = string(next[1])
-		}
+		own, next := readPage(t, page)
+		steps = append(steps, own...)
+		page = next
 	}
-	if all, _ := os.ReadDir(folder); len(all) != len(read) {
+	if all, _ := os.ReadDir(guideFolder); len(all) != len(read) {
 		t.Fatalf("the links lead through %q, want all %d pages of the guide", read, len(all))
 	}
 	return steps

@@ -77,7 +77,8 @@ zone "moved.example" { type primary; file "db.moved"; allow-update { key moved; 
 func exchangeZones(o operator) {
 	needs.Programs(o.T, "named")
 	page, tls := o.readSection("replication.md", "Two servers"), o.readSection("replication.md", "TLS")
-	o.runInClone(page.findBlock("keygen"))
+	o.runInClone(page.findBlock("keygen") + page.findCode("geodns seal"))
+	page.text = strings.ReplaceAll(page.text, "file: xfer.key", "file: "+page.findCode("xfer.key."))
 	o.createCertificate()
 	o.runInClone(tls.findCode("geodns seal"))
 	o.applyChange(page.findBlock("transfer:"), tls.findBlock("certificate:"))
