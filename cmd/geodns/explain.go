@@ -149,7 +149,10 @@ func fetchExplanation[T any](x *explanation, cmd *cobra.Command, fromFiles func(
 
 // mentionServer helps those who expect --config to select a running server, as it does for geodns status.
 func (x *explanation) mentionServer(stderr io.Writer) {
-	if _, err := os.Stat(x.files.Socket()); err == nil && x.output != "json" && !x.noSecrets {
+	if x.long || x.output == "json" || x.noSecrets {
+		return // scripts read these forms, and --no-secrets asks for the files
+	}
+	if _, err := os.Stat(x.files.Socket()); err == nil {
 		notef(stderr, "note: with --config, explain reads only the files; to ask the running server, use --socket %s instead\n", x.files.Socket())
 	}
 }
