@@ -61,7 +61,7 @@ func rotateUpdateKey(o operator) {
 	o.runInClone(page.findBlock("nsupdate"))
 	o.expectText("the history", o.runOn(o.AwaitPrimary(), page.findBlock("history")), " acme2. ")
 
-	oldEntries := regexp.MustCompile(`\{"(file|key)": "acme\.[^}]*\}, `)
+	oldEntries := regexp.MustCompile(`\{[^{}]*"(file|key)": "acme\.[^}]*\}, `)
 	o.Clone.Write("geodns.yaml", oldEntries.ReplaceAllString(o.Clone.Read("geodns.yaml"), ""))
 	o.runInClone("mv acme.key acme.key.age ~")
 	o.applyChange()
