@@ -34,11 +34,12 @@ func newDrillPlan() *cobra.Command {
 		Short: "Show how a site outage would affect DNS answers",
 		Long: `Plan predicts the effects of a site outage without changing anything. It shows where
 clients would be sent (by country, or from a query log), the load on the remaining
-sites, and the worst-case failover time.
+sites, and the worst-case failover time. The site's name servers and unsteered names
+count as lost too. On a terminal, the plan is shortened to one screen.
 
 By default it queries the running server. With --config it works offline from the
 configuration and zone files, assuming that all nodes are up. The exit code is 1 if a
-name would lose its last live node or address, or if the input was not fully read.
+steered name would lose its last live node or address, or if the input was not fully read.
 
 The query log has one "CLIENT NAME TYPE" entry per line, optionally preceded by a
 timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also work.
@@ -85,7 +86,11 @@ func (x *drillPlan) run(cmd *cobra.Command, names []string) error {
 	}
 	printGaps(cmd.ErrOrStderr(), p.Gaps)
 	return failedIf(p.Lost > 0 || p.Unreachable > 0 || fatal > 0, x.show(cmd, p, nil, func(w *printer) {
-		planText(w, p)
+		most := unabridged
+		if len(names) == 0 { // a name that was asked for must not be left out
+			most = fitPlan(cmd.OutOrStdout(), p)
+		}
+		planText(w, p, most)
 		w.gaps(p.Gaps)
 	}))
 }

@@ -92,7 +92,7 @@ func TestDrillPlanFiles(t *testing.T) {
 		"  lon -> nyc\n",
 		"! blind.s.example. A: 1 record is not probed: clients would still be sent to it\n",
 		"! solo.s.example. A: no live nodes left; all records are served as if they were live (empty=all)\n",
-		"in the worst case, clients stop using lon after 107s, except for the names marked ! above: 17.1s until the answers for www.s.example. A change, plus their TTL of 90s\n",
+		"in the worst case, clients stop using lon after 109s, except for the names marked ! above: 19.1s until the answers for www.s.example. A change, plus their TTL of 90s\n",
 		"3 steered names with records at the site, 0 without\n",
 	} {
 		if !strings.Contains(out, want) {

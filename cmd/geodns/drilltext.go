@@ -16,29 +16,34 @@ import (
 // maxCountries is the maximum number of countries listed on one line.
 const maxCountries = 6
 
-// planText prints the predicted effects of an outage, most severe first.
-func planText(w *printer, p *drill.Plan) {
-	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, plain.Aside(plain.List(p.Zones, 3)),
-		plain.Count(p.Targets, "probed target"), within(p.Nets))
+// planText prints the predicted effects of an outage, most severe first. Each list has at most so many entries.
+func planText(w *printer, p *drill.Plan, most int) {
+	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, plain.Aside(plain.List(p.Zones, min(most, 3))),
+		plain.Count(p.Targets, "probed target"), within(p.Nets, min(most, 4)))
 	if p.Log != nil {
 		w.printf("of %d queries in the log, %d are for steered names%s\n", p.Log.Questions, p.Log.Steered, logText(p.Log))
 	}
-	planTable(w, p)
-	lostText(w, p)
-	unprobedText(w, p)
-	loadTable(w, p)
+	printNameServers(w, p, most)
+	planTable(w, p, most)
+	printFindings(w, p, most)
+	if most > 1 {
+		loadTable(w, p, most)
+	}
 	if c := &p.Worst; c.Total > 0 {
 		but := ""
-		if p.Lost > 0 || p.Unnoticed > 0 {
+		if p.Lost > 0 || p.Unnoticed > 0 || p.Waiting > 0 || p.Vital > 0 {
 			but = ", except for the names marked ! above"
 		}
 		w.printf("\nin the worst case, clients stop using %s after %s%s: %s until the answers for %s change, plus their TTL of %ds\n",
 			p.Site, seconds(c.Total), but, seconds(c.Server), c.Name, c.TTL)
 	}
-	for _, note := range p.Undrained {
-		w.printf("note: %s\n", note)
-	}
 	w.printf("%s with records at the site, %d without\n", plain.Count(atSite(p), "steered name"), p.NamesAll+p.Unaffected-atSite(p))
+	if text := summarizeFindings(p); text != "" {
+		w.remark(red, text)
+	}
+	if most != unabridged {
+		w.printf("shortened to fit the screen; for the whole plan, add: | less\n")
+	}
 }
 
 func atSite(p *drill.Plan) (n int) {
@@ -50,40 +55,11 @@ func atSite(p *drill.Plan) (n int) {
 	return n + p.NamesAll - len(p.Names)
 }
 
-// maxWarned is the maximum number of names that get an individual warning.
-const maxWarned = 10
-
-// unprobedText warns about names with unprobed records, which would still send clients to the
-// failed site.
-func unprobedText(w *printer, p *drill.Plan) {
-	n := 0
-	for _, x := range p.Names {
-		if x.Unnoticed == 0 {
-			continue
-		}
-		if n++; n > maxWarned {
-			continue
-		}
-		what := "1 record is not probed: clients would still be sent to it"
-		if x.Unnoticed > 1 {
-			what = fmt.Sprintf("%d records are not probed: clients would still be sent to them", x.Unnoticed)
-		}
-		w.printf("%s %s %s: %s\n", w.paint(yellow, "!"), x.Name, x.Type, what)
-	}
-	w.more(max(n, p.Unnoticed)-min(n, maxWarned), "names with unprobed records")
-	if p.Unreachable > 0 {
-		w.printf("%s %s would have no reachable address\n", w.paint(yellow, "!"), plain.Count(p.Unreachable, "name"))
-	}
-	if p.Unnoticed > 0 {
-		w.printf("note: a record is probed only with check=, and an address that is not public only if probe-allow lists it\n")
-	}
-}
-
-func within(nets []string) string {
+func within(nets []string, most int) string {
 	if len(nets) == 0 {
 		return ""
 	}
-	return " in " + plain.List(nets, 4)
+	return " in " + plain.List(nets, most)
 }
 
 func logText(l *querylog.Summary) (text string) {
@@ -97,7 +73,7 @@ func logText(l *querylog.Summary) (text string) {
 }
 
 // planTable prints a row for each group of clients that would be sent to another site.
-func planTable(w *printer, p *drill.Plan) {
+func planTable(w *printer, p *drill.Plan, most int) {
 	type row struct {
 		n *drill.Name
 		m *drill.Move // nil if no clients move
@@ -115,7 +91,7 @@ func planTable(w *printer, p *drill.Plan) {
 			rows = append(rows, row{n, nil})
 		}
 	}
-	table(w, "NAME\tTYPE\tLIVE\tGONE AFTER\tTTL\tCLIENTS\tANSWERED FROM", rows, 0, "", func(r *row) {
+	table(w, "NAME\tTYPE\tLIVE\tGONE AFTER\tTTL\tCLIENTS\tANSWERED FROM", firstOf(rows, most), 0, "", func(r *row) {
 		n, m := r.n, r.m
 		after, ttl := "-", "-"
 		if n.Converge.Total > 0 {
@@ -123,6 +99,10 @@ func planTable(w *printer, p *drill.Plan) {
 		}
 		who, what := "none", "as before"
 		switch {
+		case n.Waits == drill.ForPrimary || n.Waits == drill.ForWriter:
+			who, what = "all", "waits for a person"
+		case n.Kept != nil:
+			who, what = "all", "keeps "+plain.List(n.Kept, 2)+"; clients try the other hosts"
 		case m != nil:
 			who, what = clientsText(m), m.From.String()+" -> "+m.To.String()
 		case p.Log != nil && n.Type != "MX" && n.Type != "SRV" && len(n.Moves) == 0:
@@ -133,12 +113,16 @@ func planTable(w *printer, p *drill.Plan) {
 		w.printf("%s\t%s\t%d/%d -> %d/%d\t%s\t%s\t%s\t%s\n", n.Name, n.Type, n.Before.Live, n.Before.All, n.After.Live, n.After.All,
 			after, ttl, who, w.paint(planColour(n), what))
 	})
+	if len(rows) > most {
+		w.more(len(rows)-most+p.NamesAll-len(p.Names), "rows")
+		return
+	}
 	w.more(p.NamesAll-len(p.Names), "names; to see one, add it as an argument")
 }
 
 func planColour(n *drill.Name) string {
 	switch {
-	case n.Lost:
+	case n.Lost, n.Waits != "":
 		return red
 	case n.Unnoticed > 0 || n.Then != "":
 		return yellow
@@ -161,6 +145,12 @@ func clientsText(m *drill.Move) string {
 
 // lostText lists the names with no live records left.
 func lostText(w *printer, p *drill.Plan) {
+	for _, text := range describeLost(p) {
+		w.remark(red, text)
+	}
+}
+
+func describeLost(p *drill.Plan) (lines []string) {
 	for _, n := range p.Names {
 		if n.Then == "" || n.At == 0 {
 			continue
@@ -169,12 +159,13 @@ func lostText(w *printer, p *drill.Plan) {
 		if !n.Lost {
 			text = "already has no live nodes"
 		}
-		w.printf("%s %s %s: %s; %s\n", w.paint(red, "!"), n.Name, n.Type, text+control.StrandedText(n.Stranded), n.Then)
+		lines = append(lines, fmt.Sprintf("%s %s: %s; %s", n.Name, n.Type, text+control.StrandedText(n.Stranded), n.Then))
 	}
+	return lines
 }
 
 // loadTable prints each site's load before and during the simulated outage.
-func loadTable(w *printer, p *drill.Plan) {
+func loadTable(w *printer, p *drill.Plan, most int) {
 	if len(p.Sites) == 0 {
 		return
 	}
@@ -183,11 +174,15 @@ func loadTable(w *printer, p *drill.Plan) {
 		what += fmt.Sprintf("; %.1f queries per second, %s", p.PerSecond, p.RateOf)
 	}
 	w.printf("\n%s:", what)
-	alike := map[string]int{}
-	for i := range p.Sites {
-		alike[p.Sites[i].Site]++
+	sites := p.Sites
+	if len(sites) > most {
+		sites = mergeLoads(sites)
 	}
-	table(w, "SITE\tBEFORE\tAFTER\tPER SECOND\tCAPACITY", p.Sites, 0, "sites", func(l *drill.Load) {
+	alike := map[string]int{}
+	for i := range sites {
+		alike[sites[i].Site]++
+	}
+	table(w, "SITE\tBEFORE\tAFTER\tPER SECOND\tCAPACITY", firstOf(sites, most), 0, "", func(l *drill.Load) {
 		name := l.Site
 		rate, capacity := "-", "-"
 		code := green
@@ -205,6 +200,7 @@ func loadTable(w *printer, p *drill.Plan) {
 		}
 		w.printf("%s\t%.1f%%\t%.1f%%\t%s\t%s\n", cmp.Or(name, "(no site)"), l.Before, l.After, rate, w.paint(code, capacity))
 	})
+	w.more(len(sites)-most, "sites")
 }
 
 // seconds formats a duration, with one decimal place for fractional values below 100.

@@ -10,7 +10,7 @@ import (
 // Regression: long lists ended with "--all lists them", but drills have no such flag.
 func TestDrillsCountOmittedNames(t *testing.T) {
 	var plan, report strings.Builder
-	planText(newPrinter(&plan), &drill.Plan{Names: make([]drill.Name, 1), NamesAll: 3})
+	planText(newPrinter(&plan), &drill.Plan{Names: make([]drill.Name, 1), NamesAll: 3}, unabridged)
 	reportText(newPrinter(&report), &drill.Report{Names: make([]drill.Measured, 1), NamesAll: 3})
 	for _, text := range []string{plan.String(), report.String()} {
 		if !strings.Contains(text, "and 2 more names") || strings.Contains(text, "--all") {

@@ -110,7 +110,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})
-	ad.Drills.CountServers = func() int { return o.Settings.Config().Fleet.CountServers() }
+	ad.Drills.Deployment = func() *drill.Deployment { return describeDeployment(&o) }
 	ad.connectReaders(&o)
 	ad.connectStatus(&o)
 	ad.connectCommands(&o)

@@ -79,24 +79,30 @@ func ParseWeighting(weight string) (forecast.Weighting, error) {
 
 // Setup is what plans know of the name servers.
 type Setup struct {
-	// CountServers, if set before the first plan, returns Input.Servers.
-	CountServers func() int
+	// Deployment may be set before the first plan.
+	Deployment func() *Deployment
 }
 
-// Plan forecasts the effect of losing a site now.
+// Plan forecasts the effect of a run that starts now. A run fails the site's probes, but not its name servers.
 func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *querylog.Log) (*Plan, error) {
-	in := Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
-	if r.CountServers != nil {
-		in.Servers = r.CountServers()
+	return r.makePlan(&Options{Site: site, Names: names, Weighting: by, Log: log})
+}
+
+// makePlan completes the options with the server's state.
+func (r *Runner) makePlan(o *Options) (*Plan, error) {
+	o.Input = Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
+	o.PerSecond = r.server.PerSecond()
+	if r.Deployment != nil {
+		o.Servers = r.Deployment().Config.Fleet.CountServers()
 	}
-	p, err := Make(&Options{Input: in, Site: site, Names: names, Weighting: by, PerSecond: r.server.PerSecond(), Log: log})
+	p, err := Make(o)
 	if p != nil {
 		p.Source = "server"
 	}
 	return p, err
 }
 
-// PlanSite is like Plan for the named site, and adds what a drain of it would miss.
+// PlanSite forecasts a real outage of the named site, and adds what a drain of it would miss. It needs Setup.Deployment.
 func (r *Runner) PlanSite(name, zone, weight string, names []string, log *querylog.Log) (*Plan, error) {
 	by, err := ParseWeighting(weight)
 	if err != nil {
@@ -106,7 +112,7 @@ func (r *Runner) PlanSite(name, zone, weight string, names []string, log *queryl
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.Plan(site, names, by, log)
+	p, err := r.makePlan(&Options{Site: site, Names: names, Weighting: by, Log: log, Deployment: r.Deployment()})
 	if err == nil {
 		p.Undrained = Undrained(r.server.World(), p.Site, p.Zones)
 	}

@@ -44,6 +44,14 @@ type Plan struct {
 	Unaffected int `json:"unaffected"`
 	// Unreachable counts the names whose addresses or hosts are all at the site, and that Lost omits because some are not probed.
 	Unreachable int `json:"unreachable"`
+	// Waiting counts the names that have Waits.
+	Waiting int `json:"waiting"`
+	// Dark lists the other names that lead only to the site, beginning with the Vital ones. DarkAll is the count before truncation.
+	Dark    []DarkName `json:"only-at-site,omitempty"`
+	DarkAll int        `json:"only-at-site-all"`
+	Vital   int        `json:"vital"`
+	// NameServers is nil without Options.Deployment.
+	NameServers *NameServers `json:"name-servers,omitempty"`
 	// Undrained lists the site's addresses that the plan omits, with reasons.
 	Undrained []string `json:"undrained,omitempty"`
 	// Sites is each site's load before and after the outage.
@@ -83,6 +91,10 @@ type Name struct {
 	Then string `json:"then"`
 	// Stranded lists the sites that only=yes would keep some clients at, without a live record.
 	Stranded []string `json:"stranded,omitempty"`
+	// Waits is set for a failover that needs a person.
+	Waits Wait `json:"waits-for,omitempty"`
+	// Kept lists the site's MX or SRV hosts that stay in answers beside live ones.
+	Kept []string `json:"kept,omitempty"`
 	// Moves describes the effect on clients, except for MX and SRV.
 	Moves    []Move   `json:"moves"`
 	Converge Converge `json:"converge"`
@@ -100,8 +112,8 @@ type Count struct {
 // Converge is the worst-case time from the start of an outage until no client is sent to the site.
 type Converge struct {
 	Name string `json:"name"`
-	// Server is the time until no answer points to the site, in seconds: fall x every + timeout +
-	// 0.1. TTL is how long resolvers may cache the last such answer.
+	// Server is the time until no answer points to the site, in seconds.
+	// TTL is how long resolvers may cache the last such answer.
 	Server float64 `json:"server-seconds"`
 	TTL    uint32  `json:"ttl"`
 	Total  float64 `json:"total-seconds"`
@@ -135,6 +147,9 @@ type Options struct {
 	PerSecond float64
 	// Log is a query log to take the clients from. If it is nil, the whole world is used.
 	Log *querylog.Log
+	// Deployment makes the plan that of a real outage, which also takes the name servers and the unsteered names.
+	// It is nil for the plan of a run.
+	Deployment *Deployment
 }
 
 // Make forecasts the loss of a site.
@@ -143,11 +158,15 @@ func Make(o *Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := newScene(&o.Input, o.Site, o.Log != nil || len(o.Names) > 0)
+	var dark *blackout
+	if o.Deployment != nil {
+		dark = newBlackout(o.Deployment, o.World, o.Site)
+	}
+	s, err := newScene(&o.Input, o.Site, dark, o.Log != nil || len(o.Names) > 0)
 	if err != nil {
 		return nil, err
 	}
-	p := &planner{o: o, s: s, loads: loads{}, chooser: steer.NewChooser(), samples: map[*forecast.Group]*sample{}}
+	p := &planner{o: o, s: s, dark: dark, loads: loads{}, chooser: steer.NewChooser(), samples: map[*forecast.Group]*sample{}}
 	p.plan = &Plan{
 		Site: o.Site.Name, Zone: o.Site.Zone, Zones: []string{}, Nets: []string{}, At: o.Now, Targets: s.targets,
 		Names: []Name{}, Sites: []Load{}, PerSecond: o.PerSecond, RateOf: "measured at this server",
@@ -163,7 +182,11 @@ func Make(o *Options) (*Plan, error) {
 	} else {
 		p.everyone = forecast.NewPopulation(forecast.Cells(s.before, s.before, by), s.before)
 	}
-	p.names(s.subjects(wanted))
+	subjects := s.subjects(wanted)
+	p.names(subjects)
+	if dark != nil {
+		dark.addFindings(p.plan, subjects)
+	}
 	p.plan.Unaffected = s.unaffected
 	p.plan.Sites = p.loads.list(p.plan.PerSecond)
 	if p.plan.PerSecond == 0 {
@@ -188,6 +211,7 @@ func filter(names []string) (func(*subject) bool, error) {
 type planner struct {
 	o     *Options
 	s     *scene
+	dark  *blackout // nil for the plan of a run
 	plan  *Plan
 	loads loads
 
@@ -270,7 +294,7 @@ func (n *Name) rank() int {
 	switch {
 	case n.Lost:
 		return 0
-	case n.Then != "" && n.At > 0:
+	case n.Then != "" && n.At > 0, n.Waits != "":
 		return 1
 	case n.Unnoticed > 0:
 		return 2
@@ -283,6 +307,9 @@ func (n *Name) rank() int {
 func (p *planner) count(n *Name) {
 	if n.Lost {
 		p.plan.Lost++
+	}
+	if n.Waits != "" {
+		p.plan.Waiting++
 	}
 	if n.Unnoticed > 0 {
 		p.plan.Unnoticed++
@@ -309,7 +336,11 @@ func (p *planner) name(x *subject) Name {
 	} else if n.Stranded = after.Stranded; n.Stranded != nil {
 		n.Then = "they get no other site"
 	}
-	n.Converge = x.converge(n.Name + " " + n.Type)
+	if p.dark != nil && after.Up > 0 {
+		n.Waits = p.findWait(x)
+		n.Kept = x.listKept(&after)
+	}
+	n.Converge = p.converge(x, &n)
 	return n
 }
 
@@ -332,24 +363,6 @@ func describeFallback(spec *steertxt.Steer, c *report.Census) string {
 		return "all records are served as if they were live, even drained ones (empty=all)"
 	}
 	return "all records are served as if they were live (empty=all)"
-}
-
-// converge returns the worst-case time until all cached answers that point to the failed site have
-// expired.
-func (x *subject) converge(name string) Converge {
-	c := Converge{Name: name}
-	within := time.Duration(0)
-	for i := range x.fates {
-		if f := &x.fates[i]; f.Noticed {
-			within = max(within, f.Within)
-		}
-	}
-	if within == 0 {
-		return c
-	}
-	c.Server, c.TTL = within.Seconds(), x.rule.TTL(x.set().TTL, false)
-	c.Total = c.Server + float64(c.TTL)
-	return c
 }
 
 // asked is a map key that groups logged queries by steering rule and record type.

@@ -21,13 +21,18 @@ type scene struct {
 	unaffected    int // number of steered RRsets with no record at the site
 }
 
-// newScene models an outage of the site. If all is true, it includes unaffected zones.
-func newScene(in *Input, site Site, all bool) (*scene, error) {
+// newScene models an outage of the site. If all is true, it includes unaffected zones. dark may be nil.
+func newScene(in *Input, site Site, dark *blackout, all bool) (*scene, error) {
 	m := forecast.New(in.World, func() *place.Table { return in.Table })
 	m.Unprobed, m.Now = in.refused, in.Now
 	m.Servers = in.Servers
 	s := &scene{site: site, before: m, after: m.With(forecast.Outage{Site: site.Name, Zone: site.Zone})}
 	found := false
+	if dark != nil {
+		m.LinkAfter = dark.predictLink
+		m.Votes = in.Servers > 1
+		found = site.Zone == "" && len(dark.servers.Lost) > 0 // a site may have nothing but a name server
+	}
 	for z := range in.World.Zones.Each {
 		if z.Steering == nil || z.Zone == nil {
 			continue

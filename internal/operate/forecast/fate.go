@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
@@ -83,12 +84,23 @@ func (s *Scene) fate(x *steer.Member) Fate {
 		if left >= need {
 			continue
 		}
-		within := s.Before.Checks[s.Before.Targets[targets[0]].Check].Detection(s.servers) + probeGrace
+		within := s.timeVerdict(&s.Before.Checks[s.Before.Targets[targets[0]].Check]) + probeGrace
 		if !f.Noticed || within < f.Within {
 			f.Noticed, f.Within = true, within
 		}
 	}
 	return f
+}
+
+// timeVerdict returns how long a check needs until all servers answer by its failure.
+func (s *Scene) timeVerdict(c *steer.Check) time.Duration {
+	own := c.Detection(s.servers)
+	if !s.votes || c.NoVote {
+		return own
+	}
+	// The peers' earlier reports can overrule a server until they are replaced, or too old. Peers that take
+	// turns report before the last server's turn is over.
+	return max(own, c.Detection(1)+health.ReportAge)
 }
 
 // hostFate returns the effect of an outage on a host, which is omitted once all its addresses are

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
+	"geodns/internal/steer/decision"
 	"geodns/internal/steer/ranking"
 	"geodns/internal/steer/world"
 )
@@ -43,6 +44,11 @@ type version struct {
 	OnDemand bool
 	// Servers is the number of name servers that probe the nodes, or 0 for one.
 	Servers int
+	// Votes is set if their verdicts are voted on, unlike those of a drill.
+	Votes bool
+	// LinkAfter, if not nil, returns who decides a zone's shared failovers during an outage: decision.Primary if some
+	// primary does, and otherwise decision.Lost. By default, a secondary keeps the decisions that it has.
+	LinkAfter func(*world.Served) decision.Link
 	// Now is the time at which outages begin.
 	Now time.Time
 

@@ -64,6 +64,7 @@ type Scene struct {
 	Before, After steer.Inputs
 
 	servers int          // see Model
+	votes   bool         // see Model
 	world   *world.World // answers as After does
 	// simulated lists the rules that have the state of the outage, if Model.OnDemand is set.
 	simulated map[*steer.Rule]bool
@@ -93,7 +94,7 @@ func (m *Model) Scene(z *world.Served) *Scene {
 }
 
 func (m *Model) simulate(z *world.Served) *Scene {
-	s := &Scene{Zone: z, servers: m.Servers, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
+	s := &Scene{Zone: z, servers: m.Servers, votes: m.Votes, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
 	before := *z.Steering
 	before.Slots = make([]uint32, len(before.Targets))
 	for i := range before.Slots {
@@ -107,6 +108,10 @@ func (m *Model) simulate(z *world.Served) *Scene {
 	}
 	during := z.With(func(b *steer.LiveProgram) {
 		b.Slots = before.Slots
+		if m.LinkAfter != nil {
+			b.Copy = false
+			b.Link = m.LinkAfter(z)
+		}
 		if drains != nil {
 			b.Drained, _ = b.DrainedBy(steer.IndexDrains(drains, m.Now))
 		}

@@ -230,7 +230,7 @@ func (f *Files) Summarise(r summary.Request) (*summary.Summary, error) {
 func (f *Files) Plan(q control.DrillPlanRequest, log *querylog.Log) (*drill.Plan, error) {
 	drills := drill.Local(new(drill.Loss), f.world, guard.New(f.config.ProbeAllow), f.rankings,
 		slog.New(slog.DiscardHandler), func() float64 { return 0 })
-	drills.CountServers = f.config.Fleet.CountServers
+	drills.Deployment = func() *drill.Deployment { return &drill.Deployment{Config: f.config} }
 	p, err := drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)
 	if err == nil {
 		p.Source = "files"

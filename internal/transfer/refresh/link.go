@@ -7,7 +7,7 @@ import (
 	"geodns/internal/steer/decision"
 )
 
-// A primary counts as reachable if it returned a correctly signed serial within lostAfter and that
+// A primary counts as reachable if it returned a correctly signed serial within LostAfter and that
 // version is present locally or could be transferred. A primary that responds but refuses
 // transfers, has a wrong clock or serves old data therefore counts as lost, just as if it were
 // down.
@@ -88,7 +88,7 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 func (r *Refresher) setLossDeadline(e *entry, until time.Time) {
 	if e.link != decision.Lost && e.lost.IsZero() {
 		e.lost = until
-		r.extendLossDeadline(e, e.lastContact.Add(lostAfter))
+		r.extendLossDeadline(e, e.lastContact.Add(LostAfter))
 	}
 }
 
@@ -131,7 +131,7 @@ func (r *Refresher) noteProgress(e *entry) {
 	defer r.mu.Unlock()
 	if e.link != decision.Lost && !e.failed {
 		e.lost = time.Time{}
-		r.setLossDeadline(e, time.Now().Add(lostAfter)) // the transfer may still stall
+		r.setLossDeadline(e, time.Now().Add(LostAfter)) // the transfer may still stall
 		if e.link == decision.Connected {
 			e.lastContact = time.Now()
 		}

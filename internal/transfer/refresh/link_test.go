@@ -53,7 +53,7 @@ func TestHeard(t *testing.T) {
 					return n
 				}
 				h.change(func() { test.happens(h, a, b) })
-				h.sleep(lostAfter - pulse - time.Millisecond)
+				h.sleep(LostAfter - pulse - time.Millisecond)
 				if n := heard(); n != test.zones {
 					t.Errorf("only %d of %d zones are still connected a moment later", n, test.zones)
 				}
@@ -99,7 +99,7 @@ func TestHeardDuringTransfer(t *testing.T) {
 					t.Fatal("the primary counts as lost while it sends the zone")
 				}
 			}
-			h.sleep(lostAfter)
+			h.sleep(LostAfter)
 			if st := h.state(apex); h.Heard(apex) == stalls || st.Serial == 6 == stalls {
 				t.Errorf("transfer stalls: %t; connected: %t, state %+v; want a connection and serial 6 unless it stalls", stalls, h.Heard(apex), st)
 			}

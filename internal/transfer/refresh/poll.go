@@ -117,7 +117,7 @@ func (r *Refresher) pollOrphans(now time.Time) {
 			for _, p := range e.primaries {
 				last = due.Later(last, r.peer(p.Addr).alive)
 			}
-			e.lost = due.First(e.lost, last.Add(lostAfter))
+			e.lost = due.First(e.lost, last.Add(LostAfter))
 		}
 		r.dueNow(e, now)
 	}

@@ -73,7 +73,7 @@ func TestCrowdLosesPrimaries(t *testing.T) {
 			c.sleep(time.Second + pulse + time.Duration(test.primaries-1)*pulseWait)
 			c.wantHeard(0)
 			c.change(func() { s[test.returns].dead = false })
-			c.sleep(2 * lostAfter) // the fake never answers the queries in flight
+			c.sleep(2 * LostAfter) // the fake never answers the queries in flight
 			c.wantHeard(len(c.zones))
 		})
 	}
@@ -84,7 +84,7 @@ func TestCrowdSeesOlderSerials(t *testing.T) {
 	run(t, func(t *testing.T) {
 		c, s := newCrowd(t, 1500, 1)
 		c.change(func() { s[0].serial = 4 })
-		c.sleep(2 * lostAfter)
+		c.sleep(2 * LostAfter)
 		c.wantHeard(0)
 		c.change(func() { s[0].serial = 5 })
 		c.sleep(pulse)
@@ -107,7 +107,7 @@ func TestUnsettledZoneInCrowd(t *testing.T) {
 					c.Verify(apex)
 				}
 			}
-			alone.sleep(lostAfter)
+			alone.sleep(LostAfter)
 			if got, want := crowded.Link(apex), alone.Link(apex); got != want {
 				t.Fatalf("step %d: link %v, want %v", step, got, want)
 			}

@@ -287,7 +287,7 @@ func (m *model) checkLink(z *simZone, link decision.Link) {
 		}
 	}
 	// A request that was under way may still be answered, and the first poll of a change may take a pulse.
-	if since := time.Since(due.Later(z.usable, z.repointed)); link == decision.Connected && since > lostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
+	if since := time.Since(due.Later(z.usable, z.repointed)); link == decision.Connected && since > LostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
 		m.fail(z, "link", "connected, but no primary has been usable for %v", since)
 	}
 }

@@ -38,8 +38,8 @@ const (
 	pulse      = 2 * time.Second
 	pulseWait  = 4 * time.Second
 	pulseRetry = time.Second
-	// lostAfter is the time without a usable response after which a primary is considered lost.
-	lostAfter = pulse + pulseWait
+	// LostAfter is the time without a usable response after which a primary is considered lost.
+	LostAfter = pulse + pulseWait
 	// askEvery is how often CheckPrimaries checks for a result.
 	askEvery = 10 * time.Millisecond
 	// maxInstalling limits the zones that are being installed without holding a transfer slot.
