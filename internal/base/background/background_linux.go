@@ -76,8 +76,11 @@ func (w *workers) raise() {
 }
 
 // setScheduling sets a thread's class, niceness and time slice (0 for the default), and reports
-// whether it succeeded.
+// whether it succeeded. A thread that is nicer already stays so, because only a privileged process may undo nice(1).
 func setScheduling(thread int, class uint32, nice int32, slice time.Duration) bool {
+	if current, err := unix.SchedGetAttr(thread, 0); err == nil {
+		nice = max(nice, current.Nice)
+	}
 	attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: class, Nice: nice, Runtime: uint64(slice)}
 	return unix.SchedSetAttr(thread, &attr, 0) == nil
 }

@@ -1,6 +1,7 @@
 package background
 
 import (
+	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +30,22 @@ func TestYield(t *testing.T) {
 		}
 	}()
 	<-done
+}
+
+// Regression: under nice, a worker asked for a higher priority than its process had. Root got it, and other users stayed in the normal class.
+func TestYieldUnderNice(t *testing.T) {
+	const nicest = 19
+	runtime.LockOSThread() // the thread exits with the test
+	if err := unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), nicest); err != nil {
+		t.Fatal(err)
+	}
+	var w workers
+	thread := w.yield()
+	w.raise()
+	expectClass(t, thread, schedBatch)
+	if attr, err := unix.SchedGetAttr(thread, 0); err != nil || attr.Nice != nicest {
+		t.Errorf("the thread has %+v (%v), want the nice value %d", attr, err, nicest)
+	}
 }
 
 func expectClass(t *testing.T, thread, want int) {
