@@ -343,9 +343,9 @@ func (r *reader) checkProgram(prefix string, command []string) {
 	switch {
 	case err != nil:
 		r.failKey(key, "%s: %v", file, fileError(err, "file not found; install the program, or correct the path"))
-	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
+	case !info.Mode().IsRegular() || hasFileModes && info.Mode().Perm()&0o111 == 0:
 		r.failKey(key, "%s: not an executable file; correct the path, or make it executable with chmod +x", file)
-	case info.Mode().Perm()&0o002 != 0:
+	case r.judgesAccess() && info.Mode().Perm()&0o002 != 0:
 		r.warnKey(key, "%s is world-writable; run chmod o-w %s", file, file)
 	}
 }

@@ -3,10 +3,14 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"geodns/internal/base/problem"
 )
+
+// hasFileModes is false on Windows, where Go reports the mode 666 for every writable file.
+const hasFileModes = runtime.GOOS != "windows"
 
 // ExposedSecrets returns the warnings about secrets that other users can access. They don't stop the
 // server, because git checkouts and Kubernetes volumes have such modes by default. It looks at the modes
@@ -54,10 +58,16 @@ func (r *reader) checkSecretFile(key, file string) {
 
 // checkMode warns if a file's mode lets other users read or write it. It follows symbolic links.
 func (r *reader) checkMode(key, file, format string, args ...any) {
-	if openToOthers(file) {
+	if r.judgesAccess() && openToOthers(file) {
 		r.warnKey(key, format, args...)
 		r.warnings[len(r.warnings)-1].SecretFile = file
 	}
+}
+
+// judgesAccess reports whether to warn about files that other users can access. The modes in a clone say nothing about
+// those on the server, and chmod may not change them, as on a Windows drive in WSL.
+func (r *reader) judgesAccess() bool {
+	return hasFileModes && !r.noSecrets
 }
 
 func openToOthers(file string) bool {

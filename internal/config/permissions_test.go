@@ -49,3 +49,25 @@ func TestExposedSecrets(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the guide's commit hook refused every commit on a Windows drive, where WSL shows the mode 777 for all files.
+func TestModesMatterOnlyOnTheServer(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	text := "zones: .\nkeys: [{name: a, algorithm: hmac-sha256, secret-file: s}, {name: b, algorithm: hmac-sha256, secret: " + secretBase64 + "}]\n" +
+		"checks: {app: {command: [" + dir + "/program]}}"
+	for file, content := range map[string]string{"c": text, "s": secretBase64, "program": "#!/bin/sh"} {
+		if err := errors.Join(os.WriteFile(file, []byte(content), 0o600), os.Chmod(file, 0o777)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for want, load := range map[int]func(string) (*Config, error){3: Load, 0: LoadWithoutSecrets} {
+		c, err := load("c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(c.Warnings) != want {
+			t.Errorf("got the warnings %v, want %d", c.Warnings, want)
+		}
+	}
+}
