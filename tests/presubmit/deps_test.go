@@ -1,6 +1,7 @@
 package presubmit
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +12,7 @@ import (
 // machine is a directory of programs in which scripts/deps runs, with an
 // apt-get that only notes what it is told.
 type machine struct {
-	bin, policy, log string
+	root, bin, policy, log string
 }
 
 // newMachine has the list of packages given, and as many of the programs that
@@ -19,7 +20,7 @@ type machine struct {
 func newMachine(t *testing.T, packages string) (m machine, script string) {
 	t.Helper()
 	dir := t.TempDir()
-	m = machine{bin: filepath.Join(dir, "bin"), policy: filepath.Join(dir, "policy-rc.d"), log: filepath.Join(dir, "log")}
+	m = machine{root: dir, bin: filepath.Join(dir, "bin"), policy: filepath.Join(dir, "policy-rc.d"), log: filepath.Join(dir, "log")}
 	script = filepath.Join(dir, "scripts", "deps")
 	for _, d := range []string{m.bin, filepath.Dir(script), filepath.Join(dir, ".ci")} {
 		if err := os.Mkdir(d, 0o755); err != nil {
@@ -29,7 +30,7 @@ func newMachine(t *testing.T, packages string) (m machine, script string) {
 	write(t, script, string(read(t, filepath.Join(root(t), "scripts", "deps"))))
 	write(t, filepath.Join(dir, ".ci", "packages"), packages)
 	write(t, filepath.Join(dir, ".ci", "npm-packages"), "")
-	for _, p := range []string{"bash", "dirname", "chmod", "tee", "mv", "rm", "env", "cat", "mkdir"} {
+	for _, p := range []string{"bash", "dirname", "chmod", "tee", "mv", "rm", "env", "cat", "mkdir", "find", "ln"} {
 		path, err := exec.LookPath(p)
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +65,7 @@ func (m machine) aptGet(t *testing.T, commands ...string) {
 func (m machine) run(t *testing.T, script string) (out string, err error) {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(m.bin, "bash"), script)
-	cmd.Env = []string{"PATH=" + m.bin, "POLICY_RC_D=" + m.policy}
+	cmd.Env = []string{"PATH=" + m.bin, "POLICY_RC_D=" + m.policy, "DPKG_ROOT=" + m.root}
 	data, err := cmd.CombinedOutput()
 	return string(data), err
 }
@@ -124,6 +125,33 @@ func TestDepsInstalls(t *testing.T) {
 		left, _ := os.ReadFile(m.policy)
 		if string(left) != policy {
 			t.Errorf("policy-rc.d is %q afterwards, want %q", left, policy)
+		}
+	}
+}
+
+// Regression: sshd, Postfix and the databases started at the next boot. A failed installation can have enabled services too.
+func TestDepsDisablesOnlyNewServices(t *testing.T) {
+	const wants = "etc/systemd/system/multi-user.target.wants"
+	for _, exitCode := range []string{"0", "100"} {
+		m, script := newMachine(t, "alpha geodns-alpha\n")
+		m.program(t, "update-rc.d", "echo $* >>"+m.log)
+		m.program(t, "add-service", `cd "$DPKG_ROOT"; mkdir -p etc/init.d lib/systemd/system `+wants+`
+			: >etc/init.d/$1
+			for unit in $1.service $1.socket; do : >lib/systemd/system/$unit; ln -s /lib/systemd/system/$unit `+wants+`; done`)
+		m.program(t, "prepare", "add-service old")
+		if out, err := m.run(t, filepath.Join(m.bin, "prepare")); err != nil {
+			t.Fatalf("cannot add the old service: %v\n%s", err, out)
+		}
+		m.program(t, "apt-get", `[ $1 = install ] || exit 0; add-service new; ln -s bash "$PATH/geodns-alpha"; exit `+exitCode)
+		if out, err := m.run(t, script); (err == nil) != (exitCode == "0") {
+			t.Errorf("scripts/deps gave %v and %q, want the outcome of apt-get, which exits with %s", err, out, exitCode)
+		}
+		enabled, err := fs.Glob(os.DirFS(filepath.Join(m.root, wants)), "*")
+		if got, want := strings.Join(enabled, " "), "old.service old.socket"; err != nil || got != want {
+			t.Errorf("the enabled units are %q (%v), want %q", got, err, want)
+		}
+		if got, want := m.logged(t), "new disable\n"; got != want {
+			t.Errorf("update-rc.d got %q, want %q", got, want)
 		}
 	}
 }
