@@ -15,13 +15,13 @@ services:
   # The server cannot change the checkout, and never sees the deploy key.
   geodns:
     <<: *common
-    command: [serve, --listen, "0.0.0.0:53", --http, "0.0.0.0:8053"] # IPv4 only
+    command: [serve, --listen, "0.0.0.0:53", --http, "0.0.0.0:8053"] # for IPv6, see docs/containers.md
     ports:
       - "${ADDRESS:?set ADDRESS in .env}:53:53/udp"
       - "${ADDRESS}:53:53/tcp"
       - "${ADDRESS}:7946:7946/udp" # between the servers of a fleet
       - "${ADDRESS}:7946:7946/tcp"
-      # - "${ADDRESS}:7947-7948:7947-7948/tcp" # for automatic takeover
+      - "${ADDRESS}:7947-7948:7947-7948/tcp" # for automatic takeover
       - "127.0.0.1:8053:8053/tcp" # metrics, and the status page if page-allow lists the gateway
     sysctls:
       net.ipv4.ip_unprivileged_port_start: "53"

@@ -79,6 +79,7 @@ func runsWithCompose(m *machine) {
 	m.run(inCompose + "export TZ=Asia/Tokyo\n" + documentedIn(m.t, "containers.md", "Compose"))
 	m.await(inCompose+"ask www.example.org; ask +tcp app.example.org", `\A192.0.2.80\n192.0.2.80\z`)
 	m.expect(inCompose+`server sh -c '! touch /etc/geodns/.git/x && ! test -e /run/secrets/git/key'`, "Read-only file system")
+	m.expect("podman port geodns_geodns_1 | sort", `^7947/tcp -> 192.0.2.53:7947\n7948/tcp -> 192.0.2.53:7948$`) // for takeover
 	m.expect(inCompose+"server grep -c BEGIN /etc/ssl/certs/ca-certificates.crt", `^\d{3}$`)
 
 	// The new setting works only after a reload, which needs the control socket.
@@ -96,6 +97,23 @@ func runsWithCompose(m *machine) {
 	m.await("ps -u 65532 -o stat= | fails grep Z", "")
 	m.expect(inCompose+"docker compose stop; podman wait geodns_geodns_1 geodns_pull_1", `^0\n0\z`)
 	restoresWithCompose(m)
+	addsIPv6WithCompose(m)
+}
+
+// addsIPv6WithCompose follows the section IPv6 of docs/containers.md. The server must answer and probe over IPv6.
+func addsIPv6WithCompose(m *machine) {
+	m.run(`for host in 53 80; do ip address add 2001:db8:1::$host dev lo; done
+		systemd-run python3 -m http.server -d /srv/www -b 2001:db8:1::80 80
+		cd author; sed -i 's|^probe-allow: .|&"2001:db8:1::/48", |' geodns.yaml
+		printf '%s\n' 'six AAAA 2001:db8:1::'{53,80} 'six._steer TXT "v=steer2; check=http"' >>zones/example.org.zone
+		git commit -qam IPv6; git push -q origin HEAD:main`)
+	m.await(inCompose+"ask six.example.org AAAA", "^2001:db8:1::53$")
+	override := blockIn(m.t, "containers.md", "IPv6", "yaml")
+	m.must(os.WriteFile(m.path("/srv/geodns/compose.override.yaml"), []byte(override), 0o644))
+	m.run(inCompose + documentedIn(m.t, "containers.md", "IPv6"))
+	for _, via := range []string{"@192.0.2.53", "@2001:db8:1::53", "@2001:db8:1::53 +tcp"} {
+		m.await("dig +short +tries=1 six.example.org AAAA "+via, `\A2001:db8:1::80\z`)
+	}
 }
 
 // restoresWithCompose restores the backup, and repairs the checkout. The containers must be stopped.
