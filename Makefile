@@ -194,8 +194,11 @@ bench-half: ## as root: the share of requests that succeed while nodes half fail
 
 ##@ Release
 
-laptops: ## build check, explain, drill plan and import for macOS and Windows, in dist/
-	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns-darwin-arm64' ./cmd/geodns
+MACS ?= arm64 amd64
+laptops: ## build geodns for macOS and Windows, without serve, demo, join and pull, in dist/
+	for arch in $(MACS); do \
+		CGO_ENABLED=0 GOOS=darwin GOARCH=$$arch $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)'/geodns-darwin-$$arch ./cmd/geodns || exit; \
+	done
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
 
 site: ## build the manual as HTML in bin/site; needs the packages of packaging/site/needs
@@ -203,7 +206,7 @@ site: ## build the manual as HTML in bin/site; needs the packages of packaging/s
 	$(COPY_MANUAL) bin/manual
 	packaging/site/build bin/manual bin/site
 
-package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
+package: ## on Linux: build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
 	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
 
 # Without MkDocs, package leaves the site out, but site fails.

@@ -24,8 +24,7 @@ func linuxOnly(name, short string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short + " (Linux only)", DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
-			return errors.New("the server runs only on Linux; " +
-				"on this system, use geodns check, test, diff, explain --config, drill plan --config or import")
+			return errors.New("this command needs Linux; only serve, demo, join and pull are unavailable on this system")
 		},
 	}
 }
