@@ -32,6 +32,7 @@ func TestMasterAndSlave(t *testing.T) {
 	}
 	r.publishName("before", 0)
 	r.awaitName("before", 1)
+	r.servers[1].await("geodns pull", "")
 
 	r.inOfficeNetwork("nft", londonCutOff)
 	cut := time.Now()
@@ -40,9 +41,11 @@ func TestMasterAndSlave(t *testing.T) {
 	r.office.await("dig @198.51.100.53 +short example.org MX", `\A10 mx2.example.org.\z`)
 	t.Logf("the secondary dropped London's mail server after %v", time.Since(cut))
 	steps[outage].acts = nil
+	r.office.run("mv ~git/dns.git ~git/lost.git") // the promotion must not depend on the git server
 	for _, step := range steps[outage:] {
 		r.follow(step)
 	}
+	r.office.run("mv ~git/lost.git ~git/dns.git")
 	r.publishName("after", 1)
 	r.inOfficeNetwork("nft", "delete table inet outage")
 	r.awaitName("after", 0)
