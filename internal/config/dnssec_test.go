@@ -39,7 +39,7 @@ zone:
 		"store: ''\nzone: {a.example: {dnssec: on}}":    "geodns.yaml:2:28: zone.a.example.dnssec: signing requires a store",
 		"zone: {a.example: {dnssec: yes}}":              "must be on, off or",
 		"zone: {a.example: {dnssec: {algorithm: rsa}}}": "ecdsap256sha256, ed25519",
-		"dnssec: {resolver: ns.example}":                 "not an IP address",
+		"dnssec: {resolver: ns.example}":                "not an IP address",
 		"dnssec: on":                                    "must be a mapping",
 	} {
 		if _, err := Parse("geodns.yaml", []byte(text)); !strings.Contains(fmt.Sprint(err), want) {
