@@ -27,16 +27,18 @@ type drillRun struct {
 func newDrillRun() *cobra.Command {
 	var x drillRun
 	cmd := &cobra.Command{
-		Use:   "run --lose SITE [--for 5m]",
+		Use:   "run --lose SITE [--for 5m] [--fleet]",
 		Short: "Simulate a site outage and measure the failover",
 		Long: `Run simulates a site outage on the running server: probes to the site time out without
 being sent. The effects are real: nodes are marked down, answers change and TTLs drop.
 Progress is printed every second. The final report shows whether each name failed over
-within the time implied by its health check ("fall" x "every" + "timeout" + 100 ms).
+within the time that geodns drill plan gives. With --fleet, all members of fleet.servers
+take part, and the report shows each name's worst result.
 
 The drill ends when the --for duration elapses, when you press Ctrl-C or run geodns
-drill stop, or when this command or the server exits. Press Ctrl-C twice to skip the
-report. Probing then resumes and nodes recover as usual. Nothing is stored.
+drill stop, or when this command or the server exits. It also ends if a name's remaining
+nodes fail or become overloaded. Press Ctrl-C twice to skip the report. Each node then
+returns with its first good probe, but failback=manual waits for geodns failback.
 
 The drill is refused if a name would lose its last live node, unless you use --force.
 The exit code is 0 if all names failed over in time and all nodes recovered, and 1
@@ -51,6 +53,7 @@ otherwise.`,
 	flags.StringVar(&x.length, "for", "5m", "`DURATION` of the outage, such as 90s; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout),
 		"failure to simulate: timeout (no response) or refused (connection refused)")
+	flags.BoolVar(&x.order.Fleet, "fleet", false, "drill all members of the fleet; needs fleet.relay-commands")
 	flags.BoolVar(&x.order.Force, "force", false, "run even if that leaves a DNS name without a healthy node")
 	return cmd
 }
@@ -123,11 +126,17 @@ func (v *drillView) line(text json.RawMessage) error {
 	switch {
 	case e.Plan != nil:
 		v.plan, v.refused = e.Plan, e.Refused
-	case e.Begun != nil && !v.json:
+	case e.Begun != nil && v.json:
+		printManualFailovers(newPrinter(v.errs), e.Begun)
+	case e.Begun != nil:
 		v.progress("")
 		notef(v.out, "simulating an outage of %s from %s until %s; %s will fail; press Ctrl-C to stop\n", e.Begun.Site,
 			timeIn(time.Local, e.Begun.Since, e.Begun.Since), timeIn(time.Local, e.Begun.Until, e.Begun.Since),
 			plain.Count(v.plan.Targets, "target"))
+		printManualFailovers(newPrinter(v.out), e.Begun)
+	case e.Missing != nil && !v.json:
+		v.progress("")
+		printMissingMember(newPrinter(v.out), e.Missing)
 	case e.Tick != nil && !v.json:
 		v.progress(tickText(e.Tick))
 	case e.Report != nil:
@@ -161,7 +170,7 @@ func (v *drillView) end() error {
 	case v.json:
 		w.err = encode(v.out, v.report)
 	default:
-		reportText(w, v.report)
+		reportText(w, v.report, v.live)
 	}
 	if v.refused {
 		notef(v.errs, "refused (no changes made): %s would have no live nodes left; use --force to run the drill anyway\n",

@@ -232,42 +232,6 @@ func wholeSeconds(s float64) string {
 	return plain.Age(time.Duration(s*float64(time.Second)) + time.Second/2)
 }
 
-func reportText(w *printer, r *drill.Report) {
-	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
-	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", r.Site,
-		lasted, r.End, plain.Count(r.Targets, "target"), r.Probes)
-	table(w, "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT",
-		r.Names, 0, "", func(m *drill.Measured) {
-			verdict, code := m.Verdict, green
-			switch m.Verdict {
-			case drill.Held:
-				verdict = "in time"
-			case drill.Broken:
-				code = red
-			case drill.NotJudged:
-				verdict, code = "not evaluated: "+m.Why, yellow
-			}
-			promise := "-"
-			if m.Promise > 0 {
-				promise = millis(&m.Promise)
-			}
-			w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Type, promise,
-				millis(m.FirstOut), millis(m.Gone), millis(m.Back),
-				shares(m.Before), shares(m.During), shares(m.After), w.paint(code, verdict))
-		})
-	w.more(r.NamesAll-len(r.Names), "names, which were not sampled")
-	w.printf("\n")
-	switch {
-	case r.OK():
-		w.line(green, "all names failed over in time and all nodes recovered")
-	case !r.Held:
-		w.line(red, "some names did not fail over in time")
-	}
-	if !r.Back {
-		w.line(red, "some nodes have not recovered yet: see geodns status")
-	}
-}
-
 func millis(ms *float64) string {
 	if ms == nil {
 		return "-"

@@ -11,7 +11,7 @@ import (
 func TestDrillsCountOmittedNames(t *testing.T) {
 	var plan, report strings.Builder
 	planText(newPrinter(&plan), &drill.Plan{Names: make([]drill.Name, 1), NamesAll: 3}, unabridged)
-	reportText(newPrinter(&report), &drill.Report{Names: make([]drill.Measured, 1), NamesAll: 3})
+	reportText(newPrinter(&report), &drill.Report{Names: make([]drill.Measured, 1), NamesAll: 3}, false)
 	for _, text := range []string{plan.String(), report.String()} {
 		if !strings.Contains(text, "and 2 more names") || strings.Contains(text, "--all") {
 			t.Errorf("want a count of the omitted names, without a hint at --all:\n%s", text)

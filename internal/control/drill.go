@@ -20,6 +20,8 @@ type DrillRequest struct {
 	// How is the simulated probe failure: "timeout" (the default) or "refused".
 	How   string `json:"how"`
 	Force bool   `json:"force"`
+	// Fleet runs the drill on all members. It is omitted if false, because older servers refuse unknown fields.
+	Fleet bool `json:"fleet,omitempty"`
 	// Weight is as in DrillPlanRequest.
 	Weight string `json:"-"`
 }
@@ -78,7 +80,7 @@ func (h *Handlers) drill(w http.ResponseWriter, r *http.Request) {
 	if !h.command(w, r, &o, exampleDrill) {
 		return
 	}
-	h.logCommand(r, "drill run", "site", o.Site, "zone", o.Zone, "seconds", o.Seconds, "force", o.Force)
+	h.logCommand(r, "drill run", "site", o.Site, "zone", o.Zone, "seconds", o.Seconds, "force", o.Force, "fleet", o.Fleet)
 	c := http.NewResponseController(w)
 	// A pending read detects client disconnects, so it must not time out.
 	_ = c.SetReadDeadline(time.Time{})

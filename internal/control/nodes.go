@@ -199,6 +199,8 @@ type Target struct {
 	Standing Standing `json:"standing,omitempty"`
 	// Slot identifies the target in the server's verdicts. Only Nodes.Targets has it.
 	Slot uint32 `json:"-"`
+	// Drilled is set if the target fails only in a drill.
+	Drilled bool `json:"-"`
 	// Own is the verdict of this server's probes, if the fleet overrules it. Since is then the start
 	// of the dispute.
 	Own     string `json:"own-verdict,omitempty"`

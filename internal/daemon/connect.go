@@ -27,7 +27,7 @@ func (d *instance) connect() {
 	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
 	d.files.Removed = d.judge.Removed
 	d.Conditions = conditions.New(d.World, conditions.Options{
-		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
+		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor),
 		Probes: d.probes.Results(cfg.StartWait),
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})

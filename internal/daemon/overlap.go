@@ -37,7 +37,7 @@ func (d *instance) proceed(ctx context.Context, next *handover.Successor) error 
 		d.pauseFleet()
 		rules := d.Conditions.Freeze()
 		d.admin.Answers.FlushLedger()
-		return latestState{Verdicts: d.probes.Latest(&d.probes.Loss), Rules: rules, Fleet: d.upgrade.carried.Fleet}
+		return latestState{Verdicts: d.probes.Latest(), Rules: rules, Fleet: d.upgrade.carried.Fleet}
 	})
 	if err != nil {
 		d.Conditions.Thaw()

@@ -47,10 +47,11 @@ func (d *instance) startServices(ctx context.Context) error {
 	d.ending.registerContext(d.http.Shutdown)
 	if d.member != nil {
 		relay := commandrelay.New(commandrelay.Options{
-			Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet,
+			Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet, Drills: d.admin.Drills,
 			Handlers: &control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Log: d.Log},
 		})
 		d.admin.Relay = relay
+		d.admin.Drills.Members = relay
 		d.upgrade.relay = relay
 		d.work.Go(func() { relay.Run(ctx) })
 	}

@@ -86,7 +86,7 @@ var mayImport = map[string][]string{
 	"internal/health/probe":     {"dns/idn", "base/osfile", "base/bulk", "base/plain", "base/problem", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient", "base/trust", "base/child"},
 	"internal/operate/summary":  {"steer", "geo/coverage", "base/lists", "base/plain", "control", "dns/wire", "dns/zonefile", "geo/country", "operate/forecast", "resolver/explain"},
 	"internal/operate/review":   {"base/lists", "dns/dnsclient", "base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias", "base/mistake", "dns/steertxt"},
-	"internal/operate/drill":    {"config", "steer/decision", "transfer/refresh", "control", "base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
+	"internal/operate/drill":    {"base/due", "health", "config", "steer/decision", "transfer/refresh", "control", "base/lists", "dns/zone", "base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
 	"internal/cluster/fleet":    {"cluster/rollcall", "base/due", "base/handover", "base/limit", "base/plain", "base/problem", "config", "health", "steer/spill"},
 	"internal/steer/monitor":    {"base/guard", "base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "base/problem", "steer/world", "dns/zonefile", "dns/wire", "dns/zone"},

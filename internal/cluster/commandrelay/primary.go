@@ -20,14 +20,14 @@ type ticket struct {
 
 func (t ticket) expired() bool { return time.Since(t.issued) > patience }
 
-// refusal returns why this server takes no command from another now, or nil.
-func (r *Relay) refusal() error {
+// refusal returns why this server does not take such a command from another now, or nil.
+func (r *Relay) refusal(l letter) error {
 	switch phase := r.o.Settings.Role().Phase; {
 	case !r.fleet().RelayCommands:
 		return errors.New(`its configuration lacks "relay-commands: true" under "fleet"; bring it up to date, or run the command there`)
 	case r.detached.Load():
 		return errors.New("it is being upgraded or restarted; try again")
-	case !phase.Leads(): // in the other phases, each command decides as it does for the control socket
+	case !phase.Leads() && !l.ForDrill: // in the other phases, each command decides as it does for the control socket
 		return fmt.Errorf("it does not act as the primary now (%s); try again, or see geodns status", phase)
 	}
 	return nil
@@ -52,12 +52,12 @@ func (r *Relay) Reattach() {
 }
 
 // offerTicket answers a request for a ticket. The secondary asks again if the answer is lost.
-func (r *Relay) offerTicket(x exchange) {
-	if err := r.refusal(); err != nil {
-		_ = r.send(x, letter{Kind: kindRefused, Why: err.Error()})
+func (r *Relay) offerTicket(x exchange, ask letter) {
+	if err := r.refusal(ask); err != nil {
+		_ = r.send(x, letter{Kind: kindRefused, Why: err.Error(), ForDrill: ask.ForDrill})
 		return
 	}
-	_ = r.send(x, letter{Kind: kindTicket, Ticket: r.issue(x)})
+	_ = r.send(x, letter{Kind: kindTicket, Ticket: r.issue(x), ForDrill: ask.ForDrill})
 }
 
 func (r *Relay) issue(x exchange) (number uint64) {
@@ -108,8 +108,12 @@ func (r *Relay) carryOut(ctx context.Context, from string, command letter) lette
 	r.inFlight.Add(1) // before the check, so that Detach misses no command
 	defer r.inFlight.Add(-1)
 	result := letter{Kind: kindResult}
-	err := r.refusal()
-	if err == nil {
+	err := r.refusal(command)
+	switch {
+	case err != nil:
+	case command.ForDrill:
+		result.Drill, err = r.o.Drills.ServeMember(ctx, from, command.Drill)
+	default:
 		result.Response, err = r.o.Handlers.ServeRelayed(ctx, from, command.Request, r.reloadObstacle(from, command.Commit))
 	}
 	if err != nil {

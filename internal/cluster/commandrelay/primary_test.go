@@ -23,7 +23,7 @@ func TestEveryLeadingPhaseTakesCommands(t *testing.T) {
 		role.Following: false, role.CatchingUp: false, role.Gathering: false,
 		role.Starting: true, role.Writing: true, role.HandingOver: true,
 	} {
-		if err := New(Options{Settings: inPhase(phase)}).refusal(); (err == nil) != want {
+		if err := New(Options{Settings: inPhase(phase)}).refusal(letter{}); (err == nil) != want {
 			t.Errorf("%s: the refusal is %v, want the command accepted: %t", phase, err, want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestDetachedRelayTakesNoCommand(t *testing.T) {
 		t.Errorf("got %+v, want a refusal that says to try again", got)
 	}
 	r.Reattach()
-	if err := r.refusal(); err != nil {
+	if err := r.refusal(letter{}); err != nil {
 		t.Errorf("after a failed upgrade: got %v, want no refusal", err)
 	}
 }

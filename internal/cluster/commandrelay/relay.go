@@ -1,4 +1,5 @@
-// Package commandrelay carries commands from a secondary's control socket to the primary, for fleet.relay-commands.
+// Package commandrelay carries commands from a secondary's control socket to the primary, for fleet.relay-commands,
+// and drills from any member to the others.
 // They travel as letters in the fleet's encrypted connections, which each sender opens to the listed address.
 //
 // A secondary first asks for a ticket, and then sends the command with it. The ticket shows that letters arrive in both
@@ -60,6 +61,10 @@ type letter struct {
 	// Commit is what the secondary has checked out.
 	Commit   string                  `json:"commit,omitempty"`
 	Response control.RelayedResponse `json:"response,omitzero"`
+	// ForDrill marks the letters of a drill. The reply to a request for a ticket repeats it, unless the release is too old.
+	ForDrill bool `json:"for-drill,omitempty"`
+	// Drill is the order or the result, in place of Request or Response.
+	Drill []byte `json:"drill,omitempty"`
 	// Why explains a refusal.
 	Why string `json:"why,omitempty"`
 }
@@ -90,6 +95,7 @@ type Options struct {
 	Fleet  *fleet.Fleet
 	// Handlers carry out the commands that arrive.
 	Handlers *control.Handlers
+	Drills   Drills
 }
 
 // Relay is both ends of the way to the primary. It implements control.Relay.
@@ -137,7 +143,7 @@ func (r *Relay) Run(ctx context.Context) {
 			x := exchange{in.From, l.ID}
 			switch l.Kind {
 			case kindAsk:
-				serving.Go(func() { r.offerTicket(x) })
+				serving.Go(func() { r.offerTicket(x, l) })
 			case kindCommand:
 				serving.Go(func() { r.serve(ctx, x, l) })
 			default:

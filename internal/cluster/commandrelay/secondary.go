@@ -37,7 +37,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 	replies, forget := r.expect(x)
 	defer forget()
 
-	reply, err := r.askForTicket(ctx, x, replies)
+	reply, err := r.askForTicket(ctx, x, letter{Kind: kindAsk}, replies)
 	if errors.Is(err, errSilent) {
 		return to.Name, res, notDone("cannot pass the command to the primary, %s%s: %v; "+
 			"it needs a release after 1.2.0, and TCP must reach the fleet's port in both directions",
@@ -48,10 +48,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 			"a new primary; otherwise open its fleet port for TCP", to.Name, err)
 	}
 	if reply.Kind == kindTicket {
-		err = r.send(x, letter{Kind: kindCommand, Ticket: reply.Ticket, Request: req, Commit: r.commit()})
-		if err == nil {
-			reply, err = r.awaitResult(ctx, replies)
-		}
+		reply, err = r.sendCommand(ctx, x, letter{Ticket: reply.Ticket, Request: req, Commit: r.commit()}, replies)
 	}
 	onlyReads := req.Method == http.MethodGet
 	switch {
@@ -115,9 +112,9 @@ func (r *Relay) deliver(x exchange, l letter) {
 
 // askForTicket returns a ticket or a refusal. It asks again, because a primary drops the letters of a process that it
 // has not heard yet.
-func (r *Relay) askForTicket(ctx context.Context, x exchange, replies <-chan letter) (reply letter, err error) {
+func (r *Relay) askForTicket(ctx context.Context, x exchange, ask letter, replies <-chan letter) (reply letter, err error) {
 	for range patience / repeatEvery {
-		if err = r.send(x, letter{Kind: kindAsk}); err != nil {
+		if err = r.send(x, ask); err != nil {
 			break
 		}
 		if reply, err = r.next(ctx, replies, repeatEvery); !errors.Is(err, errSilent) {
@@ -127,8 +124,12 @@ func (r *Relay) askForTicket(ctx context.Context, x exchange, replies <-chan let
 	return reply, err
 }
 
-// awaitResult waits for as long as the primary shows that it is working.
-func (r *Relay) awaitResult(ctx context.Context, replies <-chan letter) (letter, error) {
+// sendCommand returns the result of a command. It waits for as long as the other server shows that it is working.
+func (r *Relay) sendCommand(ctx context.Context, x exchange, command letter, replies <-chan letter) (letter, error) {
+	command.Kind = kindCommand
+	if err := r.send(x, command); err != nil {
+		return letter{}, err
+	}
 	for {
 		reply, err := r.next(ctx, replies, patience)
 		// A late reply to a repeated request for a ticket says nothing about the command.

@@ -68,10 +68,6 @@ type watchedHealth struct{ *monitor.Monitor }
 
 func (watchedHealth) Isolated() bool { return false }
 
-type noDrills struct{}
-
-func (noDrills) Touched(string) bool { return false }
-
 // cluster is the name servers of one simulation.
 type cluster struct {
 	t        *testing.T
@@ -98,7 +94,7 @@ func startCluster(t *testing.T, facts *truth, records string) *cluster {
 	for number := range facts.servers {
 		n := c.newServer(number, facts)
 		if links != nil {
-			n.monitor.EnableVoting(noDrills{}, false)
+			n.monitor.EnableVoting(false)
 		}
 		c.serve(n, nil)
 		go n.monitor.Run(t.Context())

@@ -15,7 +15,7 @@ func (p *Probes) OpenFleet(release string, inherited *handover.Sockets) (err err
 		Config: cfg.Fleet, Name: cfg.ServerName(), Site: cfg.Site, Release: release, Voter: p.Monitor, Log: p.uses.Log,
 	}, inherited)
 	if p.Fleet != nil {
-		p.EnableVoting(&p.Loss, cfg.Fleet.Address().Addr().IsLoopback())
+		p.EnableVoting(cfg.Fleet.Address().Addr().IsLoopback())
 	}
 	return err
 }

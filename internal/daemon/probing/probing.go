@@ -145,7 +145,7 @@ func (p *Probes) Primary(apex string) netip.AddrPort { return p.uses.Settings.Zo
 // drilled returns a simulated probe result if a drill covers the target.
 func (p *Probes) drilled(ctx context.Context, k monitor.Key) (r probe.Result, lost bool) {
 	x, lost := p.Loss.Intercept(ctx, k.Node())
-	return probe.Result{Reason: x.Reason, Local: x.Over}, lost
+	return probe.Result{Reason: x.Reason, Local: x.Over, Simulated: true}, lost
 }
 
 // Apply updates the probe settings. has reports whether a configuration key changed.

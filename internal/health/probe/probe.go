@@ -107,6 +107,8 @@ type Result struct {
 	// Local is true if this machine caused the failure (no free sockets, no IPv6, no ICMP
 	// permission, a missing entry), so the target's health is unknown.
 	Local bool
+	// Simulated is true if a drill has made the result up.
+	Simulated bool
 	// NoRoute is true if the cause of Local is that this machine lacks the target's address family.
 	NoRoute bool
 	// Silent is true if the probe timed out. Only timeouts can be blamed on a local stall: a reply

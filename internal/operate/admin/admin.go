@@ -111,6 +111,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 		return perSecond
 	})
 	ad.Drills.Deployment = func() *drill.Deployment { return describeDeployment(&o) }
+	ad.Drills.ResumeProbes = o.Monitor.ProbeDrilled
 	ad.connectReaders(&o)
 	ad.connectStatus(&o)
 	ad.connectCommands(&o)

@@ -71,6 +71,6 @@ func (dc *drillCommands) Drill(ctx context.Context, o control.DrillRequest, emit
 		lasts = time.Duration(o.Seconds * float64(time.Second))
 	}
 	return dc.Drills.Run(ctx, drill.Order{
-		Site: site, For: lasts, How: cmp.Or(drill.FailureMode(o.How), drill.HowTimeout), Force: o.Force, Weighting: by,
+		Site: site, For: lasts, How: cmp.Or(drill.FailureMode(o.How), drill.HowTimeout), Force: o.Force, Fleet: o.Fleet, Weighting: by,
 	}, func(e drill.Event) error { return emit(e) })
 }

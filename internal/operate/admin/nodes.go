@@ -125,12 +125,13 @@ func TargetOf(t *monitor.Target) control.Target {
 	}
 	out.Damped = t.SuccessesNeeded > t.Rule.Rise
 	out.Held = t.Held
+	out.Drilled = t.Drilled
 	out.AwaitsPeers = t.AwaitsPeers
 	out.HTTPStatus = t.Last.Status
 	out.Expired = t.Last.Expired
 	out.Inferior = t.Last.Inferior
 	out.Flaky = (*control.Flaky)(t.Flaky)
-	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused
+	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused && !t.Last.Simulated
 	if t.Joining {
 		out.Verdict = health.Joining.String()
 	}

@@ -19,8 +19,7 @@ const (
 // Loss intercepts probes during a drill. The zero Loss lets all probes through. Nodes are given as
 // steer.Target.Name returns them.
 type Loss struct {
-	now    atomic.Pointer[lost]
-	before atomic.Pointer[lost] // the most recent outage; see Touched
+	now atomic.Pointer[lost]
 }
 
 // lost describes a simulated outage.
@@ -60,13 +59,6 @@ func (l *Loss) Lost(node string) bool {
 	return now != nil && now.covers(node)
 }
 
-// Touched reports whether a node's health state may still reflect a current or past drill. Such
-// states must not be persisted.
-func (l *Loss) Touched(node string) bool {
-	x := l.before.Load()
-	return x != nil && x.covers(node)
-}
-
 // Result is the simulated result of an intercepted probe.
 type Result struct {
 	Reason string
@@ -97,15 +89,8 @@ func (l *Loss) Intercept(ctx context.Context, node string) (r Result, lost bool)
 // begin starts an outage. It returns false if one is already active.
 func (l *Loss) begin(x *lost) bool {
 	x.over = make(chan struct{})
-	if !l.now.CompareAndSwap(nil, x) {
-		return false
-	}
-	l.before.Store(x)
-	return true
+	return l.now.CompareAndSwap(nil, x)
 }
-
-// forget clears the last outage once all health states reflect real probes again.
-func (l *Loss) forget() { l.before.Store(nil) }
 
 func (l *Loss) finish(x *lost) {
 	if l.now.CompareAndSwap(x, nil) {

@@ -1,8 +1,10 @@
 package drill
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -22,6 +24,9 @@ const (
 	// unchanged one.
 	lookEvery   = 10 * time.Millisecond
 	sampleEvery = 100 * time.Millisecond
+	// followTime is what a secondary may add to a shared failover. The primary may start its part of the drill later,
+	// and its decision comes by transfer.
+	followTime = 5 * time.Second
 )
 
 type phase int
@@ -39,25 +44,27 @@ type watch struct {
 	subject *subject
 	clients []steer.Client
 	// known maps each record's RDATA to its site.
-	known  map[string]origin
-	leaves bool // the plan predicts that the site drops out of all answers
-	counts [phases]map[string]uint64
-	recent map[string]uint64 // counts for the last second
+	known   map[string]origin
+	promise time.Duration
+	excuse  string // why the name is not expected to leave the site, or ""
+	counts  [phases]map[string]uint64
+	recent  map[string]uint64 // counts for the last second
 
 	// draws is the number of queries per client in each sample. Several are needed to catch
 	// randomised answers that still point to the site.
 	draws int
 
+	liveBefore                      int           // see countLive
 	firstOut, gone, firstBack, back time.Duration // negative until observed
 }
 
 // origin is the site a record belongs to.
 type origin struct {
 	site string
-	lost bool // the record is part of the outage and has a health check
+	lost bool // steering should leave the record out during the outage
 }
 
-func newWatch(n *Name) *watch {
+func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	w := &watch{
 		plan: n, subject: n.subject, known: map[string]origin{}, recent: map[string]uint64{}, draws: fewDraws,
 		firstOut: -1, gone: -1, firstBack: -1, back: -1,
@@ -83,11 +90,52 @@ func newWatch(n *Name) *watch {
 			set = append(set, m.WireHost())
 		}
 	}
+	planned := censusOf(w.subject.After, w.subject.rule, w.subject.typ, c)
+	members := w.subject.Before.Members(w.subject.rule, w.subject.typ)
 	for i, f := range w.subject.fates[:min(len(w.subject.fates), len(set))] {
-		w.known[string(set[i])] = origin{w.subject.siteName(f.Site), f.Noticed}
+		isKept := slices.Contains(planned.Kept, members[i].Host)
+		w.known[string(set[i])] = origin{w.subject.siteName(f.Site), f.Noticed && !isKept}
 	}
-	w.leaves = n.Then == "" && n.After.Live > 0
+	w.promise = time.Duration(n.Converge.Server * float64(time.Second))
+	awaitsPrimary := w.subject.followsPrimary() && w.subject.losesActiveStep()
+	switch {
+	case w.promise == 0:
+		w.excuse = "no health check covers this name's records at the site"
+	case n.Then != "" || n.After.Live == 0:
+		w.excuse = "no other node is live: " + n.Then
+	case planned.Unfiltered:
+		w.excuse = "this signed set is always answered whole"
+	case planned.Kept != nil && !w.dropsRecords():
+		w.excuse = "its hosts stay in the answer by design, and clients try the next"
+	case awaitsPrimary && !ofFleet:
+		w.excuse = "the primary decides this failover"
+	case awaitsPrimary:
+		w.promise += followTime
+	}
 	return w
+}
+
+// dropsRecords reports whether some record should leave the answers.
+func (w *watch) dropsRecords() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(w.known)), func(o origin) bool { return o.lost })
+}
+
+// followsPrimary reports whether the name is a failover that another server decides.
+func (x *subject) followsPrimary() bool {
+	return x.rule.Shared() && x.Before.ActiveStep(x.rule).Follows
+}
+
+// losesActiveStep reports whether a failover points to records that the outage takes down.
+func (x *subject) losesActiveStep() bool {
+	for i, m := range x.Before.Members(x.rule, x.typ) {
+		if m.Stray() || !x.fates[i].Noticed {
+			continue
+		}
+		if step, _ := x.rule.StepAt(m.Step()); step == x.Before.ActiveStep(x.rule).Step {
+			return true
+		}
+	}
+	return false
 }
 
 // answersOf returns the counts per site in descending order.
@@ -110,10 +158,14 @@ type sampler struct {
 	lastAt   time.Time
 }
 
-func newSampler(p *Plan) *sampler {
+func newSampler(p *Plan, ofFleet bool) *sampler {
 	s := &sampler{reply: wire.NewReply(), chooser: steer.NewChooser()}
-	for i := range min(len(p.Names), MaxWatched) {
-		s.watches = append(s.watches, newWatch(&p.Names[i]))
+	for i := range p.Names {
+		s.watches = append(s.watches, newWatch(&p.Names[i], ofFleet, s.chooser))
+	}
+	if len(s.watches) > MaxWatched { // the plan begins with the names that cannot move
+		slices.SortStableFunc(s.watches, func(a, b *watch) int { return strings.Compare(a.excuse, b.excuse) })
+		s.watches = s.watches[:MaxWatched]
 	}
 	return s
 }
@@ -133,7 +185,7 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 		}
 		x.note(atLostSite, since, ph)
 		if fresh || since == 0 {
-			x.noteLive(s.live(w, x), since, ph)
+			x.noteLive(x.subject.countLive(w), since, ph)
 		}
 	}
 }
@@ -151,30 +203,47 @@ func (w *watch) note(atLostSite bool, since time.Duration, ph phase) {
 	}
 }
 
-// noteLive records when the live record count first drops and when it recovers.
+// noteLive records when the number of the site's live records first drops, and when it recovers.
 func (w *watch) noteLive(live int, since time.Duration, ph phase) {
 	switch {
-	case ph == during && live < w.plan.Before.Live && w.firstOut < 0:
+	case ph == before:
+		w.liveBefore = live
+	case ph == during && live < w.liveBefore && w.firstOut < 0:
 		w.firstOut = since
-	case ph == after && live < w.plan.Before.Live:
+	case ph == after && live < w.liveBefore:
 		w.back = -1
 	case ph == after && w.back < 0:
 		w.back = since
 	}
 }
 
-// live returns a name's number of live records, according to the steering code.
-func (s *sampler) live(w *world.World, x *watch) int {
-	z := w.Zones.Get(x.subject.Zone.Apex())
-	if z == nil || z.Steering == nil || z.Zone == nil {
-		return 0
-	}
-	rel := x.subject.rule.Owner
-	r := z.Steering.Find(z.Zone.Hash(rel), rel, x.subject.typ)
+// countLive returns how many of the records that the outage takes down are live now. The other records do not count,
+// because the report must not wait for the end of a real fault.
+func (x *subject) countLive(w *world.World) (live int) {
+	in, r := x.findIn(w)
 	if r == nil {
 		return 0
 	}
-	return censusOf(steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, r, x.subject.typ, s.chooser).Up
+	isDrilled := map[string]bool{}
+	for i, m := range x.Before.Members(x.rule, x.typ) {
+		isDrilled[m.Name()] = x.fates[i].Noticed
+	}
+	for _, m := range in.Members(r, x.typ) {
+		if isDrilled[m.Name()] && m.Health() == steer.Eligible {
+			live++
+		}
+	}
+	return live
+}
+
+// findIn returns the name's rule in a later World, or nil if it is no longer steered.
+func (x *subject) findIn(w *world.World) (steer.Inputs, *steer.Rule) {
+	z := w.Zones.Get(x.Zone.Apex())
+	if z == nil || z.Steering == nil || z.Zone == nil {
+		return steer.Inputs{}, nil
+	}
+	rel := x.rule.Owner
+	return steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, z.Steering.Find(z.Zone.Hash(rel), rel, x.typ)
 }
 
 // ask resolves one client's query, counts the first record and reports whether any record points to
@@ -249,9 +318,9 @@ func (s *sampler) progress() (names, gone, back int) {
 }
 
 // judged reports whether the name is expected to fail over within a deadline.
-func (w *watch) judged() bool { return w.leaves && w.plan.Converge.Server > 0 }
+func (w *watch) judged() bool { return w.excuse == "" }
 
-// allRecovered reports whether every name has as many live records as before the drill.
+// allRecovered reports whether every name has as many live records at the site as before the drill.
 func (s *sampler) allRecovered() bool {
 	return !slices.ContainsFunc(s.watches, func(x *watch) bool { return x.back < 0 })
 }
@@ -260,20 +329,17 @@ func (s *sampler) allRecovered() bool {
 // lasted is the duration of the outage.
 func (w *watch) result(lasted time.Duration) Measured {
 	n := w.plan
-	promise := time.Duration(n.Converge.Server * float64(time.Second))
 	m := Measured{
-		Zone: n.Zone, Name: n.Name, Type: n.Type, Promise: millis(promise),
+		Zone: n.Zone, Name: n.Name, Type: n.Type, Promise: millis(w.promise),
 		FirstOut: millisOf(w.firstOut), Gone: millisOf(w.gone), FirstBack: millisOf(w.firstBack), Back: millisOf(w.back),
 		Before: answersOf(w.counts[before]), During: answersOf(w.counts[during]), After: answersOf(w.counts[after]),
 	}
 	switch {
-	case n.Converge.Server == 0:
-		m.Verdict, m.Why = NotJudged, "no health check covers this name's records at the site"
-	case !w.leaves:
-		m.Verdict, m.Why = NotJudged, "no other node is live: "+n.Then
-	case w.gone >= 0 && w.gone <= promise:
+	case !w.judged():
+		m.Verdict, m.Why = NotJudged, w.excuse
+	case w.gone >= 0 && w.gone <= w.promise:
 		m.Verdict = Held
-	case w.gone < 0 && lasted < promise:
+	case w.gone < 0 && lasted < w.promise:
 		m.Verdict, m.Why = NotJudged, "the drill ended before the failover deadline"
 	default:
 		m.Verdict = Broken

@@ -1,15 +1,21 @@
 package drill
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Event is one progress message from a running drill. One of its fields is set.
 type Event struct {
 	// Plan is set in the first event. Refused is also set if the drill cannot start because a name
 	// would lose its last live node.
-	Plan    *Plan   `json:"plan,omitempty"`
-	Refused bool    `json:"refused,omitempty"`
-	Begun   *State  `json:"begun,omitempty"`
-	Tick    *Tick   `json:"tick,omitempty"`
+	Plan    *Plan  `json:"plan,omitempty"`
+	Refused bool   `json:"refused,omitempty"`
+	Begun   *State `json:"begun,omitempty"`
+	Tick    *Tick  `json:"tick,omitempty"`
+	// Missing is a member of the fleet that does not take part.
+	Missing *Member `json:"missing,omitempty"`
 	Report  *Report `json:"report,omitempty"`
 }
 
@@ -23,6 +29,8 @@ type State struct {
 	Until time.Time `json:"until"`
 	// Over is true once probes have resumed and the drill is waiting for recovery.
 	Over bool `json:"over"`
+	// Manual lists the names with failback=manual that the drill moves.
+	Manual []string `json:"manual,omitempty"`
 }
 
 // Tick is a snapshot of a drill's progress.
@@ -55,16 +63,31 @@ type Report struct {
 	Ended time.Time `json:"ended"`
 	// End is the reason the drill ended.
 	End string `json:"end"`
+	// Early is true if that was before Until. Harm is set if the drill ended itself, because clients needed the site.
+	Early bool   `json:"early,omitempty"`
+	Harm  string `json:"harm,omitempty"`
+	// Members lists the servers in a drill of the fleet. LeftOut counts the other name servers in a drill of one.
+	Members []Member `json:"members,omitempty"`
+	LeftOut int      `json:"servers-left-out,omitempty"`
 	// Targets counts the targets in the outage. Probes counts the intercepted probes.
 	Targets int        `json:"targets"`
 	Probes  uint64     `json:"probes-not-sent"`
 	Names   []Measured `json:"names"`
-	// NamesAll counts the affected names. Only the first MaxWatched are sampled.
+	// NamesAll counts the affected names. Only MaxWatched are sampled.
 	NamesAll int `json:"names-all"`
-	// Held is true if every name expected to fail over did so in time. Back is true if every name
-	// has fully recovered.
+	// Held is true if every name expected to fail over did so in time, on all members and without harm.
+	// Back is true if every name has fully recovered.
 	Held bool `json:"held"`
 	Back bool `json:"back"`
+}
+
+// Member is one server's part in a drill of the fleet. Error says why it has no report. The rest is as in Report.
+type Member struct {
+	Name  string `json:"name"`
+	Error string `json:"error,omitempty"`
+	End   string `json:"end,omitempty"`
+	Held  bool   `json:"held"`
+	Back  bool   `json:"back"`
 }
 
 // OK reports whether both failover and recovery succeeded.
@@ -99,4 +122,14 @@ type Measured struct {
 	Before []Answers `json:"before"`
 	During []Answers `json:"during"`
 	After  []Answers `json:"after"`
+}
+
+// WorstFirst orders results by their verdict, and then puts the slowest first.
+func WorstFirst(a, b Measured) int {
+	verdicts := []string{Broken, NotJudged, Held}
+	byVerdict := cmp.Compare(slices.Index(verdicts, a.Verdict), slices.Index(verdicts, b.Verdict))
+	if byVerdict != 0 || a.Gone == nil || b.Gone == nil {
+		return byVerdict
+	}
+	return cmp.Compare(*b.Gone, *a.Gone)
 }

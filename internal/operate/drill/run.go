@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/dns/wire"
 	"geodns/internal/geo/place"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
@@ -33,6 +36,13 @@ type Order struct {
 	Force bool
 	// Weighting applies to the plan: see Options.
 	Weighting forecast.Weighting
+	// Fleet runs the drill on all members.
+	Fleet bool
+
+	// These are set for a member's part in such a drill, and endedEarly only on the member that has started it.
+	fleetID    uint64
+	startedOn  string
+	endedEarly func(why string)
 }
 
 func (o *Order) check() error {
@@ -58,6 +68,9 @@ type Server struct {
 // Runner runs drills, one at a time.
 type Runner struct {
 	Setup
+	// These may be set before the first drill. Members is nil without fleet.servers.
+	Members      Members
+	ResumeProbes func() // is called when the outage is over
 
 	loss   *Loss
 	server Server
@@ -69,10 +82,13 @@ type Runner struct {
 
 type drill struct {
 	state State
+	order Order
 	plan  *Plan
 	sampler
-	stop   chan string // receives the reason for each stop request
-	events chan Event
+	lookout *lookout
+	stop    chan string // receives the reason for each stop request
+	recall  chan string // is like stop for other members, which end only the outage
+	events  chan Event
 }
 
 // NewRunner returns a Runner that simulates outages through l.
@@ -103,6 +119,15 @@ func (r *Runner) Stop(why string) (State, bool) {
 	return r.current.state, true
 }
 
+// endOutage ends this server's outage in a drill of the fleet, but not its wait for the recovery.
+func (r *Runner) endOutage(fleetID uint64, why string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if d := r.current; d != nil && d.order.fleetID == fleetID && len(d.recall) == 0 {
+		d.recall <- why
+	}
+}
+
 // Close ends the running drill without waiting for recovery, and refuses new drills.
 func (r *Runner) Close(why string) {
 	r.mu.Lock()
@@ -121,8 +146,15 @@ func (r *Runner) Reopen() {
 }
 
 // Run simulates the loss of a site and reports progress through emit. It ends when the time is up,
-// Stop is called, ctx is cancelled or emit fails. The site is always restored before Run returns.
+// clients need the site, Stop is called, ctx is cancelled or emit fails. The site is always restored before Run returns.
 func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error {
+	if o.Fleet {
+		return r.runOnFleet(ctx, o, emit)
+	}
+	return r.runHere(ctx, o, emit)
+}
+
+func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) error {
 	if err := o.check(); err != nil {
 		return err
 	}
@@ -138,9 +170,11 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 		return emit(Event{Plan: plan, Refused: true})
 	}
 	d := &drill{
-		plan: plan, sampler: *newSampler(plan), stop: make(chan string, 2), events: make(chan Event, 4),
+		order: o, plan: plan, sampler: *newSampler(plan, o.fleetID != 0), lookout: newLookout(plan.scene),
+		stop: make(chan string, 2), recall: make(chan string, 1), events: make(chan Event, 4),
 		state: State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How},
 	}
+	d.state.Manual = d.listManualMoves()
 	lost := plan.scene.lose(o.How)
 	if err := r.begin(d, lost, o.For); err != nil {
 		return err
@@ -170,7 +204,7 @@ func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
 	r.current = d
 	r.server.Log.Warn("drill started: simulating probe failures for the site", "event", "drill-started",
 		"site", d.state.Site, "how", string(d.state.How),
-		"until", d.state.Until.UTC().Format(time.RFC3339), "targets", d.plan.Targets)
+		"until", d.state.Until.UTC().Format(time.RFC3339), "targets", d.plan.Targets, "started-on", d.order.startedOn)
 	return nil
 }
 
@@ -205,17 +239,21 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 	end := r.phase(ctx, d, during, d.state.Until)
 	ended := time.Now()
 	r.loss.finish(x)
+	if r.ResumeProbes != nil {
+		r.ResumeProbes()
+	}
+	if end.early && d.order.endedEarly != nil {
+		d.order.endedEarly(end.why)
+	}
 	r.mu.Lock()
 	d.state.Over = true
 	r.mu.Unlock()
-	r.server.Log.Warn("drill ended: probes resumed", "event", "drill-ended", "site", d.state.Site, "why", end,
+	r.server.Log.Warn("drill ended: probes resumed", "event", "drill-ended", "site", d.state.Site, "why", end.why,
 		"lasted", ended.Sub(d.state.Since).Round(time.Millisecond).String(), "probes-not-sent", x.intercepted.Load())
 	d.last = nil
 	r.phase(ctx, d, after, ended.Add(d.recoveryTimeout()))
 	report := d.report(ended, end, x.intercepted.Load())
-	if report.Back {
-		r.loss.forget()
-	}
+	report.LeftOut = r.countLeftOut(d)
 	r.server.Log.Info("drill evaluated", "event", "drill-evaluated", "site", d.state.Site, "held", report.Held, "back", report.Back)
 	r.mu.Lock()
 	r.current = nil
@@ -223,11 +261,19 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 	d.events <- Event{Report: report}
 }
 
-// phase samples answers until the outage or recovery phase ends, and returns the reason it ended.
-func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time) string {
+// ending is how a phase has ended. harm is as in Report.
+type ending struct {
+	why, harm string
+	early     bool
+}
+
+// phase samples answers until the outage or recovery phase ends.
+func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time) ending {
 	begin := time.Now()
+	var recall <-chan string
 	if ph == during {
 		begin = d.state.Since
+		recall = d.recall
 	}
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -235,11 +281,16 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 	for {
 		now := time.Now()
 		d.sample(r.server.World(), now, now.Sub(begin), ph)
+		if ph == during {
+			if harm := d.lookout.findHarm(r.server.World(), now); harm != "" {
+				return ending{why: harm, harm: harm, early: true}
+			}
+		}
 		switch {
 		case !now.Before(until):
-			return "the drill ended on schedule"
+			return ending{why: "the drill ended on schedule"}
 		case ph == after && d.allRecovered():
-			return "all names recovered"
+			return ending{why: "all names recovered"}
 		case !now.Before(next):
 			next = next.Add(time.Second)
 			d.emit(now.Sub(begin), until.Sub(now), ph, r.server.PerSecond())
@@ -249,9 +300,11 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 		case why := <-d.stop:
 			// Capture changes made just before the stop.
 			d.sample(r.server.World(), time.Now(), time.Since(begin), ph)
-			return why
+			return ending{why: why, early: true}
+		case why := <-recall:
+			return ending{why: why, early: true}
 		case <-ctx.Done():
-			return "the client disconnected"
+			return ending{why: "the client disconnected", early: true}
 		}
 	}
 }
@@ -265,7 +318,8 @@ func (d *drill) emit(since, left time.Duration, ph phase, perSecond float64) {
 	}
 }
 
-// recoveryTimeout returns the worst-case recovery time, assuming maximum flap damping.
+// recoveryTimeout returns how long a recovery takes if the first real probe is lost. Until then, the status does not
+// report the site as down.
 func (d *drill) recoveryTimeout() (most time.Duration) {
 	for _, w := range d.watches {
 		for i, away := range w.subject.Unreachable.Targets {
@@ -273,16 +327,17 @@ func (d *drill) recoveryTimeout() (most time.Duration) {
 				continue
 			}
 			c := &w.subject.Before.Checks[w.subject.Before.Targets[i].Check]
-			most = max(most, steer.HealthRule(&c.Check).LongestRecovery()+time.Second)
+			rule := steer.HealthRule(&c.Check)
+			most = max(most, time.Duration(rule.Rise)*rule.Every+rule.Lifetime()+time.Second)
 		}
 	}
 	return min(most, maxReturn)
 }
 
-func (d *drill) report(ended time.Time, end string, probes uint64) *Report {
+func (d *drill) report(ended time.Time, end ending, probes uint64) *Report {
 	rep := &Report{
-		State: d.state, Ended: ended, End: end, Targets: d.plan.Targets, Probes: probes,
-		Names: []Measured{}, NamesAll: d.plan.NamesAll, Held: true, Back: d.allRecovered(),
+		State: d.state, Ended: ended, End: end.why, Early: end.early, Harm: end.harm, Targets: d.plan.Targets, Probes: probes,
+		Names: []Measured{}, NamesAll: d.plan.NamesAll, Held: end.harm == "", Back: d.allRecovered(),
 	}
 	lasted := ended.Sub(d.state.Since)
 	for _, x := range d.watches {
@@ -294,4 +349,32 @@ func (d *drill) report(ended time.Time, end string, probes uint64) *Report {
 		rep.Names = append(rep.Names, m)
 	}
 	return rep
+}
+
+// countLeftOut returns the number of other name servers, unless the drill is one of the fleet.
+func (r *Runner) countLeftOut(d *drill) (most int) {
+	if d.order.fleetID != 0 {
+		return 0
+	}
+	if r.Members != nil {
+		_, others, _ := r.Members.ListMembers() // they count even if they take no commands
+		return len(others)
+	}
+	for _, st := range d.plan.scene.zones {
+		hosts := slices.Collect(wire.Records(st.Zone.Zone.Set(st.Zone.Apex(), wire.TypeNS).Records))
+		most = max(most, len(hosts)-1)
+	}
+	return most
+}
+
+// listManualMoves returns the names that will stay at another site after the drill.
+func (d *drill) listManualMoves() (names []string) {
+	for _, x := range d.lookout.names {
+		isManual := x.rule.Shared() && !x.planned.Writer
+		isDecidedInDrill := !x.followsPrimary() || d.order.fleetID != 0
+		if isManual && isDecidedInDrill && x.planned.Up > 0 && x.losesActiveStep() {
+			names = lists.AppendNew(names, x.name())
+		}
+	}
+	return names
 }

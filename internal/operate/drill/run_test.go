@@ -44,7 +44,7 @@ func TestLoss(t *testing.T) {
 		}
 		for a, want := range map[netip.Addr]bool{known: true, elsewhere: false, within: true, beyond: false, far: false} {
 			r, lost, took := meets(a)
-			if lost != want || l.Lost(a.String()) != want || l.Touched(a.String()) != want {
+			if lost != want || l.Lost(a.String()) != want {
 				t.Errorf("%s: lost %t, want %t", a, lost, want)
 			}
 			if want && (r != Result{Reason: "drill: lon is lost"} || took != 2*time.Second) || !want && took != 0 {
@@ -63,9 +63,6 @@ func TestLoss(t *testing.T) {
 		}
 		if _, lost, _ := meets(known); lost || l.Lost(known.String()) {
 			t.Error("a probe was intercepted after the drill")
-		}
-		if l.forget(); l.Touched(known.String()) {
-			t.Error("Touched = true after forget, want false")
 		}
 		x.how = HowRefused
 		l.begin(x)
@@ -226,7 +223,7 @@ func TestRun(t *testing.T) {
 		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no health check covers") {
 			t.Errorf("measured %+v for a name without a check, want it not judged", m)
 		}
-		if _, on := th.runner.Now(); on || th.loss.Touched("192.0.2.10") {
+		if _, on := th.runner.Now(); on || th.loss.Lost("192.0.2.10") {
 			t.Error("the drill is still running, or its node is still marked, after the report")
 		}
 	})

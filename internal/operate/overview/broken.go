@@ -50,7 +50,8 @@ func (n *name) serviceOf(local uint32) service {
 // mayBeBroken reports whether the name fails on all its undrained nodes. Only web checks can ask for one application.
 func (n *name) mayBeBroken() bool {
 	isOfWeb := func(f fault) bool { return !f.isDrained() && n.checkOf(f.local).Path != "" }
-	return n.dead() && n.Records.Live == 0 && slices.ContainsFunc(n.faults, isOfWeb)
+	failsEverywhere := n.dead() && n.Records.Live == 0 && !n.isDrilled()
+	return failsEverywhere && slices.ContainsFunc(n.faults, isOfWeb)
 }
 
 // blameSuspects decides whether the faults of names that may be broken are their own, or those of their nodes.

@@ -134,6 +134,7 @@ func nodesNeeded(names []*name) string {
 func deadNames(s *survey, why loss) []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
 	names = slices.DeleteFunc(names, s.isEmpty)
+	names = slices.DeleteFunc(names, (*name).isDrilled)
 	ids := s.identifyLosses(names)
 	groups := groupBy(names, func(n *name) string { return ids[n] })
 	return lists.Map(groups, func(group []*name) control.Incident {

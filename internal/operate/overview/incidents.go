@@ -335,6 +335,9 @@ func writers(s *survey) (list []control.Incident) {
 		if !f.Alarmed() {
 			continue
 		}
+		if len(f.Writers) == 0 && s.drillsName(short(f.Name)) {
+			continue
+		}
 		x := control.Incident{
 			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
 			Headline: short(f.Name) + " has no writable node that this server can reach.",

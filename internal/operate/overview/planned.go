@@ -342,16 +342,31 @@ func (s *survey) drilled(x *site) bool {
 	return d != nil && x.coveredBy(&control.Drain{Name: d.Site, Zone: d.Zone})
 }
 
+// isDrilled reports whether a drill keeps a working node from the name. Such a name needs no alarm: either the operator
+// has accepted its loss, or the drill is about to end itself.
+func (n *name) isDrilled() bool {
+	return slices.ContainsFunc(n.failures, func(t *control.Target) bool { return t.Drilled })
+}
+
+// drillsName reports whether that is true of any records with a name.
+func (s *survey) drillsName(text string) bool {
+	return slices.ContainsFunc(s.names, func(n *name) bool { return n.Name == text && n.isDrilled() })
+}
+
 func drill(s *survey) []control.Incident {
 	d := s.Status.Drill
 	if d == nil {
 		return nil
 	}
+	affected := users("They move to other sites.", "The site itself keeps running.")
+	if dead := where(s.names, func(n *name) bool { return n.dead() && n.isDrilled() }); len(dead) > 0 {
+		affected = users("Possibly.", noneLive(dead, "no live node"))
+	}
 	return []control.Incident{{
 		Kind: kindDrill, Since: d.Since, Until: d.Until, Hides: []string{idOf(kindSiteDown, d.Site)},
 		Headline: "A drill simulates the loss of " + s.displayName(d.Site, d.Zone) + ".",
 		Advice: []control.Advice{
-			users("They move to other sites.", "The site itself keeps running."),
+			affected,
 			done("It treats the site's probes as failed.", "Answers change as in a real outage."),
 			todo("Nothing.", "To end the drill early:", s.CLI.Command("drill", "stop")),
 		},

@@ -41,10 +41,11 @@ func (s *survey) noteSplit(names []*name) {
 
 // splitFailovers reports the failovers whose clients use two steps at once.
 func splitFailovers(s *survey) []control.Incident {
-	if len(s.splits) == 0 {
+	splits := where(s.splits, func(x split) bool { return !s.drillsName(x.name) })
+	if len(splits) == 0 {
 		return nil
 	}
-	splits := slices.SortedFunc(slices.Values(s.splits), func(a, b split) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(splits, func(a, b split) int { return strings.Compare(a.name, b.name) })
 	one := splits[0]
 	x := control.Incident{
 		Kind: kindSplit, Subjects: distinct(splits),

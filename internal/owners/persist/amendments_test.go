@@ -141,12 +141,8 @@ func testState(t *testing.T, log *slog.Logger, m *monitor.Monitor) *stateStore {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Close() })
-	return &stateStore{Store: &Store{Parts: &owners.Parts{Log: log}, DB: db}, monitor: m, drills: noDrills{}}
+	return &stateStore{Store: &Store{Parts: &owners.Parts{Log: log}, DB: db}, monitor: m}
 }
-
-type noDrills struct{}
-
-func (noDrills) Touched(string) bool { return false }
 
 // probed implements conditions.Health.
 type probed struct{ *monitor.Monitor }

@@ -22,19 +22,15 @@ import (
 type stateStore struct {
 	*Store
 	monitor  *monitor.Monitor
-	drills   Drills
 	commands []zonestore.Entry // the stored drains and targets, or nil if they must be read
 	spill    bool              // true if the last write included spill
 	current  bool              // true if the last write succeeded, so that it can be amended
 	leftOut  bool              // true if the last save omitted the health of some nodes
 }
 
-// Drills reports the addresses whose health may reflect a drill. drill.Loss implements it.
-type Drills interface{ Touched(node string) bool }
-
 // State restores the stored node health to m, and returns the storage for the other runtime state, or
 // nil without a store.
-func (st *Store) State(m *monitor.Monitor, drills Drills) conditions.Store {
+func (st *Store) State(m *monitor.Monitor) conditions.Store {
 	if st.DB == nil {
 		return nil
 	}
@@ -54,7 +50,7 @@ func (st *Store) State(m *monitor.Monitor, drills Drills) conditions.Store {
 		}
 	}
 	m.Restore(list)
-	return &stateStore{Store: st, monitor: m, drills: drills}
+	return &stateStore{Store: st, monitor: m}
 }
 
 const (
@@ -194,7 +190,7 @@ func (s *stateStore) Amend(changed conditions.SavedState) bool {
 	if !s.current || s.saveCommands(&changed, false) != nil {
 		return false
 	}
-	verdicts := s.storable(s.monitor.ExportChanged())
+	verdicts := storable(s.monitor.ExportChanged())
 	if len(verdicts)+len(changed.Zones)+len(changed.Spill) == 0 && !s.spill {
 		return true
 	}
@@ -218,13 +214,10 @@ func drainKey(list []health.Drain, i int) zonestore.Key {
 }
 
 // storable converts verdicts to their stored form.
-func (s *stateStore) storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
+func storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
 	verdicts := make([]zonestore.Verdict, len(kept))
 	for i, k := range kept {
 		t := k.Target
-		if s.drills.Touched(k.Node()) {
-			t = health.Target{} // simulated failures must not survive a restart
-		}
 		verdicts[i] = zonestore.Verdict{
 			Addr: k.Addr, Check: k.Check, State: uint8(t.State),
 			Since: t.Since, Seen: t.Seen, Turned: t.Turned, Damping: uint8(t.Damping),
@@ -239,7 +232,7 @@ func (s *stateStore) storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
 func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
 	data, err := json.Marshal(all)
 	kept := s.monitor.Export()
-	verdicts := slices.DeleteFunc(s.storable(kept), func(v zonestore.Verdict) bool { return health.State(v.State) == health.Unknown })
+	verdicts := slices.DeleteFunc(storable(kept), func(v zonestore.Verdict) bool { return health.State(v.State) == health.Unknown })
 	verdicts, left := zonestore.FitVerdicts(verdicts)
 	s.warnLeftOut(left, kept)
 	if err == nil {

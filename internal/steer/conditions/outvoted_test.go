@@ -10,10 +10,6 @@ import (
 	"geodns/internal/health"
 )
 
-type noDrills struct{}
-
-func (noDrills) Touched(string) bool { return false }
-
 // The deciding server reaches the active step throughout, and two other sites report on it.
 func TestManualFailoverLeavesOutvotedStep(t *testing.T) {
 	const up, down, silent = health.Up, health.Down, health.Unknown
@@ -33,7 +29,7 @@ func TestManualFailoverLeavesOutvotedStep(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{}
 			c.start(t, 0, slog.New(slog.DiscardHandler))
-			c.mon.EnableVoting(noDrills{}, false)
+			c.mon.EnableVoting(false)
 			c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; rise=2"
 www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
 `)
@@ -55,7 +51,7 @@ func TestManualFailoverStaysAfterOneWayPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
-		c.mon.EnableVoting(noDrills{}, false)
+		c.mon.EnableVoting(false)
 		c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=10s; timeout=2s; rise=3"
 www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
 `)

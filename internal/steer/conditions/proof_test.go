@@ -62,7 +62,7 @@ func TestTieDoesNotHoldUnsharedFailover(t *testing.T) {
 			return probe.Result{}, k.Addr != c.first && loseOne.Swap(false)
 		}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
-		c.mon.EnableVoting(noDrills{}, false)
+		c.mon.EnableVoting(false)
 		c.serve(t, timedFailover)
 		peerReaches := health.Tally{}.WithSite(health.Count{Up: 1}, false)
 		c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID, c.mon.Target(1).ID}, []health.Tally{peerReaches, peerReaches})
@@ -79,7 +79,7 @@ func TestStatusNamesTheWaitForProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
-		c.mon.EnableVoting(noDrills{}, false)
+		c.mon.EnableVoting(false)
 		c.serve(t, timedFailover)
 		peersReach := health.Tally{Sites: health.Count{Up: 2}, Servers: health.Count{Up: 2}}
 		c.mon.SetTallies([]health.TargetID{c.mon.Target(1).ID}, []health.Tally{peersReach})
@@ -106,7 +106,7 @@ func TestFencedWriterStaysOut(t *testing.T) {
 			return probe.Result{OK: true}, k.Addr != c.first && promoted.Load()
 		}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
-		c.mon.EnableVoting(noDrills{}, false)
+		c.mon.EnableVoting(false)
 		c.serve(t, `sql._check TXT "v=check1; type=mysql; use=db; role=writable; every=1s"
 www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
 `)

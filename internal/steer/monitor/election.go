@@ -13,9 +13,6 @@ import (
 
 // This file is the monitor's part in a fleet. It implements fleet.Voter.
 
-// Drills reports whether a node's verdict may be the result of a drill.
-type Drills interface{ Touched(node string) bool }
-
 // election owns the questions on which the fleet votes, and the peers' answers. Each target is one
 // question, and whether it is flaky and its signs can be more. vote.go has the vote on one target.
 //
@@ -25,7 +22,6 @@ type election struct {
 	dirty due.Signal
 
 	enabled        bool // false without a fleet
-	drills         Drills
 	local          bool // all servers are on this machine, so they mean the same by a loopback address
 	ballotsChanged due.Signal
 	targets        map[health.TargetID][]*target // two if zones disagree on Key.Near
@@ -34,10 +30,10 @@ type election struct {
 	cachedRoster   []health.TargetID // nil if targets have changed
 }
 
-func (e *election) enable(drills Drills, local bool) {
+func (e *election) enable(local bool) {
 	*e = election{
 		log: e.log, dirty: e.dirty,
-		enabled: true, drills: drills, local: local, ballotsChanged: due.NewSignal(),
+		enabled: true, local: local, ballotsChanged: due.NewSignal(),
 		targets: map[health.TargetID][]*target{}, tallies: map[health.TargetID]health.Tally{},
 		contact: contact{expectedBy: time.Now().Add(firstContactWait)},
 	}
@@ -61,7 +57,6 @@ func (e *election) enrol(t *target) {
 		return
 	}
 	t.poll.id = health.IdentifyTarget(t.key.Addr, t.key.Check)
-	t.poll.node = t.key.Node()
 	t.poll.dueAt = t.votesDue()
 	if t.check.Flaky.Out {
 		t.flaky.id = health.IdentifyTarget(t.key.Addr, t.key.Check+flakyQuestion)
@@ -169,10 +164,10 @@ func (e *election) setTally(id health.TargetID, tally health.Tally) []*target {
 
 // EnableVoting makes verdicts subject to the fleet's vote. Call it before any program is bound. local is
 // true if the whole fleet runs on this machine.
-func (m *Monitor) EnableVoting(drills Drills, local bool) {
+func (m *Monitor) EnableVoting(local bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.election.enable(drills, local)
+	m.election.enable(local)
 }
 
 // Roster implements fleet.Voter.

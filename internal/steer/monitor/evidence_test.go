@@ -24,7 +24,7 @@ func (b *bench) wantReached(slot uint32, want bool, when string) {
 func TestPeerMustReachForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1", addr(1)), nil)[0]
 		b.serve()
 		b.onePeerReaches(slot)
@@ -41,7 +41,7 @@ func TestPeerMustReachForAWhile(t *testing.T) {
 func TestPeerCountsAtOnceAtStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		b.set(true, addr(1))
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.onePeerReaches(slot)
@@ -96,7 +96,7 @@ func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
 func TestTargetStaysReachedWhenDampingEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
 		b.serve()
 		for _, dead := range []bool{true, false, true} {

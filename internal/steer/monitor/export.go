@@ -30,6 +30,9 @@ func (t *target) savedKey() Key {
 // targets are saved as down without any counted results.
 func (t *target) saved() health.Target {
 	j := t.judged
+	if t.isDrilled() {
+		j = t.undrilled.judged
+	}
 	if j.Demoted {
 		j.Fails = 0
 	} else if j.Dead() && j.Fails+j.Successes == 0 {

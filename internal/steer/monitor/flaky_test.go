@@ -90,7 +90,7 @@ func TestFlakyNeedsMostSites(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var failing atomic.Bool
 			b := run(t, nil, halfFailing(&failing))
-			b.m.EnableVoting(&drill{}, false)
+			b.m.EnableVoting(false)
 			slot := b.m.Bind(program(t, webCheck+"; flaky=out", addr(1)), nil)[0]
 			b.serve()
 			roster := b.m.Roster()[:2] // the signs follow

@@ -31,12 +31,13 @@ type judge struct {
 func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	j.comparisons.failIfInferior(t, &r)
 	t.last, t.lastAt = r, now
+	wrongRole := t.check.Role != steertxt.RoleAny && r.Role != steertxt.RoleAny && r.Role != t.check.Role
+	responded := r.OK || wrongRole
+	j.followDrill(t, &r, responded, now)
 	j.updateRefusal(t, &r)
 	if r.Refused || (r.OK && t.awaitsComparison(now)) {
 		return
 	}
-	wrongRole := t.check.Role != steertxt.RoleAny && r.Role != steertxt.RoleAny && r.Role != t.check.Role
-	responded := r.OK || wrongRole
 	// The failure is, or may be, on our side, so it doesn't count against the target.
 	if r.Local || (!responded && j.isolation.explainsEarlier(t, began)) {
 		j.abandonAsk(t)

@@ -25,6 +25,7 @@ type bench struct {
 
 	mu        sync.Mutex
 	dead      map[netip.Addr]bool
+	drilled   atomic.Bool         // a drill covers every node
 	silent    map[netip.Addr]bool // probes time out
 	local     map[netip.Addr]bool // probes fail locally
 	asked     map[Key]int
@@ -63,6 +64,8 @@ func (b *bench) probe(ctx context.Context, k Key, _ *steertxt.Check) probe.Resul
 	dead, silent, local := b.dead[k.Addr], b.silent[k.Addr], b.local[k.Addr]
 	b.mu.Unlock()
 	switch {
+	case b.drilled.Load():
+		return probe.Result{Reason: "drill", Simulated: true}
 	case silent:
 		<-ctx.Done()
 		return probe.Result{Reason: "timeout"}

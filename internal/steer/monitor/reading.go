@@ -37,6 +37,8 @@ type Target struct {
 	// Held is true if marking the target down is deferred because this server is, or may be,
 	// isolated.
 	Held bool
+	// Drilled is true if the target fails only in a drill: it was not down before.
+	Drilled bool
 	// Why is the reason the target is not probed, if any.
 	Why string
 	// ID identifies the target in the fleet. It is zero if the target is not voted on.
@@ -192,6 +194,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
 		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now),
+		Drilled: t.isDrilled() && t.undrilled.judged.State != health.Down,
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)

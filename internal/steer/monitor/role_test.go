@@ -150,7 +150,7 @@ func TestVoteOnWriter(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			db := &database{role: writable}
 			b := run(t, nil, db.install)
-			b.m.EnableVoting(&drill{}, false)
+			b.m.EnableVoting(false)
 			slot := b.m.Bind(program(t, quickWriterCheck, addr(1)), nil)[0]
 			b.serve()
 			for i, m := range moments {

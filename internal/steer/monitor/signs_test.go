@@ -64,7 +64,7 @@ func TestSignsSayHowANodeFails(t *testing.T) {
 func TestSignsTravelInTheFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		slot := b.m.Bind(namesOf(t, "", 0, 1), nil)[0]
 		b.serve()
 		target := b.m.Target(slot)

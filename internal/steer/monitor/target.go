@@ -44,6 +44,7 @@ type target struct {
 	evidence  evidence
 	flaky     flakiness
 	symptoms  symptoms
+	undrilled *undrilled // nil outside a drill
 
 	// comparisons
 	standing standing
@@ -109,6 +110,7 @@ func (t *target) inherit(old *target) bool {
 	t.judged.Stale = false
 	t.inheritVote(old)
 	t.symptoms = old.symptoms
+	t.undrilled = old.undrilled
 	t.flaky.own = old.flaky.own
 	t.flaky.reason = old.flaky.reason
 	t.flaky.since = old.flaky.since

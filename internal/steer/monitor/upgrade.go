@@ -54,12 +54,12 @@ type LatestVerdict struct {
 }
 
 // Latest returns the verdicts and agents' requests for Continue, except those that a drill may have caused.
-func (m *Monitor) Latest(drills Drills) (list []LatestVerdict) {
+func (m *Monitor) Latest() (list []LatestVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
 		current := t.judged.State != health.Unknown && !t.judged.Stale
-		if current && !drills.Touched(t.key.Node()) {
+		if current && !t.isDrilled() {
 			j := t.saved()
 			list = append(list, LatestVerdict{
 				Addr: t.key.Addr, Check: t.key.Check, Near: t.key.Near, State: j.State, Fails: j.Fails, Successes: j.Successes,

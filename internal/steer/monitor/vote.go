@@ -19,7 +19,6 @@ const proofWait = 2 * time.Second
 // poll is a target's part in the election.
 type poll struct {
 	id        health.TargetID // zero if the target is never voted on
-	node      string          // key.Node, which is too slow to call in every sweep
 	ballot    health.State    // what this server reports
 	tally     health.Tally    // what the peers report; zero during a drill
 	result    health.State    // the outcome of the vote
@@ -67,7 +66,7 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 	ballot := t.ballotFor(own)
 	tally := p.chooseTally(e.tallies[p.id], now)
 	// A refused target is assumed to be up, and the results of a drill are simulated, so neither is voted on.
-	if t.refused != "" || e.drills.Touched(p.node) {
+	if t.refused != "" || t.isDrilled() {
 		ballot = health.Unknown
 		tally = health.Tally{}
 		p.loan = loan{}

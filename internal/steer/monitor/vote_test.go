@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,11 +13,6 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
-
-// drill covers every node while it is set.
-type drill struct{ atomic.Bool }
-
-func (d *drill) Touched(string) bool { return d.Load() }
 
 // tell makes two other sites report a state for a slot's target. Unknown withdraws their votes.
 func (b *bench) tell(slot uint32, s health.State) {
@@ -38,8 +32,8 @@ func (b *bench) wantVote(slot uint32, published, ballot health.State, when strin
 
 func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, d := run(t, nil), &drill{}
-		b.m.EnableVoting(d, false)
+		b := run(t, nil)
+		b.m.EnableVoting(false)
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
 		b.tell(slot, health.Up)
@@ -68,10 +62,11 @@ func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 		if b.wantVote(slot, health.Up, health.Down, "blind"); !b.m.Verdicts().Troubled(slot) {
 			t.Error("the TTL does not drop")
 		}
-		d.Store(true)
+		b.drilled.Store(true)
 		time.Sleep(2 * sweep)
 		b.wantVote(slot, health.Down, health.Unknown, "drilled")
-		d.Store(false)
+		b.drilled.Store(false)
+		time.Sleep(2 * sweep)
 		b.tell(slot, health.Unknown)
 		b.wantVote(slot, health.Down, health.Down, "hearing nobody")
 		if _, total := b.m.Disputes(5); total > 0 {
@@ -83,7 +78,7 @@ func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 func TestServerWithoutAFamilyTakesThePeersVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, node := run(t, nil), netip.MustParseAddr("2600::1")
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		b.local[node] = true
 		slot := b.m.Bind(program(t, webCheck, node), nil)[0]
 		b.serve()
@@ -108,7 +103,7 @@ func TestServerWithoutAFamilyTakesThePeersVerdict(t *testing.T) {
 func TestTieIsNoProofOfFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		b.set(true, addr(1))
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
@@ -132,7 +127,7 @@ func TestTieIsNoProofOfFailure(t *testing.T) {
 func TestEditedCheckKeepsTheVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		b.set(true, addr(1))
 		old := b.m.Bind(program(t, webCheck, addr(1)), nil)
 		b.serve()
@@ -151,7 +146,7 @@ func TestRestoredVerdictsAbstainExceptInAnUpgrade(t *testing.T) {
 	for _, want := range []health.State{health.Unknown, health.Down} {
 		synctest.Test(t, func(t *testing.T) {
 			b, p := run(t, nil), program(t, webCheck, addr(1))
-			b.m.EnableVoting(&drill{}, false)
+			b.m.EnableVoting(false)
 			b.silent[addr(1)] = true
 			key := Key{Addr: addr(1), Check: p.Checks[0].Check.String()}
 			b.m.Restore([]SavedVerdict{{Key: key, Target: health.Target{State: health.Down, Fails: 3, Seen: time.Now()}}})
@@ -171,7 +166,7 @@ func TestRestoredVerdictsAbstainExceptInAnUpgrade(t *testing.T) {
 func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, func(a netip.Addr, _ bool) string { return map[netip.Addr]string{addr(9): "refused"}[a] })
-		b.m.EnableVoting(&drill{}, false)
+		b.m.EnableVoting(false)
 		for _, check := range []string{"tcp; port=80; vote=no", "agent; port=1", "file; use=x", "mysql; use=x; role=replica"} {
 			b.m.Bind(program(t, "v=check1; type="+check, addr(1)), nil)
 		}
@@ -194,7 +189,7 @@ func BenchmarkVoting(b *testing.B) {
 		b.Run(fmt.Sprint("fleet=", fleet), func(b *testing.B) {
 			m := options{Options: Options{MaxInFlight: 1, Log: slog.New(slog.DiscardHandler)}}.monitor()
 			if fleet {
-				m.EnableVoting(&drill{}, false)
+				m.EnableVoting(false)
 			}
 			p := &steer.Program{Checks: []steer.Check{{Check: steertxt.Check{Type: steertxt.CheckICMP, Every: time.Second}}}}
 			for i := range 10_000 {
@@ -214,7 +209,7 @@ func TestOnlyALateFirstContactDoubtsVerdicts(t *testing.T) {
 	for alone, want := range map[time.Duration]health.State{5 * time.Second: health.Down, time.Minute: health.Unknown} {
 		synctest.Test(t, func(t *testing.T) {
 			b := run(t, nil)
-			b.m.EnableVoting(&drill{}, false)
+			b.m.EnableVoting(false)
 			b.set(true, addr(1))
 			slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 			b.serve()
@@ -238,7 +233,7 @@ func TestNewTargetWithoutARouteAwaitsThePeers(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, unrouted := run(t, nil), netip.MustParseAddr("2600::1")
 			if inFleet {
-				b.m.EnableVoting(&drill{}, false)
+				b.m.EnableVoting(false)
 			}
 			b.local[unrouted], b.local[addr(1)] = true, true
 			slots := b.m.Bind(program(t, webCheck, unrouted, addr(1)), nil)

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/operate/drill"
+)
+
+// reportRows is how many names a report has on a terminal. The rows are long enough to wrap.
+const reportRows = 6
+
+// reportText prints the report of a drill. If brief is set, it keeps to one screen.
+func reportText(w *printer, r *drill.Report, brief bool) {
+	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
+	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", r.Site,
+		lasted, r.End, plain.Count(r.Targets, "target"), r.Probes)
+	rows := r.Names
+	if brief && len(rows) > reportRows {
+		rows = slices.SortedStableFunc(slices.Values(rows), drill.WorstFirst)[:reportRows]
+	}
+	table(w, "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT",
+		rows, 0, "", func(m *drill.Measured) { printMeasured(w, m) })
+	w.more(len(r.Names)-len(rows), "names, which did no worse")
+	w.more(r.NamesAll-len(r.Names), "names, which were not sampled")
+	w.printf("\n")
+	printDrilledServers(w, r)
+	printManualFailovers(w, &r.State)
+	printDrillResult(w, r)
+}
+
+func printMeasured(w *printer, m *drill.Measured) {
+	verdict := w.paint(green, "in time")
+	switch m.Verdict {
+	case drill.Broken:
+		verdict = w.paint(red, m.Verdict)
+	case drill.NotJudged:
+		verdict = w.paint(yellow, "not evaluated: "+m.Why)
+	}
+	promise := "-"
+	if m.Promise > 0 {
+		promise = millis(&m.Promise)
+	}
+	w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Type, promise,
+		millis(m.FirstOut), millis(m.Gone), millis(m.Back),
+		shares(m.Before), shares(m.During), shares(m.After), verdict)
+}
+
+// printDrilledServers says which name servers the report covers.
+func printDrilledServers(w *printer, r *drill.Report) {
+	var drilled []string
+	for _, m := range r.Members {
+		switch {
+		case m.Error != "":
+			printMissingMember(w, &m)
+		case m.Held && m.Back:
+			drilled = append(drilled, m.Name)
+		default:
+			drilled = append(drilled, m.Name+" (did not pass)")
+		}
+	}
+	if drilled != nil {
+		w.printf("drilled name servers: %s\n", strings.Join(drilled, ", "))
+	}
+	if r.LeftOut > 0 {
+		w.line(yellow, "the drill left out "+plain.Count(r.LeftOut, "other name server")+"; --fleet drills all members of a fleet")
+	}
+}
+
+func printMissingMember(w *printer, m *drill.Member) {
+	w.line(red, m.Name+" is missing from the drill: "+m.Error)
+}
+
+func printManualFailovers(w *printer, s *drill.State) {
+	const maxNamed = 3
+	if len(s.Manual) > 0 {
+		w.line(yellow, "failback=manual: once moved, the clients of "+plain.List(s.Manual, maxNamed)+
+			" return only with geodns failback NAME")
+	}
+}
+
+func printDrillResult(w *printer, r *drill.Report) {
+	isMissing := func(m drill.Member) bool { return m.Error != "" }
+	switch {
+	case r.Harm != "":
+		w.line(red, "the drill ended itself, because clients need "+r.Site+": "+r.Harm+"; see geodns status")
+	case slices.ContainsFunc(r.Members, isMissing):
+		w.line(red, "the drill does not pass without all name servers")
+	case !r.Held:
+		w.line(red, "some names did not fail over in time")
+	case r.Back && r.NamesAll > len(r.Names):
+		w.line(green, "all sampled names failed over in time and their nodes recovered")
+	case r.Back:
+		w.line(green, "all names failed over in time and all nodes recovered")
+	}
+	if !r.Back {
+		w.line(red, "some nodes have not recovered yet: see geodns status")
+	}
+}

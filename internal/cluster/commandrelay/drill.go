@@ -1,0 +1,56 @@
+package commandrelay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/cluster/role"
+)
+
+// Drills are the only commands that go to any member, whatever its role.
+
+// Drills carries out this server's part in a drill of the fleet.
+type Drills interface {
+	ServeMember(ctx context.Context, from string, order []byte) (result []byte, err error)
+}
+
+// ListMembers implements drill.Members.
+func (r *Relay) ListMembers() (self string, others []string, err error) {
+	f := r.fleet()
+	for _, m := range f.Servers {
+		if m.Name != f.Self {
+			others = append(others, m.Name)
+		}
+	}
+	if !f.RelayCommands {
+		err = errors.New(`--fleet needs "relay-commands: true" under "fleet" in geodns.yaml, on all servers`)
+	}
+	return f.Self, others, err
+}
+
+// SendDrill implements drill.Members.
+func (r *Relay) SendDrill(ctx context.Context, member string, order []byte) ([]byte, error) {
+	x := exchange{member, role.NewID()}
+	replies, forget := r.expect(x)
+	defer forget()
+	reply, err := r.askForTicket(ctx, x, letter{Kind: kindAsk, ForDrill: true}, replies)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("it cannot be reached: %w; see geodns status", err)
+	case !reply.ForDrill:
+		return nil, errors.New("its release is too old for a drill of the fleet; upgrade it to 1.5.0 or later")
+	case reply.Kind == kindTicket:
+		reply, err = r.sendCommand(ctx, x, letter{Ticket: reply.Ticket, ForDrill: true, Drill: order}, replies)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("its report is missing: %w; it ends the drill at the deadline, or with geodns drill stop there", err)
+	case reply.Kind == kindTooLarge:
+		return nil, errors.New("its report is too large to pass on")
+	case reply.Kind != kindResult:
+		return nil, errors.New(plain.Text(reply.Why))
+	}
+	return reply.Drill, nil
+}

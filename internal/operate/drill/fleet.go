@@ -1,0 +1,218 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+)
+
+// In a drill of the fleet, each member runs a drill of its own, with its own deadline and lookout. The member that has
+// started it only passes on an early end, and merges the reports.
+
+// stopEvery is how often a stop is repeated. It can be lost, or overtake the start.
+const stopEvery = 500 * time.Millisecond
+
+// Members reaches the other servers of fleet.servers.
+type Members interface {
+	// ListMembers returns the names of this server and the others. err says why they take no commands.
+	ListMembers() (self string, others []string, err error)
+	// SendDrill passes an order to Runner.ServeMember on another server, and waits for the result.
+	SendDrill(ctx context.Context, member string, order []byte) (result []byte, err error)
+}
+
+// memberOrder starts a member's part in a drill, or stops it. Different releases exchange it as JSON.
+type memberOrder struct {
+	ID    uint64        `json:"id"`
+	Site  string        `json:"site,omitempty"`
+	Zone  string        `json:"zone,omitempty"`
+	For   time.Duration `json:"nanoseconds,omitempty"`
+	How   FailureMode   `json:"how,omitempty"`
+	Force bool          `json:"force,omitempty"`
+	// Stop is the reason to end the drill, or empty to start it.
+	Stop string `json:"stop,omitempty"`
+}
+
+// memberResult is the reply to a start. Different releases exchange it as JSON.
+type memberResult struct {
+	Report  *Report `json:"report,omitempty"`
+	Refusal string  `json:"refusal,omitempty"`
+}
+
+// ServeMember carries out an order of the member from. A start returns only with the report.
+func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]byte, error) {
+	var m memberOrder
+	if err := json.Unmarshal(order, &m); err != nil {
+		return nil, err
+	}
+	if m.Stop != "" {
+		r.endOutage(m.ID, plain.Text(m.Stop))
+		return nil, nil
+	}
+	var result memberResult
+	o := Order{Site: Site{m.Site, m.Zone}, For: m.For, How: m.How, Force: m.Force, fleetID: m.ID, startedOn: from}
+	err := r.runHere(ctx, o, func(e Event) error {
+		if e.Refused {
+			return fmt.Errorf("%s would have no live nodes left there", plain.Count(e.Plan.Lost, "name"))
+		}
+		result.Report = e.Report
+		return nil
+	})
+	if err != nil {
+		result.Refusal = err.Error()
+	}
+	return json.Marshal(result)
+}
+
+// fleetDrill is a drill that this server has started on all members.
+type fleetDrill struct {
+	runner *Runner
+	order  Order
+	// ending is done once a member has ended the drill early. Its cause is the reason.
+	ending context.Context
+	end    context.CancelCauseFunc
+	parts  sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below
+	emit    func(Event) error
+	members []Member
+	reports []*Report
+}
+
+func (r *Runner) runOnFleet(ctx context.Context, o Order, emit func(Event) error) error {
+	if r.Members == nil {
+		return errors.New(`--fleet needs "servers" under "fleet" in geodns.yaml; without them, run the drill on each name server`)
+	}
+	self, others, err := r.Members.ListMembers()
+	if err != nil {
+		return err
+	}
+	o.fleetID = 1 + rand.Uint64N(math.MaxInt64)
+	o.startedOn = self
+	f := &fleetDrill{runner: r, order: o, emit: emit}
+	// The members must be stopped even after the client has gone.
+	lasting := context.WithoutCancel(ctx)
+	f.ending, f.end = context.WithCancelCause(lasting)
+	defer f.end(nil)
+	o.endedEarly = func(why string) { f.endAll(self, why) }
+	var own *Report
+	err = r.runHere(ctx, o, func(e Event) error {
+		if own = e.Report; own != nil {
+			return nil
+		}
+		if e.Begun != nil {
+			for _, name := range others {
+				f.parts.Go(func() { f.runOn(lasting, name) })
+			}
+		}
+		return f.tell(e)
+	})
+	f.parts.Wait()
+	if err != nil || own == nil {
+		return err
+	}
+	return emit(Event{Report: f.mergeReports(self, own)})
+}
+
+func (f *fleetDrill) tell(e Event) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.emit(e)
+}
+
+// endAll ends the drill on all members, because one has ended or refused it.
+func (f *fleetDrill) endAll(member, why string) {
+	why = "on " + member + ", " + why
+	f.end(errors.New(why))
+	f.runner.endOutage(f.order.fleetID, why)
+}
+
+// runOn runs another member's part, and records its outcome.
+func (f *fleetDrill) runOn(ctx context.Context, name string) {
+	running, done := context.WithCancel(ctx)
+	f.parts.Go(func() { f.passEnd(running, name) })
+	o := &f.order
+	data, err := f.send(ctx, name, memberOrder{Site: o.Site.Name, Zone: o.Site.Zone, For: o.For, How: o.How, Force: o.Force})
+	done()
+	var result memberResult
+	if err == nil {
+		err = json.Unmarshal(data, &result)
+	}
+	m := Member{Name: name}
+	switch rep := result.Report; {
+	case err != nil:
+		m.Error = err.Error()
+	case rep == nil:
+		m.Error = "it refused the drill: " + plain.Text(result.Refusal)
+		f.endAll(name, "it was refused")
+	default:
+		m = rep.asMember(name)
+		if rep.Early {
+			f.endAll(name, plain.Text(rep.End))
+		}
+	}
+	if m.Error != "" {
+		_ = f.tell(Event{Missing: &m}) // the report repeats it
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.members = append(f.members, m)
+	if m.Error == "" {
+		f.reports = append(f.reports, result.Report)
+	}
+}
+
+// passEnd stops a member's part if the drill ends early. running is done when that part is over.
+func (f *fleetDrill) passEnd(running context.Context, name string) {
+	select {
+	case <-running.Done():
+		return
+	case <-f.ending.Done():
+	}
+	for again := true; again; again = due.Sleep(running, stopEvery) {
+		_, _ = f.send(running, name, memberOrder{Stop: context.Cause(f.ending).Error()}) // runOn reports a silent member
+	}
+}
+
+func (f *fleetDrill) send(ctx context.Context, name string, o memberOrder) ([]byte, error) {
+	o.ID = f.order.fleetID
+	data, err := json.Marshal(o)
+	if err != nil {
+		return nil, err
+	}
+	return f.runner.Members.SendDrill(ctx, name, data)
+}
+
+func (r *Report) asMember(name string) Member {
+	return Member{Name: name, End: r.End, Held: r.Held, Back: r.Back}
+}
+
+// mergeReports returns this server's report, with each name's worst result on any member.
+func (f *fleetDrill) mergeReports(self string, all *Report) *Report {
+	all.Members = append(f.members, all.asMember(self))
+	slices.SortFunc(all.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	all.Held = !slices.ContainsFunc(all.Members, func(m Member) bool { return !m.Held })
+	for _, r := range f.reports {
+		all.Back = all.Back && r.Back
+		all.Harm = cmp.Or(all.Harm, r.Harm)
+		all.Probes += r.Probes
+		for _, m := range r.Names {
+			i := slices.IndexFunc(all.Names, func(x Measured) bool { return x.Name == m.Name && x.Type == m.Type })
+			if i < 0 {
+				all.Names = append(all.Names, m)
+			} else if WorstFirst(m, all.Names[i]) < 0 {
+				all.Names[i] = m
+			}
+		}
+	}
+	return all
+}
