@@ -32,7 +32,7 @@ func newDrillRun() *cobra.Command {
 		Long: `Run simulates a site outage on the running server: probes to the site time out without
 being sent. The effects are real: nodes are marked down, answers change and TTLs drop.
 Progress is printed every second. The final report shows whether each name failed over
-within the time that geodns drill plan gives. With --fleet, all members of fleet.servers
+within the time implied by its health check. With --fleet, all members of fleet.servers
 take part, and the report shows each name's worst result.
 
 The drill ends when the --for duration elapses, when you press Ctrl-C or run geodns

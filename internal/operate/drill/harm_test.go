@@ -33,7 +33,7 @@ func withFaults(w world.World, down []string, busy bool) *world.World {
 
 func TestOnlyUnplannedHarmEndsADrill(t *testing.T) {
 	th := open(t, stageZone+soloZone+harmZone)
-	plan, err := th.runner.PlanSite("lon", "", "", nil, nil)
+	plan, err := th.runner.Plan(Site{Name: "lon"}, nil, "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -91,9 +91,10 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 		}
 	}
 	planned := censusOf(w.subject.After, w.subject.rule, w.subject.typ, c)
+	kept := w.subject.listKept(&planned)
 	members := w.subject.Before.Members(w.subject.rule, w.subject.typ)
 	for i, f := range w.subject.fates[:min(len(w.subject.fates), len(set))] {
-		isKept := slices.Contains(planned.Kept, members[i].Host)
+		isKept := slices.Contains(kept, members[i].Host)
 		w.known[string(set[i])] = origin{w.subject.siteName(f.Site), f.Noticed && !isKept}
 	}
 	w.promise = time.Duration(n.Converge.Server * float64(time.Second))
@@ -103,9 +104,7 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 		w.excuse = "no health check covers this name's records at the site"
 	case n.Then != "" || n.After.Live == 0:
 		w.excuse = "no other node is live: " + n.Then
-	case planned.Unfiltered:
-		w.excuse = "this signed set is always answered whole"
-	case planned.Kept != nil && !w.dropsRecords():
+	case kept != nil && !w.dropsRecords():
 		w.excuse = "its hosts stay in the answer by design, and clients try the next"
 	case awaitsPrimary && !ofFleet:
 		w.excuse = "the primary decides this failover"
