@@ -272,6 +272,7 @@ func TestCommandFindsThePrimary(t *testing.T) {
 	servers := fmt.Sprintf(" --ca-file %s --server https://%s,https://%s --server https://%s/", s.path("both.pem"), harness.FreePort(t), second.at, s.at)
 	s.write("token", "\ufeffsecret-deploy\r\nthe rest is ignored\r\n")
 	s.as("wrong", 0, "drain fra1 --token-file "+s.path("token")+servers)
+	s.as("reader", 0, "__complete undrain"+servers+" f", "fra1")
 	s.as("reader", 0, "status"+servers, s.path("geodns.yaml"))
 	if got := s.commanded(); got != "fra1/deploy fra" {
 		t.Errorf("the primary has the drains %q, want fra1/deploy and fra", got)
