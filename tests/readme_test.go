@@ -40,7 +40,9 @@ func TestReadme(t *testing.T) {
 	}
 	first.startDemo(run[1])
 	second.expectCalm("bin/geodns status --socket run/control.sock")
-	second.follow(blocks(below(t, readme, "Install, run, test"), "console"), 4)
+	steps, drill := cutDrill(t, blocks(below(t, readme, "Install, run, test"), "console"))
+	second.follow(steps, 5)
+	second.expectDrill(drill, ports)
 	second.expect("git ls-files --modified --others --exclude-standard", "")
 	first.end(syscall.SIGTERM)
 
@@ -81,6 +83,34 @@ func (term *terminal) startDemo(command string) (tour string) {
 	// Now that make has finished, the server gets the priority of those in other packages, which would starve it.
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, term.group, -10)
 	return tour
+}
+
+// cutDrill splits the command of a drill from the end of a transcript.
+func cutDrill(t *testing.T, transcript string) (steps, drill string) {
+	t.Helper()
+	found := regexp.MustCompile(`\$ (.* drill run .*)\n\.\.\.\n$`).FindStringSubmatch(transcript)
+	if found == nil {
+		t.Fatalf("got the transcript\n%s\nwant one that ends with a drill", transcript)
+	}
+	return strings.TrimSuffix(transcript, found[0]), found[1]
+}
+
+// expectDrill requires that a drill moves Tokyo's web and mail on all of the demo's name servers, and back. The test
+// ends the drill itself and ignores its verdict, because on a busy machine a failover can be late.
+func (term *terminal) expectDrill(command string, ports *strings.Replacer) {
+	term.t.Helper()
+	defer func(was bool) { term.patient = was }(term.patient)
+	expectAnswers := func(want string) {
+		term.t.Helper()
+		for _, server := range []string{"127.0.0.1", "127.0.202.53", "127.0.203.53"} {
+			term.expect(ports.Replace("dig @"+server+" -p 5353 -b 127.81.0.1 +short www.demo.example mail.demo.example MX"), want)
+		}
+	}
+	const otherMail = "\n10 lon1.demo.example.\n10 nyc1.demo.example."
+	term.expect(command+" --for 10m > $TMPDIR/report &", "")
+	expectAnswers("127.0.202.1\n127.0.202.2" + otherMail)
+	term.expect("kill $!; wait $!; grep -q VERDICT $TMPDIR/report || cat $TMPDIR/report", "")
+	expectAnswers("127.0.203.1\n127.0.203.2\n10 tyo1.demo.example." + otherMail)
 }
 
 // expectCalm waits until a status has the headline of README's picture, and no warning.
@@ -162,7 +192,8 @@ func TestDemo(t *testing.T) {
 	tour, _ := running.start(demo, endOfTour)
 	term.expect("while "+noTraffic+" > /dev/null; do sleep 0.2; done", "")
 	term.expect("bin/geodns reload"+socket, "...")
-	term.follow(transcriptOf(tour), 16)
+	steps, drill := cutDrill(t, transcriptOf(tour))
+	term.follow(steps, 16)
 	term.expect(ports.Replace("dig @127.0.202.53 -p 5353 +short mail.demo.example MX"),
 		"10 lon1.demo.example.\n10 nyc1.demo.example.\n10 tyo1.demo.example.")
 	term.expect(ports.Replace(`printf 'Subject: test\r\n\r\n.\r\nQUIT\r\n' | curl -v -T - smtp://127.0.201.1:8053 `+
@@ -172,6 +203,7 @@ func TestDemo(t *testing.T) {
 	term.expect("bin/geodns demo start tyo1", "tyo1 has failed recently, so geodns waits for 4 successful probes (flap damping)\n...")
 	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short www.demo.example"), "127.0.203.1\n127.0.203.2")
 	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short shop.demo.example"), "127.0.201.1\n127.0.201.2")
+	term.expectDrill(drill, ports)
 	// Two blind servers outvote the third, which is a secondary.
 	term.expect("bin/geodns demo blind ns1 nyc1; bin/geodns demo blind nyc nyc1", "...")
 	third := ports.Replace("dig @127.0.203.53 -p 5353 -b 127.1.0.1 +short www.demo.example")

@@ -182,6 +182,7 @@ func (o *Options) tour(w *workspace) string {
 		"Dig":     fmt.Sprint("dig @127.0.0.1 -p ", o.Port),
 		"Demo":    control.CLI{Program: o.Program}.Command("demo"),
 		"Explain": server.Command("explain", "www.demo.example", "A", "--client", "127.81.0.1"),
+		"Drill":   server.Command("drill", "run", "--fleet", "--lose", "tyo", "--for", "15s"),
 		"Web":     o.Port + webOffset, "Mail": o.Port + mailOffset, "Page": o.page(), "Zone": w.zone(), "Log": w.log.Name(),
 		"Traffic": o.Traffic, "Rate": queriesPerSecond, "Off": o.spell("--traffic=false", "TRAFFIC=false"),
 	})
