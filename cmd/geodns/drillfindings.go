@@ -160,6 +160,9 @@ func summarizeFindings(p *drill.Plan) string {
 	if p.Waiting > 0 {
 		parts = append(parts, plain.Count(p.Waiting, "failover")+" may wait for a person")
 	}
+	if slices.ContainsFunc(p.Sites, func(l drill.Load) bool { return l.Over && !l.Lost }) {
+		parts = append(parts, "a remaining site would exceed its capacity")
+	}
 	return strings.Join(parts, "; ")
 }
 

@@ -95,7 +95,9 @@ func TestDrillPlanFitsOneScreen(t *testing.T) {
 	if rows > 24 || !strings.Contains(short.String(), "! 600 domains would lose") || !strings.Contains(short.String(), "600 failovers") {
 		t.Errorf("the plan takes %d rows, want at most 24, with the number of domains and failovers:\n%s", rows, &short)
 	}
-	t.Log(&short)
+	if got := len(plan.Names); got != 2*domains {
+		t.Errorf("the JSON has %d steered names, want %d", got, 2*domains)
+	}
 	planText(newPrinter(&piped), &plan, fitPlan(&piped, &plan))
 	if got := strings.Count(piped.String(), "all its mail servers"); got != domains {
 		t.Errorf("the piped plan names the mail of %d domains, want %d", got, domains)

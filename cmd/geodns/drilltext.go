@@ -26,7 +26,7 @@ func planText(w *printer, p *drill.Plan, most int) {
 	printNameServers(w, p, most)
 	planTable(w, p, most)
 	printFindings(w, p, most)
-	if most > 1 {
+	if most > 3 { // a shorter plan has exceeded capacities only in its summary
 		loadTable(w, p, most)
 	}
 	if c := &p.Worst; c.Total > 0 {

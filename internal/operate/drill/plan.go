@@ -33,7 +33,7 @@ type Plan struct {
 	At     time.Time `json:"at"`
 	// Targets counts the probed targets that would become unreachable.
 	Targets int `json:"targets"`
-	// Names lists up to MaxNames affected or requested names, worst first. NamesAll is the count
+	// Names lists the affected or requested names, worst first. NamesAll is the count
 	// before truncation.
 	Names    []Name `json:"names"`
 	NamesAll int    `json:"names-all"`
@@ -70,8 +70,12 @@ type Plan struct {
 	scene *scene
 }
 
-// MaxNames is the maximum number of names in a Plan.
-const MaxNames = 1000
+const (
+	// MaxNames is the maximum number of names in the Plan of a run.
+	MaxNames = 1000
+	// maxOutageNames is that of a real outage. After MaxNames, each move has only one sample client, which keeps the plan small.
+	maxOutageNames = 5000
+)
 
 // Name is the forecast for one steered name and type.
 type Name struct {
@@ -242,8 +246,12 @@ func (p *planner) declared() {
 func (p *planner) names(subjects []*subject) {
 	list := lists.Map(subjects, p.name)
 	slices.SortStableFunc(list, func(a, b Name) int { return cmp.Compare(a.rank(), b.rank()) })
+	most := MaxNames
+	if p.dark != nil {
+		most = maxOutageNames
+	}
 	asks := 0 // number of names that count towards site load
-	for i := range min(len(list), MaxNames) {
+	for i := range min(len(list), most) {
 		if list[i].subject.rule.Kind() != steer.Targets {
 			asks++
 		}
@@ -255,16 +263,25 @@ func (p *planner) names(subjects []*subject) {
 		case x.rule.Kind() == steer.Targets:
 		case p.logged != nil:
 			one.Moves = p.loggedMoves(x)
-		case n < MaxNames:
+		case n < most:
 			one.Moves, _ = p.moves(x, p.everyone)
 			p.loads.add(x, one.Moves, 1/float64(asks))
 		}
-		if n < MaxNames {
+		if n >= MaxNames {
+			keepFirstClients(one.Moves)
+		}
+		if n < most {
 			p.plan.Names = append(p.plan.Names, *one)
 		}
 	}
 	p.plan.NamesAll = len(list)
 	p.others()
+}
+
+func keepFirstClients(moves []Move) {
+	for i := range moves {
+		moves[i].Clients = []string{moves[i].Clients[0]}
+	}
 }
 
 // loggedMoves returns the moves of a name's logged clients, adds them to the site loads, and forgets them.
