@@ -122,7 +122,7 @@ func (f *fleet) startDrill(flags string) (wait func() outcome) {
 // listAlarms returns the kinds of a member's incidents about sites, nodes and names that reach a pager.
 func (f *fleet) listAlarms(m *harness.Machine) (kinds []string) {
 	var status control.Status
-	data, err := m.Get("/v1/status")
+	data, err := m.Get("/status")
 	if err == nil {
 		err = json.Unmarshal(data, &status)
 	}
