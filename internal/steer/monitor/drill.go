@@ -23,11 +23,15 @@ func (t *target) isDrilled() bool { return t.undrilled != nil }
 // followDrill is called before a result is judged.
 func (j *judge) followDrill(t *target, r *probe.Result, responded bool, now time.Time) {
 	was := t.undrilled
-	switch {
-	case r.Simulated && was == nil:
+	if r.Simulated && was == nil {
 		t.undrilled = &undrilled{t.judged, t.flaky.own, t.symptoms}
-	case r.Simulated, was == nil:
-	case responded, r.Local && was.judged.State == health.Unknown: // or this machine could never probe it
+	}
+	if r.Simulated || was == nil {
+		return
+	}
+	couldNeverProbe := r.Local && was.judged.State == health.Unknown
+	switch {
+	case responded, couldNeverProbe:
 		t.undrilled = nil
 		t.flaky.own = was.flaky
 		t.symptoms = was.symptoms

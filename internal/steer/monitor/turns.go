@@ -77,7 +77,8 @@ func (rs *rotas) join(t *target) {
 		rs.byKey[key] = &rota{targets: map[*target]bool{}}
 	}
 	t.task.Rota = key
-	t.turn = turn{rota: rs.byKey[key], blamed: t.judged.Dead()}
+	verdict := t.saved() // a drill's failures are no fault of the name
+	t.turn = turn{rota: rs.byKey[key], blamed: verdict.Dead()}
 	t.turn.own.CertDays = -1
 	t.turn.rota.targets[t] = true
 }
@@ -147,7 +148,7 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 	ro.answer(&from.turn)
 	aboutMachine := ro.weigh(&from.turn, &r)
 	from.task.Lane.Store(from.lane())
-	for t := range ro.due(now) {
+	for t := range ro.due(r.OK, now) {
 		needsOwnSuccess := t.turn.blamed || t.turn.asked
 		switch {
 		case aboutMachine && !(r.OK && needsOwnSuccess):
@@ -169,8 +170,8 @@ func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Tim
 	if r.OK {
 		ro.fallbackStreak = 0
 	}
-	aboutMachine := r.OK || r.Local || r.Silent || ro.fallbackStreak >= machineFails
-	for t := range ro.due(now) {
+	aboutMachine := r.OK || r.Local || r.Silent || r.Simulated || ro.fallbackStreak >= machineFails
+	for t := range ro.due(r.OK, now) {
 		f := t.fallback
 		borrows := f != nil && f.failure != "" && f.task == nil
 		if !aboutMachine || !borrows {
@@ -206,14 +207,16 @@ func (ro *rota) workedBeforeEdit() bool {
 // isLarge reports whether the names are too many for each to have a turn in every interval. ro may be nil.
 func (ro *rota) isLarge() bool { return ro != nil && len(ro.targets) > probe.Turns }
 
-// due yields the targets that need a result, because they have to wait for their turn.
-func (ro *rota) due(now time.Time) iter.Seq[*target] {
+// due yields the targets that need a result, because they have to wait for their turn. passed is true for a success.
+func (ro *rota) due(passed bool, now time.Time) iter.Seq[*target] {
 	return func(yield func(*target) bool) {
 		if !ro.isLarge() {
 			return
 		}
 		for t := range ro.targets {
-			if !now.Before(t.turn.dueAt) && !yield(t) {
+			endsDrill := passed && t.isDrilled()
+			isDue := endsDrill || !now.Before(t.turn.dueAt)
+			if isDue && !yield(t) {
 				return
 			}
 		}
@@ -227,7 +230,7 @@ func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 	// A suspect is probed more often than the others, so its results would give a false picture of the machine.
 	suspect := from.blamed || from.probation > 0
 	switch {
-	case r.Local:
+	case r.Local, r.Simulated:
 		return true
 	case r.OK:
 		ro.passed(from)
