@@ -29,7 +29,7 @@ var mayImport = map[string][]string{
 	"internal/base/paged":       nil,
 	"internal/steer/decision":   nil,
 	"internal/steer":            {"steer/decision", "geo/country", "geo/place", "geo/towns", "health", "base/due", "base/paged", "base/prefetch", "dns/steertxt", "dns/wire", "dns/zone", "dns/dnssec", "steer/ranking", "dns/alias"},
-	"internal/operate/forecast": {"steer/decision", "base/lists", "dns/wire", "dns/zonefile", "geo/country", "geo/place", "health", "operate/querylog", "resolver", "steer", "steer/world", "steer/ranking", "steer/report", "dns/alias", "dns/steertxt"},
+	"internal/operate/forecast": {"health/probe", "steer/decision", "base/lists", "dns/wire", "dns/zonefile", "geo/country", "geo/place", "health", "operate/querylog", "resolver", "steer", "steer/world", "steer/ranking", "steer/report", "dns/alias", "dns/steertxt"},
 	"internal/steer/ranking":    {"dns/steertxt", "dns/wire", "geo/country", "geo/place", "geo/region", "geo/route", "geo/towns"},
 	"internal/steer/report":     {"dns/steertxt", "dns/wire", "geo/place", "health", "steer", "steer/decision"},
 	"internal/steer/advice":     {"dns/steertxt", "dns/wire", "dns/zone", "geo/country", "geo/place", "geo/route", "geo/towns", "steer", "steer/ranking", "dns/dnssec"},

@@ -84,7 +84,7 @@ func (s *Scene) fate(x *steer.Member) Fate {
 		if left >= need {
 			continue
 		}
-		within := s.timeVerdict(&s.Before.Checks[s.Before.Targets[targets[0]].Check]) + probeGrace
+		within := s.timeVerdict(&s.Before.Targets[targets[0]]) + probeGrace
 		if !f.Noticed || within < f.Within {
 			f.Noticed, f.Within = true, within
 		}
@@ -92,15 +92,17 @@ func (s *Scene) fate(x *steer.Member) Fate {
 	return f
 }
 
-// timeVerdict returns how long a check needs until all servers answer by its failure.
-func (s *Scene) timeVerdict(c *steer.Check) time.Duration {
-	own := c.Detection(s.servers)
-	if !s.votes || c.NoVote {
+// timeVerdict returns how long a target needs until all servers answer by its failure.
+func (s *Scene) timeVerdict(t *steer.Target) time.Duration {
+	c := &s.Before.Checks[t.Check]
+	alone := max(c.Detection(1), s.model.timeTurns(t, c))
+	own := max(alone, c.Detection(s.model.Servers))
+	if !s.model.Votes || c.NoVote {
 		return own
 	}
 	// The peers' earlier reports can overrule a server until they are replaced, or too old. Peers that take
 	// turns report before the last server's turn is over.
-	return max(own, c.Detection(1)+health.ReportAge)
+	return max(own, alone+health.ReportAge)
 }
 
 // hostFate returns the effect of an outage on a host, which is omitted once all its addresses are

@@ -56,6 +56,7 @@ type version struct {
 	members  map[memberKey][]steer.Member
 	shares   map[shareKey][]float64                         // see sharesOf
 	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
+	rotas    map[rota]map[string]bool                       // see timeTurns
 	outages  outages
 	used     dependencies
 	located  bool                 // see Locates

@@ -63,9 +63,8 @@ type Scene struct {
 	Unreachable   *Unreachable
 	Before, After steer.Inputs
 
-	servers int          // see Model
-	votes   bool         // see Model
-	world   *world.World // answers as After does
+	model *version
+	world *world.World // answers as After does
 	// simulated lists the rules that have the state of the outage, if Model.OnDemand is set.
 	simulated map[*steer.Rule]bool
 }
@@ -94,7 +93,7 @@ func (m *Model) Scene(z *world.Served) *Scene {
 }
 
 func (m *Model) simulate(z *world.Served) *Scene {
-	s := &Scene{Zone: z, servers: m.Servers, votes: m.Votes, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
+	s := &Scene{Zone: z, model: m.version, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
 	before := *z.Steering
 	before.Slots = make([]uint32, len(before.Targets))
 	for i := range before.Slots {

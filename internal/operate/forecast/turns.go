@@ -1,0 +1,53 @@
+package forecast
+
+import (
+	"time"
+
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+)
+
+// rota identifies the names that take turns at a node: their checks differ only in the name that they send.
+type rota struct{ node, check string }
+
+func rotaOf(t *steer.Target, c *steer.Check) rota { return rota{t.Name(), c.Nameless()} }
+
+// timeTurns returns how long a verdict on a target can take while its name waits for turns, or 0 if that adds nothing.
+func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
+	// The probes of several names overlap, which makes up for the wait if the timeout is long, as it is by default.
+	overlaps := c.Timeout >= 2*c.Every
+	if !c.SendsName || overlaps {
+		return 0
+	}
+	if v.rotas == nil {
+		v.rotas = v.listRotas()
+	}
+	if len(v.rotas[rotaOf(t, c)]) <= probe.Turns {
+		return 0
+	}
+	// After its own probe, a name borrows no result for one and a half intervals, and then waits for the next one.
+	gap := c.Every*3/2 + c.Every/probe.Turns
+	return time.Duration(c.Fall)*gap + c.Timeout
+}
+
+// listRotas returns the names that each rota sends, across all zones.
+func (v *version) listRotas() map[rota]map[string]bool {
+	rotas := map[rota]map[string]bool{}
+	for z := range v.World.Zones.Each {
+		if z.Steering == nil {
+			continue
+		}
+		for i, t := range z.Steering.UsedTargets {
+			c := &z.Steering.Checks[t.Check]
+			if !c.SendsName {
+				continue
+			}
+			key := rotaOf(&z.Steering.Targets[i], c)
+			if rotas[key] == nil {
+				rotas[key] = map[string]bool{}
+			}
+			rotas[key][c.SentName()] = true
+		}
+	}
+	return rotas
+}
