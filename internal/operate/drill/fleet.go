@@ -106,7 +106,8 @@ func (r *Runner) runOnFleet(ctx context.Context, o Order, emit func(Event) error
 	o.endedEarly = func(why string) { f.endAll(self, why) }
 	var own *Report
 	err = r.runHere(ctx, o, func(e Event) error {
-		if own = e.Report; own != nil {
+		if e.Report != nil {
+			own = e.Report
 			return nil
 		}
 		if e.Begun != nil {

@@ -19,6 +19,8 @@ const lookoutEvery = 500 * time.Millisecond
 // lookout watches every name that the drilled site was serving, also those that are not sampled.
 type lookout struct {
 	names   []dependent
+	outage  *lost
+	known   map[string]bool // those names, and the bystanders that had failed before the drill
 	chooser *steer.Chooser
 	last    *world.World
 	lastAt  time.Time
@@ -36,16 +38,20 @@ type supply struct {
 	steady, busy int // records
 }
 
-func newLookout(s *scene) *lookout {
-	l := &lookout{chooser: steer.NewChooser()}
+func newLookout(s *scene, outage *lost) *lookout {
+	l := &lookout{outage: outage, known: map[string]bool{}, chooser: steer.NewChooser()}
 	for _, st := range s.zones {
 		for _, r := range st.Before.Rules() {
 			for _, t := range r.TypeList() {
 				if x := newSubject(st, r, t); x.usesSite() {
 					l.names = append(l.names, dependent{x, l.countSupply(x.After, r, t)})
+					l.known[formatName(x.owner, t)] = true
 				}
 			}
 		}
+	}
+	for name := range l.listNeedy(s.before.World) {
+		l.known[name] = true
 	}
 	return l
 }
@@ -89,8 +95,11 @@ func (l *lookout) findHarm(w *world.World, now time.Time) string {
 		}
 		left := l.countSupply(in, r, x.typ)
 		if harm := left.describeShortfall(&x.planned); harm != "" {
-			return x.name() + " " + wire.TypeString(x.typ) + " " + harm
+			return formatName(x.owner, x.typ) + " " + harm
 		}
+	}
+	for name := range l.listNeedy(w) {
+		return name + " has no live node elsewhere"
 	}
 	return ""
 }

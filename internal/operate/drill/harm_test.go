@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geodns/internal/health"
@@ -49,8 +50,52 @@ func TestOnlyUnplannedHarmEndsADrill(t *testing.T) {
 		{"an overload", "198.51.100.21", true, "wide.c.example. A has an overloaded node"},
 	} {
 		w := withFaults(*th.up, strings.Fields(tt.down), tt.busy)
-		if got := newLookout(plan.scene).findHarm(w, time.Now()); got != tt.want {
+		if got := newLookout(plan.scene, plan.scene.lose(HowTimeout)).findHarm(w, time.Now()); got != tt.want {
 			t.Errorf("%s: the harm is %q, want %q", tt.what, got, tt.want)
 		}
 	}
+}
+
+// The drill fails London's addresses for every name, also for those that its plan does not have.
+func TestNamesOutsideThePlanEndADrill(t *testing.T) {
+	const (
+		withoutSites = "$ORIGIN d.example.\n$TTL 300\n@ SOA ns1.c.example. hostmaster 1 60 60 60 60\n@ NS ns1.c.example.\n" +
+			"web._check TXT \"v=check1; type=http; port=80\"\n"
+		alone     = "shop A 192.0.2.10\nshop._steer TXT \"v=steer1; check=web\"\n"
+		orNothing = "shop A 192.0.2.10\nshop._steer TXT \"v=steer1; check=web; empty=none\"\n"
+		pair      = alone + "shop A 198.51.100.21\n"
+		deadPair  = "shop A 192.0.2.21\nshop A 198.51.100.21\nshop._steer TXT \"v=steer1; check=web\"\n"
+	)
+	for _, tt := range []struct {
+		what, other, added, downBefore, down, want string
+	}{
+		{what: "another zone's survivor works", other: pair},
+		{what: "another zone still answers with its only node", other: alone},
+		{what: "another zone's survivor dies", other: pair, down: "198.51.100.21", want: "shop.d.example. A has no live node elsewhere"},
+		{what: "a name was dead already", other: deadPair, downBefore: "192.0.2.21 198.51.100.21", down: "192.0.2.21 198.51.100.21"},
+		{what: "a new name gets no answer", added: orNothing, want: "shop.c.example. A has no live node elsewhere"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			th := open(t, stageZone)
+			table := geography(t)
+			th.up = serve(t, table, []string{stageZone, withoutSites + tt.other}, strings.Fields(tt.downBefore)...)
+			th.down = serve(t, table, []string{stageZone + tt.added, withoutSites + tt.other}, strings.Fields("192.0.2.10 "+tt.down)...)
+			events, err := th.play(t.Context(), Order{For: 2 * time.Second})
+			if got := reportOf(t, events).Harm; err != nil || got != tt.want {
+				t.Errorf("%s: the harm is %q (%v), want %q", tt.what, got, err, tt.want)
+			}
+		})
+	}
+}
+
+func TestRemovedRecordsNeedNotRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := open(t, stageZone+harmZone)
+		th.rises = time.Hour // the edit stays
+		th.down = serve(t, geography(t), []string{strings.Replace(stageZone, "www 60 A 192.0.2.10\n", "", 1)})
+		events, err := th.play(t.Context(), Order{For: 2 * time.Second})
+		if r := reportOf(t, events); err != nil || !r.Back {
+			t.Errorf("the report is %+v (%v), want all nodes back", r, err)
+		}
+	})
 }

@@ -54,7 +54,7 @@ type watch struct {
 	// randomised answers that still point to the site.
 	draws int
 
-	liveBefore                      int           // see countLive
+	outBefore                       int           // see countOut
 	firstOut, gone, firstBack, back time.Duration // negative until observed
 }
 
@@ -176,7 +176,8 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 	if !fresh && now.Sub(s.lastAt) < sampleEvery {
 		return
 	}
-	s.last, s.lastAt = w, now
+	s.last = w
+	s.lastAt = now
 	for _, x := range s.watches {
 		atLostSite := false
 		for i := range x.draws * len(x.clients) {
@@ -184,7 +185,7 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 		}
 		x.note(atLostSite, since, ph)
 		if fresh || since == 0 {
-			x.noteLive(x.subject.countLive(w), since, ph)
+			x.noteOut(x.subject.countOut(w), since, ph)
 		}
 	}
 }
@@ -202,23 +203,23 @@ func (w *watch) note(atLostSite bool, since time.Duration, ph phase) {
 	}
 }
 
-// noteLive records when the number of the site's live records first drops, and when it recovers.
-func (w *watch) noteLive(live int, since time.Duration, ph phase) {
+// noteOut records when the first of the site's records goes out, and when all are back.
+func (w *watch) noteOut(out int, since time.Duration, ph phase) {
 	switch {
 	case ph == before:
-		w.liveBefore = live
-	case ph == during && live < w.liveBefore && w.firstOut < 0:
+		w.outBefore = out
+	case ph == during && out > w.outBefore && w.firstOut < 0:
 		w.firstOut = since
-	case ph == after && live < w.liveBefore:
+	case ph == after && out > w.outBefore:
 		w.back = -1
 	case ph == after && w.back < 0:
 		w.back = since
 	}
 }
 
-// countLive returns how many of the records that the outage takes down are live now. The other records do not count,
-// because the report must not wait for the end of a real fault.
-func (x *subject) countLive(w *world.World) (live int) {
+// countOut returns how many of the records that the outage takes down are out now. The report must not wait for the
+// end of a real fault elsewhere, or for a record that an edit has removed.
+func (x *subject) countOut(w *world.World) (out int) {
 	in, r := x.findIn(w)
 	if r == nil {
 		return 0
@@ -228,11 +229,11 @@ func (x *subject) countLive(w *world.World) (live int) {
 		isDrilled[m.Name()] = x.fates[i].Noticed
 	}
 	for _, m := range in.Members(r, x.typ) {
-		if isDrilled[m.Name()] && m.Health() == steer.Eligible {
-			live++
+		if isDrilled[m.Name()] && m.Health() != steer.Eligible {
+			out++
 		}
 	}
-	return live
+	return out
 }
 
 // findIn returns the name's rule in a later World, or nil if it is no longer steered.
@@ -319,7 +320,7 @@ func (s *sampler) progress() (names, gone, back int) {
 // judged reports whether the name is expected to fail over within a deadline.
 func (w *watch) judged() bool { return w.excuse == "" }
 
-// allRecovered reports whether every name has as many live records at the site as before the drill.
+// allRecovered reports whether no name has more records out at the site than before the drill.
 func (s *sampler) allRecovered() bool {
 	return !slices.ContainsFunc(s.watches, func(x *watch) bool { return x.back < 0 })
 }

@@ -123,7 +123,11 @@ func (r *Runner) Stop(why string) (State, bool) {
 func (r *Runner) endOutage(fleetID uint64, why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if d := r.current; d != nil && d.order.fleetID == fleetID && len(d.recall) == 0 {
+	d := r.current
+	if d == nil || d.order.fleetID != fleetID {
+		return
+	}
+	if len(d.recall) == 0 { // stops are repeated, and only the first is read
 		d.recall <- why
 	}
 }
@@ -169,13 +173,13 @@ func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) e
 	if plan.Lost > 0 && !o.Force {
 		return emit(Event{Plan: plan, Refused: true})
 	}
+	lost := plan.scene.lose(o.How)
 	d := &drill{
-		order: o, plan: plan, sampler: *newSampler(plan, o.fleetID != 0), lookout: newLookout(plan.scene),
+		order: o, plan: plan, sampler: *newSampler(plan, o.fleetID != 0), lookout: newLookout(plan.scene, lost),
 		stop: make(chan string, 2), recall: make(chan string, 1), events: make(chan Event, 4),
 		state: State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How},
 	}
 	d.state.Manual = d.listManualMoves()
-	lost := plan.scene.lose(o.How)
 	if err := r.begin(d, lost, o.For); err != nil {
 		return err
 	}
