@@ -95,7 +95,7 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	members := w.subject.Before.Members(w.subject.rule, w.subject.typ)
 	for i, f := range w.subject.fates[:min(len(w.subject.fates), len(set))] {
 		isKept := slices.Contains(kept, members[i].Host)
-		w.known[string(set[i])] = origin{w.subject.siteName(f.Site), f.Noticed && !isKept}
+		w.known[string(set[i])] = origin{findSite(&members[i]), f.Noticed && !isKept}
 	}
 	w.promise = time.Duration(n.Converge.Server * float64(time.Second))
 	awaitsPrimary := w.subject.followsPrimary() && w.subject.losesActiveStep()
@@ -112,6 +112,14 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 		w.promise += followTime
 	}
 	return w
+}
+
+// findSite returns the label of a record's site. A host is where its first address is.
+func findSite(m *steer.Member) string {
+	if addresses := m.Addresses(); m.Site == nil && len(addresses) > 0 {
+		return addresses[0].SiteName()
+	}
+	return m.SiteName()
 }
 
 // dropsRecords reports whether some record should leave the answers.

@@ -377,3 +377,22 @@ func TestRunRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestRunWithBackupMX(t *testing.T) {
+	const mail = `mx1 A 192.0.2.25
+mx2 A 198.51.100.25
+mail MX 10 mx1
+mail MX 20 mx2
+mail._steer TXT "v=steer2; type=MX; check=web"
+`
+	synctest.Test(t, func(t *testing.T) {
+		events, err := open(t, stageZone+mail).play(t.Context(), Order{For: 2 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := reportOf(t, events)
+		if m := of(t, r, "mail"); !r.OK() || m.Before[0].Site == "" {
+			t.Errorf("measured %+v (OK %t), want a pass, and the sites of the hosts", m, r.OK())
+		}
+	})
+}
