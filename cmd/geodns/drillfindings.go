@@ -22,12 +22,19 @@ const unabridged = math.MaxInt
 
 // fitPlan returns how many entries each list of a plan may have on the output.
 func fitPlan(out io.Writer, p *drill.Plan) int {
-	f, ok := out.(*os.File)
-	if !ok || !isTerminal(out) {
+	if !isTerminal(out) {
 		return unabridged
 	}
-	width, height, _ := term.GetSize(int(f.Fd()))
-	return fitPlanInto(p, max(width, 80), max(height, 24))
+	width, height := measureScreen(out)
+	return fitPlanInto(p, width, height)
+}
+
+// measureScreen returns the size of a terminal, and at least the usual one.
+func measureScreen(out io.Writer) (width, height int) {
+	if f, ok := out.(*os.File); ok {
+		width, height, _ = term.GetSize(int(f.Fd()))
+	}
+	return max(width, 80), max(height, 24)
 }
 
 func fitPlanInto(p *drill.Plan, width, height int) int {

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/operate/drill"
 )
 
-// reportRows is how many names a report has on a terminal. The rows are long enough to wrap.
+// reportRows is how many names a report has on a terminal. A row with a long name or verdict wraps.
 const reportRows = 6
 
 // reportText prints the report of a drill. If brief is set, it keeps to one screen.
@@ -21,8 +21,12 @@ func reportText(w *printer, r *drill.Report, brief bool) {
 	if brief && len(rows) > reportRows {
 		rows = slices.SortedStableFunc(slices.Values(rows), drill.WorstFirst)[:reportRows]
 	}
-	table(w, "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT",
-		rows, 0, "", func(m *drill.Measured) { printMeasured(w, m) })
+	withShares := len(rows) == len(r.Names)
+	head := "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\t"
+	if withShares {
+		head += "ANSWERED BEFORE\tDURING\tUNTIL RECOVERED\t"
+	}
+	table(w, head+"VERDICT", rows, 0, "", func(m *drill.Measured) { printMeasured(w, m, withShares) })
 	w.more(len(r.Names)-len(rows), "names, which did no worse")
 	w.more(r.NamesAll-len(r.Names), "names, which were not sampled")
 	w.printf("\n")
@@ -31,7 +35,7 @@ func reportText(w *printer, r *drill.Report, brief bool) {
 	printDrillResult(w, r)
 }
 
-func printMeasured(w *printer, m *drill.Measured) {
+func printMeasured(w *printer, m *drill.Measured, withShares bool) {
 	verdict := w.paint(green, "in time")
 	switch m.Verdict {
 	case drill.Broken:
@@ -43,9 +47,11 @@ func printMeasured(w *printer, m *drill.Measured) {
 	if m.Promise > 0 {
 		promise = millis(&m.Promise)
 	}
-	w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Type, promise,
-		millis(m.FirstOut), millis(m.Gone), millis(m.Back),
-		shares(m.Before), shares(m.During), shares(m.After), verdict)
+	w.printf("%s\t%s\t%s\t%s\t%s\t%s\t", m.Name, m.Type, promise, millis(m.FirstOut), millis(m.Gone), millis(m.Back))
+	if withShares {
+		w.printf("%s\t%s\t%s\t", shares(m.Before), shares(m.During), shares(m.After))
+	}
+	w.printf("%s\n", verdict)
 }
 
 // printDrilledServers says which name servers the report covers.
@@ -82,12 +88,15 @@ func printManualFailovers(w *printer, s *drill.State) {
 }
 
 func printDrillResult(w *printer, r *drill.Report) {
+	isLate := func(m drill.Measured) bool { return m.Verdict == drill.Broken }
 	isMissing := func(m drill.Member) bool { return m.Error != "" }
 	switch {
 	case r.Harm != "":
 		w.line(red, "the drill ended itself, because clients need "+r.Site+": "+r.Harm+"; see geodns status")
 	case slices.ContainsFunc(r.Members, isMissing):
 		w.line(red, "the drill does not pass without all name servers")
+	case !r.Held && !slices.ContainsFunc(r.Names, isLate):
+		w.line(red, "the drill was too short to see all names fail over")
 	case !r.Held:
 		w.line(red, "some names did not fail over in time")
 	case r.Back && r.NamesAll > len(r.Names):

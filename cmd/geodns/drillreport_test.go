@@ -13,7 +13,20 @@ func TestReportFitsOneScreen(t *testing.T) {
 	r.Names[150] = drill.Measured{Name: "late.example.", Verdict: drill.Broken}
 	var out strings.Builder
 	reportText(newPrinter(&out), r, true)
+	for line := range strings.Lines(out.String()) {
+		if len(line) > 80 {
+			t.Errorf("the report has the line %q, want at most 80 columns", line)
+		}
+	}
 	if text := out.String(); strings.Count(text, "\n") > 16 || !strings.Contains(text, "late.example.") {
 		t.Errorf("the report is\n%s\nwant at most 16 lines, with the late name", text)
+	}
+}
+
+func TestShortDrillBlamesNoName(t *testing.T) {
+	var out strings.Builder
+	printDrillResult(newPrinter(&out), &drill.Report{Names: []drill.Measured{{Verdict: drill.NotJudged}}, Back: true})
+	if got := out.String(); !strings.Contains(got, "too short") {
+		t.Errorf("the result is %q, want it to say that the drill was too short", got)
 	}
 }

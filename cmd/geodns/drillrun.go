@@ -149,6 +149,8 @@ func (v *drillView) line(text json.RawMessage) error {
 func (v *drillView) progress(text string) {
 	switch {
 	case v.live:
+		width, _ := measureScreen(v.out)
+		text = text[:min(len(text), width-1)] // a line that wraps cannot be overwritten
 		notef(v.out, "\r%s\r%s", strings.Repeat(" ", v.shown), text)
 		v.shown = len(text)
 	case text != "":
@@ -173,7 +175,7 @@ func (v *drillView) end() error {
 		reportText(w, v.report, v.live)
 	}
 	if v.refused {
-		notef(v.errs, "refused (no changes made): %s would have no live nodes left; use --force to run the drill anyway\n",
+		notef(v.errs, "refused (no changes made): %s would have no live nodes left; wait for any that are down, or use --force to run the drill anyway\n",
 			plain.Count(v.plan.Lost, "name"))
 	}
 	return failedIf(v.refused || !v.report.OK(), w.err)

@@ -38,8 +38,9 @@ type memberOrder struct {
 	For   time.Duration `json:"nanoseconds,omitempty"`
 	How   FailureMode   `json:"how,omitempty"`
 	Force bool          `json:"force,omitempty"`
-	// Stop is the reason to end the drill, or empty to start it.
+	// Stop is the reason to end the drill, or empty to start it. Harm is as in Report.
 	Stop string `json:"stop,omitempty"`
+	Harm string `json:"harm,omitempty"`
 }
 
 // memberResult is the reply to a start. Different releases exchange it as JSON.
@@ -55,7 +56,7 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 		return nil, err
 	}
 	if m.Stop != "" {
-		r.endOutage(m.ID, plain.Text(m.Stop))
+		r.endOutage(m.ID, ending{why: plain.Text(m.Stop), harm: plain.Text(m.Harm), early: true})
 		return nil, nil
 	}
 	var result memberResult
@@ -77,10 +78,12 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 type fleetDrill struct {
 	runner *Runner
 	order  Order
-	// ending is done once a member has ended the drill early. Its cause is the reason.
-	ending context.Context
-	end    context.CancelCauseFunc
 	parts  sync.WaitGroup
+
+	// ended is closed once a member has ended the drill early, and end is set.
+	endOnce sync.Once
+	ended   chan struct{}
+	end     ending
 
 	mu      sync.Mutex // guards the fields below
 	emit    func(Event) error
@@ -98,12 +101,10 @@ func (r *Runner) runOnFleet(ctx context.Context, o Order, emit func(Event) error
 	}
 	o.fleetID = 1 + rand.Uint64N(math.MaxInt64)
 	o.startedOn = self
-	f := &fleetDrill{runner: r, order: o, emit: emit}
+	f := &fleetDrill{runner: r, order: o, emit: emit, ended: make(chan struct{})}
 	// The members must be stopped even after the client has gone.
 	lasting := context.WithoutCancel(ctx)
-	f.ending, f.end = context.WithCancelCause(lasting)
-	defer f.end(nil)
-	o.endedEarly = func(why string) { f.endAll(self, why) }
+	o.endedEarly = func(end ending) { f.endAll(self, end) }
 	var own *Report
 	err = r.runHere(ctx, o, func(e Event) error {
 		if e.Report != nil {
@@ -131,10 +132,12 @@ func (f *fleetDrill) tell(e Event) error {
 }
 
 // endAll ends the drill on all members, because one has ended or refused it.
-func (f *fleetDrill) endAll(member, why string) {
-	why = "on " + member + ", " + why
-	f.end(errors.New(why))
-	f.runner.endOutage(f.order.fleetID, why)
+func (f *fleetDrill) endAll(member string, end ending) {
+	f.endOnce.Do(func() {
+		f.end = ending{why: "on " + member + ", " + end.why, harm: end.harm, early: true}
+		close(f.ended)
+		f.runner.endOutage(f.order.fleetID, f.end)
+	})
 }
 
 // runOn runs another member's part, and records its outcome.
@@ -154,11 +157,11 @@ func (f *fleetDrill) runOn(ctx context.Context, name string) {
 		m.Error = err.Error()
 	case rep == nil:
 		m.Error = "it refused the drill: " + plain.Text(result.Refusal)
-		f.endAll(name, "it was refused")
+		f.endAll(name, ending{why: "it was refused"})
 	default:
 		m = rep.asMember(name)
 		if rep.Early {
-			f.endAll(name, plain.Text(rep.End))
+			f.endAll(name, ending{why: plain.Text(rep.End), harm: plain.Text(rep.Harm)})
 		}
 	}
 	if m.Error != "" {
@@ -177,10 +180,10 @@ func (f *fleetDrill) passEnd(running context.Context, name string) {
 	select {
 	case <-running.Done():
 		return
-	case <-f.ending.Done():
+	case <-f.ended:
 	}
 	for again := true; again; again = due.Sleep(running, stopEvery) {
-		_, _ = f.send(running, name, memberOrder{Stop: context.Cause(f.ending).Error()}) // runOn reports a silent member
+		_, _ = f.send(running, name, memberOrder{Stop: f.end.why, Harm: f.end.harm}) // runOn reports a silent member
 	}
 }
 

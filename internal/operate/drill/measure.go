@@ -335,7 +335,7 @@ func (s *sampler) allRecovered() bool {
 
 // result summarises the measurements for one name and decides whether it failed over in time.
 // lasted is the duration of the outage.
-func (w *watch) result(lasted time.Duration) Measured {
+func (w *watch) result(lasted time.Duration, end ending) Measured {
 	n := w.plan
 	m := Measured{
 		Zone: n.Zone, Name: n.Name, Type: n.Type, Promise: millis(w.promise),
@@ -347,6 +347,8 @@ func (w *watch) result(lasted time.Duration) Measured {
 		m.Verdict, m.Why = NotJudged, w.excuse
 	case w.gone >= 0 && w.gone <= w.promise:
 		m.Verdict = Held
+	case w.gone < 0 && end.harm != "":
+		m.Verdict, m.Why = NotJudged, "a real fault ended the drill"
 	case w.gone < 0 && lasted < w.promise:
 		m.Verdict, m.Why = NotJudged, "the drill ended before the failover deadline"
 	default:

@@ -42,7 +42,7 @@ type Order struct {
 	// These are set for a member's part in such a drill, and endedEarly only on the member that has started it.
 	fleetID    uint64
 	startedOn  string
-	endedEarly func(why string)
+	endedEarly func(ending)
 }
 
 func (o *Order) check() error {
@@ -87,7 +87,7 @@ type drill struct {
 	sampler
 	lookout *lookout
 	stop    chan string // receives the reason for each stop request
-	recall  chan string // is like stop for other members, which end only the outage
+	recall  chan ending // is like stop for other members, which end only the outage
 	events  chan Event
 }
 
@@ -120,7 +120,7 @@ func (r *Runner) Stop(why string) (State, bool) {
 }
 
 // endOutage ends this server's outage in a drill of the fleet, but not its wait for the recovery.
-func (r *Runner) endOutage(fleetID uint64, why string) {
+func (r *Runner) endOutage(fleetID uint64, end ending) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	d := r.current
@@ -128,7 +128,7 @@ func (r *Runner) endOutage(fleetID uint64, why string) {
 		return
 	}
 	if len(d.recall) == 0 { // stops are repeated, and only the first is read
-		d.recall <- why
+		d.recall <- end
 	}
 }
 
@@ -176,7 +176,7 @@ func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) e
 	lost := plan.scene.lose(o.How)
 	d := &drill{
 		order: o, plan: plan, sampler: *newSampler(plan, o.fleetID != 0), lookout: newLookout(plan.scene, lost),
-		stop: make(chan string, 2), recall: make(chan string, 1), events: make(chan Event, 4),
+		stop: make(chan string, 2), recall: make(chan ending, 1), events: make(chan Event, 4),
 		state: State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How},
 	}
 	d.state.Manual = d.listManualMoves()
@@ -247,7 +247,7 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 		r.ResumeProbes()
 	}
 	if end.early && d.order.endedEarly != nil {
-		d.order.endedEarly(end.why)
+		d.order.endedEarly(end)
 	}
 	r.mu.Lock()
 	d.state.Over = true
@@ -274,7 +274,7 @@ type ending struct {
 // phase samples answers until the outage or recovery phase ends.
 func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time) ending {
 	begin := time.Now()
-	var recall <-chan string
+	var recall <-chan ending
 	if ph == during {
 		begin = d.state.Since
 		recall = d.recall
@@ -305,8 +305,8 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 			// Capture changes made just before the stop.
 			d.sample(r.server.World(), time.Now(), time.Since(begin), ph)
 			return ending{why: why, early: true}
-		case why := <-recall:
-			return ending{why: why, early: true}
+		case end := <-recall:
+			return end
 		case <-ctx.Done():
 			return ending{why: "the client disconnected", early: true}
 		}
@@ -345,7 +345,7 @@ func (d *drill) report(ended time.Time, end ending, probes uint64) *Report {
 	}
 	lasted := ended.Sub(d.state.Since)
 	for _, x := range d.watches {
-		m := x.result(lasted)
+		m := x.result(lasted, end)
 		// An expected failover that couldn't be verified counts as a failure.
 		if x.judged() && m.Verdict != Held {
 			rep.Held = false
