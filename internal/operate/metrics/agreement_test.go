@@ -87,12 +87,16 @@ func checkMetrics(t *rapid.T, s *situation) {
 	if slices.ContainsFunc(s.answers, func(a answer) bool { return len(s.listLive(a)) == 0 }) {
 		want = "nothing-live"
 	}
+	isDead := want == "nothing-live"
+	if !s.someNode((*testNode).hasGoodVerdict) {
+		want = "nothing-live" // the alert rules of 1.4.0 have no other sign that all nodes are busy
+	}
 	if got := new(totals).countNames(s.world, nil); got[want] != 1 {
 		t.Errorf("the names are counted as %v, want %s", got, want)
 	}
 	all := new(overview.Alarms).Inventory(s.input(), 1)
-	if level := all.Zones[0].Level; (level == control.LevelCritical) != (want == "nothing-live") {
-		t.Errorf("the zone is %s, want a level that fits %s", level, want)
+	if level := all.Zones[0].Level; (level == control.LevelCritical) != isDead {
+		t.Errorf("the zone is %s, want critical: %v", level, isDead)
 	}
 	for _, at := range all.Sites {
 		if want := s.countLive(at.ID); at.Live != want && !s.mayStandBy(at.ID) {

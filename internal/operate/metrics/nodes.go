@@ -221,10 +221,12 @@ func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Cho
 
 func (c *nameCounts) addRule(p *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, chooser *steer.Chooser) {
 	for _, x := range report.CensusOf(p, r, v, chooser) {
+		// Alert rules that predate geodns_incidents have no other sign of this outage.
+		allAreBusy := x.Spread && x.Up == 0
 		switch {
 		case x.Whole():
 			c.whole++
-		case x.Dead():
+		case x.Dead(), allAreBusy:
 			c.none++
 		default:
 			c.reduced++
