@@ -158,8 +158,7 @@ func (n *name) noteFault(f fault) {
 // noteFault records that the node fails a check of a name.
 func (n *node) noteFault(of *name, f fault) {
 	t := f.target
-	// A target whose last probe failed explains more than one that is recovering. Among equals, the newest counts.
-	if was := n.failure; was == nil || (was.OK && !t.OK) || (was.OK == t.OK && t.Since.After(was.Since)) {
+	if n.failure == nil || explainsMore(t, n.failure) {
 		n.failure = t
 		n.failedCheck = nil
 		if len(of.rule.Spec.Check) > 1 {
@@ -173,6 +172,14 @@ func (n *node) noteFault(of *name, f fault) {
 		n.failedFor = append(n.failedFor, of)
 		n.standing = max(n.standing, f.standing)
 	}
+}
+
+// explainsMore prefers a target whose last probe failed to one that is recovering. Among equals, the newest counts.
+func explainsMore(t, other *control.Target) bool {
+	if t.OK != other.OK {
+		return !t.OK
+	}
+	return t.Since.After(other.Since)
 }
 
 func (n *name) isBroken() bool { return n.State == control.NameBroken }

@@ -32,8 +32,14 @@ func (s *survey) works(t *control.Target) bool {
 	if t.FromPeers {
 		return s.returns(t)
 	}
+	if t.Flaky != nil {
+		return false // a good probe says little about the next
+	}
+	if t.Expired || t.Inferior {
+		return false // it responds, but clients get an error
+	}
 	justFailed := t.Fails > 0 && t.Fails < t.Fall // a live node would still count as up
-	return (t.OK || justFailed) && t.Flaky == nil && !t.Expired && !t.Inferior
+	return t.OK || justFailed
 }
 
 // onlyWaits reports whether a dead name is likely to need nothing but more probes.
