@@ -242,6 +242,7 @@ func (g *gate) supplement(ev *evidence, s *state) {
 	if earlier == nil {
 		return
 	}
+	ev.firstAsked = earlier.firstAsked
 	if !ev.parentKnown() && len(ev.ds) == 0 && (!g.open || earlier.disputes(s)) {
 		ev.ds = earlier.ds
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -21,7 +22,11 @@ var errRehearsal = errors.New("the zone is still delegated to other servers, and
 	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
 	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
 
-var errParentUnknown = errors.New("the zone stays unsigned until it is known whether the parent has a DS")
+var errParentUnknown = errors.New("the zone stays unsigned for some minutes, because it is not known whether the parent has a DS")
+
+// parentPatience lets a resolver come back after a reboot. It must end, because some servers never have a resolver,
+// and a restart may have turned their signing on.
+const parentPatience = 5 * time.Minute
 
 const whyContained = "the zone is unsigned, and its parent has a DS or has not answered"
 
@@ -92,6 +97,9 @@ func (k *KeyKeeper) awaitParent(e *entry) error {
 	ev := e.gate.seen
 	z := k.Publisher.Serving(apexOf(e.state.Zone))
 	if ev.parent.known || ev.answered() || e.gate.override >= switchedOn || !k.mayRehearse(z) {
+		return nil
+	}
+	if ev.asked.Sub(ev.firstAsked) >= parentPatience {
 		return nil
 	}
 	return fmt.Errorf("%w (%s); if it has none, run %s", errParentUnknown, ev.parent.why, e.state.command("confirm"))

@@ -203,6 +203,47 @@ func TestReloadWithoutResolverSigns(t *testing.T) {
 	})
 }
 
+func TestRestartWithoutResolverSignsLater(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		n.silent[resolverAddr] = true
+		m := n.newMachine(off)
+		m.start()
+		m.stop()
+		n.silent[secondaryAddr] = true // its unsigned copy would be an answer
+		m.text = on
+		m.start()
+		time.Sleep(10 * time.Minute)
+		synctest.Wait()
+		if !m.serving(example).Signed() {
+			t.Fatalf("ten minutes after the restart: got %+v, want a signed zone", m.Brief())
+		}
+		n.locked(func() { n.silent[secondaryAddr] = false })
+		if err := m.requestTransfer(secondaryAddr); err != nil {
+			t.Errorf("got %v, want a transfer", err)
+		}
+	})
+}
+
+func TestOneAnswerKeepsRehearsal(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		p := newProvider(n)
+		m := p.startWithoutKeys()
+		m.stop()
+		n.silent[resolverAddr] = true
+		p.launch(m)
+		time.Sleep(4 * time.Minute)
+		m.expectServed("four minutes after the restart", false)
+		n.locked(func() { n.silent[resolverAddr] = false })
+		m.expectServed("with the resolver", false)
+		n.locked(func() { n.silent[resolverAddr] = true })
+		time.Sleep(day)
+		m.expectServed("after a day without the resolver", false)
+		contains(t, m.requestTransfer(transferHost), "withheld")
+	})
+}
+
 // The domain has moved here without its DS, but the resolver still has that DS and the provider's key.
 func TestCacheWithdrawsNothing(t *testing.T) {
 	t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -16,6 +17,9 @@ import (
 
 // evidence is what others answer about a zone's keys.
 type evidence struct {
+	// asked is when these questions were sent, and firstAsked when the gate sent its first.
+	asked, firstAsked time.Time
+
 	parent delegation
 	// ds lists the DS records that the keys must match.
 	ds []*dns.DS
@@ -118,7 +122,8 @@ func (ev *evidence) newest(s *state) (best *witness) {
 
 // gather asks the parent and the name servers about a zone, all at once. z has the NS records, or is nil.
 func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evidence {
-	ev := &evidence{}
+	now := time.Now()
+	ev := &evidence{asked: now, firstAsked: now}
 	var parent sync.WaitGroup
 	parent.Go(func() { ev.parent = ob.parent(ctx, name) })
 	var mu sync.Mutex
