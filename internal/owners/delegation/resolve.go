@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -89,24 +89,20 @@ func comesFrom(r *dns.Msg, z *zone.Zone) bool {
 	if r == nil || r.Rcode != dns.RcodeSuccess {
 		return false
 	}
-	server, mailbox := namesInSOA(z)
+	data, _, _ := wire.NextRecord(z.Set(z.Apex(), wire.TypeSOA).Records)
+	ours, _ := wire.ParseSOA(data) // a served record is valid
 	return slices.ContainsFunc(recordsOf(wire.NameString(z.Apex()), r.Ns), func(rr dns.RR) bool {
 		soa, ok := rr.(*dns.SOA)
 		if !ok {
 			return false
 		}
-		knownServer := strings.EqualFold(soa.Ns, server) || slices.Contains(nameServersOf(z), dns.CanonicalName(soa.Ns))
-		return knownServer || (strings.EqualFold(soa.Mbox, mailbox) && soa.Serial == z.Serial())
+		knownServer := isSameName(soa.Ns, ours.Primary) || slices.Contains(nameServersOf(z), dns.CanonicalName(soa.Ns))
+		return knownServer || (isSameName(soa.Mbox, ours.Mailbox) && soa.Serial == z.Serial())
 	})
 }
 
-func namesInSOA(z *zone.Zone) (server, mailbox string) {
-	for data := range wire.Records(z.Set(z.Apex(), wire.TypeSOA).Records) {
-		var next int
-		server, next, _ = dns.UnpackDomainName(data, 0) // a served record is valid
-		mailbox, _, _ = dns.UnpackDomainName(data, next)
-	}
-	return server, mailbox
+func isSameName(text string, name []byte) bool {
+	return wire.EqualFold([]byte(zonefile.Apex(text)), name)
 }
 
 // topDomainAbove avoids the root where it can, because many resolvers answer for the root without a network.
