@@ -138,7 +138,6 @@ func (s *Store) load(access int, wait time.Duration) error {
 			return nil, err
 		}
 		s.file = f
-		uncacheHead(f)
 		return f, inspect(f)
 	})
 	if err == nil {

@@ -50,10 +50,3 @@ func preallocate(f *os.File, offset, size int64) {
 func dropPages(start, size uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, start, size, unix.MADV_DONTNEED)
 }
-
-// uncacheHead drops the start of a file from the page cache. Pages that were written together, as in a new or copied
-// store, can share one entry there. Each commit rewrites one of the first two, and is charged for that whole entry.
-func uncacheHead(f *os.File) {
-	const largestEntry = 2 << 20
-	_ = unix.Fadvise(int(f.Fd()), 0, largestEntry, unix.FADV_DONTNEED)
-}

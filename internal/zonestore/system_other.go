@@ -15,4 +15,3 @@ func memoryFile(string) (*os.File, error) { return nil, errors.ErrUnsupported }
 func lacksSpace(*os.File, uint64) bool    { return false }
 func preallocate(*os.File, int64, int64)  {}
 func dropPages(start, size uintptr)       {}
-func uncacheHead(*os.File)                {}

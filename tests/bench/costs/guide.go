@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // pullEvery is the period of geodns-pull.timer, and the length of a turn.
@@ -40,6 +42,7 @@ git -c user.name=costs -c user.email=costs@example.org commit -qm start
 git push -q origin HEAD:main`
 
 	// installMember stands for geodns join, which needs systemd. $HOLDER is a process in the member's network namespace.
+	// Each member has a block device of its own. The kernel's count for a process omits the journal, and overstates small writes.
 	installMember = `
 inside="nsenter --net --target $HOLDER"
 $inside ip link set lo up
@@ -48,6 +51,11 @@ for net in 1 2; do
 	$inside ip address add 10.$N.$net.$I/24 dev eth$net
 	$inside ip link set eth$net up
 done
+truncate --size 1G ns$I.img
+mkfs.ext4 -q -b 4096 -E lazy_itable_init=0,lazy_journal_init=0 ns$I.img
+mkdir ns$I
+mount -o loop ns$I.img ns$I
+rmdir ns$I/lost+found
 git clone -q dns.git ns$I
 cp clone/fleet.key ns$I
 mkdir ns$I/state
@@ -119,6 +127,7 @@ func (f *guideFleet) startMember(number int) (*server, error) {
 	}
 	m := &server{side: f.side, home: filepath.Join(f.disk, fmt.Sprint("ns", number))}
 	m.launcher = []string{"nsenter", "--net", "--target", pid}
+	f.atEnd(func() { _ = unix.Unmount(m.home, unix.MNT_DETACH) })
 	f.atEnd(m.stop)
 	return m, m.launch()
 }
@@ -148,10 +157,9 @@ func (f *guideFleet) measureMinute() ([]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	var pulled [len(f.members)]int64
-	for i, m := range f.members {
-		if pulled[i], err = m.runPull(); err != nil {
-			return nil, err
+	for _, m := range f.members { // as the timer does
+		if out, err := m.prepareCommand("pull").CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("geodns pull: %w\n%s", err, out)
 		}
 	}
 	f.sleep(time.Until(began.Add(pullEvery)))
@@ -162,10 +170,7 @@ func (f *guideFleet) measureMinute() ([]float64, error) {
 	var most usage
 	for i := range f.members {
 		most.sent = max(most.sent, after[i].sent-before[i].sent)
-		most.written = max(most.written, after[i].written-before[i].written+pulled[i])
-	}
-	if most.written == 0 {
-		return nil, fmt.Errorf("the kernel counts no writes to %s; set TMPDIR to a directory on a disk", f.disk)
+		most.written = max(most.written, after[i].written-before[i].written)
 	}
 	days := time.Since(began).Hours() / 24
 	requests := float64(f.requests.Load()) / float64(len(f.members))
@@ -173,21 +178,11 @@ func (f *guideFleet) measureMinute() ([]float64, error) {
 	return costs, f.awaitProtection() // a broken fleet may be quieter
 }
 
-// runPull does what the timer does, and returns the bytes that geodns pull and git have written.
-func (s *server) runPull() (written int64, err error) {
-	const blockSize = 512
-	cmd := s.prepareCommand("pull")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("geodns pull: %w\n%s", err, out)
-	}
-	return blockSize * int64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Oublock), nil
-}
-
 func (f *guideFleet) readUsage() ([]usage, error) {
 	var all []usage
 	for _, m := range f.members {
 		sent, sentErr := readSent(m.pid)
-		written, writtenErr := readWritten(m.pid)
+		written, writtenErr := readWritten(m.home)
 		if err := errors.Join(sentErr, writtenErr); err != nil {
 			return nil, m.failed(err)
 		}
@@ -203,21 +198,20 @@ func readSent(pid int) (int64, error) {
 	return columns[sentBytes] - ethernetHeader*columns[sentPackets], err
 }
 
-// readWritten returns the bytes that a server and its etcd have written to a disk.
-func readWritten(pid int) (sum int64, err error) {
-	processes, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range processes {
-		parent, _ := readNumbers(dir+"/status", "\nPPid:", 1) // other scenes' processes come and go
-		if dir != fmt.Sprint("/proc/", pid) && parent[0] != int64(pid) {
-			continue
-		}
-		written, err := readNumbers(dir+"/io", "\nwrite_bytes:", 1)
-		if err != nil {
-			return 0, err
-		}
-		sum += written[0]
+// readWritten returns the bytes that were written to the block device of a directory.
+func readWritten(dir string) (int64, error) {
+	const sectorsWritten, sectorSize = 6, 512
+	// Otherwise the writes of the set-up would count for the first turn.
+	if out, err := exec.Command("sync", "--file-system", dir).CombinedOutput(); err != nil {
+		return 0, fmt.Errorf("sync: %w\n%s", err, out)
 	}
-	return sum, nil
+	var file unix.Stat_t
+	if err := unix.Stat(dir, &file); err != nil {
+		return 0, err
+	}
+	path := fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(file.Dev), unix.Minor(file.Dev))
+	columns, err := readNumbers(path, "", sectorsWritten+1)
+	return columns[sectorsWritten] * sectorSize, err
 }
 
 // readNumbers returns the n numbers that follow a label in a file. The result has that length even after an error.
