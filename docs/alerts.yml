@@ -13,10 +13,11 @@ groups:
   - name: geodns-nodes
     rules:
       - alert: GeodnsNothingLive
-        # A few good probes do not end it.
+        # A few good probes do not end it. Short outages add up, so nodes that keep crashing page too.
         expr: >-
           max by (job) (geodns_steered_names{state="nothing-live"} > 0
             unless on (job, instance) (geodns_incidents unless on (job, instance) (geodns_incidents{kind="name-down", level="critical"}
+              or count_over_time(geodns_incidents{kind="name-down", level="critical"}[5m:15s]) > 4
               or last_over_time(geodns_incidents{kind="name-down", level="critical"}[5m])
                 and on (job) ALERTS{alertname="GeodnsNothingLive", alertstate="firing"})))
         for: 1m

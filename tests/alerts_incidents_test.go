@@ -123,6 +123,12 @@ func TestUnsteadyFaultsPage(t *testing.T) {
 	trial(&b, busy(strings.Repeat("1 1 stale ", 3)+"1", strings.Repeat("stale stale 1 ", 3)+"stale"), 4, []string{"GeodnsCriticalIncident"})
 	// Its critical moments are too short for a page.
 	trial(&b, busy(strings.Repeat("1 stale _x4 ", 2)+"1", strings.Repeat("stale 1x4 ", 2)+"stale"), 6, []string{"GeodnsIncident"})
+	// All nodes of a name keep crashing.
+	trial(&b, series{
+		`geodns_steered_names{job="geodns", instance="one", state="nothing-live"}`: "1x8",
+		incidentSeries("name-down", "critical", "name-down"):                       strings.Repeat("1 stale ", 4) + "1",
+		incidentSeries("name-down", "warning", "name-down"):                        strings.Repeat("stale 1 ", 4) + "stale",
+	}, 4, []string{"GeodnsNothingLive"})
 	for recovering, pages := range map[string]bool{strings.Repeat("0 2 ", 15) + "0": true, "0 2x30": false} {
 		all := series{
 			`geodns_sites_down{job="geodns", instance="one"}`:                           "1x30",
