@@ -48,7 +48,7 @@ func everyMailFault(_ *run, hosts []*host) []mailFault {
 			add(mailFault{kind: kind, target: h.name, hosts: []*host{h}})
 		}
 	}
-	// Wider faults come later. Hosts that start together may reply late, and geodns then keeps slow hosts for five minutes.
+	// Wider faults come later. Hosts that start together may reply late, and geodns then keeps slow hosts for a while.
 	for _, kind := range kinds {
 		for _, site := range sitesOf(hosts) {
 			fault := mailFault{kind: kind, target: "site " + site, hosts: atSite(hosts, site)}

@@ -3,6 +3,7 @@ package lab
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 // mailboxesEverywhere gives every MX host the mailboxes.
@@ -40,6 +41,27 @@ func mailSample() []source {
 // mailAvoidsFaultyHosts is what a steered MX set gains. Senders try the next host by themselves.
 var mailAvoidsFaultyHosts = []string{mailDirect + "kill", mailDirect + "drain", mailDirect + "slow"}
 
+// copingTime is how long the manual lets a cascade keep slow hosts beside one that works.
+const copingTime = 40 * time.Second
+
+// outlastSlowHosts slows down all hosts but the first. After copingTime, no message may meet them.
+func outlastSlowHosts(m *mailSystem, hosts []*host) {
+	slow := hosts[1:]
+	m.r.slow(slow...)
+	m.settle()
+	if m.r.steered {
+		time.Sleep(copingTime) // the first host shows that it copes
+	}
+	batch := m.send(m.batchSize)
+	avoidsThem := func(message *mailMessage) bool { return !message.touched(slow) }
+	m.count(mailDirect+"slow for long", batch, avoidsThem)
+	for _, message := range batch {
+		if m.r.steered && !avoidsThem(message) {
+			m.r.Fatalf("a message met a slow host after %v, want none", copingTime)
+		}
+	}
+}
+
 func TestMailSamples(t *testing.T) {
 	t.Parallel()
 	compareMail(t,
@@ -54,11 +76,21 @@ func TestMailSamples(t *testing.T) {
 				zones:  []source{recipe("docs/steering.md", "Leave out dead mail servers")},
 				better: mailAvoidsFaultyHosts,
 				exceptions: []exception{{
-					phase: mailDirect + "slow site", atLeast: 0.2, why: "two slow hosts of three are a cascade, so both stay as in plain DNS",
+					phase: mailDirect + "slow site", atLeast: 0.2, why: "two slow hosts of three are a cascade, and stay until the third copes",
 				}},
 			},
 			servers:   mailboxesAtBest,
 			batchSize: mailFullBatch,
+		},
+		mailScenario{
+			scenario: scenario{
+				name:   "mail servers that stay slow",
+				zones:  []source{recipe("docs/steering.md", "Leave out dead mail servers")},
+				better: []string{mailDirect},
+				waits:  copingTime,
+			},
+			servers: mailboxesAtBest,
+			story:   outlastSlowHosts,
 		},
 		mailScenario{
 			scenario:  scenario{name: "cluster.example MX", zones: []source{sample("cluster.example")}, better: mailAvoidsFaultyHosts},
