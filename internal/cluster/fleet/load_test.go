@@ -232,11 +232,12 @@ func TestSimulatedLoad(t *testing.T) {
 		if behind > 4 || afterwards < 98 {
 			missed++
 		}
-		if behind > 25 || afterwards < 75 { // a collapse, which chance does not excuse
-			t.Errorf("seed %d: got %.1f points behind and %.1f %% afterwards, want at most 25 and at least 75", seed, behind, afterwards)
+		if behind > 10 || afterwards < 90 { // twice the worst loss of 600 draws
+			t.Errorf("seed %d: got %.1f points behind and %.1f %% afterwards, want at most 10 and at least 90", seed, behind, afterwards)
 		}
 	}
-	if allowed := draws / len(loadEvents); missed > allowed {
+	// One draw in a hundred misses, and a short run can have a few of them by chance.
+	if allowed := 2 + draws/40; missed > allowed {
 		t.Errorf("%d of %d draws are over 4 points behind plain DNS, or serve under 98 %% afterwards; want at most %d", missed, draws, allowed)
 	}
 }
