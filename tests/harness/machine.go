@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -144,9 +145,23 @@ func (m *Machine) LaunchProgram(words ...string) {
 	}
 	cmd.Stdout = cmd.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	m.must(cmd.Start())
+	wait, err := startOnOwnThread(cmd)
+	m.must(err)
 	m.Group = cmd.Process.Pid
-	m.watchProcess(cmd.Process, func() error { return cmp.Or(cmd.Wait(), log.Close()) })
+	m.watchProcess(cmd.Process, func() error { return cmp.Or(wait(), log.Close()) })
+}
+
+// startOnOwnThread keeps the thread that starts a program until the program ends. Pdeathsig fires when that thread
+// exits, and any goroutine that locks a free thread can make it exit.
+func startOnOwnThread(cmd *exec.Cmd) (wait func() error, err error) {
+	results := make(chan error, 2)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		results <- cmd.Start()
+		results <- cmd.Wait()
+	}()
+	return func() error { return <-results }, <-results
 }
 
 func (m *Machine) watchProcess(main *os.Process, wait func() error) {

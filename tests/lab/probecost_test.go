@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -59,8 +58,6 @@ func (r *run) startProbedSite(name, binary string, s source) *wordPress {
 
 // startFleet starts the three name servers of a zone, and waits until each serves it.
 func (r *run) startFleet(name, binary string, z *zone) {
-	// A machine is killed with the thread that has launched it, and startOrdinary ends any thread that is free.
-	runtime.LockOSThread()
 	key, err := exec.Command(binary, "fleet", "keygen").Output()
 	r.must(err)
 	addrs := addressesOf(r.delegation(z))
