@@ -160,11 +160,16 @@ func (x slip) try(c *cluster, refuse bool) {
 	undoable := strings.Contains(headline, riskyTitle) || x.causes != "" && !refuse
 	if undoable {
 		c.await("the status reports "+x.says, reported)
-		status, err := c.servers[2].status()
-		c.must(err)
-		if got := fmt.Sprint(status.Problems); !refuse && !strings.Contains(got, "--force on ns") {
-			c.Errorf("ns3 reports %s, want the name of the server that can end the warning", got)
-		}
+	}
+	if undoable && !refuse {
+		// A problem of its own can name the same zone before the primary's warning arrives.
+		c.await("ns3 names the server that can end the warning", func(s *server) error {
+			status, err := s.status()
+			if err != nil {
+				return err
+			}
+			return unless(strings.Contains(fmt.Sprint(status.Problems), "--force on ns"), status.Problems)
+		}, c.servers[2])
 	}
 	if x.partial {
 		c.await("the loss is the headline", func(s *server) error {

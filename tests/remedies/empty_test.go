@@ -112,7 +112,9 @@ var emptyCases = []remedy{
 	{code: problem.RiskyChange, variant: "empties a pool", play: func(l *lab) { emptyPool(l, poolOfWeb) }},
 	{code: problem.RiskyChange, variant: "empties a checked pool", play: func(l *lab) {
 		l.listen(l.node(1)+":80", "")
-		emptyPool(l, strings.Replace(poolOfWeb, "check=none", "check=web", 1)+"\n"+tcpCheck)
+		// A verdict that comes after the first message rightly causes a second one.
+		quickCheck := strings.Replace(tcpCheck, "fall=2", "fall=1", 1)
+		emptyPool(l, strings.Replace(poolOfWeb, "check=none", "check=web", 1)+"\n"+quickCheck)
 	}},
 	{code: problem.RiskyRefused, variant: "would empty an ALIAS", play: func(l *lab) {
 		s := l.paged(acceptsUpdates, "risky-changes: strict").zone("@ ALIAS web", webAddress).start()
