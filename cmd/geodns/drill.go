@@ -35,7 +35,7 @@ func newDrillPlan() *cobra.Command {
 		Long: `Plan predicts the effects of a site outage without changing anything. It shows where
 clients would be sent (by country, or from a query log), the load on the remaining
 sites, and the worst-case failover time. The site's name servers and unsteered names
-count as lost too. On a terminal, the plan is shortened to one screen.
+count as lost too. On a terminal, a long plan is shortened to one screen.
 
 By default it queries the running server. With --config it works offline from the
 configuration and zone files, assuming that all nodes are up. The exit code is 1 if a

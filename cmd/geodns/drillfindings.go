@@ -20,6 +20,9 @@ import (
 // unabridged as the length of a plan's lists prints all their entries.
 const unabridged = math.MaxInt
 
+// fewNames is the size up to which a plan or a report is never shortened. A little scrolling is better than missing rows.
+const fewNames = 20
+
 // fitPlan returns how many entries each list of a plan may have on the output.
 func fitPlan(out io.Writer, p *drill.Plan) int {
 	if !isTerminal(out) {
@@ -38,6 +41,9 @@ func measureScreen(out io.Writer) (width, height int) {
 }
 
 func fitPlanInto(p *drill.Plan, width, height int) int {
+	if len(p.Names) <= fewNames && p.DarkAll <= 2*fewNames {
+		return unabridged
+	}
 	for _, most := range []int{unabridged, 20, 10, 6, 4, 3, 2} {
 		var text strings.Builder
 		planText(newPrinter(&text), p, most)

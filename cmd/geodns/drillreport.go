@@ -9,16 +9,16 @@ import (
 	"geodns/internal/operate/drill"
 )
 
-// reportRows is how many names a report has on a terminal. A row with a long name or verdict wraps.
+// reportRows is how many names a long report has on a terminal. A row with a long name or verdict wraps.
 const reportRows = 6
 
-// reportText prints the report of a drill. If brief is set, it keeps to one screen.
+// reportText prints the report of a drill. If brief is set, a long one keeps to one screen.
 func reportText(w *printer, r *drill.Report, brief bool) {
 	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
 	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", r.Site,
 		lasted, r.End, plain.Count(r.Targets, "target"), r.Probes)
 	rows := r.Names
-	if brief && len(rows) > reportRows {
+	if brief && len(rows) > fewNames {
 		rows = slices.SortedStableFunc(slices.Values(rows), drill.WorstFirst)[:reportRows]
 	}
 	withShares := len(rows) == len(r.Names)

@@ -30,3 +30,16 @@ func TestShortDrillBlamesNoName(t *testing.T) {
 		t.Errorf("the result is %q, want it to say that the drill was too short", got)
 	}
 }
+
+// Regression: a terminal got one row of the guide's plan, and not all of its report.
+func TestSmallDrillIsShownWhole(t *testing.T) {
+	const names = 20
+	if got := fitPlanInto(&drill.Plan{Names: make([]drill.Name, names), NamesAll: names}, 80, 24); got != unabridged {
+		t.Errorf("the plan has at most %d rows, want all %d", got, names)
+	}
+	var out strings.Builder
+	reportText(newPrinter(&out), &drill.Report{Names: make([]drill.Measured, names), NamesAll: names}, true)
+	if strings.Contains(out.String(), "more names") {
+		t.Errorf("the report is\n%s\nwant all %d names", &out, names)
+	}
+}

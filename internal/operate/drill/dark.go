@@ -104,7 +104,9 @@ func (b *blackout) losesSet(owner []byte, set *zone.RRset) bool {
 func (b *blackout) losesHost(host []byte) bool {
 	found, _, _ := b.world.HostAddresses(host)
 	addrs := preferIPv4(slices.Concat(found[:]...))
-	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !b.contains(a) }) && !b.mayLeadElsewhere(host)
+	isElsewhere := func(a netip.Addr) bool { return !b.contains(a) }
+	allAtSite := len(addrs) > 0 && !slices.ContainsFunc(addrs, isElsewhere)
+	return allAtSite && !b.mayLeadElsewhere(host)
 }
 
 // mayLeadElsewhere reports whether a policy on the way to a host's addresses can answer with other records than the zone's.
