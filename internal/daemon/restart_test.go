@@ -169,7 +169,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		t.Errorf("before the restart: %v, want a failback delay, a ramp and a spill in progress", before)
 	}
 	await("all is stored", func() bool {
-		known, err := p.d.store.State(monitor.New(monitor.Options{}), nil).Load()
+		known, err := p.d.store.State(monitor.New(monitor.Options{})).Load()
 		states, _ := p.d.store.DB.Entries()
 		return err == nil && len(known.Spill) == 1 && slices.ContainsFunc(known.Zones["s.example."], func(m steer.SavedRule) bool { return m.Back != nil }) &&
 			slices.ContainsFunc(states, func(s zonestore.Entry) bool { return !s.Until.IsZero() })
