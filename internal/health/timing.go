@@ -6,6 +6,9 @@ import "time"
 // name servers that take turns at the probes, or 1 for a check without turns.
 
 const (
+	// Turns is the number of a node's names that are probed in each interval. With an interval of a second, a node
+	// gets fewer than ten requests a second, even if it redirects each probe.
+	Turns = 4
 	// MaxSharers limits the servers that share one rate. With more, each would need too long for its verdict.
 	MaxSharers = 3
 	// fleetSlack lengthens a fleet's gaps by this fraction, which its time for a verdict allows. A page often comes with

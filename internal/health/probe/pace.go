@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/health"
 )
 
 // Limits on probes per second for an address, its network and the whole server. They are needed
@@ -21,10 +22,6 @@ const (
 
 // maxZones limits the zones tracked for a shared task. The oldest are dropped first.
 const maxZones = 8
-
-// Turns is the number of tasks of one rota that start in each interval. With an interval of a second, a node
-// gets fewer than ten requests a second, even if it redirects each probe.
-const Turns = 4
 
 // pace rate-limits probes for a rota, an address, a network or the whole server. Above the limit, zones are
 // served round-robin, regardless of how many probes each has queued. A rota serves its lanes instead.
@@ -49,7 +46,7 @@ type paceKey struct {
 // join attaches a task to its rate limiters. s.mu must be held.
 func (s *Schedule) join(t *Task) {
 	if t.Rota != "" {
-		t.paces[0] = s.pace(paceKey{rota: t.Rota}, Turns, t.Every)
+		t.paces[0] = s.pace(paceKey{rota: t.Rota}, health.Turns, t.Every)
 	}
 	if !t.Addr.IsValid() {
 		return
@@ -95,7 +92,7 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 		p := t.paces[t.passed]
 		switch {
 		case p == nil:
-		case p.at.rota != "" && p.tasks <= Turns:
+		case p.at.rota != "" && p.tasks <= health.Turns:
 			p.next = now // each task has a turn in every interval, so none is saved up
 		case len(p.turns) == 0 && !p.next.After(now):
 			p.take(now)

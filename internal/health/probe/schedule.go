@@ -32,7 +32,7 @@ type Task struct {
 	Zone string
 	// Addr is the probed address, used for rate limiting. If it is zero, there is no rate limit.
 	Addr netip.Addr
-	// Rota, if not empty, names the tasks with which this one takes turns: only Turns of them start in each
+	// Rota, if not empty, names the tasks with which this one takes turns: only health.Turns of them start in each
 	// interval. They must have the same Every. The turns go to each Lane in rotation.
 	Rota string
 	Lane atomic.Uint32

@@ -3,7 +3,7 @@ package forecast
 import (
 	"time"
 
-	"geodns/internal/health/probe"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
@@ -22,11 +22,11 @@ func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
 	if v.rotas == nil {
 		v.rotas = v.listRotas()
 	}
-	if len(v.rotas[rotaOf(t, c)]) <= probe.Turns {
+	if len(v.rotas[rotaOf(t, c)]) <= health.Turns {
 		return 0
 	}
 	// After its own probe, a name borrows no result for one and a half intervals, and then waits for the next one.
-	gap := c.Every*3/2 + c.Every/probe.Turns
+	gap := c.Every*3/2 + c.Every/health.Turns
 	return time.Duration(c.Fall)*gap + c.Timeout
 }
 

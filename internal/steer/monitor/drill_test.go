@@ -92,7 +92,7 @@ func TestDrillOfNamesThatTakeTurns(t *testing.T) {
 				h.drilled.Store(false)
 				close(h.over)
 				h.m.ProbeDrilled()
-				sleep(check.Every/probe.Turns + time.Second)
+				sleep(check.Every/health.Turns + time.Second)
 				h.wantAll(health.Up, "one turn after the drill")
 			})
 		})

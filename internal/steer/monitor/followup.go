@@ -97,7 +97,7 @@ func (t *target) countFleetsFailures(r *probe.Result, began time.Time) {
 		return
 	}
 	missed := int(began.Sub(t.lastBegan)/t.rule.Every) - 1
-	for range min(missed, probe.Turns*health.MaxSharers) {
+	for range min(missed, health.Turns*health.MaxSharers) {
 		t.judged.Fails++
 		t.judgeFlaky(false, r.Reason)
 	}

@@ -224,7 +224,7 @@ func (mc *machine) gap() time.Duration {
 	every := mc.ring[0].check.Every
 	if mc.manyNames {
 		// Each address needs enough results of its own to lend.
-		return every * time.Duration(mc.sharers) / time.Duration(max(probe.Turns, 2*mc.addresses))
+		return every * time.Duration(mc.sharers) / time.Duration(max(health.Turns, 2*mc.addresses))
 	}
 	return health.TurnGap(every, mc.sharers)
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"geodns/internal/health"
 	"geodns/internal/health/probe"
 )
 
@@ -40,7 +41,7 @@ type rota struct {
 	streak, fallbackStreak int
 	proven                 bool // some name has passed a probe of its own
 	throttle               throttle
-	// These count the targets that get more than their turns. Each stays within probe.Turns, so that a fault of
+	// These count the targets that get more than their turns. Each stays within health.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int
 }
@@ -125,7 +126,7 @@ func (tu *turn) countFallback(n int) {
 // more names are asked for at once than have a turn, a whole machine has failed, and lent results must do.
 func (rs *rotas) ask(t *target) {
 	ro := t.turn.rota
-	if ro == nil || t.turn.asked || t.fallback != nil || ro.asked >= probe.Turns {
+	if ro == nil || t.turn.asked || t.fallback != nil || ro.asked >= health.Turns {
 		return
 	}
 	ro.asked++
@@ -191,7 +192,7 @@ func (t *target) mayRunFallback() bool {
 	if ro == nil || len(ro.targets) <= fewNames {
 		return true
 	}
-	return ro.fallbacks < probe.Turns && (t.fallback.wasUp || !ro.workedBeforeEdit())
+	return ro.fallbacks < health.Turns && (t.fallback.wasUp || !ro.workedBeforeEdit())
 }
 
 // workedBeforeEdit reports whether some target on trial passed its previous check.
@@ -205,7 +206,7 @@ func (ro *rota) workedBeforeEdit() bool {
 }
 
 // isLarge reports whether the names are too many for each to have a turn in every interval. ro may be nil.
-func (ro *rota) isLarge() bool { return ro != nil && len(ro.targets) > probe.Turns }
+func (ro *rota) isLarge() bool { return ro != nil && len(ro.targets) > health.Turns }
 
 // due yields the targets that need a result, because they have to wait for their turn. passed is true for a success.
 func (ro *rota) due(passed bool, now time.Time) iter.Seq[*target] {
@@ -258,7 +259,7 @@ func (ro *rota) passed(from *turn) {
 		ro.release(from)
 	case from.probation > 1:
 		from.probation--
-	case from.blamed && ro.onProbation < probe.Turns:
+	case from.blamed && ro.onProbation < health.Turns:
 		from.probation = probationProbes
 		ro.onProbation++
 	}

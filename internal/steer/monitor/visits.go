@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/health"
 	"geodns/internal/health/probe"
 )
 
@@ -190,7 +191,7 @@ func (to *tour) hurryRelated(v *visit) {
 		}
 	}
 	// Each name that has changed too brings forward some more, so a fault of one name costs only a few probes.
-	for range probe.Turns {
+	for range health.Turns {
 		next := to.findOldest(func(other *visit) bool { return !other.urgent && other.outcome != v.outcome })
 		if next != nil {
 			next.urgent = true
@@ -258,7 +259,7 @@ func (m *Monitor) reportVisit(to *tour, v *visit, r *probe.Result, began time.Ti
 	} else if turned && (v.isWWW() || !began.Before(to.hurriesFrom)) {
 		to.hurryRelated(v)
 	}
-	if to.inARow++; to.inARow < probe.Turns && to.findUrgent(time.Now()) != nil {
+	if to.inARow++; to.inARow < health.Turns && to.findUrgent(time.Now()) != nil {
 		m.schedules.network.Soon(to.task)
 	} else {
 		to.inARow = 0
