@@ -36,13 +36,14 @@ const (
 type options struct {
 	geodns, base, database, plot string
 	servers, workloads           []string
-	rounds, rate                 int
+	starts, rounds, rate         int
 }
 
 // result holds all measurements of one server under one workload.
 type result struct {
 	server, workload string
 	rates            []float64 // one for each round
+	starts           int       // how often the server was started; each start has as many rounds
 	saturated        int       // rounds in which the server could not keep up
 	octets           int       // the mean size of a response
 	delay            float64   // in milliseconds
@@ -68,7 +69,8 @@ func main() {
 	flag.StringVar(&o.base, "base", "", "another build, to run as the server "+geodnsBase)
 	flag.StringVar(&o.database, "database", "", "a city database (.mmdb); by default, one is generated")
 	flag.StringVar(&o.plot, "plot", "bin/peers.svg", "the plot to write")
-	flag.IntVar(&o.rounds, "rounds", 30, "how often each server is overloaded")
+	flag.IntVar(&o.starts, "starts", 5, "how often each server is started anew")
+	flag.IntVar(&o.rounds, "rounds", 10, "how often each server is overloaded after each start")
 	flag.IntVar(&o.rate, "rate", 900_000, "the most queries to send per second")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -81,8 +83,8 @@ func main() {
 }
 
 func run(ctx context.Context, o options) (err error) {
-	if o.rounds < minRounds || o.rate < 1 {
-		return fmt.Errorf("-rounds must be at least %d, and -rate positive", minRounds)
+	if min(o.starts, o.rounds, o.rate) < 1 {
+		return errors.New("-starts, -rounds and -rate must be positive")
 	}
 	if slices.Contains(o.servers, geodnsBase) != (o.base != "") {
 		return fmt.Errorf("-base and the server %s need each other", geodnsBase)
@@ -91,7 +93,7 @@ func run(ctx context.Context, o options) (err error) {
 	for _, w := range o.workloads {
 		for _, s := range o.servers {
 			if supports(s, w) {
-				results = append(results, &result{server: s, workload: w})
+				results = append(results, &result{server: s, workload: w, starts: o.starts})
 			}
 		}
 	}
@@ -115,10 +117,13 @@ func run(ctx context.Context, o options) (err error) {
 	if err := errors.Join(b.writeData(), b.writeStreamData()); err != nil {
 		return err
 	}
-	for _, group := range groups(results) {
-		fmt.Fprintf(os.Stderr, "measuring %s\n", group[0].workload)
-		if err := b.compare(ctx, group); err != nil {
-			return err
+	// A server's speed differs from one process to the next, which more rounds would not show.
+	for start := range o.starts {
+		for _, group := range groups(results) {
+			fmt.Fprintf(os.Stderr, "start %d of %d: measuring %s\n", start+1, o.starts, group[0].workload)
+			if err := b.compare(ctx, group); err != nil {
+				return err
+			}
 		}
 	}
 	return report(results, o.plot)

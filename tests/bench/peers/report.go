@@ -11,9 +11,6 @@ import (
 	"slices"
 )
 
-// minRounds is the fewest rounds that give a 95 % interval.
-const minRounds = 6
-
 // baseline returns what a result's ratio refers to: another build, or gdnsd, or the fastest other
 // peer. Without any of those, it is the first result that can be compared.
 func baseline(results []*result, of *result) *result {
@@ -32,7 +29,7 @@ func baseline(results []*result, of *result) *result {
 	return slices.MaxFunc(group, func(a, b *result) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// ratio describes a rate relative to its baseline in the same round: the median, and its interval.
+// ratio describes a rate relative to its baseline in the same round: the median, and its range between starts.
 func ratio(results []*result, r *result) string {
 	base := baseline(results, r)
 	if base == r {
@@ -43,7 +40,7 @@ func ratio(results []*result, r *result) string {
 	if base.workload != r.workload {
 		name = base.workload
 	}
-	low, high := interval(ratios)
+	low, high := findRange(ratios, r.starts)
 	return fmt.Sprintf("%.2f of %s (%.2f to %.2f)", median(ratios), name, low, high)
 }
 
@@ -71,32 +68,21 @@ func median(values []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// interval returns a range that holds the true median with a confidence of at least 95 %. Each value
-// lies below that median as often as a coin shows heads, so it drops as many values from each end as
-// the binomial distribution allows.
-func interval(values []float64) (low, high float64) {
-	sorted, n := slices.Sorted(slices.Values(values)), len(values)
-	drop := 0
-	for tail := heads(n, 0) + heads(n, 1); tail <= 0.025; tail += heads(n, drop+1) {
-		drop++
+// findRange returns the lowest and the highest median of any start.
+func findRange(rounds []float64, starts int) (low, high float64) {
+	var medians []float64
+	for ofStart := range slices.Chunk(rounds, len(rounds)/starts) {
+		medians = append(medians, median(ofStart))
 	}
-	return sorted[drop], sorted[n-1-drop]
-}
-
-// heads returns the chance of exactly k heads in n tosses.
-func heads(n, k int) float64 {
-	logFactorial := func(i int) float64 {
-		l, _ := math.Lgamma(float64(i + 1))
-		return l
-	}
-	return math.Exp(logFactorial(n) - logFactorial(k) - logFactorial(n-k) - float64(n)*math.Ln2)
+	return slices.Min(medians), slices.Max(medians)
 }
 
 // overloaded reports whether the server was the limit in most measurements.
 func (r *result) overloaded() bool { return 2*r.saturated > len(r.rates) }
 
 func printTable(out io.Writer, results []*result) {
-	fmt.Fprintf(out, "Medians of %d rounds under overload; ratios have their 95 %% interval.\n\n", len(results[0].rates))
+	fmt.Fprintf(out, "Medians of %d rounds under overload; ratios have their range over %d starts.\n\n",
+		len(results[0].rates), results[0].starts)
 	fmt.Fprintf(out, "%-8s  %-11s  %9s  %-34s  %6s  %4s  %s\n", "workload", "server", "answers/s", "ratio", "octets", "MiB", "delay")
 	for _, r := range results {
 		note := ""

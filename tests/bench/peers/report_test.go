@@ -22,6 +22,9 @@ func TestReport(t *testing.T) {
 		{server: geodns, workload: small, rates: []float64{200}, saturated: 1},
 		{server: geodns, workload: large, rates: []float64{100}, saturated: 1},
 	}
+	for _, r := range results {
+		r.starts = len(r.rates)
+	}
 	var table strings.Builder
 	printTable(&table, results)
 	for _, row := range []string{
@@ -51,15 +54,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// The ranks are those of the sign test at 5 %.
-func TestInterval(t *testing.T) {
-	for n, rank := range map[int]int{minRounds: 1, 9: 2, 10: 2, 30: 10, 100: 40} {
-		values := make([]float64, n)
-		for i := range values {
-			values[i] = float64(n - i)
-		}
-		if low, high := interval(values); low != float64(rank) || high != float64(n+1-rank) {
-			t.Errorf("%d values: from the %gth to the %gth, want the %dth from each end", n, low, high, rank)
-		}
+func TestRangeIsOfStarts(t *testing.T) {
+	if low, high := findRange([]float64{5, 6, 90, 0, 2, 3}, 2); low != 2 || high != 6 {
+		t.Errorf("the range is %g to %g, want the medians 2 and 6", low, high)
 	}
 }
