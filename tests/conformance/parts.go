@@ -127,7 +127,7 @@ func isScenarios(f function) bool {
 
 // hasTimeLimits finds the tests that enforce a limit under suite.Timings. Most pass it to a helper named figure.
 func hasTimeLimits(f function) bool {
-	return slices.Contains(f.calls, "figure") || f.uses("suite.Timings.Only") || slices.Contains(otherTimeLimits(), f.pkg+":"+f.name)
+	return slices.Contains(f.calls, "figure") || declares("Timings")(f) || slices.Contains(otherTimeLimits(), f.pkg+":"+f.name)
 }
 
 func otherTimeLimits() []string {
