@@ -1,7 +1,9 @@
 package drill
 
 import (
+	"encoding/binary"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -56,6 +58,8 @@ type watch struct {
 
 	outBefore                       int           // see countOut
 	firstOut, gone, firstBack, back time.Duration // negative until observed
+	lastGone                        time.Duration // is like gone, but is kept when the site returns to the answers
+	avoidsSite                      bool          // no sample before or during the outage has included the site
 }
 
 // origin is the site a record belongs to.
@@ -67,7 +71,7 @@ type origin struct {
 func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	w := &watch{
 		plan: n, subject: n.subject, known: map[string]origin{}, recent: map[string]uint64{}, draws: fewDraws,
-		firstOut: -1, gone: -1, firstBack: -1, back: -1,
+		firstOut: -1, gone: -1, firstBack: -1, back: -1, lastGone: -1, avoidsSite: true,
 	}
 	for i := range w.counts {
 		w.counts[i] = map[string]uint64{}
@@ -201,11 +205,15 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 // note updates the times at which the site left the answers and returned to them. atLostSite is true if
 // the current sample included the site.
 func (w *watch) note(atLostSite bool, since time.Duration, ph phase) {
+	if atLostSite && ph != after {
+		w.avoidsSite = false
+	}
 	switch {
 	case ph == during && atLostSite:
 		w.gone = -1
 	case ph == during && w.gone < 0:
 		w.gone = since
+		w.lastGone = since
 	case ph == after && atLostSite && w.firstBack < 0:
 		w.firstBack = since
 	}
@@ -254,20 +262,22 @@ func (x *subject) findIn(w *world.World) (steer.Inputs, *steer.Rule) {
 	return steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, z.Steering.Find(z.Zone.Hash(rel), rel, x.typ)
 }
 
-// ask resolves one client's query, counts the first record and reports whether any record points to
-// the lost site.
+// ask resolves one client's query, counts the record that the client tries first, and reports whether any record
+// points to the lost site.
 func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (atLostSite bool) {
 	if !s.query.SetQuestion(x.subject.owner, x.subject.typ, wire.ClassIN) {
 		return false
 	}
 	s.resolver.Resolve(w, &s.query, resolver.Request{Source: *c, Draw: rand.Uint64()}, s.reply)
 	first := noData
+	best := math.Inf(1)
 	for i := range s.reply.Answer {
 		if set := &s.reply.Answer[i]; set.Type == x.subject.typ {
 			each(set, func(data []byte) {
 				o := x.known[string(data)]
 				atLostSite = atLostSite || o.lost
-				if first == noData {
+				if rank := drawRank(set.Type, data); rank < best {
+					best = rank
 					first = o.site
 				}
 			})
@@ -276,6 +286,24 @@ func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (atLo
 	x.counts[ph][first]++
 	x.recent[first]++
 	return atLostSite
+}
+
+// drawRank returns a record's place in one client's order of attempts, lowest first. Clients try MX and SRV hosts by
+// priority, and draw lots among equals. Other records all have the same rank.
+func drawRank(t wire.Type, data []byte) float64 {
+	if t != wire.TypeMX && t != wire.TypeSRV {
+		return 0
+	}
+	priority := float64(binary.BigEndian.Uint16(data))
+	weight := 1.0
+	if t == wire.TypeSRV {
+		const leastWeight = 0.01 // RFC 2782 gives a weight of 0 a very small chance
+		weight = max(float64(binary.BigEndian.Uint16(data[2:])), leastWeight)
+	}
+	// The lot is under 1, and its chance to be the lowest is proportional to the weight.
+	wait := rand.ExpFloat64() / weight
+	lot := wait / (1 + wait)
+	return priority + lot
 }
 
 // noData is the placeholder site name under which empty answers are counted.
@@ -326,7 +354,15 @@ func (s *sampler) progress() (names, gone, back int) {
 }
 
 // judged reports whether the name is expected to fail over within a deadline.
-func (w *watch) judged() bool { return w.excuse == "" }
+func (w *watch) judged() bool { return w.excuse == "" && !w.avoidsSite }
+
+// wasLateBeforeHarm reports whether the name had missed its deadline when a real fault ended the drill.
+func (w *watch) wasLateBeforeHarm(lasted time.Duration) bool {
+	if w.lastGone >= 0 {
+		return w.lastGone > w.promise
+	}
+	return lasted-lookoutEvery > w.promise // the lookout can find a fault that much later
+}
 
 // allRecovered reports whether no name has more records out at the site than before the drill.
 func (s *sampler) allRecovered() bool {
@@ -343,11 +379,13 @@ func (w *watch) result(lasted time.Duration, end ending) Measured {
 		Before: answersOf(w.counts[before]), During: answersOf(w.counts[during]), After: answersOf(w.counts[after]),
 	}
 	switch {
-	case !w.judged():
+	case w.excuse != "":
 		m.Verdict, m.Why = NotJudged, w.excuse
+	case w.avoidsSite:
+		m.Verdict, m.Why = NotJudged, "no sampled answer used the site"
 	case w.gone >= 0 && w.gone <= w.promise:
 		m.Verdict = Held
-	case w.gone < 0 && end.harm != "":
+	case w.gone < 0 && end.harm != "" && !w.wasLateBeforeHarm(lasted):
 		m.Verdict, m.Why = NotJudged, "a real fault ended the drill"
 	case w.gone < 0 && lasted < w.promise:
 		m.Verdict, m.Why = NotJudged, "the drill ended before the failover deadline"

@@ -51,7 +51,7 @@ type Tick struct {
 	PerSecond float64 `json:"per-second"`
 }
 
-// Answers is the number of sampled answers whose first record belongs to Site.
+// Answers is the number of sampled answers that send a client to Site first.
 type Answers struct {
 	Site string `json:"site"` // site label, "no data", or empty for a record without a site
 	N    uint64 `json:"n"`
