@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,46 +10,88 @@ import (
 	"geodns/internal/operate/drill"
 )
 
-// reportRows is how many names a long report has on a terminal. A row with a long name or verdict wraps.
+// reportRows is how many names a long report has on a terminal. A row with a long name wraps.
 const reportRows = 6
 
-// reportText prints the report of a drill. If brief is set, a long one keeps to one screen.
+// reportText prints the report of a drill. If brief is set, its table keeps to the screen's width, and a long one to one screen.
 func reportText(w *printer, r *drill.Report, brief bool) {
 	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
-	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", r.Site,
-		lasted, r.End, plain.Count(r.Targets, "target"), r.Probes)
 	rows := r.Names
 	if brief && len(rows) > fewNames {
 		rows = slices.SortedStableFunc(slices.Values(rows), drill.WorstFirst)[:reportRows]
 	}
-	withShares := len(rows) == len(r.Names)
-	head := "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\t"
-	if withShares {
-		head += "ANSWERED BEFORE\tDURING\tUNTIL RECOVERED\t"
+	width, _ := measureScreen(w.w)
+	isWide := !brief || measureWideTable(rows) <= width
+	gap := styled(" ")
+	if !isWide {
+		gap = "\n"
 	}
-	table(w, head+"VERDICT", rows, 0, "", func(m *drill.Measured) { printMeasured(w, m, withShares) })
+	w.printf("simulated outage of %s lasted %s (%s):%s%s, %d probes not sent\n", r.Site,
+		lasted, r.End, gap, plain.Count(r.Targets, "target"), r.Probes)
+	printMeasuredTable(w, rows, isWide)
 	w.more(len(r.Names)-len(rows), "names, which did no worse")
 	w.more(r.NamesAll-len(r.Names), "names, which were not sampled")
+	if !isWide {
+		printExcuses(w, rows)
+	}
 	w.printf("\n")
 	printDrilledServers(w, r)
 	printManualFailovers(w, &r.State)
 	printDrillResult(w, r)
 }
 
-func printMeasured(w *printer, m *drill.Measured, withShares bool) {
+// measureWideTable returns how many columns the table needs with the sites' shares and the verdicts' reasons.
+func measureWideTable(rows []drill.Measured) (width int) {
+	var text strings.Builder
+	printMeasuredTable(newPrinter(&text), rows, true)
+	for line := range strings.SplitSeq(text.String(), "\n") {
+		width = max(width, len(line))
+	}
+	return width
+}
+
+func printMeasuredTable(w *printer, rows []drill.Measured, isWide bool) {
+	head := "NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\t"
+	if isWide {
+		head += "ANSWERED BEFORE\tDURING\tUNTIL RECOVERED\t"
+	}
+	table(w, head+"VERDICT", rows, 0, "", func(m *drill.Measured) { printMeasured(w, m, isWide) })
+}
+
+// printExcuses says why names were not evaluated, which a narrow table has no room for.
+func printExcuses(w *printer, rows []drill.Measured) {
+	names := map[string][]string{}
+	for _, m := range rows {
+		if m.Verdict == drill.NotJudged {
+			names[m.Why] = append(names[m.Why], m.Name+" "+m.Type)
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(names)) {
+		w.printf("not evaluated: %s\n", why)
+		for _, name := range names[why] {
+			w.printf("  %s\n", name)
+		}
+	}
+}
+
+func printMeasured(w *printer, m *drill.Measured, isWide bool) {
 	verdict := w.paint(green, "in time")
 	switch m.Verdict {
 	case drill.Broken:
 		verdict = w.paint(red, m.Verdict)
 	case drill.NotJudged:
-		verdict = w.paint(yellow, "not evaluated: "+m.Why)
+		text := "not evaluated"
+		if isWide {
+			text += ": " + m.Why
+		}
+		verdict = w.paint(yellow, text)
 	}
 	promise := "-"
 	if m.Promise > 0 {
 		promise = millis(&m.Promise)
 	}
 	w.printf("%s\t%s\t%s\t%s\t%s\t%s\t", m.Name, m.Type, promise, millis(m.FirstOut), millis(m.Gone), millis(m.Back))
-	if withShares {
+	if isWide {
 		w.printf("%s\t%s\t%s\t", shares(m.Before), shares(m.During), shares(m.After))
 	}
 	w.printf("%s\n", verdict)
@@ -61,7 +104,7 @@ func printDrilledServers(w *printer, r *drill.Report) {
 		switch {
 		case m.Error != "":
 			printMissingMember(w, &m)
-		case m.Held && m.Back:
+		case m.Back && (m.Held || wasTooShort(r)):
 			drilled = append(drilled, m.Name)
 		default:
 			drilled = append(drilled, m.Name+" (did not pass)")
@@ -87,15 +130,20 @@ func printManualFailovers(w *printer, s *drill.State) {
 	}
 }
 
-func printDrillResult(w *printer, r *drill.Report) {
+// wasTooShort reports whether a drill did not pass although the servers that took part found no fault.
+func wasTooShort(r *drill.Report) bool {
 	isLate := func(m drill.Measured) bool { return m.Verdict == drill.Broken }
+	return !r.Held && r.Harm == "" && !slices.ContainsFunc(r.Names, isLate)
+}
+
+func printDrillResult(w *printer, r *drill.Report) {
 	isMissing := func(m drill.Member) bool { return m.Error != "" }
 	switch {
 	case r.Harm != "":
 		w.line(red, "the drill ended itself, because clients need "+r.Site+": "+r.Harm+"; see geodns status")
 	case slices.ContainsFunc(r.Members, isMissing):
 		w.line(red, "the drill does not pass without all name servers")
-	case !r.Held && !slices.ContainsFunc(r.Names, isLate):
+	case wasTooShort(r):
 		w.line(red, "the drill was too short to see all names fail over")
 	case !r.Held:
 		w.line(red, "some names did not fail over in time")

@@ -150,12 +150,21 @@ func (v *drillView) progress(text string) {
 	switch {
 	case v.live:
 		width, _ := measureScreen(v.out)
-		text = text[:min(len(text), width-1)] // a line that wraps cannot be overwritten
+		text = shortenProgress(text, width-1) // a line that wraps cannot be overwritten
 		notef(v.out, "\r%s\r%s", strings.Repeat(" ", v.shown), text)
 		v.shown = len(text)
 	case text != "":
 		notef(v.out, "%s\n", text)
 	}
+}
+
+// shortenProgress leaves out whole parts of a line, because a number that is cut reads as a smaller one.
+func shortenProgress(text string, width int) string {
+	if len(text) <= width {
+		return text
+	}
+	end := strings.LastIndexAny(text[:width-len(dots)], ",;")
+	return text[:end+1] + dots
 }
 
 // end prints the report and returns an error if the drill failed or was refused.
