@@ -303,7 +303,7 @@ func (n *name) clientAt(addrs map[netip.Addr]bool, hosts map[string]bool) (clien
 
 // isAlias reports whether host is a name's cname= for one of the sites, and no longer in its answers.
 func (s *survey) isAlias(n *name, host string, sites []*site) bool {
-	return host != "" && slices.ContainsFunc(report.Offers(s.chooser, n.inputs, n.rule, &n.census), func(o report.Offer) bool {
+	return host != "" && slices.ContainsFunc(report.Offers(s.chooser, n.inputs, n.rule, n.census), func(o report.Offer) bool {
 		return o.Out && strings.EqualFold(wire.NameString(o.Host), host) &&
 			slices.ContainsFunc(sites, func(x *site) bool { return x.Label == o.Site })
 	})

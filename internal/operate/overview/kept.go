@@ -31,7 +31,7 @@ func (s *survey) hostsWithoutIPv6(n *name) []steer.Member {
 	if n.addresses() || n.census.Stage != steer.BelowFloor {
 		return nil
 	}
-	offers := report.Offers(s.chooser, n.inputs, n.rule, &n.census)
+	offers := report.Offers(s.chooser, n.inputs, n.rule, n.census)
 	return where(n.inputs.Members(n.rule, n.census.Type), func(x steer.Member) bool {
 		lostIPv6 := x.At(steer.BelowFloor) == steer.Eligible && x.At(steer.Normal) != steer.Eligible
 		return lostIPv6 && slices.ContainsFunc(offers, func(o report.Offer) bool { return !o.Out && bytes.Equal(o.Host, x.WireHost()) })

@@ -55,7 +55,7 @@ func (s *survey) completeStatus() {
 		return
 	}
 	for _, n := range s.names {
-		s.Visit(n.zone, n.served, n.rule, &n.census, n.State)
+		s.Visit(n.zone, n.served, n.rule, n.census, n.State)
 	}
 	nodes := &s.Status.Nodes
 	count := map[control.Standing]int{}

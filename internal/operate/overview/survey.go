@@ -146,7 +146,7 @@ func (n *node) String() string { return n.Name }
 type name struct {
 	control.NameView
 	zone   string
-	census report.Census
+	census *report.Census
 	inputs *steer.Inputs
 	rule   *steer.Rule
 	served *world.Served
@@ -253,11 +253,12 @@ func (s *survey) addNames(z *world.Served) {
 		census := report.CensusOf(m.LiveProgram, r, m.Verdicts, s.chooser)
 		owner := slices.Concat(r.Owner, z.Apex())
 		start := len(s.names)
-		for _, c := range census {
+		for i := range census {
+			c := &census[i]
 			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
 			n.NameView = control.NameView{
 				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
-				Records: RecordsOf(c.Count), State: StateOf(&c),
+				Records: RecordsOf(c.Count), State: StateOf(c),
 			}
 			for _, u := range report.Uses(m, r, c.Type) {
 				s.addUse(n, s.node(&u), &u)

@@ -87,7 +87,6 @@ func (d *IdleDeclarations) Add(p *steer.Program) {
 	for i := range p.Nodes {
 		d.note(p, idle, p.NodeUnit(i), idleTag{zone: p.Nodes[i].Zone, subtree: "_node", label: p.Nodes[i].Name}, p.Nodes[i].Tags)
 	}
-	all := p.AllUp()
 	for _, r := range p.Rules() {
 		if len(idle) == 0 {
 			break
@@ -108,7 +107,7 @@ func (d *IdleDeclarations) Add(p *steer.Program) {
 		for id := range steer.SiteID(r.Sites()) {
 			use(p.SiteUnit(p.SiteOf(r, id)))
 		}
-		for _, x := range all.AllMembers(r) {
+		for _, x := range p.AllUp().AllMembers(r) {
 			use(x.Unit)
 			if x.Site != nil {
 				use(p.SiteUnit(x.SiteIndex))

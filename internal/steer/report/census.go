@@ -215,7 +215,7 @@ func (c *Census) countStep(r *steer.Rule, members []steer.Member, res *steer.Res
 }
 
 func (c *Census) countRecords(p *steer.Program, r *steer.Rule, members []steer.Member) {
-	sites := make([]Count, r.Sites())
+	sites := make([]SiteCount, r.Sites())
 	for i := range members {
 		x := &members[i]
 		if x.Stray() {
@@ -228,10 +228,10 @@ func (c *Census) countRecords(p *steer.Program, r *steer.Rule, members []steer.M
 		}
 	}
 	for s := range steer.SiteID(len(sites)) {
-		if sites[s].All > 0 {
-			c.Sites = append(c.Sites, SiteCount{s, p.SiteName(r, s), sites[s]})
-		}
+		sites[s].Site = s
+		sites[s].Name = p.SiteName(r, s)
 	}
+	c.Sites = slices.DeleteFunc(sites, func(s SiteCount) bool { return s.All == 0 })
 	for _, x := range slices.Concat(stranded(r, members)...) {
 		if !slices.Contains(c.Stranded, x.SiteName()) {
 			c.Stranded = append(c.Stranded, x.SiteName())
