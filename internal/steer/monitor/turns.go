@@ -171,7 +171,9 @@ func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Tim
 	if r.OK {
 		ro.fallbackStreak = 0
 	}
-	aboutMachine := r.OK || r.Local || r.Silent || r.Simulated || ro.fallbackStreak >= machineFails
+	failsForAnyName := r.Local || r.Silent || r.Simulated
+	machineDown := ro.fallbackStreak >= machineFails
+	aboutMachine := r.OK || failsForAnyName || machineDown
 	for t := range ro.due(r.OK, now) {
 		f := t.fallback
 		borrows := f != nil && f.failure != "" && f.task == nil
