@@ -59,7 +59,6 @@ type watch struct {
 	outBefore                       int           // see countOut
 	firstOut, gone, firstBack, back time.Duration // negative until observed
 	lastGone                        time.Duration // is like gone, but is kept when the site returns to the answers
-	avoidsSite                      bool          // no sample before or during the outage has included the site
 }
 
 // origin is the site a record belongs to.
@@ -71,7 +70,7 @@ type origin struct {
 func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	w := &watch{
 		plan: n, subject: n.subject, known: map[string]origin{}, recent: map[string]uint64{}, draws: fewDraws,
-		firstOut: -1, gone: -1, firstBack: -1, back: -1, lastGone: -1, avoidsSite: true,
+		firstOut: -1, gone: -1, firstBack: -1, back: -1, lastGone: -1,
 	}
 	for i := range w.counts {
 		w.counts[i] = map[string]uint64{}
@@ -205,9 +204,6 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 // note updates the times at which the site left the answers and returned to them. atLostSite is true if
 // the current sample included the site.
 func (w *watch) note(atLostSite bool, since time.Duration, ph phase) {
-	if atLostSite && ph != after {
-		w.avoidsSite = false
-	}
 	switch {
 	case ph == during && atLostSite:
 		w.gone = -1
@@ -354,7 +350,7 @@ func (s *sampler) progress() (names, gone, back int) {
 }
 
 // judged reports whether the name is expected to fail over within a deadline.
-func (w *watch) judged() bool { return w.excuse == "" && !w.avoidsSite }
+func (w *watch) judged() bool { return w.excuse == "" }
 
 // wasLateBeforeHarm reports whether the name had missed its deadline when a real fault ended the drill.
 func (w *watch) wasLateBeforeHarm(lasted time.Duration) bool {
@@ -379,10 +375,8 @@ func (w *watch) result(lasted time.Duration, end ending) Measured {
 		Before: answersOf(w.counts[before]), During: answersOf(w.counts[during]), After: answersOf(w.counts[after]),
 	}
 	switch {
-	case w.excuse != "":
+	case !w.judged():
 		m.Verdict, m.Why = NotJudged, w.excuse
-	case w.avoidsSite:
-		m.Verdict, m.Why = NotJudged, "no sampled answer used the site"
 	case w.gone >= 0 && w.gone <= w.promise:
 		m.Verdict = Held
 	case w.gone < 0 && end.harm != "" && !w.wasLateBeforeHarm(lasted):

@@ -79,7 +79,8 @@ weighted._steer TXT "v=steer2; type=SRV; check=web"
 	})
 }
 
-func TestNameThatNeverUsedTheSiteIsNotJudged(t *testing.T) {
+// Scripts that require this verdict of each name also drill a standby site.
+func TestNameThatNeverUsedTheSiteHolds(t *testing.T) {
 	const standby = `standby A 192.0.2.10
 standby A 198.51.100.10
 standby._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web"
@@ -87,8 +88,8 @@ standby._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web"
 	synctest.Test(t, func(t *testing.T) {
 		events, err := open(t, stageZone+standby).play(t.Context(), Order{For: 2 * time.Second})
 		r := reportOf(t, events)
-		if got := of(t, r, "standby").Verdict; err != nil || got != NotJudged || !r.OK() {
-			t.Errorf("the verdict is %s (OK %t, %v), want the name not judged, and a pass", got, r.OK(), err)
+		if got := of(t, r, "standby").Verdict; err != nil || got != Held || !r.OK() {
+			t.Errorf("the verdict is %s (OK %t, %v), want %s, and a pass", got, r.OK(), err, Held)
 		}
 	})
 }
