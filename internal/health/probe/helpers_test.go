@@ -126,6 +126,11 @@ func ask(t testing.TB, to Target, timeout time.Duration) Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
+	return askUntil(ctx, t, to)
+}
+
+func askUntil(ctx context.Context, t testing.TB, to Target) Result {
+	t.Helper()
 	res := Probe(ctx, to)
 	if res.RTT <= 0 || res.Reason == "" || len(res.Reason) > maxReason {
 		t.Errorf("RTT %v, reason %q", res.RTT, res.Reason)

@@ -26,26 +26,30 @@ var overTCP = []string{
 	"type=dns; transport=tcp", "type=mysql; use=db", "type=postgres; use=db", "type=grpc", "type=grpc; tls=yes", "type=agent",
 }
 
-// stubborn lists misbehaving servers that must fail every probe.
-var stubborn = []struct {
+type stubbornServer struct {
 	name   string
 	handle func(net.Conn)
 	// greeted makes the server send a valid greeting first.
 	greeted bool
-}{
-	{"closes", func(c net.Conn) {}, false},
-	{"resets", func(c net.Conn) { c.(*net.TCPConn).SetLinger(0) }, false},
-	{"is silent", block, false},
-	{"is silent after its greeting", block, true},
-	{"one octet at a time", func(c net.Conn) { trickle(c, "x") }, false},
-	{"one octet at a time after its greeting", func(c net.Conn) { trickle(c, "\x00") }, true},
-	{"one endless line", func(c net.Conn) { flood(c, bytes.Repeat([]byte("x"), 1<<16)) }, false},
-	{"endless lines", func(c net.Conn) { flood(c, bytes.Repeat([]byte("220-x\r\n"), 1<<13)) }, false},
-	{"endless zeroes after its greeting", func(c net.Conn) { flood(c, make([]byte, 1<<16)) }, true},
-	{"endless lines after its greeting", func(c net.Conn) { flood(c, bytes.Repeat([]byte("X-A: b\r\n"), 1<<13)) }, true},
-	{"endless noise", func(c net.Conn) { flood(c, noise(1<<16)) }, false},
-	{"endless highs", func(c net.Conn) { flood(c, bytes.Repeat([]byte{0xff}, 1<<16)) }, false},
-	{"closes in the middle", func(c net.Conn) { c.Write([]byte("2")) }, false},
+	// stalls is set if only its context may end a probe.
+	stalls bool
+}
+
+// stubborn lists misbehaving servers that must fail every probe.
+var stubborn = []stubbornServer{
+	{name: "closes", handle: func(c net.Conn) {}},
+	{name: "resets", handle: func(c net.Conn) { c.(*net.TCPConn).SetLinger(0) }},
+	{name: "is silent", handle: block, stalls: true},
+	{name: "is silent after its greeting", handle: block, greeted: true, stalls: true},
+	{name: "one octet at a time", handle: func(c net.Conn) { trickle(c, "x") }, stalls: true},
+	{name: "one octet at a time after its greeting", handle: func(c net.Conn) { trickle(c, "\x00") }, greeted: true, stalls: true},
+	{name: "one endless line", handle: func(c net.Conn) { flood(c, bytes.Repeat([]byte("x"), 1<<16)) }},
+	{name: "endless lines", handle: func(c net.Conn) { flood(c, bytes.Repeat([]byte("220-x\r\n"), 1<<13)) }},
+	{name: "endless zeroes after its greeting", handle: func(c net.Conn) { flood(c, make([]byte, 1<<16)) }, greeted: true},
+	{name: "endless lines after its greeting", handle: func(c net.Conn) { flood(c, bytes.Repeat([]byte("X-A: b\r\n"), 1<<13)) }, greeted: true},
+	{name: "endless noise", handle: func(c net.Conn) { flood(c, noise(1<<16)) }},
+	{name: "endless highs", handle: func(c net.Conn) { flood(c, bytes.Repeat([]byte{0xff}, 1<<16)) }},
+	{name: "closes in the middle", handle: func(c net.Conn) { c.Write([]byte("2")) }},
 }
 
 func block(c net.Conn) {
@@ -111,7 +115,9 @@ func TestStubbornServers(t *testing.T) {
 			t.Parallel()
 			var wg sync.WaitGroup
 			for _, check := range overTCP {
-				to := stubbornTarget(t, check, s.handle, s.greeted)
+				ctx, cancel := context.WithTimeout(t.Context(), plenty)
+				defer cancel()
+				to := s.start(t, check, cancel)
 				// These checks only need the greeting.
 				greets := s.greeted && (check == "type=pop3" || check == "type=imap")
 				wg.Go(func() {
@@ -119,7 +125,7 @@ func TestStubbornServers(t *testing.T) {
 						wantOK(t, ask(t, to, plenty), "OK")
 						return
 					}
-					res := ask(t, to, little)
+					res := askUntil(ctx, t, to)
 					if res.OK || res.Local || strings.Contains(res.Reason, "127.0.0.1") || strings.Contains(res.Reason, "secret") {
 						t.Errorf("%s: Probe = %+v, want a remote failure that names neither address nor secret", check, res)
 					}
@@ -130,17 +136,24 @@ func TestStubbornServers(t *testing.T) {
 	}
 }
 
-func stubbornTarget(t *testing.T, check string, handle func(net.Conn), greeted bool) Target {
+// start serves one check. A server that stalls calls giveUp shortly after the probe has had its say. A deadline would not do,
+// because a probe that the busy test could not send in time is rightly a local failure.
+func (s stubbornServer) start(t *testing.T, check string, giveUp func()) Target {
 	ct := target(t, netip.AddrPortFrom(loopback4, 1), check).Check.Type
-	if ct == steertxt.CheckPostgres || strings.Contains(check, "tls=yes") || ct == steertxt.CheckHTTPS {
-		// In these protocols the client speaks first.
-		greeted = false
-	}
+	needsHandshake := ct == steertxt.CheckPostgres || strings.Contains(check, "tls=yes") || ct == steertxt.CheckHTTPS
+	greets := s.greeted && !needsHandshake && greeting(ct) != ""
+	speaksFirst := needsHandshake || ct == steertxt.CheckHTTP || ct == steertxt.CheckDNS || ct == steertxt.CheckGRPC
 	to := target(t, serve(t, loopback4, func(c net.Conn) {
-		if greeted {
+		if greets {
 			c.Write([]byte(greeting(ct)))
 		}
-		handle(c)
+		if s.stalls {
+			if speaksFirst || greets {
+				c.Read(make([]byte, 1))
+			}
+			time.AfterFunc(little, giveUp)
+		}
+		s.handle(c)
 	}), check)
 	to.Entry = &Entry{Name: "db", User: "u", Password: "secret", Networks: home}
 	return to
