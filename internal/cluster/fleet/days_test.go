@@ -3,6 +3,7 @@ package fleet
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -83,6 +84,27 @@ func TestDeployedNodeServesBesideItsReplacement(t *testing.T) {
 			t.Errorf("ten seconds after the deploy, the answer is %v, want both nodes", got)
 		}
 	})
+}
+
+// The node hangs whether it has clients or not, so each return costs requests.
+func TestNodeThatKeepsHangingStaysOut(t *testing.T) {
+	for _, servers := range []int{1, 3} {
+		s := newDay(0, 1, 1).loadSetting
+		s.servers = servers
+		withLoadRun(t, fmt.Sprint(servers), &s, func(t *testing.T, x *loadRun) {
+			returns := 0
+			for range 8 {
+				x.suffer(firstNode, slow, 15*time.Second)
+				x.pass(25*time.Second, 0)
+				if slices.Contains(x.cluster.servers[0].lookUp(0, visitorAt(0, 0), 0), firstNode) {
+					returns++
+				}
+			}
+			if returns > 1 {
+				t.Errorf("the node got clients again after %d of 8 hangs, want at most one try", returns)
+			}
+		})
+	}
 }
 
 func TestMaintenancePageWaitsForARestart(t *testing.T) {
