@@ -109,7 +109,8 @@ func (k *KeyKeeper) awaitParent(e *entry) error {
 // feed the provider's name servers, where an unsigned version would replace the signed one. The gate cannot decide this,
 // because only the primary has one, and it knows nothing right after a start.
 func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) error {
-	if !k.mayRehearse(k.Publisher.Serving(apex)) || k.Settings.IsMemberKey(key) || k.Settings.OwnAddresses()(peer) {
+	z := k.Publisher.Serving(apex)
+	if !k.mayRehearse(z) || k.Settings.IsMemberKey(key) || k.Settings.OwnAddresses()(peer) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
@@ -119,11 +120,26 @@ func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) e
 	if !parent.known {
 		parent = k.recallParent(name)
 	}
-	if parent.allowsUnsigned() {
+	if parent.allowsUnsigned() || k.observer.isListedWithoutKeys(z, peer) {
 		return nil
 	}
 	return fmt.Errorf("transfers to %s are withheld: %s; see geodns dnssec status on the primary, and check dnssec.resolver here",
 		peer, whyContained)
+}
+
+// isListedWithoutKeys reports whether a server in the NS records of z responds without keys. Those records alone
+// do not make it ours, because they may name the provider.
+func (ob *observer) isListedWithoutKeys(z *zone.Zone, server netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
+	defer cancel()
+	if !slices.Contains(ob.filedAddresses(ctx, z), server) {
+		return false
+	}
+	to, _ := ob.portOf(z.Apex(), server)
+	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeDNSKEY, outside.Trusted)
+	hasNoCopy := r != nil && r.Rcode != dns.RcodeSuccess
+	hasUnsignedCopy := err == nil && len(r.Answer) == 0
+	return hasNoCopy || hasUnsignedCopy
 }
 
 // recallParent returns what the gate last learned about a zone's parent.
