@@ -79,7 +79,13 @@ func (w *Watcher) returnsZone(ctx context.Context, resolver netip.AddrPort, name
 
 // isLocalView reports whether a resolver has its own data for the zone, or blocks it, as those of companies do.
 func (c *comparison) isLocalView(r *dns.Msg) bool {
-	answered := r != nil && (r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError)
+	if r == nil {
+		return false
+	}
+	if r.Rcode == dns.RcodeRefused {
+		return true // a resolver that has tried to reach us reports SERVFAIL
+	}
+	answered := r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError
 	return answered && (r.Authoritative || c.leadsToUs())
 }
 

@@ -22,6 +22,7 @@ func nameZones(n int) (names []string) {
 }
 
 func fail(r *dns.Msg)    { r.Rcode = dns.RcodeServerFailure }
+func refuse(r *dns.Msg)  { r.Rcode = dns.RcodeRefused }
 func timeOut(r *dns.Msg) { r.Response = false }
 func deny(r *dns.Msg) {
 	r.Authoritative = true
@@ -142,6 +143,7 @@ func TestOneOpinionIsNoOutage(t *testing.T) {
 		"a resolver behind the same NAT":  {failZone, nothing},
 		"a resolver without a network":    {nothing, func(n *internet) { n.spoil(resolverAddr, "", fail) }},
 		"a resolver that blocks the zone": {nothing, func(n *internet) { n.spoil(resolverAddr, "example", deny) }},
+		"a resolver that refuses it":      {nothing, func(n *internet) { n.spoil(resolverAddr, "example", refuse) }},
 		"a zone that was never ours":      {func(n *internet) { n.entered = provider }, failZone},
 		"one stale server of the parent":  {addParentServer, func(n *internet) { n.spoil(registryAddr, "", deny) }},
 		"another member that resolves it": {func(n *internet) {
