@@ -154,12 +154,13 @@ func (k *KeyKeeper) recallParent(name string) delegation {
 
 func (p *delegation) allowsUnsigned() bool { return p.known && len(p.ds) == 0 }
 
-// describeContainment returns a problem if containRehearsal affects a server that may transfer z. z and ev may be nil.
+// describeContainment returns a problem if containRehearsal can affect a server that may transfer z. z and ev may be nil.
 func (k *KeyKeeper) describeContainment(z *zone.Zone, ev *evidence) []string {
 	if ev == nil || ev.parent.allowsUnsigned() || !k.mayRehearse(z) || !k.Settings.HasOutsideSecondary(z.Apex()) {
 		return nil
 	}
-	return []string{"transfers to outside servers are withheld: " + whyContained + `; see "Rehearse a move" in dnssec.md`}
+	const rule = "transfers to outside servers are withheld, except to those in the NS records that respond without keys: "
+	return []string{rule + whyContained + `; see "Rehearse a move" in dnssec.md`}
 }
 
 // mayRehearse reports whether z is a public zone of ours that is unsigned, although it is to be signed. z may be nil.
