@@ -64,6 +64,10 @@ func (w *Watcher) resolveZone(ctx context.Context, c *comparison, usual netip.Ad
 	if _, err := w.askUncached(ctx, usual, topDomainAbove(c.name), outside.Recursive); err != nil {
 		return resolution{unanswered, usual, fmt.Sprintf("resolver %s: %v", usual, err)}
 	}
+	// A refusal is the resolver's own policy. One that has tried to reach us reports SERVFAIL.
+	if response != nil && response.Rcode == dns.RcodeRefused {
+		return resolution{resolver: usual}
+	}
 	why := "the answer comes from another zone"
 	if failure != nil {
 		why = failure.Error()
@@ -79,13 +83,7 @@ func (w *Watcher) returnsZone(ctx context.Context, resolver netip.AddrPort, name
 
 // isLocalView reports whether a resolver has its own data for the zone, or blocks it, as those of companies do.
 func (c *comparison) isLocalView(r *dns.Msg) bool {
-	if r == nil {
-		return false
-	}
-	if r.Rcode == dns.RcodeRefused {
-		return true // a resolver that has tried to reach us reports SERVFAIL
-	}
-	answered := r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError
+	answered := r != nil && (r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError)
 	return answered && (r.Authoritative || c.leadsToUs())
 }
 

@@ -115,6 +115,20 @@ func TestOutageThatBeginsWithAReboot(t *testing.T) {
 	})
 }
 
+func TestResolverThatRefusesAllEndsNoOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.install("ns1")
+		n.change(func() { n.spoil(resolverAddr, "example", fail) })
+		refuseUncached := func(r *dns.Msg) {
+			if _, isCached := dns.TypeToString[r.Question[0].Qtype]; !isCached {
+				refuse(r)
+			}
+		}
+		n.change(func() { n.spoil(resolverAddr, "", refuseUncached) })
+		m.expect("with a resolver that refuses all new questions", "name-servers-failing")
+	})
+}
+
 func TestDomainOfTheNameServers(t *testing.T) {
 	const hosted = "@ NS ns1.z0.org.\n"
 	simulate(t, func(t *testing.T, n *internet) {
