@@ -148,7 +148,9 @@ func TestRehearsalReachesItsOwnSecondary(t *testing.T) {
 			p := newProvider(n)
 			m := p.startWithoutKeys()
 			m.expectServed("at first", false)
-			n.locked(func() { n.secondary = map[string]*zone.Zone{"unsigned": m.serving(example), "signed": p.signed}[copyThere] })
+			n.locked(func() {
+				n.secondary = map[string]*zone.Zone{"unsigned": m.serving(example), "signed": p.signed}[copyThere]
+			})
 			if err := m.requestTransfer(secondaryAddr); (err == nil) != want {
 				t.Errorf("a listed name server whose copy is %s: got %v, want transfer = %t", copyThere, err, want)
 			}
