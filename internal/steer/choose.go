@@ -74,6 +74,7 @@ type Chooser struct {
 	skipped [MaxSites + 1]SiteID
 	skips   int
 	seen    [seenWords]uint64
+	lent    []Member // see LendMembers
 }
 
 // NewChooser returns a Chooser with buffers preallocated for the largest RRset, and for the

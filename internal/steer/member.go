@@ -37,18 +37,29 @@ type Member struct {
 }
 
 // Members returns the rule's records of a type, in RRset order. It returns nil for other types.
-func (in *Inputs) Members(r *Rule, t wire.Type) []Member {
+func (in *Inputs) Members(r *Rule, t wire.Type) []Member { return in.fillMembers([]Member{}, r, t) }
+
+// LendMembers is like Inputs.Members, but its next call overwrites the result. Clear the result after use, so that
+// an idle Chooser keeps no old zone in memory.
+func (c *Chooser) LendMembers(in *Inputs, r *Rule, t wire.Type) []Member {
+	c.lent = in.fillMembers(c.lent, r, t)
+	return c.lent
+}
+
+// fillMembers returns the rule's records of a type, in spare if that has room.
+func (in *Inputs) fillMembers(spare []Member, r *Rule, t wire.Type) []Member {
+	reserve := func(n int) []Member { return slices.Grow(spare[:0], n)[:n] }
 	if !r.Steers(t) {
 		return nil
 	}
 	if f, ok := familyFor(r, t); ok {
-		list := make([]Member, len(r.family[f].members))
+		list := reserve(len(r.family[f].members))
 		for i := range list {
 			list[i] = in.Member(r, f, i)
 		}
 		return list
 	}
-	list := make([]Member, len(r.hosts))
+	list := reserve(len(r.hosts))
 	for i := range r.hosts {
 		h := &r.hosts[i]
 		list[i] = in.view(r, &h.member)

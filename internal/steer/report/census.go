@@ -131,7 +131,7 @@ func (c *Census) LosesLastNode(before *Census) bool {
 func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.Chooser) (list []Census) {
 	m := &steer.Inputs{LiveProgram: b, Verdicts: v, NoClient: true}
 	for _, t := range r.TypeList() {
-		members := m.Members(r, t)
+		members := c.LendMembers(m, r, t)
 		c.Reset()
 		var res steer.Result
 		var trace steer.Trace
@@ -160,6 +160,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 			one.Step = one.countStep(r, members, &res)
 			one.LostFamily = res.Stage == steer.OtherFamily && servingStepHas(m, r, t, c)
 		}
+		clear(members)
 		list = append(list, one)
 	}
 	return list
