@@ -82,11 +82,13 @@ func runsWithCompose(m *machine) {
 	m.expect("podman port geodns_geodns_1 | sort", `^7947/tcp -> 192.0.2.53:7947\n7948/tcp -> 192.0.2.53:7948$`) // for takeover
 	m.expect(inCompose+"server grep -c BEGIN /etc/ssl/certs/ca-certificates.crt", `^\d{3}$`)
 
-	// The new setting works only after a reload, which needs the control socket.
+	// The server may apply the commit's configuration before the pull asks it to, so only its own log always has the change.
 	m.run(`echo https://192.0.2.80/chat | install -m 640 -g 65532 /dev/stdin /srv/geodns/config/chat.secret
 		cd author; cp ~/with-chat.yaml geodns.yaml; echo 'new A 192.0.2.7' >>zones/example.org.zone
 		git commit -qam chat; git push -q origin HEAD:main`)
-	m.await(inCompose+"podman logs geodns_pull_1; ask new.example.org", `(?s)checked out commit.*changed: notifications.*192.0.2.7\z`)
+	m.await(inCompose+"podman logs geodns_pull_1; ask new.example.org", `(?s)checked out commit.*192.0.2.7\z`)
+	m.await("podman logs geodns_geodns_1", `"config-changed","keys":"notifications`)
+	m.await("podman logs geodns_geodns_1", `"command-received","command":"reload"`) // the pull reaches the control socket
 	m.expect(inCompose+"server geodns notifications test; cat ~/webhooks", `"event": *"test"`)
 
 	m.expect(inCompose+"server geodns backup - >geodns-backup.tar; tar -tf geodns-backup.tar", `(?s)var/lib/geodns/geodns.db\n.*etc/geodns/chat.secret`)
