@@ -216,6 +216,9 @@ func isWriting(current *settings.Current) bool { return current.Role().Phase == 
 // Unchallenged implements primary.Members.
 func (m *Member) Unchallenged() bool {
 	s := m.Settings.Role()
+	if !s.Phase.Leads() {
+		return false // a former primary may still be finishing a version
+	}
 	heard := network{m.Fleet}.Heard()
 	return !slices.ContainsFunc(fleetOf(m.Settings).Others(), func(other config.Member) bool {
 		r, ok := heard[other.Name]

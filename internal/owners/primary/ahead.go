@@ -152,7 +152,7 @@ func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
 
 // Members is the other servers in fleet.servers. member.Member implements it.
 type Members interface {
-	// Unchallenged reports whether all of them are heard, and none has a higher term.
+	// Unchallenged reports whether this server leads, all of them are heard, and none has a higher term.
 	Unchallenged() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone string) (acknowledge func() error)
