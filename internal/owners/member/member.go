@@ -214,10 +214,13 @@ func (m *Member) Writing() bool { return m != nil && isWriting(m.Settings) }
 func isWriting(current *settings.Current) bool { return current.Role().Phase == role.Writing }
 
 // Unchallenged implements primary.Members.
-func (m *Member) Unchallenged() bool {
+func (m *Member) Unchallenged(after time.Time) bool {
 	s := m.Settings.Role()
 	if !s.Phase.Leads() {
 		return false // a former primary may still be finishing a version
+	}
+	if time.Since(after) <= role.HeardFor {
+		return false // earlier reports still count, such as those that waited in the socket of a frozen server
 	}
 	heard := network{m.Fleet}.Heard()
 	return !slices.ContainsFunc(fleetOf(m.Settings).Others(), func(other config.Member) bool {

@@ -141,28 +141,28 @@ func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
 	if wire.NameString(apex) == pr.Settings.Config().Catalog.Produce {
 		return 0, false
 	}
-	serial, newer = pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
+	serial, seen, newer := pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
 	// A serial from passSerial bridges the time until the secondary is polled.
 	if x, z := pr.zones.Get(apex), pr.Publisher.Serving(apex); !newer && z != nil &&
 		pr.briefer.decides(apex, x.briefedBy) && wire.NewerSerial(x.briefed, z.Serial()) {
-		return x.briefed, !pr.mayBeSuccessors(apex, x.briefed)
+		return x.briefed, !pr.mayBeSuccessors(apex, x.briefed, time.Time{}) // a server that has just started has no outdated reports
 	}
-	return serial, newer && !pr.mayBeSuccessors(apex, serial)
+	return serial, newer && !pr.mayBeSuccessors(apex, serial, seen)
 }
 
 // Members is the other servers in fleet.servers. member.Member implements it.
 type Members interface {
-	// Unchallenged reports whether this server leads, all of them are heard, and none has a higher term.
-	Unchallenged() bool
+	// Unchallenged reports whether this server leads, all of them were heard after a time, and none has a higher term.
+	Unchallenged(after time.Time) bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone string) (acknowledge func() error)
 }
 
 // mayBeSuccessors reports whether a secondary's serial may be that of a member which was promoted without
 // this server's knowledge. Passing it would undo the jump that fences this server.
-func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32) bool {
+func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, seen time.Time) bool {
 	z := pr.Publisher.Serving(apex)
-	return pr.Members != nil && z != nil && serial-z.Serial() > publish.TakeoverLead/2 && !pr.Members.Unchallenged()
+	return pr.Members != nil && z != nil && serial-z.Serial() > publish.TakeoverLead/2 && !pr.Members.Unchallenged(seen)
 }
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.
