@@ -141,13 +141,13 @@ func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
 	if wire.NameString(apex) == pr.Settings.Config().Catalog.Produce {
 		return 0, false
 	}
-	serial, seen, newer := pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
+	serial, jumped, newer := pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
 	// A serial from passSerial bridges the time until the secondary is polled.
 	if x, z := pr.zones.Get(apex), pr.Publisher.Serving(apex); !newer && z != nil &&
 		pr.briefer.decides(apex, x.briefedBy) && wire.NewerSerial(x.briefed, z.Serial()) {
-		return x.briefed, !pr.mayBeSuccessors(apex, x.briefed, time.Time{}) // a server that has just started has no outdated reports
+		serial, newer = x.briefed, true
 	}
-	return serial, newer && !pr.mayBeSuccessors(apex, serial, seen)
+	return serial, newer && !pr.mayBeSuccessors(apex, serial, jumped)
 }
 
 // Members is the other servers in fleet.servers. member.Member implements it.
@@ -160,9 +160,10 @@ type Members interface {
 
 // mayBeSuccessors reports whether a secondary's serial may be that of a member which was promoted without
 // this server's knowledge. Passing it would undo the jump that fences this server.
-func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, seen time.Time) bool {
+func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, jumped time.Time) bool {
 	z := pr.Publisher.Serving(apex)
-	return pr.Members != nil && z != nil && serial-z.Serial() > publish.TakeoverLead/2 && !pr.Members.Unchallenged(seen)
+	isFarAhead := z != nil && wire.NewerSerial(serial, z.Serial()) && serial-z.Serial() > publish.TakeoverLead/2
+	return pr.Members != nil && isFarAhead && !pr.Members.Unchallenged(jumped)
 }
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.

@@ -224,20 +224,23 @@ func (p *pair) compare(now time.Time) {
 	p.compareRecords(now)
 }
 
-// Newest returns the newest serial last seen on any peer, when it was first seen there, and whether it is newer than
-// ours. It considers only peers for which include returns true.
-func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial uint32, seen time.Time, newer bool) {
+// Newest returns the newest serial last seen on any peer, and whether it is newer than ours. If that peer used to
+// follow us, jumped is when the serial was first seen there. It considers only peers for which include returns true.
+func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial uint32, jumped time.Time, newer bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	z := w.zones[string(apex)]
 	if z == nil {
-		return 0, seen, false
+		return 0, jumped, false
 	}
 	serial = z.serial()
 	for _, p := range z.pairs {
 		if p.known && wire.NewerSerial(p.serial, serial) && include(p.peer.addr) {
-			serial, seen, newer = p.serial, p.arrived, true
+			serial, jumped, newer = p.serial, time.Time{}, true
+			if p.followed {
+				jumped = p.arrived
+			}
 		}
 	}
-	return serial, seen, newer
+	return serial, jumped, newer
 }
