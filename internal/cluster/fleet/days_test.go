@@ -88,20 +88,28 @@ func TestDeployedNodeServesBesideItsReplacement(t *testing.T) {
 
 // The node hangs whether it has clients or not, so each return costs requests.
 func TestNodeThatKeepsHangingStaysOut(t *testing.T) {
-	for _, servers := range []int{1, 3} {
+	for _, c := range []struct {
+		servers int
+		calm    time.Duration
+		tries   int
+	}{
+		{1, 25 * time.Second, 1},
+		{3, 25 * time.Second, 1},
+		{3, 40 * time.Second, 2}, // long enough for an ordinary return as well
+	} {
 		s := newDay(0, 1, 1).loadSetting
-		s.servers = servers
-		withLoadRun(t, fmt.Sprint(servers), &s, func(t *testing.T, x *loadRun) {
+		s.servers = c.servers
+		withLoadRun(t, c.calm.String(), &s, func(t *testing.T, x *loadRun) {
 			returns := 0
 			for range 8 {
 				x.suffer(firstNode, slow, 15*time.Second)
-				x.pass(25*time.Second, 0)
+				x.pass(c.calm, 0)
 				if slices.Contains(x.cluster.servers[0].lookUp(0, visitorAt(0, 0), 0), firstNode) {
 					returns++
 				}
 			}
-			if returns > 1 {
-				t.Errorf("the node got clients again after %d of 8 hangs, want at most one try", returns)
+			if returns > c.tries {
+				t.Errorf("the node got clients again after %d of 8 hangs, want at most %d", returns, c.tries)
 			}
 		})
 	}

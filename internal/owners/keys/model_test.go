@@ -64,6 +64,7 @@ type internet struct {
 	mu        sync.Mutex
 	ds        []dns.RR
 	secondary *zone.Zone
+	expired   bool            // makes the secondary answer SERVFAIL, as BIND does without a valid copy
 	silent    map[string]bool // by address
 	asked     []string
 	dsQueries int
@@ -143,6 +144,8 @@ func (n *internet) Exchange(ctx context.Context, _ dnsclient.Client, to netip.Ad
 	switch r.RecursionAvailable = at == "192.0.2.53"; {
 	case n.silent[at]:
 		return nil, dnsclient.ErrTimeout
+	case !r.RecursionAvailable && n.expired:
+		r.Rcode = dns.RcodeServerFailure
 	case !r.RecursionAvailable && n.secondary == nil:
 		r.Rcode = dns.RcodeRefused
 	case !r.RecursionAvailable:

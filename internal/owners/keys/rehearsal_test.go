@@ -143,13 +143,14 @@ func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 // The inside view of a signed domain looks like a rehearsal that never ends, and its secondary must not expire.
 func TestRehearsalReachesItsOwnSecondary(t *testing.T) {
 	t.Parallel()
-	for copyThere, want := range map[string]bool{"none": true, "unsigned": true, "signed": false} {
+	for copyThere, want := range map[string]bool{"none": true, "expired": true, "unsigned": true, "signed": false} {
 		simulate(t, func(t *testing.T, n *internet) {
 			p := newProvider(n)
 			m := p.startWithoutKeys()
 			m.expectServed("at first", false)
 			n.locked(func() {
 				n.secondary = map[string]*zone.Zone{"unsigned": m.serving(example), "signed": p.signed}[copyThere]
+				n.expired = copyThere == "expired"
 			})
 			if err := m.requestTransfer(secondaryAddr); (err == nil) != want {
 				t.Errorf("a listed name server whose copy is %s: got %v, want transfer = %t", copyThere, err, want)
