@@ -162,8 +162,18 @@ type Members interface {
 // this server's knowledge. Passing it would undo the jump that fences this server.
 func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, jumped time.Time) bool {
 	z := pr.Publisher.Serving(apex)
-	isFarAhead := z != nil && wire.NewerSerial(serial, z.Serial()) && serial-z.Serial() > publish.TakeoverLead/2
-	return pr.Members != nil && isFarAhead && !pr.Members.Unchallenged(jumped)
+	if pr.Members == nil || z == nil || !isTakeoverAhead(serial, z) {
+		return false
+	}
+	// A member's serial is better evidence than its report, which may be outdated. If this server is still the primary,
+	// that member takes its version under any serial.
+	ofMembers, _, newer := pr.watcher.Newest(apex, pr.Settings.Config().Fleet.IsMember)
+	return (newer && isTakeoverAhead(ofMembers, z)) || !pr.Members.Unchallenged(jumped)
+}
+
+// isTakeoverAhead reports whether a serial is so far ahead of z that a takeover explains it better than edits do.
+func isTakeoverAhead(serial uint32, z *zone.Zone) bool {
+	return wire.NewerSerial(serial, z.Serial()) && serial-z.Serial() > publish.TakeoverLead/2
 }
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.

@@ -67,17 +67,22 @@ func TestStripsOf(t *testing.T) {
 	}
 }
 
-// A catalog that was extended must list the same zones as one made from all files.
-func TestProducedCatalogFollowsFiles(t *testing.T) {
-	cfg, dir, r := config.Default(), t.TempDir(), suite.Rand(t, 1)
-	cfg.ShrinkLimit, cfg.Catalog.Produce = 0, "cat."
+func newPrimary(t *testing.T, cfg *config.Config, dir string) *Primary {
 	current, err := settings.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Dir: zonedir.New(dir), World: world.NewCurrent()}
 	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Rules: current})
-	f := New(parts, &persist.Store{Parts: parts}).Catalog
+	return New(parts, &persist.Store{Parts: parts})
+}
+
+// A catalog that was extended must list the same zones as one made from all files.
+func TestProducedCatalogFollowsFiles(t *testing.T) {
+	cfg, dir, r := config.Default(), t.TempDir(), suite.Rand(t, 1)
+	cfg.ShrinkLimit, cfg.Catalog.Produce = 0, "cat."
+	pr := newPrimary(t, cfg, dir)
+	f, current := pr.Catalog, pr.Settings
 	f.Dir.Quiet, f.Dir.ShrinkLimit = 0, 0
 	for i := range 60 {
 		name := fmt.Sprintf("z%d.", r.IntN(12))
