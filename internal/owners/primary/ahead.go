@@ -165,10 +165,10 @@ func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, jumped time.Time)
 	if pr.Members == nil || z == nil || !isTakeoverAhead(serial, z) {
 		return false
 	}
-	// A member's serial is better evidence than its report, which may be outdated. If this server is still the primary,
-	// that member takes its version under any serial.
-	ofMembers, _, newer := pr.watcher.Newest(apex, pr.Settings.Config().Fleet.IsMember)
-	return (newer && isTakeoverAhead(ofMembers, z)) || !pr.Members.Unchallenged(jumped)
+	// A member's serial is better evidence than its report, which may be outdated.
+	ofMembers, memberJumped, _ := pr.watcher.Newest(apex, pr.Settings.Config().Fleet.IsMember)
+	memberHasLeft := !memberJumped.IsZero() && isTakeoverAhead(ofMembers, z)
+	return memberHasLeft || !pr.Members.Unchallenged(jumped)
 }
 
 // isTakeoverAhead reports whether a serial is so far ahead of z that a takeover explains it better than edits do.

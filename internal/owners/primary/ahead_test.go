@@ -38,10 +38,12 @@ func (s *surroundings) Poll(_ context.Context, p converge.Peer, _ []byte) (fetch
 	return fetch.SOAResult{Serial: s.serials[p.Addr]}, nil
 }
 
-func (s *surroundings) setSerials(member, outside uint32) {
+type serials struct{ member, outside uint32 }
+
+func (s *surroundings) setSerials(to serials) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.serials = map[netip.AddrPort]uint32{memberAddr: member, outsideAddr: outside}
+	s.serials = map[netip.AddrPort]uint32{memberAddr: to.member, outsideAddr: to.outside}
 }
 
 // startPrimary returns a primary that serves one zone with serial 10, and watches it on both servers.
@@ -68,27 +70,29 @@ func TestSuccessorsSerialIsNotPassed(t *testing.T) {
 	const behind, near, far = 9, 15, 10 + publish.TakeoverLead
 	const soon, late = 20 * time.Second, time.Hour
 	for _, c := range []struct {
-		name                          string
-		outsideFirst, member, outside uint32
-		after                         time.Duration
-		passes                        bool
+		name        string
+		first, then serials
+		after       time.Duration
+		passes      bool
 	}{
-		{"a member has jumped", behind, far, behind, late, false},
-		{"both have jumped", behind, far, far + 1, late, false},
-		{"an outside secondary has just jumped", behind, behind, far, soon, false},
-		{"an outside secondary jumped long ago", behind, behind, far, late, true},
-		{"an outside secondary has another provider's serial", far, behind, far, soon, true},
-		{"both are a little ahead", behind, near, near, soon, true},
+		{"a member has jumped", serials{behind, behind}, serials{far, behind}, late, false},
+		{"both have jumped", serials{behind, behind}, serials{far, far + 1}, late, false},
+		{"an outside secondary has just jumped", serials{behind, behind}, serials{behind, far}, soon, false},
+		{"the same, and a member was first seen ahead", serials{far, behind}, serials{far, far}, soon, false},
+		{"an outside secondary jumped long ago", serials{behind, behind}, serials{near, far}, late, true},
+		{"an outside secondary has another provider's serial", serials{behind, far}, serials{behind, far}, soon, true},
+		{"a new member has that serial too", serials{far, far}, serials{far, far}, soon, true},
+		{"both are a little ahead", serials{behind, behind}, serials{near, near}, soon, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &surroundings{}
-				s.setSerials(behind, c.outsideFirst)
+				s.setSerials(c.first)
 				pr, apex := s.startPrimary(t)
 				time.Sleep(time.Second)
-				s.setSerials(c.member, c.outside)
+				s.setSerials(c.then)
 				time.Sleep(c.after)
-				want := max(c.member, c.outside)
+				want := max(c.then.member, c.then.outside)
 				if serial, passes := pr.NewerSerial(apex); serial != want || passes != c.passes {
 					t.Errorf("NewerSerial() = %d, %t, want %d, %t", serial, passes, want, c.passes)
 				}

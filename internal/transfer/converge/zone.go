@@ -224,8 +224,8 @@ func (p *pair) compare(now time.Time) {
 	p.compareRecords(now)
 }
 
-// Newest returns the newest serial last seen on any peer, and whether it is newer than ours. If that peer used to
-// follow us, jumped is when the serial was first seen there. It considers only peers for which include returns true.
+// Newest returns the newest serial last seen on any peer, and whether it is newer than ours. jumped is when a peer
+// that used to follow us last showed a new serial ahead of ours, or zero. It considers only peers for which include returns true.
 func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial uint32, jumped time.Time, newer bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -235,11 +235,14 @@ func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial
 	}
 	serial = z.serial()
 	for _, p := range z.pairs {
-		if p.known && wire.NewerSerial(p.serial, serial) && include(p.peer.addr) {
-			serial, jumped, newer = p.serial, time.Time{}, true
-			if p.followed {
-				jumped = p.arrived
-			}
+		if !p.known || !wire.NewerSerial(p.serial, z.serial()) || !include(p.peer.addr) {
+			continue
+		}
+		if wire.NewerSerial(p.serial, serial) {
+			serial, newer = p.serial, true
+		}
+		if p.followed {
+			jumped = due.Later(jumped, p.arrived)
 		}
 	}
 	return serial, jumped, newer
