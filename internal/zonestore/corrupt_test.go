@@ -146,6 +146,22 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	return lost
 }
 
+// countBlobsHit returns the number of blobs in the leaves that differ in file. No fixed number bounds the loss: one leaf can
+// hold blobs of most zones, and whether a freed page still has a copy varies from run to run.
+func (in *sample) countBlobsHit(file []byte) (hit int) {
+	for at := 0; at < len(in.file); at += samplePage {
+		head := in.file[at:]
+		if number64(head) != uint64(at/samplePage) || number16(head[8:]) != pageLeaf {
+			continue
+		}
+		end := at + (1+int(number32(head[12:])))*samplePage
+		if end > len(file) || !bytes.Equal(file[at:end], in.file[at:end]) {
+			hit += int(number16(head[10:]))
+		}
+	}
+	return hit
+}
+
 // Regression: one corrupt octet rolled all zones back to their files, lowering their serials, while
 // the server reported ready. This happened in 85 of 100 random corruptions.
 func TestDamaged(t *testing.T) {
@@ -173,12 +189,11 @@ func TestDamaged(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) { // in a fixed order, so that the seed repeats the damage
 		damage := kinds[kind]
 		t.Run(kind, func(t *testing.T) {
-			most := 0
 			for i := range suite.Count(t, 12, 25) {
-				most = max(most, in.open(t, damage(bytes.Clone(in.file)), fmt.Sprintf("%s %d", kind, i)))
-			}
-			if kind != "truncated" && most > 30 {
-				t.Errorf("%d of %d zones are lost by one", most, len(in.zones))
+				file, what := damage(bytes.Clone(in.file)), fmt.Sprintf("%s %d", kind, i)
+				if lost, hit := in.open(t, file, what), in.countBlobsHit(file); lost > hit {
+					t.Errorf("%s: %d zones are lost, want at most %d, one for each blob in the damaged pages", what, lost, hit)
+				}
 			}
 		})
 	}
