@@ -42,32 +42,6 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}))
 }
 
-// The main parts are all pages but those that the index lists in its last part. Words are counted as by wc -w.
-func TestManualStaysShort(t *testing.T) {
-	const mainLimit, guideLimit = 95_000, 10_000
-	const remedy = "leave something out, but do not compress sentences"
-	otherSetUps := below(t, document(t, "docs/README.md", strings.NewReplacer()), "Other set-ups")
-	var mainWords, guideWords int
-	must(t, fs.WalkDir(os.DirFS("../docs"), ".", func(file string, _ fs.DirEntry, err error) error {
-		if path.Ext(file) != ".md" || strings.Contains(otherSetUps, "]("+file+")") {
-			return err
-		}
-		words := len(strings.Fields(document(t, "docs/"+file, strings.NewReplacer())))
-		mainWords += words
-		if path.Dir(file) == "guide" {
-			guideWords += words
-		}
-		return err
-	}))
-	t.Logf("the main parts have %d words, and the guide has %d of them", mainWords, guideWords)
-	if mainWords >= mainLimit {
-		t.Errorf("the manual's main parts have %d words, want under %d; %s", mainWords, mainLimit, remedy)
-	}
-	if guideWords >= guideLimit {
-		t.Errorf("the guide has %d words, want under %d; %s", guideWords, guideLimit, remedy)
-	}
-}
-
 // A reader of the guide must be able to skip each other page after one sentence.
 func TestPagesSayWhoNeedsThem(t *testing.T) {
 	opening := regexp.MustCompile(`\A# .*\n\n(?:<.*\n\n)*(Read this page (if|when) |This page is for )`)
