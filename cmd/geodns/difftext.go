@@ -52,6 +52,10 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.name(&n, d.WeighedBy)
 	}
 	w.omitted(len(d.Names), w.most, "names")
+	for _, note := range firstOf(d.Notes, w.most) {
+		w.printf("note: %s\n\n", w.escape(note))
+	}
+	w.omitted(len(d.Notes), w.most, "notes")
 	if l := d.Log; l != nil {
 		w.printf("%d of %d logged queries are for steered names.\n", l.Steered, l.Questions)
 	}

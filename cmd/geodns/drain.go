@@ -42,6 +42,8 @@ The command is refused if a steered name would lose its last live node, unless y
 answers given from now on expire by then. A site or node can have several drains, and a new
 one never shortens an existing one. To shorten a drain, first cancel it with geodns undrain.
 
+A drain never moves a name that has "failover=manual". It prints the command that does.
+
 With --name, only those steered names stop using the site or node. Secondaries with an
 older release ignore such a drain.`,
 		Example: `  geodns drain lon --dry-run
@@ -300,6 +302,12 @@ func movedText(f *control.Failback) string {
 	hasStandIn := before != "" || after != ""
 	moves := cmp.Or(before, f.Before.Step) != cmp.Or(after, f.After.Step)
 	switch {
+	case f.Command != "" && f.After.PrimaryLost:
+		return serves + " stays active (failover=manual); check the primary's site from outside; to move the clients, run: " + f.Command
+	case f.Command != "":
+		return serves + " stays active (failover=manual); to move the clients, run: " + f.Command
+	case f.After.Manual && f.After.Held:
+		return serves + " stays active (failover=manual), and no other choice is up"
 	case hasStandIn && !moves:
 		return serves + " keeps serving"
 	case !f.Same && manual:
@@ -310,7 +318,8 @@ func movedText(f *control.Failback) string {
 		return activeStepText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) +
 			" stays active until another node is writable"
 	case f.After.PrimaryLost && f.After.Held:
-		return serves + " stays active: the primary is unreachable; to switch, run geodns failback --to STEP on this server"
+		return serves + " stays active: the primary is unreachable; check its site from outside; " +
+			"to switch, run geodns failback --to STEP --local on this server"
 	case manual && !f.After.First:
 		return serves + " stays active until you run geodns failback"
 	}

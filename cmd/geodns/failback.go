@@ -25,6 +25,7 @@ func newFailback() *cobra.Command {
 		Long: `Failback switches a name to the first healthy step in its "order=" list, or to the
 step given with --to. It prints the answers before and after the switch. The zone's
 policy takes over again when the step goes down or the "failback=" duration elapses.
+With "failover=manual", the name stays at the step until you run this command again.
 
 Switching to a step that is down, flaky or drained requires --force. A forced step stays
 active while it is down; the policy applies again once it has recovered. If the health
@@ -119,8 +120,14 @@ func doneText(x *control.Failback, dry bool) string {
 
 func nextText(x *control.Failback) string {
 	switch {
-	case x.After.By == steer.ByForce:
+	case x.After.By == steer.ByForce && !x.After.Manual:
 		return " (forced until it recovers)"
+	case x.After.By == control.ByCutOff && x.Members == 2:
+		return " on this server. The primary is unreachable, and adopts this decision when it returns. " +
+			"If the primary still answers clients, repeat the command there"
+	case x.After.By == control.ByCutOff && x.Members > 2:
+		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. " +
+			"The primary adopts this decision when it returns"
 	case x.After.By == control.ByCutOff:
 		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. " +
 			"When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"

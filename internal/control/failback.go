@@ -35,6 +35,8 @@ type FailoverState struct {
 	Commands    uint64 `json:"commands"`
 	Turns       uint64 `json:"turns"`
 	PrimaryLost bool   `json:"primary-lost"`
+	// Manual is set if the policy has failover=manual.
+	Manual bool `json:"manual,omitempty"`
 	// Held is set if the step stays active although it is not up.
 	Held bool `json:"held"`
 	// Back is when a preferred step will take over if health stays the same, or zero for never.
@@ -92,6 +94,10 @@ type Failback struct {
 	Same     bool   `json:"same"` // the step was already active
 	// Skipped says, for each preferred step, why a command without a step did not choose it, and what to do.
 	Skipped []string `json:"skipped,omitempty"`
+	// Command moves the clients that a drain leaves in place because of failover=manual. It is empty if no other step is up.
+	Command string `json:"command,omitempty"`
+	// Members is the length of fleet.servers, if the zone comes from one of them.
+	Members int `json:"members,omitempty"`
 }
 
 // AnswerChange is the change in the answers for one record type.

@@ -314,7 +314,7 @@ type Name struct {
 	Writer  bool         `json:"writer"`
 	Records Records      `json:"records"`
 	Sites   []SiteRecord `json:"sites"`
-	// Step is the failover step that answers point to, unless that is a site.
+	// Step is the failover step that answers point to.
 	Step StepRecord `json:"step,omitzero"`
 	// Stranded lists the sites that only=yes keeps some clients at, although they have no live record.
 	Stranded []string `json:"stranded,omitempty"`

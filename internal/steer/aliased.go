@@ -226,7 +226,7 @@ func (b *ruleBuilder) aliasStep(what string, answered bool) (s step, ok bool) {
 // awaitsTarget reports whether the first choice of a step must wait, because a preferred step may be about
 // to get its first addresses. Until then, queries get the first step that is up.
 func (fo failover) awaitsTarget() bool {
-	if !fo.pending || fo.needsWriter != nil {
+	if !fo.pending || fo.needsWriter != nil || fo.Spec.ByHand {
 		return false
 	}
 	preferred := fo.steps

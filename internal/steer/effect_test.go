@@ -36,6 +36,7 @@ var effectRows = []effectRow{
 	{"steer", "type=A", ""},
 	{"steer", "policy=nearest", ""},
 	{"steer", "order=nyc,lon", ""},
+	{"steer", "failover=manual", "failback=manual"},
 	{"steer", "failback=manual", ""},
 	{"steer", "failback=10m", ""},
 	{"steer", "lead=self", "failback=manual"},

@@ -51,6 +51,16 @@ func (lp *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bo
 	return s, no, nil
 }
 
+// Standby returns the first step that is up, apart from the active one, or "".
+func (in *Inputs) Standby(r *Rule) string {
+	for i := range r.steps {
+		if i != r.active(in) && r.under(in).isUp(i) {
+			return r.steps[i].name
+		}
+	}
+	return ""
+}
+
 // WhyNotUp returns the reason that a step, by its index in order=, is not up.
 func (in *Inputs) WhyNotUp(r *Rule, step int) string { return r.under(in).why(&r.steps[step]) }
 

@@ -48,6 +48,9 @@ func (b *ruleBuilder) order() {
 	dualStack := r.family[V4].present && r.family[V6].present
 	joinsFamilies := func(s step) bool { return s.hasSite() || (r.holdsFamily(&s, V4) && r.holdsFamily(&s, V6)) }
 	r.orderPerFamily = r.needsWriter == nil && dualStack && !slices.ContainsFunc(r.steps, joinsFamilies)
+	if b.spec.ByHand {
+		b.restrictToCommands()
+	}
 }
 
 // step compiles one name in order=.
@@ -123,6 +126,9 @@ func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t 
 	if active := r.active(in); active >= 0 {
 		if c.step(in, r, f, &r.steps[active], p, res, t) {
 			c.chosenStep = active
+			if r.Spec.ByHand && p.stage == AsIfUndrained {
+				c.preferLive(in, r, f)
+			}
 			return true
 		}
 		// With an order for each family, an active step of the other family does not bind this one.
@@ -236,8 +242,11 @@ func (c *Chooser) stepRecords(in *Inputs, r *Rule, f Family, s *step, p pass, re
 
 // active returns the step activated by a command or an earlier failure, or -1.
 func (r *Rule) active(in *Inputs) int {
-	if n := in.now(r); n != nil && int(n.Active) <= len(r.steps) {
+	if n := in.now(r); n != nil && n.Active > 0 && int(n.Active) <= len(r.steps) {
 		return int(n.Active) - 1
+	}
+	if r.Spec.ByHand && r.FailsOver() {
+		return 0 // even before the first decision, health must not choose the step
 	}
 	return -1
 }

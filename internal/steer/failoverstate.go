@@ -50,6 +50,8 @@ type FailoverState struct {
 	Copy           bool          `json:",omitzero"`
 	Link           decision.Link `json:"-"`
 	Follows, Ahead bool          `json:"-"`
+	// ByHand is set if the policy has failover=manual.
+	ByHand bool `json:"-"`
 }
 
 // failover evaluates the steps of a rule under one set of verdicts and drains.
@@ -89,6 +91,7 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	} else {
 		x.Step, x.By = "", ""
 	}
+	x.ByHand = fo.Spec.ByHand
 	x.Role = fo.needsWriter != nil
 	if x.Role {
 		again = fo.alarm(&x.FailoverState, at)
@@ -105,6 +108,8 @@ func (fo failover) nextFailoverState(before *RuleState, at time.Time) (x failove
 	switch {
 	case x.Step == "" && fo.awaitsTarget():
 		// The first choice has to wait.
+	case x.ByHand:
+		fo.awaitCommand(&x, at)
 	case fo.Shared():
 		again = due.First(again, fo.decide(&x, at))
 	default:
@@ -144,7 +149,7 @@ func (fo failover) describeActiveStep(x *failoverMemory) {
 		if fo.isUp(step) {
 			x.drainsWhileUp = fo.drains(&fo.steps[step])
 		} else {
-			movesOnProof := !x.Follows && !x.Role && x.By != ByForce
+			movesOnProof := !x.Follows && !x.Role && !x.ByHand && x.By != ByForce
 			x.Unproven = someStepIsUp && movesOnProof
 		}
 		// A drained writer keeps serving until another node becomes writable.

@@ -36,7 +36,12 @@ func (r *Rule) Shared() bool {
 func (p *Program) HasDecisions() bool { return len(p.active) > 0 }
 
 func (s *FailoverState) decision() decision.Decision {
-	return decision.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
+	d := decision.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
+	// A server that was cut off or rebuilt has missed commands, so its count cannot show that its own is the latest.
+	if s.ByHand && s.Commands > 0 {
+		d.At = max(s.Since.Unix(), 0)
+	}
+	return d
 }
 
 // moved reports whether the shared decision has changed since the initial one.
@@ -75,6 +80,7 @@ func (d Decisions) For(r *Rule, from string) FailoverState {
 		}
 		s := FailoverState{
 			Step: c.Active, Since: c.Since, Reason: c.Reason, Server: cmp.Or(c.By, from), Commands: c.Commands, Turns: c.Turns,
+			ByHand: r.Spec.ByHand,
 		}
 		if c.Force {
 			s.By = ByForce
@@ -104,7 +110,7 @@ func (fo failover) published() (FailoverState, decision.Link) {
 }
 
 // follow merges the primary's decision on a secondary. When a secondary is promoted to primary,
-// that ranks like an operator's command.
+// that ranks like an operator's command, except with failover=manual.
 func (fo failover) follow(x *failoverMemory, at time.Time) {
 	published, link := fo.published()
 	switch d := x.decision(); {
@@ -112,18 +118,22 @@ func (fo failover) follow(x *failoverMemory, at time.Time) {
 		x.adopt(d.Follow(published.decision(), link), &published, at)
 	case fo.in.Copy || x.Step == "":
 		// The primary has published nothing, or this is the primary and has chosen no step yet.
+	case x.ByHand:
+		fo.outrankNewcomers(x)
 	case x.Copy:
 		// This server was a secondary at the last evaluation.
 		x.countPromotion()
 	case !d.Counted():
-		// The failover has just become shared. If the active step is not the first, count one extra
-		// switch.
-		x.Turns = uint64(1 + min(fo.stepNamed(x.Step), 1))
+		// The failover has just become shared.
+		x.Turns = fo.initialTurns(x.Step)
 	}
 	x.Copy = fo.in.Copy
 	x.Link = link
 	x.Ahead = published.Step != "" && x.decision().Outranks(published.decision())
 }
+
+// initialTurns counts the first choice, and one more switch unless the step is the first.
+func (r *Rule) initialTurns(step string) uint64 { return uint64(1 + min(r.stepNamed(step), 1)) }
 
 // countPromotion makes a new primary's decision outrank the former primary's. It keeps who chose the step, and why.
 func (x *failoverMemory) countPromotion() {
@@ -155,7 +165,7 @@ func (fo failover) rank(x *failoverMemory, next decision.Decision) {
 
 // adopt adopts d, the result of merging the local decision with another server's.
 func (x *failoverMemory) adopt(d decision.Decision, other *FailoverState, at time.Time) {
-	if d.Step == x.Step && d.Commands == x.Commands && d.Turns == x.Turns {
+	if d.Step == x.Step && d.Commands == x.Commands && d.Turns == x.Turns && d.At == x.decision().At {
 		if x.By == ByForce && !d.Forced {
 			x.By = ByCommand
 		}
@@ -170,6 +180,9 @@ func (x *failoverMemory) adopt(d decision.Decision, other *FailoverState, at tim
 	x.Turns = d.Turns
 	x.adopted = at
 	x.Since = cmp.Or(other.Since, x.Since)
+	if x.decision().At != d.At {
+		x.Since = other.Since // a record without a time must not be outranked by its own copy
+	}
 	x.By = other.By
 	x.Reason = other.Reason
 	x.Server = other.Server
@@ -181,6 +194,8 @@ func (r *Rule) Merged(was *RuleState, reported FailoverState, at time.Time) (*Ru
 	if reported.Commands > x.Commands+maxLead || reported.Turns > x.Turns+maxLead {
 		return nil, errors.New("the failover decision counters are implausibly high")
 	}
+	x.ByHand = r.Spec.ByHand // a stored state lacks the field
+	reported.ByHand = r.Spec.ByHand
 	// Ignore an equal decision. A forced step that is up for a secondary may still be down for this
 	// server.
 	if reported.decision().Outranks(x.decision()) {

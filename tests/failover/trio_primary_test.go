@@ -24,7 +24,7 @@ func TestTrioCommand(t *testing.T) {
 	x.went("held", "lon", x.servers...)
 	x.t.Logf("ns2 obeyed after %v", x.failback("held", "nyc", x.two).Round(time.Millisecond))
 	x.shows(`held\.\S+ A: nyc serves.*by command.*primary unreachable`, x.two)
-	x.shows(`held\.\S+ A: .*lon.*switches only if you run geodns failback here`, x.three)
+	x.shows(`held\.\S+ A: .*lon.*switches only if you run geodns failback --local here`, x.three)
 	x.went("held", "lon", x.three)
 
 	returned := x.powerOn("held", "nyc")

@@ -44,6 +44,16 @@ var fleetCases = []remedy{
 		stop()
 		ns2.joins(ns1).start()
 	}},
+	{code: problem.FleetTagUnknown, play: func(l *lab) {
+		const manual = `www._steer TXT "v=steer2; check=none; policy=failover; order=192.0.2.1,192.0.2.2; failover=manual"`
+		records := []string{"www A 192.0.2.1", "www A 192.0.2.2", manual}
+		ns1, ns2 := l.server(), l.server()
+		ns1.joins(ns2).zone(records...).start()
+		stop := l.bareMember(ns2.Name, ns2.Addr, ns1, release15{})
+		ns1.reports().says("upgrade geodns on ns2")
+		stop()
+		ns2.joins(ns1).zone(records...).start()
+	}},
 	{code: problem.FleetDuplicateName, play: func(l *lab) {
 		ns1, ns2 := l.server(), l.server("identity: {id-server: ns1}")
 		ns1.joins(ns2).start()
@@ -123,7 +133,23 @@ func (s *server) awaitHeard(want int) {
 // foreignMember joins a server's fleet with its key, but without geodns's messages. It stands for a future release.
 func (l *lab) foreignMember(name, addr string, of *server) (stop func()) {
 	l.Helper()
+	return l.bareMember(name, addr, of, nil)
+}
+
+// release15 announces what release 1.5.0 does: format 1, and version 2 of the steering records.
+type release15 struct{}
+
+func (release15) NodeMeta(int) []byte             { return []byte("\x01\xa8\x01\x01\xd0\x01\x02") }
+func (release15) NotifyMsg([]byte)                {}
+func (release15) GetBroadcasts(int, int) [][]byte { return nil }
+func (release15) LocalState(bool) []byte          { return nil }
+func (release15) MergeRemoteState([]byte, bool)   {}
+
+// bareMember joins a server's fleet, and sends only what the delegate provides, which may be nil.
+func (l *lab) bareMember(name, addr string, of *server, d memberlist.Delegate) (stop func()) {
+	l.Helper()
 	c := memberlist.DefaultLANConfig()
+	c.Delegate = d
 	c.Name = name
 	c.BindAddr = addr
 	c.LogOutput = io.Discard

@@ -259,6 +259,9 @@ var (
 	FleetFormatUnknown = OfFleet.remembered("fleet-format-unknown", "Another name server runs a geodns release whose messages this "+
 		"server cannot read.",
 		fleetEnd)
+	FleetTagUnknown = OfFleet.present("fleet-tag-unknown",
+		"A zone has [`failover=manual`](fleet.md#failover-by-hand), but another name server runs a release that ignores the tag. "+
+			"That server may move clients by itself. Upgrade it to 1.6 or later.")
 	FleetDuplicateName = OfFleet.remembered("fleet-duplicate-name", "Two servers have the same name.",
 		fleetEnd)
 	FleetRosterUnavailable = OfFleet.remembered("fleet-roster-unavailable",

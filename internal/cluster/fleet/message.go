@@ -37,6 +37,7 @@ type message struct {
 	site, release string
 	formats       uint64 // the newest format understood
 	steering      uint64 // the sender's steeringVersion, or zero up to release 1.2.0
+	readsByHand   bool   // the sender knows failover=manual
 
 	// The state exchange.
 	targets []byte // the roster, 8 bytes per target
@@ -83,7 +84,7 @@ func (m *message) fields() []field {
 		16: {flag: &s.Isolated}, 17: {number: &s.Down}, 18: {number: &m.lasts},
 		19: {text: &m.site}, 20: {text: &m.release}, 21: {number: &m.formats},
 		22: {bytes: &m.targets}, 23: {text: &m.topic}, 24: {list: &m.values}, 25: {flag: &m.relayed},
-		26: {number: &m.steering}, 27: {bytes: &m.renews}, 28: {flag: &m.acceptsRenewals},
+		26: {number: &m.steering}, 27: {bytes: &m.renews}, 28: {flag: &m.acceptsRenewals}, 29: {flag: &m.readsByHand},
 	}
 }
 

@@ -32,12 +32,14 @@ type identity struct {
 	site, release string
 	unreadable    bool
 	oldSteering   bool
+	ignoresByHand bool
 }
 
 func identityOf(n *memberlist.Node) identity {
 	meta, err := decode(n.Meta)
 	oldSteering := err == nil && meta.steering < steeringVersion
-	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil, oldSteering}
+	ignoresByHand := err == nil && !meta.readsByHand
+	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil, oldSteering, ignoresByHand}
 }
 
 // conflict is a name whose addresses have not been tested yet.
@@ -87,7 +89,7 @@ func (f *Fleet) follow(p *peer, m *message) {
 		return
 	}
 	next := p.rival
-	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable, p.OldSteering}
+	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable, p.OldSteering, p.IgnoresByHand}
 	p.duplicate = duplicate{}
 	f.identify(p, next)
 }
@@ -109,6 +111,7 @@ func (f *Fleet) identify(p *peer, id identity) {
 	p.Address = id.address
 	p.Unreadable = id.unreadable
 	p.OldSteering = id.oldSteering
+	p.IgnoresByHand = id.ignoresByHand
 	p.found = time.Now()
 	f.sortPeers()
 	f.reportNow.Wake()

@@ -36,7 +36,8 @@ type savedPeer struct {
 	Verdicts  []health.State `json:"verdicts"`
 	Shared    []savedValue   `json:"shared"`
 
-	OldSteering bool `json:"old_steering,omitempty"`
+	OldSteering   bool `json:"old_steering,omitempty"`
+	IgnoresByHand bool `json:"ignores_by_hand,omitempty"`
 }
 
 type savedValue struct {
@@ -77,7 +78,7 @@ func (f *Fleet) Snapshot() (s *Saved) {
 			x := savedPeer{
 				Name: p.Name, Site: p.Site, Release: p.Release, Address: p.Address, Boot: p.boot,
 				Heard: p.Heard, Relayed: p.Relayed, HearsUs: p.HearsUs, LastHeard: p.LastHeard, Verdicts: slices.Clone(p.verdicts),
-				OldSteering: p.OldSteering,
+				OldSteering: p.OldSteering, IgnoresByHand: p.IgnoresByHand,
 			}
 			if p.roster != nil {
 				x.Roster = p.roster.hash
@@ -125,6 +126,7 @@ func (f *Fleet) restorePeer(x *savedPeer, rosters map[uint64][]byte, until time.
 	p.Site = x.Site
 	p.Release = x.Release
 	p.OldSteering = x.OldSteering
+	p.IgnoresByHand = x.IgnoresByHand
 	p.Address = x.Address
 	p.boot = x.Boot
 

@@ -40,6 +40,8 @@ type Server struct {
 	// OldSteering is true if it was last seen with a release that cannot read version 2 of the steering records.
 	// Release does not tell, because a development build has the number of the previous release.
 	OldSteering bool
+	// IgnoresByHand is like OldSteering for failover=manual.
+	IgnoresByHand bool
 	// Duplicate is the address of a second server that uses the same name, if there is one.
 	Duplicate netip.AddrPort
 	Summary

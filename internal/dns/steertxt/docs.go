@@ -243,6 +243,14 @@ var answerDocs = []TagDoc{
 		Example: "order=lon,nyc",
 	},
 	{
+		Record: steer, Tag: "failover", Values: "auto|manual", Default: "auto",
+		Text: "With failover=manual, [only a person moves the clients](fleet.md#failover-by-hand) to another entry of order=, " +
+			"by running `geodns failback`. geodns still probes all entries, and reports a critical incident if the active one is down. " +
+			"The tag implies failback=manual, and cannot be combined with lead=self or role=writable. " +
+			"Upgrade all name servers to 1.6 before you use it",
+		Example: "failover=manual",
+	},
+	{
 		Record: steer, Tag: "failback", Values: "auto|manual|DURATION from 1s to 30d", Default: "auto",
 		Text: "Decides when clients return to the preferred site after a failover. With failback=auto, they return as soon as the " +
 			"site is up. With failback=10m, the site must be up for 10 minutes. With failback=manual, they return when you run " +

@@ -247,7 +247,7 @@ func TestTags(t *testing.T) {
 		"check sni": "tls=yes", "check verify": "tls=yes; sni=www", "check cert-days": "tls=yes",
 		"check answer": "qtype=A", "steer order": "policy=failover", "steer failback": "policy=failover; order=a",
 		"steer lead": "policy=failover; order=a; failback=manual", "steer default": "policy=nearest",
-		"node probe-addr": "addr=192.0.2.10; probe=192.0.2.11", "steer backup": "type=MX", "steer weight": "pick=weighted", "state from": "drain", "state": "active=lon", "state active": "", "state v": "", "state until": "drain", "state reason": "drain", "state must": "drain",
+		"node probe-addr": "addr=192.0.2.10; probe=192.0.2.11", "steer backup": "type=MX", "steer failover": "policy=failover; order=lon", "steer weight": "pick=weighted", "state from": "drain", "state": "active=lon", "state active": "", "state v": "", "state until": "drain", "state reason": "drain", "state must": "drain",
 		"state immediate": "drain", "state token": "drain", "state name": "drain", "check use": "tls=yes", "site must": "net=192.0.2.0/24", "steer must": "policy=nearest",
 	}
 	for _, d := range tags {

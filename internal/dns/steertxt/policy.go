@@ -36,7 +36,7 @@ var policies = [...]struct {
 	// Package steer rejects country= with PolicyAll, except for MX and SRV, where it has no effect.
 	PolicyAll:      {word: "all", sequence: Together, tags: []string{"country"}},
 	PolicyNearest:  {word: "nearest", sequence: ByPlace, tags: []string{"default", "map", "country"}},
-	PolicyFailover: {word: "failover", sequence: InSteps, tags: []string{"order", "failback", "lead"}, empty: EmptyHold},
+	PolicyFailover: {word: "failover", sequence: InSteps, tags: []string{"order", "failover", "failback", "lead"}, empty: EmptyHold},
 }
 
 func policyWords() (words []string) {
@@ -84,8 +84,21 @@ func (p *parser) validatePolicy(s *Steer) {
 	if t := p.tag("default"); t != nil && s.Map != "" && s.Policy.has("map") {
 		p.clash(t.At, t.Key, "default= cannot be combined with map=", "remove default=, and give the map a record without a selector")
 	}
-	if t := p.tag("lead"); t != nil && s.LeadSelf && s.Policy.has("lead") && s.Failback.Mode != FailbackManual {
+	if s.ByHand && s.Policy.has("failover") {
+		p.validateByHand(s)
+	} else if t := p.tag("lead"); t != nil && s.LeadSelf && s.Policy.has("lead") && s.Failback.Mode != FailbackManual {
 		p.clash(t.At, t.Key, "lead=self requires failback=manual",
 			"set failback=manual, or remove lead=: with automatic failback, each server already decides independently")
+	}
+}
+
+// validateByHand reports the tags that would move the clients in spite of failover=manual.
+func (p *parser) validateByHand(s *Steer) {
+	const why = " cannot be combined with failover=manual, which never moves clients automatically"
+	if t := p.tag("failback"); t != nil && s.Failback.Mode != FailbackManual {
+		p.clash(t.At, t.Key, "failback="+quote(t.Value)+why, "set failback=manual, or remove failover=")
+	}
+	if t := p.tag("lead"); t != nil && s.LeadSelf {
+		p.clash(t.At, t.Key, "lead=self"+why, "remove lead= or failover=")
 	}
 }

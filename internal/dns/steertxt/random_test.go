@@ -214,6 +214,7 @@ func drawSteer(t *rapid.T) Steer {
 		s.Order = drawLabels(t, rapid.Custom(drawStep), 1)
 		s.Failback.Mode = FailbackMode(rapid.IntRange(0, 2).Draw(t, "failback"))
 		s.LeadSelf = s.Failback.Mode == FailbackManual && rapid.Bool().Draw(t, "lead")
+		s.ByHand = s.Failback.Mode == FailbackManual && !s.LeadSelf && rapid.Bool().Draw(t, "failover")
 		if s.Failback.Mode == FailbackAfter {
 			s.Failback.After = drawDuration(t, time.Second, 30*day)
 		}

@@ -23,6 +23,9 @@ func ParseSteer(text []byte, o Origin) (Steer, []Problem) {
 	if p.tag("empty") == nil {
 		s.Empty = policies[s.Policy].empty
 	}
+	if s.ByHand && p.tag("failback") == nil {
+		s.Failback.Mode = FailbackManual
+	}
 	s.setDefaults()
 	p.steerWhole(&s)
 	return s, p.done()
@@ -80,6 +83,7 @@ func (s *Steer) fields() []field {
 		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},
 		wordField("policy", &s.Policy, policyWords()...),
 		labelsField("order", &s.Order, (*parser).step),
+		eitherField("failover", &s.ByHand, "auto", "manual"),
 		{"failback", func(p *parser, t *Tag) { s.Failback = p.failback(t) }, s.Failback.value},
 		eitherField("lead", &s.LeadSelf, "primary", "self"),
 		labelField("default", &s.Default, (*parser).label),

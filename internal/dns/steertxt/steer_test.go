@@ -74,6 +74,15 @@ func TestSteerProblems(t *testing.T) {
 			`43 lead: lead="me" is not a valid value; valid values are primary, self`,
 		},
 		{
+			`v=steer1; policy=failover; order=lon; failback=auto; lead=self; failover=manual`,
+			`38 failback: failback="auto" cannot be combined with failover=manual, which never moves clients automatically; set failback=manual, or remove failover=
+53 lead: lead=self cannot be combined with failover=manual, which never moves clients automatically; remove lead= or failover=`,
+		},
+		{
+			`v=steer1; failover=manual`,
+			`10 failover: failover= applies only to policy=failover, but the policy is all; set policy=failover, or remove failover=`,
+		},
+		{
 			`v=steer1; policy=failover; order=lon; lead=self`,
 			`38 lead: lead=self requires failback=manual; set failback=manual, or remove lead=: with automatic failback, each server already decides independently`,
 		},

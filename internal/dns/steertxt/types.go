@@ -305,6 +305,7 @@ type Steer struct {
 	// Order lists the targets for PolicyFailover (at least one): lower-case site or node labels, or
 	// addresses in canonical form, or several of these: see Parts.
 	Order            []string
+	ByHand           bool // failover=manual: only a command moves the clients. It implies FailbackManual
 	Failback         Failback
 	LeadSelf         bool // lead=self: a secondary that cannot reach its primary fails over independently
 	Weights          []Weight

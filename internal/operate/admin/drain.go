@@ -185,6 +185,7 @@ func (sc *steeringCommands) drainResult(out *conditions.Drained, dry bool) contr
 			one := control.NameChange{Before: before, After: after, Lost: e.Lost}
 			if e.Failover != nil {
 				one.Failover = new(failbackOf(e.Failover))
+				one.Failover.Command = switchCommand(&one.Failover.After, e.Standby)
 			}
 			r.Changed = append(r.Changed, one)
 		}

@@ -51,15 +51,38 @@ func (sc *steeringCommands) Failback(o control.FailbackRequest) (control.Failbac
 			x.Refused.Text += " (" + cmp.Or(sc.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
 		}
 		one := failbackOf(x)
+		if role := sc.Member.Role(); role != nil && sc.Settings.FromMembers([]byte(zonefile.Apex(x.After.Zone))) {
+			one.Members = len(role.Servers)
+		}
 		for _, s := range x.Skipped {
 			one.Skipped = append(one.Skipped, sc.skippedText(&x.After, &s))
 		}
 		r.Failovers = append(r.Failovers, one)
 	}
 	if !r.Refused && len(shared) > 0 {
-		r.Withheld = append(sc.withheldWarnings(shared, o.DryRun), roleWarnings(sc.Member, "the decision")...)
+		r.Withheld = append(sc.withheldWarnings(shared, o.DryRun), sc.decisionWarnings(r.Failovers)...)
 	}
 	return r, nil
+}
+
+// decisionWarnings is like roleWarnings, but knows that a command for failover=manual outlasts a promotion.
+func (sc *steeringCommands) decisionWarnings(list []control.Failback) []string {
+	if slices.ContainsFunc(list, func(x control.Failback) bool { return !x.After.Manual }) {
+		return roleWarnings(sc.Member, "the decision")
+	}
+	if role := sc.Member.Role(); role.HearsNoOther() && role.Primary == role.Self {
+		return []string{"this primary hears no other server; if one still answers clients, repeat the command there with --local"}
+	}
+	return nil
+}
+
+// switchCommand returns the command that moves clients from a step that is not up to a standby, or "".
+func switchCommand(s *control.FailoverState, standby string) string {
+	if !s.Held || standby == "" {
+		return ""
+	}
+	cli := control.CLI{Program: "geodns", Local: s.PrimaryLost}
+	return cli.CommandOn("failback", strings.TrimSuffix(s.Name, "."), "--to", standby)
 }
 
 // skippedText says why a name does not return to a step, and how to end the drains that prevent it.
@@ -126,7 +149,7 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 	out := control.FailoverState{
 		Name: s.Owner, Zone: s.Zone, Types: s.Types, Step: s.Step, First: s.First, Since: s.Since, By: s.By, Reason: s.Reason,
 		Held: s.Held, Back: s.Back, Role: s.Role, Writers: []string{}, Alarm: s.Alarm,
-		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost,
+		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost, Manual: s.ByHand,
 	}
 	if s.Step != "" {
 		out.Why, out.Next = report.Why(&s.FailoverState), report.SwitchCondition(s.Rule, &s.FailoverState)

@@ -99,6 +99,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 		pc.traffic.clientProblems(),
 		unmatchedTags(w),
 		ignoredTags(w),
+		unknownTags(pc.Fleet.Status().Servers, w),
 		vacantPolicies(w),
 		unknownBackups(w),
 		pc.StatusFiles.Problems(),

@@ -32,6 +32,8 @@ type Diff struct {
 	Log     *querylog.Summary `json:"log"`
 	// Unresolved lists the outside targets of the added ALIAS records. Their addresses are unknown offline.
 	Unresolved []string `json:"unresolved,omitempty"`
+	// Notes says what the files cannot show about the changed names that have failover=manual.
+	Notes []string `json:"notes,omitempty"`
 	// Gaps lists the input that the comparison does not cover. The caller sets it.
 	Gaps plain.Gaps `json:"gaps,omitempty"`
 }
@@ -126,6 +128,7 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 	d := &Diff{Zones: []ZoneDiff{}, Names: []NameDiff{}, WeighedBy: string(by)}
 	questions := d.compareRecords(old, now)
 	before, after := old.Model, now.Model
+	d.Notes = keepManualSteps(before, after)
 	var everyone *forecast.Population
 	var logged map[forecast.Question][]*forecast.Client
 	if log != nil {

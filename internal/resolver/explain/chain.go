@@ -347,6 +347,9 @@ func (ch *chain) noneLive() string {
 	if ch.m.ActiveStep(ch.r).Unproven {
 		return "the move to another choice waits for new probes, and no record of the active choice is live"
 	}
+	if ch.r.Spec.ByHand {
+		return "no record of the active choice is live (failover=manual)"
+	}
 	if ch.only {
 		return "no record is live at the sites that only=yes allows"
 	}

@@ -26,6 +26,9 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 	}
 	out.Widened = widenings[c.Result.Widened].name
 	out.widenedWhy = widenings[c.Result.Widened].verdict
+	if r.Spec.ByHand {
+		out.manualStep = report.ActiveName(&c.Moment, r)
+	}
 	e.rank(c, &out)
 	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure, flaky: e.asked.Flaky}
 	ch.f, _ = steer.FamilyOf(c.Type)

@@ -153,6 +153,8 @@ type Choice struct {
 	Scope Scope `json:"scope"`
 
 	sites map[string]steertxt.Site // the policy's sites, by label
+	// manualStep is the active failover step if the policy has failover=manual.
+	manualStep string
 	// bypassed is the active failover step, if it has no live record of the type and another step answers.
 	bypassed   string
 	widenedWhy string // the end of the verdict, if Widened is set

@@ -99,6 +99,8 @@ func (r *Report) Notes() (notes []string) {
 func (c *Choice) notes() (notes []string) {
 	if a := c.Active; a != nil {
 		notes = append(notes, fmt.Sprintf("Active choice: %s (since %s, %s); %s", a.Step, a.Since.Format(time.RFC3339), a.Why, a.Next))
+	} else if c.manualStep != "" {
+		notes = append(notes, "Assuming that "+c.manualStep+" is active: with failover=manual, geodns status shows the active choice")
 	}
 	steps := map[string]Step{}
 	for _, s := range c.Steps {

@@ -191,6 +191,9 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		if ch.m.ActiveStep(ch.r).By == steer.ByForce {
 			s.Note += " (forced)"
 		}
+		if ch.r.Spec.ByHand {
+			s.Note += ", and failover=manual allows no other"
+		}
 		other := func(x tried) bool { return x.step != active }
 		list = append(slices.DeleteFunc(slices.Clone(list), other), slices.DeleteFunc(list, func(x tried) bool { return !other(x) })...)
 	}

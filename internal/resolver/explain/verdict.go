@@ -166,6 +166,9 @@ func (d *Diagram) result() string {
 	if d.Map != nil && d.Map.Only {
 		only = " at the sites that its map record allows"
 	}
+	if d.manualStep != "" {
+		only = " at the active choice; with failover=manual, only geodns failback moves clients"
+	}
 	if d.Stage == "last-resort" {
 		return "the fallback, because no node is live" + only
 	}
@@ -200,6 +203,8 @@ func (d *Diagram) reason() string {
 	}
 	first := d.Lanes[0]
 	switch {
+	case d.manualStep != "":
+		return ", the active failover step"
 	case d.bypassed != "":
 		return ", because the active choice, " + d.bypassed + ", has no live " + d.Type + " record"
 	case d.Policy == "nearest" && len(d.Ranking) == 0:

@@ -126,7 +126,7 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	if !same || r.Shared() {
 		next.Since = n.now
 		next.Reason = o.Reason
-		if was.Step == next.Step {
+		if was.Step == next.Step && !r.Spec.ByHand { // with failover=manual, the time ranks the command
 			next.Since = was.Since
 		}
 		// The operator did not choose the standby, so the switch stays an automatic one, of which the status reminds.

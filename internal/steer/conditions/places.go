@@ -25,6 +25,8 @@ type Effect struct {
 	LostFamilies report.Families
 	// Failover is the effect on the active step, or nil if the name has no failover.
 	Failover *Failback
+	// Standby is the step that a person can switch to, if the name has failover=manual and another step is up.
+	Standby string
 }
 
 // effects returns the changes to steered names between two Worlds, sorted by zone and name.
@@ -56,6 +58,11 @@ func effects(before, after *world.World) (list []Effect) {
 				}
 				// A writable database stays active until another takes over.
 				e.Lost = a.LosesLastNode(&b) && !(a.Writer && e.Failover.stays())
+				if r.Spec.ByHand {
+					// Only the active step counts. If all of it is drained, its live nodes keep the clients.
+					e.Lost = b.Stage.IsLive() && !a.Stage.IsLive() && a.Stage != steer.AsIfUndrained
+					e.Standby = to.Standby(r)
+				}
 				list = append(list, e)
 			}
 		}

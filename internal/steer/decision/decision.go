@@ -20,13 +20,17 @@ type Decision struct {
 	// Forced is true if an operator chose a step that was not up. Automatic failover is suspended
 	// until that step has come up.
 	Forced bool
+	// At is the Unix time of the decision if the policy has failover=manual and has had a command, and otherwise zero.
+	// It is never before that of the decision that it replaced, whatever the clocks show.
+	At int64
 }
 
-// Outranks reports whether d takes precedence over o, comparing Commands and then Turns. Ties occur
+// Outranks reports whether d takes precedence over o, comparing At, Commands and then Turns. Ties occur
 // when two servers decide independently during a partition, and are broken by step name so that
 // all servers agree.
 func (d Decision) Outranks(o Decision) bool {
-	return cmp.Or(cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns), cmp.Compare(d.Step, o.Step)) > 0
+	return cmp.Or(cmp.Compare(d.At, o.At), cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns),
+		cmp.Compare(d.Step, o.Step)) > 0
 }
 
 // Counted reports whether Commands or Turns is non-zero. Both are zero in a decision that was added

@@ -106,7 +106,7 @@ type Census struct {
 	Queued bool
 	// Sites lists the sites that have records. Records outside any site count only in the total.
 	Sites []SiteCount
-	// Step counts the records of the failover step that answers point to. Its Name is empty if that is a site.
+	// Step counts the records of the failover step that answers point to.
 	Step StepCount
 	// Stranded lists the sites that an only=yes keeps clients at, if none of them has a live record
 	// but other sites do.
@@ -204,12 +204,10 @@ func (c *Census) countStep(r *steer.Rule, members []steer.Member, res *steer.Res
 	if at < 0 {
 		return out
 	}
-	if name, site := r.StepAt(at); site == steer.NoSite {
-		out.Name = name
-		for i := range members {
-			if members[i].Step() == at {
-				out.Add(c.countOne(&members[i]))
-			}
+	out.Name, _ = r.StepAt(at)
+	for i := range members {
+		if members[i].Step() == at {
+			out.Add(c.countOne(&members[i]))
 		}
 	}
 	return out

@@ -35,10 +35,12 @@ func SwitchCondition(r *steer.Rule, s *steer.FailoverState) string {
 		return "waiting for the primary"
 	case s.Link == decision.Connected && s.Ahead:
 		return "reporting this decision to the primary"
+	case s.ByHand && s.Link != decision.Lost:
+		return "switches only if you run geodns failback (failover=manual)"
 	case s.Link == decision.Connected:
 		return "follows the primary"
 	case s.Follows:
-		return "primary unreachable: switches only if you run geodns failback here"
+		return "primary unreachable: check its site from outside; switches only if you run geodns failback --local here"
 	case s.Link == decision.Lost:
 		return "primary unreachable: " + trigger(r, s)
 	}

@@ -1,0 +1,57 @@
+package review
+
+import (
+	"slices"
+
+	"geodns/internal/base/paged"
+	"geodns/internal/dns/wire"
+	"geodns/internal/operate/forecast"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// keepManualSteps lets the names with failover=manual inherit their active steps, as a server would. Otherwise a new
+// order= would seem to move their clients. It returns a note for each such order.
+func keepManualSteps(before, after *forecast.Model) (notes []string) {
+	var change world.Change
+	for z := range after.World.Zones.Each {
+		old := before.World.Zones.Get(z.Apex()).Program()
+		if old == nil || !z.Program().HasManualFailover() {
+			continue
+		}
+		states := make([]*steer.RuleState, len(old.Rules()))
+		orders := map[*steer.RuleState][]string{}
+		for i, r := range old.Rules() {
+			if r.FailsOver() {
+				states[i], _, _ = r.Next(old.AllUp(), nil, before.Now)
+				orders[states[i]] = r.Spec.Order
+			}
+		}
+		inherited := z.Program().Inherit(states)
+		change.Put = append(change.Put, z.With(func(p *steer.LiveProgram) {
+			nextStates := make([]*steer.RuleState, len(inherited))
+			nextQueries := make([]*steer.QueryState, len(inherited))
+			copy(nextStates, p.States.Slice())
+			copy(nextQueries, p.Now.Slice())
+			for i, r := range p.Rules() {
+				oldOrder := orders[inherited[i]]
+				if !r.Spec.ByHand || oldOrder == nil || slices.Equal(oldOrder, r.Spec.Order) {
+					continue
+				}
+				nextStates[i], nextQueries[i], _ = r.Next(p.AllUp(), inherited[i], after.Now)
+				notes = append(notes, wire.NameString(slices.Concat(r.Owner, z.Apex()))+
+					" has failover=manual, so the new order= moves its clients only if it lacks the active choice. "+
+					"This comparison assumes that "+oldOrder[0]+" is active; check that with geodns status")
+			}
+			p.States = paged.Of(nextStates)
+			p.Now = paged.Of(nextQueries)
+		}))
+	}
+	if notes != nil {
+		w := *after.World
+		w.Zones = w.Zones.With(change)
+		after.World = &w
+	}
+	slices.Sort(notes)
+	return slices.Compact(notes)
+}

@@ -1,0 +1,73 @@
+package steer
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/steer/decision"
+)
+
+// This file holds the rules of failover=manual: a shared failover whose step never depends on health or drains.
+
+// HasManualFailover reports whether some policy has failover=manual. p may be nil.
+func (p *Program) HasManualFailover() bool {
+	return p != nil && slices.ContainsFunc(p.Rules(), func(r *Rule) bool { return r.Spec.ByHand })
+}
+
+// restrictToCommands rules out what would let probes choose among the compiled steps.
+func (b *ruleBuilder) restrictToCommands() {
+	r := b.rule
+	if r.needsWriter != nil {
+		b.problemAtValue(steertxt.RuleTogether, "failover", "manual",
+			"failover=manual cannot be combined with a check that has role=writable, which moves clients to the writable node",
+			"remove failover=, or use a check without role=writable", false)
+	}
+	r.orderPerFamily = false // the active step would bind only its own family
+}
+
+// awaitCommand keeps the active step. A failover without one gets the first.
+func (fo failover) awaitCommand(x *failoverMemory, at time.Time) {
+	o := decision.Inputs{Link: x.Link}
+	x.Follows = !o.Leads()
+	if x.Step == "" && o.Leads() {
+		first := fo.steps[0].name
+		fo.rank(x, x.decision().Move(first, x.Link))
+		fo.move(&x.FailoverState, first, due.Later(at, x.Since))
+	}
+	active := max(fo.stepNamed(x.Step), 0)
+	up := fo.isUp(active)
+	x.Memory = decision.Memory{DownSince: x.DownSince} // the rest serves automatic moves
+	x.Observe(up, at)
+	if up && x.By == ByForce {
+		x.By = ByCommand
+	}
+	// A step that is down is left to empty=, but a drain must not take the clients from one that works.
+	x.pinned = !up && fo.healthyButDrained(&fo.steps[active])
+}
+
+// outrankNewcomers makes the primary's step win against the first step, at which a rebuilt server starts.
+// It never makes the step win against a command, which this server may have missed.
+func (fo failover) outrankNewcomers(x *failoverMemory) {
+	if x.Commands == 0 {
+		x.Turns = max(x.Turns, fo.initialTurns(x.Step))
+	}
+	if x.Server == unnamedPrimary {
+		x.Server = ""
+	}
+}
+
+// preferLive drops the candidates that are down, unless all are. A drained step keeps its clients until the command,
+// so probes must still choose among its nodes.
+func (c *Chooser) preferLive(in *Inputs, r *Rule, f Family) {
+	live := c.candidates[:0]
+	for _, i := range c.candidates {
+		if in.Slots == nil || r.live(in, &r.family[f].members[i], PartlyLive) == Eligible {
+			live = append(live, i)
+		}
+	}
+	if len(live) > 0 {
+		c.candidates = live
+	}
+}

@@ -1,0 +1,116 @@
+package conditions
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"geodns/internal/health"
+	"geodns/internal/health/healthtest"
+	"geodns/internal/steer"
+	"geodns/internal/steer/report"
+	"geodns/internal/steer/world"
+)
+
+const manualApex = "\x01a\x07example\x00"
+
+// mailboxes is a primary with a failover among the nodes 1 and 2 in London, and 129 in New York.
+type mailboxes struct {
+	*WorldKeeper
+	t      *testing.T
+	states []health.State
+}
+
+func newMailboxes(t *testing.T, tags string, down ...int) *mailboxes {
+	m := &mailboxes{t: t}
+	m.WorldKeeper = New(world.NewCurrent(), Options{
+		Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(m.states, nil) }, ask: func([]uint32) {}},
+	})
+	m.setDown(down...)
+	m.load(tags)
+	m.started = true
+	return m
+}
+
+func (m *mailboxes) load(tags string) {
+	s := world.Steered(programOf(m.t, "a.example.", `db A 192.0.2.1
+db A 192.0.2.2
+db A 192.0.2.129
+lon._site TXT "v=site1; net=192.0.2.0/25"
+nyc._site TXT "v=site1; net=192.0.2.128/25"
+db._check TXT "v=check1; type=tcp; port=143"
+db._steer TXT "v=steer1; policy=failover; check=db; `+tags+"\"\n"))
+	s.Steering.Slots = []uint32{0, 1, 2}
+	m.Serve(world.Change{Put: []*world.Served{s}})
+}
+
+func (m *mailboxes) setDown(slots ...int) {
+	m.states = slices.Repeat([]health.State{health.Up}, 3)
+	for _, slot := range slots {
+		m.states[slot] = health.Down
+	}
+	m.ApplyVerdicts()
+}
+
+func (m *mailboxes) expect(when, want string) {
+	m.t.Helper()
+	w := m.served.Load()
+	p := w.Zones.Get([]byte(manualApex)).Steering
+	if _, got := report.Answers(p, p.Rule(0), steer.V4, w.Verdicts, steer.NewChooser()); fmt.Sprint(got) != "["+want+"]" {
+		m.t.Errorf("%s, the answer is %v, want %s", when, got, want)
+	}
+}
+
+func TestManualFailoverChoosesOnlyNodes(t *testing.T) {
+	m := newMailboxes(t, "order=lon,nyc; failover=manual", 0, 1)
+	m.expect("after a start without London", "192.0.2.1 192.0.2.2")
+	m.setDown(0)
+	m.expect("with one node down", "192.0.2.2")
+	if out, err := m.Drain(DrainOrder{Name: "192.0.2.2"}); err != nil || !out.Refused {
+		t.Errorf("draining London's last live node: %+v, %v; want a refusal", out, err)
+	}
+	if out, err := m.Drain(DrainOrder{Name: "lon"}); err != nil || out.Refused || out.Effects[0].Standby != "nyc" {
+		t.Errorf("draining London: %+v, %v; want it accepted, with the standby nyc", out, err)
+	}
+	m.expect("with London drained", "192.0.2.2")
+}
+
+func TestManualFailoverObeysEmpty(t *testing.T) {
+	newMailboxes(t, "order=lon,nyc; failover=manual; empty=none", 0, 1).expect("without London", "")
+}
+
+func TestAddingManualFailoverMovesNobody(t *testing.T) {
+	for _, failback := range []string{"auto", "10m", "manual"} {
+		m := newMailboxes(t, "order=lon,nyc; failback="+failback, 0, 1)
+		m.load("order=lon,nyc; failover=manual")
+		m.setDown(2)
+		m.expect("after failback="+failback, "192.0.2.129")
+	}
+}
+
+func TestRebuiltServerYieldsToOlderChoice(t *testing.T) {
+	m := newMailboxes(t, "order=lon,nyc; failover=manual")
+	m.load("order=nyc,lon; failover=manual")
+	m.expect("with a new order", "192.0.2.1 192.0.2.2")
+	rebuilt := newMailboxes(t, "order=nyc,lon; failover=manual")
+	if err := rebuilt.Adopt([]byte(manualApex), m.Decisions([]byte(manualApex)), "ns2"); err != nil {
+		t.Fatal(err)
+	}
+	rebuilt.expect("on the rebuilt server", "192.0.2.1 192.0.2.2")
+}
+
+func TestCommandOutranksFastClock(t *testing.T) {
+	m := newMailboxes(t, "order=lon,nyc; failover=manual")
+	hearPeer := func() {
+		if err := (&waiting{WorldKeeper: m.WorldKeeper}).report("active=nyc; commands=1; since=2090-01-01T00:00:00Z"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hearPeer()
+	m.expect("after the peer's command", "192.0.2.129")
+	if _, err := m.Failback(FailbackOrder{Name: "db.a.example", To: "lon"}); err != nil {
+		t.Fatal(err)
+	}
+	hearPeer()
+	m.expect("after the next command", "192.0.2.1 192.0.2.2")
+}
