@@ -60,7 +60,7 @@ func fitPlanInto(p *drill.Plan, width, height int) int {
 
 // printFindings prints what is marked with "!", and then the notes.
 func printFindings(w *printer, p *drill.Plan, most int) {
-	severe := slices.Concat(describeVital(p), describeLost(p), describeWaits(p))
+	severe := slices.Concat(describeVital(p), describeLost(p), describeWaits(p.ListWaiting(), p.Site))
 	all := slices.Concat(severe, describeUnprobed(p))
 	for i, text := range firstOf(all, most) {
 		if i < len(severe) {
@@ -89,17 +89,16 @@ func describeVital(p *drill.Plan) []string {
 	})
 }
 
-func describeWaits(p *drill.Plan) (lines []string) {
-	const remedy = "; run geodns failback --to SITE then, or see lead=self in docs/fleet.md"
+func describeWaits(names []drill.WaitingName, site string) (lines []string) {
+	const remedy = "; run geodns failback NAME --to SITE --local then, or see lead=self in docs/fleet.md"
 	reasons := map[drill.Wait]string{
 		drill.ForPrimary:      "waits for a person, because the primary is lost too" + remedy,
 		drill.MaybeForPrimary: "waits for a person if no primary is left, which is unknown" + remedy,
-		drill.ForWriter:       "waits until another database is promoted, if the writer is at " + p.Site,
+		drill.ForWriter:       "waits until another database is promoted, if the writer is at " + site,
+		drill.ForCommand:      "waits for a person, as intended (failover=manual)",
 	}
-	for _, n := range p.Names {
-		if n.Waits != "" {
-			lines = append(lines, n.Name+" "+n.Type+": "+reasons[n.Waits])
-		}
+	for _, n := range names {
+		lines = append(lines, n.Name+" "+n.Type+": "+reasons[n.Waits])
 	}
 	return lines
 }

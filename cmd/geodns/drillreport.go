@@ -38,6 +38,24 @@ func reportText(w *printer, r *drill.Report, brief bool) {
 	printDrilledServers(w, r)
 	printManualFailovers(w, &r.State)
 	printDrillResult(w, r)
+	printWaiting(w, r, brief)
+}
+
+// printWaiting completes the verdict, because the name servers that moved a name in the drill may be lost with the site.
+func printWaiting(w *printer, r *drill.Report, brief bool) {
+	lines := describeWaits(r.Waiting, r.Site)
+	if len(lines) == 0 {
+		return
+	}
+	most := unabridged
+	if brief && len(lines) > fewNames {
+		most = reportRows
+	}
+	w.line(yellow, "in a real outage of "+r.Site+":")
+	for _, text := range firstOf(lines, most) {
+		w.remark(yellow, text)
+	}
+	w.more(len(lines)-most, "names")
 }
 
 // measureWideTable returns how many columns the table needs with the sites' shares and the verdicts' reasons.
@@ -79,6 +97,8 @@ func printMeasured(w *printer, m *drill.Measured, isWide bool) {
 	switch m.Verdict {
 	case drill.Broken:
 		verdict = w.paint(red, m.Verdict)
+	case drill.Waited:
+		verdict = w.paint(green, "waits for a person")
 	case drill.NotJudged:
 		text := "not evaluated"
 		if isWide {
@@ -147,6 +167,8 @@ func printDrillResult(w *printer, r *drill.Report) {
 		w.line(red, "the drill was too short to see all names fail over")
 	case !r.Held:
 		w.line(red, "some names did not fail over in time")
+	case r.Back && slices.ContainsFunc(r.Names, func(m drill.Measured) bool { return m.Verdict == drill.Waited }):
+		w.line(green, "no automatic failover was late, and all sampled nodes recovered")
 	case r.Back && r.NamesAll > len(r.Names):
 		w.line(green, "all sampled names failed over in time and their nodes recovered")
 	case r.Back:

@@ -42,7 +42,7 @@ returns with its first good probe, but failback=manual waits for geodns failback
 
 The drill is refused if a name would lose its last live node, unless you use --force.
 The exit code is 0 if all names failed over in time and all nodes recovered, and 1
-otherwise.`,
+otherwise. A name with failover=manual is expected to stay at the site.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return x.run(cmd) },
 	}

@@ -99,7 +99,7 @@ func planTable(w *printer, p *drill.Plan, most int) {
 		}
 		who, what := "none", "as before"
 		switch {
-		case n.Waits == drill.ForPrimary || n.Waits == drill.ForWriter:
+		case n.Waits.IsCertain():
 			who, what = "all", "waits for a person"
 		case n.Kept != nil:
 			who, what = "all", "keeps "+plain.List(n.Kept, 2)+"; clients try the other hosts"
@@ -122,6 +122,8 @@ func planTable(w *printer, p *drill.Plan, most int) {
 
 func planColour(n *drill.Name) string {
 	switch {
+	case n.Waits == drill.ForCommand && !n.Lost:
+		return yellow
 	case n.Lost, n.Waits != "":
 		return red
 	case n.Unnoticed > 0 || n.Then != "":

@@ -28,7 +28,40 @@ const (
 	ForPrimary      Wait = "primary"         // no server is left that may decide
 	MaybeForPrimary Wait = "primary-unknown" // it is unknown whether one is left
 	ForWriter       Wait = "writer"          // another database must be promoted
+	ForCommand      Wait = "command"         // the policy has failover=manual
 )
+
+// IsCertain reports whether the name is known to stay at the site.
+func (w Wait) IsCertain() bool { return w != "" && w != MaybeForPrimary }
+
+// WaitingName is a failover that needs a person.
+type WaitingName struct {
+	Name  string `json:"name"`
+	Type  string `json:"type"`
+	Waits Wait   `json:"waits-for"`
+}
+
+// ListWaiting returns the names that have Waits.
+func (p *Plan) ListWaiting() (list []WaitingName) {
+	for i := range p.Names {
+		if n := &p.Names[i]; n.Waits != "" {
+			list = append(list, WaitingName{n.Name, n.Type, n.Waits})
+		}
+	}
+	return list
+}
+
+// forecastWaiting returns the names that would need a person if the outage of a run also took the site's name servers.
+func (r *Runner) forecastWaiting(site Site, run *Plan) ([]WaitingName, error) {
+	if r.Deployment == nil {
+		return run.ListWaiting(), nil
+	}
+	outage, err := r.makePlan(&Options{Site: site, Deployment: r.Deployment()})
+	if err != nil {
+		return nil, err
+	}
+	return outage.ListWaiting(), nil
+}
 
 // converge returns the worst-case time until all cached answers that point to the failed site have expired.
 func (p *planner) converge(x *subject, n *Name) Converge {
@@ -41,7 +74,7 @@ func (p *planner) converge(x *subject, n *Name) Converge {
 			noticed++
 		}
 	}
-	if noticed == len(n.Kept) || n.Waits == ForPrimary || n.Waits == ForWriter {
+	if noticed == len(n.Kept) || n.Waits.IsCertain() {
 		return c
 	}
 	if x.rule.Shared() && p.dark != nil {
@@ -88,6 +121,12 @@ func (p *planner) findWait(x *subject) Wait {
 	stays := func(r forecast.Record) bool { return r.Member < 0 || !x.fates[r.Member].Noticed }
 	if answer.Choice.Rule != x.rule || !answer.Choice.Stage.HasOwnRecords() || slices.ContainsFunc(answer.Records, stays) {
 		return "" // no decision is due
+	}
+	if x.rule.Spec.ByHand {
+		return ForCommand
+	}
+	if p.dark == nil {
+		return "" // the name servers keep running
 	}
 	switch leader := p.dark.judgeLeader(x.Zone); {
 	case x.rule.Traits().Writer:

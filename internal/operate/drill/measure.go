@@ -103,6 +103,8 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	w.promise = time.Duration(n.Converge.Server * float64(time.Second))
 	awaitsPrimary := w.subject.followsPrimary() && w.subject.losesActiveStep()
 	switch {
+	case n.Waits == ForCommand:
+		w.excuse = "only geodns failback moves it (failover=manual)"
 	case w.promise == 0:
 		w.excuse = "no health check covers this name's records at the site"
 	case n.Then != "" || n.After.Live == 0:
@@ -375,6 +377,9 @@ func (w *watch) result(lasted time.Duration, end ending) Measured {
 		Before: answersOf(w.counts[before]), During: answersOf(w.counts[during]), After: answersOf(w.counts[after]),
 	}
 	switch {
+	case n.Waits == ForCommand && w.gone < 0:
+		m.Verdict = Waited
+		m.Why = w.excuse
 	case !w.judged():
 		m.Verdict, m.Why = NotJudged, w.excuse
 	case w.gone >= 0 && w.gone <= w.promise:

@@ -353,8 +353,14 @@ func (p *planner) name(x *subject) Name {
 	} else if n.Stranded = after.Stranded; n.Stranded != nil {
 		n.Then = "they get no other site"
 	}
-	if p.dark != nil && after.Up > 0 {
+	if after.Up > 0 {
 		n.Waits = p.findWait(x)
+	}
+	if p.dark == nil && n.Waits == ForCommand && !after.Stage.HasOwnRecords() {
+		n.Lost = true // empty= would keep real clients from nodes that work
+		n.Then = describeFallback(x.rule.Spec, &after)
+	}
+	if p.dark != nil && after.Up > 0 {
 		n.Kept = x.listKept(&after)
 	}
 	n.Converge = p.converge(x, &n)

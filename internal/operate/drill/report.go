@@ -75,6 +75,8 @@ type Report struct {
 	Names   []Measured `json:"names"`
 	// NamesAll counts the affected names. Only MaxWatched are sampled.
 	NamesAll int `json:"names-all"`
+	// Waiting lists the failovers that would need a person in a real outage, which also takes the name servers.
+	Waiting []WaitingName `json:"waiting,omitempty"`
 	// Held is true if every name expected to fail over did so in time, on all members and without harm.
 	// Back is true if every name has fully recovered.
 	Held bool `json:"held"`
@@ -98,6 +100,7 @@ const (
 	Held      = "held"       // the site was removed from answers in time
 	Broken    = "broken"     // the site was not removed in time
 	NotJudged = "not-judged" // not evaluated; Measured.Why has the reason
+	Waited    = "waited"     // the name stayed at the site, as failover=manual requires
 )
 
 // Measured holds the results for one name and type. Times are in milliseconds, or null if the event
@@ -126,7 +129,7 @@ type Measured struct {
 
 // WorstFirst orders results by their verdict, and then puts the slowest first.
 func WorstFirst(a, b Measured) int {
-	verdicts := []string{Broken, NotJudged, Held}
+	verdicts := []string{Broken, NotJudged, Waited, Held}
 	byVerdict := cmp.Compare(slices.Index(verdicts, a.Verdict), slices.Index(verdicts, b.Verdict))
 	if byVerdict != 0 || a.Gone == nil || b.Gone == nil {
 		return byVerdict

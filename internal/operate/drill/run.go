@@ -85,6 +85,7 @@ type drill struct {
 	order Order
 	plan  *Plan
 	sampler
+	waiting []WaitingName
 	lookout *lookout
 	stop    chan string // receives the reason for each stop request
 	recall  chan ending // is like stop for other members, which end only the outage
@@ -180,6 +181,9 @@ func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) e
 		state: State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How},
 	}
 	d.state.Manual = d.listManualMoves()
+	if d.waiting, err = r.forecastWaiting(o.Site, plan); err != nil {
+		return err
+	}
 	if err := r.begin(d, lost, o.For); err != nil {
 		return err
 	}
@@ -341,7 +345,7 @@ func (d *drill) recoveryTimeout() (most time.Duration) {
 func (d *drill) report(ended time.Time, end ending, probes uint64) *Report {
 	rep := &Report{
 		State: d.state, Ended: ended, End: end.why, Early: end.early, Harm: end.harm, Targets: d.plan.Targets, Probes: probes,
-		Names: []Measured{}, NamesAll: d.plan.NamesAll, Held: end.harm == "", Back: d.allRecovered(),
+		Names: []Measured{}, NamesAll: d.plan.NamesAll, Held: end.harm == "", Back: d.allRecovered(), Waiting: d.waiting,
 	}
 	lasted := ended.Sub(d.state.Since)
 	for _, x := range d.watches {
@@ -374,7 +378,7 @@ func (r *Runner) countLeftOut(d *drill) (most int) {
 // listManualMoves returns the names that will stay at another site after the drill.
 func (d *drill) listManualMoves() (names []string) {
 	for _, x := range d.lookout.names {
-		isManual := x.rule.Shared() && !x.planned.Writer
+		isManual := x.rule.Shared() && !x.planned.Writer && !x.rule.Spec.ByHand
 		isDecidedInDrill := !x.followsPrimary() || d.order.fleetID != 0
 		if isManual && isDecidedInDrill && x.planned.Up > 0 && x.losesActiveStep() {
 			names = lists.AppendNew(names, x.name())
