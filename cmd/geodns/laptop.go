@@ -28,3 +28,6 @@ func linuxOnly(name, short string) *cobra.Command {
 		},
 	}
 }
+
+// loadPulledFiles loads nothing, because only Linux has geodns pull.
+func loadPulledFiles(*cobra.Command, string) []string { return nil }

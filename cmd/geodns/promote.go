@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,6 +38,9 @@ it has. If other servers hear the primary but this one does not, --force is requ
 				}
 			}
 			res, err := r.server.Promote(cmd.Context(), o)
+			if err == nil && !o.DryRun && res.Refused == "" && len(res.Held) > 0 {
+				settleHeldFiles(cmd, &r, &res)
+			}
 			return failedIf(res.Refused != "", r.show(cmd, res, err, func(w *printer) {
 				founds := o.NewEtcd && res.Refused == ""
 				if !founds || res.Kind != "none" {
@@ -65,6 +70,17 @@ it has. If other servers hear the primary but this one does not, --force is requ
 	return cmd
 }
 
+// settleHeldFiles drops from a promotion's result the files that can be loaded at once. The server holds each file that
+// differs, because it does not run git, and so cannot tell a newer one from a stale one.
+func settleHeldFiles(cmd *cobra.Command, r *remote, p *control.Promotion) {
+	status, err := r.server.Status(cmd.Context(), false)
+	if err != nil || !filepath.IsAbs(status.Config) {
+		return
+	}
+	loaded := loadPulledFiles(cmd, status.Config)
+	p.Held = slices.DeleteFunc(p.Held, func(f control.HeldFile) bool { return slices.Contains(loaded, f.Zone) })
+}
+
 func keylessText(zones []string) string {
 	return "this server lacks the signing keys of " + plain.List(zones, plain.MaxListed) + ": as the primary it answers for them, " +
 		"but cannot change them or renew their signatures; promote a signer instead, set \"signer: true\" for this server " +
@@ -81,6 +97,10 @@ func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 		return
 	}
 	line := func(format string, args ...any) { w.remark(yellow, fmt.Sprintf(format, args...)) }
+	if p.DryRun && p.Alone && p.Kind == "takeover" {
+		line("first check the site of %s from outside: if only the link is cut, there will be two primaries", p.Former)
+	}
+	printMoves(w, p)
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
 		line("not heard: %s; a server that returns saves its unreplicated changes in a file", strings.Join(p.Unheard, ", "))
 	} else if len(p.Unheard) > 0 {
@@ -112,6 +132,17 @@ func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 	if len(p.Fileless) > 0 {
 		line("served without a file: %s; update the checkout", plain.List(p.Fileless, plain.MaxListed))
 	}
+}
+
+func printMoves(w *printer, p *control.Promotion) {
+	verb := "moves"
+	if p.DryRun {
+		verb = "would move"
+	}
+	for _, m := range firstOf(p.Moves, plain.MaxListed) {
+		w.remark(yellow, fmt.Sprintf("%s %s from %s to %s, because %[3]s is not up as seen from here", m.Name, verb, m.From, m.To))
+	}
+	w.more(len(p.Moves)-plain.MaxListed, "failovers")
 }
 
 func promotionHeadline(p *control.Promotion) string {

@@ -55,8 +55,8 @@ prints only what differs from the previous pull. Use it where there is no system
 				if job.User, err = userIDs(user); err != nil {
 					return fmt.Errorf("--user is invalid: %w", err)
 				}
-			} else if os.Geteuid() == 0 && job.Config == defaultConfig {
-				job.User, _ = userIDs("geodns") // only the packages create it
+			} else {
+				job.User = findPackageUser(job.Config)
 			}
 			if cmd.Flags().Changed("every") {
 				if strict || output == "json" {
@@ -79,6 +79,23 @@ prints only what differs from the previous pull. Use it where there is no system
 		"if run as root, check the files as this `USER`. The default user is \"geodns\" for /etc/geodns/geodns.yaml, "+
 			"and \"root\" for any other configuration")
 	return cmd
+}
+
+// findPackageUser returns the IDs with which root checks the files of a package's server, or nil.
+func findPackageUser(config string) (ids []int) {
+	if os.Geteuid() == 0 && config == defaultConfig {
+		ids, _ = userIDs("geodns") // only the packages create it
+	}
+	return ids
+}
+
+// loadPulledFiles lets a new primary load the held files that git proves to be current, and returns their zones.
+func loadPulledFiles(cmd *cobra.Command, config string) []string {
+	const gitTimeout = 10 * time.Second // the git server may be lost with the former primary
+	job := pull.Job{Config: config, GitTimeout: gitTimeout, Timeout: reloadTimeout, User: findPackageUser(config)}
+	job.Note = func(text string) { notef(cmd.ErrOrStderr(), "%s\n", text) }
+	loaded, _ := job.AcceptIfCurrent(cmd.Context()) // the remaining files are reported, and geodns pull says why
+	return loaded
 }
 
 func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {

@@ -146,6 +146,17 @@ type Promotion struct {
 	// Held lists the files that are not loaded, and Fileless the zones that stay without a file.
 	Held     []HeldFile `json:"held"`
 	Fileless []string   `json:"fileless"`
+	// Moves lists the failovers that this server moves as the primary, by its probes before the promotion.
+	Moves []FailoverMove `json:"moves,omitempty"`
+	// Alone is true if this server hears no other, so it cannot tell a lost primary from a cut link.
+	Alone bool `json:"alone,omitempty"`
+}
+
+// FailoverMove is a change of a name's active step.
+type FailoverMove struct {
+	Name string `json:"name"`
+	From string `json:"from"`
+	To   string `json:"to"`
 }
 
 // TakenCopy is a newer version that comes from another server.

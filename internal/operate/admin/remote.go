@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"geodns/internal/cluster/role"
-	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/api"
@@ -66,9 +65,4 @@ func (rc *roleCommands) primaryOf(zones []string) string {
 		return ""
 	}
 	return r.Primary(zonefile.Apex(zones[0])).String()
-}
-
-// Promote makes this server the primary of fleet.servers.
-func (rc *roleCommands) Promote(o control.PromoteRequest) (control.Promotion, error) {
-	return rc.Member.Promote(o)
 }

@@ -13,12 +13,49 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 )
+
+// AcceptIfCurrent does at once what the next pull of a joined server would do about the held files, and returns the
+// zones that it has loaded. It never changes the checkout, and does nothing unless that equals the remote branch.
+func (j *Job) AcceptIfCurrent(ctx context.Context) (loaded []string, err error) {
+	cfg, err := j.settings()
+	if err != nil {
+		return nil, err
+	}
+	j.zones = cfg.Zones
+	j.timeout = j.GitTimeout
+	if j.top, j.dir = gitdir.Locate(j.zones); j.dir == "" || !gitdir.MadeByJoin(j.dir) {
+		return nil, nil
+	}
+	defer syscall.Umask(syscall.Umask(0o022)) // as in Run
+	lock, err := j.lock(ctx, j.GitTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	if err := j.fetch(ctx); err != nil {
+		return nil, err
+	}
+	commit, err := j.resolveUpstream(ctx)
+	if err != nil || commit != j.resolve(ctx, "HEAD") || !j.hasReloaded(commit) {
+		return nil, err
+	}
+	if branch, err := j.findNewDefault(ctx); branch != "" || err != nil {
+		return nil, err
+	}
+	if _, err := j.localEdits(ctx, commit); err != nil {
+		return nil, err
+	}
+	err = j.acceptHeld(ctx)
+	return j.loaded, err
+}
 
 // acceptHeld does what a promoted server has put off because its checkout might be stale: it loads the held files, and
 // removes the zones whose files git has deleted. Call it only if the checkout has just been found to equal the remote branch.
@@ -66,6 +103,7 @@ func (j *Job) accept(ctx context.Context, server *control.Client, held problem.P
 		return err
 	}
 	j.warnings = slices.DeleteFunc(j.warnings, func(text string) bool { return text == held.String() })
+	j.loaded = append(j.loaded, zone)
 	j.Note("loaded the file of " + zone + ", because this checkout is up to date")
 	for _, changed := range res.Changed {
 		for _, f := range changed.Findings {

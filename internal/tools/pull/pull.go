@@ -41,6 +41,8 @@ type Job struct {
 	warnings []string
 	// unswitched is why the checkout cannot follow the default branch. The run fails, but still applies the old branch.
 	unswitched error
+	// loaded lists the zones whose held files were accepted.
+	loaded []string
 	// changed and reloaded are for Result.
 	changed, reloaded bool
 }

@@ -37,13 +37,19 @@ func (j *Job) inputs(commit string) string {
 	return fmt.Sprintf("%s %x\n", commit, stamps.Sum(nil))
 }
 
+// hasReloaded reports whether the server has the inputs of a commit.
+func (j *Job) hasReloaded(commit string) bool {
+	last, _ := os.ReadFile(filepath.Join(j.dir, reloadedFile))
+	return string(last) == j.inputs(commit)
+}
+
 // reload reloads the server unless it has the current inputs already. The server itself reports
 // the zone files that it refuses.
 func (j *Job) reload(ctx context.Context, always bool) error {
 	head := j.resolve(ctx, "HEAD")
 	inputs := j.inputs(head)
 	record := filepath.Join(j.dir, reloadedFile)
-	if last, _ := os.ReadFile(record); string(last) == inputs && !always {
+	if j.hasReloaded(head) && !always {
 		return nil
 	}
 	if err := os.RemoveAll(record); err != nil {
