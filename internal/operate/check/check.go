@@ -58,6 +58,8 @@ type Options struct {
 	Private func(apex, other []byte) bool
 	// Fleet lists the entries of fleet.servers.
 	Fleet []Member
+	// Witnesses is nil if no configuration is checked.
+	Witnesses *Witnesses
 	// Policy turns the warnings that it would refuse into errors.
 	Policy mistake.Policy
 	// Keys is nil if the key directory is unknown.

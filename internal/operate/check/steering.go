@@ -64,6 +64,7 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 			c.steeredWildcards()
 			zs.plainSecondaries(c)
 			olderSecondaries(c)
+			noteUnwitnessedFailovers(c)
 		}
 	}
 }
