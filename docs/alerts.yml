@@ -480,7 +480,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'The primary is lost, so zones cannot be changed; restart it, or run geodns promote on one other server'
+          summary: 'The primary is lost, so zones cannot be changed; check its site from outside, then restart it, or run geodns promote on one other server'
           runbook: runbooks/lost-primary.md#the-primary-is-lost
       - alert: GeodnsPrimaryWaiting
         expr: max by (job) (geodns_role_problems{problem="primary-waiting"} > 0)

@@ -22,6 +22,8 @@ type Fleet struct {
 	Unreached []string `json:"unreached"`
 	// Stopped lists the servers of fleet.servers that were stopped on purpose in the last ten minutes, and are not back.
 	Stopped []FleetStop `json:"stopped,omitempty"`
+	// OthersOff is set if all other members are stopped on purpose, or have only just returned from that.
+	OthersOff bool `json:"-"`
 	// Disputes lists the targets that some servers find up and others down, oldest first.
 	Disputes    []Vote `json:"disputes"`
 	DisputesAll int    `json:"disputes-all"`

@@ -26,6 +26,8 @@ type Stop struct {
 	Name string
 	At   time.Time
 	boot uint64
+	// ended is when the server was first found running again, or zero.
+	ended time.Time
 }
 
 // AnnounceStop tells the peers that this server is stopping on purpose.
@@ -33,7 +35,7 @@ func (f *Fleet) AnnounceStop() {
 	var packet []byte
 	var nodes []*memberlist.Node
 	f.locked(func() {
-		m := Stop{f.o.Name, time.Now(), f.boot}.message()
+		m := Stop{Name: f.o.Name, At: time.Now(), boot: f.boot}.message()
 		m.name = f.o.Name
 		m.boot = f.boot
 		m.sequence = f.sequence
@@ -56,12 +58,25 @@ func (f *Fleet) Stops() (list []Stop) {
 	return list
 }
 
-// currentStops is Stops while f.mu is held.
+// WasOffLately reports whether a server is stopped on purpose, for however long, or has returned from that within StopLasts.
+func (f *Fleet) WasOffLately(name string) (off bool) {
+	f.locked(func() {
+		s, known := f.stops[name]
+		off = known && (s.ended.IsZero() || time.Since(s.ended) < StopLasts)
+	})
+	return off
+}
+
+// currentStops is Stops while f.mu is held. It also notes which stops have ended, and runs with each report.
 func (f *Fleet) currentStops() (list []Stop) {
 	for _, name := range slices.Sorted(maps.Keys(f.stops)) {
 		s := f.stops[name]
 		p := f.named[name]
 		startedAgain := p != nil && p.boot != s.boot && p.LastHeard.After(s.At)
+		if startedAgain && s.ended.IsZero() {
+			s.ended = time.Now()
+			f.stops[name] = s
+		}
 		if !startedAgain && time.Since(s.At) < StopLasts {
 			list = append(list, s)
 		}
@@ -92,6 +107,6 @@ func (f *Fleet) receiveStop(from *peer, m *message) {
 	isNew := !known || (boot != old.boot && at.After(old.At))
 	hasRoom := known || len(f.stops) < maxServers
 	if isNew && hasRoom {
-		f.stops[name] = Stop{name, at, boot}
+		f.stops[name] = Stop{Name: name, At: at, boot: boot}
 	}
 }

@@ -64,10 +64,30 @@ func TestStopDoesNotExplainALaterCrash(t *testing.T) {
 // Other releases read these bytes.
 func TestStopOnTheWire(t *testing.T) {
 	simulate(t, func(t *testing.T, _ *network) {
-		m := Stop{"ns2", time.Now().Add(-258 * time.Millisecond), 0x3132333435363738}.message()
+		m := Stop{Name: "ns2", At: time.Now().Add(-258 * time.Millisecond), boot: 0x3132333435363738}.message()
 		got := m.topic + " " + string(m.values[0]) + " " + string(m.values[1])
 		if want := "stopped ns2 12345678\x00\x00\x00\x00\x00\x00\x01\x02"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	})
+}
+
+func TestLongStopIsRememberedUntilAfterTheReturn(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("ab")
+		expect := func(after time.Duration, event string, want bool) {
+			time.Sleep(after)
+			if got := ns[1].WasOffLately("ns2"); got != want {
+				t.Errorf("%v after %s, WasOffLately is %t, want %t", after, event, got, want)
+			}
+		}
+		expect(time.Second, "the start", false)
+		ns[2].AnnounceStop()
+		ns[2].Close()
+		expect(2*StopLasts, "the stop", true)
+		ns[2] = n.open(2, "b").start(nil)
+		expect(time.Minute, "the return", true)
+		ns[2].Close()
+		expect(StopLasts, "a crash", false)
 	})
 }

@@ -32,6 +32,7 @@ func (fr *FleetReader) FleetStatus(limit int) *control.Fleet {
 	status := fr.Fleet.Status()
 	f := fleetOf(&status)
 	f.Stopped = fr.stoppedMembers()
+	f.OthersOff = fr.areOthersOff()
 	fr.addSerials(f, status.Servers)
 	disputes, all := fr.Monitor.Disputes(limit)
 	f.Disputes, f.DisputesAll = convert(disputes, fr.voteOn), all

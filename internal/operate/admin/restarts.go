@@ -35,6 +35,12 @@ func (fr *FleetReader) stoppedMembers() (list []control.FleetStop) {
 	return list
 }
 
+// areOthersOff returns control.Fleet.OthersOff.
+func (fr *FleetReader) areOthersOff() bool {
+	others := fr.Settings.Config().Fleet.Others()
+	return len(others) > 0 && !slices.ContainsFunc(others, func(m config.Member) bool { return !fr.Fleet.WasOffLately(m.Name) })
+}
+
 // shareInSync says which members keep up with this primary. They cannot tell by themselves, because under a stream
 // of updates the serials that the servers report never agree.
 func (pr *peerReader) shareInSync() {

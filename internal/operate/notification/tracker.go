@@ -403,7 +403,8 @@ func (e *entry) updateWill(self string, peers map[string]claim, v view) {
 }
 
 func deservesMessage(x *control.Incident) bool {
-	return x.Level == control.LevelCritical || x.Level == control.LevelWarning || x.Kind == "nodes-down"
+	needsPerson := x.Kind == "nodes-down" || x.Kind == "failback"
+	return x.Level == control.LevelCritical || x.Level == control.LevelWarning || needsPerson
 }
 
 // uncover makes a root of each critical consequence whose cause gets no message, such as a primary in a drained site.

@@ -153,8 +153,9 @@ func link(s *survey, list []control.Incident) {
 			x.Failed = nil
 			x.FailedTruncated = true
 		}
-		// A lost site's nodes may stay down for hours, while a new primary can move its names.
-		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown)
+		// A lost site's nodes may stay down for hours, while a new primary can move its names. A switch by hand
+		// needs no primary, and no promotion replaces it.
+		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown && r.Runbook != switchRunbook)
 		if s.kinds[x.Kind].urgent && open && !comesFirst(r) {
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
 		}

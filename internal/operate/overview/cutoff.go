@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/steer/decision"
 )
 
 // allServers returns the servers of the fleet, including listed ones that were never heard.
@@ -59,6 +60,59 @@ func cutOffWarning(s *survey) string {
 	return ""
 }
 
+// unheardHalf returns the servers at the other of two sites, if none of them is heard.
+func (s *survey) unheardHalf() []control.FleetServer {
+	all := allServers(s.Status)
+	isUnheard := func(x control.FleetServer) bool { return !x.Heard && !x.Self }
+	sites := groupBy(all, func(x control.FleetServer) string { return x.Site })
+	isSilent := func(site []control.FleetServer) bool { return allAre(site, isUnheard) }
+	if i := slices.IndexFunc(sites, isSilent); len(sites) == 2 && i >= 0 {
+		return sites[i]
+	}
+	if len(all) == 2 { // their sites may be unknown
+		return where(all, isUnheard)
+	}
+	return nil
+}
+
+// outsideWarning returns sentences and a space if no third site can tell whether the other one is lost, or else "".
+func (s *survey) outsideWarning() string {
+	silent := s.unheardHalf()
+	if len(silent) == 0 {
+		return ""
+	}
+	check := checkOutsideFirst(silent[0].Name, control.Advice{})
+	return check.Short + " " + check.Long + " "
+}
+
+// checkOutsideFirst puts the check of a silent server's site before a promotion or a switch.
+func checkOutsideFirst(server string, fix control.Advice) control.Advice {
+	why := "This server cannot tell a lost site from a cut link. If " + server +
+		" still answers queries, repair the link, or users can end up at both sites."
+	fix.Long = sentences(why, fix.Long)
+	if fix.Short != "" {
+		fix.Short = "Then " + strings.ToLower(fix.Short[:1]) + fix.Short[1:]
+	}
+	fix.Short = sentences("First check the site of "+server+" from outside.", fix.Short)
+	return fix
+}
+
+// checkOtherHalf applies checkOutsideFirst if the other of two sites is silent.
+func (s *survey) checkOtherHalf(fix control.Advice) control.Advice {
+	if silent := s.unheardHalf(); len(silent) > 0 {
+		return checkOutsideFirst(silent[0].Name, fix)
+	}
+	return fix
+}
+
+// checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
+func (s *survey) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
+	if len(allServers(s.Status)) < 2 && n.inputs.Link == decision.Lost {
+		return checkOutsideFirst("the primary", fix)
+	}
+	return s.checkOtherHalf(fix)
+}
+
 // cutOffServer reports that this server may be cut off. A fleet that is still being set up is not.
 func cutOffServer(s *survey) []control.Incident {
 	r := s.Status.Role
@@ -87,13 +141,16 @@ func cutOffServer(s *survey) []control.Incident {
 	} else if lostEtcd && members(s, func(x control.RoleServer) bool { return x.Heard && x.Name != r.Self }) == nil {
 		affected.Long = "Updates sent to this server fail, because it reaches neither etcd nor another server."
 	}
+	fix := todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
+		"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s))
+	if waiting := where(s.names, needsCommand); len(waiting) > 0 && !s.allOnlyWait(waiting) {
+		_, move := adviseOnSwitch(s, waiting)
+		fix.Long += " If a check from outside shows that they are lost, switch " + join(waiting) + " here:"
+		fix.Commands = move.Commands
+	}
 	return []control.Incident{{
 		Kind: kindCutOff, Headline: s.Server + " hears no name server at another site, so it may be cut off.",
-		Advice: []control.Advice{
-			affected, done("It answers by its own probes.", ""),
-			todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
-				"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s)),
-		},
+		Advice: []control.Advice{affected, done("It answers by its own probes.", ""), fix},
 	}}
 }
 

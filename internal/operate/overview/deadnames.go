@@ -21,9 +21,10 @@ type loss int
 const (
 	noLoss loss = iota
 	noNode
-	stuck      // a failover has a live step, but has not switched to it
-	lostFamily // a failover's best step has lost one address family, and all clients must use that step
-	stranded   // only=yes keeps some clients from the live nodes
+	stuck         // a failover has a live step, but has not switched to it
+	awaitsCommand // likewise, and it has failover=manual
+	lostFamily    // a failover's best step has lost one address family, and all clients must use that step
+	stranded      // only=yes keeps some clients from the live nodes
 )
 
 func (n *name) loss() loss {
@@ -36,15 +37,14 @@ func (n *name) loss() loss {
 		return noNode
 	case n.addresses() && n.atBestStep():
 		return lostFamily
+	case n.rule.Spec.ByHand:
+		return awaitsCommand
 	}
 	return stuck
 }
 
 // atBestStep reports whether geodns failback would choose the step that is already active.
-func (n *name) atBestStep() bool {
-	best, _, err := n.inputs.Failback(n.inputs.Verdicts, n.rule, "", false)
-	return err == nil && best.Step == n.inputs.ActiveStep(n.rule).Step
-}
+func (n *name) atBestStep() bool { return n.bestStep() == n.activeStep() }
 
 // family returns the address family of a name's A or AAAA records.
 func (n *name) family() string {
@@ -88,7 +88,9 @@ func (n *node) deadNames() []*name {
 func noneLive(names []*name, what string) string {
 	var without, pointing string
 	for _, limit := range []string{"", " over IPv4", " over IPv6"} {
-		rest := where(names, func(n *name) bool { return !isStuck(n) && !hasLostFamily(n) && n.overFamily() == limit })
+		rest := where(names, func(n *name) bool {
+			return !isStuck(n) && !needsCommand(n) && !hasLostFamily(n) && n.overFamily() == limit
+		})
 		if len(rest) == 0 {
 			continue
 		}
@@ -105,7 +107,7 @@ func noneLive(names []*name, what string) string {
 			pointing = sentences(pointing, clause(failovers, "points", "point")+" to a choice that has lost "+family+".")
 		}
 	}
-	return sentences(without, pointing)
+	return sentences(without, pointing, describeStays(where(names, needsCommand)))
 }
 
 // asFailed returns the entry of a dead name in Incident.Failed.
@@ -169,6 +171,13 @@ func describeLoss(s *survey, why loss, names []*name) control.Incident {
 	}
 	fix := todo("Bring back a node.", nodesNeeded(names))
 	switch {
+	case why == awaitsCommand:
+		x.Runbook = switchRunbook
+		did, fix = adviseOnSwitch(s, names)
+		if allAre(names, staysOnWorkingNodes) {
+			x.Level = control.LevelWarning
+			affected = usersOfDrainedChoice()
+		}
 	case why == stuck:
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
 		did, fix = adviseOnStuck(s, names)
@@ -305,7 +314,7 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	failback := cli.CommandOn("failback", n.Name)
 	if s.aboutToSwitch(names) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
-		return done("It has not switched yet.", condition), todo("Wait a few seconds.", byHand, failback)
+		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.outsideWarning()+byHand, failback)
 	}
-	return done("It did not switch.", condition), todo("Switch to a live choice.", at, failback)
+	return done("It did not switch.", condition), s.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
 }

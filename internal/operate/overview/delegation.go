@@ -21,10 +21,26 @@ func failingNameServers(s *survey) []control.Incident {
 		return nil
 	}
 	p := problem.Oldest(faults)
-	return []control.Incident{{
+	x := control.Incident{
 		Kind: kindNameServers, Since: p.Since, Headline: "Resolvers get no valid answers from the name servers.",
 		Advice: []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)},
-	}}
+	}
+	if s.lacksSecondOpinion(faults) && !s.isYoung(x.Kind, x.Since) {
+		x.Level = control.LevelWarning
+		x.Headline = "The resolver of " + s.Server + " gets no valid answers from the name servers."
+		x.Advice = []control.Advice{
+			users("Unknown.", "No other member could confirm it, because of a planned stop. Behind NAT, a resolver may not reach this server."),
+			todo("Look up "+short(p.Zone)+" from outside.", "If that fails too, start the stopped server, and "+p.Remedy+"."),
+		}
+	}
+	return []control.Incident{x}
+}
+
+// lacksSecondOpinion reports whether faults rest on this server's resolver alone. A lost delegation is the parent's own word.
+func (s *survey) lacksSecondOpinion(faults []problem.Problem) bool {
+	lost := zonesOfProblems(s.allProblems(problem.DelegationLost))
+	isLost := func(p problem.Problem) bool { return slices.Contains(lost, p.Zone) }
+	return s.Status.Fleet != nil && s.Status.Fleet.OthersOff && !slices.ContainsFunc(faults, isLost)
 }
 
 func (s *survey) isKnownAsBogus(zone string) bool {

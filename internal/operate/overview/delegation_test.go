@@ -75,3 +75,22 @@ func TestCustomersFaultsHideNoOtherOutage(t *testing.T) {
 		}
 	}
 }
+
+// Regression: a primary behind NAT paged for a total outage while its secondary was being rebooted.
+func TestOneResolverDoesNotPageDuringAStop(t *testing.T) {
+	for _, c := range []struct {
+		othersOff, lost bool
+		want            control.Level
+	}{{true, false, control.LevelWarning}, {false, false, control.LevelCritical}, {true, true, control.LevelCritical}} {
+		list := scene{edit: func(in *Input) {
+			in.Status.Fleet = &control.Fleet{OthersOff: c.othersOff}
+			withFaults(problem.NameServersFailing, time.Hour)(in)
+			if c.lost {
+				withFaults(problem.DelegationLost, time.Hour)(in)
+			}
+		}}.overview(t).Incidents
+		if x := list[0]; x.Kind != kindNameServers || x.Level != c.want {
+			t.Errorf("got a %s %s, want %+v", x.Level, x.Kind, c)
+		}
+	}
+}

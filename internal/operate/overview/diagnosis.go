@@ -16,8 +16,8 @@ import (
 // This file tells apart the nodes that are down although they respond.
 
 // allAre reports whether there are targets, and all of them meet a condition.
-func allAre(targets []*control.Target, is func(*control.Target) bool) bool {
-	return len(targets) > 0 && len(where(targets, is)) == len(targets)
+func allAre[T any](list []T, is func(T) bool) bool {
+	return len(list) > 0 && len(where(list, is)) == len(list)
 }
 
 func isExpired(t *control.Target) bool { return t.Expired }

@@ -12,7 +12,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
-	"geodns/internal/steer/decision"
 )
 
 // fromHere begins a headline that may be true only for this server.
@@ -24,7 +23,7 @@ const movedSome = "Moved the traffic where it could."
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
 	broken := brokenNames(s)
-	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), emptyNames(s),
+	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), deadNames(s, awaitsCommand), emptyNames(s),
 		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
 		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s), broken,
 		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
@@ -48,6 +47,7 @@ func incidents(s *survey) []control.Incident {
 	}
 	slices.SortStableFunc(list, worstFirst)
 	list = truncateIncidents(list, maxIncidents+len(ofZones)+len(broken)) // the faults of customers must not displace the rest
+	hideFailbacks(s, list)
 	tidyHidden(list)
 	link(s, list)
 	calmStops(list)
@@ -219,6 +219,9 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		dead := namesOf(nodes, (*node).deadNames)
 		switch cached := m.expires.After(s.Now); {
+		case slices.ContainsFunc(dead, needsCommand):
+			x.Level = control.LevelCritical
+			did, fix = adviseOnSwitch(s, where(dead, needsCommand))
 		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
 			x.Level = control.LevelCritical
 			did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
@@ -290,7 +293,7 @@ func nodesDown(s *survey) []control.Incident {
 	since, why := failures(nodes)
 	x := control.Incident{
 		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes), Hides: hiddenByFailure(nodes, since),
-		Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down",
+		Since: since, Detail: sentences(why, describeMoves(nodes)), Headline: clause(nodes, "is", "are") + " down",
 	}
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
@@ -357,47 +360,6 @@ func writers(s *survey) (list []control.Incident) {
 		list = append(list, x)
 	}
 	return list
-}
-
-// failbacks reports failovers that could return to their first step but wait for a command.
-func failbacks(s *survey) []control.Incident {
-	names := where(s.names, func(n *name) bool {
-		if !n.rule.Shared() {
-			return false
-		}
-		side := n.inputs.ActiveStep(n.rule)
-		failedOverByItself := side.Step != "" && !side.First && side.By == ""
-		allUp := !slices.ContainsFunc(n.nodes, func(x *node) bool { return x.Health != control.HealthUp })
-		return !n.census.Writer && n.Level == control.LevelOK && failedOverByItself && allUp
-	})
-	if len(names) == 0 {
-		return nil
-	}
-	cli, at := failbackAt(s, names[0])
-	fix := todo("Switch back when you are ready.", at)
-	for _, n := range first(distinct(where(names, func(n *name) bool { _, same := failbackAt(s, n); return same == at })), 3) {
-		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
-	}
-	return []control.Incident{{
-		Kind: kindFailback, Headline: clause(names, "is", "are") + " still failed over.",
-		Detail: "The preferred choice is up again.",
-		Advice: []control.Advice{
-			users("No.", "The standby serves them."), done("It did not switch back.", "The policy has failback=manual."), fix,
-		},
-	}}
-}
-
-// failbackAt returns how and where to run geodns failback for a name.
-func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
-	switch {
-	case !n.rule.Shared():
-		return s.onEach(), "Run this here, and the same on each other name server:"
-	case !n.inputs.Copy:
-		return s.here(), "Run this here, on the primary:"
-	case n.inputs.Link == decision.Lost:
-		return s.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
-	}
-	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"
 }
 
 func spills(s *survey) (list []control.Incident) {

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -120,8 +121,8 @@ func promoteFirst(s *survey, fix *control.Advice) {
 		return
 	}
 	next, cli := s.nextPrimary()
-	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " + cutOffWarning(s) +
-		unreadyWarning(s.Status.Role, next) +
+	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " +
+		cmp.Or(cutOffWarning(s), s.outsideWarning()) + unreadyWarning(s.Status.Role, next) +
 		"Unless the primary will be back in minutes, first promote " + next + ". Run both commands on " + next + ":"
 	fix.Commands = slices.Insert(fix.Commands, 0, cli.Command("promote"))
 }

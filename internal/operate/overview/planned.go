@@ -218,6 +218,9 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
+		if allAre(dead, staysOnWorkingNodes) {
+			affected = usersOfDrainedChoice()
+		}
 	}
 	cli, on := cliFor(s, d)
 	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))
@@ -359,8 +362,12 @@ func drill(s *survey) []control.Incident {
 		return nil
 	}
 	affected := users("They move to other sites.", "The site itself keeps running.")
-	if dead := where(s.names, func(n *name) bool { return n.dead() && n.isDrilled() }); len(dead) > 0 {
-		affected = users("Possibly.", noneLive(dead, "no live node"))
+	dead := where(s.names, func(n *name) bool { return n.dead() && n.isDrilled() })
+	if lost := where(dead, func(n *name) bool { return !needsCommand(n) }); len(lost) > 0 {
+		affected = users("Possibly.", noneLive(lost, "no live node"))
+	}
+	if staying := where(dead, needsCommand); len(staying) > 0 {
+		affected.Long += " " + clause(staying, "stays", "stay") + " there (failover=manual)."
 	}
 	return []control.Incident{{
 		Kind: kindDrill, Since: d.Since, Until: d.Until, Hides: []string{idOf(kindSiteDown, d.Site)},

@@ -105,7 +105,7 @@ func promoteAdvice(s *survey) control.Advice {
 	}
 	risk := "If " + r.Primary + " still runs, the updates that it accepts meanwhile will be set aside. "
 	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + fix.Long
-	return fix
+	return s.checkOtherHalf(fix)
 }
 
 // unreadyWarning returns a sentence and a space if the server to promote is not ready, or else "".

@@ -108,6 +108,10 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 	v := sr.keeper.View()
 	silence := time.Since(r.LastHeard)
 	waiting := v.Phase.Compares()
+	checkFirst := ""
+	if len(r.Servers) == 2 && r.HearsNoOther() {
+		checkFirst = "first check the other server's site from outside, because only the link may be cut; "
+	}
 	var p problem.Problem
 	switch {
 	case r.Term == 0:
@@ -124,7 +128,7 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		p = problem.Problem{
 			Code: problem.PrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
-			Remedy: "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
+			Remedy: checkFirst + "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
 				"(with a store from a backup, that can drop later updates)",
 		}
 	case r.Heard || silence < silentAfter:
@@ -140,7 +144,7 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		p = problem.Problem{
 			Code:   problem.PrimarySilent,
 			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, plain.Age(silence)),
-			Remedy: "if it will not return soon, run geodns promote on one server",
+			Remedy: checkFirst + "if it will not return soon, run geodns promote on one server",
 		}
 	}
 	return []problem.Problem{p}

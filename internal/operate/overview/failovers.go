@@ -1,0 +1,180 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/control"
+	"geodns/internal/steer/decision"
+)
+
+// This file reports the failovers that wait for a person, to leave a dead choice or to return to the preferred one.
+
+const (
+	switchRunbook = "runbooks/failback.md#switching-by-hand"
+	// overruledFor is how long the status reports that a failure has undone an operator's choice.
+	overruledFor = 10 * time.Minute
+)
+
+func (n *name) activeStep() string { return n.inputs.ActiveStep(n.rule).Step }
+
+// bestStep returns the step that geodns failback would choose.
+func (n *name) bestStep() string {
+	best, _, _ := n.inputs.Failback(n.inputs.Verdicts, n.rule, "", false) // only a named step can be unknown
+	return best.Step
+}
+
+func needsCommand(n *name) bool { return n.loss() == awaitsCommand }
+
+// staysOnWorkingNodes reports whether a name needs a command only because its active choice is drained.
+func staysOnWorkingNodes(n *name) bool {
+	return needsCommand(n) && n.Records.Drained > 0 && !slices.ContainsFunc(n.nodes, (*node).failing)
+}
+
+func usersOfDrainedChoice() control.Advice {
+	return users("Not while the drained nodes run.", "A drain does not move a name with failover=manual.")
+}
+
+// describeStays says where names with failover=manual stay, and what is wrong there.
+func describeStays(names []*name) (text string) {
+	describePlace := func(n *name) string {
+		if staysOnWorkingNodes(n) {
+			return " at " + n.activeStep() + " until you switch, although the nodes there are drained."
+		}
+		return " at " + n.activeStep() + " until you switch, although the nodes there are down" + n.overFamily() + "."
+	}
+	for _, group := range first(groupBy(names, describePlace), maxNames) {
+		text = sentences(text, clause(group, "stays", "stay")+describePlace(group[0]))
+	}
+	return text
+}
+
+// adviseOnSwitch gives the commands for names with failover=manual. Each has --to, because without it the same line
+// would move the users back once the preferred choice has recovered.
+func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
+	n := names[0]
+	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
+	if s.allOnlyWait(names) {
+		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
+	}
+	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")
+	if staysOnWorkingNodes(n) {
+		fix.Short = "Cancel the drain, or switch to " + n.bestStep() + "."
+	}
+	cli, at := failbackAt(s, n)
+	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
+	for _, x := range first(s.switchedAlike(names), plain.MaxListed) {
+		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
+	}
+	return did, s.checkBeforeSwitch(n, fix)
+}
+
+// switchedAlike returns the names whose command runs at the same place as that of the first.
+func (s *survey) switchedAlike(names []*name) []*name {
+	_, at := failbackAt(s, names[0])
+	return where(names, func(n *name) bool {
+		_, other := failbackAt(s, n)
+		return other == at
+	})
+}
+
+// movedByItself reports whether no operator chose the active step of a name with failback=manual.
+func movedByItself(n *name) bool {
+	if !n.rule.Shared() || n.census.Writer || !n.probed {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	return state.Step != "" && state.By == ""
+}
+
+func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveStep(n.rule).First }
+
+// mayReturn reports whether a failover could return to a preferred step that is known to work.
+func mayReturn(n *name) bool {
+	isUnknown := func(x *node) bool { return x.Health == control.HealthUnknown }
+	return isFailedOver(n) && !n.dead() && !n.atBestStep() && !slices.ContainsFunc(n.nodes, isUnknown)
+}
+
+// wasOverruled reports whether a failure has just moved a name from an operator's choice to its first step.
+func (s *survey) wasOverruled(n *name) bool {
+	if !movedByItself(n) || n.rule.Spec.ByHand || n.Level != control.LevelOK {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	isFirstMoveAfterCommand := state.Commands > 0 && state.Turns == 1
+	return state.First && isFirstMoveAfterCommand && s.Now.Sub(state.Since) < overruledFor
+}
+
+// describeMoves names the failovers that will not return to some nodes after their repair.
+func describeMoves(nodes []*node) string {
+	moved := where(namesOf(nodes, func(n *node) []*name { return n.failedFor }), isFailedOver)
+	if len(moved) == 0 {
+		return ""
+	}
+	return clause(moved, "has", "have") + " failed over, and will not return automatically (failback=manual)."
+}
+
+// failbacks reports the automatic moves that have outlasted their cause.
+func failbacks(s *survey) []control.Incident {
+	waiting := where(s.names, mayReturn)
+	overruled := where(s.names, s.wasOverruled)
+	if len(waiting)+len(overruled) == 0 {
+		return nil
+	}
+	x := control.Incident{Kind: kindFailback, Failed: distinct(slices.Concat(waiting, overruled))}
+	if len(overruled) > 0 {
+		x.Headline = clause(overruled, "has", "have") + " failed over from the choice that an operator had made."
+		x.Advice = []control.Advice{
+			users("Possibly.", "They are back at the first choice, which may lack their latest data."),
+			todo("Check the data at "+overruled[0].activeStep()+".", "To prevent such moves, add failover=manual to the policy."),
+		}
+	}
+	if len(waiting) > 0 {
+		x.Headline = sentences(clause(waiting, "is", "are")+" still failed over.", x.Headline)
+		x.Detail = "The preferred choice is up again."
+		x.Advice = []control.Advice{
+			users("No.", "The standby serves them."),
+			done("It did not switch back.", "The policy has failback=manual."),
+			adviseOnReturn(s, waiting),
+		}
+	}
+	return []control.Incident{x}
+}
+
+func adviseOnReturn(s *survey, names []*name) control.Advice {
+	cli, at := failbackAt(s, names[0])
+	fix := todo("Switch back when you are ready.", at)
+	for _, n := range first(distinct(s.switchedAlike(names)), 3) {
+		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
+	}
+	return s.checkBeforeSwitch(names[0], fix)
+}
+
+// hideFailbacks keeps the message about a move open while the preferred choice is out again, so that it is sent only once.
+func hideFailbacks(s *survey, list []control.Incident) {
+	if !slices.ContainsFunc(s.names, func(n *name) bool { return isFailedOver(n) && !mayReturn(n) }) {
+		return
+	}
+	for i := range list {
+		if x := &list[i]; s.kinds[x.Kind].aboutUsers() || x.Kind == kindDrill {
+			x.Hides = append(x.Hides, kindFailback)
+		}
+	}
+}
+
+// failbackAt returns how and where to run geodns failback for a name.
+func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
+	switch {
+	case !n.rule.Shared():
+		return s.onEach(), "Run this here, and the same on each other name server:"
+	case !n.inputs.Copy:
+		return s.here(), "Run this here, on the primary:"
+	case n.inputs.Link == decision.Lost && s.Status.Role != nil && len(s.Status.Role.Servers) == 2:
+		return s.onEach(), "Run this here, on " + s.Status.Role.Self + ":"
+	case n.inputs.Link == decision.Lost:
+		return s.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
+	}
+	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"
+}
