@@ -19,7 +19,7 @@ type Commands interface {
 	// Explain returns a JSON-encodable report of how a query is answered.
 	Explain(Question) (any, error)
 	// Reload reloads the configuration and any changed zones.
-	Reload(force bool) Reload
+	Reload(ReloadRequest) Reload
 	// Upgrade starts replacing the process, and calls reply before the old one exits.
 	Upgrade(o UpgradeRequest, reply func(UpgradeResult, error))
 
@@ -99,8 +99,7 @@ func (h *Handlers) routes() map[string]route {
 				Name: v.Get("name"), Type: v.Get("type"), Client: v.Get("client"), ECS: v.Get("ecs"), Draw: v.Get("draw"),
 			})
 		}),
-		pathReload: post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil },
-			exampleReload, (*options).logAttrs),
+		pathReload: {http.MethodPost, h.reload},
 		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}
 		}),
@@ -168,6 +167,23 @@ func (h *Handlers) routes() map[string]route {
 	return all
 }
 
+// ReloadRequest says how far a reload trusts the files.
+type ReloadRequest struct {
+	// Force overrides the shrink limit and the judge.
+	Force bool
+	// Stale is true unless an operator or a successful pull vouches that the files are up to date.
+	Stale bool
+}
+
+// reload takes Stale from the URL, because older releases refuse an unknown field of the body.
+func (h *Handlers) reload(w http.ResponseWriter, r *http.Request) {
+	stale := r.URL.Query().Get("stale") == "true"
+	do := func(c Commands, o options) (Reload, error) {
+		return c.Reload(ReloadRequest{Force: o.Force, Stale: stale}), nil
+	}
+	post(h, "reload", do, exampleReload, (*options).logAttrs).handle(w, r)
+}
+
 // exampleReload is the example body shown when a reload request is invalid.
 const exampleReload = `{"force": false}, or empty`
 
@@ -204,6 +220,11 @@ func (c *Client) Explain(ctx context.Context, q Question, report any) error {
 // Reload reloads the configuration and the zones, and waits for the result.
 func (c *Client) Reload(ctx context.Context, force bool) (r Reload, err error) {
 	return r, c.do(ctx, http.MethodPost, pathReload, options{force}, &r)
+}
+
+// ReloadCheckout is like Reload for geodns pull. stale is true if the pull has failed.
+func (c *Client) ReloadCheckout(ctx context.Context, stale bool) (r Reload, err error) {
+	return r, c.do(ctx, http.MethodPost, pathReload+"?stale="+strconv.FormatBool(stale), options{}, &r)
 }
 
 // ReloadZone reloads one zone file and waits for the result.

@@ -66,7 +66,8 @@ func (fixed) Zones(names []string) ([]Zone, error) {
 	return []Zone{fixedZone}, nil
 }
 
-func (fixed) Reload(force bool) Reload {
+func (fixed) Reload(o ReloadRequest) Reload {
+	force := o.Force
 	if force {
 		return Reload{Changed: []Zone{fixedZone}, ChangedAll: 1}
 	}

@@ -90,6 +90,9 @@ type WriteResult struct {
 // KindRisky is the Incident.Kind for a change that looks like a mistake.
 const KindRisky = "risky-change"
 
+// KindOpened is the Incident.Kind for a private zone that has been opened to everyone.
+const KindOpened = "zone-opened"
+
 // RollbackRequest is the body of POST /v1/zones/NAME/rollback.
 type RollbackRequest struct {
 	Serial uint32 `json:"serial"`

@@ -86,7 +86,7 @@ secondary: [{zone: b.example, primaries: [%[1]q]}]
 		write("zones/a.example.zone", pairText(2, steering+"new TXT x\n"))); err != nil {
 		f.Fatal(err)
 	}
-	p.d.Reload(false)
+	p.d.Reload(control.ReloadRequest{})
 	return p
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/control"
 	"geodns/internal/health/probe"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/offline"
@@ -89,7 +90,7 @@ func TestExposedSecretIsReported(t *testing.T) {
 			t.Errorf("%s warns: %q; want the remedy: %v", where, warnings, want)
 		}
 	}
-	warns("reload", p.d.Reload(false).Warnings, true)
+	warns("reload", p.d.Reload(control.ReloadRequest{}).Warnings, true)
 	warns("status", p.d.admin.Commands.Status(false).Warnings, true)
 	if r, err := offline.Check(p.d.o.Config, nil, check.Options{}); err != nil || r.Errors() > 0 || !strings.Contains(fmt.Sprint(r), remedy) {
 		t.Errorf("check = %+v, %v, want a warning with %q", r, err, remedy)
@@ -102,6 +103,6 @@ func TestExposedSecretIsReported(t *testing.T) {
 	if err := os.Chmod(file, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	warns("reload after the remedy", p.d.Reload(false).Warnings, false)
+	warns("reload after the remedy", p.d.Reload(control.ReloadRequest{}).Warnings, false)
 	warns("status after the remedy", p.d.admin.Commands.Status(false).Warnings, false)
 }

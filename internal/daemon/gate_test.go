@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 	"geodns/tests/harness"
@@ -18,7 +19,7 @@ func TestGateWaitsOnlyForTheJournal(t *testing.T) {
 	const records = 13_000 // more than the sockets buffer, and too many changes to condense
 	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {tcp-idle: 5m}", texts(1000))
 	p.put(t, "a.example.zone", pairText(2, texts(records)))
-	p.d.reload(false)
+	p.d.reload(control.ReloadRequest{})
 	stall := func(m *dns.Msg, want int64) *dns.Conn {
 		c := p.send(t, "tcp", m)
 		readRcode(t, c)

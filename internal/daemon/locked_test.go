@@ -91,7 +91,7 @@ func TestRollingUpdate(t *testing.T) {
 	for n := range 3 { // the old server does not see these versions
 		plain.file.hosts ^= 1 << n
 		x.save(plain)
-		waiting.d.Reload(false)
+		waiting.d.Reload(control.ReloadRequest{})
 	}
 	x.hasRead()
 	before := map[string]uint32{plain.name: x.serial(plain.name), "own.cat.": x.serial("own.cat.")}

@@ -81,7 +81,7 @@ x._steer TXT "v=steer1; check=c"
 	if _, err := p.d.admin.Commands.Drain(control.DrainRequest{Name: "lon", At: time.Now().Add(time.Hour), Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	p.d.Reload(false)
+	p.d.Reload(control.ReloadRequest{})
 	var body string
 	lacks := func(line string) bool { return !strings.Contains(body, "\n"+line) }
 	want := strings.Split(`geodns_requests_total{family="ipv4",proto="udp"} 1
@@ -152,7 +152,7 @@ func TestZoneUsage(t *testing.T) {
 			readRcode(t, p.send(t, []string{"udp", "tcp"}[serial%2], new(dns.Msg).SetQuestion(name, dns.TypeA)))
 		}
 		p.put(t, "a.example.zone", pairText(serial, fmt.Sprintf("x A 192.0.2.%d\nx._steer TXT \"v=steer1; pick=1\"\n", serial)))
-		p.d.Reload(false)
+		p.d.Reload(control.ReloadRequest{})
 	}
 	const want = "\ngeodns_zone_queries_total{zone=\"a.example.\"} 6\n"
 	for _, path := range []string{"/metrics", "/metrics/zones"} {
@@ -177,7 +177,7 @@ func TestManySeries(t *testing.T) {
 		for i := more * (metrics.MaxZones - 1); i < metrics.MaxZones-1+more; i++ {
 			p.put(t, fmt.Sprintf("z%d.zone", i), pairText(1, ""))
 		}
-		p.d.Reload(false)
+		p.d.Reload(control.ReloadRequest{})
 		body := p.get(t, "/metrics", "curl")
 		if zones, targets := strings.Count(body, "{zone="), strings.Count(body, "{address="); zones != 2+4*metrics.MaxZones*(1-more) || targets != 3*metrics.MaxTargets*(1-more) {
 			t.Errorf("%d above the limits: %d series of zones and %d of targets", more, zones, targets)

@@ -54,41 +54,41 @@ func (d *instance) configure() (*config.Config, error) {
 
 // hangup handles SIGHUP.
 func (d *instance) hangup() error {
-	if r := d.reload(false); r.Error != "" {
+	if r := d.reload(control.ReloadRequest{}); r.Error != "" {
 		return errors.New(r.Error)
 	}
 	return nil
 }
 
 // Reload handles geodns reload. It logs failures, which otherwise only the client would see.
-func (d *instance) Reload(force bool) control.Reload {
-	r := d.reload(force)
+func (d *instance) Reload(o control.ReloadRequest) control.Reload {
+	r := d.reload(o)
 	if r.Error != "" {
 		d.Log.Error("reload failed: keeping the previous state", "event", "reload-failed", "error", r.Error)
 	}
 	return r
 }
 
-// reload reads the configuration and changed zone files, for SIGHUP and geodns reload. force
-// overrides the shrink limit and the judge.
-func (d *instance) reload(force bool) control.Reload {
+// reload reads the configuration and changed zone files, for SIGHUP and geodns reload.
+func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	// The CAs come first, because the reload retries failed transfers.
 	caWarnings := d.reloadCAs()
 	d.geography.Downloads.Retry()
-	r := d.files.Reload(force)
+	r := d.files.Reload(o)
 	r.Warnings = append(r.Warnings, caWarnings...)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
+	r.Warnings = append(r.Warnings, d.files.PrivacyWarnings("")...)
 	for _, p := range d.admin.Problems.MountProblems() {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
 		r.Warnings = append(r.Warnings, p.String())
 	}
-	if force {
+	if o.Force {
 		d.member.ForgetLoss()
 	}
 	if r.Error == "" && d.geography.HasLosses() {
-		d.reloadGeography(force) // the limits may have changed too
+		d.reloadGeography(o.Force) // the limits may have changed too
 		r.Warnings = append(r.Warnings, d.geography.Lines()...)
 	}
 	if r.Error == "" {
@@ -139,7 +139,7 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 		d.admin.Delegations.Recheck()
 		d.admin.Notifications.Changed.Wake()
 		if d.member != nil {
-			d.member.Standby.Reloaded(force)
+			d.member.Reloaded(force)
 		}
 	}
 	return followed, d.apply(cfg, r, overview.CauseReload)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/internal/control"
 )
 
 // A client that was told of a failure must be able to rely on it, and to try again.
@@ -23,10 +25,10 @@ func TestFailedUpdateIsNotReplayed(t *testing.T) {
 	}
 	update(1, dns.RcodeNotAuth)
 	p.put(t, "b.example.zone", "broken\n")
-	p.d.reload(false)
+	p.d.reload(control.ReloadRequest{})
 	update(2, dns.RcodeServerFailure)
 	p.put(t, "b.example.zone", "@ 60 SOA ns.test. h 1 60 60 600 60\n@ 60 NS ns.test.\n")
-	p.d.reload(false)
+	p.d.reload(control.ReloadRequest{})
 	update(1, dns.RcodeNotAuth)
 	update(2, dns.RcodeServerFailure)
 	update(3, dns.RcodeSuccess)

@@ -34,7 +34,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 	p := serveZone(t, "", "")
 	p.put(t, "a.example.zone", pairText(2, "x A broken\n"))
 	for _, when := range []string{"before", "after"} {
-		p.d.Reload(false)
+		p.d.Reload(control.ReloadRequest{})
 		if s, zones, records := p.d.admin.Commands.Status(false), p.metric("zones", ""), p.metric("records", ""); s.Zones != 1 || s.Records != 3 || zones != 1 || records != 3 {
 			t.Errorf("%s a restart: %d zones and %d records; in the metrics, %v and %v", when, s.Zones, s.Records, zones, records)
 		}
@@ -80,13 +80,13 @@ func TestForcedReloadShrinksCatalogQuietly(t *testing.T) {
 		for i := range 9 {
 			p.put(t, fmt.Sprintf("z%d.example.zone", i), pairText(1, ""))
 		}
-		p.d.Reload(true)
+		p.d.Reload(control.ReloadRequest{Force: true})
 		for i := range 9 {
 			if err := os.Remove(filepath.Join(p.dir, fmt.Sprintf("z%d.example.zone", i))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if r := p.d.Reload(true); r.GoneAll != 9 || strings.Contains(p.log.String(), "catalog-update-failed") {
+		if r := p.d.Reload(control.ReloadRequest{Force: true}); r.GoneAll != 9 || strings.Contains(p.log.String(), "catalog-update-failed") {
 			t.Fatalf("a forced reload removed %d zones, want 9 and no catalog-update-failed:\n%s", r.GoneAll, p.said())
 		}
 	}

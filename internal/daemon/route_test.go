@@ -23,7 +23,7 @@ func TestRoutez(t *testing.T) {
 	expect("without a zone", nil, "503 Service Unavailable\nstill waiting for its zones")
 	p.put(t, "a.example.zone", pairText(1, ""))
 	p.put(t, "b.example.zone", "x A typo\n")
-	p.d.Reload(false)
+	p.d.Reload(control.ReloadRequest{})
 	expect("with a good zone and a broken one", nil, "200 OK")
 
 	_, err := p.d.admin.Commands.Route(control.RouteRequest{Out: true})
@@ -36,6 +36,6 @@ func TestRoutez(t *testing.T) {
 	}
 
 	err = os.Remove(filepath.Join(p.dir, "a.example.zone"))
-	p.d.Reload(true)
+	p.d.Reload(control.ReloadRequest{Force: true})
 	expect("after the last zone was deleted", err, "200 OK")
 }

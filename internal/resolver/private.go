@@ -13,7 +13,8 @@ import (
 // and must not block or allocate.
 type Permissions interface {
 	// Knows reports whether a client may know that a zone exists: it may query it, transfer it or update it.
-	Knows(apex []byte, from netip.Addr, key string) bool
+	// served is the restriction of the version in service.
+	Knows(apex []byte, served *world.Access, from netip.Addr, key string) bool
 	// MayUpdate reports whether a key may update a zone.
 	MayUpdate(apex []byte, key string) bool
 }
@@ -40,7 +41,7 @@ func (r *Resolver) visible(s *world.Served) *world.Served {
 
 func (r *Resolver) closestVisible(s *world.Served) *world.Served {
 	for s != nil && r.Permissions != nil && !s.Access.Admits(r.source()) {
-		if r.q.Type == wire.TypeSOA && r.q.Name.Len == len(s.Apex()) && r.Permissions.Knows(s.Apex(), r.source(), r.in.Key) {
+		if r.q.Type == wire.TypeSOA && r.q.Name.Len == len(s.Apex()) && r.Permissions.Knows(s.Apex(), s.Access, r.source(), r.in.Key) {
 			break // secondaries poll the serial
 		}
 		if r.seeksZone(s) {
@@ -63,7 +64,10 @@ func (r *Resolver) seeksZone(s *world.Served) bool {
 // the client must not know.
 func (r *Resolver) deniesMember() bool {
 	member := catalog.MemberAt(r.z, r.q.Name.Bytes())
-	if member == nil || r.Permissions == nil || !r.other.Set(member) || r.Permissions.Knows(r.other.Bytes(), r.source(), r.in.Key) {
+	if member == nil || r.Permissions == nil || !r.other.Set(member) {
+		return false
+	}
+	if apex := r.other.Bytes(); r.Permissions.Knows(apex, r.w.Zones.Get(apex).Restriction(), r.source(), r.in.Key) {
 		return false
 	}
 	r.reply.Rcode = wire.RcodeNXDomain

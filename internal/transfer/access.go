@@ -79,9 +79,9 @@ func (z *Zone) SendsAll(from netip.Addr, key string) bool {
 	return !slices.ContainsFunc(z.Allow, func(p Peer) bool { return p.Strip })
 }
 
-// Knows reports whether a client may know that the zone exists.
-func (z *Zone) Knows(from netip.Addr, key string) bool {
-	if allowed, _ := z.Allows(from, key); allowed || z.Access.Admits(from) || z.mayNotify(from) {
+// Knows reports whether a client may know that the zone exists. served is the restriction of the version in service.
+func (z *Zone) Knows(served *world.Access, from netip.Addr, key string) bool {
+	if allowed, _ := z.Allows(from, key); allowed || (z.Access.Admits(from) && served.Admits(from)) || z.mayNotify(from) {
 		return true
 	}
 	return key != "" && (len(z.Granted[key]) > 0 || slices.Contains(z.PrimaryKeys, key) || slices.Contains(z.Deciders, key))

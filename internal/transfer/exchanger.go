@@ -273,7 +273,7 @@ func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
 // notify handles a NOTIFY (RFC 1996).
 func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
 	rules := e.o.Rules.Access(apex)
-	if len(rules.Primaries) == 0 || !rules.Knows(x.From.Addr(), signer(x)) {
+	if len(rules.Primaries) == 0 || !rules.Knows(e.served(apex).Restriction(), x.From.Addr(), signer(x)) {
 		e.count(NotifyRefused)
 		e.reply(x, wire.RcodeNotAuth)
 		return

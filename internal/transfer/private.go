@@ -15,10 +15,11 @@ import (
 // servedTo returns the zone with exactly this apex, or nil if there is none or it is private and x comes
 // from an outsider.
 func (e *Exchanger) servedTo(x *server.Exchange, apex []byte) *world.Served {
-	if rules := e.o.Rules.Access(apex); !rules.Knows(x.From.Addr(), signer(x)) {
+	s := e.served(apex)
+	if !e.o.Rules.Access(apex).Knows(s.Restriction(), x.From.Addr(), signer(x)) {
 		return nil
 	}
-	return e.served(apex)
+	return s
 }
 
 // whyNotServed returns the reason to log when servedTo finds nothing.
@@ -55,7 +56,7 @@ func (e *Exchanger) logMisplaced(x *server.Exchange, z *zone.Zone, req *update.R
 			return // a delegation, perhaps with glue
 		}
 		for child := rr.Name; len(child) > len(z.Apex()); child = wire.Parent(child) {
-			if s := e.served(child); s != nil && !s.Access.Covers(nil) {
+			if s := e.served(child); s != nil && !s.Access.IsPublic() {
 				e.log(slog.LevelWarn, UpdateDone, x, "an update added a name of a private zone to its parent", "update-misplaced",
 					"zone", wire.NameString(z.Apex()), "name", wire.NameString(rr.Name), "key", signer(x),
 					"remedy", "if the record is private, delete it, and send the update to zone "+wire.NameString(child))

@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.10. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.11. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -54,5 +54,7 @@
 //     another that acknowledged updates were lost. The file of package notification lists the parts of each incident.
 //   - 1.9 changed no encoding. Package delegation keeps a file beside the store.
 //   - 1.10 added two fields to that file: the resolver that has returned a zone, and since when its checks have failed.
+//   - 1.11 added Privacy at the end of the heads. A private zone's versions have their query-allow as a record beside the stamp,
+//     and its hash in their source hash. Another record there can hold the serial of a strict zone's file.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

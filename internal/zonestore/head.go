@@ -88,6 +88,7 @@ type head struct {
 	// removed is when the zone stopped being served, or zero if it is still served.
 	removed time.Time
 	member  Member
+	privacy Privacy
 
 	newer []byte // unknown fields from a newer release, preserved on write
 }
@@ -183,7 +184,7 @@ func encodeHead(h *head) []byte {
 		b = binary.AppendUvarint(b, n)
 	}
 	b = appendText(appendText(appendTime(b, h.removed), h.member.Catalog), h.member.Label)
-	return append(b, h.newer...)
+	return append(appendPrivacy(b, h.privacy), h.newer...)
 }
 
 func decodeHead(payload []byte) (*head, error) {
@@ -214,6 +215,9 @@ func decodeHead(payload []byte) (*head, error) {
 	}
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.4
 		h.member = Member{Catalog: d.text(), Label: d.text()}
+	}
+	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.11
+		h.privacy = d.privacy()
 	}
 	if d.err != nil {
 		return nil, d.err

@@ -35,7 +35,7 @@ const (
 	keyAll    = "all"
 
 	layoutMajor = 1
-	layoutMinor = 10
+	layoutMinor = 11
 )
 
 // Store is an open store file. It is safe for concurrent use. A method that fails leaves the file
@@ -68,6 +68,7 @@ type Store struct {
 	gens       generations
 	timers     waitingTimers
 	members    sync.Map // the Member from SetMembers for each head that is written, by apex
+	privacy    notedPrivacy
 	serials    serialFile
 	logged     sync.Map // names of zones that were logged as corrupt
 }

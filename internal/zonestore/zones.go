@@ -29,6 +29,7 @@ type ZoneInfo struct {
 	// Removed is when the zone stopped being served, or zero if it is still served.
 	Removed time.Time
 	Member  Member
+	Privacy Privacy
 }
 
 // Zones lists the stored zones in no particular order. It logs and skips those with a corrupt head.
@@ -86,7 +87,7 @@ func (s *Store) info(apex []byte, h *head) ZoneInfo {
 	z := ZoneInfo{
 		Apex: slices.Clone(apex), Newest: h.tail, Source: h.source,
 		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
-		Removed: h.removed, Member: h.member,
+		Removed: h.removed, Member: h.member, Privacy: h.privacy,
 	}
 	if h.has(Current) {
 		z.Current = &h.contents[Current].Content
@@ -138,6 +139,7 @@ func (s *Store) editHeads(apexes [][]byte, edit func(*head)) error {
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
 	s.members.Delete(string(apex))
+	s.privacy.all.Delete(string(apex))
 	forgotten := line(string(apex), serialEntry{})
 	s.appendSerials(forgotten) // record the removal first in case of a crash; repeated below to follow any writes in flight
 	s.serials.sync()

@@ -36,6 +36,7 @@ var ownWording = map[string]int{
 	"internal/daemon/services.go":        1,
 	"cmd/geodns/zone.go":                 1,
 	"internal/daemon/takeover.go":        1,
+	"internal/owners/files/private.go":   1,
 	"internal/owners/persist/removed.go": 1,
 	// The text names both ways, or is printed for only one.
 	"cmd/geodns/inittext.go":              1,

@@ -157,7 +157,7 @@ func configure(both *pair, full, signs bool) {
 		secondary += "secondary: [{zone: digest.example, " + source + "}]\ncatalog: {consume: [{zone: catalog.example, " + source + "}]}\n"
 	}
 	if signs {
-		primary = strings.Replace(primary, "zone: {", "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on}, ", 1)
+		primary = strings.Replace(primary, "zone: {", "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on}, file.example: {query-allow: [127.0.0.0/8]}, ", 1)
 	}
 	both.primary.Write("template.yaml", primary)
 	both.secondary.Write("template.yaml", secondary)

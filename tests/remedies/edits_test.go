@@ -33,7 +33,7 @@ func (s *server) noteFiles(code problem.Code) {
 // coversGit lists the codes whose remedies already name the way with git: a pull, or the revert of a commit.
 var coversGit = []problem.Code{
 	problem.PullFailed, problem.MemberPullFailed, problem.CheckoutDiffers, problem.CommitDiffers, problem.MemberDrifted,
-	problem.FileHeld, problem.HeldFileShrinks, problem.TakeoverConfig, problem.RiskyChange,
+	problem.FileHeld, problem.HeldFileShrinks, problem.TakeoverConfig, problem.RiskyChange, problem.ZoneOpened,
 	problem.Exported, // its case deletes a file that was never committed
 }
 

@@ -104,6 +104,32 @@ var zoneCases = []remedy{
 		l.must(s.add(mailRoute))
 		s.reportsOther(problem.RiskyChange).run("geodns zone reload")
 	}},
+	{code: problem.ZoneOpened, play: func(l *lab) {
+		s := l.server(privateShop).start()
+		s.reload("zone: {}")
+		s.reports().says("restore its query-allow")
+		s.reload(privateShop)
+	}},
+	{code: problem.QueryAllowKept, play: func(l *lab) {
+		s := l.server("risky-changes: strict", "zone: {a.example: {query-allow: [127.0.0.0/8]}}").otherZone("a.example").start()
+		s.Set("zone: {}")
+		s.sh("rm zones/a.example.zone; ! geodns reload")
+		s.reports().says("follow the message about that file")
+		s.reportsOther(problem.FileBroken).run("geodns zone reload")
+	}},
+	{code: problem.QueryAllowInherited, play: func(l *lab) {
+		ns1, ns2, ns3 := l.members()
+		for _, s := range l.servers {
+			s.Set(privateShop)
+		}
+		l.begin()
+		const wider = "zone: {shop.example: {query-allow: [127.0.0.0/8, 10.0.0.0/8]}}"
+		ns2.reload(wider)
+		ns2.eventually("geodns promote")
+		ns1.reload(wider)
+		ns3.reload(wider)
+		ns2.reports().run("geodns reload")
+	}},
 	{code: problem.ChildZonePublic, quick: true, play: func(l *lab) {
 		const private = "zone: {shop.example: {query-allow: [10.0.0.0/8]}"
 		s := l.server(private + "}").otherZone("lab.shop.example").start()
@@ -161,3 +187,5 @@ func importKeys(r report) {
 	files := r.find(`run geodns dnssec import with the zone's key files \((.*?)\)`)
 	r.from.sh("cd backup; geodns dnssec import " + files)
 }
+
+const privateShop = "zone: {shop.example: {query-allow: [127.0.0.0/8]}}"

@@ -109,6 +109,14 @@ var (
 			"hour after the last refusal.")
 	ChildZonePublic = OfZones.present("child-zone-public",
 		"A zone is private (`query-allow`), but one of its child zones answers all clients.")
+	ZoneOpened = OfZones.remembered("zone-opened", "A [private zone](access.md#open-or-close-a-zone) has been opened to everyone.",
+		"The zone is private again or removed, or an hour passes.")
+	QueryAllowKept = OfZones.present("query-allow-kept",
+		"A zone [keeps the `query-allow`](access.md#records-keep-their-list) under which its records were loaded, although the "+
+			"configuration has a wider one.")
+	QueryAllowInherited = OfZones.remembered("query-allow-inherited",
+		"A new primary keeps the former primary's `query-allow`, because its own wider one may be outdated.",
+		"A pull or `geodns reload` succeeds on this server.")
 	PullFailed = OfZones.remembered("pull-failed", "`geodns pull` is failing on this server, or its timer has not pulled for 15 minutes.",
 		pullEnd)
 	DNSSEC = OfZones.remembered("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.",

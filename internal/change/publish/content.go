@@ -21,7 +21,9 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 		d.edited = d.origin == fromFile
 		drafts[i] = d
 		if d.origin == fromFile {
-			d.err = p.readContent(d)
+			if d.err = p.readContent(d); d.err == nil {
+				d.err = p.restrictFile(d)
+			}
 			contents[string(d.apex)] = d.zone
 		}
 	}
@@ -31,6 +33,9 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 		}
 		if d.err = p.expandFile(d, contents); d.err == nil {
 			d.rebased, d.err = p.Signer.plan(d)
+		}
+		if d.err == nil && d.rebased { // another signer's signatures may have gone, and made room for the audience
+			d.err = p.restrictFile(d)
 		}
 		contents[string(d.apex)] = d.zone
 	}
@@ -51,20 +56,27 @@ func (d *draft) choose() choice {
 	if d.cur == nil || !d.kept.source.Modified {
 		return useFile
 	}
-	stamp := lineage.Of(d.cur)
-	loadedHere := d.file.FileHash != 0 && d.kept.source.FileHash == d.file.FileHash
-	loadedElsewhere := d.kept.source.Inherited() && stamp.File == d.file.Zone.Digest()
-	unchanged := !d.file.Reapply && (loadedHere || loadedElsewhere)
-	rolledBack := unchanged && (d.kept.baseline.rewound == d.file.FileHash || stamp.Rewound)
 	// In fleet.servers, baselineFor can do without a stored baseline.
-	canMerge := d.rules.Updates && (d.kept.baseline.stored || stamp.Term != 0)
+	canMerge := d.rules.Updates && (d.kept.baseline.stored || lineage.Of(d.cur).Term != 0)
 	switch {
-	case canMerge && !rolledBack:
+	case canMerge && !d.fileIsRolledBack():
 		return mergeBoth
-	case unchanged && !d.fileIsCurrent():
+	case d.fileIsUnchanged() && (audienceOf(d.cur).pinned || !d.fileIsCurrent()):
 		return keepCurrent
 	}
 	return useFile
+}
+
+// fileIsUnchanged reports whether the file has been loaded for d.cur already, here or by a former primary.
+func (d *draft) fileIsUnchanged() bool {
+	loadedHere := d.file.FileHash != 0 && d.kept.source.FileHash == d.file.FileHash
+	loadedElsewhere := d.kept.source.Inherited() && lineage.Of(d.cur).File == d.file.Zone.Digest()
+	return !d.file.Reapply && (loadedHere || loadedElsewhere)
+}
+
+// fileIsRolledBack reports whether the file is unchanged since a rollback has undone its edits.
+func (d *draft) fileIsRolledBack() bool {
+	return d.fileIsUnchanged() && (d.kept.baseline.rewound == d.file.FileHash || lineage.Of(d.cur).Rewound)
 }
 
 // readContent reads what is stored, and sets d.zone and d.baseline as choose decides.

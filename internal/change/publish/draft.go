@@ -36,6 +36,8 @@ type draft struct {
 	zone    *zone.Zone
 	program *steer.Program
 	source  Source
+	// audience is set only if origin is fromFile.
+	audience audience
 	// fresh is true for a new version. version is its metadata. steps holds the changes from cur;
 	// if nil, they are computed on demand.
 	fresh   bool
@@ -108,6 +110,18 @@ func (d *draft) apply(c *zone.Changeset) error {
 		d.amend(z, c)
 	}
 	return err
+}
+
+// applyUnsteered is like apply for records that steering ignores, and carries the program over.
+func (d *draft) applyUnsteered(c *zone.Changeset) error {
+	before := d.zone
+	if err := d.apply(c); err != nil {
+		return err
+	}
+	if d.zone != before && d.program != nil && d.program.Zone() == before {
+		d.program = d.program.CarryOver(d.zone)
+	}
+	return nil
 }
 
 // amend replaces d.zone by z, to which c leads. c becomes part of the last step, and may be nil if it

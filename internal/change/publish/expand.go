@@ -29,7 +29,11 @@ func (x *expansion) Zone(apex []byte) (s alias.Source, ok bool) {
 	x.seen[string(apex)] = s.Zone
 	theirs := x.p.o.Rules.ZoneSettings(apex)
 	s.Copy = theirs.Copy
-	s.Private = !theirs.Access.Covers(x.p.o.Rules.ZoneSettings(x.apex).Access)
+	access := theirs.Access.Within(served.Restriction())
+	if next := x.contents[string(apex)]; next != nil {
+		access = theirs.Access.Within(CarriedList(next))
+	}
+	s.Private = string(apex) != string(x.apex) && !access.Covers(x.p.o.Rules.ZoneSettings(x.apex).Access)
 	return s, s.Zone != nil || served != nil || s.Copy
 }
 

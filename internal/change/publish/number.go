@@ -111,6 +111,9 @@ func (p *Publisher) number(d *draft) (err error) {
 	if d.cur == nil {
 		p.loadPrevious(d, readded)
 	}
+	if err := d.noteFileSerial(); err != nil {
+		return err
+	}
 	d.fresh = true
 	used := p.usedSerials(d)
 	if d.cur != nil {
@@ -187,10 +190,13 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 			return nil
 		}
 	}
+	if changesOnlyAudience(cur, changes) && !readded && !d.followsTakeover() {
+		next = cur.Serial() + 1 // these are the same records too
+	}
 	// A new version needs a newer serial. With strict serials, only a change of generated records gets one here.
 	// So does an unedited file that an earlier release read otherwise.
 	reinterpreted := d.file.Respelled && !d.file.Reapply && d.kept.source.FileHash == d.file.FileHash
-	if signed || (d.rules.Strict && !reinterpreted && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
+	if signed || (d.rules.Strict && !reinterpreted && !d.fileRaisesSerial() && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
 		return &SerialError{Apex: d.apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {

@@ -15,6 +15,8 @@ type ZoneSettings struct {
 	Copy bool
 	// Member is true in a fleet with a list of servers, where no export takes the place of the file.
 	Member bool
+	// FromMembers is true for that fleet's own zones, as opposed to its copies of other servers' zones.
+	FromMembers bool
 	// Primary is the first primary of a secondary zone.
 	Primary netip.AddrPort
 	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
@@ -29,7 +31,7 @@ type ZoneSettings struct {
 	// Transferable is true if other servers may transfer the zone, and so need its _state records.
 	// Leaving is true for a former secondary zone that is about to be removed.
 	Transferable, Leaving bool
-	// Access restricts who may query the zone.
+	// Access is the configured query-allow. Audiences may restrict it further.
 	Access *world.Access
 	Standing
 }

@@ -1,17 +1,18 @@
 // Package publish owns how zones change. Every version, whether from a file, an update, a
 // transfer or a command, is a draft that passes through these stages, each in its own file:
 //
-//	admit   decide whether the change may go ahead
-//	content choose the file, the stored version or a merge of both
-//	expand  add the addresses of its aliases
-//	number  determine the serial
-//	steer   compile the steering for the geolocation data
-//	propose let the Judge look for mistakes
-//	stamp   record the term and the run, in fleet.servers
-//	sign    add the DNSSEC records
-//	digest  add the ZONEMD record
-//	store   write to the store, before or after serving
-//	swap    put it into the World, with the zones that depend on it
+//	admit    decide whether the change may go ahead
+//	content  choose the file, the stored version or a merge of both
+//	restrict add the query-allow under which its records are loaded
+//	expand   add the addresses of its aliases
+//	number   determine the serial
+//	steer    compile the steering for the geolocation data
+//	propose  let the Judge look for mistakes
+//	stamp    record the term and the run, in fleet.servers
+//	sign     add the DNSSEC records
+//	digest   add the ZONEMD record
+//	store    write to the store, before or after serving
+//	swap     put it into the World, with the zones that depend on it
 //
 // Publish handles zone files; Check compiles their steering first, so that an invalid file is
 // refused. Edit handles updates and commands, with serials from Advance. Install handles
@@ -52,6 +53,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
 )
 
@@ -71,6 +73,8 @@ type Change struct {
 	Respelled bool
 	// Uncommitted is true if the file was edited in a git checkout.
 	Uncommitted bool
+	// Awaited is the query-allow of a configuration that is not in force yet, or nil. It restricts the version too.
+	Awaited *world.Access
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
 	// Vacant applies when Zone is nil. If it is true, the zone exists but has no data (SERVFAIL).
@@ -91,6 +95,8 @@ type Publisher struct {
 	Storage  *Storage
 	// Drifts knows how updates have changed the records of the files.
 	Drifts *Drifts
+	// Audiences knows who may query each zone.
+	Audiences *Audiences
 
 	conditions *conditions.WorldKeeper
 	o          Options
@@ -119,8 +125,9 @@ func New(k *conditions.WorldKeeper, o Options) *Publisher {
 	p.Storage.behind = newWriteQueue(p.Storage)
 	p.Drifts = newDrifts(p.Storage)
 	p.Storage.baselineChanged = p.Drifts.outdate
+	p.Audiences = newAudiences(&p.o)
 	p.Programs = &Programs{
-		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings,
+		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings, audiences: p.Audiences,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
 		dependents: zoneSets{}, withVersions: map[string]*zone.Zone{},
 		charges: map[string]charge{}, charged: map[netip.AddrPort]int64{},
@@ -300,11 +307,15 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 	for _, z := range p.swapAndQueue(list) {
 		p.o.Served(z)
 	}
+	p.Audiences.saveMemory()
 	return failed
 }
 
 // complete stamps and signs a draft, and stores it if that must come before serving it.
 func (p *Publisher) complete(d *draft) error {
+	if err := d.restrictEdit(); err != nil {
+		return err
+	}
 	if err := d.stamp(); err != nil {
 		return err
 	}

@@ -104,14 +104,7 @@ func (d *draft) stamp() error {
 		parent = lineage.VersionOf(d.cur)
 	}
 	s := d.withInputs(parent.Next(d.rules.Writer))
-	before := d.zone
-	if err := d.apply(lineage.Set(d.zone, s)); err != nil {
-		return err
-	}
-	if d.zone != before && d.program != nil && d.program.Zone() == before {
-		d.program = d.program.CarryOver(d.zone)
-	}
-	return nil
+	return d.applyUnsteered(lineage.Set(d.zone, s))
 }
 
 // Unclaimed reports whether z, which may be nil, needs a version in the current term and can have one. A

@@ -29,6 +29,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 	dependents := map[string]bool{}  // the zones that must be compiled again, because of with=
 	zones := ps.conditions.World().Zones
 	for _, d := range list {
+		ps.audiences.noteVersion(d)
 		version, unchanged := ps.updateWithVersion(d)
 		batch[string(d.apex)] = version
 		// A zone that leaves service does not affect its dependents, because with= then resolves to its stored version.
@@ -119,7 +120,8 @@ func (ps *Programs) serve(c world.Change) {
 	before := ps.conditions.World().Zones
 	for _, s := range c.Put {
 		s.CountAfter(before.Get(s.Apex()))
-		s.Access = ps.o.Rules.ZoneSettings(s.Apex()).Access
+		s.Access = ps.audiences.accessTo(s, before.Get(s.Apex()))
+		ps.audiences.noteServed(s)
 	}
 	ps.conditions.Serve(c)
 	for _, s := range c.Put {
@@ -130,14 +132,16 @@ func (ps *Programs) serve(c world.Change) {
 	}
 }
 
-// ApplyAccess serves the zones again whose ZoneSettings.Access has changed.
+// ApplyAccess serves the zones again for which new settings admit other clients.
 func (ps *Programs) ApplyAccess() {
+	defer ps.audiences.saveMemory()
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	var c world.Change
 	for s := range ps.conditions.World().Zones.Each {
 		switch {
-		case s.Access.Equal(ps.o.Rules.ZoneSettings(s.Apex()).Access):
+		case s.Access.Equal(ps.audiences.accessTo(s, s)):
+			ps.audiences.noteServed(s) // it may have become a copy
 		case s.Steering == nil:
 			c.Put = append(c.Put, new(*s))
 		default:

@@ -24,6 +24,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/steer/positions"
+	"geodns/internal/steer/world"
 )
 
 // Suffix is the extension of zone files.
@@ -172,6 +173,8 @@ type Result struct {
 	Source uint64
 	// Uncommitted is true if the file or an include was written after git last changed the checkout.
 	Uncommitted bool
+	// Awaited is as in publish.Change. Accept may set it.
+	Awaited *world.Access
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
 	// that the shrink limit covers those records too.
 	Replaces int

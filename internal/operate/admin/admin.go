@@ -34,7 +34,7 @@ import (
 // Process is the running server, as daemon sees it.
 type Process interface {
 	// Reload and Upgrade are those of control.Commands.
-	Reload(force bool) control.Reload
+	Reload(control.ReloadRequest) control.Reload
 	Upgrade(o control.UpgradeRequest, reply func(control.UpgradeResult, error))
 	// HTTPAddr returns the address of the HTTP server, or "".
 	HTTPAddr() string

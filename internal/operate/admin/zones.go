@@ -93,6 +93,7 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
 	r.Warnings = append(r.Warnings, zc.Judge.Lines(zones[0].Name)...)
+	r.Warnings = append(r.Warnings, zc.Files.PrivacyWarnings(zones[0].Name)...)
 	now, err := zc.zones.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
 		return r, err

@@ -1,12 +1,16 @@
 package forecast
 
-import "net/netip"
+import (
+	"net/netip"
+
+	"geodns/internal/steer/world"
+)
 
 // strangers implements resolver.Permissions for clients that are no zone's secondary.
 type strangers struct{}
 
-func (strangers) Knows([]byte, netip.Addr, string) bool { return false }
-func (strangers) MayUpdate([]byte, string) bool         { return false }
+func (strangers) Knows([]byte, *world.Access, netip.Addr, string) bool { return false }
+func (strangers) MayUpdate([]byte, string) bool                        { return false }
 
 // WithQueryAllow returns a Model of the same zones, in which a private zone exists only for the clients in
 // its query-allow. Other models answer as if every client had a resolver there.
@@ -26,7 +30,7 @@ func (m *Model) noteAccess(q Question) {
 	if m.resolver.Permissions == nil {
 		return
 	}
-	if z := m.ZoneOf(q.Name); z != nil && !z.Access.Covers(nil) {
+	if z := m.ZoneOf(q.Name); z != nil && !z.Access.IsPublic() {
 		m.used.addRanking(nil)
 	}
 }

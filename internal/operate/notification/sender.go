@@ -252,6 +252,8 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	m, current := t.compose(id, &r, t.restoreLevels(t.dropHearsay(all)))
 	// A lower level alone is no news for a chat that still gets the incident's messages.
 	needless := t.entries[id].reminding == levelFell && (m.previous < lowestOf(to) || (!keepsAlerts(to) && m.fires(to)))
+	// An opening is an event. A message about its end would read as if the zone were private again.
+	needless = needless || (r.Kind == control.KindOpened && len(m.New) == 0 && !keepsAlerts(to) && m.Event != eventStarted)
 	s.mu.Unlock()
 
 	var err error

@@ -403,7 +403,7 @@ func (e *entry) updateWill(self string, peers map[string]claim, v view) {
 }
 
 func deservesMessage(x *control.Incident) bool {
-	needsPerson := x.Kind == "nodes-down" || x.Kind == "failback"
+	needsPerson := x.Kind == "nodes-down" || x.Kind == "failback" || x.Kind == control.KindOpened
 	return x.Level == control.LevelCritical || x.Level == control.LevelWarning || needsPerson
 }
 

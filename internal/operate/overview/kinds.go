@@ -70,6 +70,7 @@ const (
 	kindZoneDown      = "zone-down"
 	kindZoneDiffers   = "zone-differs"
 	kindZoneFile      = "zone-file"
+	kindOpened        = control.KindOpened
 	kindRisky         = control.KindRisky
 	kindRiskyRefused  = "risky-update-refused"
 	kindDNSSECBogus   = "dnssec-bogus"
@@ -84,6 +85,9 @@ const (
 )
 
 const lostPrimary = "runbooks/lost-primary.md"
+
+// rightsMayRemain says how users are affected while a server lacks the latest configuration.
+const rightsMayRemain = "Unknown. Removed keys and permissions may still work there."
 
 // subject says what Incident.Subjects holds.
 type subject int
@@ -100,7 +104,7 @@ const (
 // kind is what all incidents of one kind have in common.
 type kind struct {
 	// level applies unless the incident sets its own. Critical incidents and warnings are sent to all receivers
-	// of notifications. Of the rest, only kindNodesDown is: see deservesMessage in package notification.
+	// of notifications. Of the rest, only a few are: see deservesMessage in package notification.
 	level   control.Level
 	runbook string // below docs/
 	about   subject
@@ -288,7 +292,7 @@ func kinds() map[string]kind {
 			level: warning, runbook: "git.md#when-a-pull-fails", causes: networkOr(),
 			explains: []problem.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.",
-			affected: "No. But the latest edits may not be served.", servers: withoutCommits,
+			affected: rightsMayRemain, servers: withoutCommits,
 			patience: 5 * time.Minute, // the next runs of the timer may succeed
 		},
 
@@ -335,6 +339,10 @@ func kinds() map[string]kind {
 			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyChange},
 			causes: []string{kindNameDown}, urgent: true,
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
+		},
+		kindOpened: {
+			level: notice, runbook: "access.md#open-or-close-a-zone", explains: []problem.Code{problem.ZoneOpened},
+			headline: "A private zone is now open to everyone.", affected: "Possibly. Anyone can read its records.",
 		},
 		kindRiskyRefused: {
 			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyRefused},

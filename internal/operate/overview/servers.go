@@ -149,6 +149,9 @@ func degraded(s *survey) (list []control.Incident) {
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
 		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > plain.MaxListed
+		if len(s.problems(problem.ReloadFailed)) > 0 {
+			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
+		}
 		list = append(list, x)
 	}
 	return list

@@ -36,7 +36,7 @@ func (d *Diff) ZonesWith(change Audience) (zones []string) {
 
 // isPublic reports whether a admits all clients of an address family.
 func isPublic(a *world.Access) bool {
-	return a.Covers(nil) || slices.ContainsFunc(a.Networks, func(p netip.Prefix) bool { return p.Bits() == 0 })
+	return a.IsPublic() || slices.ContainsFunc(a.Networks, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
 
 // compareAudiences returns an entry for each zone that is removed, or whose query-allow changes. Nobody
@@ -76,7 +76,7 @@ func compareAudiences(before, after Version) (list []NameDiff) {
 }
 
 func audience(a *world.Access) string {
-	if a.Covers(nil) {
+	if a.IsPublic() {
 		return "served to everyone"
 	}
 	if len(a.Networks) == 0 {

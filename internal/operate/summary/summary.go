@@ -101,7 +101,7 @@ func (src Source) Summarise(r Request) (*Summary, error) {
 		out.Types = append(out.Types, s.describe(t))
 	}
 	if z := s.Model.ZoneOf(string(s.asked.Name)); z != nil {
-		out.Private = !z.Access.Covers(nil)
+		out.Private = !z.Access.IsPublic()
 	}
 	return out, s.err
 }

@@ -144,7 +144,7 @@ func (w *Watcher) listZones() {
 	if w.isOn() {
 		for s := range table.Each {
 			name := wire.NameString(s.Apex())
-			if w.watchesZone(s.Apex(), name) {
+			if s.Access.IsPublic() && w.watchesZone(s.Apex(), name) {
 				watched[name] = w.entryOf(name)
 			}
 			delete(w.memory.restored, name)

@@ -63,6 +63,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		ld.findUncommitted(r)
 		own = append(own, r)
 	}
+	ld.findAwaitedAccess(own)
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		ld.noteRecords(own[i].Apex, &c)
 		warnKept(own[i], c.Kept)

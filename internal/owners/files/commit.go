@@ -3,6 +3,7 @@ package files
 import (
 	"fmt"
 	"os"
+	"sync/atomic"
 
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
@@ -20,23 +21,25 @@ type Configuration struct {
 	Apply func(r *control.Reload, force bool) (followed func(), err error)
 }
 
-// configFile knows whether the configuration in force is that of the checkout. The lock on reloads guards it.
+// configFile knows whether the configuration in force is that of the checkout. Changing it needs the lock on reloads.
 type configFile struct {
 	Configuration
-	applied os.FileInfo // nil if the file could not be found
+	applied atomic.Pointer[os.FileInfo] // to nil if the file could not be found
 	// awaited stays set until a configuration has been applied, even if someone repairs git's by hand.
 	awaited bool
 }
 
 func newConfigFile(c Configuration) *configFile {
 	info, _ := os.Stat(c.Path)
-	return &configFile{Configuration: c, applied: info}
+	file := &configFile{Configuration: c}
+	file.applied.Store(&info)
+	return file
 }
 
 func (c *configFile) apply(r *control.Reload, force bool) (followed func(), err error) {
 	info, _ := os.Stat(c.Path) // first, so that a change in the meantime counts as not applied
 	if followed, err = c.Apply(r, force); err == nil {
-		c.applied = info
+		c.applied.Store(&info)
 		c.awaited = false
 	}
 	return followed, err
@@ -48,14 +51,27 @@ func (c *configFile) comesFirst(zones string) bool {
 	return c.awaited
 }
 
+// findChange compares the file with the one that was last applied.
+func (c *configFile) findChange() (now os.FileInfo, changed bool) {
+	applied := *c.applied.Load()
+	now, err := os.Stat(c.Path)
+	if err != nil || applied == nil || !now.Mode().IsRegular() {
+		return nil, false
+	}
+	return now, !os.SameFile(now, applied) || !now.ModTime().Equal(applied.ModTime()) || now.Size() != applied.Size()
+}
+
+// ConfigAwaitsReload reports whether geodns.yaml has changed since it was applied.
+func (ld *Loader) ConfigAwaitsReload() bool {
+	_, changed := ld.config.findChange()
+	return changed
+}
+
 // changedByGit reports whether the file has changed in the checkout of the zones, and git has it as it is now. An edit by hand
 // may be unfinished, and waits for geodns reload.
 func (c *configFile) changedByGit(zones string) bool {
-	now, err := os.Stat(c.Path)
-	if err != nil || c.applied == nil || !now.Mode().IsRegular() {
-		return false
-	}
-	if os.SameFile(now, c.applied) && now.ModTime().Equal(c.applied.ModTime()) && now.Size() == c.applied.Size() {
+	now, changed := c.findChange()
+	if !changed {
 		return false
 	}
 	_, own := gitdir.Locate(c.Path)
@@ -68,7 +84,7 @@ func (c *configFile) changedByGit(zones string) bool {
 // loadCommit reloads the configuration and all changed files, and then does what o asks for.
 func (ld *Loader) loadCommit(o Options) ([]zonedir.Result, error) {
 	var r control.Reload
-	results, err := ld.reloadAll(&r, false)
+	results, err := ld.reloadAll(&r, control.ReloadRequest{Stale: true})
 	if err == nil {
 		ld.History.restartNeeded(r.Restart)
 	}

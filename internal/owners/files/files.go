@@ -129,6 +129,7 @@ func (ld *Loader) LoadAll() error {
 	if restored && ld.Settings.Start.Fleet.Follows() {
 		ld.Publisher.Programs.SetRankings(ld.Publisher.Programs.Rankings()) // they were compiled as local zones
 	}
+	ld.Publisher.Programs.ApplyAccess() // only now is it known which zones are copies
 	ld.store.NoteUnconfigured()
 	ld.first = ld.World.Load()
 	return nil

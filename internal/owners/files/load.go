@@ -190,19 +190,19 @@ func (ld *Loader) logStaleLock() {
 	ld.stale = lock
 }
 
-// Reload applies the configuration, and then reads the changed zone files. force overrides the shrink limit and the judge.
-func (ld *Loader) Reload(force bool) control.Reload {
-	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) { return ld.reloadAll(r, force) })
+// Reload applies the configuration, and then reads the changed zone files.
+func (ld *Loader) Reload(o control.ReloadRequest) control.Reload {
+	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) { return ld.reloadAll(r, o) })
 }
 
 // reloadAll is Reload for a caller that holds the lock.
-func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, error) {
+func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zonedir.Result, error) {
 	if ld.Paused.Load() {
 		return nil, errors.New("the server is being upgraded; try again")
 	}
-	r.Forced = force
+	r.Forced = o.Force
 	before := ld.Settings.Zones()
-	followed, err := ld.config.apply(r, force)
+	followed, err := ld.config.apply(r, o.Force)
 	if followed != nil {
 		defer followed()
 	}
@@ -216,7 +216,10 @@ func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, er
 	if err != nil {
 		return nil, err
 	}
-	results, err := ld.loadChanged(zonedir.ScanOptions{Force: force, Again: ld.affectedFiles(before)})
+	if !o.Stale && ld.Settings.Role().Phase.Writes() {
+		ld.Publisher.Audiences.TrustConfiguration()
+	}
+	results, err := ld.loadChanged(zonedir.ScanOptions{Force: o.Force, Again: ld.affectedFiles(before)})
 	r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
 	r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
 	for _, p := range ld.Settings.Config().PublicChildren(ld.World.Load().Apexes) {
@@ -224,7 +227,7 @@ func (ld *Loader) reloadAll(r *control.Reload, force bool) ([]zonedir.Result, er
 	}
 	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
 	r.Warnings = append(r.Warnings, ld.unloadedWarnings(r)...)
-	if force && err == nil {
+	if o.Force && err == nil {
 		ld.primary.Catalog.Produce(true)
 		r.Warnings = append(r.Warnings, ld.secondary.Force()...)
 	}
@@ -297,7 +300,8 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		conflicted := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
 		unpublished := s.First.Rule == zonedir.RuleVersion
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
-		if conflicted || unpublished || relisted || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
+		narrowed := s.Zone != "" && ld.isNarrowed(ld.World.Load().Zones.Get([]byte(apex)))
+		if conflicted || unpublished || relisted || narrowed || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
 			files[ld.Dir.Name(s.File)] = true
 		}
 	}

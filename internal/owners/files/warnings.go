@@ -52,7 +52,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
 		}
 	}
-	return slices.Concat(list, ld.heldProblems(), rollbacks, merges, ld.driftProblems(), ld.withWarnings())
+	return slices.Concat(list, ld.heldProblems(), ld.privacyProblems(), rollbacks, merges, ld.driftProblems(), ld.withWarnings())
 }
 
 // brokenProblems describes the first broken files, and counts the others.

@@ -182,7 +182,7 @@ func (ob *observer) hasPublicParent(name string) bool {
 
 func (ob *observer) private(name string) bool {
 	access := ob.Settings.Zones().Zone(apexOf(name)).Access
-	return access != nil && access.Private
+	return !access.IsPublic() || !ob.served.Load().Zones.Get(apexOf(name)).Restriction().IsPublic()
 }
 
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.

@@ -100,6 +100,7 @@ func (c *checkout) compareFiles() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cfg := c.Settings.Config()
+	rules := c.Settings.Zones()
 	if cfg.Fleet.Leads { // the primary loads its files, and has nothing to compare them with
 		c.dir.Clear()
 		c.files = nil
@@ -121,6 +122,32 @@ func (c *checkout) compareFiles() {
 		c.noteFiles(results)
 	}
 	c.result.Store(c.differences(err))
+	// A file says nothing about the query-allow of another commit.
+	if err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
+		c.Publisher.FollowCheckout(c.matchedCopies(rules))
+	}
+}
+
+// matchedCopies returns the private copies whose files match. c.mu is held.
+func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedCopy) {
+	for _, f := range c.files {
+		if !f.matches || !c.Publisher.Audiences.Memory(f.apex).Closed {
+			continue
+		}
+		if z := c.Publisher.Serving(f.apex); z != nil && f.compared == identity(z) {
+			list = append(list, publish.MatchedCopy{Zone: z, Access: rules.Zone(f.apex).Access})
+		}
+	}
+	return list
+}
+
+// Reloaded is called once the zones follow a new configuration. accepted is true for geodns reload --force.
+func (m *Member) Reloaded(accepted bool) {
+	m.Standby.Reloaded(accepted)
+	audiences := m.checkout.Publisher.Audiences
+	if slices.ContainsFunc(audiences.Remembered(), func(apex string) bool { return audiences.Memory([]byte(apex)).List != "" }) {
+		m.checkout.compareFiles() // a wider query-allow of those zones waits for it
+	}
 }
 
 // identity returns what a file must be compared again for: the primary's file if that is known, and

@@ -89,8 +89,10 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
 		verdict = mistake.Decide(c, policy)
 	}
-	var h *harm
+	h := j.rollbackHarm(p)
 	switch {
+	case h != nil:
+		verdict.Refused = verdict.Refused || policy.Refuses(mistake.Refuse)
 	case len(verdict.Losses) > 0:
 		h = j.lossHarm(p, t, verdict.Losses[0])
 	case len(verdict.Flaws) > 0:

@@ -87,8 +87,8 @@ func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 }
 
 // Knows implements resolver.Permissions.
-func (c *Current) Knows(apex []byte, from netip.Addr, key string) bool {
-	return c.Zones().Zone(apex).Knows(from, key)
+func (c *Current) Knows(apex []byte, served *world.Access, from netip.Addr, key string) bool {
+	return c.Zones().Zone(apex).Knows(served, from, key)
 }
 
 // MayUpdate implements resolver.Permissions.

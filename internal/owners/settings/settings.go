@@ -85,6 +85,7 @@ func (c *Current) ZoneSettings(apex []byte) publish.ZoneSettings {
 	r := c.Role()
 	s.Standing = publish.Standing{Writer: r.Writer, Exact: r.Exact, NoEdits: !r.Phase.Writes(), NoVersions: !r.MakesVersions()}
 	s.Member = len(c.Config().Fleet.Servers) > 0
+	s.FromMembers = c.FromMembers(apex)
 	return s
 }
 

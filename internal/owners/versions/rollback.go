@@ -3,6 +3,7 @@ package versions
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
@@ -60,7 +61,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		vs.Files.RolledBack(apex)
 		vs.Publisher.Storage.WaitStored(apex)
 		res.OnlyUpdates = res.Merged && !vs.Publisher.Storage.Rewound(apex)
-		res.Warnings = vs.Judge.Lines(res.Zone)
+		res.Warnings = append(vs.Judge.Lines(res.Zone), vs.Files.PrivacyWarnings(res.Zone)...)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}
 	return res, nil
@@ -117,7 +118,8 @@ func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollbac
 	}
 	res.After = vs.Publisher.NewestSerial(cur) + 1
 	// Both lists start with the SOA.
-	del, add := publish.Authored(cur, changes.Del[1:]), changes.Add[1:]
+	del := publish.Authored(cur, changes.Del[1:])
+	add := slices.DeleteFunc(slices.Clone(changes.Add[1:]), func(rr wire.RR) bool { return publish.IsStateName(cur, rr.Owner) })
 	res.DelAll, res.AddAll = len(del), len(add)
 	res.DelDynamic = len(vs.Publisher.Storage.Dynamic(cur, del))
 	res.Del, res.Add = zonefile.Lines(del, shownLines), zonefile.Lines(add, shownLines)

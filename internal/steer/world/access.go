@@ -27,9 +27,12 @@ func (a *Access) Admits(from netip.Addr) bool {
 	return false
 }
 
+// IsPublic reports whether a admits everyone.
+func (a *Access) IsPublic() bool { return a == nil || !a.Private }
+
 // Covers reports whether a admits every address that b does, so that b's zone may repeat its data.
 func (a *Access) Covers(b *Access) bool {
-	if a == nil || !a.Private {
+	if a.IsPublic() || a.Equal(b) {
 		return true
 	}
 	return b != nil && b.Private && !slices.ContainsFunc(b.Networks, func(n netip.Prefix) bool {
@@ -43,4 +46,28 @@ func (a *Access) Equal(b *Access) bool {
 		return a == b
 	}
 	return a.Private == b.Private && a.Catalog == b.Catalog && slices.Equal(a.Networks, b.Networks)
+}
+
+// Within returns an Access for the addresses that both a and limit admit. That is a itself if limit covers it.
+func (a *Access) Within(limit *Access) *Access {
+	if limit.Covers(a) {
+		return a
+	}
+	both := &Access{Private: true, Catalog: a != nil && a.Catalog}
+	if a.Covers(limit) {
+		both.Networks = limit.Networks
+		return both
+	}
+	for _, own := range a.Networks {
+		for _, other := range limit.Networks {
+			switch {
+			case !own.Overlaps(other):
+			case other.Bits() > own.Bits():
+				both.Networks = append(both.Networks, other)
+			default:
+				both.Networks = append(both.Networks, own)
+			}
+		}
+	}
+	return both
 }

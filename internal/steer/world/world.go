@@ -331,3 +331,11 @@ func (w *World) Apexes(yield func([]byte) bool) {
 		}
 	}
 }
+
+// Restriction returns s.Access. s may be nil.
+func (s *Served) Restriction() *Access {
+	if s == nil {
+		return nil
+	}
+	return s.Access
+}

@@ -57,8 +57,9 @@ func (j *Job) AcceptIfCurrent(ctx context.Context) (loaded []string, err error) 
 	return j.loaded, err
 }
 
-// acceptHeld does what a promoted server has put off because its checkout might be stale: it loads the held files, and
-// removes the zones whose files git has deleted. Call it only if the checkout has just been found to equal the remote branch.
+// acceptHeld does what a promoted server has put off because its checkout might be stale: it widens query-allow, loads the
+// held files, and removes the zones whose files git has deleted.
+// Call it only if the checkout has just been found to equal the remote branch.
 func (j *Job) acceptHeld(ctx context.Context) error {
 	cfg, err := j.settings()
 	if err != nil || cfg.Control == "" || len(cfg.Fleet.Servers) == 0 {
@@ -68,6 +69,11 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	status, err := server.Status(ctx, true)
 	if errors.As(err, new(control.StoppedError)) {
 		return nil
+	}
+	if slices.ContainsFunc(status.Problems, func(p problem.Problem) bool { return p.Code == problem.QueryAllowInherited }) {
+		if err := j.reload(ctx, true); err != nil {
+			return err
+		}
 	}
 	verify := sync.OnceValue(func() error { return j.judgeCheckout(ctx) })
 	for _, p := range status.Problems {
@@ -102,7 +108,9 @@ func (j *Job) accept(ctx context.Context, server *control.Client, held problem.P
 	if err != nil || !res.OK() {
 		return err
 	}
-	j.warnings = slices.DeleteFunc(j.warnings, func(text string) bool { return text == held.String() })
+	outdated := append([]string{held.String()}, res.Warnings...)
+	j.warnings = slices.DeleteFunc(j.warnings, func(text string) bool { return slices.Contains(outdated, text) })
+	j.warnings = append(j.warnings, res.Warnings...)
 	j.loaded = append(j.loaded, zone)
 	j.Note("loaded the file of " + zone + ", because this checkout is up to date")
 	for _, changed := range res.Changed {

@@ -43,6 +43,8 @@ type Job struct {
 	unswitched error
 	// loaded lists the zones whose held files were accepted.
 	loaded []string
+	// stale is true if the checkout may be behind the repository.
+	stale bool
 	// changed and reloaded are for Result.
 	changed, reloaded bool
 }
@@ -64,7 +66,9 @@ func (j *Job) Run(ctx context.Context) error {
 		defer lock.Close()
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		if err = j.update(ctx); err == nil {
+		err = j.update(ctx)
+		j.stale = err != nil || j.unswitched != nil
+		if err == nil {
 			mended := last.Failure != "" // perhaps by restoring the configuration
 			if err = j.reload(ctx, mended); err == nil {
 				err = j.acceptHeld(ctx)

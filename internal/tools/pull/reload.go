@@ -62,7 +62,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	if cfg.Control == "" {
 		return fmt.Errorf("cannot reload without the control socket; set \"control\" in %s, and restart the server", j.Config)
 	}
-	res, err := j.connect(cfg.Control).Reload(ctx, false)
+	res, err := j.connect(cfg.Control).ReloadCheckout(ctx, j.stale)
 	switch {
 	case errors.As(err, new(control.StoppedError)):
 		j.Note("not reloaded: no server is running at " + cfg.Control)

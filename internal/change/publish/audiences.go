@@ -1,0 +1,188 @@
+package publish
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer/world"
+	"geodns/internal/zonestore"
+)
+
+// Audiences decides who may query each zone here, and owns what this server remembers about private zones.
+//
+// Invariant: a client is answered only if both the configuration and the version's audience admit it. So either closes a zone,
+// but only both open it, in whichever order they arrive.
+type Audiences struct {
+	o *Options
+
+	mu    sync.Mutex                   // is taken last
+	zones map[string]zonestore.Privacy // by apex; only those that are or were private
+}
+
+func newAudiences(o *Options) *Audiences {
+	au := &Audiences{o: o, zones: map[string]zonestore.Privacy{}}
+	if o.Store == nil {
+		return au
+	}
+	stored, _ := o.Store.Zones() // after an error, no stored version is served either
+	for i := range stored {
+		if z := &stored[i]; z.Privacy != (zonestore.Privacy{}) {
+			au.zones[string(z.Apex)] = z.Privacy
+		}
+	}
+	return au
+}
+
+// Memory returns what is remembered about a zone.
+func (au *Audiences) Memory(apex []byte) zonestore.Privacy {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return au.zones[string(apex)]
+}
+
+// Remembered returns the sorted apexes of the zones that are or were private.
+func (au *Audiences) Remembered() []string {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return slices.Sorted(maps.Keys(au.zones))
+}
+
+func (au *Audiences) editMemory(apex []byte, edit func(*zonestore.Privacy)) {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	m, known := au.zones[string(apex)]
+	edit(&m)
+	if !known && m == (zonestore.Privacy{}) {
+		return
+	}
+	au.zones[string(apex)] = m
+	if au.o.Store != nil {
+		au.o.Store.NotePrivacy(apex, m)
+	}
+}
+
+func (au *Audiences) saveMemory() {
+	if au.o.Store != nil {
+		_ = au.o.Store.SavePrivacy() // the zone's next write repeats it, and reports a failing store
+	}
+}
+
+// of returns the audience of a version that is or was served. z may be nil.
+func (au *Audiences) of(z *zone.Zone) audience {
+	if a := audienceOf(z); a.list != nil || z == nil {
+		return a
+	}
+	return decodeAudience([]byte(au.Memory(z.Apex()).List))
+}
+
+// IsInherited reports whether a zone's audience comes from another primary, whose configuration may be newer than this server's.
+func (au *Audiences) IsInherited(apex []byte) bool {
+	return au.Memory(apex).Inherited && au.o.Rules.ZoneSettings(apex).Member
+}
+
+// TrustConfiguration ends IsInherited for all zones. Their files must then be loaded again.
+func (au *Audiences) TrustConfiguration() {
+	for _, apex := range au.Remembered() {
+		au.editMemory([]byte(apex), func(m *zonestore.Privacy) { m.Inherited = false })
+	}
+	au.saveMemory()
+}
+
+// noteVersion remembers the audience of a version that is about to be served, unless the version carries it.
+func (au *Audiences) noteVersion(d *draft) {
+	if d.zone == nil {
+		return
+	}
+	rules := au.o.Rules.ZoneSettings(d.apex)
+	carried := audienceOf(d.zone).list != nil
+	transferred := d.version.Origin == zonestore.FromTransfer
+	au.editMemory(d.apex, func(m *zonestore.Privacy) {
+		own := decodeAudience([]byte(m.List)).list
+		switch {
+		case d.origin == fromFile:
+			own = d.audience.list
+			m.Inherited = m.Inherited && !own.Covers(rules.Access)
+		case transferred && rules.FromMembers && canCarryStamp(d.zone):
+			own = nil // the primary has decided
+			m.Inherited = carried
+		case transferred, d.edited, d.mode == alreadyStored:
+			// A list that this server has never served was stored by an older release, which got it by transfer.
+			m.Inherited = m.Inherited || (carried && !m.Closed)
+			own = own.Within(rules.Access)
+		}
+		if carried {
+			own = nil
+		}
+		m.List = string(audience{list: own}.encode())
+	})
+}
+
+// accessTo returns who may query a zone. before is the entry that s replaces, or nil.
+func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
+	rules := au.o.Rules.ZoneSettings(s.Apex())
+	switch {
+	case rules.Leaving && before != nil: // its settings have gone before it
+		return rules.Access.Within(before.Access)
+	case s.Zone == nil, rules.Access != nil && rules.Access.Catalog:
+		return rules.Access
+	case rules.Copy && !rules.FromMembers: // its primary may be a hidden one, which admits nobody
+		return rules.Access
+	case rules.Copy && canCarryStamp(s.Zone):
+		return rules.Access.Within(CarriedList(s.Zone))
+	}
+	return rules.Access.Within(au.of(s.Zone).list)
+}
+
+// noteServed remembers how a zone is served.
+func (au *Audiences) noteServed(s *world.Served) {
+	if s.Zone == nil {
+		return
+	}
+	rules := au.o.Rules.ZoneSettings(s.Apex())
+	au.editMemory(s.Apex(), func(m *zonestore.Privacy) {
+		if m.Closed && s.Access.IsPublic() {
+			m.Opened = time.Now()
+		}
+		m.Closed = !s.Access.IsPublic()
+		switch {
+		case rules.Copy && rules.FromMembers:
+			if canCarryStamp(s.Zone) {
+				m.List = ""
+			}
+			m.Inherited = m.Closed
+		case rules.Copy: // a file may replace the copy, and be refused
+			m.List = string(audience{list: s.Access}.encode())
+		}
+	})
+}
+
+// MatchedCopy is a member's copy that has the same records as its file in the checkout.
+type MatchedCopy struct {
+	Zone *zone.Zone
+	// Access is the query-allow in the configuration of that checkout.
+	Access *world.Access
+}
+
+// FollowCheckout does for the copies that cannot carry an audience what loading their files does on the primary.
+func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
+	changed := false
+	for _, c := range copies {
+		apex := c.Zone.Apex()
+		list := string(audience{list: c.Access}.encode())
+		if canCarryStamp(c.Zone) || p.Audiences.Memory(apex).List == list {
+			continue
+		}
+		unlock := p.locks.lock(apex)
+		if p.Serving(apex) == c.Zone {
+			p.Audiences.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
+			changed = true
+		}
+		unlock()
+	}
+	if changed {
+		p.Programs.ApplyAccess()
+	}
+}

@@ -1,0 +1,109 @@
+package files
+
+import (
+	"os"
+	"sync"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/world"
+)
+
+// openingShownFor ends the message about an opened zone, which nobody has closed again.
+const openingShownFor = time.Hour
+
+// isNarrowed reports whether a zone, which may be nil, turns away clients that the configuration admits.
+func (ld *Loader) isNarrowed(s *world.Served) bool {
+	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Apex()).Access)
+}
+
+// findAwaitedAccess keeps a new zone private whose file is read before the reload that applies its query-allow.
+func (ld *Loader) findAwaitedAccess(list []*zonedir.Result) {
+	next := sync.OnceValue(ld.readAwaitedSettings)
+	for _, r := range list {
+		s := ld.World.Load().Zones.Get(r.Apex)
+		if (s == nil || s.Zone == nil || ld.isNarrowed(s)) && next() != nil {
+			r.Awaited = next().Zone(r.Apex).Access
+		}
+	}
+}
+
+// readAwaitedSettings returns nil unless geodns.yaml has a valid edit that is not in force.
+func (ld *Loader) readAwaitedSettings() *settings.Zones {
+	if !ld.ConfigAwaitsReload() {
+		return nil
+	}
+	data, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
+	cfg, err := config.Parse(ld.config.Path, data)
+	if err != nil {
+		return nil
+	}
+	zones, _ := settings.NewZones(cfg, nil)
+	return zones
+}
+
+// privacyProblems lists the zones that have been opened, and those that stay more private than the configuration says.
+func (ld *Loader) privacyProblems() (list []problem.Problem) {
+	workflows := sync.OnceValue(ld.Settings.Workflows)
+	for _, apex := range ld.Publisher.Audiences.Remembered() {
+		s := ld.World.Load().Zones.Get([]byte(apex))
+		opened := ld.Publisher.Audiences.Memory([]byte(apex)).Opened
+		switch {
+		case s == nil || s.Zone == nil:
+		case ld.isNarrowed(s):
+			list = append(list, ld.explainNarrowed(s, workflows().Config)...)
+		case s.Access.IsPublic() && time.Since(opened) < openingShownFor:
+			name := wire.NameString(s.Apex())
+			list = append(list, problem.Problem{
+				Code: problem.ZoneOpened, Zone: name, Since: opened, Text: name + " was private, and is now open to everyone",
+				Remedy: "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
+			})
+		}
+	}
+	return list
+}
+
+// explainNarrowed says what a wider query-allow waits for, unless that is the primary's business.
+func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem.Problem {
+	name := wire.NameString(s.Apex())
+	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
+	state := ld.Dir.StateOf(name)
+	switch {
+	case ld.Settings.Secondary(s.Apex()) && publish.CarriedList(s.Zone) == nil:
+		p.Text += "because this server lacks the file that the primary loaded"
+		p.Remedy = "unless the zone is being removed, " + w.Update("copy that file here")
+	case !ld.Settings.Role().Phase.Writes():
+		return nil
+	case ld.Publisher.Audiences.IsInherited(s.Apex()):
+		p.Code = problem.QueryAllowInherited
+		p.Text += "because the former primary may have had a newer geodns.yaml"
+		p.Remedy = w.Update("check that this server's geodns.yaml is up to date,")
+	case state.File == "" || ld.IsHeld(s.Apex()):
+		return nil // the status says that the former primary's version is served
+	case !state.Broken.IsZero():
+		p.Text += "because the change or removal of its file is refused"
+		p.Remedy = "follow the message about that file"
+	case ld.ConfigAwaitsReload():
+		p.Text += "because an edit of geodns.yaml is not applied yet"
+		p.Remedy = "run geodns reload"
+	default:
+		p.Text += "because a rollback has restored private records"
+		p.Remedy = "to serve the file instead, run geodns zone reload " + name
+	}
+	return []problem.Problem{p}
+}
+
+// PrivacyWarnings returns the same messages for a command's output: those of one zone, or all for "".
+func (ld *Loader) PrivacyWarnings(zone string) (lines []string) {
+	for _, p := range problem.Arrange(ld.privacyProblems()) {
+		if zone == "" || p.Zone == zone {
+			lines = append(lines, p.String())
+		}
+	}
+	return lines
+}
