@@ -77,7 +77,7 @@ var mayImport = map[string][]string{
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"dns/idn", "base/plain", "dns/wire", "dns/steertxt"},
 	"internal/change/gitdir":    {"base/atomicfile", "base/plain", "base/problem"},
-	"internal/change/zonedir":   {"dns/idn", "base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
+	"internal/change/zonedir":   {"steer/world", "dns/idn", "base/due", "change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile", "base/mistake"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,
 	"internal/tools/learn":      {"base/lists", "base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
