@@ -12,7 +12,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonemd"
 	"geodns/tests/harness"
@@ -119,7 +118,7 @@ type records map[string]bool
 func contentOf(list []dns.RR) records {
 	r := records{}
 	for _, rr := range list {
-		if !strings.Contains(rr.Header().Name, "_state.") && rr.Header().Rrtype != lineage.Type && rr.Header().Rrtype != uint16(zonemd.Type) &&
+		if !strings.Contains(rr.Header().Name, "_state.") && !strings.HasPrefix(rr.Header().Name, "_term._sigs.") && rr.Header().Rrtype != uint16(zonemd.Type) &&
 			!addedBySigning(rr) && !addedByAlias(rr) {
 			r[textOf(rr)] = true
 		}
