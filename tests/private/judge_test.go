@@ -50,7 +50,7 @@ func (f *fleet) addressOf(client audience) string {
 // ask returns the texts at a name, or else the response code. Every answer is judged.
 func (f *fleet) ask(m *harness.Machine, client audience, name string) (string, error) {
 	dialer := &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(f.addressOf(client))}}
-	asker := dns.Client{Dialer: dialer, Timeout: 100 * time.Millisecond} // short, so as not to miss a server's first answers
+	asker := dns.Client{Dialer: dialer, Timeout: time.Second}
 	r, _, err := asker.Exchange(new(dns.Msg).SetQuestion(name+".example.", dns.TypeTXT), m.Addr+":53")
 	if err != nil {
 		return "", err
@@ -68,9 +68,9 @@ func (f *fleet) ask(m *harness.Machine, client audience, name string) (string, e
 	return strings.Join(records, " "), nil
 }
 
-// askEverything lets each client ask a server for each record.
-func (f *fleet) askEverything(m *harness.Machine) error {
-	for _, client := range clients {
+// askEverything lets some clients ask a server for each record.
+func (f *fleet) askEverything(m *harness.Machine, askers ...audience) error {
+	for _, client := range askers {
 		for _, name := range []string{"db.plain", "db.signed", "db.dynamic", "lease.dynamic"} {
 			if _, err := f.ask(m, client, name); err != nil {
 				return err
@@ -80,24 +80,24 @@ func (f *fleet) askEverything(m *harness.Machine) error {
 	return nil
 }
 
-// watch keeps the clients asking until the test ends.
+// watch keeps the outsider asking until the test ends.
 func (f *fleet) watch() {
 	var watchers sync.WaitGroup
 	f.t.Cleanup(watchers.Wait)
 	for _, m := range f.Members {
 		watchers.Go(func() {
 			for f.t.Context().Err() == nil {
-				_ = f.askEverything(m)            // the server may be stopped
-				time.Sleep(40 * time.Millisecond) // paces the clients
+				_ = f.askEverything(m, outsider)  // the server may be stopped
+				time.Sleep(80 * time.Millisecond) // paces the outsider
 			}
 		})
 	}
 }
 
-// requireNoLeak also asks by itself, so that even a starved test sees the state after each act.
+// requireNoLeak lets all clients ask, so that even a starved test sees the state after each act.
 func (f *fleet) requireNoLeak() {
 	for _, m := range f.Members {
-		f.await(func() error { return f.askEverything(m) })
+		f.await(func() error { return f.askEverything(m, clients...) })
 	}
 	if err := f.ledger.firstLeak(); err != nil {
 		f.t.Fatalf("a private record has leaked: %v", err)

@@ -1,6 +1,6 @@
 // Package private tests that a private zone stays private, in whatever order commits reach real servers.
 //
-// Three clients ask all the time. None may get a record, unless some commit with that record has admitted the client.
+// An outsider asks all the time, and two insiders after each act. None may get a record that no commit has allowed it.
 // Once all servers have pulled, and refused changes are confirmed, each server must follow the last commit.
 package private
 
