@@ -83,6 +83,8 @@ risky-changes: warn
 #
 # updates.acme: If true, the TSIG key may update only the TXT records of ACME challenges, for all
 # hosts, with dns-01 or dns-account-01. With names: ["*.web"], that covers only web and the hosts below it.
+# It also works in a delegated zone named _acme-challenge.DOMAIN. False or no value sets no limit, and
+# does not turn the entry off.
 #
 # drift: Choose what happens if a dynamic update deletes or replaces a record that came from the
 # zone file. With "warn", geodns accepts the update and reports it. With "refuse", geodns rejects the

@@ -266,6 +266,7 @@ func updates(name string, z *Zone) field {
 		case u.ACME && (u.Steering || slices.ContainsFunc(u.Types, func(t string) bool { return t != "TXT" })):
 			r.fail(key, n, "\"acme\" allows only the TXT records of challenges; grant other types or steering in a separate entry")
 		default:
+			r.warnEmptyLimits(key, n, &u)
 			r.warnLiteralStars(key+".names", u.Names)
 			z.Updates = append(z.Updates, u)
 		}
@@ -303,6 +304,20 @@ func updatesFields(u *Updates, zone string) []field {
 		}),
 		boolean("steering", &u.Steering),
 		boolean("acme", &u.ACME),
+	}
+}
+
+// warnEmptyLimits warns about a grant that looks limited or turned off, but covers the whole zone.
+func (r *reader) warnEmptyLimits(key string, n ast.Node, u *Updates) {
+	if u.ACME || len(u.Names) > 0 || len(u.Types) > 0 {
+		return
+	}
+	const text = "%s sets no limit, so the key %s may change the whole zone; %s, or delete the grant. To allow the whole zone, omit %q"
+	if hasKey(n, "acme") {
+		r.warnKey(key+".acme", text, "a false or empty value", u.Key, `write "acme: true"`, "acme")
+	}
+	if hasKey(n, "names") {
+		r.warnKey(key+".names", text, "an empty list", u.Key, "list the names", "names")
 	}
 }
 

@@ -184,16 +184,39 @@ func (g Grants) NameAddressesOf(z *zone.Zone, name []byte) bool {
 	return listed.cover(z, name, wire.TypeA) || listed.cover(z, name, wire.TypeAAAA)
 }
 
-func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
-	name = z.Relative(name)
-	if !g.Steering && steer.Hidden(name) {
-		return false
+// CoversNoName reports whether the grant's other limits exclude all of its Names in a zone.
+func (g *Grant) CoversNoName(apex []byte) bool {
+	for _, p := range g.Names {
+		prefixes := []string{""}
+		if p.Below { // if any name below is covered, one of these is
+			prefixes = []string{challengeLabel, "\x11_aaaaaaaaaaaaaaaa"}
+		}
+		for _, prefix := range prefixes {
+			if rel := append([]byte(prefix), p.Name...); g.coversRelative(rel, slices.Concat(rel, apex)) {
+				return false
+			}
+		}
 	}
-	if g.ACME && !isChallengeName(name) {
-		return false
-	}
-	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(name) })
+	return len(g.Names) > 0
 }
+
+func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
+	return g.coversRelative(z.Relative(name), name)
+}
+
+// coversRelative takes a name both without and with the apex.
+func (g *Grant) coversRelative(rel, name []byte) bool {
+	if !g.Steering && steer.Hidden(rel) {
+		return false
+	}
+	// In a zone that is delegated for challenges, the label is part of the apex.
+	if g.ACME && !isChallengeName(rel) && !isChallengeName(name) {
+		return false
+	}
+	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(rel) })
+}
+
+const challengeLabel = "\x0f_acme-challenge"
 
 // isChallengeName reports whether a name in lower case is _acme-challenge.HOST (RFC 8555 8.4), or has an account's label
 // before that (dns-account-01).
@@ -202,7 +225,7 @@ func isChallengeName(name []byte) bool {
 	if len(name) > accountLabel && name[0] == accountLabel && name[1] == '_' {
 		name = name[1+accountLabel:]
 	}
-	host, found := bytes.CutPrefix(name, []byte("\x0f_acme-challenge"))
+	host, found := bytes.CutPrefix(name, []byte(challengeLabel))
 	// No certificate is for a host with an underscore, and below _domainkey, the record would be a DKIM key.
 	return found && !bytes.Contains(host, []byte("_"))
 }
