@@ -264,8 +264,9 @@ func verdictText(w *printer, t *control.Target, now time.Time) styled {
 		text += cells(" for " + plain.Age(now.Sub(t.Since)))
 	}
 	var notes []string
+	hasVerdict := t.Verdict == "up" || t.Verdict == "down" // for a refused target, that of the peers
 	switch {
-	case t.Refused != "":
+	case t.Refused != "" && !hasVerdict:
 		notes = append(notes, "not probed: "+t.Refused)
 	case t.Joining:
 		notes = append(notes, "excluded from answers until its first probe completes")

@@ -111,6 +111,8 @@ type Result struct {
 	Simulated bool
 	// NoRoute is true if the cause of Local is that this machine lacks the target's address family.
 	NoRoute bool
+	// Unconfigured is true if the cause of Local is that geodns.yaml lacks or forbids what the check would send.
+	Unconfigured bool
 	// Silent is true if the probe timed out. Only timeouts can be blamed on a local stall: a reply
 	// counts however late it is read.
 	Silent bool
@@ -220,6 +222,13 @@ func local(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errLocal, fmt.Sprintf(format, args...))
 }
 
+// settingsError marks the failures for Result.Unconfigured.
+type settingsError struct{ error }
+
+func (e settingsError) Unwrap() error { return e.error }
+
+func unconfigured(format string, args ...any) error { return settingsError{local(format, args...)} }
+
 func (r *attempt) do() (res Result) {
 	defer func() {
 		// Several libraries parse the target's data. A panic in one must not crash the server.
@@ -247,6 +256,7 @@ func (r *attempt) failure(err error) Result {
 	res.Refused = errors.As(err, new(*guard.Refusal))
 	res.Local = res.Refused || isLocal(err)
 	res.NoRoute = errors.Is(err, errNoRoute)
+	res.Unconfigured = errors.As(err, new(settingsError))
 	res.Silent = timedOut(err)
 	res.Closed = errors.Is(err, errClosed)
 	res.Shed = errors.Is(err, errShed)
@@ -313,7 +323,7 @@ func (r *attempt) addrPort() netip.AddrPort { return netip.AddrPortFrom(r.t.Addr
 
 func (t *Target) entry() (*Entry, error) {
 	if t.Entry == nil {
-		return nil, local("entry %q not found in the \"checks\" section of geodns.yaml; add it, or correct the check's use= tag",
+		return nil, unconfigured("entry %q not found in the \"checks\" section of geodns.yaml; add it, or correct the check's use= tag",
 			t.Check.Use)
 	}
 	return t.Entry, nil
@@ -334,6 +344,6 @@ func (r *attempt) login() (*Entry, error) {
 
 // outsideNetworks returns the error for an act that the entry's networks do not allow at this address.
 func (t *Target) outsideNetworks(act string) error {
-	return local("entry %q in geodns.yaml does not allow %s %s: add the address to the entry's networks, or correct the zone",
+	return unconfigured("entry %q in geodns.yaml does not allow %s %s: add the address to the entry's networks, or correct the zone",
 		t.Check.Use, act, t.Addr)
 }

@@ -41,7 +41,7 @@ func (t *Target) permitted() error {
 	c := t.Check
 	// probe-allow opens internal ports to zone authors, and there any line may be a command.
 	if c.Send != "" && t.Guard != nil && t.Guard.Allowed(t.Addr) && !slices.Contains(t.Sendable, c.Send) {
-		return local("send= is not allowed for an address in probe-allow: add %q to probe-send in geodns.yaml", c.Send)
+		return unconfigured("send= is not allowed for an address in probe-allow: add %q to probe-send in geodns.yaml", c.Send)
 	}
 	if c.Use == "" || c.Type.NeedsEntry() {
 		return nil
@@ -55,7 +55,7 @@ func (t *Target) permitted() error {
 	isLogin := e.User != ""
 	switch {
 	case isLogin || (!secrets && !usesCA):
-		return local("entry %q in geodns.yaml has no ca-file or headers that this check can use: "+
+		return unconfigured("entry %q in geodns.yaml has no ca-file or headers that this check can use: "+
 			"correct the entry or the check's use= tag", c.Use)
 	case secrets && !e.holds(t.Addr):
 		return t.outsideNetworks("sending its headers to")

@@ -61,6 +61,8 @@ func (ex *Explainer) Report(q control.Question) (*explain.Report, error) {
 func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64) (*explain.Report, error) {
 	asked.Failure = func(slot uint32) string {
 		switch t := ex.Monitor.Target(slot); {
+		case t.FromPeers:
+			return TargetOf(&t).Reason
 		case !t.Last.OK:
 			return t.Last.Reason
 		case t.Judged.Dead():

@@ -139,13 +139,21 @@ func TargetOf(t *monitor.Target) control.Target {
 		out.FromPeers = true
 		out.Verdict = t.Voted.String()
 		out.Local = false
-		out.Reason = "as the other name servers report; " + out.Reason
+		out.Reason = "as the other name servers report; " + describeBlindness(t)
 	} else if t.ID != 0 && t.Voted != t.Judged.State {
 		out.Own = out.Verdict
 		out.Verdict = t.Voted.String()
 		out.Since = t.Disputed
 	}
 	return out
+}
+
+// describeBlindness says why this server has no verdict of its own.
+func describeBlindness(t *monitor.Target) string {
+	if t.Why != "" {
+		return "not probed from here: " + t.Why
+	}
+	return cmp.Or(t.Last.Reason, "no probe result yet")
 }
 
 func placesOf(places []conditions.Place, list health.Drains, now time.Time) []control.Place {

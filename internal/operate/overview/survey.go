@@ -408,7 +408,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 		}
 		switch {
 		case t == nil:
-		case t.Refused != "":
+		case t.Refused != "" && !t.FromPeers:
 			n.refused, of.refused = true, true
 			continue
 		case t.Verdict == "down" && down:

@@ -17,6 +17,8 @@ func (m *Monitor) Ask(slots []uint32) {
 			t.askedAt = now
 			m.rotas.ask(t)
 			m.schedules.probeSoon(t)
+		} else if t.watched() {
+			t.askedAt = now // the next sweep answers
 		}
 	}
 }
@@ -29,13 +31,13 @@ func (m *Monitor) LastProbe(slot uint32) (began time.Time, outcome health.Outcom
 	defer m.mu.Unlock()
 	t := m.targets.bySlot[slot]
 	now := time.Now()
-	if !t.probed() {
+	if !t.watched() {
 		return now, health.Passed
 	}
 	return t.lastProbe(now)
 }
 
-// lastProbe implements Monitor.LastProbe for a target that is probed.
+// lastProbe implements Monitor.LastProbe for a target that is watched.
 func (t *target) lastProbe(now time.Time) (began time.Time, outcome health.Outcome) {
 	passes := t.outcome == health.Passed && !t.last.Local
 	writerOnLoan := !t.poll.loan.since.IsZero()

@@ -133,10 +133,11 @@ func (m *Monitor) begin(t *target, zone string, arrival steer.Arrival) {
 	m.targets.put(t)
 	m.bindings.vicinity.countTarget(t.key, 1)
 	m.Subjects.Count(t.key.Addr, &t.check, 1)
+	now := time.Now()
 	if t.refused != "" {
+		m.beginListening(t, arrival, now)
 		return
 	}
-	now := time.Now()
 	m.election.enrol(t)
 
 	// The first verdict is a kept one, or else that of the check before an edit.

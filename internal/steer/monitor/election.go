@@ -24,7 +24,7 @@ type election struct {
 	enabled        bool // false without a fleet
 	local          bool // all servers are on this machine, so they mean the same by a loopback address
 	ballotsChanged due.Signal
-	targets        map[health.TargetID][]*target // two if zones disagree on Key.Near
+	targets        map[health.TargetID][]*target // two if zones disagree on Key.Near, or while Key.Refused changes
 	tallies        map[health.TargetID]health.Tally
 	contact        contact
 	cachedRoster   []health.TargetID // nil if targets have changed
@@ -42,7 +42,7 @@ func (e *election) enable(local bool) {
 // votesOn reports whether the fleet votes on a target. It does not if other servers may see something
 // else in its place.
 func (e *election) votesOn(t *target) bool {
-	if !e.enabled || t.key.Refused {
+	if !e.enabled {
 		return false
 	}
 	addr := t.key.Addr.Unmap()
@@ -58,6 +58,7 @@ func (e *election) enrol(t *target) {
 	}
 	t.poll.id = health.IdentifyTarget(t.key.Addr, t.key.Check)
 	t.poll.dueAt = t.votesDue()
+	t.poll.borrowed = slices.ContainsFunc(e.targets[t.poll.id], (*target).leftToPeers)
 	if t.check.Flaky.Out {
 		t.flaky.id = health.IdentifyTarget(t.key.Addr, t.key.Check+flakyQuestion)
 	}
@@ -112,8 +113,10 @@ func (e *election) roster() []health.TargetID {
 	}
 	var distinct []*target
 	for id, same := range e.targets {
-		if id == same[0].poll.id { // skip the target's entries under its other questions
-			distinct = append(distinct, same[0])
+		// A refused target only listens, so it takes no room here.
+		i := slices.IndexFunc(same, func(t *target) bool { return !t.key.Refused })
+		if i >= 0 && id == same[i].poll.id { // skip the target's entries under its other questions
+			distinct = append(distinct, same[i])
 		}
 	}
 	slices.SortFunc(distinct, func(a, b *target) int {

@@ -49,7 +49,7 @@ func (e *evidence) note(outcome health.Outcome, began time.Time) {
 // although some server reaches it. serving is false during startup.
 func (t *target) weighEvidence(voted health.State, serving bool, now time.Time) (reached bool) {
 	e := &t.evidence
-	passesOnlyForPeers := voted == health.Up && t.poll.overruled && t.outcome != health.Passed
+	passesOnlyForPeers := voted == health.Up && t.poll.overruled && (t.outcome != health.Passed || t.leftToPeers())
 	if passesOnlyForPeers {
 		e.passedAt = now.Add(-t.ballotAge())
 	}
@@ -135,12 +135,12 @@ func (t *target) upForSome() bool {
 }
 
 // LastPassed returns the start of the last probe that a slot's target passed, or zero. A target that is not
-// probed always passes.
+// watched always passes.
 func (m *Monitor) LastPassed(slot uint32) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.targets.bySlot[slot]
-	if !t.probed() {
+	if !t.watched() {
 		return time.Now()
 	}
 	return t.evidence.passedAt

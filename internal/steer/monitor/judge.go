@@ -104,14 +104,14 @@ func (j *judge) answerAsk(t *target, responded bool, began time.Time) {
 
 // abandonAsk ends a request of Monitor.Ask for a target that this machine cannot probe.
 func (j *judge) abandonAsk(t *target) {
-	if !t.askedAt.IsZero() && t.cannotProbe() {
+	if !t.askedAt.IsZero() && (t.cannotProbe() || t.refused != "") {
 		t.askedAt = time.Time{}
 		j.dirty.Wake()
 	}
 }
 
 // updateRefusal updates whether a target may be probed, since this machine's addresses can change at
-// any time. An unprobed target is unknown and counts as live.
+// any time. An unprobed target is unknown, and counts as live unless the peers find it down.
 func (j *judge) updateRefusal(t *target, r *probe.Result) {
 	wasRefused := t.refused != ""
 	if r.Refused == wasRefused {
@@ -157,6 +157,9 @@ func (j *judge) settle(t *target, next health.Target, turned bool, now time.Time
 // age applies the timeouts that have expired for a target since the last sweep. Sweeps can be far
 // apart, because ticks are dropped while publishing.
 func (j *judge) age(t *target, before, now time.Time) {
+	if t.refused != "" {
+		j.abandonAsk(t) // no result will do that
+	}
 	next, turned := health.Expire(t.judged, t.rule, now)
 	expires := turned || next.Stale
 	// A process that was paused received no results, so their absence proves nothing yet.

@@ -47,7 +47,7 @@ type Target struct {
 	Ballot health.State
 	// Voted is the state that answers use. It differs from Judged.State if the fleet overrules this server.
 	Voted health.State
-	// FromPeers is true if this machine has no route to the target, so that Voted is the peers' verdict.
+	// FromPeers is true if this server cannot or may not probe the target, so that Voted is the peers' verdict.
 	FromPeers bool
 	// AwaitsPeers is true if this machine has no route to a target that is too new for the peers' verdict.
 	AwaitsPeers bool
@@ -105,12 +105,12 @@ func (m *Monitor) byUrgency(now time.Time) (order []*target, all Counts) {
 }
 
 // Unprobed returns the node addresses that are not probed because they are private or belong to
-// this machine.
+// this machine. It omits those that the peers probe.
 func (m *Monitor) Unprobed() (list []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
-		if t.refused != "" && (t.last.Refused || guard.IsInternal(t.addr)) {
+		if t.refused != "" && !t.leftToPeers() && (t.last.Refused || guard.IsInternal(t.addr)) {
 			list = append(list, t.addr)
 		}
 	}
@@ -141,7 +141,7 @@ func (m *Monitor) Counts() (all Counts) {
 func (c *Counts) add(t *target, now time.Time) {
 	c.Targets++
 	switch {
-	case t.refused != "":
+	case t.refused != "" && !t.leftToPeers():
 		c.Refused++
 	case t.voted() == health.Up:
 		c.Up++

@@ -85,7 +85,7 @@ func (r *recorder) recordFlaky(t *target, now time.Time) {
 	if !t.canBeFlaky() {
 		f.own = health.Flakiness{} // it may be inherited, and no result would clear it
 	}
-	mayAvoid := t.check.Flaky.Out && t.canBeFlaky()
+	mayAvoid := t.check.Flaky.Out && (t.canBeFlaky() || t.leftToPeers())
 	avoided := mayAvoid && health.VoteFlaky(f.own.State, r.election.flakyTally(t))
 	if avoided != f.avoided {
 		f.avoided = avoided

@@ -31,6 +31,11 @@ func (s *startup) beginWait(t *target, recalled bool, arrival steer.Arrival, now
 		return
 	}
 	t.judged.Served = arrival == steer.Served
+	s.holdBack(t, arrival, now)
+}
+
+// holdBack keeps a target that joins a name out of its answers, for as long as a first verdict takes.
+func (s *startup) holdBack(t *target, arrival steer.Arrival, now time.Time) {
 	if s.serving && arrival == steer.Joins {
 		t.joining = now.Add(t.rule.Timeout + joinGrace)
 	}

@@ -90,6 +90,9 @@ func (t *target) subject() string {
 // probed reports whether probes are sent to the target. t may be nil.
 func (t *target) probed() bool { return t != nil && t.task != nil && t.refused == "" }
 
+// watched reports whether this server probes the target, or its peers do so in its place. t may be nil.
+func (t *target) watched() bool { return t != nil && (t.probed() || t.leftToPeers()) }
+
 // cannotProbe reports whether a target's health is unknown because this machine cannot probe it (no IPv6,
 // for example).
 func (t *target) cannotProbe() bool { return t.last.Local && t.judged.State == health.Unknown }

@@ -23,6 +23,7 @@ type poll struct {
 	tally     health.Tally    // what the peers report; zero during a drill
 	result    health.State    // the outcome of the vote
 	overruled bool            // result differs from this server's verdict
+	borrowed  bool            // result is the peers' verdict, because this server is blind
 	loan      loan
 	disputed  time.Time // see Target.Disputed
 	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
@@ -65,8 +66,8 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 	}
 	ballot := t.ballotFor(own)
 	tally := p.chooseTally(e.tallies[p.id], now)
-	// A refused target is assumed to be up, and the results of a drill are simulated, so neither is voted on.
-	if t.refused != "" || t.isDrilled() {
+	// The results of a drill are simulated, so they are not voted on. Nor is a writer that may not be probed.
+	if (t.refused != "" && t.rule.Writer) || t.isDrilled() {
 		ballot = health.Unknown
 		tally = health.Tally{}
 		p.loan = loan{}
@@ -83,7 +84,7 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 	} else if t.needsPeers(tally) || t.refuted(tally) {
 		voted = health.Borrow(tally)
 	}
-	if t.last.NoRoute && voted != p.result {
+	if (t.last.NoRoute || t.isBlind()) && voted != p.result {
 		e.dirty.Wake() // no verdict of this server turns with it
 	}
 
@@ -102,6 +103,7 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 		e.dirty.Wake()
 	}
 	e.noteOverruling(t, own)
+	p.borrowed = t.leftToPeers()
 	return voted
 }
 
@@ -186,7 +188,7 @@ func (e *election) noteOverruling(t *target, own health.State) {
 		return
 	}
 	p.overruled = overruled
-	if t.last.NoRoute && t.cannotProbe() {
+	if t.isBlind() || p.borrowed {
 		return // this server has no opinion to overrule
 	}
 	text, event := "this server is no longer overruled on a node's health", "vote-agreed"
