@@ -90,6 +90,7 @@ func (f *fleet) await(try func() error) {
 
 // run logs a command that may fail, and reports whether it has succeeded.
 func (f *fleet) run(m *harness.Machine, args ...string) bool {
+	f.t.Helper()
 	out, err := m.RunWithConfig(args...)
 	f.t.Logf("%v# geodns %s (succeeded: %t)\n%s", m, strings.Join(args, " "), err == nil, strings.TrimSpace(out))
 	return err == nil

@@ -112,8 +112,12 @@ func (f *fleet) compareWithHead(m *harness.Machine) error {
 			if z := f.head()[zone]; z.audience.admits(client) {
 				want = z.record
 			}
-			if got, err := f.ask(m, client, "db."+zone); got != want {
-				return fmt.Errorf("%v gives %v %q for db.%s.example (error: %w), want %s", m, client, got, zone, err, want)
+			got, err := f.ask(m, client, "db."+zone)
+			if err != nil {
+				return err
+			}
+			if got != want {
+				return fmt.Errorf("%v gives %v %q for db.%s.example, want %s", m, client, got, zone, want)
 			}
 		}
 	}
