@@ -211,6 +211,7 @@ var mayImport = map[string][]string{
 	"tests/packages":    {"tests/harness"},
 	"tests/page":        {"tests/harness"},
 	"tests/blackout":    nil,
+	"tests/byhand":      nil,
 	"tests/fleetdrill":  {"control", "operate/drill"},
 	"tests/nearest":     nil,
 	"tests/upgrade":     nil,

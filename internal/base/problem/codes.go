@@ -219,7 +219,8 @@ var (
 		"servers, so changes reach them late.")
 	DecisionsNotAllowed = OfPrimary.present("decisions-not-allowed",
 		"The secondaries' TSIG key is missing from `transfer.decisions` on this primary. You need the key there because a "+
-			"policy has [`lead=self`](fleet.md#failover-across-name-servers). That tag lets the secondaries move clients to "+
+			"policy has `failover=manual` or "+
+			"[`lead=self`](fleet.md#failover-across-name-servers). Each tag lets the secondaries move clients to "+
 			"another site while the primary is down. Without the key, the primary undoes the move when it returns.")
 	SecondaryAhead    = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but different records.")

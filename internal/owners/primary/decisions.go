@@ -107,6 +107,11 @@ func (pr *Primary) ungrantedDecisions() []problem.Problem {
 		return nil
 	}
 	zones := pr.primaryZonesWith(func(r *steer.Rule) bool { return r.Spec.LeadSelf })
+	tag, harm := "lead=self", "will be undone when it returns"
+	if len(zones) == 0 {
+		zones = pr.primaryZonesWith(func(r *steer.Rule) bool { return r.Spec.ByHand })
+		tag, harm = "failover=manual", "will send clients to both sites when it returns"
+	}
 	if len(zones) == 0 {
 		return nil
 	}
@@ -114,7 +119,7 @@ func (pr *Primary) ungrantedDecisions() []problem.Problem {
 	return []problem.Problem{{
 		Code: problem.DecisionsNotAllowed, Zone: name, Remedy: "add the secondaries' key to transfer.decisions",
 		Text: name +
-			" has a failover with lead=self, but secondaries are not allowed to report their decisions: " +
-			"a failover made while this server is down will be undone when it returns",
+			" has a failover with " + tag + ", but secondaries are not allowed to report their decisions: " +
+			"a failover made while this server is down " + harm,
 	}}
 }

@@ -124,6 +124,9 @@ func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte,
 	if err := sec.Members.Preserve(sec.Publisher.Newest(apex), got.Zone); err != nil {
 		return err
 	}
+	if have == nil {
+		sec.takeDecisions(ctx, from, got.Zone)
+	}
 	c.Install(apex, got)
 	return nil
 }

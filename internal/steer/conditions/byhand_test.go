@@ -19,6 +19,8 @@ type mailboxes struct {
 	*WorldKeeper
 	t      *testing.T
 	states []health.State
+	// published is a record below _state, which makes the server a secondary.
+	published string
 }
 
 func newMailboxes(t *testing.T, tags string, down ...int) *mailboxes {
@@ -39,7 +41,8 @@ db A 192.0.2.129
 lon._site TXT "v=site1; net=192.0.2.0/25"
 nyc._site TXT "v=site1; net=192.0.2.128/25"
 db._check TXT "v=check1; type=tcp; port=143"
-db._steer TXT "v=steer1; policy=failover; check=db; `+tags+"\"\n"))
+db._steer TXT "v=steer1; policy=failover; check=db; `+tags+"\"\n"+m.published+"\n"))
+	s.Steering.Copy = m.published != ""
 	s.Steering.Slots = []uint32{0, 1, 2}
 	m.Serve(world.Change{Put: []*world.Served{s}})
 }
@@ -97,6 +100,22 @@ func TestRebuiltServerYieldsToOlderChoice(t *testing.T) {
 		t.Fatal(err)
 	}
 	rebuilt.expect("on the rebuilt server", "192.0.2.1 192.0.2.2")
+}
+
+func TestSecondaryKeepsUnpublishedCommand(t *testing.T) {
+	const tags = "order=lon,nyc; failover=manual"
+	m := newMailboxes(t, tags)
+	m.published = `db._state TXT "v=state1; active=lon; turns=1"`
+	m.load(tags)
+	if err := (&waiting{WorldKeeper: m.WorldKeeper}).report("active=nyc; commands=1"); err != nil {
+		t.Fatal(err)
+	}
+	sent := m.Unreported()[manualApex]
+	if len(sent) != 1 {
+		t.Fatalf("the secondary reports %v, want its command", sent)
+	}
+	m.Yield([]byte(manualApex), sent)
+	m.expect("after the primary has failed to publish the command", "192.0.2.129")
 }
 
 func TestCommandOutranksFastClock(t *testing.T) {

@@ -105,6 +105,8 @@ type WorldKeeper struct {
 	// away holds the state of zones that are not currently served, by name. For served zones, it
 	// holds the decisions of removed failovers (see steer.Dormant).
 	away map[string]zoneState
+	// early holds the decisions that arrived before their zones, by apex: see AdoptEarly.
+	early map[string]steer.Decisions
 	// copies is the set of secondary zones whose answers depend on the link to their primary.
 	copies map[*steered]struct{}
 	// users lists the rules whose state depends on each verdict slot.
@@ -154,6 +156,7 @@ func New(h *world.Current, o Options) *WorldKeeper {
 	return &WorldKeeper{
 		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
+		early:  map[string]steer.Decisions{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
 		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{}, commanded: map[string]bool{},
 		lastToken: map[string]string{}, metered: map[*steered]bool{}, loads: loads{places: map[steer.Unit]*load{}},
@@ -352,8 +355,10 @@ func (n *change) follow(s *world.Served) *steered {
 	var next []*steer.RuleState
 	if b != nil && b.Remembers() {
 		next = b.Inherit(x.states)
+		n.mergeEarly(b, next)
 		b.States = paged.Of(next)
 	}
+	delete(k.early, string(apex))
 	n.carryOver(apex, x.states, next)
 	if b == nil {
 		return nil

@@ -176,6 +176,36 @@ func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) 
 	return nil
 }
 
+// AdoptEarly is like Adopt for a zone that is about to be served, so that even its first answers obey the decisions.
+// It applies only to failover=manual.
+func (k *WorldKeeper) AdoptEarly(apex []byte, records []wire.RR) error {
+	all, err := readDecisions(apex, records)
+	if err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.early[string(apex)] = all
+	return nil
+}
+
+// mergeEarly applies the decisions of AdoptEarly to the states that a program has inherited.
+func (n *change) mergeEarly(p *steer.LiveProgram, states []*steer.RuleState) {
+	all := n.k.early[string(p.Zone().Apex())]
+	if all == nil {
+		return
+	}
+	for i, r := range p.Rules() {
+		reported := all.For(r, "")
+		if !r.Spec.ByHand || reported.Commands == 0 {
+			continue
+		}
+		if state, err := r.Merged(states[i], reported, n.now); err == nil { // Adopt reports the error when the sender repeats it
+			states[i] = state
+		}
+	}
+}
+
 // SetAnnounced replaces the decisions that a copy's primary has sent outside the zone. They count as published. Once
 // they are withdrawn, a failover keeps its step, and reports it to the primary unless the zone has it by then.
 func (k *WorldKeeper) SetAnnounced(apex []byte, records []wire.RR) error {
@@ -196,7 +226,7 @@ func (k *WorldKeeper) SetAnnounced(apex []byte, records []wire.RR) error {
 }
 
 // Yield discards the decisions from Unreported that the zone's primary did not accept. It returns
-// the commands that would restore them.
+// the commands that would restore them. A command for failover=manual is kept, and reported again.
 func (k *WorldKeeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 	sent, _ := readDecisions(apex, records) // generated locally, so always valid
 	k.replace(func(n *change) bool {
@@ -207,6 +237,9 @@ func (k *WorldKeeper) Yield(apex []byte, records []wire.RR) (commands []string) 
 		b := n.served(z).Steering
 		for i, r := range b.Rules() {
 			active := b.ActiveStep(r)
+			if active.ByHand && active.By != "" {
+				continue
+			}
 			reported := sent.For(r, "")
 			if unreported(&active) && (active.SameDecision(&reported) || !r.Shared()) {
 				n.remember(z, i, b.Yielded(r, n.now))
