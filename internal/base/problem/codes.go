@@ -221,7 +221,7 @@ var (
 		"The secondaries' TSIG key is missing from `transfer.decisions` on this primary. You need the key there because a "+
 			"policy has `failover=manual` or "+
 			"[`lead=self`](fleet.md#failover-across-name-servers). Each tag lets the secondaries move clients to "+
-			"another site while the primary is down. Without the key, the primary undoes the move when it returns.")
+			"another site while the primary is down. Without the key, the primary does not adopt the move when it returns.")
 	SecondaryAhead    = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
 	SecondaryDiffers  = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but different records.")
 	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced",
