@@ -30,4 +30,4 @@ func linuxOnly(name, short string) *cobra.Command {
 }
 
 // loadPulledFiles loads nothing, because only Linux has geodns pull.
-func loadPulledFiles(*cobra.Command, string) []string { return nil }
+func loadPulledFiles(*cobra.Command, string) bool { return false }

@@ -74,11 +74,14 @@ it has. If other servers hear the primary but this one does not, --force is requ
 // differs, because it does not run git, and so cannot tell a newer one from a stale one.
 func settleHeldFiles(cmd *cobra.Command, r *remote, p *control.Promotion) {
 	status, err := r.server.Status(cmd.Context(), false)
-	if err != nil || !filepath.IsAbs(status.Config) {
+	if err != nil || !filepath.IsAbs(status.Config) || !loadPulledFiles(cmd, status.Config) {
 		return
 	}
-	loaded := loadPulledFiles(cmd, status.Config)
-	p.Held = slices.DeleteFunc(p.Held, func(f control.HeldFile) bool { return slices.Contains(loaded, f.Zone) })
+	// Only the server knows what is left, because the timer's pull may have been quicker.
+	p.Held = slices.DeleteFunc(p.Held, func(f control.HeldFile) bool {
+		z, err := r.server.Zone(cmd.Context(), f.Zone)
+		return err == nil && z.Held == nil && !f.Broken
+	})
 }
 
 func keylessText(zones []string) string {

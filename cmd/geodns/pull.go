@@ -89,13 +89,16 @@ func findPackageUser(config string) (ids []int) {
 	return ids
 }
 
-// loadPulledFiles lets a new primary load the held files that git proves to be current, and returns their zones.
-func loadPulledFiles(cmd *cobra.Command, config string) []string {
+// loadPulledFiles lets a new primary load its held files if git proves the checkout current, and reports whether it does.
+func loadPulledFiles(cmd *cobra.Command, config string) bool {
 	const gitTimeout = 10 * time.Second // the git server may be lost with the former primary
 	job := pull.Job{Config: config, GitTimeout: gitTimeout, Timeout: reloadTimeout, User: findPackageUser(config)}
 	job.Note = func(text string) { notef(cmd.ErrOrStderr(), "%s\n", text) }
-	loaded, _ := job.AcceptIfCurrent(cmd.Context()) // the remaining files are reported, and geodns pull says why
-	return loaded
+	current, err := job.AcceptIfCurrent(cmd.Context())
+	if err != nil {
+		job.Note("note: " + err.Error())
+	}
+	return current
 }
 
 func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {

@@ -22,39 +22,38 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// AcceptIfCurrent does at once what the next pull of a joined server would do about the held files, and returns the
-// zones that it has loaded. It never changes the checkout, and does nothing unless that equals the remote branch.
-func (j *Job) AcceptIfCurrent(ctx context.Context) (loaded []string, err error) {
+// AcceptIfCurrent does at once what the next pull of a joined server would do about the held files.
+// It never changes the checkout, and does nothing unless that equals the remote branch.
+func (j *Job) AcceptIfCurrent(ctx context.Context) (current bool, err error) {
 	cfg, err := j.settings()
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	j.zones = cfg.Zones
 	j.timeout = j.GitTimeout
 	if j.top, j.dir = gitdir.Locate(j.zones); j.dir == "" || !gitdir.MadeByJoin(j.dir) {
-		return nil, nil
+		return false, nil
 	}
 	defer syscall.Umask(syscall.Umask(0o022)) // as in Run
 	lock, err := j.lock(ctx, j.GitTimeout)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	defer lock.Close()
 	if err := j.fetch(ctx); err != nil {
-		return nil, err
+		return false, err
 	}
 	commit, err := j.resolveUpstream(ctx)
 	if err != nil || commit != j.resolve(ctx, "HEAD") || !j.hasReloaded(commit) {
-		return nil, err
+		return false, err
 	}
 	if branch, err := j.findNewDefault(ctx); branch != "" || err != nil {
-		return nil, err
+		return false, err
 	}
 	if _, err := j.localEdits(ctx, commit); err != nil {
-		return nil, err
+		return false, err
 	}
-	err = j.acceptHeld(ctx)
-	return j.loaded, err
+	return true, j.acceptHeld(ctx)
 }
 
 // acceptHeld does what a promoted server has put off because its checkout might be stale: it widens query-allow, loads the
@@ -111,7 +110,6 @@ func (j *Job) accept(ctx context.Context, server *control.Client, held problem.P
 	outdated := append([]string{held.String()}, res.Warnings...)
 	j.warnings = slices.DeleteFunc(j.warnings, func(text string) bool { return slices.Contains(outdated, text) })
 	j.warnings = append(j.warnings, res.Warnings...)
-	j.loaded = append(j.loaded, zone)
 	j.Note("loaded the file of " + zone + ", because this checkout is up to date")
 	for _, changed := range res.Changed {
 		for _, f := range changed.Findings {

@@ -41,8 +41,6 @@ type Job struct {
 	warnings []string
 	// unswitched is why the checkout cannot follow the default branch. The run fails, but still applies the old branch.
 	unswitched error
-	// loaded lists the zones whose held files were accepted.
-	loaded []string
 	// stale is true if the checkout may be behind the repository.
 	stale bool
 	// changed and reloaded are for Result.
