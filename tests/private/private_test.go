@@ -89,8 +89,13 @@ func TestPrivateZonesBesidePreviousRelease(t *testing.T) {
 			f.start()
 			f.play("add plain; add signed; add dynamic; pull second; update; narrow dynamic; narrow signed; pull second; settle")
 			f.play("switchover second; settle; edit plain; update; widen signed; edit signed; settle")
-			f.play("open plain; widen dynamic; settle")
-			f.play("switchover second; restart second; open signed; open dynamic; settle")
+			f.play("open plain; settle")
+			f.play("switchover second; restart second; open signed; settle")
+			// A primary with 1.5.0 merges the carried list like a dynamic record, so this opening waits for its upgrade.
+			f.play("open dynamic; pull second; pull primary")
+			f.Members[older].Binary = target.Binary
+			f.Members[older].Restart()
+			f.play("settle")
 		})
 	}
 }

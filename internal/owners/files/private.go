@@ -68,7 +68,7 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	return list
 }
 
-// explainNarrowed says what a wider query-allow waits for, unless that is the primary's business.
+// explainNarrowed says what a wider query-allow waits for.
 func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem.Problem {
 	name := wire.NameString(s.Apex())
 	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
@@ -77,6 +77,9 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 	case ld.Settings.Secondary(s.Apex()) && publish.CarriedList(s.Zone) == nil:
 		p.Text += "because this server lacks the file that the primary loaded"
 		p.Remedy = "unless the zone is being removed, " + w.Update("copy that file here")
+	case ld.Settings.Secondary(s.Apex()):
+		p.Text += "because the primary's version has that list"
+		p.Remedy = "if this lasts once all servers have the same configuration, see geodns status on the primary, or upgrade it"
 	case !ld.Settings.Role().Phase.Writes():
 		return nil
 	case ld.Publisher.Audiences.IsInherited(s.Apex()):
