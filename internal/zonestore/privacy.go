@@ -15,11 +15,14 @@ type Privacy struct {
 	Opened time.Time
 	// Inherited is true if the zone's list may be newer than this server's configuration.
 	Inherited bool
+	// Foreign is true if the list in the zone's records is that of a server outside fleet.servers.
+	Foreign bool
 }
 
 const (
 	privacyClosed    = 1
 	privacyInherited = 2
+	privacyForeign   = 4
 )
 
 func appendPrivacy(b []byte, p Privacy) []byte {
@@ -30,12 +33,18 @@ func appendPrivacy(b []byte, p Privacy) []byte {
 	if p.Inherited {
 		flags |= privacyInherited
 	}
+	if p.Foreign {
+		flags |= privacyForeign
+	}
 	return appendTime(appendText(append(b, flags), p.List), p.Opened)
 }
 
 func (d *decoder) privacy() Privacy {
 	flags := d.octet()
-	return Privacy{Closed: flags&privacyClosed != 0, Inherited: flags&privacyInherited != 0, List: d.text(), Opened: d.time()}
+	return Privacy{
+		Closed: flags&privacyClosed != 0, Inherited: flags&privacyInherited != 0, Foreign: flags&privacyForeign != 0,
+		List: d.text(), Opened: d.time(),
+	}
 }
 
 // notedPrivacy holds the arguments of NotePrivacy, by apex.

@@ -121,7 +121,10 @@ func TestRefusedClosingIsNotCalledHarmless(t *testing.T) {
 	requireText(t, out, "corp.example. is still open to everyone", "geodns reload --force")
 	out, _ = m.Run("status")
 	requireText(t, out, unknown)
-	m.MustShell("git checkout -q geodns.yaml")
+	m.Write(corpFile, formatCorp(2, "internal"))
+	f.awaitText(m, "this edit would be public", "zone", "status", "corp.example")
+	f.awaitCorp("secret", everyone)
+	m.MustShell("git checkout -q .")
 	m.MustRun("reload")
 
 	f.setOffline(m, true)
@@ -144,9 +147,16 @@ func TestRollbackKeepsRecordsPrivate(t *testing.T) {
 			f.awaitCorp("public", everyone)
 
 			m := f.primary()
+			requireText(t, m.MustRun("zone", "rollback", "corp.example", "10", "--dry-run"), "only the clients in")
 			out, _ := m.Run("zone", "rollback", "corp.example", "10")
 			requireText(t, out, "refuses the zone's clients", "add --force")
 			m.MustRun("zone", "rollback", "corp.example", "10", "--force")
+			out, _ = m.Run("zone", "export", "--write", "corp.example")
+			requireText(t, out, "would disclose")
+			for _, a := range []audience{branch, everyone} { // a mistake and its revert
+				m.Set(f.formatCorpEntry(a))
+				m.MustRun("reload", "--force")
+			}
 			m.Restart()
 			if size > 1 {
 				f.awaitCorp("secret", office)
@@ -254,4 +264,30 @@ func TestOutsideSecondaryIgnoresCarriedList(t *testing.T) {
 	harness.Await(t, "the secondary answers everyone", func() bool {
 		return f.dig(public, outsider, "+short db.corp.example TXT") == "secret"
 	})
+
+	// The copy stays in service if the file that should replace it is refused.
+	public.Write(corpFile, formatCorp(9, "secret")+"typo A 1.2.3\n")
+	public.Set("secondary:")
+	for range 2 {
+		_, _ = public.Run("reload") // it fails because of the typo
+		requireText(t, f.dig(public, outsider, "db.corp.example TXT"), "secret")
+	}
+}
+
+func TestRestoredUpdatesStayPrivate(t *testing.T) {
+	suite.Extra.Only(t) // TestRollbackKeepsRecordsPrivate stays
+	const grant = "updates: [{key: " + updateKey + "}]"
+	f := newCorpFleet(t, 1, office, grant)
+	f.start()
+	m := f.Members[0]
+	for _, change := range []string{"add lease.corp.example 60 TXT internal", "del lease.corp.example"} {
+		f.Clone.MustShell(fmt.Sprintf("printf 'server %s\nzone corp.example\n%s\nsend\n' | nsupdate -v -y hmac-sha256:%s:%s",
+			m.Addr, change, updateKey, updateSecret))
+	}
+	f.Clone.Set(f.formatCorpEntry(everyone, grant))
+	f.pushAndPull()
+	m.MustRun("zone", "rollback", "corp.example", "2", "--force")
+	f.Clone.Write(corpFile, formatCorp(1, "edited"))
+	f.pushAndPull()
+	f.awaitCorp("edited", office)
 }

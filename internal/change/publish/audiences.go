@@ -72,10 +72,14 @@ func (au *Audiences) saveMemory() {
 
 // of returns the audience of a version that is or was served. z may be nil.
 func (au *Audiences) of(z *zone.Zone) audience {
-	if a := audienceOf(z); a.list != nil || z == nil {
+	if z == nil {
+		return audience{}
+	}
+	m := au.Memory(z.Apex())
+	if a := audienceOf(z); a.list != nil && !m.Foreign {
 		return a
 	}
-	return decodeAudience([]byte(au.Memory(z.Apex()).List))
+	return decodeAudience([]byte(m.List))
 }
 
 // IsInherited reports whether a zone's audience comes from another primary, whose configuration may be newer than this server's.
@@ -97,9 +101,13 @@ func (au *Audiences) noteVersion(d *draft) {
 		return
 	}
 	rules := au.o.Rules.ZoneSettings(d.apex)
-	carried := audienceOf(d.zone).list != nil
+	hasRecord := audienceOf(d.zone).list != nil
 	transferred := d.version.Origin == zonestore.FromTransfer
 	au.editMemory(d.apex, func(m *zonestore.Privacy) {
+		if outside := rules.Copy && !rules.FromMembers; outside || d.fresh || d.origin == fromFile {
+			m.Foreign = hasRecord && outside
+		}
+		carried := hasRecord && !m.Foreign
 		own := decodeAudience([]byte(m.List)).list
 		switch {
 		case d.origin == fromFile:
@@ -130,7 +138,7 @@ func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
 		return rules.Access
 	case rules.Copy && !rules.FromMembers: // its primary may be a hidden one, which admits nobody
 		return rules.Access
-	case rules.Copy && canCarryStamp(s.Zone):
+	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(s.Apex()).Foreign:
 		return rules.Access.Within(CarriedList(s.Zone))
 	}
 	return rules.Access.Within(au.of(s.Zone).list)
@@ -149,7 +157,7 @@ func (au *Audiences) noteServed(s *world.Served) {
 		m.Closed = !s.Access.IsPublic()
 		switch {
 		case rules.Copy && rules.FromMembers:
-			if canCarryStamp(s.Zone) {
+			if canCarryStamp(s.Zone) && !m.Foreign {
 				m.List = ""
 			}
 			m.Inherited = m.Closed

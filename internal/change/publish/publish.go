@@ -313,7 +313,7 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 
 // complete stamps and signs a draft, and stores it if that must come before serving it.
 func (p *Publisher) complete(d *draft) error {
-	if err := d.restrictEdit(); err != nil {
+	if err := p.restrictEdit(d); err != nil {
 		return err
 	}
 	if err := d.stamp(); err != nil {

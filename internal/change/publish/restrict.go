@@ -36,8 +36,10 @@ func (p *Publisher) restrictFile(d *draft) error {
 	switch {
 	case d.file.Reapply, was.list == nil:
 	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && d.audience.list.IsPublic():
-		// The file that is to be opened does not have these records.
-		d.audience = audience{list: was.list.Within(d.audience.list), pinned: was.pinned}
+		d.audience = was // the configuration is meant for the file, which does not have these records
+	case was.pinned && d.source.Modified && len(Difference(d.file.Zone, d.zone).Add) > 0:
+		// The rollback may have restored dynamic records, and they outlast an edit of the file.
+		d.audience = audience{list: was.list.Within(d.audience.list), pinned: true}
 	case p.Audiences.IsInherited(d.apex):
 		d.audience.list = was.list.Within(d.audience.list)
 	}
@@ -50,12 +52,17 @@ func (p *Publisher) restrictFile(d *draft) error {
 
 // restrictEdit narrows the audience of an update, a rollback or a restored zone to the query-allow in force, which is newer
 // than the carried one while the file is refused.
-func (d *draft) restrictEdit() error {
-	restored := d.mode == storeBestEffort && d.version.Origin != zonestore.FromTransfer
-	if d.rules.Access.IsPublic() || d.origin != fromServer || !(d.edited || restored) || !d.carriesAudience() {
+func (p *Publisher) restrictEdit(d *draft) error {
+	if d.origin != fromServer || !d.fresh || d.version.Origin == zonestore.FromTransfer {
 		return nil
 	}
-	a := audienceOf(d.zone)
+	foreign := p.Audiences.Memory(d.apex).Foreign // that list must not reach the members as ours
+	addsRecords := d.edited || d.mode == storeBestEffort
+	needed := foreign || (addsRecords && !d.rules.Access.IsPublic())
+	if !needed || !d.carriesAudience() {
+		return nil
+	}
+	a := p.Audiences.of(d.zone)
 	a.list = a.list.Within(d.rules.Access)
 	return d.applyUnsteered(setBesideStamp(d.zone, typeAudience, a.encode()))
 }

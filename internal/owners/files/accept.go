@@ -63,7 +63,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		ld.findUncommitted(r)
 		own = append(own, r)
 	}
-	ld.findAwaitedAccess(own)
+	own = ld.applyAwaitedAccess(own)
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		ld.noteRecords(own[i].Apex, &c)
 		warnKept(own[i], c.Kept)

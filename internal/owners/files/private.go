@@ -22,16 +22,30 @@ func (ld *Loader) isNarrowed(s *world.Served) bool {
 	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Apex()).Access)
 }
 
-// findAwaitedAccess keeps a new zone private whose file is read before the reload that applies its query-allow.
-func (ld *Loader) findAwaitedAccess(list []*zonedir.Result) {
-	next := sync.OnceValue(ld.readAwaitedSettings)
+// applyAwaitedAccess keeps the records of files private that are read before the reload that applies their query-allow.
+// It returns the files that it has not refused.
+func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedir.Result) {
+	next := ld.readAwaitedSettings()
+	if next == nil {
+		return list
+	}
 	for _, r := range list {
 		s := ld.World.Load().Zones.Get(r.Apex)
-		if (s == nil || s.Zone == nil || ld.isNarrowed(s)) && next() != nil {
-			r.Awaited = next().Zone(r.Apex).Access
+		awaited := next.Zone(r.Apex).Access
+		switch {
+		case s == nil || s.Zone == nil || ld.isNarrowed(s):
+			r.Awaited = awaited
+		case s.Access.IsPublic() && !awaited.IsPublic() && !publish.Matches(s.Zone, r.Zone):
+			// Closing the zone here would bypass the judge of the configuration.
+			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
+			continue
 		}
+		accepted = append(accepted, r)
 	}
+	return accepted
 }
+
+const reloadRemedy = "run geodns reload"
 
 // readAwaitedSettings returns nil unless geodns.yaml has a valid edit that is not in force.
 func (ld *Loader) readAwaitedSettings() *settings.Zones {
@@ -93,10 +107,11 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 		p.Remedy = "follow the message about that file"
 	case ld.ConfigAwaitsReload():
 		p.Text += "because an edit of geodns.yaml is not applied yet"
-		p.Remedy = "run geodns reload"
+		p.Remedy = reloadRemedy
 	default:
 		p.Text += "because a rollback has restored private records"
-		p.Remedy = "to serve the file instead, run geodns zone reload " + name
+		p.Remedy = "only if the configured clients may see the file and all dynamic records, run geodns zone reload " + name +
+			"; saving the restored records in the file would disclose them too"
 	}
 	return []problem.Problem{p}
 }

@@ -213,6 +213,10 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 		return err
 	}
 	out.File = path
+	if publish.CarriedList(vs.Publisher.Serving(apex)) != nil && vs.Settings.Zones().Zone(apex).Access.IsPublic() {
+		return fmt.Errorf("%s has private records, but no query-allow, so writing them to %s would disclose them: %s",
+			out.Zone, path, vs.Settings.Workflows().Config.Apply("first restore its query-allow"))
+	}
 	err = vs.Publisher.Admit(publish.KindExport, publish.Change{Apex: apex}, vs.Files.IsHeld(apex))
 	if errors.Is(err, publish.ErrFileHeld) {
 		return fmt.Errorf("%w, and overwriting %s would lose its edits: accept it with geodns zone reload %s, "+

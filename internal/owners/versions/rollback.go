@@ -127,6 +127,9 @@ func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollbac
 	if !res.DryRun {
 		return next, changes, nil
 	}
+	if list := publish.CarriedList(next); !list.Covers(publish.CarriedList(cur)) {
+		res.Warnings = []string{fmt.Sprintf("that version was private, so only the clients in %v would get answers", list.Networks)}
+	}
 	_, problems := vs.Publisher.CompileFile(next, cur, nil)
 	if err := publish.Failure(problems); err != nil {
 		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w",
