@@ -150,7 +150,7 @@ func TestRollbackKeepsRecordsPrivate(t *testing.T) {
 			requireText(t, m.MustRun("zone", "rollback", "corp.example", "10", "--dry-run"), "only the clients in")
 			out, _ := m.Run("zone", "rollback", "corp.example", "10")
 			requireText(t, out, "refuses the zone's clients", "add --force")
-			m.MustRun("zone", "rollback", "corp.example", "10", "--force")
+			requireText(t, m.MustRun("zone", "rollback", "corp.example", "10", "--force"), "because a rollback has restored")
 			out, _ = m.Run("zone", "export", "--write", "corp.example")
 			requireText(t, out, "would disclose")
 			for _, a := range []audience{branch, everyone} { // a mistake and its revert
@@ -219,8 +219,11 @@ func TestEditsInPlaceKeepZonePrivate(t *testing.T) {
 	f.start()
 	m := f.Members[0]
 	m.MustShell("rm -rf .git")
-	m.Set(f.formatCorpEntry(office, "serial: strict"))
+	m.Set(f.formatCorpEntry(office, "serial: strict"), "typo: 1")
 	m.Write(corpFile, formatCorp(1, "secret"))
+	f.awaitText(m, "unknown whether this new zone is private", "zone", "status", "corp.example")
+	m.Set("typo:")
+	m.Write(corpFile, formatCorp(2, "secret"))
 	f.awaitCorp("secret", office) // before the reload
 	m.MustRun("reload")
 

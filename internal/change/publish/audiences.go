@@ -118,7 +118,7 @@ func (au *Audiences) noteVersion(d *draft) {
 			m.Inherited = carried
 		case transferred, d.edited, d.mode == alreadyStored:
 			// A list that this server has never served was stored by an older release, which got it by transfer.
-			m.Inherited = m.Inherited || (carried && !m.Closed)
+			m.Inherited = m.Inherited || (carried && !m.Closed && d.mode == alreadyStored)
 			own = own.Within(rules.Access)
 		}
 		if carried {

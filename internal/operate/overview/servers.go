@@ -104,8 +104,12 @@ func adviseOnFile(s *survey, z *control.Zone) briefing {
 	if z.Missing {
 		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
 	}
+	affected := "No."
+	if !z.Missing && slices.Contains(zonesOfProblems(s.problems(problem.QueryAllowKept)), z.Name) {
+		affected, effect = "Possibly.", "The clients that only the new query-allow admits are still refused."
+	}
 	return briefing{
-		Users: users("No.", effect),
+		Users: users(affected, effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
 		Todo:  todo(redirect(s.Status.Workflows.Zones, remedy), z.Findings[0].String()),
 	}

@@ -1,10 +1,12 @@
 package files
 
 import (
+	"bytes"
 	"os"
 	"sync"
 	"time"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -25,17 +27,25 @@ func (ld *Loader) isNarrowed(s *world.Served) bool {
 // applyAwaitedAccess keeps the records of files private that are read before the reload that applies their query-allow.
 // It returns the files that it has not refused.
 func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedir.Result) {
-	next := ld.readAwaitedSettings()
-	if next == nil {
+	if !ld.ConfigAwaitsReload() {
 		return list
 	}
+	text, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
+	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) {
+		return list
+	}
+	next := parseSettings(ld.config.Path, text)
 	for _, r := range list {
 		s := ld.World.Load().Zones.Get(r.Apex)
-		awaited := next.Zone(r.Apex).Access
+		isNew := s == nil || s.Zone == nil
 		switch {
-		case s == nil || s.Zone == nil || ld.isNarrowed(s):
-			r.Awaited = awaited
-		case s.Access.IsPublic() && !awaited.IsPublic() && !publish.Matches(s.Zone, r.Zone):
+		case next == nil && isNew:
+			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this new zone is private", "correct them, and "+reloadRemedy)
+			continue
+		case next == nil:
+		case isNew || ld.isNarrowed(s):
+			r.Awaited = next.Zone(r.Apex).Access
+		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):
 			// Closing the zone here would bypass the judge of the configuration.
 			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
 			continue
@@ -47,13 +57,9 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 
 const reloadRemedy = "run geodns reload"
 
-// readAwaitedSettings returns nil unless geodns.yaml has a valid edit that is not in force.
-func (ld *Loader) readAwaitedSettings() *settings.Zones {
-	if !ld.ConfigAwaitsReload() {
-		return nil
-	}
-	data, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
-	cfg, err := config.Parse(ld.config.Path, data)
+// parseSettings returns nil for an invalid configuration.
+func parseSettings(path string, text []byte) *settings.Zones {
+	cfg, err := config.Parse(path, text)
 	if err != nil {
 		return nil
 	}
