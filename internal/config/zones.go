@@ -111,6 +111,14 @@ func (c *Config) SettingsOf(name string) Zone {
 	return *cmp.Or(z, &Zone{})
 }
 
+// SettingsAbove returns the settings that a zone or wildcard would have without its own entry.
+func (c *Config) SettingsAbove(name string) Zone {
+	if name == "*." {
+		return Zone{}
+	}
+	return c.SettingsOf(wildcardAbove(name))
+}
+
 // AcceptsUpdates reports whether any key may update a zone.
 func (c *Config) AcceptsUpdates(name string) bool { return len(c.SettingsOf(name).Updates) > 0 }
 

@@ -223,7 +223,8 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		line, column := config.Position(c.config, "zone")
 		c.warn(line, column, p.String())
 	}
-	report.Notes = slices.Concat(report.Notes, c.notes, noteUselessGrants(cfg, served), c.unprobed(cfg, report.Probes))
+	report.Notes = slices.Concat(report.Notes, c.notes, noteUselessGrants(cfg, served), noteReplacedGrants(cfg),
+		c.unprobed(cfg, report.Probes))
 	c.found = append(c.found, cfg.UnsentPasswords(report.Cited)...)
 	report.Add(wanted(c.found, o))
 	return report, nil
