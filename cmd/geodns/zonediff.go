@@ -52,7 +52,9 @@ all other updates. It removes only records that conflict with the file's, such a
 SPF record.
 
 If an update has replaced an address of the file, the new address stays, because the file may only
-have a placeholder. To revert such an address, give its NAME. Revert then changes only those names.`,
+have a placeholder. To revert such an address, give its NAME. Revert then changes only those names.
+
+With --drop-updates, revert undoes all updates, and so also deletes the records that they have added.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("specify a zone")
@@ -67,6 +69,7 @@ have a placeholder. To revert such an address, give its NAME. Revert then change
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
+	cmd.Flags().BoolVar(&o.DropUpdates, "drop-updates", false, "also delete the records that updates have added")
 	return cmd
 }
 

@@ -9,6 +9,7 @@ import (
 type Hold struct {
 	Path string `json:"path"` // absolute
 	// ForUpdates is true if the cause is this server's configuration, which allows no updates although the zone has some.
+	// Only releases up to 1.5 hold a file for that.
 	ForUpdates bool `json:"for-updates"`
 }
 
@@ -31,6 +32,8 @@ type RevertRequest struct {
 	// Names limits the revert to these owners, and includes their replaced addresses and stand-ins. A relative name is in the zone.
 	Names  []string `json:"names"`
 	DryRun bool     `json:"dry-run"`
+	// DropUpdates undoes all updates, and so deletes the added records too.
+	DropUpdates bool `json:"drop-updates,omitempty"`
 }
 
 // RevertResult is the result of a revert or its dry run.
@@ -58,7 +61,7 @@ func (h *Handlers) driftRoutes() map[string]route {
 		zonePrefix + "diff": get(func(r *http.Request) (any, error) { return h.Diff(r.PathValue("name")) }),
 		zonePrefix + "revert": postZone(h, "zone revert", Commands.Revert,
 			`{"names": ["www"], "dry-run": false}, or empty`, func(o *RevertRequest) []any {
-				return []any{"names", o.Names, "dry-run", o.DryRun}
+				return []any{"names", o.Names, "dry-run", o.DryRun, "drop-updates", o.DropUpdates}
 			}),
 		pathFilesDeleted: post(h, "files-deleted", Commands.FilesDeleted, `{"zones": ["example.org."]}`,
 			func(o *FilesDeletedRequest) []any { return []any{"zones", len(o.Zones)} }),

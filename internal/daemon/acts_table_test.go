@@ -274,18 +274,22 @@ func (x *stage) updated(z *actedZone, host dns.RR, add, done bool) {
 	}
 }
 
-// switchUpdates toggles dynamic updates. When they are on, file edits are merged into the zone.
-// When they are off, the file defines the whole zone, so earlier updates may be lost.
-func (x *stage) switchUpdates(z *actedZone, _ int) {
+// switchUpdates toggles dynamic updates. Earlier updates stay, unless an odd n drops them.
+func (x *stage) switchUpdates(z *actedZone, n int) {
 	x.reload()
 	z.updates = !z.updates
 	x.configure()
 	x.reload()
-	if z.served == nil {
-		return // the zone is not served
-	}
-	if z.read = z.served; !z.updates {
-		x.believe(z)
+	merged := z.revoked || !z.updates
+	z.revoked = !z.updates
+	switch {
+	case z.served == nil: // the zone is not served
+	case !merged:
+		z.read = z.served
+	case n%2 == 1 && !z.copied:
+		if _, err := x.control().Revert(x.ctx, z.name, control.RevertRequest{DropUpdates: true}); err == nil {
+			z.served = z.read
+		}
 	}
 }
 

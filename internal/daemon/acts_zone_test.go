@@ -151,6 +151,8 @@ type actedZone struct {
 	file zoneFile
 	// The zone's configuration.
 	updates, strict, sealed, signed, copied, renamed, private bool
+	// revoked is true if the zone has lost its grant since its file last replaced it.
+	revoked bool
 
 	// disk is the file's current text, text is the version that the server last read, and read
 	// holds that version's records. served holds the expected records, or nil if there are none or
@@ -213,19 +215,25 @@ func (z *actedZone) hasRead() {
 		}
 	case z.file.broken:
 		return
-	case z.text == "" && z.removed != nil && z.read != nil && (z.updates || z.disk == z.left):
+	case z.text == "" && z.removed != nil && z.read != nil && (z.merges(z.removed) || z.disk == z.left):
 		z.served = z.removed // restoring the file also restores earlier changes
 		if z.disk != z.left {
 			z.merge()
 		}
 	case z.disk == z.text:
-	case z.updates && z.read != nil && z.served != nil:
+	case z.merges(z.served) && z.read != nil && z.served != nil:
 		z.merge()
 	default:
+		z.revoked = false
 		z.read = contentOf(parsed(z.disk, z.name))
 		z.served = z.read
 	}
 	z.text = z.disk
+}
+
+// merges reports whether an edit of the file must keep the updates among some records. They outlive their grant.
+func (z *actedZone) merges(served records) bool {
+	return z.updates || (z.revoked && !maps.Equal(served, z.read))
 }
 
 // merge applies the file's changes to the expected records.

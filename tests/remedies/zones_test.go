@@ -1,6 +1,10 @@
 package remedies
 
-import "geodns/internal/base/problem"
+import (
+	"strings"
+
+	"geodns/internal/base/problem"
+)
 
 // The loss of mailHost looks like a mistake while mailRoute stays.
 const (
@@ -51,12 +55,20 @@ var zoneCases = []remedy{
 	{code: problem.UpdatesDropped, play: func(l *lab) {
 		s := l.server(acceptsUpdates).start()
 		l.must(s.add("dynamic A 192.0.2.1"))
-		s.reload("zone:")
+		s.sh("geodns zone export --write shop.example")
 		s.edit("www A 192.0.2.2")
 		r := s.reports()
 		r.run("geodns zone rollback")
 		r.run("geodns zone export")
 		s.awaitName("dynamic")
+	}},
+	{code: problem.UpdatesUngranted, variant: "dropped", quick: true, play: func(l *lab) {
+		l.withUngrantedUpdate().reports().run("geodns zone revert")
+	}},
+	{code: problem.UpdatesUngranted, variant: "kept", play: func(l *lab) {
+		s := l.withUngrantedUpdate()
+		s.reports().says("make the same changes in the zone file")
+		s.edit(strings.TrimPrefix(strings.TrimSpace(s.sh("geodns zone diff shop.example | grep '^+'")), "+ "))
 	}},
 	{code: problem.RecordsKept, play: func(l *lab) {
 		s := l.withKeptRecords()
@@ -123,7 +135,7 @@ var zoneCases = []remedy{
 			s.Set(privateShop)
 		}
 		l.begin()
-		const wider = "zone: {shop.example: {query-allow: [127.0.0.0/8, 10.0.0.0/8]}}"
+		const wider = "zone: {shop.example: {query-allow: [127.0.0.0/8, 10.0.0.0/8, 192.0.2.0/24]}}"
 		ns2.reload(wider)
 		ns2.eventually("geodns promote")
 		ns1.reload(wider)
@@ -188,4 +200,16 @@ func importKeys(r report) {
 	r.from.sh("cd backup; geodns dnssec import " + files)
 }
 
-const privateShop = "zone: {shop.example: {query-allow: [127.0.0.0/8]}}"
+const privateShop = "zone: {shop.example: {query-allow: [127.0.0.0/8, 10.0.0.0/8]}}"
+
+// withUngrantedUpdate returns a server on which an update has outlived its grant, and all that must not drop it.
+func (l *lab) withUngrantedUpdate() *server {
+	s := l.server(acceptsUpdates).start()
+	l.must(s.add("dynamic A 192.0.2.1"))
+	s.reload("zone:")
+	s.edit("www A 192.0.2.2")
+	s.restart()
+	s.sh("geodns zone reload shop.example; geodns zone revert shop.example")
+	s.awaitName("dynamic")
+	return s
+}

@@ -87,6 +87,8 @@ var (
 	UpdatesConflict = OfZones.remembered("updates-conflict",
 		"geodns ignores some records of a zone file, because they conflict with records from dynamic updates.",
 		"The file is loaded without a conflict, or the zone is removed.")
+	UpdatesUngranted = OfZones.present("updates-ungranted",
+		"A zone [still serves dynamic updates](update.md#when-you-revoke-the-last-key) that its file lacks, although no key may update it.")
 	UpdatesDropped = OfZones.remembered("updates-dropped",
 		"A zone has lost records that came from dynamic updates or from a former primary. The records were not in the zone "+
 			"file, so geodns deleted them when it loaded the file.",

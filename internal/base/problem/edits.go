@@ -13,7 +13,7 @@ var (
 		FleetCannotListen, FleetDuplicateName, FleetFull, FleetCapacityLocal, KeysLeft, EtcdPrefixTaken,
 	}
 	editsZones = []Code{
-		FileBroken, FileDiffers, FileMissing, UpdatesDropped, RecordsMissing, AddressReplaced, StandInServed, DelegationForeignServer,
+		FileBroken, FileDiffers, FileMissing, UpdatesDropped, UpdatesUngranted, RecordsMissing, AddressReplaced, StandInServed, DelegationForeignServer,
 		AliasInvalid, AliasLoop, AliasEmpty, AliasPartial, AliasTargetGone,
 		Unsteered, PolicyOutdated, PolicyIdle, TagUnmatched, TagIgnored, MXBackupUnknown, WithZoneRemoved,
 		CheckOnTrial, CheckTrialExpired, TLSAMismatch,

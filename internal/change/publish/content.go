@@ -85,6 +85,8 @@ func (p *Publisher) readContent(d *draft) (err error) {
 	if d.cur == nil && d.kept.source.Modified {
 		d.cur = p.Storage.loadNewest(d.apex)
 	}
+	ungranted := d.kept.source.Modified && p.Storage.HasUngrantedUpdates(d.cur)
+	d.rules.Updates = d.rules.Updates || ungranted
 	d.zone = d.file.Zone
 	d.program = d.file.Steering
 	var nextBaseline *zone.Zone // nil if none needs to be stored
@@ -108,6 +110,12 @@ func (p *Publisher) readContent(d *draft) (err error) {
 		var before *zone.Zone
 		if before, d.guessed, err = p.Storage.baselineFor(d.cur, d.file.Zone); err == nil {
 			d.zone, nextBaseline, d.conflicts, err = merge(before, d.cur, d.file.Zone)
+		}
+		if ungranted && err == nil && undoUpdates(d.zone, d.file.Zone).Empty() { // the file now has them all
+			d.source.Modified = false
+			d.rules.Updates = false
+			d.zone, nextBaseline = d.file.Zone, nil
+			p.Storage.ungranted.Delete(string(d.apex))
 		}
 	}
 	if err == nil && nextBaseline != nil {

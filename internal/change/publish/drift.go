@@ -130,6 +130,7 @@ type FileComparison struct {
 	Added []wire.RR
 
 	comparison
+	file *zone.Zone
 }
 
 // CompareWithFile compares a zone's newest version with its baseline. It reads both whole.
@@ -138,7 +139,7 @@ func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &FileComparison{comparison: comparison{z, func(rr *wire.RR) bool { return has(file, rr) }}}
+	c := &FileComparison{file: file, comparison: comparison{z, func(rr *wire.RR) bool { return has(file, rr) }}}
 	c.Drift = c.drift(Removed(file, z), notedStandIns(file))
 	c.Added = without(Removed(z, file), c.StandIns)
 	sortRecords(c.Added)
@@ -151,12 +152,8 @@ func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
 func (c *FileComparison) Revert(owners [][]byte) (*zone.Zone, *zone.Changeset, error) {
 	changes := &zone.Changeset{Add: slices.Clone(c.Missing)}
 	if len(owners) > 0 {
-		elsewhere := func(rr wire.RR) bool {
-			name := alias.NameOf(c.served, &rr)
-			return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) })
-		}
-		changes.Del = slices.DeleteFunc(slices.Clone(c.StandIns), elsewhere)
-		changes.Add = slices.DeleteFunc(append(changes.Add, c.Replaced...), elsewhere)
+		changes.Del = c.onlyAt(owners, c.StandIns)
+		changes.Add = c.onlyAt(owners, append(changes.Add, c.Replaced...))
 	}
 	// The records from updates that conflict with a restored one must go, each only once.
 	deleted := map[string]bool{}

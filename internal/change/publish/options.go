@@ -19,7 +19,8 @@ type ZoneSettings struct {
 	FromMembers bool
 	// Primary is the first primary of a secondary zone.
 	Primary netip.AddrPort
-	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
+	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it. A file's draft also sets
+	// it for a zone with ungranted updates.
 	Updates bool
 	// RefuseDrift refuses the updates that delete or replace a record of the file.
 	RefuseDrift bool

@@ -240,6 +240,8 @@ type Checked struct {
 	Before  *zone.Zone
 	// Kept lists the records that stay, because no baseline tells whether the file has deleted them.
 	Kept []wire.RR
+	// Ungranted is true if the zone keeps updates, although no key may send more.
+	Ungranted bool
 	// Signed is true if geodns signs the zone.
 	Signed bool
 	// Risk and Served are the results of Judge.Review. Both are nil unless the file replaces another version.
@@ -257,6 +259,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d)
 		c.Signed = d.sign.keys != nil
+		c.Ungranted = d.rules.Updates && !p.o.Rules.ZoneSettings(d.apex).Updates
 		c.Kept = d.leftovers()
 		c.Steering, c.Problems = p.CompileFile(d.file.Zone, d.cur, contents)
 		if t := d.rules; t.Strict || t.Updates || d.file.Zone.Signed() || d.sign.err != nil { // only these zones can fail

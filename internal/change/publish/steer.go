@@ -154,7 +154,8 @@ func (ps *Programs) options(z *zone.Zone, others map[string]*zone.Zone, old *ste
 			return ps.storage.loadNewest(apex)
 		},
 	}
-	o.Dynamic = ps.o.Rules.ZoneSettings(z.Apex()).Updates
+	ungranted, _ := ps.storage.lastComparison(z.Apex())
+	o.Dynamic = ps.o.Rules.ZoneSettings(z.Apex()).Updates || ungranted.differs
 	if lenient {
 		o.Last = ps.formers(z.Apex(), old)
 	}

@@ -24,6 +24,7 @@ type Storage struct {
 	compacting   sync.WaitGroup
 	compacted    sync.Map // the zones that are being compacted, by apex
 	offers       sync.Map // the *baseline for each zone's next version, by apex
+	ungranted    sync.Map // the last updatesFound of each zone, by apex
 	writeFailure atomic.Pointer[WriteFailure]
 }
 

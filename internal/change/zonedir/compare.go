@@ -12,19 +12,23 @@ import (
 )
 
 // compare applies ShrinkLimit to a new version, and to each file that it includes. It ignores serials, which are
-// assigned when a version is published.
-func (s *scan) compare(f *file, r *reading) {
-	var c mistake.Change
-	c.Before.Sizes = Guarded(Sizes(r.File, max(f.records, r.Replaces), f.included))
-	c.After.Sizes = Sizes(r.File, r.Stats.Records, r.Stats.Included)
+// assigned when a version is published. had is the size of the previous version.
+func (s *scan) compare(f *file, r *reading, had int) {
+	included := f.included
+	estimated := !f.measured && s.EstimateIncluded != nil
+	if estimated {
+		included = s.EstimateIncluded(&r.Result)
+	}
 	f.policy = s.policy()
-	verdict := mistake.Decide(c, f.policy)
+	verdict := r.JudgeSize(had, included, f.policy)
 	if s.o.Force || len(verdict.Losses) == 0 {
 		return
 	}
 	loss := verdict.Losses[0]
 	text := loss.String()
-	if loss.Name != r.File {
+	if loss.Name != r.File && estimated {
+		text += ", probably of the included file " + loss.Name
+	} else if loss.Name != r.File {
 		text += " of the included file " + loss.Name
 	}
 	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
@@ -36,6 +40,14 @@ func (s *scan) compare(f *file, r *reading) {
 		"undo the edit or revert the commit; if it is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
 	r.Zone = nil
 	r.Shrunk = true
+}
+
+// JudgeSize compares the file with an earlier version, of which the sizes are as in zonefile.Stats.
+func (r *Result) JudgeSize(records int, included map[string]int, p mistake.Policy) mistake.Verdict {
+	var c mistake.Change
+	c.Before.Sizes = Guarded(Sizes(r.File, records, included))
+	c.After.Sizes = Sizes(r.File, r.Stats.Records, r.Stats.Included)
+	return mistake.Decide(c, p)
 }
 
 func (d *Dir) policy() mistake.Policy {

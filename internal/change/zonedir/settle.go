@@ -125,7 +125,9 @@ func (t *reconciler) validate(r *reading) {
 	f.nameDiffers = err != nil || !bytes.Equal(origin, r.Apex)
 	t.places.set(name, r.deps)
 	if r.Zone != nil && f.loaded && bytes.Equal(r.Apex, f.apex) && f.reported != (verdict{sum: r.sum, what: good}) {
-		t.compare(f, r)
+		t.compare(f, r, max(f.records, r.Replaces))
+	} else if r.Zone != nil && !f.loaded && len(r.Stats.Included) > 0 { // a new primary may serve the zone already
+		t.compare(f, r, 0)
 	}
 	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
@@ -173,6 +175,7 @@ func (t *reconciler) take(r *reading) bool {
 		f.records = r.Stats.Records
 		f.names = r.Zone.Names()
 		f.included = r.Stats.Included
+		f.measured = true
 	}
 	t.states.note(name, &r.Result)
 	return true

@@ -83,6 +83,8 @@ type Dir struct {
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
 	// Steering, add findings, or refuse a version by setting Zone to nil.
 	Accept func([]*Result)
+	// EstimateIncluded, if not nil, stands in for the sizes of a file's includes until this Dir has accepted a version of it.
+	EstimateIncluded func(*Result) map[string]int
 
 	// Finder decides which files are zone files.
 	Finder *Finder
@@ -106,6 +108,7 @@ type file struct {
 	apex        []byte         // the zone assigned to this file, or nil
 	records     int            // records in the accepted version
 	included    map[string]int // zonefile.Stats.Included of the accepted version
+	measured    bool           // included is known
 	policy      mistake.Policy // the settings with which its size was last judged
 	names       int            // names in the accepted version, or 0 if unknown
 	reported    verdict        // the last outcome reported

@@ -55,17 +55,16 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		}
 		ld.store.CheckLost(r.Apex)
 		ld.findStampedDigest(r)
-		// Accepting that a zone takes no updates does what a reload of the configuration does: they stay until the file changes.
-		r.Reapply = ld.reapplying && was != heldUpdated
-		if was == heldUpdated {
-			ld.RolledBack(r.Apex)
-		}
+		r.Reapply = ld.reapplying
 		ld.findUncommitted(r)
 		own = append(own, r)
 	}
 	own = ld.applyAwaitedAccess(own)
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		ld.noteRecords(own[i].Apex, &c)
+		if c.Ungranted {
+			ld.RolledBack(own[i].Apex) // rollbackWarning then reports the updates
+		}
 		warnKept(own[i], c.Kept)
 		ld.warnStandIns(own[i], c.StandIns)
 		ld.refuseIneffective(own[i])
@@ -75,7 +74,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 				"remove them from the file")
 		}
 		if r := own[i]; r.Zone != nil && len(c.Dropped) > 0 {
-			if !rules.Settings(r.Apex).Updates {
+			if !ld.Merges(r.Apex) {
 				r.Replaces = dnssec.UnsignedRecords(c.Before)
 				if accepted[r] {
 					continue // the operator has chosen this file over the former primary's

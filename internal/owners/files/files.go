@@ -63,8 +63,6 @@ type zoneState struct {
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
 	committed               zone.Digest    // see Committed
-	// edited is true if the file that is held is not the one that the former primary loaded.
-	edited bool
 	// shrinks is true if the file that is held would exceed the shrink limit.
 	shrinks    bool
 	rolledBack bool // the zone may still differ from its file
@@ -83,6 +81,12 @@ func New(
 	ld.Dir.Postpone = func() bool { return ld.Serving.Load() && ld.config.comesFirst(ld.Settings.Start.Zones) }
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
+	ld.Dir.EstimateIncluded = func(r *zonedir.Result) map[string]int {
+		if ld.IsHeld(r.Apex) {
+			return nil // holds has judged its size
+		}
+		return ld.estimateIncluded(r)
+	}
 	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
 	ld.Dir.Serving = func(apex []byte) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -32,7 +31,6 @@ const (
 	notHeld hold = iota
 	heldDiffers
 	heldUnlisted
-	heldUpdated // the zone has updates, and this server's configuration would let the file replace them
 )
 
 // restoreMembers serves the members' zones from the store, whichever server made them, and reports whether
@@ -88,20 +86,15 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case served == nil && (ld.zones.Get(r.Apex).held == heldUnlisted || ld.takingOver()):
 		why = heldUnlisted
 	case lineage.Of(served).Term == 0, !ld.Publisher.Storage.Inherited(r.Apex):
-	case lineage.Of(served).Content == lineage.Updated && !ld.Settings.Zones().Settings(r.Apex).Updates:
-		why = heldUpdated
 	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
 	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
 	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
-	if why == heldDiffers || why == heldUpdated {
-		shrinks := mistake.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records, ld.Dir.ShrinkLimit)
-		ld.zones.Edit(r.Apex, func(z *zoneState) {
-			z.edited = lineage.Of(served).File != r.Zone.Digest()
-			z.shrinks = z.edited && shrinks
-		})
+	if why == heldDiffers {
+		shrinks := ld.exceedsShrinkLimit(r, ld.Publisher.Storage.FileRecords(served))
+		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
@@ -176,18 +169,9 @@ func (ld *Loader) heldProblem(apex []byte, why hold) problem.Problem {
 	switch {
 	case why == heldUnlisted:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
-	case why == heldUpdated:
-		p.Text = fmt.Sprintf("the file of %s is not loaded, because the zone has dynamic updates, but this geodns.yaml allows none", name)
-		p.Remedy = "run geodns pull; without git, update an older geodns.yaml and run geodns reload; " +
-			"if it is newer, run geodns zone reload " + name
-		if ld.zones.Get(apex).edited {
-			p.Remedy += ", which deletes the dynamic records, because the file differs too"
-		} else {
-			p.Remedy += ", after which an edit of the file deletes the dynamic records"
-		}
-	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.Storage.MustGuess(ld.Publisher.Serving(apex)):
+	case ld.Merges(apex) && ld.Publisher.Storage.MustGuess(ld.Publisher.Serving(apex)):
 		p.Remedy += ", which may then keep records that git has removed, because no server has sent the former primary's file"
-	case ld.Settings.Zones().Settings(apex).Updates:
+	case ld.Merges(apex):
 		p.Remedy += ", which keeps dynamic records"
 	}
 	return p

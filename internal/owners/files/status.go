@@ -38,7 +38,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	if held != notHeld {
 		z.Differs = ld.heldProblem([]byte(zonefile.Apex(z.Name)), held).String()
 		path, _ := filepath.Abs(s.File) // the server's working directory is not the client's
-		z.Held = &control.Hold{Path: path, ForUpdates: held == heldUpdated}
+		z.Held = &control.Hold{Path: path}
 	}
 	switch {
 	case s.Broken.IsZero() && held == heldUnlisted:

@@ -138,7 +138,10 @@ func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 	if state.followed && ld.Publisher.Storage.Inherited([]byte(apex)) {
 		return nil // a transfer has replaced that version
 	}
-	merged := ld.Settings.Zones().Zone([]byte(apex)).Updates != nil
+	if ld.hasUngrantedUpdates([]byte(apex)) && !ld.Publisher.Storage.Rewound([]byte(apex)) {
+		return []problem.Problem{ld.describeUngranted(wire.NameString([]byte(apex)))}
+	}
+	merged := ld.Merges([]byte(apex))
 	// A zone with merged updates is expected to differ from its file, so only a rollback counts there.
 	if !ld.Publisher.Storage.DiffersFromFile([]byte(apex)) || (merged && !ld.Publisher.Storage.Rewound([]byte(apex))) {
 		ld.zones.Edit([]byte(apex), func(z *zoneState) { z.rolledBack, z.followed = false, false })
@@ -152,6 +155,23 @@ func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy
 	}
 	return []problem.Problem{{Code: problem.FileDiffers, Zone: name, Text: text, Remedy: remedy}}
+}
+
+// Merges reports whether loading a zone's file keeps its dynamic updates.
+func (ld *Loader) Merges(apex []byte) bool {
+	return ld.Settings.Zones().Settings(apex).Updates || ld.hasUngrantedUpdates(apex)
+}
+
+func (ld *Loader) hasUngrantedUpdates(apex []byte) bool {
+	return ld.Publisher.Storage.HasUngrantedUpdates(ld.Publisher.Serving(apex))
+}
+
+func (ld *Loader) describeUngranted(name string) problem.Problem {
+	return problem.Problem{
+		Code: problem.UpdatesUngranted, Zone: name, Text: name + " still serves dynamic updates, although no key may update it any more",
+		Remedy: fmt.Sprintf("to see them, run geodns zone diff %s; to drop them, run geodns zone revert %[1]s --drop-updates; "+
+			"to keep them, make the same changes in the zone file", name),
+	}
 }
 
 // updatesEnded handles a reload that disables dynamic updates. It returns a warning for each

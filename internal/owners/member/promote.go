@@ -118,7 +118,7 @@ func (pm *promoter) describeFiles(out *control.Promotion) {
 			OnlyServed: []string{}, OnlyInFile: []string{},
 		}
 		if served != nil {
-			merges := err == nil && rules.Zone(f.apex).Updates != nil
+			merges := (err == nil && rules.Zone(f.apex).Updates != nil) || pm.Publisher.Storage.HasUngrantedUpdates(served)
 			held.OnlyAdds = merges && pm.Publisher.Storage.MustGuess(served)
 			if len(out.Held) < plain.MaxListed {
 				pm.describeRecords(&held, served, f.name, merges)

@@ -180,7 +180,7 @@ func (sec *Secondary) followsMembersCatalog(cfg *config.Config, owners map[strin
 // preserveRemoved exports a zone that the catalog of a later term does not list.
 func (sec *Secondary) preserveRemoved(s *config.Secondary) (failed bool) {
 	cfg := sec.Settings.Config()
-	if !slices.ContainsFunc(s.Primaries, func(p config.Primary) bool { return cfg.Fleet.IsMemberKey(p.Key) }) {
+	if !sec.isFromMember(s) {
 		return false
 	}
 	z, catalog := sec.Publisher.Serving([]byte(zonefile.Apex(s.Zone))), sec.Publisher.Serving([]byte(zonefile.Apex(cfg.Fleet.Catalog)))
@@ -192,4 +192,8 @@ func (sec *Secondary) preserveRemoved(s *config.Secondary) (failed bool) {
 		sec.Log.Warn("a zone that the new primary lacks stays in the store", "event", "export-failed", "zone", s.Zone, "error", err)
 	}
 	return err != nil
+}
+
+func (sec *Secondary) isFromMember(s *config.Secondary) bool {
+	return slices.ContainsFunc(s.Primaries, func(p config.Primary) bool { return sec.Settings.IsMemberKey(p.Key) })
 }

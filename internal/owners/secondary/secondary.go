@@ -13,11 +13,13 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -268,6 +270,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		}
 		apex := []byte(zonefile.Apex(s.Zone))
 		unsaved := sec.preserveRemoved(&s)
+		hasUpdates := sec.isFromMember(&s) && lineage.Of(sec.Publisher.Serving(apex)).Content == lineage.Updated
 		sec.Publisher.Publish([]publish.Change{{Apex: apex}})
 		sec.endDrains(s.Zone) // must come after Publish: see publish.ZoneSettings.Leaving
 		if sec.store.Lost(apex) != nil {
@@ -281,7 +284,10 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 				removed = append(removed, apex)
 				continue
 			}
-			if err := sec.store.DB.Forget(apex); err != nil {
+			if hasUpdates { // this server may be the primary when the removal is reverted
+				sec.store.NoteRemoved(time.Now(), apex)
+				sec.store.ForgetRemoved()
+			} else if err := sec.store.DB.Forget(apex); err != nil {
 				sec.Log.Warn("cannot remove secondary zone from the store", "event", "copy-delete-failed", "zone", s.Zone, "error", err)
 			}
 		}

@@ -75,7 +75,7 @@ func (vs *Commands) Revert(name string, o control.RevertRequest, by string) (con
 	var editions []publish.Version
 	edited := vs.Publisher.Edit(apex, publish.KindRevert, func(cur *zone.Zone) []publish.Version {
 		var v publish.Version
-		if v, err = vs.reverted(cur, owners, &res); err == nil && v.Zone != nil && !o.DryRun {
+		if v, err = vs.reverted(cur, owners, o.DropUpdates, &res); err == nil && v.Zone != nil && !o.DryRun {
 			v.By, v.Note = by, "revert to the file"
 			editions = []publish.Version{v}
 		}
@@ -87,19 +87,26 @@ func (vs *Commands) Revert(name string, o control.RevertRequest, by string) (con
 	if editions != nil {
 		res.After = editions[0].Zone.Serial()
 		vs.Publisher.State.Refresh() // drained sites may have come back
+		if !vs.Files.Merges(apex) {
+			vs.Files.Reread(apex) // from now on, the file alone makes the zone
+		}
 	}
 	return res, nil
 }
 
 // reverted returns the version after a revert, whose Zone is nil if nothing changes. It describes the changes in res.
-func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, res *control.RevertResult) (v publish.Version, err error) {
+func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, dropAll bool, res *control.RevertResult) (v publish.Version, err error) {
 	res.Before, res.After = cur.Serial(), cur.Serial()
 	c, err := vs.compareWithFile(cur)
 	if err != nil {
 		return v, err
 	}
 	res.Left = len(c.Replaced) + len(c.StandIns)
-	if v.Zone, v.Changes, err = c.Revert(owners); err != nil || v.Zone == nil {
+	revert := c.Revert
+	if dropAll {
+		revert = c.DropUpdates
+	}
+	if v.Zone, v.Changes, err = revert(owners); err != nil || v.Zone == nil {
 		return v, err
 	}
 	res.Removed = allOf(publish.Authored(cur, v.Changes.Del))

@@ -77,7 +77,7 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 			res.Zone, plain.Aside(vs.Settings.PrimaryOf(apex)))
 	}
 	res.File = vs.Dir.StateOf(res.Zone).File
-	res.Merged = rules.Zone(apex).Updates != nil
+	res.Merged = vs.Files.Merges(apex)
 	switch {
 	case vs.Store.WasRemoved(apex):
 		return fmt.Errorf("cannot roll back %s: the zone was removed; %s first", res.Zone, res.Workflow.RestoreZone(res.Zone))

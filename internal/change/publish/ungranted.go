@@ -1,0 +1,83 @@
+package publish
+
+import (
+	"bytes"
+	"slices"
+
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// Acknowledged updates outlive their grant. A zone that has some merges its file, whoever may send new ones.
+
+// updatesFound is the result of comparing one version with one baseline.
+type updatesFound struct {
+	serial   uint32
+	baseline storedBaseline
+	differs  bool
+}
+
+// HasUngrantedUpdates reports whether updates make a zone differ from its file, although no key may send more.
+// z is its newest version, or nil.
+func (st *Storage) HasUngrantedUpdates(z *zone.Zone) bool {
+	if z == nil || st.o.Store == nil || st.o.Rules.ZoneSettings(z.Apex()).Updates {
+		return false
+	}
+	kept := st.last(z.Apex())
+	stamp := lineage.Of(z)
+	fromOutside := kept.source.Inherited() && stamp.Content != lineage.Updated
+	if kept.lacksUpdates(z) || fromOutside {
+		st.ungranted.Delete(string(z.Apex()))
+		return false
+	}
+	if last, ok := st.lastComparison(z.Apex()); ok && last.serial == z.Serial() && last.baseline == kept.baseline {
+		return last.differs
+	}
+	found := updatesFound{serial: z.Serial(), baseline: kept.baseline}
+	if file, err := st.loadBaseline(z); err == nil {
+		found.differs = !undoUpdates(z, file).Empty()
+	} else {
+		found.differs = stamp.Content == lineage.Updated && st.o.Rules.ZoneSettings(z.Apex()).Member
+	}
+	st.ungranted.Store(string(z.Apex()), found)
+	return found.differs
+}
+
+// lastComparison returns what HasUngrantedUpdates has last found. It does not read the store.
+func (st *Storage) lastComparison(apex []byte) (found updatesFound, ok bool) {
+	value, _ := st.ungranted.Load(string(apex))
+	found, ok = value.(updatesFound)
+	return found, ok
+}
+
+// undoUpdates returns the changes from z to its file, apart from the SOA.
+func undoUpdates(z, file *zone.Zone) *zone.Changeset {
+	c := Difference(z, file)
+	return &zone.Changeset{Del: content(z, c.Del, nil), Add: content(z, c.Add, nil)}
+}
+
+// DropUpdates is like Revert, but undoes every update, so it also deletes the added records.
+func (c *FileComparison) DropUpdates(owners [][]byte) (*zone.Zone, *zone.Changeset, error) {
+	changes := undoUpdates(c.served, c.file)
+	if len(owners) > 0 {
+		changes.Del = c.onlyAt(owners, changes.Del)
+		changes.Add = c.onlyAt(owners, changes.Add)
+	}
+	if changes.Empty() {
+		return nil, nil, nil
+	}
+	if err := alias.Release(c.served, changes); err != nil {
+		return nil, nil, err
+	}
+	return Advance(c.served, changes)
+}
+
+// onlyAt returns the records in list that belong to one of the names.
+func (c *FileComparison) onlyAt(owners [][]byte, list []wire.RR) []wire.RR {
+	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
+		name := alias.NameOf(c.served, &rr)
+		return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) })
+	})
+}
