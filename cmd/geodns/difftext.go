@@ -102,8 +102,12 @@ func changeSummary(d *review.Diff) string {
 	if len(readdressed) > 0 {
 		text += fmt.Sprintf(" Clients of %s get another address.", plain.Count(len(readdressed), "name"))
 	}
+	if len(d.MayMove) > 0 {
+		text += fmt.Sprintf(" Clients of %s may move, because a removed choice may be active (%s).",
+			plain.Count(len(d.MayMove), "name"), plain.List(d.MayMove, maxNamed))
+	}
 	switch {
-	case len(moving) == 0 && len(d.ZonesWith(review.Public)) > 0: // "No clients move" would read as an all-clear
+	case len(moving) == 0 && len(d.ZonesWith(review.Public))+len(d.MayMove) > 0: // "No clients move" would read as an all-clear
 	case len(moving) == 0 && len(readdressed) > 0:
 		text += " No clients move to another site."
 	case len(moving) == 0 && len(d.Unresolved) > 0:

@@ -5,7 +5,10 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/decision"
 )
 
@@ -14,6 +17,48 @@ import (
 // HasManualFailover reports whether some policy has failover=manual. p may be nil.
 func (p *Program) HasManualFailover() bool {
 	return p != nil && slices.ContainsFunc(p.Rules(), func(r *Rule) bool { return r.Spec.ByHand })
+}
+
+// WarnOfLostManual returns a warning for each name that has failover=manual in p, and remains without the tag in
+// the version z, whose program is next. Any of them may be nil.
+func (p *Program) WarnOfLostManual(z *zone.Zone, next *Program) (warnings []string) {
+	if p == nil || z == nil {
+		return nil
+	}
+	for _, r := range p.Rules() {
+		if !r.Spec.ByHand || next.keepsManual(r) {
+			continue
+		}
+		name := slices.Concat(r.Owner, z.Apex())
+		if _, remains := z.Find(name); remains {
+			warnings = append(warnings, wire.NameString(name)+" loses failover=manual, so its clients can move without a command")
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// keepsManual reports whether a rule of an older version has successors in p, and all have failover=manual.
+func (p *Program) keepsManual(old *Rule) (kept bool) {
+	if p == nil {
+		return false
+	}
+	for r := range p.RulesAt(old.Owner) {
+		if r.Types()&old.Types() == 0 {
+			continue
+		}
+		if !r.Spec.ByHand {
+			return false
+		}
+		kept = true
+	}
+	return kept
+}
+
+// CopiesPolicyOf reports whether r belongs to an ALIAS that has copied the policy of a name, given in lower case.
+func (p *Program) CopiesPolicyOf(r *Rule, name []byte) bool {
+	_, copies := aliases.Notes(p.zone, r.Owner)
+	return slices.ContainsFunc(copies, func(c steertxt.Copy) bool { return string(c.From) == string(name) })
 }
 
 // restrictToCommands rules out what would let probes choose among the compiled steps.

@@ -31,7 +31,8 @@ func TestSampleFiles(t *testing.T) {
 		{"", "", "geodns explain imap.cluster.example A --config new/geodns.yaml --client 192.0.2.1", "failover=manual allows no other"},
 		{"lon,nyc; failover", "nyc,lon; failover", "geodns diff old new", "(?s)assumes that lon is active.*No clients move"},
 		{"lon,nyc; failover", "nyc; failover", "geodns diff old new", "Clients of 1 name move"},
-		{"failover=manual;", "", "geodns diff old new", "No clients move. Fallbacks change for 1 name"},
+		{"failover=manual;", "", "geodns diff old new", "(?s)loses failover=manual.*No clients move. Fallbacks change for 1 name"},
+		{"lon,nyc; failover", "lon; failover", "geodns diff old new", `Clients of 1 name may move[^\n]*example\.\)\.( Fallbacks|\n|$)`},
 		{
 			`check=imap"`, "check=db\"\ndb._check TXT \"v=check2; type=mysql; use=db; role=writable\"", "geodns check new/zones",
 			"failover=manual cannot be combined with a check that has role=writable",

@@ -62,6 +62,7 @@ func (sc *steeringCommands) Failback(o control.FailbackRequest) (control.Failbac
 	if !r.Refused && len(shared) > 0 {
 		r.Withheld = append(sc.withheldWarnings(shared, o.DryRun), sc.decisionWarnings(r.Failovers)...)
 	}
+	r.Withheld = append(r.Withheld, leftBehindWarnings(out.LeftBehind)...)
 	return r, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
 )
 
@@ -14,7 +15,7 @@ import (
 
 const (
 	switchRunbook = "runbooks/failback.md#switching-by-hand"
-	// overruledFor is how long the status reports that a failure has undone an operator's choice.
+	// overruledFor is how long the status reports that a failure or an edit has undone an operator's choice.
 	overruledFor = 10 * time.Minute
 )
 
@@ -30,7 +31,10 @@ func needsCommand(n *name) bool { return n.loss() == awaitsCommand }
 
 // staysOnWorkingNodes reports whether a name needs a command only because its active choice is drained.
 func staysOnWorkingNodes(n *name) bool {
-	return needsCommand(n) && n.Records.Drained > 0 && !slices.ContainsFunc(n.nodes, (*node).failing)
+	worksAtActiveStep := func(x steer.Member) bool {
+		return x.Step() == n.inputs.ActiveIndex(n.rule) && x.Drainer() != steer.NotDrained && x.Health() != steer.Down
+	}
+	return needsCommand(n) && slices.ContainsFunc(n.inputs.Members(n.rule, n.census.Type), worksAtActiveStep)
 }
 
 func usersOfDrainedChoice() control.Advice {
@@ -104,7 +108,23 @@ func (s *survey) wasOverruled(n *name) bool {
 	}
 	state := n.inputs.ActiveStep(n.rule)
 	isFirstMoveAfterCommand := state.Commands > 0 && state.Turns == 1
-	return state.First && isFirstMoveAfterCommand && s.Now.Sub(state.Since) < overruledFor
+	return isFirstMoveAfterCommand && s.justMovedToFirst(&state)
+}
+
+// lostItsChoice reports whether a name with failover=manual has just moved, because its active choice was removed.
+func (s *survey) lostItsChoice(n *name) bool {
+	if !n.rule.Spec.ByHand {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	isInitial := state.Commands == 0 && state.Turns <= 1
+	return !isInitial && s.justMovedToFirst(&state)
+}
+
+// justMovedToFirst reports whether the first step has just replaced another, without a command.
+func (s *survey) justMovedToFirst(state *steer.FailoverState) bool {
+	hasMoved := state.By == "" && state.Reason != "" // a promotion raises the counters too, but only a move has a cause
+	return state.First && hasMoved && s.Now.Sub(state.Since) < overruledFor
 }
 
 // describeMoves names the failovers that will not return to some nodes after their repair.
@@ -120,10 +140,11 @@ func describeMoves(nodes []*node) string {
 func failbacks(s *survey) []control.Incident {
 	waiting := where(s.names, mayReturn)
 	overruled := where(s.names, s.wasOverruled)
-	if len(waiting)+len(overruled) == 0 {
+	displaced := where(s.names, s.lostItsChoice)
+	if len(waiting)+len(overruled)+len(displaced) == 0 {
 		return nil
 	}
-	x := control.Incident{Kind: kindFailback, Failed: distinct(slices.Concat(waiting, overruled))}
+	x := control.Incident{Kind: kindFailback, Failed: distinct(slices.Concat(waiting, overruled, displaced))}
 	if len(overruled) > 0 {
 		x.Headline = clause(overruled, "has", "have") + " failed over from the choice that an operator had made."
 		x.Advice = []control.Advice{
@@ -138,6 +159,15 @@ func failbacks(s *survey) []control.Incident {
 			users("No.", "The standby serves them."),
 			done("It did not switch back.", "The policy has failback=manual."),
 			adviseOnReturn(s, waiting),
+		}
+	}
+	if len(displaced) > 0 {
+		n := displaced[0]
+		x.Headline = sentences(clause(displaced, "has", "have")+" moved without a command, in spite of failover=manual.", x.Headline)
+		x.Detail = n.Name + " is now at " + n.activeStep() + ", because " + n.inputs.ActiveStep(n.rule).Reason + "."
+		x.Advice = []control.Advice{
+			users("Possibly.", "They are at the first choice, which may lack their latest data."),
+			todo("Check the data at "+n.activeStep()+".", "If that is the wrong copy, move the users with geodns failback --to."),
 		}
 	}
 	return []control.Incident{x}

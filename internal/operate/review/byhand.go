@@ -11,11 +11,13 @@ import (
 )
 
 // keepManualSteps lets the names with failover=manual inherit their active steps, as a server would. Otherwise a new
-// order= would seem to move their clients. It returns a note for each such order.
-func keepManualSteps(before, after *forecast.Model) (notes []string) {
+// order= would seem to move their clients. It adds a note for each such order, and for each name that loses the tag.
+func (d *Diff) keepManualSteps(before, after *forecast.Model) {
+	var notes []string
 	var change world.Change
 	for z := range after.World.Zones.Each {
 		old := before.World.Zones.Get(z.Apex()).Program()
+		d.Notes = append(d.Notes, old.WarnOfLostManual(z.Zone, z.Program())...)
 		if old == nil || !z.Program().HasManualFailover() {
 			continue
 		}
@@ -39,7 +41,12 @@ func keepManualSteps(before, after *forecast.Model) (notes []string) {
 					continue
 				}
 				nextStates[i], nextQueries[i], _ = r.Next(p.AllUp(), inherited[i], after.Now)
-				notes = append(notes, wire.NameString(slices.Concat(r.Owner, z.Apex()))+
+				name := wire.NameString(slices.Concat(r.Owner, z.Apex()))
+				isRemoved := func(step string) bool { return !slices.Contains(r.Spec.Order, step) }
+				if slices.ContainsFunc(oldOrder[1:], isRemoved) {
+					d.MayMove = append(d.MayMove, name)
+				}
+				notes = append(notes, name+
 					" has failover=manual, so the new order= moves its clients only if it lacks the active choice. "+
 					"This comparison assumes that "+oldOrder[0]+" is active; check that with geodns status")
 			}
@@ -52,6 +59,6 @@ func keepManualSteps(before, after *forecast.Model) (notes []string) {
 		w.Zones = w.Zones.With(change)
 		after.World = &w
 	}
-	slices.Sort(notes)
-	return slices.Compact(notes)
+	d.Notes = forecast.Distinct(append(d.Notes, notes...))
+	d.MayMove = forecast.Distinct(d.MayMove)
 }

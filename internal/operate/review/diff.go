@@ -34,6 +34,8 @@ type Diff struct {
 	Unresolved []string `json:"unresolved,omitempty"`
 	// Notes says what the files cannot show about the changed names that have failover=manual.
 	Notes []string `json:"notes,omitempty"`
+	// MayMove lists the names with failover=manual that lose a standby choice, which may be the active one.
+	MayMove []string `json:"-"`
 	// Gaps lists the input that the comparison does not cover. The caller sets it.
 	Gaps plain.Gaps `json:"gaps,omitempty"`
 }
@@ -128,7 +130,7 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 	d := &Diff{Zones: []ZoneDiff{}, Names: []NameDiff{}, WeighedBy: string(by)}
 	questions := d.compareRecords(old, now)
 	before, after := old.Model, now.Model
-	d.Notes = keepManualSteps(before, after)
+	d.keepManualSteps(before, after)
 	var everyone *forecast.Population
 	var logged map[forecast.Question][]*forecast.Client
 	if log != nil {

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
+	"geodns/internal/steer"
 	"geodns/internal/zonestore"
 )
 
@@ -35,6 +36,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		_, _, err := vs.rolledBack(apex, z, &res)
 		return res, err
 	}
+	before := vs.servedProgram(apex)
 	var editions []publish.Version
 	edited := vs.Publisher.Edit(apex, publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		var next *zone.Zone
@@ -62,9 +64,14 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		vs.Publisher.Storage.WaitStored(apex)
 		res.OnlyUpdates = res.Merged && !vs.Publisher.Storage.Rewound(apex)
 		res.Warnings = append(vs.Judge.Lines(res.Zone), vs.Files.PrivacyWarnings(res.Zone)...)
+		res.Warnings = append(res.Warnings, before.WarnOfLostManual(editions[0].Zone, vs.servedProgram(apex))...)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}
 	return res, nil
+}
+
+func (vs *Commands) servedProgram(apex []byte) *steer.Program {
+	return vs.World.Load().Zones.Get(apex).Program()
 }
 
 // mayRollBack returns an error if a zone can't be rolled back. It also sets res.File and
@@ -130,10 +137,11 @@ func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollbac
 	if list := publish.CarriedList(next); !list.Covers(publish.CarriedList(cur)) {
 		res.Warnings = []string{fmt.Sprintf("that version was private, so only the clients in %v would get answers", list.Networks)}
 	}
-	_, problems := vs.Publisher.CompileFile(next, cur, nil)
+	program, problems := vs.Publisher.CompileFile(next, cur, nil)
 	if err := publish.Failure(problems); err != nil {
 		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w",
 			res.To, res.Zone, err)
 	}
+	res.Warnings = append(res.Warnings, vs.servedProgram(apex).WarnOfLostManual(next, program)...)
 	return next, changes, nil
 }

@@ -60,6 +60,8 @@ type Answered struct {
 // Outcome is the result of a failback command or its dry run.
 type Outcome struct {
 	Failovers []Failback
+	// LeftBehind lists the related failovers that need a command of their own.
+	LeftBehind []LeftBehind
 	// Refused is set if nothing was done because the command was refused for at least one failover.
 	Refused bool
 	// Unstored is the reason that the command will not survive a restart, or "" if it will.
@@ -67,7 +69,7 @@ type Outcome struct {
 }
 
 // Failback applies a command to all failovers of a name, or to none if it is refused for any. It
-// returns an error if the command is invalid.
+// returns an error if the command is invalid. See splitByStep for the exception.
 func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 	if err := checkReason(o.Reason); err != nil {
 		return out, err
@@ -78,6 +80,7 @@ func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 			err = others.unknown(o.Zone, o.Name)
 			return false
 		}
+		found, staying := splitByStep(found, strings.ToLower(o.To))
 		for _, f := range found {
 			var one *Failback
 			if one, err = n.failback(f, &o); err != nil {
@@ -85,6 +88,12 @@ func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 			}
 			out.Failovers = append(out.Failovers, *one)
 			out.Refused = out.Refused || one.Refused != nil
+		}
+		if !out.Refused {
+			out.LeftBehind = staying
+			for i, f := range found {
+				out.LeftBehind = append(out.LeftBehind, findStayingAliases(&n.w, f, out.Failovers[i].After.Step)...)
+			}
 		}
 		if out.Refused || o.DryRun {
 			return false

@@ -157,7 +157,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 			one.noteKept(r, members, trace.Candidates)
 		} else {
 			one.Writer = r.Traits().Writer
-			one.Step = one.countStep(r, members, &res)
+			one.Step = one.countStep(m, r, members, &res)
 			one.LostFamily = res.Stage == steer.OtherFamily && servingStepHas(m, r, t, c)
 		}
 		clear(members)
@@ -192,9 +192,11 @@ func (c *Census) noteKept(r *steer.Rule, members []steer.Member, candidates []ui
 	c.Queued = c.Kept != nil && !bestWorks && r.Spec.Backup == steertxt.BackupForwards
 }
 
-func (c *Census) countStep(r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {
+func (c *Census) countStep(m *steer.Inputs, r *steer.Rule, members []steer.Member, res *steer.Result) (out StepCount) {
 	at := -1
 	switch {
+	case r.Spec.ByHand || (r.Shared() && res.Stage == steer.OtherFamily):
+		at = m.ActiveIndex(r) // no other step answers, even if this one has no record to give
 	case !r.FailsOver() || !res.Stage.HasOwnRecords():
 	case len(res.Pick) > 0:
 		at = members[res.Pick[0]].Step()

@@ -1,0 +1,31 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/control"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/decision"
+)
+
+// leftBehindWarnings says how to move the aliases and address families that geodns failback has left in place.
+func leftBehindWarnings(list []conditions.LeftBehind) (warnings []string) {
+	for i := range list {
+		if text := describeLeftBehind(&list[i]); !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
+		}
+	}
+	return warnings
+}
+
+func describeLeftBehind(x *conditions.LeftBehind) string {
+	if x.TargetStep == "" {
+		return fmt.Sprintf("%s %s stays at %s, because it has its own policy; to move it, repeat the command with a choice from order=%s",
+			x.Owner, x.Types, x.Step, strings.Join(x.Rule.Order(), ","))
+	}
+	cli := control.CLI{Program: "geodns", Local: x.Link == decision.Lost}
+	return fmt.Sprintf("the ALIAS %s stays at %s; to move it too, run: %s",
+		x.Owner, x.Step, cli.CommandOn("failback", strings.TrimSuffix(x.Owner, "."), "--to", x.TargetStep))
+}
