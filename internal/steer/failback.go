@@ -68,7 +68,12 @@ func (in *Inputs) WhyNotUp(r *Rule, step int) string { return r.under(in).why(&r
 func (fo failover) refuseStep(step int) *Refusal {
 	name := fo.steps[step].name
 	if !fo.isUp(step) {
-		return &Refusal{Text: name + " is " + fo.why(&fo.steps[step]), Forcible: true}
+		s := &fo.steps[step]
+		text := name + " is " + fo.why(s)
+		if fo.stepEligible(s, pass{stage: Reached}) && !fo.stepEligible(s, pass{stage: PartlyLive}) {
+			text += ", but some probes pass, so wait until geodns status shows it as up"
+		}
+		return &Refusal{Text: text, Forcible: true}
 	}
 	if first := fo.firstUp(); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
 		return &Refusal{

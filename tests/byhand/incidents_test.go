@@ -62,3 +62,38 @@ func TestDrainIgnoresDeadStandbyNode(t *testing.T) {
 		t.Errorf("the status is\n%s\nwant no users affected", got)
 	}
 }
+
+// Regression: during a slow recovery, the status said that users were affected, and failback only offered --force.
+func TestSlowRecoveryAdvisesWaiting(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, "", manual)
+	for _, s := range p.sites() {
+		s.Replace(zoneFile, "rise=1", "rise=100")
+	}
+	p.lon.setService(false)
+	p.start()
+	p.awaitStatus(p.lon, "until you switch")
+	p.awaitJudgedAnswer()
+	p.lon.setService(true)
+	p.await("the advice is to wait", func() error {
+		status, _ := p.lon.Run("status", "--short")
+		if !strings.Contains(status, "Probably not.") || strings.Contains(status, "until you switch") {
+			return fmt.Errorf("the status is\n%s", status)
+		}
+		out, err := p.lon.Run("failback", name, "--to", "lon", "--dry-run")
+		if got := fmt.Sprint(out, err); !strings.Contains(got, "so wait until") {
+			return fmt.Errorf("failback prints %s", got)
+		}
+		t.Log(status)
+		return nil
+	})
+}
+
+// Regression: after a cut link, the primary advised draining the other site unchecked.
+func TestDrainAdviceChecksFromOutside(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, "", manual).start()
+	p.awaitJudgedAnswer()
+	p.setCut(true)
+	p.awaitStatus(p.lon, "from outside. Then repair the site")
+}

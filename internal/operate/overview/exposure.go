@@ -393,6 +393,8 @@ func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	}
 	outlastsCaches := len(m.plain) > 0 || len(queued) > 0 || m.kept != ""
 	switch {
+	case len(dead) > 0 && allAre(dead, staysOnRecoveringNodes):
+		m.Advice, m.ongoing = usersOfRecovery(), true
 	case len(dead) > 0:
 		m.Advice, m.ongoing = users("Yes.", noneLive(dead, "no live node")), true
 	case len(m.unchecked) > 0:

@@ -37,6 +37,11 @@ func staysOnWorkingNodes(n *name) bool {
 	return needsCommand(n) && slices.ContainsFunc(n.inputs.Members(n.rule, n.census.Type), worksAtActiveStep)
 }
 
+// staysOnRecoveringNodes reports whether the active choice of a name with failover=manual keeps passing its probes again.
+func staysOnRecoveringNodes(n *name) bool {
+	return needsCommand(n) && n.census.Stage == steer.Reached && n.recovering()
+}
+
 func usersOfDrainedChoice() control.Advice {
 	return users("Not while the drained nodes run.", "A drain does not move a name with failover=manual.")
 }
@@ -44,6 +49,9 @@ func usersOfDrainedChoice() control.Advice {
 // describeStays says where names with failover=manual stay, and what is wrong there.
 func describeStays(names []*name) (text string) {
 	describePlace := func(n *name) string {
+		if staysOnRecoveringNodes(n) {
+			return " at " + n.activeStep() + ", whose recovery is in progress."
+		}
 		if staysOnWorkingNodes(n) {
 			return " at " + n.activeStep() + " until you switch, although the nodes there are drained."
 		}
@@ -60,7 +68,7 @@ func describeStays(names []*name) (text string) {
 func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
 	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
-	if s.allOnlyWait(names) {
+	if s.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
 		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
 	}
 	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")

@@ -213,6 +213,9 @@ func sitesDown(s *survey) (list []control.Incident) {
 		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 		}
+		if !s.needsPromotion(at) { // promoteFirst has its own warning
+			fix = s.checkOtherHalf(fix)
+		}
 		if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
 			fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
 				"Do not drain it if the other sites lack the capacity.")
