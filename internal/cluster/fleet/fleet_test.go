@@ -415,6 +415,24 @@ func TestServerRemovedFromJoinWhileSilentIsHeardAgain(t *testing.T) {
 	})
 }
 
+// Regression: a member that was removed from fleet.servers before its stop was reported as missing for a day.
+func TestServerRemovedBeforeItsStop(t *testing.T) {
+	for self, want := range map[string]int{"ns2": 1, "": 2} {
+		simulate(t, func(t *testing.T, n *network) {
+			removed := n.open(1, "a").start(nil)
+			stays := n.open(2, "b", func(o *Options) { o.Config.Self = self }).start(nil)
+			time.Sleep(2 * joinEvery)
+			stays.Reconfigure(config.Fleet{Keys: n.keys}, "b")
+			time.Sleep(2 * joinEvery)
+			removed.Close()
+			time.Sleep(2 * time.Minute)
+			if list := stays.Status().Servers; len(list) != want {
+				t.Errorf("with the name %q in fleet.servers, the status lists %+v, want %d servers", self, list, want)
+			}
+		})
+	}
+}
+
 func TestOldPacketsAreDropped(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
 		ns := n.fleet("ab")

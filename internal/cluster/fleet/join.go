@@ -202,14 +202,14 @@ func (f *Fleet) configured(a netip.AddrPort) bool {
 	return false
 }
 
-// setJoin replaces fleet.join. Removing a silent server from it is how an operator retires that server.
+// setJoin replaces fleet.join. Removing a server from it retires that server; but see noteHeard.
 func (f *Fleet) setJoin(entries []string) {
 	f.o.Config.Join = entries
 	for entry, list := range f.resolved {
 		if !slices.Contains(entries, entry) {
 			delete(f.resolved, entry)
 			for _, p := range f.peers {
-				if !p.Heard && slices.Contains(list, p.Address) {
+				if slices.Contains(list, p.Address) {
 					p.retired = true
 				}
 			}

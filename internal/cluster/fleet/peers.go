@@ -17,7 +17,7 @@ type peer struct {
 	Server
 	boot, sequence uint64
 	listed         bool      // the engine counts it as a member
-	retired        bool      // it was removed from fleet.join while silent
+	retired        bool      // it was removed from fleet.join
 	found          time.Time // when the engine last announced it
 	heardUntil     time.Time
 	duplicate      duplicate

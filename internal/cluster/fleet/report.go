@@ -168,7 +168,9 @@ func (f *Fleet) noteHeard(p *peer, m *message, now time.Time) {
 	p.Heard = true
 	p.LastHeard = now
 	p.heardUntil = now.Add(m.countsFor())
-	p.retired = false
+	if f.o.Config.Self == "" { // unlike fleet.servers, fleet.join need not list every server
+		p.retired = false
+	}
 	p.acceptsRenewals = m.acceptsRenewals
 	if m.site != "" && m.site != p.Site { // the engine's gossip about a move can miss a server
 		p.Site = m.site
