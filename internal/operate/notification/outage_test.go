@@ -36,6 +36,29 @@ func TestDrainKeepsLostSiteOpen(t *testing.T) {
 	}
 }
 
+// Regression: nobody heard of an outage if the site was drained before the first message.
+func TestQuickDrainStillReportsOutage(t *testing.T) {
+	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+	got := ""
+	watch := func(rounds int, all ...control.Incident) {
+		for range rounds {
+			now = now.Add(5 * time.Second)
+			if id, r, ok := tr.next(view{now: now, wait: 30 * time.Second, incidents: all}); ok {
+				_, current := tr.compose(id, &r, tr.keepUnsent(all))
+				got += fmt.Sprintf("%s open=%v;", r.Headline, r.Open)
+				tr.done(now, id, r, current)
+			}
+		}
+	}
+	watch(1, control.Incident{ID: "site-down:lon", Level: control.LevelWarning, Headline: "lon is down."})
+	watch(10, control.Incident{ID: "drain:lon", Level: control.LevelWarning, Continues: "site-down:lon"})
+	watch(100, control.Incident{ID: "drain:lon", Level: control.LevelPlanned, Continues: "site-down:lon"})
+	watch(100, control.Incident{ID: "drain:lon", Level: control.LevelPlanned})
+	if want := "lon is down. open=true;lon is down. open=false;"; got != want {
+		t.Errorf("sent %q, want %q", got, want)
+	}
+}
+
 func TestMessageOmitsCountOfWarnings(t *testing.T) {
 	m := message{Consequences: []control.Incident{{Headline: "ns1 is silent."}, {Kind: control.KindWarnings, Headline: "3 warnings."}}}
 	if got, want := fmt.Sprint(m.lines()[1:]), "[As a result: ns1 is silent.]"; got != want {

@@ -249,7 +249,7 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	all := uncover(s.Incidents(true))
 	s.mu.Lock()
 	t := s.trackers[to.Name]
-	m, current := t.compose(id, &r, t.restoreLevels(t.dropHearsay(all)))
+	m, current := t.compose(id, &r, t.keepUnsent(t.restoreLevels(t.dropHearsay(all))))
 	// A lower level alone is no news for a chat that still gets the incident's messages.
 	needless := t.entries[id].reminding == levelFell && (m.previous < lowestOf(to) || (!keepsAlerts(to) && m.fires(to)))
 	// An opening is an event. A message about its end would read as if the zone were private again.

@@ -153,7 +153,7 @@ func (t *tracker) entry(id string, now time.Time) *entry {
 func (t *tracker) next(v view) (id string, r record, ok bool) {
 	t.findStandIns(v)
 	t.noteDowntimes(v)
-	v.incidents = t.restoreLevels(t.dropHearsay(v.incidents))
+	v.incidents = t.keepUnsent(t.restoreLevels(t.dropHearsay(v.incidents)))
 	t.observe(v)
 	if v.alone {
 		t.alone = v.now
