@@ -42,6 +42,33 @@ type drainReview struct {
 	ended atomic.Pointer[endedDrains]
 }
 
+// findOutsideDrains returns this server's drains as far as they concern zones from an outside primary. Such drains were
+// always local, so they do not end with the role.
+func (dr *drainReview) findOutsideDrains() (list health.Drains) {
+	isOutside := func(name string) bool {
+		return dr.Settings.Secondary(apexOf(name)) && !dr.Settings.FromMembers(apexOf(name))
+	}
+	own, _ := dr.Conditions.Drains()
+	for _, d := range own {
+		zones := []string{d.Zone}
+		if d.Zone == "" {
+			zones = dr.Conditions.Declaring("", d.Name)
+		}
+		outside := slices.DeleteFunc(slices.Clone(zones), func(name string) bool { return !isOutside(name) })
+		switch {
+		case d.Isolated, len(outside) == 0:
+		case len(outside) == len(zones):
+			list = append(list, d)
+		default:
+			for _, name := range slices.Compact(outside) {
+				d.Zone = name
+				list = append(list, d)
+			}
+		}
+	}
+	return list
+}
+
 // noteEnded keeps the drains that this server has given up with the role, if there are any.
 func (dr *drainReview) noteEnded(list health.Drains) {
 	if len(list) > 0 {

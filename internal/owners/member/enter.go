@@ -96,7 +96,7 @@ func (tr *transition) stepBack(s role.State) {
 	}
 	tr.reconfigure(s)
 	if wasPrimary {
-		tr.drains.noteEnded(tr.Conditions.GiveUpDrains())
+		tr.drains.noteEnded(tr.Conditions.GiveUpDrains(tr.drains.findOutsideDrains()))
 		tr.Keys.ForgetStates()
 	}
 	if s.Phase == role.Gathering {

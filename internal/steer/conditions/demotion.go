@@ -7,11 +7,15 @@ import (
 )
 
 // GiveUpDrains cancels the drains that were issued here, when this server stops being the primary, and
-// returns them. Call SetForeign first, so that the published ones stay in force.
-func (k *WorldKeeper) GiveUpDrains() (given health.Drains) {
+// returns them. Call SetForeign first, so that the published ones stay in force. The drains in kept remain, or are added.
+func (k *WorldKeeper) GiveUpDrains(kept health.Drains) (given health.Drains) {
 	k.replace(func(n *change) bool {
-		given = slices.DeleteFunc(slices.Clone(n.local), func(d health.Drain) bool { return d.Isolated })
-		n.setDrains(n.local.Without(given))
+		given = slices.DeleteFunc(n.local.Without(kept), func(d health.Drain) bool { return d.Isolated })
+		local := n.local.Without(given)
+		for _, d := range kept.Without(local) {
+			local = local.With(d, n.clock)
+		}
+		n.setDrains(local)
 		return len(given) > 0
 	})
 	k.Pending.Save.Wake()
