@@ -60,8 +60,12 @@ older release ignore such a drain.`,
 				return usageError{err}
 			}
 			res, err := x.server.Drain(cmd.Context(), x.order)
-			if err := x.showDrain(cmd, &res, err, false); err != nil || wait == 0 {
+			if err := x.showDrain(cmd, &res, err, false); err != nil {
 				return err
+			}
+			x.warnOfSpread(cmd.ErrOrStderr(), &res)
+			if wait == 0 {
+				return nil
 			}
 			return x.awaitSwitchOff(cmd, wait)
 		},
@@ -85,6 +89,14 @@ older release ignore such a drain.`,
 	flags.BoolVar(&x.order.Force, "force", false, "drain even if that leaves a DNS name without a healthy node")
 	flags.BoolVar(&x.order.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
+}
+
+// warnOfSpread corrects the expectation that --local keeps a primary's drain from its secondaries.
+func (x *drainCommand) warnOfSpread(stderr io.Writer, res *control.DrainResult) {
+	if x.local && len(res.Primaries) == 0 && len(res.Drains) > 0 && !res.Drains[0].Isolated {
+		notef(stderr, "warning: this server is the primary, so despite --local, the drain will reach all servers once they are connected; "+
+			"if you do not want that, cancel it with geodns undrain\n")
+	}
 }
 
 // parseSchedule parses --at and --for.

@@ -59,7 +59,9 @@ func TestDrainOfDeletedNode(t *testing.T) {
 	s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", mailZone + mailNode})
 	s.must("drain", "mx1")
 	s.write("zones/d.example.zone", mailZone)
-	s.must("reload", "--force")
+	if code, _, errs := s.geodns("reload", "--force"); code != exitOK {
+		t.Fatalf("reload exits with %d, want success: %s", code, errs)
+	}
 	var got string
 	harness.Await(t, "the drain to lose its node", func() bool {
 		got = strings.Join(strings.Fields(s.must("status", "--short")), " ")

@@ -55,6 +55,7 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 		Zones:  sv.zones.zonesIn, Versions: sv.newestVersions, Journal: sv.Journal, Meter: sv.meter, Reports: drainReports(sv.Fleet),
 		Own: sv.Settings.OwnAddresses(), Secondaries: sv.peers.secondariesOf, Ask: sv.peers.askSecondary, LookedUp: sv.Primary.LookedUp,
 		PrimaryOf: sv.Settings.PrimaryOf, Catalog: sv.Settings.Config().Fleet.Catalog, OnlyFromNS: sv.Primary.OnlyFromNS,
+		WasRetired:  sv.Files.WasRetired,
 		NonCritical: func(zone string) bool { return sv.Settings.Config().SettingsOf(zone).NonCritical },
 		Copies: func() (list []*control.TransferStatus) {
 			for _, z := range sv.Secondary.Zones(func([]byte) bool { return true }) {

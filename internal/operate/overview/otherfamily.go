@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -13,7 +15,7 @@ import (
 // Only a _node record says which IPv4 and IPv6 addresses are one machine. Without it, a drain by address
 // leaves the machine's other address in service, and we can only name the addresses that it might be.
 
-// OtherFamily lists the addresses that stay in service during a drain, and may be on the drained machine.
+// OtherFamily lists the addresses that stay in service during a drain, and may be on the drained machine or at the drained site.
 type OtherFamily struct {
 	names []string
 	addrs []netip.Addr
@@ -21,6 +23,8 @@ type OtherFamily struct {
 	unsteered bool
 	// guessed is set unless _node records list them all.
 	guessed bool
+	// siteless is set for the drain of a site, because the addresses are in no site.
+	siteless bool
 }
 
 // OtherFamilyOf examines a drain for all names, which may be only planned. It also counts the drains in alongside
@@ -42,10 +46,12 @@ func OtherFamilyOf(w *world.World, d health.Drain, alongside health.Drains) (o O
 			if r.Kind() == steer.Addresses {
 				p.examine(r, wire.TypeA, wire.TypeAAAA)
 				p.examine(r, wire.TypeAAAA, wire.TypeA)
+				p.examineSite(r)
 			}
 		}
 	}
 	slices.Sort(o.names)
+	o.names = slices.Compact(o.names)
 	slices.SortFunc(o.addrs, netip.Addr.Compare)
 	o.addrs = slices.Compact(o.addrs)
 	return o
@@ -68,12 +74,24 @@ func (o *OtherFamily) text() string {
 }
 
 func (o *OtherFamily) fact() string {
-	return clause(o.names, "also has ", "also have ") + join(o.addrs)
+	text := clause(o.names, "also has ", "also have ")
+	if o.siteless {
+		return text + plain.List(lists.Strings(o.addrs), plain.MaxListed) + " outside all sites"
+	}
+	return text + join(o.addrs)
+}
+
+func (o *OtherFamily) note(owner []byte, addrs []netip.Addr, unsteered bool) {
+	o.names = append(o.names, short(wire.NameString(owner)))
+	o.addrs = append(o.addrs, addrs...)
+	o.unsteered = o.unsteered || unsteered
 }
 
 func (o *OtherFamily) remedy() string {
 	var condition string
 	switch {
+	case o.siteless:
+		return o.siteRemedy()
 	case !o.guessed:
 	case len(o.addrs) == 1:
 		condition = "if the machine has that address, "
@@ -101,12 +119,7 @@ func (p *pairing) examine(r *steer.Rule, t, other wire.Type) {
 	if i < 0 {
 		return
 	}
-	var others []steer.Member
-	for sibling := range p.RulesAt(r.Owner) {
-		if sibling.Kind() == steer.Addresses {
-			others = append(others, p.Members(sibling, other)...)
-		}
-	}
+	others := p.membersAt(r.Owner, other)
 	if slices.ContainsFunc(others, p.covers) {
 		return // the drain is of a node with both families
 	}
@@ -116,11 +129,19 @@ func (p *pairing) examine(r *steer.Rule, t, other wire.Type) {
 		addrs = p.unsteered(&own[i], owner, other)
 	}
 	if addrs != nil {
-		p.found.names = append(p.found.names, short(wire.NameString(owner)))
-		p.found.addrs = append(p.found.addrs, addrs...)
-		p.found.unsteered = p.found.unsteered || others == nil
+		p.found.note(owner, addrs, others == nil)
 		p.found.guessed = p.found.guessed || !hasBothFamilies(&own[i])
 	}
+}
+
+// membersAt returns a name's steered addresses of one type.
+func (p *pairing) membersAt(owner []byte, t wire.Type) (list []steer.Member) {
+	for r := range p.RulesAt(owner) {
+		if r.Kind() == steer.Addresses {
+			list = append(list, p.Members(r, t)...)
+		}
+	}
+	return list
 }
 
 // undrained returns the addresses in others that may be on the machine of x, which is one of own. It

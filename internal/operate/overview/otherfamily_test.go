@@ -61,6 +61,11 @@ func TestSwitchOffWithOtherFamily(t *testing.T) {
 		{"another site is drained", dualStack + inTokyo, "10.0.1.7 tyo", "has 2001:db8::7."},
 		{"a policy for each type", apart, "10.0.1.7", both},
 		{"a policy for each type, one of each", apart, "10.0.1.7 2001:db8::7", ""},
+		{"a site without IPv6", dualStack, "lon", "has 2001:db8::7, 2001:db8::8 outside all sites."},
+		{"a site, and another site's address", dualStack + inTokyo, "lon", "has 2001:db8::7 outside all sites."},
+		{"a site and the other addresses", dualStack + inTokyo, "lon 2001:db8::7", ""},
+		{"a site, and a policy for each type", apart, "lon", "outside all sites."},
+		{"a site, and AAAA is not steered", onlyA, "lon", "net=, and steer both"},
 		{"AAAA is not steered", onlyA, "10.0.1.7", both + " If the machine has one of these addresses, steer"},
 	} {
 		drains := strings.Fields(tt.drains)
@@ -95,9 +100,9 @@ func TestOtherFamilyIsFoundOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: dualStack, edit: draining("10.0.1.7")}.input(t)
 		s := newSurvey(in)
-		want := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true}, nil)
+		want := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true})
 		in.World = world.New() // a second visit would find nothing
-		if got := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}, nil); got != want || got == "" {
+		if got := s.otherFamilyText(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}); got != want || got == "" {
 			t.Errorf("got %q for the second copy, want %q", got, want)
 		}
 	})

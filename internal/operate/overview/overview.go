@@ -46,6 +46,8 @@ type Input struct {
 	Reports map[string]map[string]DrainReport
 	// Reported holds the critical incidents of the other servers, sorted by server.
 	Reported []IncidentReport
+	// WasRetired, if set, reports whether it is on record that what a drain covered was removed.
+	WasRetired func(*control.Drain) bool
 	// Target returns the probe target in a slot of World.Verdicts.
 	Target func(slot uint32) control.Target
 	// Zones returns the status of the named zones, and Versions the newest edits of one.

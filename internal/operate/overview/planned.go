@@ -97,7 +97,7 @@ func drains(s *survey) (list []control.Incident) {
 	inForce := first(s.inForce(), maxIncidents)
 	covered := s.Meter.covered.update(s, inForce)
 	for _, d := range inForce {
-		retired := d.Unmatched && !s.mayBeUnavailable(&d) && s.retired(covered[targetOf(&d)])
+		retired := d.Unmatched && !s.mayBeUnavailable(&d) && s.retired(&d, covered[targetOf(&d)])
 		if retired {
 			s.markRetired(targetOf(&d))
 		}
@@ -279,7 +279,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
 	}
 	kept := sentences(keptText(nodes), e.otherMXText())
-	otherFamily := s.otherFamilyText(d, sites)
+	otherFamily := s.otherFamilyText(d)
 	switch {
 	case doubt.rank == secondaryLate:
 		short, long = "Not yet.", doubt.text
@@ -296,6 +296,10 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 			" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
+	case otherFamily != "" && len(sites) > 0 && !s.nodeLabels[d.Name]:
+		proof = provenWithCondition
+		short = "Only if the site has no other address in service."
+		long = "Old answers with its known addresses have expired."
 	case otherFamily != "":
 		proof = provenWithCondition
 		short = "Only if the machine has no other address in service."
@@ -324,10 +328,9 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	return short, long, proof
 }
 
-// otherFamilyText describes the addresses that the drain of a node may have missed. sites are those that it covers.
-func (s *survey) otherFamilyText(d *control.Drain, sites []*site) string {
-	isSite := len(sites) > 0 && !s.nodeLabels[d.Name]
-	if isSite || d.Owner != "" {
+// otherFamilyText describes the addresses that a drain may have missed.
+func (s *survey) otherFamilyText(d *control.Drain) string {
+	if d.Owner != "" {
 		return ""
 	}
 	scope := drainScope{d.Name, s.zoneFlag(d)}

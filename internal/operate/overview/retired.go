@@ -62,9 +62,9 @@ func coverageOf(nodes []*node) *coverage {
 }
 
 // retired reports whether it is known that nothing that a drain covered is back in service. c may be nil.
-func (s *survey) retired(c *coverage) bool {
+func (s *survey) retired(d *control.Drain, c *coverage) bool {
 	if c == nil {
-		return false
+		return s.WasRetired != nil && s.WasRetired(d)
 	}
 	s.readOffers()
 	return !slices.ContainsFunc(s.offers, func(o cached.Offer) bool {

@@ -83,6 +83,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	if !o.Force {
 		ld.reportRisks(results, before)
 	}
+	ld.noteDrainFates(before)
 	ld.forgetLosses(results)
 	ld.store.ZonesRemoved(removed, "its file was deleted", ld.Settings.Workflows().Zones.Revert("restore the file"))
 	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {

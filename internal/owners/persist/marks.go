@@ -33,6 +33,8 @@ const (
 	Strips MarkKind = "strip"
 	// Unrecovered holds, for AllZones, when acknowledged updates were found to be lost, and on which member.
 	Unrecovered MarkKind = "unrecovered"
+	// DrainFates holds, for the zone of some drains, whether edits have removed or renamed their sites and nodes.
+	DrainFates MarkKind = "fates"
 )
 
 // AllZones takes the place of the zone in a mark about the whole server.
@@ -76,6 +78,10 @@ func markLayouts() map[MarkKind]markLayout {
 		Strips: {
 			subject: "peers", name: "transfer.allow", max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
+		},
+		DrainFates: {
+			subject: "file", name: "drains", max: 20, event: "drain-fates-store-failed",
+			loss: "cannot store which drained nodes were removed: after a restart, geodns status may warn about their drains",
 		},
 		Unrecovered: {
 			subject: "peers", name: "updates", max: 1, event: "loss-store-failed",
