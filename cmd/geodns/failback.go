@@ -37,7 +37,8 @@ as writable.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = idn.ToASCII(args[0])
 			res, err := r.server.Failback(cmd.Context(), o)
-			if r.primary != "" && !res.Refused && slices.ContainsFunc(res.Failovers, isDecidedByEach) {
+			// The primary says this itself, except in a dry run and up to release 1.5.
+			if r.primary != "" && !res.Refused && len(res.Withheld) == 0 && slices.ContainsFunc(res.Failovers, isDecidedByEach) {
 				notef(cmd.ErrOrStderr(), "note: without failback=manual, each name server chooses the site itself; "+
 					"repeat the command with --local on each secondary\n")
 			}

@@ -42,6 +42,7 @@ func rollbackText(w *printer, res *control.RollbackResult, primary string) {
 	name := res.Zone
 	if res.Same {
 		w.printf("%s: nothing to do: serial %d has the same records as serial %d\n", name, res.Before, res.To)
+		rollbackWarnings(w, res)
 		return
 	}
 	linesText(w, "-", res.Del, res.DelAll)

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -110,21 +111,57 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 		}
 	}
 	for _, apex := range list {
-		err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
-			if c := y.changesFor(y.p.conditions.World().Zones.Get(apex)); !c.Empty() {
-				return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
-			}
-			return nil
-		})
-		if err != nil {
-			y.stuck.add(apex)
+		y.updateZone(apex)
+	}
+}
+
+// updateZone reports whether it has brought a zone's _state records up to date.
+func (y *StateSync) updateZone(apex []byte) bool {
+	err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
+		if c := y.changesFor(y.p.conditions.World().Zones.Get(apex)); !c.Empty() {
+			return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
 		}
-		if errors.As(err, new(SignError)) {
-			y.p.o.Failed(apex, CommandsUnsigned, err)
-		} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {
-			y.p.o.Failed(apex, StoreFailed, err)
+		return nil
+	})
+	if err != nil {
+		y.stuck.add(apex)
+	}
+	if errors.As(err, new(SignError)) {
+		y.p.o.Failed(apex, CommandsUnsigned, err)
+	} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {
+		y.p.o.Failed(apex, StoreFailed, err)
+	}
+	return err == nil
+}
+
+// Flush updates the records of some zones without waiting for Run. It returns the zones whose served versions now carry
+// this server's drains and decisions to secondaries.
+func (y *StateSync) Flush(zones []string) (carrying []string) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	for _, name := range zones {
+		s := y.p.conditions.World().Zones.Get([]byte(zonefile.Apex(name)))
+		if y.canCarry(s) && (y.changesFor(s).Empty() || y.updateZone(s.Apex())) {
+			carrying = append(carrying, name)
 		}
 	}
+	return carrying
+}
+
+// canCarry reports whether the _state records of s, which may be nil, follow this server's commands.
+func (y *StateSync) canCarry(s *world.Served) bool {
+	if s == nil || s.Zone == nil || s.Steering == nil || dnssec.Presigned(s.Zone) {
+		return false
+	}
+	t := y.p.o.Rules.ZoneSettings(s.Apex())
+	return t.Transferable && !t.Copy && !t.Leaving && !y.inherits(s.Zone) && y.Withheld(s.Apex()) == nil
+}
+
+// inherits reports whether a zone still has the drains of another primary.
+func (y *StateSync) inherits(z *zone.Zone) bool {
+	_, foreign := y.p.conditions.Drains()
+	name := wire.NameString(z.Apex())
+	return slices.ContainsFunc(foreign, func(d health.Drain) bool { return d.Zone == name })
 }
 
 // changesFor returns the changes that bring a served local zone's _state records up to date.
@@ -141,15 +178,10 @@ func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
 func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
 	t := y.p.o.Rules.ZoneSettings(z.Apex())
-	inherits := func() bool {
-		_, foreign := y.p.conditions.Drains()
-		name := wire.NameString(z.Apex())
-		return slices.ContainsFunc(foreign, func(d health.Drain) bool { return d.Zone == name })
-	}
 	switch {
 	case dnssec.Presigned(z):
 		// Its signatures would not cover the records.
-	case z == y.p.Serving(z.Apex()) && (t.Leaving || inherits()):
+	case z == y.p.Serving(z.Apex()) && (t.Leaving || y.inherits(z)):
 		want = have // a copy is leaving during a reload, and a file may inherit its drains
 	case !t.Transferable:
 		// No other server would see the records.

@@ -73,7 +73,7 @@ type backend struct {
 	*ZoneReader
 	*Explainer
 	*Routing
-	*steeringCommands
+	confirmedCommands
 	*zoneCommands
 	*roleCommands
 	*drillCommands

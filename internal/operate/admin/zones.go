@@ -94,6 +94,7 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	r.Broken = []control.Zone{}
 	r.Warnings = append(r.Warnings, zc.Judge.Lines(zones[0].Name)...)
 	r.Warnings = append(r.Warnings, zc.Files.PrivacyWarnings(zones[0].Name)...)
+	r.Warnings = append(r.Warnings, zc.Files.RenameWarnings()...)
 	now, err := zc.zones.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
 		return r, err
@@ -128,9 +129,12 @@ func (zc *zoneCommands) fileFindings(file string) []control.Finding {
 	return []control.Finding{}
 }
 
-// Rollback is that of Versions, with the warning that only this package can add.
+// Rollback is that of Versions, with the wait and the warnings that only this package can add.
 func (zc *zoneCommands) Rollback(name string, o control.RollbackRequest, by string) (control.RollbackResult, error) {
 	r, err := zc.Versions.Rollback(name, o, by)
 	r.Warnings = append(r.Warnings, roleWarnings(zc.Member, "the rollback")...)
+	if second := zc.Member.SecondCopy(); second != nil && err == nil && !r.DryRun {
+		r.Warnings = append(r.Warnings, onlyHereWarnings(zc.Settings, "the rollback", second.AwaitVersion(r.Zone))...)
+	}
 	return r, err
 }

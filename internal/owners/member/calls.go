@@ -85,9 +85,11 @@ func (m *Member) Installed(z *zone.Zone) {
 	m.baselines.noteInstalled(z)
 }
 
-// Leave is role.RoleKeeper.Leave. It must be called before any part of the server stops, and never for an upgrade.
+// Leave passes on the role, or else the versions that the members lack.
+// It must be called before any part of the server stops, and never for an upgrade.
 func (m *Member) Leave(ctx context.Context) {
 	if m != nil {
 		m.keeper.Leave(ctx)
+		m.SecondCopy().letMembersCatchUp(ctx)
 	}
 }
