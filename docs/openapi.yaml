@@ -119,7 +119,7 @@ paths:
                   refused: {type: boolean, description: Nothing changed; each failover has the reason}
                   dry-run: {type: boolean}
                   unstored: {type: string, description: Why the change will be lost on restart}
-                  withheld: {type: array, items: {type: string}, description: Secondaries that the command does not reach}
+                  withheld: {type: array, items: {type: string}, description: Why the command has not reached other servers}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -181,7 +181,7 @@ components:
               lost: {type: integer, description: How many of them lose their last live node}
               primaries: {type: array, items: {type: string}}
               undrained: {type: array, items: {type: string}, description: Addresses at the site that stay in answers}
-              withheld: {type: array, items: {type: string}, description: Secondaries that the command does not reach}
+              withheld: {type: array, items: {type: string}, description: Why the command has not reached other servers}
               refused: {type: boolean, description: "Nothing changed, because lost is not 0"}
               dry-run: {type: boolean}
               unstored: {type: string, description: Why the change will be lost on restart}
