@@ -130,11 +130,15 @@ func fleetFault(s *control.Status) error {
 	return nil
 }
 
-// outOfSync names a member that lacks the primary's zones, or returns nil.
+// outOfSync names a member that lacks the primary's zones or has keys to send, or returns nil.
 func outOfSync(r *control.Role) error {
 	for _, m := range r.Servers {
 		if !m.InSync {
 			return fmt.Errorf("%s is not in sync; see geodns status --peers on %s", m.Name, r.Primary)
+		}
+		if m.SendsKeys {
+			return fmt.Errorf("%s has DNSSEC keys or states that another signer has not stored yet; "+
+				"if that lasts, see the signers' logs, and check that TCP reaches the fleet's port", m.Name)
 		}
 	}
 	return nil

@@ -35,6 +35,7 @@ func TestAwaitSafe(t *testing.T) {
 		{"waiting primary", always(func(s *status) { s.Role.Servers[0].Phase = "gathering" }), "the primary ns1 does not accept changes"},
 		{"other term", always(func(s *status) { s.Role.Servers[1].Phase = "" }), "ns2 does not follow the primary ns1"},
 		{"behind", always(func(s *status) { s.Role.Servers[1].InSync = false }), "ns2 is not in sync"},
+		{"uncopied keys", always(func(s *status) { s.Role.Servers[0].SendsKeys = true }), "ns1 has DNSSEC keys or states"},
 		{"unprotected", always(func(s *status) { s.Role.Takeover = &control.Takeover{WhyNot: "no standby"} }), "not protected: no standby"},
 		{
 			"not pulled", always(func(s *status) { pushed(s) }),

@@ -98,8 +98,10 @@ type RoleServer struct {
 	InSync bool `json:"in-sync,omitempty"`
 	// Keys is "all" if the server is known to have every signing key, "some" if it lacks one, "none" if it
 	// gets none, and "unknown" if it is not heard. It is empty if no zone is signed.
-	Keys    string `json:"keys"`
-	Release string `json:"release"`
+	Keys string `json:"keys"`
+	// SendsKeys is true while another signer has yet to store a key, or a key's state, from this server.
+	SendsKeys bool   `json:"sends-keys,omitempty"`
+	Release   string `json:"release"`
 	Standby
 	// Ready says whether it could take over now: yes, no, unknown, or primary. Why explains no and unknown.
 	Ready string `json:"ready"`

@@ -90,8 +90,7 @@ func TestRebootWhileDNSSECEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, builtIn)
 	primary := c.named(c.begin().Primary)
-	c.promote(without(c.servers, primary)[0]) // a new primary assumes that the parent may have a DS
-	primary = c.named(c.awaitProtected().Primary)
+	primary.awaitSuccess("dnssec", "ds", "--force", origin) // the parent may now have a DS
 	c.clone.Replace(configFile, "dnssec: on", "dnssec: off")
 	c.deliver(c.servers...)
 	primary.awaitSuccess("dnssec", "off", origin)
@@ -102,6 +101,6 @@ func TestRebootWhileDNSSECEnds(t *testing.T) {
 	load.awaitChanges(time.Now(), without(c.servers, primary))
 	primary.start()
 	primary.awaitAnswers()
-	c.named(c.awaitProtected().Primary).awaitOutput("dnssec status "+origin, "to turn DNSSEC off safely, run")
+	c.named(c.awaitProtected().Primary).awaitOutput("dnssec status "+origin, ": leaving")
 	load.finish()
 }

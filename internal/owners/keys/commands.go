@@ -24,7 +24,8 @@ func (k *KeyKeeper) find(text string) (*entry, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.zones.byName[name] == nil && k.World.Load().Zones.Get(apexOf(name)) == nil {
+	spare := k.files.spares[name]
+	if k.zones.byName[name] == nil && !spare.arriving() && k.World.Load().Zones.Get(apexOf(name)) == nil {
 		return nil, &control.NotServedError{Zone: name}
 	}
 	return k.zones.entry(name), nil
@@ -53,9 +54,13 @@ func (k *KeyKeeper) edit(name string, change func(*entry, state) error) (control
 	k.mu.Lock()
 	s := e.state
 	apex := apexOf(s.Zone)
-	if k.Settings.Secondary(apex) && s.Phase != control.KeysMoveDS {
+	switch {
+	case k.Settings.Secondary(apex) && s.Phase != control.KeysMoveDS:
 		err = fmt.Errorf("%s is a secondary zone; run this command on its primary%s", s.Zone, plain.Aside(k.Settings.PrimaryOf(apex)))
-	} else {
+	case k.spareOnly(e) != nil:
+		err = fmt.Errorf("this server has only copies of the keys of %s; run this command on the primary%s",
+			s.Zone, plain.Aside(k.Settings.Role().Primary))
+	default:
 		err = change(e, s)
 	}
 	k.mu.Unlock()

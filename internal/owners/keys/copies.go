@@ -3,6 +3,7 @@ package keys
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,8 +18,7 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// In fleet.servers, signers hold copies of the primary's key files. States do not travel: a promoted server
-// finds the files, and resumes from the zone.
+// In fleet.servers, signers hold copies of the primary's key files and states. succession.go puts those states in force.
 
 // A key file that appears or vanishes may go unnoticed by other servers for relistAfter, or longer with many zones.
 const relistAfter, relistPerZone = 10 * time.Second, 3 * time.Millisecond
@@ -33,12 +33,46 @@ type Signers interface {
 	UnstoredOnSuccessors(zone, tags string) []string
 }
 
-// Copy holds the files of all keys that sign a zone.
+// Copy holds the files of all keys that sign a zone, or will.
 type Copy struct {
 	Zone string `json:"zone"`
 	// Tags identifies the set of keys.
 	Tags  string            `json:"tags"`
 	Files []control.KeyFile `json:"files"`
+	// State is nil if the sender has none. Release 1.5 neither sends nor reads it.
+	State *state `json:"state,omitempty"`
+}
+
+// Holding identifies the contents of a Copy.
+type Holding struct {
+	Tags    string
+	Edition Edition
+}
+
+// SameStep reports whether two holdings differ at most in the progress of a wait.
+func (h Holding) SameStep(o Holding) bool {
+	h.Edition.Progress = o.Edition.Progress
+	return h == o
+}
+
+// Holding returns what identifies c.
+func (c *Copy) Holding() Holding {
+	if c.State == nil {
+		return Holding{Tags: c.Tags}
+	}
+	return Holding{c.Tags, c.State.Edition}
+}
+
+// usableState returns the state of c if it is valid, and otherwise nil.
+func (c *Copy) usableState() *state {
+	s := c.State
+	if s == nil || s.Format > stateFormat || s.Zone != c.Zone || !s.valid() {
+		return nil
+	}
+	if canonical, err := zoneName(s.Zone); err != nil || canonical != s.Zone {
+		return nil
+	}
+	return s
 }
 
 // NeedsKeys reports whether a new version of z must be signed by geodns.
@@ -71,11 +105,16 @@ func (k *KeyKeeper) HasKeysOf(z *zone.Zone) bool {
 	name, needed := wire.NameString(z.Apex()), signersOf(z)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return !slices.ContainsFunc(needed, func(p public) bool {
-		e := k.zones.byName[name]
-		return (e == nil || e.loaded(p) == nil) && !k.files.has(name, p)
-	})
+	return k.hasKeys(name, needed)
 }
+
+// hasKeys reports whether the private halves of a zone's keys are here. The caller holds the lock.
+func (k *KeyKeeper) hasKeys(name string, needed []public) bool {
+	e := k.zones.byName[name]
+	return !slices.ContainsFunc(needed, func(p public) bool { return (e == nil || e.loaded(p) == nil) && !k.files.has(name, p) })
+}
+
+func (k *KeyKeeper) hasKeysFor(s *state) bool { return k.hasKeys(s.Zone, publics(s.with(key.signs))) }
 
 // Revision returns a number that changes whenever HasKeysOf or Holdings may, for the same zones and settings.
 func (k *KeyKeeper) Revision() uint64 {
@@ -85,16 +124,25 @@ func (k *KeyKeeper) Revision() uint64 {
 	return k.files.revision
 }
 
-// held returns the keys of a zone that can be copied: on the primary those that its state signs with, and
-// elsewhere those in use whose files are here. The caller holds the lock.
-func (k *KeyKeeper) held(name string, z *zone.Zone) []public {
-	if e := k.zones.byName[name]; e != nil && e.state.active() && !k.Settings.Secondary(apexOf(name)) {
-		return publics(e.state.with(key.signs))
+// held returns a zone's copy without its files, and the keys that belong in it: those that its state signs with and,
+// unless this server signs the zone, those in use whose files are here. The caller holds the lock.
+func (k *KeyKeeper) held(name string) (c Copy, list []public) {
+	z := k.Publisher.Serving(apexOf(name))
+	s := k.newestState(name)
+	signsHere := z != nil && s.active() && !k.Settings.Secondary(z.Apex())
+	if signsHere || (s.Phase != "" && k.hasKeysFor(s)) {
+		c.State = s
+		list = publics(s.with(key.signs))
 	}
-	if z == nil || !NeedsKeys(z) {
-		return nil
+	if !signsHere && NeedsKeys(z) {
+		for _, p := range keysOf(z) {
+			if k.files.has(name, p) && !slices.Contains(s.Keys, key{public: p, Role: retired}) {
+				list = lists.AppendNew(list, p)
+			}
+		}
 	}
-	return slices.DeleteFunc(keysOf(z), func(p public) bool { return !k.files.has(name, p) })
+	c.Zone, c.Tags = name, tagsOf(list)
+	return c, list
 }
 
 func tagsOf(list []public) string {
@@ -103,16 +151,23 @@ func tagsOf(list []public) string {
 	return strings.Join(tags, " ")
 }
 
-// Holdings returns Copy.Tags for those of the zones that have keys here, by name.
-func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]string {
-	all := map[string]string{}
-	for _, z := range zones {
-		name := wire.NameString(z.Apex())
+// Holdings returns what can be copied, by zone: all states, and the keys of the given zones.
+func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]Holding {
+	names := lists.Map(zones, func(z *zone.Zone) string { return wire.NameString(z.Apex()) })
+	k.mu.Lock()
+	names = slices.AppendSeq(names, maps.Keys(k.zones.byName))
+	names = slices.AppendSeq(names, maps.Keys(k.files.spares))
+	k.mu.Unlock()
+	all := map[string]Holding{}
+	for _, name := range names {
+		if _, done := all[name]; done {
+			continue
+		}
 		k.mu.Lock()
-		list := k.held(name, z)
+		c, list := k.held(name)
 		k.mu.Unlock()
-		if len(list) > 0 {
-			all[name] = tagsOf(list)
+		if len(list) > 0 || c.State != nil {
+			all[name] = c.Holding()
 		}
 	}
 	return all
@@ -122,8 +177,7 @@ func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]string {
 func (k *KeyKeeper) CopyOf(name string) (Copy, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	list := k.held(name, k.Publisher.Serving(apexOf(name)))
-	c := Copy{Zone: name, Tags: tagsOf(list)}
+	c, list := k.held(name)
 	for _, p := range list {
 		var found *pair
 		if e := k.zones.byName[name]; e != nil {
@@ -140,8 +194,7 @@ func (k *KeyKeeper) CopyOf(name string) (Copy, error) {
 	return c, nil
 }
 
-// StoreCopies writes keys from another server to the key directory. Those from the primary replace the zone's
-// keys that are no longer in use. Of those from a secondary, only the ones that the zone publishes are stored.
+// StoreCopies writes keys and states from another server to the key directory.
 func (k *KeyKeeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	if k.Paused.Load() {
 		return errors.New("the server is being upgraded")
@@ -154,30 +207,84 @@ func (k *KeyKeeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	k.mu.Lock()
 	k.files.poll()
 	for i := 0; i < len(copies) && err == nil; i++ {
-		var n int
-		n, err = k.files.storeCopy(&copies[i], keysOf(k.Publisher.Serving(apexOf(copies[i].Zone))), fromPrimary)
-		added = added || n > 0
+		if fromPrimary {
+			err = k.followCopy(&copies[i])
+			continue
+		}
+		var changed bool
+		changed, err = k.recoverCopy(&copies[i])
+		added = added || changed
 	}
 	k.mu.Unlock()
-	if added && !fromPrimary {
+	if added {
 		k.Reconfigure()
 	}
 	return err
 }
 
-// storeCopy returns the number of keys that are new.
-func (f *Files) storeCopy(c *Copy, published []public, fromPrimary bool) (added int, err error) {
+// followCopy stores the primary's keys, and its state as a spare. They replace what is here, unless that is newer.
+func (k *KeyKeeper) followCopy(c *Copy) error {
+	s := c.usableState()
+	inUse := keysOf(k.Publisher.Serving(apexOf(c.Zone)))
+	if own := k.newestState(c.Zone); s != nil && own.supersedes(s) {
+		inUse = append(inUse, publics(own.with(key.signs))...)
+	}
+	if _, err := k.files.storeCopy(c, inUse, true); err != nil {
+		return err
+	}
+	if s == nil {
+		k.files.dropSpare(c.Zone) // this primary takes steps that it does not report
+		return nil
+	}
+	if spare := k.files.spares[c.Zone]; s.supersedes(&spare) {
+		if err := k.files.storeSpare(*s); err != nil {
+			return err
+		}
+	}
+	if e := k.zones.byName[c.Zone]; e != nil && e.state.Phase != "" && s.supersedes(&e.state) {
+		k.dropState(e)
+	}
+	return nil
+}
+
+// recoverCopy stores what this primary has missed or lost: a newer state with its keys, and the keys that the zone
+// publishes. It reports whether there was any.
+func (k *KeyKeeper) recoverCopy(c *Copy) (changed bool, err error) {
+	z := k.Publisher.Serving(apexOf(c.Zone))
+	s := c.usableState()
+	isNews := s != nil && s.supersedes(k.newestState(c.Zone)) && s.fits(z)
+	if !isNews {
+		s = k.newestState(c.Zone)
+	}
+	wanted := append(keysOf(z), publics(s.with(key.signs))...)
+	if s.foreign(z) == nil {
+		wanted = publics(s.with(key.signs)) // s accounts for the zone's other keys, whose files must stay retired
+	}
+	added, err := k.files.storeCopy(c, wanted, false)
+	if err != nil || !isNews || !k.hasKeysFor(s) {
+		return added > 0, err
+	}
+	if err := k.files.dir.write(s); err != nil {
+		return added > 0, err
+	}
+	k.inheritState(k.zones.entry(c.Zone), *s)
+	return true, nil
+}
+
+// storeCopy returns the number of keys that are new. The primary's keys replace all others that are not wanted. Of a
+// secondary's, only the wanted ones are stored.
+func (f *Files) storeCopy(c *Copy, wanted []public, fromPrimary bool) (added int, err error) {
 	pairs, err := parsePairs(c.Files)
 	if err != nil {
 		return 0, err
 	}
 	names := f.names[filePrefix(c.Zone)]
 	inUse := map[string]bool{} // by file name, without the suffix
-	for _, p := range published {
+	for _, p := range wanted {
 		inUse[p.fileName(c.Zone)] = true
 	}
 	for _, p := range pairs {
-		trusted := fromPrimary || slices.Contains(published, p.public)
+		trusted := fromPrimary || slices.Contains(wanted, p.public)
 		if p.zone != c.Zone || p.private == nil || !trusted {
 			continue
 		}
@@ -209,34 +316,6 @@ func (d directory) retireUnused(files []string, inUse map[string]bool) []string 
 		name, isKey := control.KeyName(file)
 		return isKey && !inUse[name] && d.retireFile(file)
 	})
-}
-
-// ForgetStates drops the states of the members' signed zones when this server stops being their primary,
-// because the next primary moves on from them. The key files stay.
-func (k *KeyKeeper) ForgetStates() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for name, e := range k.zones.byName {
-		if !e.state.active() || !k.Settings.FromMembers(apexOf(name)) {
-			continue
-		}
-		_ = os.Remove(k.files.dir.path(filePrefix(name) + stateSuffix)) // the gate would find such a state outdated
-		k.resetGate(e)
-		e.forgetState()
-		k.files.revision++
-	}
-	k.files.list()
-}
-
-// forgetState drops the state, and all that was derived from it.
-func (e *entry) forgetState() {
-	e.state = state{Zone: e.state.Zone}
-	e.private = nil
-	e.value = nil
-	e.serial = nil
-	e.seen = observation{}
-	e.uncopied = nil
-	e.refusal, e.unsaved, e.lost = nil, nil, nil
 }
 
 // uncopied returns the signers that a new key must reach before it is used, and the key if it is that of a roll-over.

@@ -26,6 +26,8 @@ type directory string
 
 const (
 	stateSuffix = "+state.json"
+	// spareSuffix names a state that is not in force: see succession.go. Release 1.5 ignores such a file.
+	spareSuffix = "+spare.json"
 	// stateFormat 2 added doubts, the keys of another signer, and algorithm roll-overs.
 	stateFormat = 2
 )
@@ -68,7 +70,8 @@ func (d directory) list() (map[string][]string, error) {
 	}
 	for _, e := range entries {
 		prefix, _, _ := strings.Cut(e.Name(), "+")
-		if _, isKey := control.KeyName(e.Name()); isKey || strings.HasSuffix(e.Name(), stateSuffix) {
+		isState := strings.HasSuffix(e.Name(), stateSuffix) || strings.HasSuffix(e.Name(), spareSuffix)
+		if _, isKey := control.KeyName(e.Name()); isKey || isState {
 			names[prefix] = append(names[prefix], e.Name())
 		}
 	}
@@ -226,7 +229,19 @@ func (d directory) readState(name string) (s state, err error) {
 // isStateFileOf reports whether a zone's name has the form that the configuration uses, and file is the name of its state file.
 func isStateFileOf(file, zone string) bool {
 	canonical, _ := zoneName(zone)
-	return canonical == zone && filePrefix(zone)+stateSuffix == file
+	return canonical == zone && (filePrefix(zone)+stateSuffix == file || filePrefix(zone)+spareSuffix == file)
+}
+
+// renameState changes the suffix of a zone's state file.
+func (d directory) renameState(zone, from, to string) error {
+	return os.Rename(d.path(filePrefix(zone)+from), d.path(filePrefix(zone)+to))
+}
+
+// encode sets the format of s, and returns the text of its file.
+func (s *state) encode() []byte {
+	s.Format = s.format()
+	text, _ := json.MarshalIndent(s, "", "  ")
+	return append(text, '\n')
 }
 
 // write stores new keys and then the state that refers to them, so that a crash never leaves a state
@@ -239,10 +254,8 @@ func (d directory) write(s *state, added ...*pair) error {
 	for _, p := range added {
 		files = append(files, p.files()...)
 	}
-	s.Format = s.format()
-	text, _ := json.MarshalIndent(s, "", "  ")
 	stateFile := filePrefix(s.Zone) + stateSuffix
-	files = append(files, control.KeyFile{Name: stateFile, Text: string(text) + "\n"})
+	files = append(files, control.KeyFile{Name: stateFile, Text: string(s.encode())})
 	err := os.MkdirAll(string(d), 0o700)
 	var created []string
 	for i := 0; i < len(files) && err == nil; i++ {

@@ -36,3 +36,15 @@ func TestFrozenStates(t *testing.T) {
 		}
 	}
 }
+
+// The sample was written by the build that introduced spares and editions, and must never change.
+func TestFrozenSpare(t *testing.T) {
+	t.Parallel()
+	f := OpenFiles(filepath.Join("testdata", "spare"))
+	f.readSpares()
+	s := f.spares[example]
+	want := must(os.ReadFile(f.dir.path(filePrefix(example) + spareSuffix)))
+	if got := s.encode(); string(got) != string(want) || s.Edition.Step == 0 {
+		t.Errorf("the spare is stored as\n%s\nwant\n%s", got, want)
+	}
+}

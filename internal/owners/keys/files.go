@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
+	"geodns/internal/base/atomicfile"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
@@ -22,6 +24,7 @@ type Files struct {
 	modified time.Time
 	revision uint64           // see KeyKeeper.Revision
 	damaged  map[string]error // unusable state files, by filePrefix
+	spares   map[string]state // by zone
 }
 
 // OpenFiles lists a key directory, which need not exist.
@@ -69,6 +72,36 @@ func (f *Files) readStates(found func(state)) {
 		} else {
 			found(s)
 		}
+	}
+}
+
+// readSpares reads the spares of the last listing. It skips a damaged one, which the primary sends again.
+func (f *Files) readSpares() {
+	f.spares = map[string]state{}
+	for prefix, names := range f.names {
+		if !slices.Contains(names, prefix+spareSuffix) {
+			continue
+		}
+		if s, err := f.dir.readState(prefix + spareSuffix); err == nil {
+			f.spares[s.Zone] = s
+		}
+	}
+}
+
+func (f *Files) storeSpare(s state) error {
+	if err := atomicfile.Secret(f.dir.path(filePrefix(s.Zone)+spareSuffix), atomicfile.Bytes(s.encode())); err != nil {
+		return err
+	}
+	f.spares[s.Zone] = s
+	f.revision++
+	return nil
+}
+
+func (f *Files) dropSpare(name string) {
+	if _, found := f.spares[name]; found {
+		_ = os.Remove(f.dir.path(filePrefix(name) + spareSuffix)) // one that stays is judged again before any use
+		delete(f.spares, name)
+		f.revision++
 	}
 }
 

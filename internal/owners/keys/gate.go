@@ -78,6 +78,9 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 		// Another signer made the last version, so signing can only continue with its keys.
 		k.resetGate(e)
 		next, pairs, err := k.files.candidate(e.state, before, time.Now())
+		if err == nil && !setting.On && requestsRemoval(before) {
+			next = next.enter(control.KeysLeaving, time.Now(), nil) // the former primary had begun to turn DNSSEC off
+		}
 		if err == nil {
 			err = k.commit(e, next, pairs...)
 		}
@@ -357,6 +360,8 @@ func (ev *evidence) outdates(s *state, served *zone.Zone) bool {
 	switch {
 	case s.has(other):
 		return false
+	case ev.atProvider == yes && !ev.parent.local && !ev.secureOnOurs(s):
+		return false // no resolver asks us, and MayTransfer protects the provider's copy
 	case w != nil && w.source == resolverCache:
 		return ev.relaysOurServer(w, served)
 	case s.Doubt == unanswered && w != nil:

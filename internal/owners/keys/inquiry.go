@@ -246,6 +246,9 @@ func (g *gate) supplement(ev *evidence, s *state) {
 	if !ev.parentKnown() && len(ev.ds) == 0 && (!g.open || earlier.disputes(s)) {
 		ev.ds = earlier.ds
 	}
+	if ev.atProvider == unknown && !ev.parent.allowsUnsigned() && !ev.rightDS(s) {
+		ev.atProvider = earlier.atProvider
+	}
 	if !g.open {
 		// In a rehearsal, the earlier copy is the provider's, which counts only while the parent has a DS.
 		providerLeft := earlier.elsewhere == yes && len(ev.ds) == 0

@@ -110,6 +110,7 @@ func New(u Uses, hasStore bool) *KeyKeeper {
 		files:     Files{dir: directory(u.Settings.Start.KeyDirectory())},
 	}
 	k.files.readStates(k.resume)
+	k.files.readSpares()
 	return k
 }
 
@@ -222,8 +223,14 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 		return slices.ContainsFunc(s.Keys, func(k key) bool { return k.public == p && k.signs() })
 	}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return !signs(p.public) })
+	if k.Signers != nil {
+		s.Edition = s.editionAfter(k.newestState(s.Zone), k.Settings.Role().Term)
+	}
 	if err := k.save(&s, pairs); err != nil {
 		return err
+	}
+	if s.Edition != e.state.Edition {
+		k.files.revision++
 	}
 	e.unsaved = nil
 	e.private = slices.DeleteFunc(e.private, func(p *pair) bool { return !signs(p.public) })

@@ -22,6 +22,11 @@ var errRehearsal = errors.New("the zone is still delegated to other servers, and
 	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
 	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
 
+// signedAtProvider describes a zone that has a key all the same, as when it was added while the resolver was away.
+const signedAtProvider = "the zone is delegated to other servers, and the parent has their DS, so resolvers would reject the key here; " +
+	`before you delegate it here, remove the DS at the registrar and wait for its TTL, ` +
+	`or move the keys (see "Move a signed zone here" in dnssec.md)`
+
 var errParentUnknown = errors.New("the zone stays unsigned for some minutes, because it is not known whether the parent has a DS")
 
 // parentPatience lets a resolver come back after a reboot. It must end, because some servers never have a resolver,
@@ -76,6 +81,27 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 		}
 	}
 	return result
+}
+
+// secureElsewhere reports whether z is delegated only to other servers, and those have a key that a DS names.
+// The delegation alone proves nothing, because they may have transferred our version.
+func (ob *observer) secureElsewhere(ctx context.Context, z *zone.Zone, ds []*dns.DS) answer {
+	if is := ob.delegatedElsewhere(ctx, z); is != yes {
+		return is
+	}
+	name := wire.NameString(z.Apex())
+	r, err := ob.Resolve(ctx, name, dns.TypeDNSKEY, outside.Unchecked)
+	if err != nil {
+		return unknown
+	}
+	for _, rr := range r.Answer {
+		if record, ok := rr.(*dns.DNSKEY); ok {
+			if p, _, err := publicIn(record); err == nil && p.namedByAny(name, ds) {
+				return yes
+			}
+		}
+	}
+	return no
 }
 
 // filedAddresses returns the addresses of the servers in the NS records of z.

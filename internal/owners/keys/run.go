@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync"
@@ -54,8 +55,8 @@ func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	gated := refused && !e.gate.open
 	k.mu.Unlock()
 	apex := apexOf(s.Zone)
-	o := observation{wanted: k.setting(s.Zone).On}
-	local := !k.Settings.Secondary(apex)
+	local := !k.Settings.Secondary(apex) // read once, because the role may be changing
+	o := observation{wanted: local && k.Settings.Config().SigningOf(s.Zone).On}
 	if s.Phase == control.KeysMoveDS {
 		// This phase comes before the zone is signed here, so it also advances for a secondary or a refused zone.
 		local, gated = true, false
@@ -111,6 +112,11 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	if z == nil {
 		o.servers = verdict{is: no, why: notServed}
 		return
+	}
+	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
+		o.atProvider = k.observer.secureElsewhere(ctx, z, ds)
+	} else if o.parent.known {
+		o.atProvider = no
 	}
 	survey := k.Publisher.Signer.Status(apex).Survey
 	o.ttl = seconds(survey.MaxTTL)
@@ -172,12 +178,14 @@ func (k *KeyKeeper) advance(e *entry, o *observation) {
 	}
 	was := e.state
 	s := was.step(o)
+	o.atProvider = cmp.Or(o.atProvider, e.seen.atProvider) // silence changes nothing
 	e.seen = *o
 	same := s.sameStep(&was)
 	if !same || e.unsaved != nil || s.worthSaving(&was) {
 		e.unsaved = k.commit(e, s)
 	}
 	if same {
+		s.Edition = e.state.Edition
 		e.state = s
 	}
 }

@@ -78,6 +78,8 @@ type state struct {
 	// Withdrawn is set if a parent that is signed here must have no DS, even if its file still has one.
 	Withdrawn bool  `json:"withdrawn"`
 	Doubt     doubt `json:"doubt,omitempty"`
+	// Edition does not raise Format, because older releases can sign without it.
+	Edition Edition `json:"edition,omitzero"`
 }
 
 // verdict is the outcome of a check. why explains any but yes.
@@ -108,6 +110,8 @@ type observation struct {
 	// published is set if this server does.
 	published bool
 	parent    delegation
+	// atProvider is yes if the DS names none of our keys, but resolvers get a valid zone from other servers.
+	atProvider answer
 }
 
 // delegation is what is known of the zone's DS records.
@@ -128,6 +132,11 @@ type delegation struct {
 // active reports whether the zone is signed.
 func (s *state) active() bool {
 	return s.Phase != "" && s.Phase != control.KeysOff && s.Phase != control.KeysStandby && s.Phase != control.KeysMoveDS
+}
+
+// arriving reports whether the keys wait for their zone to move here.
+func (s *state) arriving() bool {
+	return s.Phase == control.KeysStandby || s.Phase == control.KeysMoveDS
 }
 
 // sameStep reports whether two states have the same phase and keys.

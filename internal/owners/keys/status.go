@@ -115,6 +115,9 @@ func (s *state) problems(o *observation, faults []string, setting config.Signing
 	on := setting.On
 	algorithm := setting.Algorithm
 	list, bogus = s.dsProblems(o.parent.ds)
+	if bogus && o.atProvider == yes {
+		list, bogus = []string{signedAtProvider}, false
+	}
 	hadDS := s.DSTTL > 0
 	if on && s.Phase == control.KeysAwaitingDS && hadDS && !s.HasDS {
 		list = append(list, "the parent has removed the DS, so resolvers do not validate the zone; submit it again, see "+s.command("ds"))
@@ -195,6 +198,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	refusal, unsaved, lost := e.refusal, e.unsaved, e.lost
 	withheld := e.gate.withheld()
 	ev := e.gate.seen
+	spare := k.spareOnly(e)
 	k.mu.Unlock()
 
 	apex := apexOf(s.Zone)
@@ -205,6 +209,12 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	out := control.Signing{
 		Zone: s.Zone, State: cmp.Or(s.Phase, control.KeysOff), Since: s.Since, Problems: []string{},
 		Keys: []control.PublicKey{}, DS: []string{}, DNSKEY: []string{},
+	}
+	if full && spare != nil && !dnssec.Managed(z) {
+		addRecords(&out, spare, &o)
+		out.State, out.Since = spare.Phase, spare.Since
+		out.Todo = "for the next step, run this command on the primary" + plain.Aside(k.Settings.Role().Primary)
+		return out
 	}
 	if full {
 		addRecords(&out, &s, &o)
@@ -258,8 +268,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 // isRemoved reports whether a zone has left this server, and its keys only wait for it to return. A zone that gets
 // SERVFAIL has not left, and the keys of a zone that moves here may come before it.
 func (k *KeyKeeper) isRemoved(s *state) bool {
-	arriving := s.Phase == control.KeysStandby || s.Phase == control.KeysMoveDS
-	return !arriving && k.World.Load().Zones.Get(apexOf(s.Zone)) == nil
+	return !s.arriving() && k.World.Load().Zones.Get(apexOf(s.Zone)) == nil
 }
 
 // addProblems adds what is wrong with a zone that is signed here.
@@ -268,7 +277,7 @@ func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, 
 	fileless := k.LacksFile != nil && k.LacksFile(s.Zone)
 	list, bogus := s.problems(o, faults, setting, fileless, now)
 	out.Problems = append(out.Problems, list...)
-	out.Bogus = bogus || (s.HasDS && len(faults) > 0)
+	out.Bogus = bogus || (s.HasDS && len(faults) > 0 && o.atProvider != yes)
 }
 
 // standbyProblems returns a problem if the served version has a key-signing key that the standby keys lack.

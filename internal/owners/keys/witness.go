@@ -30,6 +30,8 @@ type evidence struct {
 	complete, heard bool
 	// elsewhere is yes if the zone is delegated only to other servers. It is asked only if the zone may be a rehearsal.
 	elsewhere answer
+	// atProvider is as in observation.
+	atProvider answer
 }
 
 // witness is the apex of another server's copy: its SOA, DNSKEY and CDS records, with their signatures.
@@ -160,7 +162,13 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 		ev.ds = ev.parent.ds
 	}
 	// For a private zone, the resolver may show another view.
-	if ev.signedOnOurs() || len(ev.ds) == 0 || ob.private(name) {
+	if len(ev.ds) == 0 || ob.private(name) {
+		return ev
+	}
+	if z != nil && z.Signed() && ev.refutes(name, z) {
+		ev.atProvider = ob.secureElsewhere(ctx, z, ev.ds)
+	}
+	if ev.signedOnOurs() {
 		return ev
 	}
 	// In a move, the zone's new NS records may not name the servers that have it now.

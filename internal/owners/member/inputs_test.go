@@ -75,10 +75,11 @@ func TestDigestOf(t *testing.T) {
 }
 
 func TestKeysAreSentAgainAfterAChange(t *testing.T) {
-	holding := func(tags string) *holdings {
-		return &holdings{tags: func() map[string]string { return map[string]string{"a.": tags} }}
+	holding := func(tags string, e keys.Edition) *holdings {
+		return &holdings{byZone: func() map[string]keys.Holding { return map[string]keys.Holding{"a.": {Tags: tags, Edition: e}} }}
 	}
-	have := holding("13+1")
+	first := keys.Edition{Step: 1}
+	have := holding("13+1", first)
 	for _, c := range []struct {
 		change string
 		report keyReport
@@ -86,16 +87,21 @@ func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 		want   []string
 	}{
 		{"nothing", keyReport{Boot: 1}, have, nil},
-		{"a change that needs no key", keyReport{Boot: 1}, holding("13+1"), nil},
-		{"a new key", keyReport{Boot: 1}, holding("13+1 13+2"), []string{"a."}},
+		{"a change that needs no key", keyReport{Boot: 1}, holding("13+1", first), nil},
+		{"a step", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 2}), []string{"a."}},
+		{"progress", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 1, Progress: 1}), []string{"a."}},
+		{"a new key", keyReport{Boot: 1}, holding("13+1 13+2", first), []string{"a."}},
 		{"a restart of the signer", keyReport{Boot: 2}, have, []string{"a."}},
 		{"the loss of its keys", keyReport{Boot: 1, Lacks: true}, have, []string{"a."}},
 	} {
 		sg := &signers{Settings: newSettings(t), Keys: new(keys.KeyKeeper)}
-		sg.peers = map[string]*signer{"ns2": {boot: 1, stored: have.tags()}}
+		sg.peers = map[string]*signer{"ns2": {boot: 1, stored: have.byZone()}}
 		sg.nextParcel("ns2", keyReport{Boot: 1}, have)
 		if _, got := sg.nextParcel("ns2", c.report, c.have); !slices.Equal(got, c.want) {
 			t.Errorf("after %s, the keys of %q are sent, want %q", c.change, got, c.want)
+		}
+		if got, want := sg.peers["ns2"].behind, c.want != nil && c.change != "progress"; got != want {
+			t.Errorf("after %s, --wait-safe waits: %t, want %t", c.change, got, want)
 		}
 	}
 }

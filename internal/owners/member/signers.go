@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -20,14 +19,16 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/settings"
 )
 
 // Signing keys travel in the fleet's encrypted connections, which the sender opens to the listed address.
-// The primary sends them to every signer. A signer sends them to a primary that lacks some, as after the
-// loss of its disk. The receiver's report acknowledges each parcel.
+// The primary sends them to every signer, with their states. A signer sends the primary all that did not come from there,
+// because the primary may have been away, or have lost its disk. The receiver's report acknowledges each parcel.
 
 var topicKeys = fleet.Topic[keyReport]{Name: "keys", Key: "keys", Lasts: role.HeardFor}
 
@@ -60,6 +61,10 @@ type keyReport struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// Unsure is true if a zone has not arrived yet, so that it is unknown which keys it needs.
 	Unsure bool `json:"unsure,omitempty"`
+	// TakesStates is true on a signer, from release 1.6 on.
+	TakesStates bool `json:"takes-states,omitempty"`
+	// Sends is true while such a signer has yet to acknowledge a key, or a step of its state.
+	Sends bool `json:"sends,omitempty"`
 
 	compared bool // Lacks is known
 }
@@ -84,19 +89,21 @@ type signers struct {
 
 // signer is what one member has acknowledged.
 type signer struct {
-	boot     uint64
-	run      uint64            // of this server, when it sent them
-	stored   map[string]string // keys.Copy.Tags, by zone
-	sent     parcel            // not acknowledged yet
-	sentAt   time.Time
-	complete *holdings // the last of which it had all keys
+	boot       uint64
+	writer     lineage.Writer          // of this server, when it sent them
+	stored     map[string]keys.Holding // by zone
+	unreadable map[string]bool         // the zones whose keys could not be sent
+	behind     bool                    // see keyReport.Sends
+	sent       parcel                  // not acknowledged yet
+	sentAt     time.Time
+	complete   *holdings // the last of which it had all keys
 }
 
 // holdings is the keys that this server has for one set of zones.
 type holdings struct {
 	inputs
-	revision uint64                   // of the keys
-	tags     func() map[string]string // keys.KeyKeeper.Holdings, called on demand
+	revision uint64                         // of the keys
+	byZone   func() map[string]keys.Holding // keys.KeyKeeper.Holdings, called on demand
 }
 
 // Unstored implements keys.Signers.
@@ -104,7 +111,7 @@ func (sg *signers) Unstored(name, tags string) (names []string) {
 	sg.mu.Lock()
 	defer sg.mu.Unlock()
 	for _, other := range fleetOf(sg.Settings).Others() {
-		if p := sg.peers[other.Name]; other.Signer && (p == nil || p.stored[name] != tags) {
+		if p := sg.peers[other.Name]; other.Signer && (p == nil || p.stored[name].Tags != tags) {
 			names = append(names, other.Name)
 		}
 	}
@@ -155,8 +162,8 @@ func (sg *signers) copyKeys(ctx context.Context) {
 		now := sg.zones.inputs()
 		revision := sg.Keys.Revision()
 		if now != have.inputs || revision != have.revision {
-			tags := sync.OnceValue(func() map[string]string { return sg.Keys.Holdings(sg.zones.all()) })
-			have = &holdings{inputs: now, revision: revision, tags: tags}
+			byZone := sync.OnceValue(func() map[string]keys.Holding { return sg.Keys.Holdings(sg.zones.all()) })
+			have = &holdings{inputs: now, revision: revision, byZone: byZone}
 			sg.noteMissingKeys()
 		}
 		sg.sendKeys(&sending, have)
@@ -232,6 +239,11 @@ func (sg *signers) receiveKeys(letter fleet.Letter) {
 	if json.Unmarshal(letter.Data, &p) != nil {
 		return
 	}
+	if !fromPrimary && !f.Member(letter.From).Signer {
+		for i := range p.Zones {
+			p.Zones[i].State = nil
+		}
+	}
 	if err := sg.Keys.StoreCopies(p.Zones, fromPrimary); err != nil {
 		sg.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", letter.From, "error", err)
 		return
@@ -241,6 +253,9 @@ func (sg *signers) receiveKeys(letter fleet.Letter) {
 			clear(r.Stored)
 		}
 		r.Stored[letter.From] = p.ID
+		if sender := sg.peers[letter.From]; sender != nil && fromPrimary {
+			sender.noteStored(p.Zones)
+		}
 	})
 }
 
@@ -250,29 +265,34 @@ func (sg *signers) sendKeys(sending *sync.WaitGroup, have *holdings) {
 	s := sg.Settings.Role()
 	reports := topicKeys.ByServer(sg.Fleet)
 	isPrimary := s.Phase == role.Writing || s.Phase == role.HandingOver
+	isSigner := slices.ContainsFunc(f.Servers, func(m config.Member) bool { return m.Name == f.Self && m.Signer })
+	sends := false
 	for _, other := range f.Others() {
 		r, heard := reports[other.Name]
 		if !other.Signer || !heard {
 			continue
 		}
-		primaryLacksKeys := s.Phase == role.Following && other.Name == s.Primary && r.Lacks
-		if !isPrimary && !primaryLacksKeys {
+		toPrimary := s.Phase == role.Following && other.Name == s.Primary
+		mayLack := r.Lacks || (r.TakesStates && isSigner)
+		if receives := isPrimary || (toPrimary && mayLack); !receives {
 			continue
 		}
 		p, zones := sg.nextParcel(other.Name, r, have)
+		sends = sends || (p.behind && r.TakesStates)
 		if len(zones) == 0 {
 			continue
 		}
 		data, _ := json.Marshal(sg.pack(other.Name, p, zones))                  // it has only strings and numbers
 		sending.Go(func() { _ = sg.Fleet.Send(other.Name, other.Fleet, data) }) // it is sent again without an acknowledgement
 	}
+	sg.editReport(func(r *keyReport) { r.TakesStates, r.Sends = isSigner, sends })
 }
 
 // nextParcel notes the acknowledgement in a member's report, and returns the zones whose keys are due to be sent to it.
 func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []string) {
-	run := sg.Settings.Role().Run
+	writer := sg.Settings.Role().Writer
 	self := fleetOf(sg.Settings).Self
-	tags := have.tags()
+	byZone := have.byZone()
 	var acknowledged []string
 	defer func() { sg.Keys.CopiesStored(acknowledged) }() // it runs once the lock is released
 	sg.mu.Lock()
@@ -281,35 +301,50 @@ func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *sign
 		sg.peers = map[string]*signer{}
 	}
 	p = sg.peers[name]
-	if p == nil || p.needsAllKeys(r, run) {
-		p = &signer{boot: r.Boot, run: run, stored: map[string]string{}}
+	if p == nil || p.needsAllKeys(r, writer) {
+		p = &signer{boot: r.Boot, writer: writer, stored: map[string]keys.Holding{}, unreadable: map[string]bool{}}
 		sg.peers[name] = p
 	}
 	if p.inFlight() && r.Stored[self] == p.sent.ID {
 		acknowledged = p.acknowledge()
 	}
-	awaitsAcknowledgement := p.inFlight() && time.Since(p.sentAt) < resendKeys
-	if p.complete == have || awaitsAcknowledgement {
+	if p.complete == have {
 		return p, nil
 	}
-	for z, want := range tags {
-		if len(zones) < maxParcel && p.stored[z] != want {
-			zones = append(zones, z)
-		}
+	zones = p.compare(byZone)
+	if awaitsAcknowledgement := p.inFlight() && time.Since(p.sentAt) < resendKeys; awaitsAcknowledgement {
+		return p, nil
 	}
-	if zones == nil {
+	if len(zones) == 0 {
 		p.complete = have // saves the comparison until the keys or zones change
 	}
 	return p, zones
 }
 
+// compare notes whether the member is behind, and returns the zones for its next parcel. Steps go before mere progress.
+func (p *signer) compare(byZone map[string]keys.Holding) []string {
+	var steps, others []string
+	for name, want := range byZone {
+		switch got, found := p.stored[name]; {
+		case found && got == want:
+		case found && got.SameStep(want), p.unreadable[name]:
+			others = append(others, name)
+		default:
+			steps = append(steps, name)
+		}
+	}
+	p.behind = len(steps) > 0
+	zones := slices.Concat(steps, others)
+	return zones[:min(len(zones), maxParcel)]
+}
+
 // inFlight reports whether a parcel has been sent and not acknowledged.
 func (p *signer) inFlight() bool { return p.sent.ID != 0 }
 
-// needsAllKeys reports whether the member's acknowledgements no longer count. run is this server's current one.
-func (p *signer) needsAllKeys(r keyReport, run uint64) bool {
+// needsAllKeys reports whether the member's acknowledgements no longer count. writer is this server's current one.
+func (p *signer) needsAllKeys(r keyReport, writer lineage.Writer) bool {
 	restarted := p.boot != r.Boot
-	roleChanged := p.run != run
+	roleChanged := p.writer != writer
 	// A member that still lacks keys has lost them, or had no zone to check them against.
 	stillLacks := r.Lacks && !p.inFlight() && time.Since(p.sentAt) > resendKeys
 	return restarted || roleChanged || stillLacks
@@ -317,11 +352,17 @@ func (p *signer) needsAllKeys(r keyReport, run uint64) bool {
 
 // acknowledge notes the parcel in flight as stored, and returns its zones.
 func (p *signer) acknowledge() (zones []string) {
-	for _, c := range p.sent.Zones {
-		p.stored[c.Zone] = c.Tags
+	zones = p.noteStored(p.sent.Zones)
+	p.sent = parcel{}
+	return zones
+}
+
+// noteStored notes that the member has some copies, and returns their zones.
+func (p *signer) noteStored(copies []keys.Copy) (zones []string) {
+	for _, c := range copies {
+		p.stored[c.Zone] = c.Holding()
 		zones = append(zones, c.Zone)
 	}
-	p.sent = parcel{}
 	p.complete = nil
 	return zones
 }
@@ -332,7 +373,9 @@ func (sg *signers) pack(to string, p *signer, zones []string) parcel {
 	for _, name := range zones {
 		if c, err := sg.Keys.CopyOf(name); err == nil {
 			out.Zones = append(out.Zones, c)
+			delete(p.unreadable, name)
 		} else {
+			p.unreadable[name] = true
 			sg.Log.Debug("cannot copy a zone's keys", "event", "key-copy-skipped", "zone", name, "to", to, "error", err)
 		}
 	}
@@ -372,7 +415,15 @@ func (sg *signers) leftKeys(r *control.Role) []problem.Problem {
 	if self := fleetOf(sg.Settings).Member(r.Self); self == nil || self.Signer || !slices.ContainsFunc(r.Servers, safe) {
 		return nil
 	}
-	zones := slices.Sorted(maps.Keys(sg.Keys.Holdings(sg.zones.all())))
+	held := sg.Keys.Holdings(sg.zones.all())
+	// The primary is only known to have the keys of the zones that it signs.
+	var zones []string
+	for _, z := range sg.zones.all() {
+		if name := wire.NameString(z.Apex()); held[name].Tags != "" && keys.NeedsKeys(z) {
+			zones = append(zones, name)
+		}
+	}
+	slices.Sort(zones)
 	if len(zones) == 0 {
 		return nil
 	}

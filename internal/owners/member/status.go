@@ -44,6 +44,7 @@ func (sr *statusReader) describeRole() *control.Role {
 		RelayCommands: f.RelayCommands,
 	}
 	keys := sr.signers.keysOfMembers()
+	reports := sr.signers.keyReports()
 	for _, s := range f.Servers {
 		heard := s.Name == f.Self || hearsDirectly(v, s.Name)
 		if s.Name == v.Primary {
@@ -53,6 +54,7 @@ func (sr *statusReader) describeRole() *control.Role {
 		r.Servers = append(r.Servers, control.RoleServer{
 			Name: s.Name, Site: s.Site, Address: s.Address.String(), Fleet: s.Fleet.String(),
 			Signer: s.Signer, Heard: heard, Keys: keys[s.Name], Phase: string(phaseOf(v, s.Name, f.Self)),
+			SendsKeys: reports[s.Name].Sends,
 		})
 	}
 	if r.Heard {

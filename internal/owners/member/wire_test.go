@@ -34,8 +34,10 @@ func TestRoleOnTheWire(t *testing.T) {
 func TestKeyReportOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
 	sg := &signers{Fleet: p.Sender}
-	sg.own = keyReport{Boot: 1, Stored: map[string]uint64{"ns2": 2}, Lacks: true, Unsure: true, compared: true}
-	p.ExpectBytes("keys", sg.shareKeyReport, map[string]string{"keys": `{"boot":1,"stored":{"ns2":2},"lacks":true,"unsure":true}`})
+	sg.own = keyReport{Boot: 1, Stored: map[string]uint64{"ns2": 2}, Lacks: true, Unsure: true, TakesStates: true, Sends: true, compared: true}
+	p.ExpectBytes("keys", sg.shareKeyReport, map[string]string{
+		"keys": `{"boot":1,"stored":{"ns2":2},"lacks":true,"unsure":true,"takes-states":true,"sends":true}`,
+	})
 }
 
 func TestDigestOnTheWire(t *testing.T) {
