@@ -153,3 +153,9 @@ func (r *Resolver) RestoreCache() {
 	r.t.Helper()
 	r.machine.MustShell("unbound-control -c unbound.conf load_cache < cache")
 }
+
+// Flush empties the cache, and keeps the port open.
+func (r *Resolver) Flush() {
+	r.t.Helper()
+	r.machine.MustShell("unbound-control -c unbound.conf reload; unbound-control -c unbound.conf status")
+}

@@ -41,6 +41,12 @@ dnssec-dsfromkey -2 K$zone+*.key`)
 	return strings.TrimSpace(ds)
 }
 
+// KeyFiles returns the paths of the .key and .private files with which ServeSigned has signed a zone.
+func (s *Server) KeyFiles(zone string) []string {
+	s.t.Helper()
+	return strings.Fields(s.machine.MustShell(`ls "$PWD"/K` + dns.Fqdn(zone) + "+*"))
+}
+
 // ServeCopy is like Serve for the text of a zone transfer, which it serves unchanged.
 func (s *Server) ServeCopy(zone, text string) {
 	s.t.Helper()
