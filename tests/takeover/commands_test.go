@@ -167,11 +167,11 @@ func (c *cluster) replacePrimary(primary *machine, kill bool) {
 }
 
 // loseAfterCommands plays rounds until enough commands were confirmed. The rounds alternate between a crash and a
-// stop, and every third is relayed.
-func (c *cluster) loseAfterCommands(enough int) {
+// stop, and every third is relayed. Some failovers get the given tag.
+func (c *cluster) loseAfterCommands(enough int, tag string) {
 	c.delay(80 * time.Millisecond)
 	for i := range subjects {
-		c.writeSubject(i, map[int]string{1: failover + "failback=manual", 5: failover + c.manualTag()}[i%8])
+		c.writeSubject(i, map[int]string{1: failover + "failback=manual", 5: failover + tag}[i%8])
 	}
 	primary := c.startMembers()
 	for round, confirmed := 0, 0; confirmed < enough; round++ {
@@ -196,14 +196,6 @@ func (c *cluster) loseAfterCommands(enough int) {
 		confirmed += len(orders)
 		c.Logf("round %d: %d of %d commands were confirmed, and have survived", round, len(orders), subjects)
 	}
-}
-
-// manualTag returns the strictest tag that all members know.
-func (c *cluster) manualTag() string {
-	if slices.ContainsFunc(c.servers, func(s *machine) bool { return s.Binary != target.Binary }) {
-		return "failback=manual"
-	}
-	return "failover=manual"
 }
 
 func (c *cluster) awaitEffects(orders []*order) {
@@ -231,7 +223,7 @@ func TestConfirmedCommandsSurvive(t *testing.T) {
 		if suite.Extra.Chosen() {
 			enough = 200
 		}
-		newMembers(t, size).loseAfterCommands(suite.Size(t, enough))
+		newMembers(t, size).loseAfterCommands(suite.Size(t, enough), "failover=manual")
 	})
 }
 
@@ -243,7 +235,7 @@ func TestPreviousReleaseConfirmsCommands(t *testing.T) {
 		for _, s := range c.servers[1:] {
 			s.InstallBinary(cmp.Or(previous, target.Binary))
 		}
-		c.loseAfterCommands(1)
+		c.loseAfterCommands(1, "failback=manual") // release 1.5 lacks failover=manual
 	})
 }
 
@@ -286,18 +278,25 @@ func TestCommandSaysWhereItApplies(t *testing.T) {
 	c := newMembers(t, 2)
 	c.writeSubject(0, "")
 	c.writeSubject(1, failover+"failback=10m")
+	c.writeSubject(2, "")
 	primary, other := c.startMembers(), c.servers[1]
 	c.awaitEverywhere("www.z0.example", atBoth)
+	c.awaitEverywhere("www.z1.example", atFirst)
 	for _, at := range c.servers {
 		at.wantOutput("failback www.z1.example --to two", "ns1: "+onlyHere+" the decision, because without failback=manual")
 	}
 	other.wantOutput("drain two --local", "ns2: "+onlyHere+" the drain, because no zone transfer carries it")
 	primary.wantOutput("drain one --local", "the drain will reach all servers")
+	c.clone.Replace("zones/z0.example.zone", "one._site", "uno._site")
+	c.fleet.Push()
+	if out, err := primary.RunWithConfig("pull"); err != nil || !strings.Contains(out, "run: geodns drain uno --for") {
+		t.Errorf("the pull of a rename prints %q (%v), want the drain to repeat", out, err)
+	}
 	rollback := c.prepareOrder(primary, 0)
 
 	other.Signal(syscall.SIGSTOP)
 	primary.wantOutput("undrain one", onlyHere+" the cancellation")
-	c.must(primary.Expect("www.z0.example", atBoth))
+	c.must(primary.Expect("www.z2.example", atBoth))
 	other.Kill()
 	harness.Await(t, "the other member is silent", func() bool {
 		s, err := primary.status()
