@@ -12,16 +12,20 @@ import (
 
 // examineSite notes the addresses that are in no site, if a rule's name has records at a covered site.
 func (p *pairing) examineSite(r *steer.Rule) {
-	atSite := func(x steer.Member) bool { return x.Site != nil && p.covered[p.SiteUnit(x.SiteIndex)] }
-	if !slices.ContainsFunc(p.AllMembers(r), atSite) {
+	atSite := where(p.AllMembers(r), func(x steer.Member) bool { return x.Site != nil && p.covered[p.SiteUnit(x.SiteIndex)] })
+	if len(atSite) == 0 {
 		return
+	}
+	// A target that has its own node and no address at the site is another host, such as a standby in a cloud.
+	isOtherHost := func(x *steer.Member) bool {
+		return fromAliasTarget(x) && !slices.ContainsFunc(atSite, func(y steer.Member) bool { return y.Unit == x.Unit })
 	}
 	owner := slices.Concat(r.Owner, p.Zone().Apex())
 	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
 		members := p.membersAt(r.Owner, t)
 		var addrs []netip.Addr
 		for _, x := range members {
-			if x.Site == nil && !p.drained(&x) && !x.Stray() {
+			if x.Site == nil && !p.drained(&x) && !x.Stray() && !isOtherHost(&x) {
 				addrs = append(addrs, x.Addr)
 			}
 		}
