@@ -37,7 +37,7 @@ func serveSecure(c *company) {
 }
 
 func submitFirstDS(c *company) {
-	c.setDS(c.run("dnssec", "ds", domain))
+	c.setDS(c.readSigning().DS...)
 	c.awaitState("secure")
 	c.expireCaches()
 	c.validates = true
@@ -103,7 +103,7 @@ func replaceKey() procedure {
 			c.awaitRecords(dns.TypeDNSKEY, 2)
 		}},
 		{"wait for the new key", func(c *company) { c.passTimeUntil("roll-ds") }},
-		{"replace the DS", func(c *company) { c.setDS(c.run("dnssec", "ds", domain)) }},
+		{"replace the DS", func(c *company) { c.setDS(c.readSigning().DS...) }},
 		{"wait for the DS", func(c *company) { c.passTimeUntil("roll-sign") }},
 		{"wait for the signatures", func(c *company) { c.passTimeUntil("secure") }},
 		{"end", expectOneKey},

@@ -106,9 +106,9 @@ func requestsRemoval(z *zone.Zone) bool {
 	})
 }
 
-// ForgetStates turns the states in force into spares when this server stops being the primary, because the next
+// SuspendStates turns the states in force into spares when this server stops being the primary, because the next
 // primary moves on from them. The key files stay.
-func (k *KeyKeeper) ForgetStates() {
+func (k *KeyKeeper) SuspendStates() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, e := range k.zones.byName {

@@ -127,7 +127,7 @@ func TestPrimaryGetsMissedImport(t *testing.T) {
 		former := n.newMachine(asSecondary)
 		former.start()
 		must(former.joinFleet().Import(control.ImportRequest{Files: p.files()}))
-		former.ForgetStates()
+		former.SuspendStates()
 		contains(t, former.status(example).Todo, "on the primary")
 		c := former.send()
 		former.stop()

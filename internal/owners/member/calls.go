@@ -89,6 +89,7 @@ func (m *Member) Installed(z *zone.Zone) {
 // It must be called before any part of the server stops, and never for an upgrade.
 func (m *Member) Leave(ctx context.Context) {
 	if m != nil {
+		m.signers.awaitCopies(ctx)
 		m.keeper.Leave(ctx)
 		m.SecondCopy().letMembersCatchUp(ctx)
 	}

@@ -97,7 +97,7 @@ func (tr *transition) stepBack(s role.State) {
 	tr.reconfigure(s)
 	if wasPrimary {
 		tr.drains.noteEnded(tr.Conditions.GiveUpDrains(tr.drains.findOutsideDrains()))
-		tr.Keys.ForgetStates()
+		tr.Keys.SuspendStates()
 	}
 	if s.Phase == role.Gathering {
 		tr.restoreExpired()
@@ -134,6 +134,7 @@ func (tr *transition) beginWriting(s role.State) ([]zonedir.Result, error) {
 
 	// With fleet.etcd, a primary that has merely restarted begins a new term too.
 	restarted := s.Auto && fleetOf(tr.Settings).Leads && lineage.Of(tr.zones.servedCatalog()).Primary == s.Primary
+	tr.Keys.ResumeStates()
 	switch {
 	case !fleetOf(tr.Settings).Leads: // the copies become local zones
 		tr.checkout.compareFiles() // offers the matching files as baselines, which it does only for copies
@@ -159,6 +160,7 @@ func (tr *transition) beginWriting(s role.State) ([]zonedir.Result, error) {
 	tr.Primary.Catalog.Produce(false)
 	tr.Publisher.State.Refresh()
 	tr.Publisher.Signer.Refresh()
+	tr.Keys.ResumeStates()
 	tr.Keys.Reconfigure()
 	return results, err
 }

@@ -188,10 +188,4 @@ func (h *host) Refresh(name string, whole bool) {
 	_ = h.Secondary.Refresher().Retransfer(apexOf(name), whole) // an unknown zone follows with the catalog
 }
 
-func (h *host) Enter(s role.State) {
-	if s.Phase == role.Writing {
-		h.transition.Keys.ResumeStates()
-		defer h.transition.Keys.ResumeStates()
-	}
-	h.transition.enterPhase(s)
-}
+func (h *host) Enter(s role.State) { h.transition.enterPhase(s) }

@@ -66,7 +66,8 @@ type keyReport struct {
 	// Sends is true while such a signer has yet to acknowledge a key, or a step of its state.
 	Sends bool `json:"sends,omitempty"`
 
-	compared bool // Lacks is known
+	compared bool   // Lacks is known
+	revision uint64 // of the keys, when Sends was set
 }
 
 // signers copies the signing keys, and tracks which of them the other members have.
@@ -285,7 +286,11 @@ func (sg *signers) sendKeys(sending *sync.WaitGroup, have *holdings) {
 		data, _ := json.Marshal(sg.pack(other.Name, p, zones))                  // it has only strings and numbers
 		sending.Go(func() { _ = sg.Fleet.Send(other.Name, other.Fleet, data) }) // it is sent again without an acknowledgement
 	}
-	sg.editReport(func(r *keyReport) { r.TakesStates, r.Sends = isSigner, sends })
+	sg.editReport(func(r *keyReport) {
+		r.TakesStates = isSigner
+		r.Sends = sends
+		r.revision = have.revision
+	})
 }
 
 // nextParcel notes the acknowledgement in a member's report, and returns the zones whose keys are due to be sent to it.

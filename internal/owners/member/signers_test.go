@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/owners/keys"
 )
 
 // Regression: a member that had just joined caused a warning while its keys were on their way.
@@ -34,4 +35,18 @@ func TestKeysGetTimeToArrive(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStopWaitsForKeyCopies(t *testing.T) {
+	for _, takes := range []time.Duration{0, time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			sg := &signers{Keys: new(keys.KeyKeeper), own: keyReport{Sends: takes > 0}}
+			defer time.AfterFunc(takes, func() { sg.editReport(func(r *keyReport) { r.Sends = false }) }).Stop()
+			begin := time.Now()
+			sg.awaitCopies(t.Context())
+			if got, want := time.Since(begin), min(takes, lastKeysWithin); got < want || got > want+keysEvery {
+				t.Errorf("with copies that take %v, the stop waits %v, want about %v", takes, got, want)
+			}
+		})
+	}
 }
