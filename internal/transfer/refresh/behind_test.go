@@ -1,6 +1,7 @@
 package refresh
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -20,5 +21,21 @@ func TestAnnouncedVersionIsRetriedSoon(t *testing.T) {
 		h.change(func() { s.dead = false })
 		h.sleep(20 * time.Second)
 		h.wantEvents("install example.")
+	})
+}
+
+// Regression test: a primary that was restored with an older serial went unreported until the next refresh.
+func TestLowerNotifyIsReported(t *testing.T) {
+	run(t, func(t *testing.T) {
+		h, s := one(t)
+		h.start()
+		h.sleep(time.Second)
+		h.change(func() { s.serial = 3 })
+		h.Notified(apex, s.addr.Addr(), new(uint32(3)))
+		h.sleep(time.Second)
+		const want = "raise its serial above 5"
+		if got := h.state(apex); !strings.Contains(got.LastError, want) {
+			t.Errorf("the zone's error is %q, want %q", got.LastError, want)
+		}
 	})
 }

@@ -292,17 +292,15 @@ func TestNotifyIsHeard(t *testing.T) {
 		h.questions(a)
 		h.questions(b)
 		h.happened()
-		equal, lower, higher := uint32(5), uint32(4), uint32(6)
+		equal, higher := uint32(5), uint32(6)
 		if h.Notified(apexOf("other"), a.addr.Addr(), nil) {
 			t.Error("a NOTIFY for an unknown zone was accepted")
 		}
 		if stranger := h.server(3, 6); h.Notified(apex, stranger.addr.Addr(), &higher) {
 			t.Error("a NOTIFY from a server that is not a primary was accepted")
 		}
-		for _, serial := range []*uint32{&equal, &lower} {
-			if !h.Notified(apex, a.addr.Addr(), serial) {
-				t.Error("a NOTIFY from the first primary was refused")
-			}
+		if !h.Notified(apex, a.addr.Addr(), &equal) {
+			t.Error("a NOTIFY from the first primary was refused")
 		}
 		h.sleep(time.Second)
 		h.wantQuestions(a, 0, 0, 0)

@@ -214,7 +214,7 @@ func (e *entry) waitForCallbacks() {
 }
 
 // Notified schedules a refresh after a NOTIFY (RFC 1996), starting with the sender. It skips the
-// refresh if serial is non-nil and not newer than the local copy. It reports whether the zone is
+// refresh if serial is that of the local copy. It reports whether the zone is
 // known and from is one of its primaries. transfer.Exchanger has already chosen the response.
 func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool {
 	r.mu.Lock()
@@ -244,8 +244,9 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 		e.retries = 0
 		r.requestRefresh(e, w, now)
 		r.save(e) // the primary does not repeat a NOTIFY that was acknowledged
-	} else if e.state.LastError != "" || e.state.Warning != "" || (e.at == asking && *serial == e.state.Serial) {
+	} else if e.state.LastError != "" || e.state.Warning != "" || e.at == asking || *serial != e.state.Serial {
 		// The primary may be back without a new version. A query in flight may have been sent before that.
+		// A lower serial may be that of a restored primary, which the check then reports.
 		e.first = p.addr
 		r.requestRefresh(e, check, now)
 	}
