@@ -45,6 +45,7 @@ func splitPair(t *testing.T) (primary, secondary member) {
 	primary.write("zones/a.example.zone", pairText(10, "ours A 192.0.2.8\n"))
 	primary.configure("")
 	primary.begin()
+	primary.restart() // a new zone would get a higher serial
 	primary.reconfigure(`http: ""`, fmt.Sprintf("http: %q", primary.http))
 	secondary.configure(follows(primary))
 	secondary.must("reload")

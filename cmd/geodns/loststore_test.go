@@ -75,6 +75,8 @@ func TestRebuiltPrimaryWaits(t *testing.T) {
 	primary.add("more.a.example. 60 A 192.0.2.78")
 	secondary.awaitSerial("a.example", 13)
 	secondary.answers("dyn", "192.0.2.77")
+	primary.says("replaced serial 11", "status")
+	primary.must("zone", "reload", "a.example", "--force")
 	primary.healthy()
 }
 

@@ -18,6 +18,7 @@ import (
 func TestGateWaitsOnlyForTheJournal(t *testing.T) {
 	const records = 13_000 // more than the sockets buffer, and too many changes to condense
 	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {tcp-idle: 5m}", texts(1000))
+	readRcode(t, p.send(t, "tcp", new(dns.Msg).SetAxfr("a.example."))) // changes build only on a version that was sent
 	p.put(t, "a.example.zone", pairText(2, texts(records)))
 	p.d.reload(control.ReloadRequest{})
 	stall := func(m *dns.Msg, want int64) *dns.Conn {

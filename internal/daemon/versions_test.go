@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -18,6 +19,7 @@ import (
 	"geodns/internal/owners"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/primary"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/send"
@@ -71,6 +73,10 @@ func (l *library) start() {
 
 func (l *library) ZoneSettings([]byte) publish.ZoneSettings {
 	return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed, Transferable: true}
+}
+
+func (l *library) Ceiling(z *zone.Zone) publish.Ceiling {
+	return publish.Ceiling{Reached: l.seen != 0 && l.seen == z.Serial()+1}
 }
 
 func (l *library) NewerSerial([]byte) (uint32, bool)    { return l.seen, l.seen != 0 }
@@ -420,6 +426,7 @@ func TestSealed(t *testing.T) {
 
 // journal returns the source of incremental transfers.
 func (l *library) journal() *primary.Primary {
-	parts := &owners.Parts{}
+	current, _ := settings.New(config.Default()) // the defaults are valid
+	parts := &owners.Parts{Settings: current}
 	return primary.New(parts, &persist.Store{Parts: parts, DB: l.store})
 }

@@ -96,7 +96,8 @@ func (trial) UpdateRate() int         { return 1 << 30 }
 func (trial) IsMemberKey(string) bool { return false }
 func (trial) Withholds(string) bool   { return false }
 func (trial) AwaitRole()              {}
-func (trial) BeforeTransfer([]byte)   {}
+
+func (trial) BeforeTransfer(*zone.Zone, netip.Addr, string, *uint32) bool { return true }
 
 func (trial) Access(apex []byte) *transfer.Zone {
 	z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}

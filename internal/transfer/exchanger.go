@@ -40,8 +40,9 @@ type Rules interface {
 // Zones changes the served zones. primary.Primary implements it.
 type Zones interface {
 	// BeforeTransfer blocks until the zone's published versions have been written to the store. It
-	// is not called for a peer that is up to date.
-	BeforeTransfer(apex []byte)
+	// is not called for a peer that is up to date. has is the peer's serial, or nil for AXFR. The result
+	// is true if the peer's copy is known to come from this history.
+	BeforeTransfer(z *zone.Zone, peer netip.Addr, key string, has *uint32) (ours bool)
 	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
 	Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
 }
@@ -194,7 +195,9 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 	if !x.TCP {
 		req.MaxSize = wire.UDPLimit(x.Query, maxUDP)
 	}
+	var has *uint32
 	if x.Query.Type == wire.TypeIXFR {
+		has = &req.Serial
 		var err error
 		if req.Serial, err = send.ClientSerial(x.Msg, x.Query); err != nil {
 			e.deny(x, apex, wire.RcodeFormErr, err.Error())
@@ -208,7 +211,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 				return
 			}
 		}
-		e.o.Zones.BeforeTransfer(apex)
+		req.Foreign = !e.o.Zones.BeforeTransfer(s.Zone, x.From.Addr().Unmap(), signer(x), has)
 		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return

@@ -62,6 +62,8 @@ func BenchmarkIncrement(b *testing.B) {
 	write(b, path, string(text))
 	at := fmt.Sprintf("127.0.0.1:%d", port)
 	ask := new(dns.Msg).SetIxfr("example.com.", 1, "ns1.example.com.", "hostmaster.example.com.")
+	// Only a geodns secondary gets changes to a version that it was not sent.
+	ask.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}}
 	client := &dns.Client{Net: "tcp", Timeout: time.Minute}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if reply, _, err := client.Exchange(ask, at); err == nil && len(reply.Answer) == 14 {

@@ -25,11 +25,10 @@ var primaryCases = []remedy{
 		s.reload(`transfer: {allow: ["key:key."], decisions: [key.]}`)
 	}},
 	{code: problem.SecondaryAhead, play: func(l *lab) {
-		primary, secondary := l.restoredPair()
+		primary, _ := l.restoredPair()
 		r := primary.reports()
-		r.runOn(secondary, "geodns zone export")
-		r.says("raise the serials in the zone files here")
-		primary.Write("zones/shop.example.zone", zoneText("100", "newer A 192.0.2.1"))
+		r.run("dig AXFR")
+		primary.Write("zones/shop.example.zone", zoneText(r.find(`zone file here to (\d+)`), "newer A 192.0.2.1"))
 		primary.reload()
 		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
 	}},
@@ -46,6 +45,7 @@ var primaryCases = []remedy{
 	{code: problem.SecondaryDiffers, play: func(l *lab) {
 		_, secondary := l.pair()
 		primary := l.server(allowsTransfers).zone("ours A 192.0.2.1").start()
+		primary.restart() // a new zone would get a higher serial
 		l.servers[0].Stop()
 		secondary.reload(primary.feeds("shop.example"))
 		primary.reload(secondary.notified())
@@ -54,11 +54,12 @@ var primaryCases = []remedy{
 		r.runOn(secondary, "geodns zone retransfer")
 	}},
 	{code: problem.ZoneDiverged, play: func(l *lab) {
-		primary, secondary := l.divergedPair()
+		primary, _ := l.divergedPair()
 		r := primary.reports()
-		r.runOn(secondary, "geodns zone export")
+		r.run("dig AXFR")
 		primary.Write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
 		primary.reload()
+		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
 	}},
 	{code: problem.CatalogUpdateFailed, play: func(l *lab) {
 		s := l.server("catalog: {produce: catalog.example}")

@@ -40,6 +40,8 @@ func transfer(at, zone string, from *uint32) (list []dns.RR, err error) {
 		m.SetAxfr(zone)
 	} else {
 		m.SetIxfr(zone, *from, "ns1."+zone, "hostmaster."+zone)
+		// Like a geodns secondary, this client verifies the result. It then gets changes even after a crash.
+		m.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}}
 	}
 	m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
 	dialer := &net.Dialer{Timeout: 5 * time.Second, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}} // BIND is at 127.0.0.1

@@ -5,7 +5,6 @@ import (
 
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
 )
 
 // Kind is what a change does to a local zone.
@@ -47,19 +46,26 @@ type Standing struct {
 	Exact bool
 }
 
+// Ceiling is how the secondaries that are ahead limit the versions that this server generates.
+type Ceiling struct {
+	// Reached is true if one of them has the next serial.
+	Reached bool
+	// MemberAhead is true if one of them is in fleet.servers, so that this server's state may be stale.
+	MemberAhead bool
+}
+
 // situation is what can stand in the way of a change to one zone.
 type situation struct {
 	Standing
 	// diverged is set if a secondary may have the only copy of dynamic records.
 	diverged error
-	// ahead is by how much a secondary's serial exceeds the served one.
-	ahead uint32
+	ceiling  Ceiling
 	// held is true if the zone's file waits for the operator.
 	held bool
 }
 
 // admit decides whether a change may go ahead. Generated versions must not overtake a secondary, because stale
-// data would replace another primary's changes. Signatures expire, so they may come as close as one serial.
+// data would replace another primary's changes. They may use the serials below, which that secondary ignores.
 func admit(k Kind, s situation) error {
 	switch {
 	case s.NoVersions, s.NoEdits && k.authored():
@@ -68,7 +74,7 @@ func admit(k Kind, s situation) error {
 		return s.diverged
 	case s.held && (k == KindFile || k == KindExport):
 		return ErrFileHeld
-	case s.ahead > 0 && k == KindState, s.ahead == 1 && k == KindSignatures:
+	case s.ceiling.Reached && (k == KindState || k == KindSignatures), s.ceiling.MemberAhead && k == KindState:
 		return errAhead
 	}
 	return nil
@@ -90,7 +96,7 @@ func (p *Publisher) Admit(k Kind, c Change, held bool) error {
 func (p *Publisher) situationOf(d *draft) situation {
 	s := situation{Standing: d.rules.Standing}
 	if d.cur != nil {
-		s.ahead = p.ahead(d.cur)
+		s.ceiling = p.o.Secondaries.Ceiling(d.cur)
 	}
 	if theirs, err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d, theirs) {
 		s.diverged = err
@@ -107,4 +113,8 @@ func (p *Publisher) passesDivergence(d *draft, theirs uint32) bool {
 	return wire.NewerSerial(d.file.Zone.Serial(), theirs) || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
 }
 
-func (p *Publisher) ahead(z *zone.Zone) uint32 { return p.NewestSerial(z) - z.Serial() }
+// IsBehind reports whether a secondary has a newer serial of a zone, and so ignores its changes.
+func (p *Publisher) IsBehind(apex []byte) bool {
+	z := p.Serving(apex)
+	return z != nil && p.NewestSerial(z) != z.Serial()
+}

@@ -106,7 +106,7 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 	for s := range zones {
 		if !y.changesFor(s).Empty() {
 			list = append(list, s.Apex())
-		} else if y.signsSteering(s) && y.Withheld(s.Apex()) != nil {
+		} else if y.steersLocally(s) && y.Withheld(s.Apex()) != nil {
 			y.stuck.add(s.Apex())
 		}
 	}
@@ -169,13 +169,13 @@ func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
 	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Apex()).Copy {
 		return &zone.Changeset{}
 	}
-	c, _ := y.stateChange(s.Zone, s.Steering.Program)
+	c, _ := y.stateChange(s.Zone, s.Steering.Program, y.Withheld(s.Apex()))
 	return c
 }
 
 // stateChange returns the changes that bring the _state records of z up to date, and the resulting
-// records.
-func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.Changeset, want []wire.RR) {
+// records. If frozen is not nil, they are those of that version.
+func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *world.Served) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
 	t := y.p.o.Rules.ZoneSettings(z.Apex())
 	switch {
@@ -185,20 +185,22 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.C
 		want = have // a copy is leaving during a reload, and a file may inherit its drains
 	case !t.Transferable:
 		// No other server would see the records.
+	case frozen != nil:
+		want = CommandsOf(frozen.Zone, frozen.Program())
 	default:
-		if s := y.Withheld(z.Apex()); s != nil {
-			want = CommandsOf(s.Zone, s.Program())
-		} else {
-			local, _ := y.p.conditions.Drains()
-			want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
-		}
+		local, _ := y.p.conditions.Drains()
+		want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
 	}
 	return &zone.Changeset{Del: without(have, want), Add: without(want, have)}, want
 }
 
 // addTo updates a draft's _state records to match the current drains and failover decisions.
 func (y *StateSync) addTo(d *draft) error {
-	c, state := y.stateChange(d.zone, d.program)
+	frozen := y.Withheld(d.apex)
+	if s := y.p.conditions.World().Zones.Get(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
+		frozen = s // new state alone must not make a file count as edited, which would pass the secondary
+	}
+	c, state := y.stateChange(d.zone, d.program, frozen)
 	if c.Empty() {
 		return nil
 	}
@@ -241,11 +243,11 @@ func without(list, other []wire.RR) (rest []wire.RR) {
 	return rest
 }
 
-// Withheld returns the served version of a zone if its _state records must stay as they are, because a
-// secondary has a newer serial. Otherwise it returns nil.
+// Withheld returns the served version of a zone if its _state records must stay as they are, because of
+// the secondaries' Ceiling. Otherwise it returns nil.
 func (y *StateSync) Withheld(apex []byte) *world.Served {
 	s := y.p.conditions.World().Zones.Get(apex)
-	if s == nil || s.Zone == nil || s.Steering == nil || admit(KindState, situation{ahead: y.p.ahead(s.Zone)}) == nil {
+	if s == nil || s.Zone == nil || s.Steering == nil || admit(KindState, situation{ceiling: y.p.o.Secondaries.Ceiling(s.Zone)}) == nil {
 		return nil
 	}
 	return s

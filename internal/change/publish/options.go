@@ -63,6 +63,8 @@ type Rules interface {
 type Secondaries interface {
 	// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours.
 	NewerSerial(apex []byte) (serial uint32, newer bool)
+	// Ceiling returns what limits the generated versions after z.
+	Ceiling(z *zone.Zone) Ceiling
 	// DivergenceError returns an error if a secondary's serial may stand for the only copy of dynamic records.
 	DivergenceError(apex []byte) (theirs uint32, err error)
 	// Overtook is called when a file, update or rollback raises the serial above that one.
@@ -78,6 +80,7 @@ func (standalone) ZoneSettings([]byte) ZoneSettings       { return ZoneSettings{
 func (standalone) Lends(_, _ []byte) bool                 { return true }
 func (standalone) HasPrimary([]byte, string) bool         { return false }
 func (standalone) NewerSerial([]byte) (uint32, bool)      { return 0, false }
+func (standalone) Ceiling(*zone.Zone) Ceiling             { return Ceiling{} }
 func (standalone) DivergenceError([]byte) (uint32, error) { return 0, nil }
 func (standalone) Overtook([]byte, uint32, uint32)        {}
 func (standalone) Numbered(*zone.Zone)                    {}

@@ -323,13 +323,16 @@ func (s *Signer) takeTables(apex []byte, z *zone.Zone) (examine bool) {
 
 // publish makes a version that changes only the serial and what signing adds.
 func (s *Signer) publish(apex []byte, r renewal, note string) error {
-	err := s.p.generate(apex, KindSignatures, func(*zone.Zone) *Version { return &Version{Note: note, renewal: r} })
+	var next uint32
+	err := s.p.generate(apex, KindSignatures, func(cur *zone.Zone) *Version {
+		next = cur.Serial() + 1
+		return &Version{Note: note, renewal: r}
+	})
 	if errors.Is(err, errAhead) {
 		if r.optional {
 			return errNothingToSign
 		}
-		seen, _ := s.p.o.Secondaries.NewerSerial(apex)
-		why := fmt.Errorf("a new version would overtake serial %d on a secondary; see geodns status --peers", seen)
+		why := fmt.Errorf("a new version would overtake serial %d on a secondary; see geodns status --peers", next)
 		err = SignError{wire.NameString(apex), why}
 		s.noteResult(apex, err)
 	}

@@ -23,14 +23,14 @@ func (s *stuckZones) add(apex []byte) {
 	s.apexes[string(apex)] = true
 }
 
-// StuckDecisions returns, by apex, the failover decisions that signed zones lack because no new version could be made.
+// StuckDecisions returns, by apex, the failover decisions that zones lack because no new version could be made.
 func (y *StateSync) StuckDecisions() map[string][]wire.RR {
 	y.stuck.mu.Lock()
 	defer y.stuck.mu.Unlock()
 	all := map[string][]wire.RR{}
 	for apex := range y.stuck.apexes {
 		var missing []wire.RR
-		if s := y.p.conditions.World().Zones.Get([]byte(apex)); y.signsSteering(s) {
+		if s := y.p.conditions.World().Zones.Get([]byte(apex)); y.steersLocally(s) {
 			missing = without(y.p.conditions.ToPublish(s.Program()), CommandsOf(s.Zone, s.Program()))
 		}
 		if len(missing) > 0 {
@@ -42,7 +42,7 @@ func (y *StateSync) StuckDecisions() map[string][]wire.RR {
 	return all
 }
 
-// signsSteering reports whether s, which may be nil, is a steered zone that is signed here.
-func (y *StateSync) signsSteering(s *world.Served) bool {
-	return s != nil && s.Steering != nil && dnssec.Managed(s.Zone) && y.p.Signer.handles(s.Apex())
+// steersLocally reports whether s, which may be nil, is a steered zone whose versions are made here.
+func (y *StateSync) steersLocally(s *world.Served) bool {
+	return s != nil && s.Zone != nil && s.Steering != nil && !dnssec.Presigned(s.Zone) && !y.p.o.Rules.ZoneSettings(s.Apex()).Copy
 }

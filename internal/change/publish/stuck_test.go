@@ -6,13 +6,14 @@ import (
 	"testing/synctest"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/conditions"
 )
 
-// overtaken stands for secondaries of which one has a newer serial.
+// overtaken stands for secondaries of which one has the next serial.
 type overtaken struct{ standalone }
 
-func (overtaken) NewerSerial([]byte) (uint32, bool) { return 1 << 30, true }
+func (overtaken) Ceiling(*zone.Zone) Ceiling { return Ceiling{Reached: true} }
 
 func TestStuckDecisions(t *testing.T) {
 	for name, spoil := range map[string]func(*signingServer){

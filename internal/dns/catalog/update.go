@@ -11,7 +11,7 @@ import (
 // Add is like Make with old's members plus some new ones, but does not read all of old. The new
 // members must be distinct, in lower case and without IDs. Add returns nil if Make is needed to
 // resolve a conflict.
-func Add(old *zone.Zone, members []Member) (*zone.Zone, *zone.Changeset) {
+func Add(old *zone.Zone, serial uint32, members []Member) (*zone.Zone, *zone.Changeset) {
 	m := maker{old: old, zones: append([]byte(zones), old.Apex()...)}
 	if len(members) == 0 {
 		return old, &m.c
@@ -23,7 +23,7 @@ func Add(old *zone.Zone, members []Member) (*zone.Zone, *zone.Changeset) {
 		}
 		m.addMember(&w)
 	}
-	m.bumpSerial(0)
+	m.bumpSerial(serial)
 	z, err := old.Apply(&m.c)
 	if err != nil {
 		return nil, nil

@@ -38,7 +38,7 @@ func (fi *IncidentFinder) Status(all bool) control.Status {
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)
-	s.Nodes.Notes = fi.nodes.probeNotes(in.World)
+	s.Nodes.Notes = fi.listNotes(in.World)
 	return s
 }
 
@@ -48,7 +48,7 @@ func (fi *IncidentFinder) Overview() control.Overview {
 	in := fi.surveyor.overviewInput(new(fi.status.readStatus(false)))
 	in.Reported = reported
 	o := overview.Build(in)
-	o.Notes = fi.nodes.probeNotes(in.World)
+	o.Notes = fi.listNotes(in.World)
 	return o
 }
 

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/monitor"
@@ -83,7 +85,60 @@ func oldMemberNote(servers []string) []string {
 		"so it does not steer those names and answers with dead nodes too; upgrade geodns there"}
 }
 
-// probeNotes returns control.Nodes.Notes.
+// maxPlainTTL is the longest TTL, in seconds, with which a plain secondary's answers do not crowd out the steered ones in caches.
+const maxPlainTTL = 30
+
+// plainSecondaryNote returns one note for the steered records that plain secondaries serve with a long TTL, or nil.
+func (pr *peerReader) plainSecondaryNote(w *world.World) []string {
+	var servers, records []string
+	for s := range w.Zones.Each {
+		if s.Zone == nil || s.Steering == nil {
+			continue
+		}
+		peers := slices.DeleteFunc(pr.Primary.Watcher().PlainPeers(s.Apex()), pr.Settings.Config().Fleet.IsMember)
+		if len(peers) == 0 {
+			continue
+		}
+		long := listLongLived(s)
+		if len(long) == 0 {
+			continue
+		}
+		records = append(records, long...)
+		for _, peer := range peers {
+			servers = lists.AppendNew(servers, peer.Addr().String())
+		}
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	slices.Sort(servers)
+	slices.Sort(records)
+	return []string{fmt.Sprintf("resolvers that ask a secondary without steering (%s) keep dead nodes for the whole TTL of %s; "+
+		"move these names to a subzone that only geodns serves, or give their records a TTL of %d in the zone file",
+		plain.List(servers, maxInNote), plain.List(records, maxInNote), maxPlainTTL)}
+}
+
+// listLongLived describes a zone's steered records whose own TTL exceeds maxPlainTTL.
+func listLongLived(s *world.Served) (list []string) {
+	for _, r := range s.Steering.Rules() {
+		owner := slices.Concat(r.Owner, s.Apex())
+		ttl := s.Zone.Set(owner, wire.TypeCNAME).TTL
+		for _, t := range r.TypeList() {
+			ttl = max(ttl, s.Zone.Set(owner, t).TTL)
+		}
+		if ttl > maxPlainTTL {
+			list = append(list, fmt.Sprintf("%s (%d s)", strings.TrimSuffix(wire.NameString(owner), "."), ttl))
+		}
+	}
+	return slices.Compact(list)
+}
+
+// listNotes returns control.Nodes.Notes.
+func (fi *IncidentFinder) listNotes(w *world.World) []string {
+	return append(fi.nodes.probeNotes(w), fi.peers.plainSecondaryNote(w)...)
+}
+
+// probeNotes returns the notes about probes and policies.
 func (nr *nodeReader) probeNotes(w *world.World) []string {
 	return slices.Concat(oldMemberNote(unableToSteer(oldMembers(nr.Fleet), w)), redirectNotes(nr.Monitor.Redirects()), uncheckedNote(w))
 }

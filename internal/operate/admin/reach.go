@@ -39,6 +39,14 @@ func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []s
 				"event", "drains-withheld", "zone", zone, "remedy", "see geodns status")
 		}
 	}
+	ignored := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
+		_, withheld := slices.BinarySearch(behind, zone)
+		return withheld || !sc.Publisher.IsBehind([]byte(zonefile.Apex(zone)))
+	})
+	if len(ignored) > 0 {
+		list = append(list, "not replicated to the secondaries that have a newer version of "+plain.List(ignored, maxInNote)+
+			" (see geodns status); if another server is the primary now, run the command there")
+	}
 	if slices.ContainsFunc(zones, sc.stripped) {
 		list = append(list, `not replicated to secondaries that have "strip: true" set: they always answer with all addresses in the zone`)
 	}

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer/conditions"
 )
 
-// A failover decision travels in a new version of its zone. A primary that cannot sign that version announces the
+// A failover decision travels in a new version of its zone. A primary that cannot sign or number that version announces the
 // decision to the fleet instead, or the secondaries would stay with a dead site. Unlike a transfer, that also works with
 // a wrong clock. The answers for every step are signed already.
 

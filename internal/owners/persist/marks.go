@@ -17,7 +17,7 @@ type MarkKind string
 
 // The kinds of marks. The owner that sets a mark also clears it once it no longer applies.
 const (
-	// Diverged holds a secondary's serial that this server never sent.
+	// Diverged holds a secondary's serial that this server never sent. The prefix "moved " says that no loss explains it.
 	Diverged MarkKind = "diverged"
 	// Recovered holds the serial of the copy that a zone's drains were recovered from.
 	Recovered MarkKind = "recovered"

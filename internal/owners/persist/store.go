@@ -10,6 +10,7 @@ package persist
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -58,6 +59,9 @@ type Store struct {
 	// before Open.
 	Interim map[string]uint32
 
+	found      fs.FileInfo            // of the file before Open, or nil
+	encodeSent func() json.RawMessage // see KeepSent
+
 	errors atomic.Uint64 // failed store operations
 	// healthUnstored is set while the last write of node health and steering state has failed.
 	healthUnstored atomic.Bool
@@ -81,7 +85,8 @@ var ErrNone = errors.New(`zone history requires a store: set "store" in the conf
 // Open opens the database. If that fails, the server still serves the zones that don't need
 // it, and readiness reports the error.
 func (st *Store) Open() {
-	_, err := os.Stat(st.Settings.Start.Store)
+	var err error
+	st.found, err = os.Stat(st.Settings.Start.Store)
 	st.New = st.Settings.Start.Store == "" || errors.Is(err, fs.ErrNotExist)
 	if st.Settings.Start.Store == "" {
 		return
@@ -305,6 +310,9 @@ func (st *Store) Close() {
 		_ = st.SaveMarks() // it logs a failure
 		if err := st.DB.Close(); err != nil {
 			st.Log.Warn("cannot close the store cleanly", "event", "store-close-failed", "error", err)
+		} else if err := st.saveSent(); err != nil {
+			st.Log.Info("cannot save what the secondaries were sent: each zone's next transfer will be whole",
+				"event", "store-close-failed", "error", err)
 		}
 	})
 }

@@ -1,11 +1,13 @@
 package primary
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -13,56 +15,22 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/transfer/converge"
+	"geodns/internal/zonestore"
 )
 
-// overtake handles a secondary that has a newer serial and therefore ignores our changes. If this
-// server lost its store, it raises its serial past the secondary's, once per secondary. Dynamic
-// zones are marked as diverged instead, to protect their records.
-//
-// If the store is intact or the secondary was previously in sync, another server has become the
-// primary. The serial is then left unchanged, because raising it would discard that server's
-// changes.
-func (pr *Primary) overtake(apex []byte, peer netip.AddrPort, serial uint32, followed bool) {
-	r, name := pr.Settings.Zones(), wire.NameString(apex)
-	if r.Secondary(apex) || pr.Settings.GuardFor(peer) != nil || name == pr.Settings.Config().Catalog.Produce {
-		return
+// logAhead logs the first zone in which a secondary ignores our changes.
+func (pr *Primary) logAhead(apex []byte, peer netip.AddrPort, serial uint32) {
+	if _, logged := pr.loggedAhead.LoadOrStore(peer, nil); !logged {
+		pr.Log.Warn("secondary has a newer zone version and is ignoring local changes: check whether it was promoted to primary",
+			"event", "secondary-ahead",
+			"secondary", peer, "zone", wire.NameString(apex), "serial", serial, "remedy", "see geodns status --peers")
 	}
-	if pr.Settings.IsMemberKey(pr.notifyKey(peer)) {
-		return // members compare their histories; see package role
-	}
-	if !followed {
-		defer pr.briefer.late(apex, peer)()
-	}
-	if pr.store.New && !followed && pr.store.StoresUpdates(apex) {
-		pr.diverge(apex, peer, serial)
-		return
-	}
-	if !pr.store.New || followed || r.Zone(apex).Strict {
-		if _, logged := pr.overtaken.LoadOrStore(peer.String(), nil); !logged {
-			pr.Log.Warn("secondary has a newer zone version and is ignoring local changes: check whether it was promoted to primary",
-				"event", "secondary-ahead",
-				"secondary", peer, "zone", name, "serial", serial, "remedy", "see geodns status --peers")
-		}
-		return
-	}
-	if _, done := pr.overtaken.LoadOrStore(peer.String()+" "+name, nil); done {
-		return
-	}
-	pr.raiseSerial(apex, peer, serial, fmt.Sprintf("%s had serial %d", peer, serial))
 }
 
-// notifyKey returns the key of a configured secondary, or "".
-func (pr *Primary) notifyKey(peer netip.AddrPort) string {
-	for _, p := range pr.Settings.Zones().All.Notify {
-		if p.Addr == peer {
-			return p.Key
-		}
-	}
-	return ""
-}
-
-// raiseSerial republishes a zone with a serial newer than the secondary's.
-func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, note string) {
+// raiseSerial republishes a zone with a serial newer than the secondary's. It returns false if that fails.
+func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32) bool {
 	name := wire.NameString(apex)
 	var raised uint32
 	err := pr.Publisher.Edit(apex, publish.KindSerial, func(cur *zone.Zone) []publish.Version {
@@ -74,18 +42,24 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 			return nil
 		}
 		raised = next.Serial()
+		note := fmt.Sprintf("%s had serial %d", peer, serial)
+		if serial == cur.Serial() {
+			note = zonestore.NoteDiverged
+		}
 		return []publish.Version{{Zone: next, Changes: changes, Note: note}}
 	})
 	switch {
+	case errors.Is(err, publish.ErrHeld):
 	case err != nil:
 		pr.Log.Error("cannot raise the zone serial above the secondary's", "event", "serial-raise-failed",
 			"zone", name, "secondary", peer, "serial", serial, "error", err)
 	case raised != 0:
-		pr.Log.Warn("serial raised because a secondary was ignoring local changes: the local store may have been lost",
+		pr.Log.Warn("serial raised because a secondary was ignoring local changes: the zone has moved here, or the store was lost",
 			"event", "serial-raised", "zone", name, "secondary", peer, "had", serial, "serial", raised,
 			"remedy", "if the store was lost, check the drains with geodns status: "+
 				"they are recovered only from secondaries whose key is in transfer.decisions")
 	}
+	return err == nil
 }
 
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
@@ -94,7 +68,8 @@ const replacedShown = 24 * time.Hour
 func replacedRemedy(zone string, theirs uint32) string {
 	cli := control.OnPrimary()
 	return `if another server is the primary now, see "When the old primary returns" in docs/unlisted.md; ` +
-		"otherwise, run " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on the secondary, " +
+		"otherwise, look for missing records with " + digCommand(netip.AddrPort{}, zone) + " if a secondary still has that serial, " +
+		"or with " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on a geodns secondary, " +
 		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
 }
 
@@ -108,13 +83,17 @@ type replacement struct {
 // because a former primary coming back online is indistinguishable from the current primary
 // restored from a backup, which must be able to publish.
 func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
-	if _, err := pr.DivergenceError(apex); err != nil {
-		return // the operator is deliberately resolving a divergence
-	}
 	if pr.Settings.Secondary(apex) {
 		return // this server has lost its role meanwhile, so its version reaches no secondary
 	}
-	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{theirs, ours, time.Now()} })
+	before := pr.zones.Edit(apex, func(z *zoneState) {
+		if z.reported != (optionalSerial{theirs, true}) {
+			*z = zoneState{replacement{theirs, ours, time.Now()}, optionalSerial{theirs, true}}
+		}
+	})
+	if before.reported == (optionalSerial{theirs, true}) {
+		return
+	}
 	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
 		"event", "secondary-version-replaced",
 		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy(wire.NameString(apex), theirs))
@@ -135,19 +114,49 @@ func (pr *Primary) forgetReplacements() {
 	}
 }
 
-// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours. It only
-// trusts configured secondaries, not those found in NS records.
+// copiesAhead returns the copies that an edit would have to pass. It returns none if one of them must never be passed.
+func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
+	leads := pr.watcher.Leads(z.Apex())
+	for _, c := range pr.ledger.copies(z.Apex()) {
+		if c.unpolled && c.ahead && pr.Settings.Zones().Zone(z.Apex()).Notifies(c.peer) {
+			leads = append(leads, converge.Lead{Peer: c.peer, Serial: c.serial.n})
+		}
+	}
+	for _, l := range leads {
+		// What concerns only a first sighting has been done, so each copy counts as a follower's.
+		switch decidePassing(pr.gatherFacts(z, seenCopy{peer: l.Peer, serial: optionalSerial{l.Serial, true}, followed: true})) {
+		case neverPass:
+			return nil
+		case passByEdit:
+			list = append(list, l)
+		default:
+		}
+	}
+	return list
+}
+
+// NewerSerial implements publish.Secondaries.
 func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
-	if wire.NameString(apex) == pr.Settings.Config().Catalog.Produce {
+	z := pr.Publisher.Serving(apex)
+	if z == nil {
 		return 0, false
 	}
-	serial, jumped, newer := pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
-	// A serial from passSerial bridges the time until the secondary is polled.
-	if x, z := pr.zones.Get(apex), pr.Publisher.Serving(apex); !newer && z != nil &&
-		pr.briefer.decides(apex, x.briefedBy) && wire.NewerSerial(x.briefed, z.Serial()) {
-		serial, newer = x.briefed, true
+	var lead uint32
+	for _, l := range pr.copiesAhead(z) {
+		lead = max(lead, l.Serial-z.Serial())
 	}
-	return serial, newer && !pr.mayBeSuccessors(apex, serial, jumped)
+	return z.Serial() + lead, lead > 0
+}
+
+// Ceiling implements publish.Secondaries.
+func (pr *Primary) Ceiling(z *zone.Zone) (c publish.Ceiling) {
+	for _, l := range pr.copiesAhead(z) {
+		c.Reached = c.Reached || l.Serial == z.Serial()+1
+		c.MemberAhead = c.MemberAhead || pr.isMember(l.Peer)
+	}
+	// The mark also protects a copy whose secondary has been away since the start.
+	c.Reached = c.Reached || pr.diverged.serial(z.Apex()) == optionalSerial{z.Serial() + 1, true}
+	return c
 }
 
 // Members is the other servers in fleet.servers. member.Member implements it.
@@ -158,32 +167,74 @@ type Members interface {
 	BeginUpdate(zone string) (acknowledge func() error)
 }
 
-// mayBeSuccessors reports whether a secondary's serial may be that of a member which was promoted without
-// this server's knowledge. Passing it would undo the jump that fences this server.
-func (pr *Primary) mayBeSuccessors(apex []byte, serial uint32, jumped time.Time) bool {
-	z := pr.Publisher.Serving(apex)
-	if pr.Members == nil || z == nil || !isTakeoverAhead(serial, z) {
+// isChallenged reports whether another member may have been promoted without this server's knowledge.
+func (pr *Primary) isChallenged(z *zone.Zone) bool {
+	if pr.Members == nil {
 		return false
 	}
+	var jumped time.Time
+	var memberJumped, memberFarAhead bool
+	for _, l := range pr.watcher.Leads(z.Apex()) {
+		if pr.Settings.GuardFor(l.Peer) == nil {
+			jumped = due.Later(jumped, l.Jumped)
+		}
+		if pr.Settings.Config().Fleet.IsMember(l.Peer) {
+			memberJumped = memberJumped || !l.Jumped.IsZero()
+			memberFarAhead = memberFarAhead || isTakeoverLead(int32(l.Serial-z.Serial()))
+		}
+	}
 	// A member's serial is better evidence than its report, which may be outdated.
-	ofMembers, memberJumped, _ := pr.watcher.Newest(apex, pr.Settings.Config().Fleet.IsMember)
-	memberHasLeft := !memberJumped.IsZero() && isTakeoverAhead(ofMembers, z)
-	return memberHasLeft || !pr.Members.Unchallenged(jumped)
+	return (memberJumped && memberFarAhead) || !pr.Members.Unchallenged(jumped)
 }
 
-// isTakeoverAhead reports whether a serial is so far ahead of z that a takeover explains it better than edits do.
-func isTakeoverAhead(serial uint32, z *zone.Zone) bool {
-	return wire.NewerSerial(serial, z.Serial()) && serial-z.Serial() > publish.TakeoverLead/2
+// serialToWrite returns the lowest serial that passes theirs, and that of every other secondary.
+func (pr *Primary) serialToWrite(apex []byte, theirs uint32) uint32 {
+	if newest, ok := pr.NewerSerial(apex); ok && wire.NewerSerial(newest, theirs) {
+		return newest + 1
+	}
+	return theirs + 1
+}
+
+// aheadRemedy says how to pass the serial of a secondary that was not promoted.
+func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) string {
+	apex := []byte(zonefile.Apex(name))
+	if pr.isCatalog(apex) {
+		return "raise the catalog's serial with geodns reload --force"
+	}
+	return fmt.Sprintf("save its version with %s, then raise the serial in the zone file here to %d or more",
+		digCommand(peer, name), pr.serialToWrite(apex, theirs))
+}
+
+// ceilingWarnings lists the zones that have no serial left below a secondary's.
+func (pr *Primary) ceilingWarnings() (list []problem.Problem) {
+	for s := range pr.World.Load().Zones.Each {
+		if s.Zone == nil || pr.isCatalog(s.Apex()) {
+			continue
+		}
+		name, next := wire.NameString(s.Apex()), s.Zone.Serial()+1
+		leads := pr.copiesAhead(s.Zone)
+		i := slices.IndexFunc(leads, func(l converge.Lead) bool { return l.Serial == next })
+		if i < 0 {
+			continue
+		}
+		text := fmt.Sprintf("%s has no serial left below serial %d on %s: drains, ALIAS addresses and new signatures wait, "+
+			"and failovers reach only the servers in fleet.servers", name, next, leads[i].Peer)
+		remedy := "unless another server is the primary now, " + pr.aheadRemedy(leads[i].Peer, name, next)
+		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: name, Text: text, Remedy: remedy})
+	}
+	return list
 }
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.
 func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 	s := pr.watcher.Status(plain.MaxListed)
 	list = differing(s.Peers)
+	anyAhead := false
 	for i := range s.Peers {
 		p := &s.Peers[i]
+		anyAhead = anyAhead || p.Ahead > 0
 		ahead := slices.IndexFunc(p.List, func(z control.PeerZone) bool {
-			// give overtake time to raise the serial
+			// a new store raises most serials by itself
 			return z.State == control.PeerAhead && (!pr.store.New || now.Sub(z.Since) > control.PeerGracePeriod)
 		})
 		if ahead < 0 {
@@ -191,22 +242,29 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 		}
 		z := &p.List[ahead]
 		text := fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; "+
-			"local serial %d) and is ignoring local changes: drains and failovers are not replicated. "+
+			"local serial %d) and is ignoring local changes, including drains and failovers. "+
 			"A file edit, update or rollback here would overwrite the newer version. "+
 			"If that server was promoted to primary, "+
 			"make this server its secondary (see \"When the old primary returns\" in docs/unlisted.md); "+
-			"if not, save its version with %s there, then raise the serials in the zone files here",
-			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours, control.OnPrimary().CommandOn("zone export", z.Zone))
+			"if not, %s",
+			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
+			pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
+		if p.Ahead > 1 {
+			text += "; geodns status --peers has the serials for the other zones"
+		}
 		if pr.OnlyFromNS(p.Address) {
 			text += `; if it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses`
 		}
 		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
 	}
+	if anyAhead {
+		list = append(list, pr.ceilingWarnings()...)
+	}
 	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
 		apex, r := []byte(key), z.replaced
 		if pr.HasZone(apex) && !pr.Settings.Secondary(apex) {
 			name := wire.NameString(apex)
-			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes", r.ours, name, r.theirs)
+			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding any changes that only that copy had", r.ours, name, r.theirs)
 			list = append(list, problem.Problem{
 				Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, r.theirs),
 			})

@@ -93,7 +93,7 @@ func TestSuccessorsSerialIsNotPassed(t *testing.T) {
 				s.setSerials(c.then)
 				time.Sleep(c.after)
 				want := max(c.then.member, c.then.outside)
-				if serial, passes := pr.NewerSerial(apex); serial != want || passes != c.passes {
+				if serial, passes := pr.NewerSerial(apex); passes != c.passes || (passes && serial != want) {
 					t.Errorf("NewerSerial() = %d, %t, want %d, %t", serial, passes, want, c.passes)
 				}
 			})

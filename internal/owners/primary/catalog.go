@@ -28,6 +28,7 @@ const ByCatalog = "catalog"
 // a shortcut; tests compare the results.
 type Catalog struct {
 	*owners.Parts
+	pr       *Primary
 	store    *persist.Store
 	outdated due.Signal
 	held     atomic.Pointer[problem.Problem] // why the newest version was refused
@@ -50,8 +51,40 @@ func (ct *Catalog) Rebuild() {
 	ct.Refresh()
 }
 
-// Produce updates the catalog of local zones. If force is set, it ignores shrink-limit.
-func (ct *Catalog) Produce(force bool) { ct.produce(force, nil) }
+// Produce updates the catalog of local zones. If force is set, it ignores shrink-limit, and passes the secondaries' serials.
+func (ct *Catalog) Produce(force bool) {
+	ct.produce(force, nil)
+	if force {
+		ct.passSecondaries()
+	}
+}
+
+func (ct *Catalog) passSecondaries() {
+	ct.mu.Lock()
+	defer ct.mu.Unlock()
+	if ct.name == "" {
+		return
+	}
+	if z := ct.Publisher.Serving([]byte(zonefile.Apex(ct.name))); z != nil {
+		for _, l := range ct.pr.copiesAhead(z) {
+			ct.pr.raiseSerial(z.Apex(), l.Peer, l.Serial)
+		}
+	}
+}
+
+// nextSerial returns the lowest serial for the version after old, which may be nil. The clock passes the serials
+// that a restored store has forgotten. A member goes on counting, or a replaced primary could pass its successor's jump.
+func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
+	now := uint32(time.Now().Unix())
+	if old == nil {
+		return now
+	}
+	next := ct.pr.serialToWrite(old.Apex(), old.Serial())
+	if ct.Settings.Config().Fleet.Self == "" && wire.NewerSerial(now, next) {
+		return now
+	}
+	return next
+}
 
 // AcceptRemoval updates the catalog, and ignores shrink-limit if the catalog loses no zone but this one.
 func (ct *Catalog) AcceptRemoval(apex []byte) { ct.produce(false, apex) }
@@ -97,16 +130,12 @@ func (ct *Catalog) produce(force bool, confirmed []byte) {
 		old, _ = ct.store.DB.LoadZone(apex) // on error, start a new catalog
 	}
 	list := ct.members(r, slices.Concat(ct.Dir.TakeZones(), ct.inherited()))
-	var serial uint32
-	if old == nil {
-		if len(list) == 0 {
-			// Don't publish an empty catalog: if an earlier version had members, its consumers
-			// would remove all of those zones.
-			return
-		}
-		serial = uint32(time.Now().Unix())
+	if old == nil && len(list) == 0 {
+		// Don't publish an empty catalog: if an earlier version had members, its consumers
+		// would remove all of those zones.
+		return
 	}
-	z, changes, err := catalog.Make(old, apex, serial, list)
+	z, changes, err := catalog.Make(old, apex, ct.nextSerial(old), list)
 	if err == nil && served == nil {
 		z, changes, err = ct.passUnstored(z, changes)
 	}
@@ -157,7 +186,7 @@ func (ct *Catalog) extend(served *zone.Zone, r *settings.Zones) bool {
 		return false
 	}
 	added, ct.unserved = append(added, ct.unserved...), nil
-	z, changes := catalog.Add(served, ct.members(r, added))
+	z, changes := catalog.Add(served, ct.nextSerial(served), ct.members(r, added))
 	ct.complete = z
 	if z != nil && z != served {
 		ct.install(z, []*zone.Changeset{changes})
@@ -196,6 +225,7 @@ func (ct *Catalog) inherited() (names []string) {
 
 // install serves a new version, which gets a stamp in fleet.servers.
 func (ct *Catalog) install(z *zone.Zone, steps []*zone.Changeset) {
+	ct.pr.Numbered(z)
 	ct.Publisher.Install(z, steps, zonestore.FromCommand, ByCatalog, nil)
 	if ct.complete == z {
 		ct.complete = ct.Publisher.Serving(z.Apex())

@@ -70,23 +70,15 @@ func gatherKeys(z *transfer.Zone, p notify.Peer) []string {
 
 // adoptGathered adopts a secondary's failover decisions.
 func (pr *Primary) adoptGathered(apex []byte, serial uint32, records []wire.RR, from netip.AddrPort) error {
-	pr.passSerial(apex, from, serial)
+	pr.judgeBriefedSerial(apex, from, serial)
 	return pr.Conditions.Adopt(apex, records, from.Addr().String())
 }
 
-// passSerial raises a zone's serial above a secondary's if the store was lost. Otherwise decisions and
-// drains might be published under a serial that the secondary already has, and never be transferred.
-// A serial that stays ahead is noted, so that publishing them does not replace that version.
-func (pr *Primary) passSerial(apex []byte, from netip.AddrPort, serial uint32) {
-	switch z := pr.Publisher.Serving(apex); {
-	case z == nil || serial == 0:
-	case wire.NewerSerial(serial, z.Serial()):
-		pr.zones.Edit(apex, func(x *zoneState) { x.briefedBy, x.briefed = from, serial })
-		if pr.store.New {
-			pr.overtake(apex, from, serial, false)
-		}
-	case pr.store.New:
-		pr.checkSerial(apex, from, serial)
+// judgeBriefedSerial acts on a secondary's serial before its decisions and drains are published. Otherwise they might get
+// a serial that the secondary already has, and never be transferred, or replace a version that is ahead.
+func (pr *Primary) judgeBriefedSerial(apex []byte, from netip.AddrPort, serial uint32) {
+	if z := pr.Publisher.Serving(apex); z != nil && serial != 0 && (pr.store.New || wire.NewerSerial(serial, z.Serial())) {
+		pr.judgeSighting(apex, sighting{peer: from, serial: serial, source: byBriefing})
 	}
 }
 

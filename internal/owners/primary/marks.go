@@ -1,26 +1,39 @@
 package primary
 
 import (
-	"errors"
 	"strconv"
+	"strings"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
-	"geodns/internal/zonestore"
 )
 
 // serialMarks are stored marks that hold the serial of a secondary's copy.
-type serialMarks struct{ *persist.Marks }
+type serialMarks struct {
+	*persist.Marks
+	// prefix begins each value. It lets two meanings that exclude each other share the room of one kind.
+	prefix string
+}
 
 func (m serialMarks) serial(apex []byte) optionalSerial {
 	mark, _ := m.Get(wire.NameString(apex))
-	n, err := strconv.ParseUint(mark.Value, 10, 32)
-	return optionalSerial{uint32(n), err == nil}
+	digits, found := strings.CutPrefix(mark.Value, m.prefix)
+	n, err := strconv.ParseUint(digits, 10, 32)
+	return optionalSerial{uint32(n), found && err == nil}
 }
 
 func (m serialMarks) setSerial(apex []byte, serial uint32) {
-	m.Set(wire.NameString(apex), persist.Mark{Value: strconv.FormatUint(uint64(serial), 10)})
+	m.Set(wire.NameString(apex), persist.Mark{Value: m.prefix + strconv.FormatUint(uint64(serial), 10)})
+}
+
+// raiseTo sets a zone's mark, and returns false if that has this serial or a newer one already.
+func (m serialMarks) raiseTo(apex []byte, serial uint32) bool {
+	if was := m.serial(apex); was.ok && !wire.NewerSerial(serial, was.n) {
+		return false
+	}
+	m.setSerial(apex, serial)
+	return true
 }
 
 func (m serialMarks) apexes() (list [][]byte) {
@@ -39,18 +52,9 @@ func (pr *Primary) clearPassedMarks(apex []byte) {
 		info, err := pr.store.DB.Zone(apex)
 		return err == nil && wire.NewerSerial(info.Newest.Serial, theirs.n)
 	}
-	if passed(pr.recovered.serial(apex)) {
-		pr.recovered.Clear(wire.NameString(apex))
+	for _, marks := range []serialMarks{pr.recovered, pr.diverged, pr.movedIn} {
+		if passed(marks.serial(apex)) {
+			marks.Clear(wire.NameString(apex))
+		}
 	}
-	// While the journal has that serial, the mark keeps Changes from applying it to a secondary's other records.
-	if theirs := pr.diverged.serial(apex); passed(theirs) && !pr.inJournal(apex, theirs.n) {
-		pr.diverged.Clear(wire.NameString(apex))
-	}
-}
-
-// inJournal reports whether the journal may have a change that starts at a serial.
-func (pr *Primary) inJournal(apex []byte, serial uint32) bool {
-	found := errors.New("found")
-	err := pr.store.DB.Journal(apex, serial, func(*zonestore.Change) error { return found })
-	return !errors.Is(err, zonestore.ErrNotFound)
 }

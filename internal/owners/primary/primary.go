@@ -1,6 +1,8 @@
 // Package primary owns this server's dealings with its secondaries and with clients that send
 // updates: NOTIFY, watching serials, the catalog, and recovery when a secondary knows more.
 //
+// decidePassing has the rules for a secondary whose copy comes from another history, and ledger has the evidence.
+//
 // A returning server fetches a report.Briefing from its peers, with failback timers, ramps and
 // drains. Drains count only from a copy that is newer than the stored version.
 package primary
@@ -11,10 +13,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
@@ -24,6 +26,7 @@ import (
 	"geodns/internal/owners"
 	"geodns/internal/owners/aliases"
 	"geodns/internal/owners/persist"
+	"geodns/internal/owners/settings"
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/converge"
@@ -49,11 +52,18 @@ type Primary struct {
 	briefer  *briefer
 	zones    owners.Notes[zoneState]
 	diverged serialMarks
+	// movedIn holds a serial that is ahead because the zone has moved here.
+	movedIn serialMarks
 	// recovered keeps a restart from recovering the same drains again, which would undo the commands given since.
 	recovered serialMarks
 
+	ledger       ledger
+	failedLooks  failedLooks
+	atStart      *settings.Zones
+	notedSerials func() map[string]uint32 // see persist.Store.Serials
+
 	reconfigured due.Signal
-	overtaken    sync.Map // the secondaries that overtake has dealt with
+	loggedAhead  sync.Map // the secondaries that logAhead has logged
 
 	// For "ns" in transfer.notify. moves counts the changes of hosts and routes, and moved signals them.
 	hosts  *hostTable
@@ -68,18 +78,18 @@ type Primary struct {
 
 // zoneState is what is known of a local zone's versions on its secondaries.
 type zoneState struct {
-	// unsent is a serial that has not been transferred yet.
-	unsent optionalSerial
-	// briefed is a newer serial from a secondary's decisions or briefing, and briefedBy its source.
-	briefed   uint32
-	briefedBy netip.AddrPort
-	replaced  replacement
+	replaced replacement
+	// reported is the last serial that Overtook has warned about. Several secondaries may have it.
+	reported optionalSerial
 }
 
 type optionalSerial struct {
 	n  uint32
 	ok bool
 }
+
+// recheckDelay is converge.Options.Recheck.
+const recheckDelay = 15 * time.Second
 
 // New returns a Primary. It must be called before the zones are loaded, which may give them new
 // serials.
@@ -88,17 +98,22 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	pr.hosts = newHostTable(hostSources{
 		wanted: pr.followedHosts, local: pr.localAddresses, ask: aliases.Asker(pr.Settings), changed: pr.nameServersMoved,
 	})
-	pr.Catalog = &Catalog{Parts: parts, store: store, outdated: due.NewSignal()}
+	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
-	pr.diverged = serialMarks{store.Marks(persist.Diverged)}
-	pr.recovered = serialMarks{store.Marks(persist.Recovered)}
+	pr.diverged = serialMarks{Marks: store.Marks(persist.Diverged)}
+	pr.movedIn = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
+	pr.recovered = serialMarks{Marks: store.Marks(persist.Recovered)}
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
+	pr.atStart = pr.Settings.Zones()
+	pr.notedSerials = sync.OnceValue(store.Serials)
+	pr.ledger.restore(store.KeepSent(pr.encodeLedger))
 	pr.briefer = newBriefer(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})
 	pr.watcher = converge.New(converge.Options{
-		Peers: pr, Notifier: pr.notifier, Ahead: pr.overtake, OnNoLongerAhead: func() { pr.Publisher.State.Refresh() }, Log: pr.Log,
+		Peers: pr, Notifier: pr.notifier, OnNoLongerAhead: func() { pr.Publisher.State.Refresh() }, Log: pr.Log,
+		IsCopy: pr.Settings.Secondary, Recheck: recheckDelay,
 	})
 	pr.updater = update.NewUpdater(pr.applyUpdates, func(apex []byte, updates int, err error) {
 		if !errors.Is(err, publish.ErrHeld) {
@@ -168,9 +183,9 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 // Served announces a new version.
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
+	behind := pr.recordVersion(z)
 	pr.announce(z)
 	pr.clearPassedMarks(z.Apex())
-	_, behind := pr.NewerSerial(z.Apex())
 	pr.watcher.Published(z.Apex(), z.Serial())
 	if pr.moves.Load() != moves {
 		pr.moved.Wake() // these calls may have undone the work of reloadPeers
@@ -190,31 +205,29 @@ func (pr *Primary) Gone(apex []byte) {
 
 // Watched implements converge.Peers. The secondaries of a local zone are the servers that get NOTIFY.
 func (pr *Primary) Watched(apex []byte) []converge.Peer {
-	if z := pr.Publisher.Serving(apex); z != nil && !pr.Settings.Secondary(apex) {
+	switch z := pr.Publisher.Serving(apex); {
+	case z == nil:
+		return nil
+	case !pr.Settings.Secondary(apex):
 		return pr.newSelector().peers(z)
+	case pr.Settings.FromMembers(apex), pr.isCatalog(apex):
+		return nil // the fleet's primary watches them
 	}
-	return nil
+	return pr.outsidePeers(apex)
 }
 
 // Poll implements converge.Peers.
 func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetch.SOAResult, error) {
 	seen, err := pr.askSecondary(ctx, p, apex)
-	if err == nil {
-		pr.zones.Edit(apex, func(z *zoneState) {
-			if z.briefedBy == p.Addr && z.briefed != seen.Serial {
-				z.briefedBy, z.briefed = netip.AddrPort{}, 0
-			}
-		})
-		pr.checkSerial(apex, p.Addr, seen.Serial)
+	if err == nil || fetch.CauseOf(err) == fetch.Denied {
+		pr.failedLooks.forgetPeer(p.Addr)
 	}
+	pr.recordAnswer(apex, p.Addr, byPoll, seen, err)
 	return seen, err
 }
 
 // Changes implements send.Journal.
 func (pr *Primary) Changes(apex []byte, from uint32, f func(*send.Change) error) error {
-	if pr.diverged.serial(apex) == (optionalSerial{from, true}) {
-		return errors.New(zonestore.NoteDiverged)
-	}
 	return pr.store.DB.Journal(apex, from, func(c *zonestore.Change) error {
 		if c.NeedsFullTransfer() {
 			return errors.New(c.Note)
@@ -256,6 +269,7 @@ func (pr *Primary) applyUpdates(apex []byte, edit func(*zone.Zone) []publish.Ver
 	if pr.store.DB == nil {
 		return cmp.Or(pr.store.Err, persist.ErrNone) // an acknowledged update must never be lost
 	}
+	pr.lookBeforeUpdate(apex)
 	program := func() *steer.Program { return pr.World.Load().Zones.Get(apex).Program() }
 	before := program()
 	err := pr.Publisher.Edit(apex, publish.KindUpdate, edit)

@@ -79,7 +79,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	var behind []*report.Briefing
 	theirs := map[*world.Served]health.Drains{}
 	for apex, x := range best {
-		b.pr.passSerial(x.Apex, x.From, x.Serial)
+		b.pr.judgeBriefedSerial(x.Apex, x.From, x.Serial)
 		s := b.World.Load().Zones.Get(x.Apex)
 		name := wire.NameString(x.Apex)
 		if s == nil || s.Zone == nil || s.Steering == nil {

@@ -188,7 +188,10 @@ func (a *archive) addTree(path string) error {
 // taken out of routing, which a restore would make false.
 func (a *archive) omits(path string) bool {
 	c := a.config
-	omitted := []string{c.Dnstap.File, c.NameFile(), c.Store + ".answers", c.Store + ".notified", cmp.Or(c.Store, c.Control) + ".withdrawn"}
+	omitted := []string{
+		c.Dnstap.File, c.NameFile(), c.Store + ".answers", c.Store + ".notified", c.Store + ".sent",
+		cmp.Or(c.Store, c.Control) + ".withdrawn",
+	}
 	return slices.Contains(omitted, path)
 }
 

@@ -34,6 +34,7 @@ type Peers interface {
 // Notifier repeats notifications. notify.Notifier implements it.
 type Notifier interface {
 	// Resend is called when an unresponsive peer recovers, for each zone that is stale or missing there.
+	// It is also called, at a slow pace, while a peer stays behind.
 	Resend(apex []byte, peer netip.AddrPort)
 	// RetryUnanswered is called whenever a peer answers with an outdated serial.
 	RetryUnanswered(apex []byte, peer netip.AddrPort)
@@ -43,11 +44,14 @@ type Notifier interface {
 type Options struct {
 	Peers    Peers
 	Notifier Notifier // may be nil
-	// Ahead, if not nil, is called when a peer serves a newer serial than ours. followed is true if
-	// the peer has served our serial or an older one since startup.
-	Ahead func(apex []byte, peer netip.AddrPort, serial uint32, followed bool)
 	// OnNoLongerAhead, if not nil, is called when a peer is no longer ahead.
 	OnNoLongerAhead func()
+	// IsCopy, if not nil, reports whether a zone comes from another primary. A peer may lack such a zone, or have it
+	// sooner, so it is reported only while it is behind.
+	IsCopy func(apex []byte) bool
+	// Recheck, if not zero, is when other software is polled once more after a version has arrived. If NSD stops before it
+	// has saved that version, it returns with the previous one, and ignores NOTIFY.
+	Recheck time.Duration
 	// Log, if not nil, records peers that stop responding, recover or lose a zone.
 	Log *slog.Logger
 
@@ -64,6 +68,9 @@ func (o Options) withDefaults() Options {
 	o.SweepRate = cmp.Or(o.SweepRate, DefaultSweepRate)
 	o.Period = cmp.Or(o.Period, DefaultPeriod)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.IsCopy == nil {
+		o.IsCopy = func([]byte) bool { return false }
+	}
 	return o
 }
 
@@ -96,6 +103,9 @@ const (
 	// missingGrace is how long a zone may be missing without a warning. A new catalog member is
 	// missing until the peer has transferred the catalog.
 	missingGrace = 10 * time.Second
+	// A peer that stays behind is notified again after firstReminder. The interval then grows with the lag, up to maxReminder.
+	firstReminder = 10 * time.Second
+	maxReminder   = 10 * time.Minute
 	// warnInterval is the minimum interval between warnings about a peer's missing zones.
 	warnInterval = time.Minute
 	// maxSamples is the number of recent samples used to compute a peer's percentiles.

@@ -49,8 +49,8 @@ func TestReturned(t *testing.T) {
 				t.Errorf("NOTIFYs after the peer returned = %v, want one for each zone", got)
 			}
 			h.sleep(time.Hour)
-			if got := take(); len(got) != 0 {
-				t.Errorf("later NOTIFYs = %v, want none", got)
+			if got := take(); len(got) != 2 || got["a. 192.0.2.1"] < 6 || got["a. 192.0.2.1"] > 20 {
+				t.Errorf("NOTIFYs in the next hour = %v, want 6 to 20 for each zone that stays behind", got)
 			}
 		}
 		h.change(func() { s[0].dead = true })

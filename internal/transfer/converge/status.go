@@ -38,6 +38,7 @@ func (w *Watcher) Status(limit int) control.Peers {
 		slices.Sort(samples[i])
 		p.Convergence.P50, p.Convergence.P99 = percentile(samples[i], 50), percentile(samples[i], 99)
 	}
+	s.Peers = slices.DeleteFunc(s.Peers, func(p control.Peer) bool { return p.Zones == 0 })
 	slices.SortFunc(s.Peers, func(a, b control.Peer) int {
 		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), netip.MustParseAddrPort(a.Address).Compare(netip.MustParseAddrPort(b.Address)))
 	})
@@ -79,6 +80,10 @@ func (w *Watcher) status(limit int) (control.Peers, [][]time.Duration) {
 	}
 	wrong := map[*control.Peer][]*pair{}
 	for _, p := range w.ring {
+		if p.zone.isCopy && (!p.known || p.state(now) != control.PeerBehind) {
+			s.Pairs--
+			continue
+		}
 		to := index[p.peer]
 		if p.count(to, now) {
 			wrong[to] = append(wrong[to], p)

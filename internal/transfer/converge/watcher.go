@@ -55,6 +55,7 @@ func (w *Watcher) Served(apex []byte, serial uint32) { w.serves(apex, serial, fa
 
 func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
 	peers := w.o.Peers.Watched(apex)
+	isCopy := w.o.IsCopy(apex)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -68,7 +69,7 @@ func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
 	if news {
 		z.append(serial, now)
 	}
-	w.setPeers(z, peers)
+	w.setPeers(z, peers, isCopy)
 	if news {
 		for _, p := range z.pairs {
 			w.change(p, func() { p.published(fresh, now) })
@@ -126,9 +127,10 @@ func (w *Watcher) ReloadPeers() {
 	w.mu.Unlock()
 	for _, z := range all {
 		peers := w.o.Peers.Watched(z.apex)
+		isCopy := w.o.IsCopy(z.apex)
 		w.mu.Lock()
 		if w.zones[string(z.apex)] == z {
-			w.setPeers(z, peers)
+			w.setPeers(z, peers, isCopy)
 			w.plan(z, time.Now())
 		}
 		w.mu.Unlock()
@@ -137,7 +139,11 @@ func (w *Watcher) ReloadPeers() {
 }
 
 // setPeers updates a zone's pairs, preserving the state of existing ones.
-func (w *Watcher) setPeers(z *zoneState, peers []Peer) {
+func (w *Watcher) setPeers(z *zoneState, peers []Peer, isCopy bool) {
+	if z.isCopy != isCopy {
+		w.setPeers(z, nil, z.isCopy) // they followed another primary
+		z.isCopy = isCopy
+	}
 	old := z.pairs
 	z.pairs = make([]*pair, 0, len(peers))
 	for _, named := range peers {
@@ -381,7 +387,7 @@ func (w *Watcher) ask(ctx context.Context, p *pair, target Peer) {
 // must run without the lock.
 func (w *Watcher) outcome(p *pair, seen fetch.SOAResult, err error, now time.Time) (news []func()) {
 	kind, why := classify(err)
-	if kind != answer {
+	if kind != answer && !p.zone.isCopy {
 		p.peer.errors++
 		p.peer.lastError, p.peer.lastAt = why, now
 	}
@@ -423,28 +429,14 @@ func (w *Watcher) outcome(p *pair, seen fetch.SOAResult, err error, now time.Tim
 			p.reason = why
 		}
 	})
-	if p.differs.Equal(now) {
+	if p.differs.Equal(now) && !p.zone.isCopy {
 		news = append(news, w.logDifference(p)...)
 	}
 	if ahead && p.ahead.IsZero() && w.o.OnNoLongerAhead != nil {
 		news = append(news, w.o.OnNoLongerAhead)
 	}
 	w.reschedule(p, progress, now)
-	// A recovered peer has missed NOTIFYs, and its next refresh may be hours away.
-	if back := p.peer.back; w.o.Notifier != nil && !back.IsZero() && !p.returned.Equal(back) {
-		p.returned = back
-		if !p.behind().IsZero() {
-			news = append(news, func() { w.o.Notifier.Resend(p.zone.apex, p.peer.addr) })
-		}
-	}
-	if w.o.Notifier != nil && kind == answer && !p.behindSince.IsZero() {
-		news = append(news, func() { w.o.Notifier.RetryUnanswered(p.zone.apex, p.peer.addr) })
-	}
-	followed := p.followed
-	if w.o.Ahead != nil && kind == answer && p.ahead.Equal(now) {
-		news = append(news, func() { w.o.Ahead(p.zone.apex, p.peer.addr, seen.Serial, followed) })
-	}
-	return news
+	return append(news, w.repeatNotify(p, err, now)...)
 }
 
 // unanswered puts an unresponsive peer into backoff and returns the failed poll to the front of its
@@ -473,6 +465,9 @@ func (w *Watcher) reschedule(p *pair, progress bool, now time.Time) {
 	}
 	if !p.needsPoll() {
 		p.pause = 0
+		if progress && p.match == fetch.SerialOnly && w.o.Recheck > 0 {
+			w.agenda.Set(&p.Item, now.Add(w.o.Recheck))
+		}
 		return
 	}
 	if progress || p.pause == 0 {

@@ -319,18 +319,23 @@ func TestSerials(t *testing.T) {
 // may just have a version that we lost.
 func TestAheadAfterFollowing(t *testing.T) {
 	var heard []string
-	o := Options{Ahead: func(_ []byte, _ netip.AddrPort, serial uint32, followed bool) {
-		heard = append(heard, fmt.Sprint(serial, followed))
-	}}
-	run(t, 1, o, func(h *house, s []*server) {
+	run(t, 1, Options{}, func(h *house, s []*server) {
+		listen := func() {
+			for _, l := range h.Leads(zoneA) {
+				heard = append(heard, fmt.Sprint(l.Serial, !l.Jumped.IsZero()))
+			}
+		}
 		s[0].serial = 5
 		h.Served(zoneA, 3)
 		h.sleep(time.Second)
+		listen()
 		h.change(func() { s[0].serial = 7 })
 		h.Published(zoneA, 7)
 		h.sleep(time.Minute)
+		listen()
 		h.change(func() { s[0].serial = 9 })
 		h.sleep(6 * time.Minute)
+		listen()
 		if want := []string{"5 false", "9 true"}; !slices.Equal(heard, want) {
 			t.Errorf("heard %q, want %q", heard, want)
 		}

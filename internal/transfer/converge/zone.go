@@ -18,6 +18,7 @@ type zoneState struct {
 	// version served here.
 	versions []version
 	pairs    []*pair
+	isCopy   bool // see Options.IsCopy
 }
 
 // version is one version of a zone, or several consecutive versions merged into one entry with the
@@ -93,7 +94,7 @@ type pair struct {
 	// behindSince, missing and ahead are the times when the peer fell behind, reported having no copy,
 	// and got ahead of us. Each is zero if it does not apply.
 	behindSince, missing, ahead time.Time
-	followed                    bool // see Options.Ahead
+	followed                    bool // it has served our serial or an older one since startup
 	overdue                     bool // see newlyOverdue
 	// measured is true if behindSince is a publication time from which convergence can be measured.
 	measured bool
@@ -102,6 +103,7 @@ type pair struct {
 	polled   time.Time // when the last query ended
 	arrived  time.Time // when its serial was last seen to change
 	returned time.Time // time of the last peer recovery that was considered for Notifier.Resend
+	reminded time.Time // of the last call of Notifier.Resend
 
 	ringAt  int // index in Watcher.ring
 	queued  bool
@@ -206,7 +208,7 @@ func (p *pair) lost(why string, now time.Time) {
 
 // newlyOverdue reports whether the copy has been missing for missingGrace, but only the first time.
 func (p *pair) newlyOverdue(now time.Time) bool {
-	if p.overdue || p.missing.IsZero() || now.Sub(p.missing) < missingGrace {
+	if p.overdue || p.zone.isCopy || p.missing.IsZero() || now.Sub(p.missing) < missingGrace {
 		return false
 	}
 	p.overdue = true
@@ -224,26 +226,48 @@ func (p *pair) compare(now time.Time) {
 	p.compareRecords(now)
 }
 
-// Newest returns the newest serial last seen on any peer, and whether it is newer than ours. jumped is when a peer
-// that used to follow us last showed a new serial ahead of ours, or zero. It considers only peers for which include returns true.
-func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial uint32, jumped time.Time, newer bool) {
+// Lead is a peer's serial that is newer than ours.
+type Lead struct {
+	Peer   netip.AddrPort
+	Serial uint32
+	// Jumped is when the serial appeared, if the peer used to follow us. Otherwise it is zero.
+	Jumped time.Time
+}
+
+// Leads returns the peers that were last seen ahead in a zone.
+func (w *Watcher) Leads(apex []byte) (list []Lead) {
+	w.eachKnown(apex, func(p *pair) {
+		if p.zone.isCopy || !wire.NewerSerial(p.serial, p.zone.serial()) {
+			return
+		}
+		l := Lead{Peer: p.peer.addr, Serial: p.serial}
+		if p.followed {
+			l.Jumped = p.arrived
+		}
+		list = append(list, l)
+	})
+	return list
+}
+
+// PlainPeers returns the peers that serve a zone, but compare no digests. They run other software, or get it without steering.
+func (w *Watcher) PlainPeers(apex []byte) (list []netip.AddrPort) {
+	w.eachKnown(apex, func(p *pair) {
+		if p.match == fetch.SerialOnly {
+			list = append(list, p.peer.addr)
+		}
+	})
+	return list
+}
+
+// eachKnown calls f, with the lock held, for each peer whose serial of a zone is known.
+func (w *Watcher) eachKnown(apex []byte, f func(*pair)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	z := w.zones[string(apex)]
-	if z == nil {
-		return 0, jumped, false
-	}
-	serial = z.serial()
-	for _, p := range z.pairs {
-		if !p.known || !wire.NewerSerial(p.serial, z.serial()) || !include(p.peer.addr) {
-			continue
-		}
-		if wire.NewerSerial(p.serial, serial) {
-			serial, newer = p.serial, true
-		}
-		if p.followed {
-			jumped = due.Later(jumped, p.arrived)
+	if z := w.zones[string(apex)]; z != nil {
+		for _, p := range z.pairs {
+			if p.known {
+				f(p)
+			}
 		}
 	}
-	return serial, jumped, newer
 }

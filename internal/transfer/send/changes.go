@@ -66,6 +66,9 @@ func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 	if t.req.Omit != nil {
 		return nil, errors.New("the peer gets only a part of the zone")
 	}
+	if t.req.Foreign && !t.withDigest {
+		return nil, errors.New("the peer may have its copy from elsewhere")
+	}
 	if t.otherView {
 		return nil, errOtherView
 	}

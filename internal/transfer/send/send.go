@@ -59,6 +59,9 @@ type Request struct {
 	Zone *zone.Zone
 	// Serial is the client's serial for IXFR; see ClientSerial.
 	Serial uint32
+	// Foreign is true if the client may have other records under that serial. It then gets the whole zone, unless it
+	// verifies the result by a digest.
+	Foreign bool
 	// Session, if not nil, signs every message (RFC 8945 5.3.1).
 	Session *tsig.Session
 	// UDP limits the response to the SOA.

@@ -1,0 +1,114 @@
+package primary
+
+import "geodns/internal/change/publish"
+
+// This file has the rules for passing a secondary's serial, which makes the secondary replace its copy.
+
+// origin is where a secondary's copy came from.
+type origin uint8
+
+const (
+	explained origin = iota // this server has sent it, or had it before the start
+	doubtful                // it may have come from here, through another server or address
+	foreign                 // it cannot have come from here
+)
+
+// verdict is what the primary does about a secondary's copy.
+type verdict uint8
+
+const (
+	// ignoreCopy means that the copy has no effect on the serial.
+	ignoreCopy verdict = iota
+	// passNow raises the serial above the copy's.
+	passNow
+	// passByEdit lets files, updates and rollbacks pass the copy, with a warning. Generated versions stay below it.
+	passByEdit
+	// askOperator reports the zone as diverged. While the copy of a dynamic zone is ahead, only a file's own serial passes it.
+	askOperator
+	// neverPass keeps the jump with which a successor has fenced this server.
+	neverPass
+	// warnPassed reports that the serial has already passed a copy that may have had updates.
+	warnPassed
+)
+
+// copyFacts is what is known about one zone on one secondary.
+type copyFacts struct {
+	lead   int32 // its serial minus ours (RFC 1982)
+	origin origin
+	// followed is true if it has had our serial or an older one since the start, or was passed once.
+	followed bool
+	member   bool // it is in fleet.servers
+	fromNS   bool // only the zone's data name it
+	// challenged is true if another member may have been promoted without this server's knowledge.
+	challenged bool
+
+	dynamic     bool
+	fixedSerial bool // the zone is strict, or was signed elsewhere
+	catalog     bool // the zone is the produced catalog
+	changed     bool // this server has made a version since the start
+	newZone     bool // the store did not have the zone
+	inherited   bool // the zone came from another primary, whose losses package member reports
+	// moved is true if the zone or the secondary has been added, which explains a foreign copy.
+	moved bool
+
+	newStore    bool
+	copiedStore bool // false proves nothing, because a restored snapshot looks like a crash
+}
+
+// decidePassing returns what to do about a secondary's copy.
+func decidePassing(f copyFacts) verdict {
+	switch {
+	case f.fromNS, f.member && (f.lead <= 0 || f.catalog):
+		return ignoreCopy // members compare their histories; see package role
+	case f.lead > 0:
+		return f.decideAhead()
+	case f.lead == 0:
+		return f.decideEqual()
+	case f.origin == foreign && f.dynamic && !f.inherited:
+		return warnPassed
+	}
+	return ignoreCopy
+}
+
+func (f copyFacts) decideAhead() verdict {
+	// A follower that jumps has another primary. Passing it unasked would discard that server's changes.
+	fromBefore := !f.followed && !f.member
+	// A store without a history cannot be that of a replaced primary.
+	rebuilt := fromBefore && f.newStore && !f.inherited
+	switch {
+	case f.challenged && isTakeoverLead(f.lead) && !rebuilt:
+		return neverPass
+	case !fromBefore:
+		return passByEdit
+	case f.mayHaveLostUpdates():
+		return askOperator
+	case f.newStore && !f.fixedSerial:
+		return passNow
+	case f.catalog && (f.copiedStore || f.changed):
+		return passNow // a former primary's unchanged catalog would remove its successor's new zones
+	}
+	return passByEdit
+}
+
+func (f copyFacts) decideEqual() verdict {
+	mayRaise := !f.fixedSerial && !f.mayHaveLostUpdates()
+	switch {
+	case f.origin == explained:
+		return ignoreCopy
+	case f.newZone && mayRaise:
+		return passNow
+	case f.origin == doubtful:
+		return ignoreCopy
+	case f.catalog:
+		return passNow
+	}
+	return askOperator
+}
+
+// mayHaveLostUpdates reports whether a foreign copy may be the only one of updates that this server has acknowledged.
+func (f copyFacts) mayHaveLostUpdates() bool {
+	return f.dynamic && (f.newStore || (!f.moved && !f.inherited))
+}
+
+// isTakeoverLead reports whether a takeover explains a lead better than edits do.
+func isTakeoverLead(lead int32) bool { return lead > publish.TakeoverLead/2 }
