@@ -212,11 +212,17 @@ func TestMoveWithALowerSerial(t *testing.T) {
 
 // Regression: the next update overwrote the only copy of the earlier ones.
 func TestRestoreKeepsUpdates(t *testing.T) {
+	t.Parallel()
+	t.Run("lower serial", func(t *testing.T) { restoreAfterUpdate(t, restore) })
+	t.Run("equal serial", func(t *testing.T) { restoreAfterUpdate(t, restore+"; echo edit TXT x >> zones/dynamic.example.zone") })
+}
+
+func restoreAfterUpdate(t *testing.T, script string) {
 	h := newHistory(t)
 	h.whileStopped(backUp)
 	h.update()
 	h.awaitCopies(dynamicZone)
-	h.whileStopped(restore)
+	h.whileStopped(script)
 	if h.update() {
 		t.Fatal("the restored primary accepted an update, want it refused")
 	}

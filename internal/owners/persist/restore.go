@@ -100,7 +100,9 @@ func (st *Store) LacksUpdates(apex []byte, theirs uint32) bool {
 		return false
 	}
 	info, err := st.DB.Zone(apex)
-	return err == nil && info.Removed.IsZero() && wire.NewerSerial(theirs, info.Newest.Serial)
+	// The version that a start makes can reach a serial that was ahead of the stored one.
+	caughtUp := theirs == info.Newest.Serial && info.Changes > 0
+	return err == nil && info.Removed.IsZero() && (caughtUp || wire.NewerSerial(theirs, info.Newest.Serial))
 }
 
 // RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It

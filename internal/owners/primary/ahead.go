@@ -155,7 +155,9 @@ func (pr *Primary) Ceiling(z *zone.Zone) (c publish.Ceiling) {
 		c.MemberAhead = c.MemberAhead || pr.isMember(l.Peer)
 	}
 	// The mark also protects a copy whose secondary has been away since the start.
-	c.Reached = c.Reached || pr.diverged.serial(z.Apex()) == optionalSerial{z.Serial() + 1, true}
+	if theirs := pr.diverged.serial(z.Apex()); theirs.ok && theirs.n-z.Serial() <= 1 && pr.store.LacksUpdates(z.Apex(), theirs.n) {
+		c.Reached = true
+	}
 	return c
 }
 

@@ -23,7 +23,7 @@ const (
 	passNow
 	// passByEdit lets files, updates and rollbacks pass the copy, with a warning. Generated versions stay below it.
 	passByEdit
-	// askOperator reports the zone as diverged. While the copy of a dynamic zone is ahead, only a file's own serial passes it.
+	// askOperator reports the zone as diverged. If the store may lack updates, only a file's own serial passes it.
 	askOperator
 	// neverPass keeps the jump with which a successor has fenced this server.
 	neverPass
