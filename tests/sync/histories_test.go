@@ -379,3 +379,25 @@ func (h *history) followRemedy(p problem.Problem) {
 		_, _ = h.main.RunWithConfig("zone", "reload", p.Zone, "--force") // another problem may still refuse the file
 	}
 }
+
+// Regression: only a former primary knew that the secondaries had its version, under the serial of its successor's.
+func TestFormerPrimaryReportsItsVersion(t *testing.T) {
+	h := newHistory(t)
+	n := h.main.n
+	h.hosts[strictZone] = []string{"successor"}
+	successor := n.geodns(5, setup{
+		zones: map[string]string{"strict.example": hostsText(10, "successor")}, notify: []int{1},
+		more: "zone: {strict.example: {serial: strict}}\n",
+	})
+	h.main.Remove("zones/strict.example.zone")
+	n.configure(1, setup{secondary: map[string][]int{"strict.example": {5}}, notify: []int{bindHost, 3, 4}})
+	h.whileStopped(":")
+	h.main.control("zone", "retransfer", "--full", strictZone)
+	serial := advisedSerial(h.awaitProblem(problem.SecondaryDiffers, strictZone))
+	successor.Write("zones/strict.example.zone", hostsText(serial, "successor"))
+	successor.control("reload")
+	h.awaitCopies(strictZone)
+	if got := h.status().Problems; slices.ContainsFunc(got, func(p problem.Problem) bool { return p.Code == problem.SecondaryDiffers }) {
+		t.Errorf("after the remedy, the problems are %v, want no secondary that differs", got)
+	}
+}

@@ -229,6 +229,12 @@ func (m *Member) Unchallenged(after time.Time) bool {
 	})
 }
 
+// AllFollow implements primary.Members.
+func (m *Member) AllFollow() bool {
+	heard, ours := network{m.Fleet}.Heard(), m.Settings.Role().Role
+	return !slices.ContainsFunc(fleetOf(m.Settings).Others(), func(other config.Member) bool { return heard[other.Name].Role != ours })
+}
+
 // fleetOf returns the "fleet" section in force.
 func fleetOf(current *settings.Current) *config.Fleet { return &current.Config().Fleet }
 

@@ -165,6 +165,8 @@ func (pr *Primary) Ceiling(z *zone.Zone) (c publish.Ceiling) {
 type Members interface {
 	// Unchallenged reports whether this server leads, all of them were heard after a time, and none has a higher term.
 	Unchallenged(after time.Time) bool
+	// AllFollow reports whether all of them are heard, and have this server's term.
+	AllFollow() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone string) (acknowledge func() error)
 }

@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/converge"
 	"geodns/internal/transfer/fetch"
 )
@@ -34,6 +35,28 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 			text += fmt.Sprintf(" (geodns status --peers lists all %d zones)", p.Differs)
 		}
 		list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair()})
+	}
+	return list
+}
+
+// abandonedWarnings lists the secondaries that got a version here which has lost to another primary's. That primary
+// sees only their serials, so it cannot tell.
+func (pr *Primary) abandonedWarnings() (list []problem.Problem) {
+	for key, deliveries := range pr.ledger.abandoned() {
+		apex := []byte(key)
+		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
+		for _, d := range deliveries {
+			listed := slices.ContainsFunc(pr.outsidePeers(apex), func(p converge.Peer) bool { return p.Addr.Addr() == d.To })
+			if z == nil || !listed || !d.conflictsWith(z) {
+				continue
+			}
+			serial := d.Serials.last()
+			list = append(list, problem.Problem{
+				Code: problem.SecondaryDiffers, Zone: name,
+				Text:   fmt.Sprintf("%s got serial %d of %s from this server, but the primary does not have that version", d.To, serial, name),
+				Remedy: fmt.Sprintf("raise the serial in the primary's zone file to %d or more", serial+1),
+			})
+		}
 	}
 	return list
 }

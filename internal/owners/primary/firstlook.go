@@ -48,7 +48,7 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	if has != nil && wire.NewerSerial(*has, z.Serial()) {
 		return false // it gets only the SOA
 	}
-	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.Unchallenged(time.Time{})))
+	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
 	pr.ledger.edit(apex, func(x *zoneLedger) {
 		if len(atAddress) == 0 {
 			x.relayed = x.relayed.extendedTo(z.Serial())

@@ -36,6 +36,21 @@ func (l *ledger) copies(apex []byte) (list []seenCopy) {
 	return list
 }
 
+// abandoned returns the deliveries that are Abandoned, by apex.
+func (l *ledger) abandoned() map[string][]delivery {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := map[string][]delivery{}
+	for apex, x := range l.zones {
+		for _, d := range x.sent {
+			if d.Abandoned {
+				all[apex] = append(all[apex], d)
+			}
+		}
+	}
+	return all
+}
+
 type zoneLedger struct {
 	beginning
 	// relayed holds the serials that went to members or unlisted addresses, and so may have reached any secondary.
@@ -98,6 +113,8 @@ type delivery struct {
 	Digest zone.Digest `json:"digest"`
 	// Shared is true if the secondary's other sources have this history too, so that its later serials are ours.
 	Shared bool `json:"shared"`
+	// Abandoned is true if this server has since replaced the last version by another primary's, which is not newer.
+	Abandoned bool `json:"abandoned,omitempty"`
 }
 
 // maxDeliveries limits the addresses of one zone, since transfer.allow may admit whole networks.
@@ -108,7 +125,7 @@ const maxDeliveries = 256
 func (x *zoneLedger) recordTransfer(z *zone.Zone, to netip.Addr, has *uint32, shared bool) (ours bool) {
 	next := delivery{To: to, Term: lineage.Of(z).Term, Digest: z.Digest(), Shared: shared}
 	if i := slices.IndexFunc(x.sent, func(d delivery) bool { return d.To == to }); i >= 0 {
-		if last := x.sent[i]; last.Term == next.Term {
+		if last := x.sent[i]; last.Term == next.Term && !last.Abandoned {
 			ours = has != nil && last.explains(*has) && !x.hasForeign(to, *has)
 			if ours || has == nil {
 				next.Serials = last.Serials
@@ -128,6 +145,11 @@ func (d delivery) explains(serial uint32) bool {
 	return d.Serials.contains(serial) || (d.Shared && wire.NewerSerial(serial, d.Serials.First))
 }
 
+// conflictsWith reports whether the secondary has another version than z, and would not transfer z.
+func (d delivery) conflictsWith(z *zone.Zone) bool {
+	return !wire.NewerSerial(z.Serial(), d.Serials.last()) && z.Digest() != d.Digest
+}
+
 func (x *zoneLedger) hasForeign(at netip.Addr, serial uint32) bool {
 	return slices.ContainsFunc(x.seen, func(c seenCopy) bool {
 		return c.peer.Addr() == at && c.origin == foreign && c.serial.n == serial
@@ -136,10 +158,10 @@ func (x *zoneLedger) hasForeign(at netip.Addr, serial uint32) bool {
 
 // recordCopy notes that this server has got z from another primary, which now looks after the secondaries.
 func (x *zoneLedger) recordCopy(z *zone.Zone, inherited bool) {
-	// A forced transfer can bring other records under a serial that was sent.
-	sent := slices.DeleteFunc(x.sent, func(d delivery) bool {
-		return !wire.NewerSerial(z.Serial(), d.Serials.last()) && z.Digest() != d.Digest
-	})
+	sent := slices.DeleteFunc(x.sent, func(d delivery) bool { return d.Abandoned && !d.conflictsWith(z) })
+	for i := range sent {
+		sent[i].Abandoned = sent[i].conflictsWith(z)
+	}
 	*x = zoneLedger{beginning: beginning{known: true, base: optionalSerial{z.Serial(), true}, inherited: inherited}, sent: sent}
 }
 

@@ -17,5 +17,5 @@ func (pr *Primary) Problems(scope problem.Scope) []problem.Problem {
 	if scope == problem.OnlyUnready {
 		return slices.DeleteFunc(list, func(p problem.Problem) bool { return !p.Unready })
 	}
-	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()))
+	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()), pr.abandonedWarnings())
 }
