@@ -57,5 +57,6 @@
 //   - 1.11 added Privacy at the end of the heads. A private zone's versions have their query-allow as a record beside the stamp,
 //     and its hash in their source hash. Another record there can hold the serial of a strict zone's file.
 //     The state entry of a diverged zone can begin with "moved ". Package persist keeps a file of sent versions beside the store.
+//     State entries note which drained names a file has renamed or retired. Package keys numbers its states, and keeps spare ones.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

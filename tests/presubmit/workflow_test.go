@@ -43,7 +43,6 @@ var ownWording = map[string]int{
 	"cmd/geodns/standbytext.go":           2,
 	"cmd/geodns/zonerollback.go":          1,
 	"internal/cluster/standby/status.go":  3,
-	"internal/owners/files/held.go":       1,
 	"internal/owners/versions/restore.go": 1,
 	// The command runs in the clone.
 	"cmd/geodns/check.go":            1,

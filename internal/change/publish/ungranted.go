@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// Acknowledged updates outlive their grant. A zone that has some merges its file, whoever may send new ones.
+// Acknowledged updates outlive their grant. A zone that has some merges its file, even if no key may send new ones.
 
 // updatesFound is the result of comparing one version with one baseline.
 type updatesFound struct {

@@ -123,8 +123,8 @@ func (c *checkout) compareFiles() {
 	}
 	c.result.Store(c.differences(err))
 	// A file says nothing about the query-allow of another commit.
-	if err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
-		c.Publisher.FollowCheckout(c.matchedCopies(rules))
+	if copies := c.matchedCopies(rules); copies != nil && err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
+		c.Publisher.FollowCheckout(copies)
 	}
 }
 
