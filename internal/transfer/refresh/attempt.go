@@ -175,6 +175,7 @@ func (a *attempt) checkOther(ctx context.Context, p fetch.Primary, have *zone.Zo
 func (a *attempt) recordSerial(serial uint32) {
 	a.r.mu.Lock()
 	defer a.r.mu.Unlock()
+	a.e.uncompared = false
 	a.e.recordSerial(a.primary.Addr, serial, a.e.wanted == nothing) // a NOTIFY may have overtaken the response
 }
 

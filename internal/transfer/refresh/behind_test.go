@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/internal/transfer/fetch"
 )
 
 // Regression test: if the primary was unreachable just after its NOTIFY, the secondary stayed
@@ -37,5 +39,22 @@ func TestLowerNotifyIsReported(t *testing.T) {
 		if got := h.state(apex); !strings.Contains(got.LastError, want) {
 			t.Errorf("the zone's error is %q, want %q", got.LastError, want)
 		}
+	})
+}
+
+// Regression test: a restored copy stayed outdated for the SOA's retry interval if its primary was away at the start.
+func TestStoredCopyIsRetriedSoon(t *testing.T) {
+	run(t, func(t *testing.T) {
+		h, s := one(t)
+		h.start()
+		h.sleep(time.Second)
+		h.SetZones(nil)
+		h.change(func() { s.serial, s.dead = 6, true })
+		h.SetZones([]Zone{{Apex: apex, Primaries: []fetch.Primary{{Addr: s.addr}}}})
+		h.sleep(time.Second)
+		h.happened()
+		h.change(func() { s.dead = false })
+		h.sleep(20 * time.Second)
+		h.wantEvents("install example.")
 	})
 }

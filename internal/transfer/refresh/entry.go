@@ -55,6 +55,8 @@ type entry struct {
 	key         string         // see Timers.Key
 	state       State          // Serial, Held and the fields used only for reporting
 	ahead       []seenSerial
+	// uncompared is true for a stored copy, which may come from a backup, until a primary has answered with its serial.
+	uncompared bool
 	// unsure is set while a primary may have announced a version whose serial is unknown, because
 	// the NOTIFY had none or came before a restart. It ends when all primaries respond in one round,
 	// or after unsureRetries, because one may be gone permanently.

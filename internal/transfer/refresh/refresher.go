@@ -122,6 +122,7 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 		return
 	}
 	e.times = timesOf(z)
+	e.uncompared = true
 	e.state.Held, e.state.Serial = true, z.Serial()
 	e.expires, e.key = now.Add(e.times.expire), e.configuredKey()
 	if r.o.Timers == nil {

@@ -119,7 +119,7 @@ func (r *Refresher) retryDelay(e *entry, tried bool) time.Duration {
 	if !e.state.Held {
 		delay = min(cmp.Or(delay, maxRetry), maxRetry)
 	}
-	if tried && (!e.state.Held || e.mayBeBehind()) {
+	if tried && (!e.state.Held || e.mayBeBehind() || e.uncompared) {
 		delay = doubled(firstRetry, delay, e.retries)
 	}
 	return r.jittered(bounded(delay))
