@@ -51,6 +51,8 @@ func (h *history) explains(p problem.Problem) bool {
 	case problem.FileDiffers:
 		lostItsGrant := h.overridden[p.Zone] && !h.head()[p.Zone].granted
 		return h.rolledBack[p.Zone] || lostItsGrant
+	case problem.UpdatesUngranted:
+		return h.overridden[p.Zone] && !h.head()[p.Zone].granted
 	case problem.StoreRebuilt:
 		return h.played["damage"] > 0
 	}
