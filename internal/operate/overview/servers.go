@@ -194,6 +194,8 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 		return "is not responding", p.Silent
 	case p.Differs > 0:
 		return "has different records under the same serial", time.Time{}
+	case p.Ahead > 0 && p.Behind > 0:
+		return "has a newer version of " + plain.Count(p.Ahead, "zone"), time.Time{}
 	case p.Ahead > 0:
 		return "has a newer version of " + what, time.Time{}
 	case lag > s.kinds[kindSecondary].patience: // every change makes a shorter lag
@@ -218,7 +220,8 @@ func secondaries(s *survey) (list []control.Incident) {
 			}
 			if p.Ahead > 0 && p.Silent.IsZero() {
 				next = todo("Stop edits and updates here.",
-					"They would replace the newer version. Was this server restored, or was the secondary promoted? For details:",
+					"They are refused, or would replace the newer version. "+
+						"Was this server restored, or was the secondary promoted? For details:",
 					s.CLI.Command("status", "--peers"))
 			}
 			if s.OnlyFromNS != nil && s.OnlyFromNS(p.Address) {

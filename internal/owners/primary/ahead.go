@@ -203,7 +203,8 @@ func (pr *Primary) serialToWrite(apex []byte, theirs uint32) uint32 {
 func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) string {
 	apex := []byte(zonefile.Apex(name))
 	if pr.isCatalog(apex) {
-		return "raise the catalog's serial with geodns reload --force"
+		return "list its zones with " + digCommand(peer, name) + ", and restore those that are missing here; " +
+			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
 	}
 	return fmt.Sprintf("save its version with %s, then raise the serial in the zone file here to %d or more",
 		digCommand(peer, name), pr.serialToWrite(apex, theirs))

@@ -1,7 +1,9 @@
 package primary
 
 import (
+	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +33,7 @@ type Catalog struct {
 	pr       *Primary
 	store    *persist.Store
 	outdated due.Signal
+	changed  due.Signal
 	held     atomic.Pointer[problem.Problem] // why the newest version was refused
 
 	mu       sync.Mutex      // held while building the catalog
@@ -69,21 +72,41 @@ func (ct *Catalog) passSecondaries() {
 		for _, l := range ct.pr.copiesAhead(z) {
 			ct.pr.raiseSerial(z.Apex(), l.Peer, l.Serial)
 		}
+		for _, c := range ct.pr.ledger.copies(z.Apex()) {
+			if c.origin == foreign && c.serial.n == z.Serial() && !ct.pr.isMember(c.peer) {
+				ct.pr.raiseSerial(z.Apex(), c.peer, c.serial.n)
+			}
+		}
+	}
+}
+
+// rejudgeCopies asks the secondaries that were not passed again after each change, until ctx is done.
+func (ct *Catalog) rejudgeCopies(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ct.changed:
+		}
+		apex := []byte(zonefile.Apex(ct.Settings.Config().Catalog.Produce))
+		if slices.ContainsFunc(ct.pr.ledger.copies(apex), func(c seenCopy) bool { return c.pending }) {
+			ct.pr.askUnheard(apex, ct.pr.outsidePeers(apex), netip.Addr{})
+		}
 	}
 }
 
 // nextSerial returns the lowest serial for the version after old, which may be nil. The clock passes the serials
-// that a restored store has forgotten. A member goes on counting, or a replaced primary could pass its successor's jump.
+// that a restored store has forgotten, but blindly. So it is not used where decidePassing can judge the secondaries, or
+// where a replaced primary could pass its successor's jump.
 func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
 	now := uint32(time.Now().Unix())
 	if old == nil {
 		return now
 	}
-	next := ct.pr.serialToWrite(old.Apex(), old.Serial())
-	if ct.Settings.Config().Fleet.Self == "" && wire.NewerSerial(now, next) {
+	if ct.Settings.Config().Fleet.Self == "" && len(ct.pr.outsidePeers(old.Apex())) == 0 {
 		return now
 	}
-	return next
+	return old.Serial() + 1
 }
 
 // AcceptRemoval updates the catalog, and ignores shrink-limit if the catalog loses no zone but this one.
@@ -227,6 +250,7 @@ func (ct *Catalog) inherited() (names []string) {
 func (ct *Catalog) install(z *zone.Zone, steps []*zone.Changeset) {
 	ct.pr.Numbered(z)
 	ct.Publisher.Install(z, steps, zonestore.FromCommand, ByCatalog, nil)
+	ct.changed.Wake()
 	if ct.complete == z {
 		ct.complete = ct.Publisher.Serving(z.Apex())
 	}

@@ -33,6 +33,9 @@ func (pr *Primary) divergedRemedy(apex []byte, serial uint32) string {
 			peer = c.peer
 		}
 	}
+	if pr.isCatalog(apex) {
+		return pr.aheadRemedy(peer, wire.NameString(apex), serial)
+	}
 	return fmt.Sprintf("save the secondary's version with %s, copy the records that you need into the zone file here, "+
 		"and raise its serial to %d or more", digCommand(peer, wire.NameString(apex)), pr.serialToWrite(apex, serial))
 }

@@ -33,26 +33,21 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
 	var madeHere, firstRelay bool
 	pr.ledger.edit(apex, func(x *zoneLedger) {
-		madeHere = x.isMadeHere(z.Serial())
+		madeHere = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, func(c seenCopy) bool { return c.missed != nil })
 		firstRelay = x.newZone && x.relayed.Count == 0
 	})
-	switch {
-	case !madeHere, member && !firstRelay:
-	case len(atAddress) == 0:
+	if madeHere && (!member || firstRelay) {
+		if has != nil && len(atAddress) == 1 && len(pr.unheard(apex, atAddress)) > 0 {
+			pr.judgeSighting(apex, sighting{peer: atAddress[0].Addr, serial: *has, source: byFirstLook})
+		}
 		pr.askUnheard(apex, peers, to)
-	case len(atAddress) > 1 || has == nil:
-		pr.askUnheard(apex, atAddress, to)
-	case len(pr.unheard(apex, atAddress)) > 0:
-		pr.judgeSighting(apex, sighting{peer: atAddress[0].Addr, serial: *has, source: byFirstLook})
 	}
 	if has != nil && wire.NewerSerial(*has, z.Serial()) {
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
 	pr.ledger.edit(apex, func(x *zoneLedger) {
-		if len(atAddress) == 0 {
-			x.relayed = x.relayed.extendedTo(z.Serial())
-		}
+		x.relayed = x.relayed.extendedTo(z.Serial())
 		ours = member || x.recordTransfer(z, to, has, shared)
 	})
 	return ours

@@ -53,7 +53,7 @@ func (l *ledger) abandoned() map[string][]delivery {
 
 type zoneLedger struct {
 	beginning
-	// relayed holds the serials that went to members or unlisted addresses, and so may have reached any secondary.
+	// relayed holds the serials that have left this server, and so may have reached any secondary.
 	relayed serialRange
 	updated bool // an update has arrived
 	seen    []seenCopy
@@ -85,6 +85,13 @@ type seenCopy struct {
 	wasEmpty bool
 	// awaited is true if the zone was new in an earlier run, which never heard this secondary.
 	awaited bool
+	missed  *missedRun // or nil
+}
+
+// missedRun is the first of the earlier runs that never heard a secondary.
+type missedRun struct {
+	Base     uint32 `json:"base"` // see beginning
+	Restored bool   `json:"restored"`
 }
 
 // serialRange includes both ends. The zero value is empty.
@@ -98,8 +105,11 @@ func (r serialRange) contains(serial uint32) bool { return serial-r.First < r.Co
 func (r serialRange) last() uint32 { return r.First + r.Count - 1 }
 
 func (r serialRange) extendedTo(serial uint32) serialRange {
-	if r.Count == 0 || wire.NewerSerial(r.First, serial) {
+	if r.Count == 0 {
 		return serialRange{serial, 1}
+	}
+	if wire.NewerSerial(r.First, serial) { // transfers can overtake each other
+		return serialRange{serial, r.Count + r.First - serial}
 	}
 	return serialRange{r.First, max(r.Count, serial-r.First+1)}
 }
@@ -207,15 +217,16 @@ func (x *zoneLedger) recordSerial(s sighting, ours uint32) seenCopy {
 // findOrigin judges the first serial that a secondary shows.
 func (x *zoneLedger) findOrigin(c *seenCopy, serial uint32) origin {
 	delivered := slices.ContainsFunc(x.sent, func(d delivery) bool {
-		return (d.To == c.peer.Addr() || c.wasEmpty) && d.Serials.contains(serial)
+		return d.To == c.peer.Addr() && d.Serials.contains(serial)
 	})
+	madeHere := x.isMadeHere(serial) || (c.missed != nil && wire.NewerSerial(serial, c.missed.Base))
 	relayed := x.relayed.contains(serial)
 	switch {
 	case delivered, relayed && c.wasEmpty:
 		return explained
-	case x.isMadeHere(serial) && !relayed:
+	case madeHere && !relayed:
 		return foreign
-	case x.isMadeHere(serial), c.awaited && !c.wasEmpty:
+	case madeHere, c.awaited && !c.wasEmpty:
 		return doubtful
 	}
 	return explained

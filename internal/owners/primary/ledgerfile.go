@@ -1,6 +1,7 @@
 package primary
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/netip"
 
@@ -13,6 +14,9 @@ type keptZone struct {
 	Sent []delivery `json:"sent,omitempty"`
 	// Awaited lists the secondaries that have not answered since the zone was added.
 	Awaited []netip.AddrPort `json:"awaited,omitempty"`
+	// Missed has the other unheard secondaries. Relayed is set with it.
+	Missed  map[netip.AddrPort]*missedRun `json:"missed,omitempty"`
+	Relayed serialRange                   `json:"relayed,omitzero"`
 }
 
 // encodeLedger returns what the next start needs in order to go on with increments, or nil.
@@ -22,13 +26,18 @@ func (pr *Primary) encodeLedger() json.RawMessage {
 	all := map[string]keptZone{}
 	for key, x := range pr.ledger.zones {
 		apex := []byte(key)
-		kept := keptZone{Sent: x.sent}
+		kept := keptZone{Sent: x.sent, Missed: map[netip.AddrPort]*missedRun{}}
 		for _, p := range pr.outsidePeers(apex) {
-			if c := x.copyAt(p.Addr); c.isUnheard() && (x.newZone || c.awaited) {
+			switch c := x.copyAt(p.Addr); {
+			case !c.isUnheard(), pr.Settings.Secondary(apex):
+			case x.newZone, c.awaited:
 				kept.Awaited = append(kept.Awaited, p.Addr)
+			case x.base.ok && !x.inherited:
+				kept.Missed[p.Addr] = cmp.Or(c.missed, &missedRun{x.base.n, pr.store.Copied()})
+				kept.Relayed = x.relayed
 			}
 		}
-		if len(kept.Sent)+len(kept.Awaited) > 0 && pr.World.Load().Zones.Get(apex) != nil {
+		if len(kept.Sent)+len(kept.Awaited)+len(kept.Missed) > 0 && pr.World.Load().Zones.Get(apex) != nil {
 			all[wire.NameString(apex)] = kept
 		}
 	}
@@ -48,6 +57,10 @@ func (l *ledger) restore(text json.RawMessage) {
 	for name, kept := range all {
 		l.edit([]byte(zonefile.Apex(name)), func(x *zoneLedger) {
 			x.sent = kept.Sent
+			x.relayed = kept.Relayed
+			for peer, run := range kept.Missed {
+				x.copyAt(peer).missed = run
+			}
 			for _, peer := range kept.Awaited {
 				x.copyAt(peer).awaited = true
 			}

@@ -13,6 +13,15 @@ const (
 	foreign                 // it cannot have come from here
 )
 
+// contents is what a transfer from the secondary has shown.
+type contents uint8
+
+const (
+	uncompared contents = iota
+	compatible
+	conflicting // it has other records or, in a catalog, zones that ours lacks
+)
+
 // verdict is what the primary does about a secondary's copy.
 type verdict uint8
 
@@ -33,8 +42,9 @@ const (
 
 // copyFacts is what is known about one zone on one secondary.
 type copyFacts struct {
-	lead   int32 // its serial minus ours (RFC 1982)
-	origin origin
+	lead     int32 // its serial minus ours (RFC 1982)
+	origin   origin
+	contents contents // see needsContents
 	// followed is true if it has had our serial or an older one since the start, or was passed once.
 	followed bool
 	member   bool // it is in fleet.servers
@@ -64,7 +74,7 @@ func decidePassing(f copyFacts) verdict {
 		return f.decideAhead()
 	case f.lead == 0:
 		return f.decideEqual()
-	case f.origin == foreign && f.dynamic && !f.inherited:
+	case f.dynamic && !f.inherited && (f.origin == foreign || (f.origin == doubtful && f.copiedStore)):
 		return warnPassed
 	}
 	return ignoreCopy
@@ -82,10 +92,12 @@ func (f copyFacts) decideAhead() verdict {
 		return passByEdit
 	case f.mayHaveLostUpdates():
 		return askOperator
+	case f.contents == conflicting:
+		return passByEdit // the catalog's consumers would delete zones
 	case f.newStore && !f.fixedSerial:
 		return passNow
-	case f.catalog && (f.copiedStore || f.changed):
-		return passNow // a former primary's unchanged catalog would remove its successor's new zones
+	case f.catalog && (f.changed || (f.copiedStore && f.contents == compatible)):
+		return passNow // any other catalog may be a former primary's
 	}
 	return passByEdit
 }
@@ -95,6 +107,8 @@ func (f copyFacts) decideEqual() verdict {
 	switch {
 	case f.origin == explained:
 		return ignoreCopy
+	case f.contents == conflicting:
+		return askOperator
 	case f.newZone && mayRaise:
 		return passNow
 	case f.origin == doubtful:
@@ -103,6 +117,15 @@ func (f copyFacts) decideEqual() verdict {
 		return passNow
 	}
 	return askOperator
+}
+
+// needsContents reports whether the records could change the verdict. A restart or a takeover never needs them.
+func (f copyFacts) needsContents() bool {
+	v := decidePassing(f)
+	if f.catalog {
+		return v == passNow || (v == passByEdit && f.copiedStore && !f.followed)
+	}
+	return v == ignoreCopy && f.lead == 0 && f.origin == doubtful && (f.copiedStore || f.newStore) && !f.inherited
 }
 
 // mayHaveLostUpdates reports whether a foreign copy may be the only one of updates that this server has acknowledged.

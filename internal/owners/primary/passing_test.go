@@ -32,10 +32,14 @@ func TestDecidePassing(t *testing.T) {
 
 		{"restored or replaced", copyFacts{lead: 5}, passByEdit},
 		{"restored, equal", copyFacts{origin: foreign}, askOperator},
+		{"restored, other records", copyFacts{origin: doubtful, copiedStore: true, contents: conflicting}, askOperator},
+		{"restored, seen too late", copyFacts{lead: -1, origin: doubtful, copiedStore: true, dynamic: true}, warnPassed},
 		{"restored, dynamic", copyFacts{lead: 5, dynamic: true}, askOperator},
 		{"a follower has jumped", copyFacts{lead: 5, dynamic: true, followed: true}, passByEdit},
 
-		{"restored catalog", copyFacts{lead: 5, catalog: true, copiedStore: true}, passNow},
+		{"restored catalog", copyFacts{lead: 5, catalog: true, copiedStore: true, contents: compatible}, passNow},
+		{"the same, uncompared", copyFacts{lead: 5, catalog: true, copiedStore: true}, passByEdit},
+		{"a catalog that lacks zones", copyFacts{lead: 5, catalog: true, changed: true, contents: conflicting}, passByEdit},
 		{"changed catalog", copyFacts{lead: 5, catalog: true, changed: true}, passNow},
 		{"catalog, equal", copyFacts{origin: foreign, catalog: true}, passNow},
 		{"a former primary's catalog", copyFacts{lead: 5, catalog: true}, passByEdit},

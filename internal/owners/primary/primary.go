@@ -98,7 +98,7 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	pr.hosts = newHostTable(hostSources{
 		wanted: pr.followedHosts, local: pr.localAddresses, ask: aliases.Asker(pr.Settings), changed: pr.nameServersMoved,
 	})
-	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal()}
+	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal(), changed: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
 	pr.diverged = serialMarks{Marks: store.Marks(persist.Diverged)}
 	pr.movedIn = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
@@ -133,6 +133,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	pr.logUnnotified()
 	pr.peering.Unlock()
 	pr.followAll()
+	work.Go(func() { pr.Catalog.rejudgeCopies(ctx) })
 	work.Go(func() { pr.hosts.Run(ctx) })
 	for z := range pr.World.Load().Zones.Each {
 		if z.Zone != nil {

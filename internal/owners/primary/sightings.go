@@ -130,6 +130,9 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 		return
 	}
 	f := pr.gatherFacts(z, c)
+	if c.pending && f.needsContents() {
+		f.contents = pr.compareCopy(z, s.peer, s.serial)
+	}
 	v := decidePassing(f)
 	mayHaveLostDrains := v == passNow || (f.lead > 0 && !f.followed && !f.member)
 	if mayHaveLostDrains && !f.catalog && (s.source != byBriefing || f.newStore) {
@@ -141,6 +144,9 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 	pr.ledger.edit(apex, func(x *zoneLedger) {
 		if now := x.copyAt(s.peer); now.serial == c.serial {
 			now.pending = false
+			if f.contents == conflicting {
+				now.origin = foreign
+			}
 			now.followed = now.followed || v == passNow // two primaries must not outbid each other for ever
 		}
 	})
@@ -175,7 +181,7 @@ func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict
 		}
 	case ignoreCopy:
 	}
-	return v != neverPass
+	return v != neverPass && !(f.catalog && v == passByEdit) // the missing zones may return
 }
 
 func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
@@ -183,15 +189,17 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	var b beginning
 	pr.ledger.edit(apex, func(x *zoneLedger) { b = x.beginning })
 	marked := pr.movedIn.serial(apex)
+	copied := pr.store.Copied() || (c.missed != nil && c.missed.Restored)
+	addedPeer := !pr.atStart.Any.Notifies(c.peer) && !copied // a backup can predate the peer's entry
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
 		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil,
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
-		moved: b.moved || c.awaited || !pr.atStart.Any.Notifies(c.peer) || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
+		moved: b.moved || c.awaited || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
 
-		newStore: pr.store.New, copiedStore: pr.store.Copied(),
+		newStore: pr.store.New, copiedStore: copied,
 	}
 	f.challenged = isTakeoverLead(f.lead) && pr.isChallenged(z)
 	if pr.store.DB == nil && f.fixedSerial {

@@ -1,0 +1,21 @@
+package primary
+
+import (
+	"net/netip"
+	"testing"
+)
+
+// Regression: a secondary that was listed with two addresses seemed to have a foreign copy at the second one.
+func TestVersionSentToAnotherAddress(t *testing.T) {
+	pr, apex := (&surroundings{}).startPrimary(t)
+	pr.Members = nil
+	pr.ledger.edit(apex, func(x *zoneLedger) { x.beginning = beginning{known: true, base: optionalSerial{9, true}} })
+	for _, peer := range []netip.AddrPort{memberAddr, outsideAddr} {
+		pr.failedLooks.add(lookKey{peer, memberAddr.Addr()}) // both are silent
+	}
+	pr.BeforeTransfer(pr.Publisher.Serving(apex), memberAddr.Addr(), "", nil)
+	pr.judgeSighting(apex, sighting{peer: outsideAddr, serial: 10})
+	if got := pr.divergedProblems(); len(got) > 0 {
+		t.Errorf("got the problems %v, want none", got)
+	}
+}
