@@ -4,10 +4,12 @@ import (
 	"log/slog"
 	"testing"
 
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/owners"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/primary"
+	"geodns/internal/owners/settings"
 )
 
 // Regression: the marks of repaired zones stayed in the store permanently.
@@ -18,19 +20,23 @@ func TestPassedMarksAreCleared(t *testing.T) {
 	l.want(20, "ns www")
 	l.Storage.Flush()
 	zone := wire.NameString(l.served().Apex())
+	current, err := settings.New(config.Default())
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		kind   persist.MarkKind
 		serial string
 		stays  bool
 	}{
 		{persist.Diverged, "15", false},
-		{persist.Diverged, "10", true}, // a secondary with other records must not get the journal
+		{persist.Diverged, "10", false}, // the ledger keeps the journal from a secondary with other records
 		{persist.Diverged, "20", true},
 		{persist.Diverged, "25", true},
 		{persist.Recovered, "10", false},
 		{persist.Recovered, "25", true},
 	} {
-		parts := &owners.Parts{Log: slog.New(slog.DiscardHandler)}
+		parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current}
 		store := &persist.Store{Parts: parts, DB: l.store}
 		store.Marks(c.kind).Set(zone, persist.Mark{Value: c.serial})
 		primary.New(parts, store)

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/geo"
 	"geodns/internal/server"
 	"geodns/internal/steer"
