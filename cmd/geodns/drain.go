@@ -63,7 +63,7 @@ older release ignore such a drain.`,
 			if err := x.showDrain(cmd, &res, err, false); err != nil {
 				return err
 			}
-			x.warnOfSpread(cmd.ErrOrStderr(), &res)
+			x.warnOfSpread(cmd, &res)
 			if wait == 0 {
 				return nil
 			}
@@ -92,10 +92,13 @@ older release ignore such a drain.`,
 }
 
 // warnOfSpread corrects the expectation that --local keeps a primary's drain from its secondaries.
-func (x *drainCommand) warnOfSpread(stderr io.Writer, res *control.DrainResult) {
-	if x.local && len(res.Primaries) == 0 && len(res.Drains) > 0 && !res.Drains[0].Isolated {
-		notef(stderr, "warning: this server is the primary, so despite --local, the drain will reach all servers once they are connected; "+
-			"if you do not want that, cancel it with geodns undrain\n")
+func (x *drainCommand) warnOfSpread(cmd *cobra.Command, res *control.DrainResult) {
+	if !x.local || len(res.Primaries) > 0 || len(res.Drains) == 0 || res.Drains[0].Isolated {
+		return
+	}
+	if s, err := x.server.Status(cmd.Context(), false); err != nil || s.Fleet != nil {
+		notef(cmd.ErrOrStderr(), "warning: this server is the primary, so despite --local, the drain will reach all servers "+
+			"once they are connected; if you do not want that, cancel it with geodns undrain\n")
 	}
 }
 

@@ -49,11 +49,13 @@ func TestGitAfterPromotion(t *testing.T) {
 }
 
 // Regression: with updates disabled, zone reload removed them silently.
-func TestZoneReloadDropsUpdates(t *testing.T) {
+func TestZoneReloadKeepsUpdates(t *testing.T) {
 	s := updatedSite(t, "")
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\n%s", s.addr(), withStore))
 	s.says("configuration changed", "reload")
-	s.says("geodns zone rollback a.example. 11", "zone", "reload", "a.example")
+	s.must("zone", "reload", "a.example")
+	s.answers("dyn", "192.0.2.77")
+	s.says("geodns zone rollback a.example. 11", "zone", "revert", "a.example", "dyn", "--drop-updates")
 	s.answers("dyn", "NXDOMAIN")
 }
 

@@ -102,11 +102,11 @@ func TestEditAfterUpdatesEnded(t *testing.T) {
 	}
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\n%s", s.addr(), withStore))
 	s.edit("; a comment\n")
-	s.says("would remove 9 of 12 records", "status")
+	s.says("still serves dynamic updates", "status")
 	s.restart()
 	s.answers("dyn", "192.0.2.77")
-	s.says("deletes 9 records", "reload", "--force")
-	s.answers("dyn", "NXDOMAIN")
+	s.must("reload", "--force")
+	s.answers("dyn", "192.0.2.77")
 }
 
 // Once an update had resolved a conflict, only a restart applied the file.

@@ -86,6 +86,9 @@ func revertText(w *printer, res *control.RevertResult) {
 		w.printf("%s: put back %s, and removed %d (published as %d); to undo that, run geodns zone rollback %[1]s %[5]d\n",
 			res.Zone, back, res.Removed.All, res.After, res.Before)
 	}
+	for _, text := range res.Warnings {
+		w.printf("warning: %s\n", text)
+	}
 	if res.Left > 0 {
 		w.printf("updates still replace %s of the file; geodns zone diff %s lists the names that you can add to this command\n",
 			plain.Count(res.Left, "record"), res.Zone)

@@ -46,6 +46,8 @@ type RevertResult struct {
 	// Left counts the replaced records and stand-ins that remain.
 	Left   int  `json:"left"`
 	DryRun bool `json:"dry-run"`
+	// Warnings says if no other member has the change.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // FilesDeletedRequest is the body of POST /v1/files-deleted.

@@ -202,9 +202,7 @@ func (b *batch) finish() error {
 		if m, ok := b.s.members.Load(apex); ok {
 			h.member = m.(Member)
 		}
-		if p, ok := b.s.privacy.all.Load(apex); ok {
-			h.privacy = p.(Privacy)
-		}
+		b.s.noted.addTo(h, apex)
 		blob := append(make([]byte, sealSize), encodeHead(h)...)
 		b.put(bucketZones, []byte(apex), blob)
 		if h.known {

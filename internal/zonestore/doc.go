@@ -54,7 +54,8 @@
 //     another that acknowledged updates were lost. The file of package notification lists the parts of each incident.
 //   - 1.9 changed no encoding. Package delegation keeps a file beside the store.
 //   - 1.10 added two fields to that file: the resolver that has returned a zone, and since when its checks have failed.
-//   - 1.11 added Privacy at the end of the heads. A private zone's versions have their query-allow as a record beside the stamp,
+//   - 1.11 added Privacy and the sizes of included files at the end of the heads.
+//     A private zone's versions have their query-allow as a record beside the stamp,
 //     and its hash in their source hash. Another record there can hold the serial of a strict zone's file.
 //     The state entry of a diverged zone can begin with "moved ". Package persist keeps a file of sent versions beside the store.
 //     State entries note which drained names a file has renamed or retired. Package keys numbers its states, and keeps spare ones.

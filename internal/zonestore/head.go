@@ -86,9 +86,10 @@ type head struct {
 	// that case tail holds the highest known serial.
 	lost bool
 	// removed is when the zone stopped being served, or zero if it is still served.
-	removed time.Time
-	member  Member
-	privacy Privacy
+	removed  time.Time
+	member   Member
+	privacy  Privacy
+	included string // see NoteIncluded
 
 	newer []byte // unknown fields from a newer release, preserved on write
 }
@@ -184,7 +185,8 @@ func encodeHead(h *head) []byte {
 		b = binary.AppendUvarint(b, n)
 	}
 	b = appendText(appendText(appendTime(b, h.removed), h.member.Catalog), h.member.Label)
-	return append(appendPrivacy(b, h.privacy), h.newer...)
+	b = appendText(appendPrivacy(b, h.privacy), h.included)
+	return append(b, h.newer...)
 }
 
 func decodeHead(payload []byte) (*head, error) {
@@ -218,6 +220,7 @@ func decodeHead(payload []byte) (*head, error) {
 	}
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.11
 		h.privacy = d.privacy()
+		h.included = d.text()
 	}
 	if d.err != nil {
 		return nil, d.err

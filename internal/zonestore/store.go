@@ -68,7 +68,7 @@ type Store struct {
 	gens       generations
 	timers     waitingTimers
 	members    sync.Map // the Member from SetMembers for each head that is written, by apex
-	privacy    notedPrivacy
+	noted      headNotes
 	serials    serialFile
 	logged     sync.Map // names of zones that were logged as corrupt
 }

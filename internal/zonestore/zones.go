@@ -139,7 +139,7 @@ func (s *Store) editHeads(apexes [][]byte, edit func(*head)) error {
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
 	s.members.Delete(string(apex))
-	s.privacy.all.Delete(string(apex))
+	s.noted.forget(apex)
 	forgotten := line(string(apex), serialEntry{})
 	s.appendSerials(forgotten) // record the removal first in case of a crash; repeated below to follow any writes in flight
 	s.serials.sync()

@@ -41,6 +41,7 @@ func TestRemovalOfSignedZoneIsOneWarning(t *testing.T) {
 	l.begin()
 	ns2.eventually("ls state/keys/*")
 	ns2.eventually("geodns promote")
+	ns2.eventually("geodns dnssec ds shop.example --force") // otherwise signing may stop at once
 	ns2.Set("zone:")
 	ns2.reloadSays("still signed")
 	ns2.sh("rm zones/shop.example.zone")

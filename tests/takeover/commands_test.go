@@ -329,11 +329,14 @@ func TestOutsideZoneKeepsItsDrain(t *testing.T) {
 	outside.Set(outside.LocalSettings()...)
 	outside.Write("zones/far.example.zone", fmt.Sprintf(steeredZone, ""))
 	outside.Start()
+	if out := outside.MustRun("drain", "one", "--local", "--dry-run"); strings.Contains(out, "all servers") {
+		t.Errorf("a lone server prints %q, want no remark on other servers", out)
+	}
 	c.writeSubject(0, "")
 	c.clone.Set(`secondary: [{zone: far.example, primaries: ["`+outside.Addr+`"]}]`, "zone:")
 	former := c.startMembers()
 	c.awaitEverywhere("www.far.example", atBoth)
-	former.wantOutput("drain one", onlyHere)
+	former.wantOutput("drain one", "--local --zone far.example.")
 	c.awaitEverywhere("www.z0.example", atSecond)
 
 	c.replacePrimary(former, false)

@@ -54,6 +54,7 @@ nsupdate -v -y hmac-sha256:deploy.:%s`, primary.Addr, secret))
 	f.AwaitAnswer("app", "192.0.2.7")
 
 	primary.MustRun("zone", "revert", "example.org", "--drop-updates")
+	primary.Kill()
 	f.AwaitAnswer("app", "NXDOMAIN")
 }
 
@@ -64,15 +65,26 @@ func TestRefusedIncludeStaysRefused(t *testing.T) {
 	f.Clone.Append(f.ZoneFile, "$GENERATE 1-60 own$ A 192.0.2.1", "$INCLUDE hosts.inc")
 	f.Clone.Write("zones/hosts.inc", "$GENERATE 1-20 host$ A 192.0.2.2\n")
 	f.Start()
-	f.Clone.Write("zones/hosts.inc", "\n")
+	for _, m := range f.Members {
+		harness.Await(t, m.Name+" has compared its files", func() bool {
+			out, _ := m.Run("status", "-o", "json")
+			return strings.Count(out, `"checkout": "same"`) >= 2
+		})
+	}
+	f.Clone.Write("zones/hosts.inc", "host20 A 192.0.2.2\n")
 	f.Push()
 	f.Pull()
 
 	successor := rebootPrimary(f)
+	for _, command := range []string{"pull --strict", "zone reload example.org"} {
+		if out, err := successor.RunWithConfig(strings.Fields(command)...); err == nil {
+			t.Errorf("geodns %s succeeds with %q, want a refusal", command, out)
+		}
+	}
 	if err := successor.Expect("host1.example.org.", "192.0.2.2"); err != nil {
 		t.Fatalf("after the takeover and a pull: %v", err)
 	}
-	if out, _ := successor.Run("status", "-o", "json"); !strings.Contains(out, "shrink-limit") {
+	if out, _ := successor.Run("status", "-o", "json"); !strings.Contains(out, "hosts.inc") {
 		t.Errorf("the successor's status is %s, want the reason for the refusal", out)
 	}
 	successor.MustRun("zone", "reload", "example.org", "--force")

@@ -16,14 +16,15 @@ import (
 // Invariant: a client is answered only if both the configuration and the version's audience admit it. So either closes a zone,
 // but only both open it, in whichever order they arrive.
 type Audiences struct {
-	o *Options
+	o  *Options
+	st *Storage
 
 	mu    sync.Mutex                   // is taken last
 	zones map[string]zonestore.Privacy // by apex; only those that are or were private
 }
 
-func newAudiences(o *Options) *Audiences {
-	au := &Audiences{o: o, zones: map[string]zonestore.Privacy{}}
+func newAudiences(o *Options, st *Storage) *Audiences {
+	au := &Audiences{o: o, st: st, zones: map[string]zonestore.Privacy{}}
 	if o.Store == nil {
 		return au
 	}
@@ -64,12 +65,6 @@ func (au *Audiences) editMemory(apex []byte, edit func(*zonestore.Privacy)) {
 	}
 }
 
-func (au *Audiences) saveMemory() {
-	if au.o.Store != nil {
-		_ = au.o.Store.SavePrivacy() // the zone's next write repeats it, and reports a failing store
-	}
-}
-
 // of returns the audience of a version that is or was served. z may be nil.
 func (au *Audiences) of(z *zone.Zone) audience {
 	if z == nil {
@@ -92,7 +87,7 @@ func (au *Audiences) TrustConfiguration() {
 	for _, apex := range au.Remembered() {
 		au.editMemory([]byte(apex), func(m *zonestore.Privacy) { m.Inherited = false })
 	}
-	au.saveMemory()
+	au.st.SaveNotes()
 }
 
 // noteVersion remembers the audience of a version that is about to be served, unless the version carries it.

@@ -59,6 +59,8 @@ type draft struct {
 	sameAddresses bool
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
+	// restoresUpdates is true for a rollback that brings updates back into a zone without a grant.
+	restoresUpdates bool
 	// continues is true if the Judge need not read the zone again: see Judge.Replaced.
 	continues bool
 	// baseline is stored with the version, unless it is nil. A rollback has rewound instead, which is stored afterwards.

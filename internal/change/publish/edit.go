@@ -54,7 +54,11 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	if err := p.admitEditedSteering(k, d.cur, editions); err != nil {
 		return err
 	}
-	if k == KindUpdate {
+	if k == KindRollback && !d.rules.Updates && p.Storage.restoresUpdates(d, editions[0].Changes) {
+		d.restoresUpdates = true
+		d.rules.Updates = true
+	}
+	if k == KindUpdate || d.restoresUpdates {
 		if err := d.beginUpdates(); err != nil {
 			return err
 		}

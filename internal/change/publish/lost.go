@@ -1,13 +1,5 @@
 package publish
 
-import (
-	"math"
-	"time"
-
-	"geodns/internal/dns/lineage"
-	"geodns/internal/zonestore"
-)
-
 // CountLost returns how many records a file lacks that the zone's last accepted file had. A record that another of its
 // name and type replaces is not lost.
 func (p *Publisher) CountLost(c Change) (lost int) {
@@ -37,26 +29,4 @@ func (p *Publisher) CountLost(c Change) (lost int) {
 		lost += max(0, n)
 	}
 	return lost
-}
-
-// LastFileAccepted returns when a file last changed a zone, here or on a former primary. It is zero if the history does not show that.
-func (st *Storage) LastFileAccepted(apex []byte) (at time.Time) {
-	if st.o.Store == nil {
-		return at
-	}
-	versions, _ := st.o.Store.History(apex, math.MaxInt32) // the store logs damage
-	if len(versions) == 0 {
-		return at
-	}
-	if oldest := versions[len(versions)-1]; oldest.Origin == zonestore.FromFile {
-		at = oldest.At
-	}
-	info, _ := st.o.Store.Zone(apex)
-	_ = st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
-		if c.Origin == zonestore.FromFile || lineage.Among(c.Del).File != lineage.Among(c.Add).File {
-			at = c.At
-		}
-		return nil
-	})
-	return at
 }

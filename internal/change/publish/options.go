@@ -19,7 +19,7 @@ type ZoneSettings struct {
 	FromMembers bool
 	// Primary is the first primary of a secondary zone.
 	Primary netip.AddrPort
-	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it. A file's draft also sets
+	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it. A draft also sets
 	// it for a zone with ungranted updates.
 	Updates bool
 	// RefuseDrift refuses the updates that delete or replace a record of the file.

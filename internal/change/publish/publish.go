@@ -125,7 +125,7 @@ func New(k *conditions.WorldKeeper, o Options) *Publisher {
 	p.Storage.behind = newWriteQueue(p.Storage)
 	p.Drifts = newDrifts(p.Storage)
 	p.Storage.baselineChanged = p.Drifts.outdate
-	p.Audiences = newAudiences(&p.o)
+	p.Audiences = newAudiences(&p.o, p.Storage)
 	p.Programs = &Programs{
 		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings, audiences: p.Audiences,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
@@ -310,7 +310,7 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 	for _, z := range p.swapAndQueue(list) {
 		p.o.Served(z)
 	}
-	p.Audiences.saveMemory()
+	p.Storage.SaveNotes()
 	return failed
 }
 

@@ -57,7 +57,7 @@ func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 	switch {
 	case d.isFileAlone():
 		s.Content = lineage.FilesOnly
-	case d.version.Origin == zonestore.FromUpdate:
+	case d.version.Origin == zonestore.FromUpdate, d.restoresUpdates:
 		s.Content = lineage.Updated
 	}
 	// Partial names the baseline if that is not the file.

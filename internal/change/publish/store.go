@@ -287,3 +287,10 @@ func (st *Storage) unstoredSerial(d *draft) (serial uint32, ok bool) {
 	serial, ok = st.o.Store.Unstored(d.apex)
 	return serial, ok && (!d.kept.known || wire.NewerSerial(serial, d.kept.serial))
 }
+
+// SaveNotes writes what has been noted about zones since their last versions were stored.
+func (st *Storage) SaveNotes() {
+	if st.o.Store != nil {
+		_ = st.o.Store.SaveNotes() // a zone's next write repeats it, and reports a failing store
+	}
+}

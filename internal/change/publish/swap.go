@@ -134,7 +134,7 @@ func (ps *Programs) serve(c world.Change) {
 
 // ApplyAccess serves the zones again for which new settings admit other clients.
 func (ps *Programs) ApplyAccess() {
-	defer ps.audiences.saveMemory()
+	defer ps.storage.SaveNotes()
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	var c world.Change

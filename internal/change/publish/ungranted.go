@@ -8,6 +8,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
 )
 
 // Acknowledged updates outlive their grant. A zone that has some merges its file, even if no key may send new ones.
@@ -80,4 +81,18 @@ func (c *FileComparison) onlyAt(owners [][]byte, list []wire.RR) []wire.RR {
 		name := alias.NameOf(c.served, &rr)
 		return !slices.ContainsFunc(owners, func(owner []byte) bool { return bytes.Equal(owner, name) })
 	})
+}
+
+// restoresUpdates reports whether a rollback brings back a record that an update has added, and no file has changed since.
+func (st *Storage) restoresUpdates(d *draft, rollback *zone.Changeset) bool {
+	if st.o.Store == nil {
+		return false
+	}
+	origins, _ := st.origins(d.apex, Authored(d.cur, rollback.Add)) // the rollback has just read the same history
+	for _, o := range origins {
+		if o.added == zonestore.FromUpdate && o.changed == zonestore.FromUpdate {
+			return true
+		}
+	}
+	return false
 }

@@ -26,7 +26,9 @@ func (s *scan) compare(f *file, r *reading, had int) {
 	}
 	loss := verdict.Losses[0]
 	text := loss.String()
+	accept := "geodns reload --force"
 	if loss.Name != r.File && estimated {
+		accept = "geodns zone reload " + wire.NameString(r.Apex) + " --force" // it also accepts a file that a new primary holds
 		text += ", probably of the included file " + loss.Name
 	} else if loss.Name != r.File {
 		text += " of the included file " + loss.Name
@@ -37,7 +39,7 @@ func (s *scan) compare(f *file, r *reading, had int) {
 		return
 	}
 	r.problem("shrink-limit", "the new version would remove "+text,
-		"undo the edit or revert the commit; if it is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
+		"undo the edit or revert the commit; if it is intended, run "+accept+" or raise \"shrink-limit\" in the configuration")
 	r.Zone = nil
 	r.Shrunk = true
 }

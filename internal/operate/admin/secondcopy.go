@@ -87,6 +87,8 @@ func onlyHereWarnings(current *settings.Current, change string, err error) []str
 	remedy := "before you stop this server, run geodns status --wait-safe"
 	if errors.Is(err, member.ErrNoVersion) {
 		remedy = "if other servers need it, repeat the command there with --local"
+	} else if zones, ok := errors.AsType[member.UncarriedError](err); ok {
+		remedy = "the other zones have it; if other servers need it, repeat the command there with --local --zone " + zones[0]
 	}
 	return []string{onlyHereText(current, change) + err.Error() + "; " + remedy}
 }

@@ -138,3 +138,12 @@ func (zc *zoneCommands) Rollback(name string, o control.RollbackRequest, by stri
 	}
 	return r, err
 }
+
+// Revert is that of Versions, and waits like Rollback.
+func (zc *zoneCommands) Revert(name string, o control.RevertRequest, by string) (control.RevertResult, error) {
+	r, err := zc.Versions.Revert(name, o, by)
+	if second := zc.Member.SecondCopy(); second != nil && err == nil && r.After != r.Before {
+		r.Warnings = onlyHereWarnings(zc.Settings, "the revert", second.AwaitVersion(r.Zone))
+	}
+	return r, err
+}

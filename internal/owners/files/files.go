@@ -81,12 +81,7 @@ func New(
 	ld.Dir.Postpone = func() bool { return ld.Serving.Load() && ld.config.comesFirst(ld.Settings.Start.Zones) }
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
-	ld.Dir.EstimateIncluded = func(r *zonedir.Result) map[string]int {
-		if ld.IsHeld(r.Apex) {
-			return nil // holds has judged its size
-		}
-		return ld.estimateIncluded(r)
-	}
+	ld.Dir.EstimateIncluded = ld.estimateIncluded
 	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
 	ld.Dir.Serving = func(apex []byte) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }

@@ -1,30 +1,42 @@
 package files
 
 import (
-	"os"
-
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/osfile"
 	"geodns/internal/change/zonedir"
 )
 
-// After a restart or a takeover, this server does not know how large the accepted $INCLUDE files were. The served zone
-// shows what is lost, but not from which file. So the loss is charged to each included file that has been written since.
+// After a restart or a takeover, the served zone shows how many records a file has lost, but not from which of its $INCLUDE
+// files. So each member notes their sizes whenever it sees the accepted files. Such a note may be of an older commit, and
+// therefore only says where the served zone's loss can have been.
 
-// estimateIncluded returns the sizes that a file's includes may have had in the served version, or nil if none can have shrunk.
+// NoteIncluded notes the sizes of the includes of a file that this server or its primary has accepted.
+func (ld *Loader) NoteIncluded(r *zonedir.Result) {
+	if len(r.Stats.Included) == 0 || ld.store.DB == nil {
+		return
+	}
+	sizes := map[string]int{}
+	for path, records := range r.Stats.Included {
+		sizes[ld.Dir.Name(path)] = records
+	}
+	ld.store.DB.NoteIncluded(r.Apex, sizes)
+}
+
+// estimateIncluded returns the sizes that a file's includes had in the served version, or nil if none can have shrunk.
 func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
-	if len(r.Stats.Included) == 0 || !ld.Settings.Config().Mistakes().Refuses(mistake.Strict) {
+	if len(r.Stats.Included) == 0 || ld.store.DB == nil || !ld.Settings.Config().Mistakes().Refuses(mistake.Strict) {
 		return nil
 	}
 	lost := ld.Publisher.CountLost(r.Change())
 	if lost == 0 {
 		return nil
 	}
-	accepted := ld.Publisher.Storage.LastFileAccepted(r.Apex)
+	noted := ld.store.DB.Included(r.Apex)
 	sizes := map[string]int{}
 	for path, records := range r.Stats.Included {
-		if info, err := os.Stat(path); err != nil || accepted.IsZero() || osfile.ID(info).Ctime >= accepted.UnixNano() {
-			sizes[path] = records + lost
+		if had, ok := noted[ld.Dir.Name(path)]; ok {
+			sizes[path] = min(had, records+lost)
+		} else if records == 0 { // without a note, only an empty file is suspect
+			sizes[path] = lost
 		}
 	}
 	return sizes

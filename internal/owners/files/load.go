@@ -74,6 +74,9 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			} else {
 				ld.store.InheritDrains(r.Apex)
 			}
+			if r.Zone != nil {
+				ld.NoteIncluded(r) // publishing saves it
+			}
 		}
 	}
 	_ = ld.store.SaveMarks() // files must be held after a crash too; it logs a failure

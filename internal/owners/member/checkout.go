@@ -122,6 +122,7 @@ func (c *checkout) compareFiles() {
 		c.noteFiles(results)
 	}
 	c.result.Store(c.differences(err))
+	c.Publisher.Storage.SaveNotes()
 	// A file says nothing about the query-allow of another commit.
 	if copies := c.matchedCopies(rules); copies != nil && err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
 		c.Publisher.FollowCheckout(copies)
@@ -205,6 +206,9 @@ func (c *checkout) noteFile(r *zonedir.Result) {
 	stamp := lineage.Of(served)
 	if stamp.Uncommitted && stamp.File == f.digest && !r.Uncommitted {
 		c.Files.Committed(r.Apex, f.digest)
+	}
+	if f.matches {
+		c.Files.NoteIncluded(r)
 	}
 	if f.matches && c.baselines.needed(served) {
 		if err := c.Publisher.Storage.OfferFile(r.Zone); err != nil {

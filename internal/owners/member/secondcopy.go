@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -35,6 +36,11 @@ var (
 	ErrAlone       = errors.New("all other members are away")
 	ErrUnconfirmed = errors.New("no other member has confirmed it in time")
 )
+
+// UncarriedError is like ErrNoVersion for some zones of a command. A second member has confirmed the others.
+type UncarriedError []string
+
+func (e UncarriedError) Error() string { return ErrNoVersion.Error() + " in " + plain.List(e, 3) }
 
 // SecondCopy waits until other members have this server's versions. It has no state.
 type SecondCopy struct {
@@ -67,7 +73,7 @@ func (sc *SecondCopy) AwaitCommands(zones []string) error {
 		// A zone that cannot carry the command must not take the protection from the others.
 		err := sc.awaitMember(ctx, carrying)
 		if err == nil && len(carrying) < len(zones) {
-			return ErrNoVersion
+			return UncarriedError(slices.DeleteFunc(slices.Clone(zones), func(name string) bool { return slices.Contains(carrying, name) }))
 		}
 		return err
 	})

@@ -1,0 +1,112 @@
+package zonestore
+
+import (
+	"encoding/json"
+	"sync"
+	"time"
+)
+
+// Privacy is what a server remembers of a zone's query-allow. It is zero for a zone that has never been private there, or was
+// stored before layout 1.11.
+type Privacy struct {
+	// List is the caller's encoding of a query-allow that the zone's records cannot carry, or "".
+	List string
+	// Closed is true if the zone was last served as private. Opened is when that last ended.
+	Closed bool
+	Opened time.Time
+	// Inherited is true if the zone's list may be newer than this server's configuration.
+	Inherited bool
+	// Foreign is true if the list in the zone's records is that of a server outside fleet.servers.
+	Foreign bool
+}
+
+const (
+	privacyClosed    = 1
+	privacyInherited = 2
+	privacyForeign   = 4
+)
+
+func appendPrivacy(b []byte, p Privacy) []byte {
+	flags := byte(0)
+	if p.Closed {
+		flags |= privacyClosed
+	}
+	if p.Inherited {
+		flags |= privacyInherited
+	}
+	if p.Foreign {
+		flags |= privacyForeign
+	}
+	return appendTime(appendText(append(b, flags), p.List), p.Opened)
+}
+
+func (d *decoder) privacy() Privacy {
+	flags := d.octet()
+	return Privacy{
+		Closed: flags&privacyClosed != 0, Inherited: flags&privacyInherited != 0, Foreign: flags&privacyForeign != 0,
+		List: d.text(), Opened: d.time(),
+	}
+}
+
+// headNotes holds what becomes part of each later write of a zone, so that no version is stored without it. The keys are apexes.
+type headNotes struct {
+	privacy  sync.Map // of Privacy
+	included sync.Map // of strings
+	unsaved  sync.Map // a set
+}
+
+// addTo reports whether it has changed h.
+func (n *headNotes) addTo(h *head, apex string) (changed bool) {
+	was := *h
+	if p, ok := n.privacy.Load(apex); ok {
+		h.privacy = p.(Privacy)
+	}
+	if text, ok := n.included.Load(apex); ok {
+		h.included = text.(string)
+	}
+	return h.privacy != was.privacy || h.included != was.included
+}
+
+func (n *headNotes) forget(apex []byte) {
+	n.privacy.Delete(string(apex))
+	n.included.Delete(string(apex))
+}
+
+// NotePrivacy sets a zone's Privacy. It does not wait for the disk.
+func (s *Store) NotePrivacy(apex []byte, p Privacy) {
+	if old, _ := s.noted.privacy.Swap(string(apex), p); old != p {
+		s.noted.unsaved.Store(string(apex), nil)
+	}
+}
+
+// NoteIncluded is like NotePrivacy for the number of records in each file that a zone includes.
+func (s *Store) NoteIncluded(apex []byte, sizes map[string]int) {
+	text, _ := json.Marshal(sizes) // it cannot fail, and sorts the keys
+	if old, _ := s.noted.included.Swap(string(apex), string(text)); old != string(text) {
+		s.noted.unsaved.Store(string(apex), nil)
+	}
+}
+
+// Included returns the stored argument of NoteIncluded, or nil.
+func (s *Store) Included(apex []byte) (sizes map[string]int) {
+	if h, err := s.head(apex); err == nil {
+		_ = json.Unmarshal([]byte(h.included), &sizes) // it fails if there is no note
+	}
+	return sizes
+}
+
+// SaveNotes writes the changed notes of the stored zones. After a failure, each zone's next write catches up.
+func (s *Store) SaveNotes() error {
+	var stale [][]byte
+	for key := range s.noted.unsaved.Range {
+		s.noted.unsaved.Delete(key)
+		apex := key.(string)
+		if h, err := s.head([]byte(apex)); err != nil || s.noted.addTo(h, apex) { // the first write may be in flight
+			stale = append(stale, []byte(apex))
+		}
+	}
+	if stale == nil {
+		return nil
+	}
+	return s.editHeads(stale, func(*head) {})
+}
