@@ -47,6 +47,15 @@ func startOracle(t *testing.T, sites ...*site) *oracle {
 	return o
 }
 
+// awaitFirstAnswer keeps a short test from ending while the first queries, which no server got, are still timing out.
+func (o *oracle) awaitFirstAnswer() {
+	harness.Await(o.test, "an answer is judged", func() bool {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		return o.answers > 0
+	})
+}
+
 func (o *oracle) judgeAnswer(s *site) {
 	o.mu.Lock()
 	oldest := o.learned[s] // what the server learns during the query does not bind the answer

@@ -135,6 +135,7 @@ func (p *pair) start() *pair {
 	p.nyc.Start()
 	p.lon.AwaitStart()
 	p.promote(p.lon)
+	p.oracle.awaitFirstAnswer()
 	return p
 }
 
