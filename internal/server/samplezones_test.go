@@ -98,6 +98,8 @@ func (trial) IsMemberKey(string) bool { return false }
 func (trial) Withholds(string) bool   { return false }
 func (trial) AwaitRole()              {}
 
+func (trial) WasSentWhole(*zone.Zone, netip.Addr, uint32) bool { return true }
+
 func (trial) BeforeTransfer(*zone.Zone, netip.Addr, string, *uint32) bool { return true }
 
 func (trial) Access(apex []byte) *transfer.Zone {

@@ -43,6 +43,8 @@ type Zones interface {
 	// is not called for a peer that is up to date. has is the peer's serial, or nil for AXFR. The result
 	// is true if the peer's copy is known to come from this history.
 	BeforeTransfer(z *zone.Zone, peer netip.Addr, key string, has *uint32) (ours bool)
+	// WasSentWhole reports whether an address has had a transfer of z or an earlier version, and has no known foreign copy with a serial.
+	WasSentWhole(z *zone.Zone, peer netip.Addr, serial uint32) bool
 	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
 	Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
 }
@@ -211,7 +213,9 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 				return
 			}
 		}
-		req.Foreign = !e.o.Zones.BeforeTransfer(s.Zone, x.From.Addr().Unmap(), signer(x), has)
+		// A client that has had the zone, and then names an older serial without its SOA, only reads the history.
+		readsHistory := req.HasOnlySerial() && e.o.Zones.WasSentWhole(s.Zone, x.From.Addr().Unmap(), req.Serial)
+		req.Foreign = !e.o.Zones.BeforeTransfer(s.Zone, x.From.Addr().Unmap(), signer(x), has) && !readsHistory
 		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return

@@ -149,25 +149,13 @@ func (s *server) update(record string) {
 	}
 }
 
-// transfer returns the records of an AXFR, or of an IXFR if from is not 0. It asks for that as a geodns secondary does,
-// because other clients get changes only to a version that they were sent.
+// transfer returns the records of an AXFR, or of an IXFR if from is not 0.
 func (s *server) transfer(zone string, from uint32) (list []string) {
 	s.t.Helper()
-	if from == 0 {
-		return s.receive(zone, new(dns.Msg).SetAxfr(zone))
+	m := new(dns.Msg).SetAxfr(zone)
+	if from != 0 {
+		m.SetIxfr(zone, from, ".", ".")
 	}
-	for hasSignedView := range byte(2) {
-		m := new(dns.Msg).SetIxfr(zone, from, ".", ".").SetEdns0(1232, false)
-		m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300, Data: []byte{hasSignedView}}}
-		if list = s.receive(zone, m); len(list) > 1 && strings.Contains(list[1], " IN SOA ") {
-			break
-		}
-	}
-	return list
-}
-
-func (s *server) receive(zone string, m *dns.Msg) (list []string) {
-	s.t.Helper()
 	tr := dns.Transfer{TsigSecret: secrets, ReadTimeout: harness.Patience}
 	envelopes, err := tr.In(m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.at.String())
 	must(s.t, err)

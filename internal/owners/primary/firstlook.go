@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
@@ -51,6 +52,16 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		ours = member || x.recordTransfer(z, to, has, shared)
 	})
 	return ours
+}
+
+// WasSentWhole implements transfer.Zones.
+func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sent bool) {
+	pr.ledger.edit(z.Apex(), func(x *zoneLedger) {
+		sent = !x.hasForeign(to, serial) && slices.ContainsFunc(x.sent, func(d delivery) bool {
+			return d.To == to && d.Term == lineage.Of(z).Term && !d.Abandoned && !wire.NewerSerial(serial, d.Serials.last())
+		})
+	})
+	return sent
 }
 
 // lookBeforeUpdate asks the secondaries before a zone's first update, unless it comes from another primary.

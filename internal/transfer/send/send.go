@@ -1,6 +1,7 @@
 package send
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -151,6 +152,14 @@ func (s *Sender) release(t *stream) {
 	t.m.names.apex = nil
 	t.editable = nil
 	s.streams.Put(t)
+}
+
+// HasOnlySerial reports whether all other fields of an IXFR request's SOA are empty, as dig leaves them.
+func (r *Request) HasOnlySerial() bool {
+	var empty [2 + 22]byte // the length and the RDATA: two root names, the serial and four timers
+	empty[1] = 22
+	binary.BigEndian.PutUint32(empty[4:], r.Serial)
+	return bytes.Contains(r.Message, empty[:])
 }
 
 // ClientSerial returns the serial of the SOA in an IXFR request's authority section (RFC 1995 3).
