@@ -175,3 +175,24 @@ func TestKeyMadeWithoutResolverPagesNobody(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the successor waited for the lost primary to confirm the keys, and withheld transfers meanwhile.
+func TestDoubtEndsWithoutParentToAsk(t *testing.T) {
+	t.Parallel()
+	for settings, want := range map[string]doubt{"": unanswered, "zone: {\"*\": {query-allow: [10.0.0.0/8]}}\n": ""} {
+		simulate(t, func(t *testing.T, n *internet) {
+			first := n.secure().joinFleet()
+			sent := first.send()
+			sent.State.Doubt = unanswered
+			first.stop()
+			m := n.newMachine(asSecondary + settings)
+			m.start()
+			m.copy(n.secondary)
+			must(0, m.StoreCopies([]Copy{sent}, true))
+			m.ResumeStates()
+			if got := m.state(example); !got.active() || got.Doubt != want {
+				t.Errorf("with the settings %q, the successor has the state %q with the doubt %q, want %q", settings, got.Phase, got.Doubt, want)
+			}
+		})
+	}
+}
