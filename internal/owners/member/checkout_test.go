@@ -11,6 +11,9 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/owners"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/persist"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness"
@@ -25,6 +28,7 @@ func TestCheckoutNoticesChanges(t *testing.T) {
 	local := &checkout{
 		Settings: zs.Settings, Publisher: zs.Publisher, zones: zs, baselines: &baselines{Settings: zs.Settings}, dir: zonedir.New(dir),
 	}
+	local.Files = files.New(&owners.Parts{Dir: zonedir.New(t.TempDir())}, files.Configuration{}, nil, &persist.Store{}, nil, nil)
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
