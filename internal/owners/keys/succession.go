@@ -176,7 +176,7 @@ func (k *KeyKeeper) inheritState(e *entry, s state) {
 	k.files.dir.retire(&s)
 	k.files.revision++
 	k.set(e, s)
-	// Without a parent, only the answers of all servers end that doubt, and the former primary may be gone for good.
+	// Without a parent, only the answers of all servers end that doubt, and the former primary may never return.
 	if signed && s.Doubt == unanswered && !k.observer.hasPublicParent(s.Zone) {
 		s.Doubt = ""
 		e.unsaved = k.commit(e, s)
