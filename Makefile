@@ -83,7 +83,7 @@ lint: ## check formatting, and run vet, staticcheck and the project's own checks
 	scripts/lint
 
 generate: ## rewrite the references, the schema and the inventory from the code
-	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests
+	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -p 1 -run 'Reference|JSONSchema|Inventory|TagTables' ./internal/config ./cmd/geodns ./tests/manual/pages
 
 # install replaces the file, so a running server is not disturbed.
 install: build ## install geodns and its manual in PREFIX=/usr/local, below DESTDIR if it is set
@@ -108,29 +108,29 @@ timings chaos: export GEODNS_TEST_SEED := $(or $(GIVEN_SEED),$(GEODNS_TEST_SEED)
 
 # PART and CASE reach the shell as variables, so that any name of a test is safe.
 conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts, REMAINING=1 the cases yet to pass
-	@$(GO) run ./tests/conformance -budget '$(BUDGET)' -previous '$(PREVIOUS)' -part "$$PART" -case "$$CASE" \
+	@$(GO) run ./tests/harness/scheduler -budget '$(BUDGET)' -previous '$(PREVIOUS)' -part "$$PART" -case "$$CASE" \
 		-seed '$(or $(GIVEN_SEED),0)' -commit '$(or $(COMMIT),unknown)' -remaining='$(or $(REMAINING),0)'
 
 remedies: ## as root: cause every problem of geodns status, and follow its remedy; REMEDY=pattern
 	scripts/deps
-	GEODNS_TEST_LONG=remedies $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/remedies
+	GEODNS_TEST_LONG=remedies $(GO) test -count=1 -timeout 60m -run 'TestRemedies/$(REMEDY)' ./tests/monitoring/remedies
 
 lab: ## as root: all samples and recipes with real clients and resolvers, steered against plain DNS; LAB=pattern
 	scripts/deps
 	scripts/deps .ci/lab-packages
-	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/lab
+	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/failover/lab
 
 timings: export GEODNS_TEST_LONG = timings
 timings: ## as root, on an idle machine: enforce all time limits, which make test only prints
 	scripts/deps
-	$(GO) test -count=1 -p 1 -timeout 30m ./tests/failover ./tests/fleet ./tests/promotion ./internal/cluster/fleet
-	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 60m -run 'TestFaults|TestNoTakeover' ./tests/takeover
-	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/takeover
-	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
+	$(GO) test -count=1 -p 1 -timeout 30m ./tests/failover/nodes ./tests/failover/voting ./tests/replication/primarybyhand ./internal/cluster/fleet
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 60m -run 'TestFaults|TestNoTakeover' ./tests/replication/primarybyetcd
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/replication/primarybyetcd
+	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/install/upgrade
 
 # Every wait in the test has its own deadline.
 chaos: ## random faults on three name servers, for DURATION=1h
-	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
+	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/replication/chaos
 
 # The packages that start goroutines. The race detector needs cgo, and so a C compiler.
 RACE ?= $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./cmd ./internal)))
@@ -143,7 +143,7 @@ test-race: ## the race detector on the packages with goroutines (or RACE=./PACKA
 	scripts/deps
 	scripts/deps .ci/race-packages
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test $(RACE_FLAGS) -vet=off -timeout 60m $(RACE)
-	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/promotion ./tests/takeover
+	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/replication/primarybyhand ./tests/replication/primarybyetcd
 
 # These tests mostly run on a fake clock, so the detector's slowness cannot make them time out.
 RACE_QUICK := base/background base/handover owners/member owners/primary cluster/role owners/secondary \
@@ -153,9 +153,9 @@ test-race-quick: ## the race detector on the fast tests of a dozen packages with
 	@$(QUICK_TEST) $(RACE_FLAGS) $(addprefix ./internal/,$(RACE_QUICK))
 
 test-packages: ## as root: test the packages and the container under a booted systemd
-	scripts/deps tests/packages/needs
+	scripts/deps tests/install/packages/needs
 	scripts/deps packaging/site/needs
-	$(GO) test -tags packages -count=1 -timeout 60m ./tests/packages
+	$(GO) test -tags packages -count=1 -timeout 60m ./tests/install/packages
 
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)
@@ -179,8 +179,8 @@ bench: ## benchmarks, BENCH=pattern
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
 bench-restart: ## as root: count the queries that systemctl restart loses under load
-	scripts/deps tests/packages/needs
-	$(GO) test -tags packages -run '^$$' -bench Restart -benchtime 20x ./tests/packages
+	scripts/deps tests/install/packages/needs
+	$(GO) test -tags packages -run '^$$' -bench Restart -benchtime 20x ./tests/install/packages
 
 bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and Knot; PEERS=-h lists the options
 	scripts/deps
@@ -190,7 +190,7 @@ bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and K
 # The cases mostly wait, so all run at once.
 bench-half: ## as root: the share of requests that succeed while nodes half fail, in 5 minutes
 	scripts/deps
-	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 16 -timeout 15m -run TestHalfFailures ./tests/lab
+	GEODNS_TEST_LONG=lab GEODNS_TEST_FOR=4m $(GO) test -count=1 -v -parallel 16 -timeout 15m -run TestHalfFailures ./tests/failover/lab
 
 ##@ Release
 
@@ -216,9 +216,9 @@ release: site laptops ## build all files of a release, and their checksums, in d
 	cd '$(DIST)' && sha256sum geodns* > SHA256SUMS
 
 STORE_FORMAT = 1.$(shell sed -n 's/.*layoutMinor = \([0-9]*\).*/\1/p' internal/zonestore/store.go)
-freeze: build ## record the interface and stores of this commit as a release, in tests/releases
+freeze: build ## record the interface and stores of this commit as a release, in tests/install/releases
 	GEODNS_TEST_FREEZE='$(VERSION)=HEAD=$(abspath $(BIN))' GEODNS_TEST_RECORD='$(STORE_FORMAT)-$(VERSION)=$(abspath $(BIN))' \
-	GEODNS_TEST_BINARY='$(abspath $(BIN))' $(GO) test -count=1 -run 'TestFrozen|TestStore' ./tests/releases
+	GEODNS_TEST_BINARY='$(abspath $(BIN))' $(GO) test -count=1 -run 'TestFrozen|TestStore' ./tests/install/releases
 
 vuln: ## look for known vulnerabilities; needs vuln.go.dev, or VULNDB=file:///DIR
 	CGO_ENABLED=0 $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/geodns
@@ -247,4 +247,4 @@ land: ## regenerate the status page's map from npm's world-atlas (ATLAS=DIR)
 
 pictures: ## regenerate docs/pictures from a running server
 	scripts/deps
-	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -run 'TestStates' ./tests/page
+	GEODNS_TEST_WRITE=1 $(GO) test -count=1 -run 'TestStates' ./tests/monitoring/statuspage

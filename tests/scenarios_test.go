@@ -1,5 +1,5 @@
 // Package tests runs black-box scenarios against a server process over real sockets. Each scenario
-// is a txtar file, organised by RFC in scenarios/ and by bug in bugs/. See README.md for how to
+// is a txtar file, organised by RFC in dig/scenarios and by bug in dig/bugs. See README.md for how to
 // write one.
 package tests
 
@@ -19,16 +19,16 @@ var target harness.Target
 func TestMain(m *testing.M) { os.Exit(harness.Main(m, &target)) }
 
 func TestScenarios(t *testing.T) {
-	runScripts(t, "scenarios", 1)
+	runScripts(t, "dig/scenarios", 1)
 }
 
 // TestBugs runs the regression scenarios, if there are any.
 func TestBugs(t *testing.T) {
-	runScripts(t, "bugs", 0)
+	runScripts(t, "dig/bugs", 0)
 }
 
 func runScripts(t *testing.T, dir string, least int) {
-	if err := harness.NoteSources(".."); err != nil {
+	if err := harness.NoteSources(); err != nil {
 		t.Fatal(err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.txtar"))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 func TestBackupFollowsNoPlantedLinks(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // Regression: after losing the site with the primary and the active database, geodns failback on

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review/live"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 func TestDiffTellsServersFromRevisions(t *testing.T) {

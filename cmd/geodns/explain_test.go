@@ -20,8 +20,8 @@ import (
 
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 // steeredZone has policies that return the same set of records for any random seed.

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/geo/coverage"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/review"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // randomSites returns a zone with a few sites at random places, and the same zone without the records of site s0.

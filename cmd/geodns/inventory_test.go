@@ -30,7 +30,7 @@ import (
 	"geodns/internal/resolver/explain"
 	"geodns/internal/tools/join"
 	"geodns/internal/tools/pull"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const inventoryFile = "testdata/inventory.txt"

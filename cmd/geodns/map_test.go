@@ -28,8 +28,8 @@ import (
 	"geodns/internal/owners/geography"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 var learnSites = []struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

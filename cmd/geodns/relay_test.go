@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 const farmKey = `keys: [{name: farm., algorithm: hmac-sha256, secret: "` + farmSecret + `"}]` + "\n"

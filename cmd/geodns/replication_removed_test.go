@@ -13,7 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // withOthers starts a server with extra zones so that the shrink limit is not reached.

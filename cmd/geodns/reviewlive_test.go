@@ -16,7 +16,7 @@ import (
 
 	"geodns/internal/operate/review"
 	"geodns/tests/harness"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // liveSites are the sites of the random zones. The i-th has the network 127.0.(171+i).0/24.

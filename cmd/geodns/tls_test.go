@@ -22,7 +22,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // certificateText returns a PEM certificate and key for ns1.a.example.

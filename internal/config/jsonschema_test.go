@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 
 	"github.com/goccy/go-yaml"
 	"github.com/santhosh-tekuri/jsonschema/v6"

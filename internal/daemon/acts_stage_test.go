@@ -21,7 +21,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // stage holds a test server, its files and store, and their expected state.

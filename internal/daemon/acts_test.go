@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestActs applies random actions (acts_table_test.go) to a server. After any sequence, it must

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/metrics"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // metric returns the sum of the series of a metric whose labels contain value.

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/tests/harness"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // nameServers is a primary (server 0) and its secondaries. Its zone has a node in lon and one in nyc.

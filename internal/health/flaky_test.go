@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // starter is a check with every=1s; fall=4; flaky=out.

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/resolver"
 	"geodns/internal/steer/world"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // hosts returns a zone with n dual-stack hosts and one example of every other feature.

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer/world"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // parsed builds a zone from zone file text.

@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // Regression: a name with 100 labels needed 100 hashes of 500 iterations, taking tens of

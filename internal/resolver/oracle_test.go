@@ -6,7 +6,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // The oracle is a literal implementation of RFC 1034 4.3.2 that uses linear searches over lists of

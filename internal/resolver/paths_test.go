@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/resolver"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // subnet adds a client subnet to a query that has EDNS.

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/resolver"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // mostAliases is the maximum length of an alias chain in an answer.

@@ -7,8 +7,8 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
-	"geodns/tests/suite"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/suite"
+	"geodns/tests/harness/zonegen"
 )
 
 // With DO set, responses from signed zones must match the oracle and pass validation.

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/tables"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // clientShares returns the percentage of clients that each address of www gets.

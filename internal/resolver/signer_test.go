@@ -24,8 +24,8 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/tables"
 	"geodns/internal/steer/world"
-	"geodns/tests/suite"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/suite"
+	"geodns/tests/harness/zonegen"
 )
 
 var signedAt = time.Unix(1_800_000_000, 0)

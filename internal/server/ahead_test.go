@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/config"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Batch is a UDP socket's worker and buffers, without the socket.

@@ -22,7 +22,7 @@ import (
 	"geodns/internal/operate/querylog"
 	"geodns/internal/server"
 	"geodns/internal/transfer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestMutatedPackets sends damaged packets to the sample zones and a signed zone.
@@ -31,7 +31,7 @@ func TestMutatedPackets(t *testing.T) {
 	packets := suite.Count(t, 40_000, 400_000)
 	for i, scenario := range []string{"rfc4035-signed-nsec", "rfc5155-signed-nsec3"} {
 		file := filepath.Join(t.TempDir(), "example.zone")
-		if err := os.WriteFile(file, must(txtar.ParseFile("../../tests/scenarios/" + scenario + ".txtar")).Files[0].Data, 0o600); err != nil {
+		if err := os.WriteFile(file, must(txtar.ParseFile("../../tests/dig/scenarios/" + scenario + ".txtar")).Files[0].Data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		m := mutator{Rand: suite.Rand(t, uint64(i)), samples: serveSamples(t, config.RRL{Mode: config.RRLOn, Rate: 5, SmallRate: 20}, file)}

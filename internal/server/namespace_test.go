@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // inNamespace is the environment variable that is set inside a test's network namespace.

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 var tsigAlgorithms = []string{"hmac-md5", "hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"}

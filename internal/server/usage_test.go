@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 func TestZoneTallyIsExact(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/decision"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // setting is a steered name to which a tag is added.

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // point is a position in degrees.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // The fast path for answers=2 picks the same records as the full chain.

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Programs compiled before, during and after SetTable choose like those compiled with the new table.

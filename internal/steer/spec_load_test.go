@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // This file continues the specification, for machines that are down in different ways.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // specified lists the policies that are checked in every state of their machines.

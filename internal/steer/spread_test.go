@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const draws = 1_000_000

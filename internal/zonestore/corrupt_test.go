@@ -15,7 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // sample is a store file and its expected contents.

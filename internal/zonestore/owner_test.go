@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // Regression: the service could not open a store that root had created or rebuilt.

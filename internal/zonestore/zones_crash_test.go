@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const (

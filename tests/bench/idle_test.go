@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 const (

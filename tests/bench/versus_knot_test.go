@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 
 	"github.com/miekg/dns"
 )

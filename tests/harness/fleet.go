@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 var networks atomic.Int32

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 // EnvServer names the environment variable that chooses the server under test.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 
 	"golang.org/x/sys/unix"
 )

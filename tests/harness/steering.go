@@ -13,10 +13,9 @@ import (
 
 	"github.com/miekg/dns"
 	"github.com/rogpeppe/go-internal/testscript"
-)
 
-// samplesDir is the path of the sample clusters, relative to the package that runs the scripts.
-const samplesDir = "../zones"
+	"geodns/tests/harness/project"
+)
 
 // cmdSamples copies the named sample clusters (by default all) and their client locations into the
 // script's directory.
@@ -24,7 +23,7 @@ func cmdSamples(ts *testscript.TestScript, neg bool, names []string) {
 	if neg {
 		ts.Fatalf("! means nothing here")
 	}
-	files, err := filepath.Glob(filepath.Join(samplesDir, "*.zone"))
+	files, err := filepath.Glob(project.Path("zones/*.zone"))
 	ts.Check(err)
 	ts.Check(os.MkdirAll(ts.MkAbs("zones"), 0o755))
 	copied := 0
@@ -39,7 +38,7 @@ func cmdSamples(ts *testscript.TestScript, neg bool, names []string) {
 	if copied == 0 || len(names) > 0 && copied < len(names) {
 		ts.Fatalf("of %v there are %d samples", names, copied)
 	}
-	copyFile(ts, filepath.Join(samplesDir, "networks.csv"), ts.MkAbs("networks.csv"))
+	copyFile(ts, project.Path("zones/networks.csv"), ts.MkAbs("networks.csv"))
 }
 
 func copyFile(ts *testscript.TestScript, from, to string) {

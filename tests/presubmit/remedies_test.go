@@ -28,7 +28,7 @@ func untestedCodes(table, cases string) (findings []string) {
 		seen[code] = true
 		hasCase := regexp.MustCompile(`(?m)^\s*\{?code: +problem\.` + name + `,`).MatchString(cases)
 		if !hasCase && name != tooCostly {
-			findings = append(findings, fmt.Sprintf("problem.%s has no case in tests/remedies; add one that follows its remedy", name))
+			findings = append(findings, fmt.Sprintf("problem.%s has no case in tests/monitoring/remedies; add one that follows its remedy", name))
 		}
 	}
 	if len(seen) == 0 {
@@ -39,7 +39,7 @@ func untestedCodes(table, cases string) (findings []string) {
 
 func TestEveryProblemHasARemedyTest(t *testing.T) {
 	dir := root(t)
-	files, err := filepath.Glob(filepath.Join(dir, "tests/remedies/*_test.go"))
+	files, err := filepath.Glob(filepath.Join(dir, "tests/monitoring/remedies/*_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestProblemCodesComeFromTheTable(t *testing.T) {
 func TestUntestedCodes(t *testing.T) {
 	const (
 		table   = `Lost    = OfStore.present("lost", "It is lost.")` + "\n" + `LostAll = OfStore.remembered("lost-all", "All is lost.")`
-		missing = "problem.Lost has no case in tests/remedies; add one that follows its remedy"
+		missing = "problem.Lost has no case in tests/monitoring/remedies; add one that follows its remedy"
 		other   = "\t{code: problem.LostAll, play: f},\n"
 	)
 	for _, tt := range []struct {

@@ -21,7 +21,7 @@ func TestVariablesAreListed(t *testing.T) {
 	for _, file := range files {
 		for _, match := range variable.FindAllStringSubmatch(string(read(t, file)), -1) {
 			if !strings.Contains(section, "`"+match[1]+"`") && !strings.Contains(section, "`"+match[1]+"=") {
-				t.Errorf("%s has %s, which is not under Variables in tests/README.md; use a part or a size from tests/suite instead", file, match[0])
+				t.Errorf("%s has %s, which is not under Variables in tests/README.md; use a part or a size from tests/harness/suite instead", file, match[0])
 			}
 		}
 	}

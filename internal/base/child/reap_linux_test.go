@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // A subreaper inherits orphans as process 1 does.

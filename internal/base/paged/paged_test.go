@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Every version must keep its items, whatever happens to its clones.

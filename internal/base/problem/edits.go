@@ -2,7 +2,7 @@ package problem
 
 import "slices"
 
-// These lists have the codes whose remedies can ask for an edit. A case in tests/remedies fails if it follows a remedy by
+// These lists have the codes whose remedies can ask for an edit. A case in tests/monitoring/remedies fails if it follows a remedy by
 // editing a file, and its code is missing here.
 var (
 	editsConfig = []Code{

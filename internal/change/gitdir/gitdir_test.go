@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 func TestCommitAgreesWithGit(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/report"
 	"geodns/internal/zonestore"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const revisedDeclarations = `lon._site TXT "v=site1; net=10.1.0.0/16; at=51,0; capacity=100"

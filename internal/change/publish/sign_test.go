@@ -28,7 +28,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const day = 24 * time.Hour

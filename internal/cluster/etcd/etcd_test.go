@@ -15,7 +15,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // startEtcd starts a cluster of one member, and returns its client URL.

@@ -10,7 +10,7 @@ import (
 
 	system "geodns/internal/base/trust"
 	"geodns/internal/config"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // selfSigned writes a certificate for an address, followed by its key, and returns the file and its contents.

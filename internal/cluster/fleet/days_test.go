@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // These tests judge health by the requests that fail when ordinary events meet. With -v, they print the figures.

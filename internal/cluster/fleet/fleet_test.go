@@ -21,7 +21,7 @@ import (
 	"geodns/internal/base/handover"
 	"geodns/internal/config"
 	"geodns/internal/health"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // simulate runs a test in fake time, in which sleeping is exact and costs nothing.

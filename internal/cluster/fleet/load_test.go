@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // loadSetting is a cluster whose nodes have a capacity.

@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/health"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 type goldenMessage struct {

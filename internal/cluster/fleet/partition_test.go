@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // After a day, servers forget the peers that they do not list in join. They must still find each other.

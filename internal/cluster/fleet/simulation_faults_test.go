@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // simulation plays one seed's faults against a cluster, while the oracle judges every answer.

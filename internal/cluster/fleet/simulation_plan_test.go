@@ -13,7 +13,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/drill"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestPlanComesTrue takes a plan from any server, cuts a site off with its name server, and asks the others.

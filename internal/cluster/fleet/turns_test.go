@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // These tests judge the probes as a node's owner does: by their number, and by how soon the answers follow the node.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/zone"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestSimulation plays random faults and promotions. Once they are healed, there is one primary and one set

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/lineage"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // cast is a protected fleet, with its servers in their first roles.

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/dns/lineage"
 )
 
-// These tests have real files, a fake clock and no sockets. tests/promotion has the same cases with processes.
+// These tests have real files, a fake clock and no sockets. tests/replication/primarybyhand has the same cases with processes.
 
 type testFleet struct {
 	t       *testing.T

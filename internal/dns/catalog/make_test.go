@@ -13,7 +13,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"

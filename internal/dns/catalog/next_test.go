@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Next must accept the same versions and find the same members as Members.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // EachChanged finds exactly the changed names through growth and compaction, and reads only what a change has touched.

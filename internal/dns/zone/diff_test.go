@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Diff needs the index only around an edit, whatever the zone's size, and even if a name's records

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestLargeZone exercises code that small zones don't reach: growth of a paged index, multiple

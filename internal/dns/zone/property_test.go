@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestMain raises rapid's default of 100 rounds, because these tests are fast. An explicit count

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/tests/zonegen"
+	"geodns/tests/harness/zonegen"
 )
 
 // records reads the records of a master file.

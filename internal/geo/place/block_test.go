@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Each block gets the place with the most addresses, at both ends of the IPv4 and IPv6 address

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // naive is a reference implementation of Table. It scans the networks for the longest match, then

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // unprivileged returns a command that sees itself as an ordinary user, as databases require.

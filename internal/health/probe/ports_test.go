@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // asChild is set when the test runs in its own network namespace.

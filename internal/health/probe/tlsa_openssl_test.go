@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 type issued struct {

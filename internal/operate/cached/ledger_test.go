@@ -21,7 +21,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const head = `@ 60 SOA ns hostmaster 1 3600 600 604800 60

@@ -9,7 +9,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/operate/review"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // A part of a zone has one of several forms, of which "" leaves it out. All combinations parse.

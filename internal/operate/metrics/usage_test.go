@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // usedZones returns zones z0 to z(n-1), each with as many queries as its number, and the named ones.

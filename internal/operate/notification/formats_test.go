@@ -160,7 +160,7 @@ func TestPagerDuty(t *testing.T) {
 	})
 }
 
-// The sender's simulated clock is decades behind that of the webhook. tests/pager has the real Alertmanager.
+// The sender's simulated clock is decades behind that of the webhook. tests/monitoring/pager has the real Alertmanager.
 func TestAlertsAreRenewedUntilTheirEnd(t *testing.T) {
 	start := time.Now().Add(-time.Hour)
 	s := newService(t, "{receivers: [{name: p, url-file: url, format: alertmanager}]}", func(_ *http.Request, body []byte) string {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const wait = 30 * time.Second

@@ -28,7 +28,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/converge"
 	"geodns/internal/transfer/fetch"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // The claims are tested against a primary and a secondary that answer with the real resolver, and

@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // BIND logs a query and its response as two entries.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // collect returns a Search that notes the second of each entry found, and its warnings.

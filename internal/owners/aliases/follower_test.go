@@ -31,7 +31,7 @@ import (
 )
 
 // server is a primary whose resolver is a function, so that the tests can run on a fake clock.
-// tests/sync has real resolvers.
+// tests/replication/transfers has real resolvers.
 type server struct {
 	t testing.TB
 	*publish.Publisher

@@ -29,7 +29,7 @@ import (
 )
 
 // This file simulates what real servers cannot show in a test's time: hours, NAT and thousands of zones.
-// tests/delegation and tests/remedies use BIND and unbound.
+// tests/monitoring/delegation and tests/monitoring/remedies use BIND and unbound.
 
 const (
 	resolverAddr = "203.0.113.1"

@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 func nameZones(n int) (names []string) {

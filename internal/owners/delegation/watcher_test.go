@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/cluster/fleet/fleettest"
 	"geodns/internal/steer/world"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const foreignDS = "@ DS 1 13 2 abababababababababababababababababababababababababababababababab\n"

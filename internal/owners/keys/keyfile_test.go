@@ -18,7 +18,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 func TestBINDSignsWithOurFiles(t *testing.T) {

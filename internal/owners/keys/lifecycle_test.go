@@ -15,8 +15,8 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 var rollPhases = []control.KeyPhase{control.KeysRollPublish, control.KeysRollDS, control.KeysRollSign}

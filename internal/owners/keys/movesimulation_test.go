@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // move is a zone on its way here from a signer that keeps its key. The model's secondary stands for that

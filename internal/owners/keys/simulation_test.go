@@ -15,7 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 const resolverAddr, secondaryAddr = "192.0.2.53", "192.0.2.2"

@@ -29,7 +29,7 @@ import (
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // restored lists everything that a restart would read from the store.

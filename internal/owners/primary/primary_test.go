@@ -21,7 +21,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a third party could receive a request signed with an authorised key and replay it to

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a restart or upgrade forgot geodns reload --force if the catalog had not been

@@ -31,7 +31,7 @@ import (
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/refresh"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // supplier is a fake primary with a catalog. It needs no lock, because no requests arrive while the

@@ -12,7 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 // Regression: exporting to another user's file failed with a bare "operation not permitted" error

@@ -25,7 +25,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
+	"geodns/tests/harness/needs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // The model runs the functions of this package on a primary and its secondaries, through every

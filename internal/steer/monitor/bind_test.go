@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // checkTable compares the recorded verdicts with the targets. The mere passage of time is recorded

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // hoster is one web server for many names, each with the default check.

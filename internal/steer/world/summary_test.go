@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // After random changes, the summaries cover exactly the current zones, and few zones are revisited.

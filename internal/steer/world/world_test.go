@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // name builds a wire-form name from labels.

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/operate/check"
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/route53"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // sources makes random configurations that the other servers accept.

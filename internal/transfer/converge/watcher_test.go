@@ -20,7 +20,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

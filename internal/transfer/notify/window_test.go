@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 func numbered(i int) []byte { return fmt.Appendf(nil, "\x05%05d\x00", i) }

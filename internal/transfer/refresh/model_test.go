@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // TestOutages plays random outages against a Refresher on a simulated clock, and checks the rules

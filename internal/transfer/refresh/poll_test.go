@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/zone"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // crowd is a secondary with too many monitored zones to poll each of them every pulse.

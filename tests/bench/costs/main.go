@@ -27,7 +27,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"geodns/tests/builder"
+	"geodns/tests/harness/builder"
 )
 
 // budget limits the measurements of a run. The builds come before it.

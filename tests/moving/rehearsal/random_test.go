@@ -9,10 +9,10 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/tests/dnstree"
 	"geodns/tests/harness"
-	"geodns/tests/needs"
-	"geodns/tests/suite"
+	"geodns/tests/harness/dnstree"
+	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 const domain, mailAddress = "example.org", "198.51.100.25"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/tests/dnstree"
 	"geodns/tests/harness"
+	"geodns/tests/harness/dnstree"
 )
 
 var target harness.Target

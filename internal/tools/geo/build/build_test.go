@@ -17,7 +17,7 @@ import (
 
 	"geodns/internal/geo"
 	"geodns/internal/geo/place"
-	"geodns/tests/suite"
+	"geodns/tests/harness/suite"
 )
 
 // entry is one source line in the reference implementation.

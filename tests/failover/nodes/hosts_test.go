@@ -1,0 +1,88 @@
+package nodes
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+// unbound starts a resolver that knows only the given records below cdn.example.
+func (c *cluster) unbound(at netip.AddrPort, records ...string) *node {
+	c.t.Helper()
+	conf := fmt.Sprintf("server:\n interface: %s@%d\n username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n module-config: iterator\n local-zone: . refuse\n local-zone: cdn.example. static\n", at.Addr(), at.Port())
+	for _, rr := range records {
+		conf += fmt.Sprintf(" local-data: %q\n", rr)
+	}
+	n := &node{t: c.t, addr: at.Addr(), port: int(at.Port()), cmd: command{"unbound", []string{"-d", "-c", write(c.t, c.t.TempDir(), "unbound.conf", conf)}}}
+	n.boot()
+	return n
+}
+
+// cname waits until the answer for www is a CNAME to host.
+func (c *cluster) cname(host string) {
+	c.t.Helper()
+	c.eventually("www leads to "+host, func() bool {
+		r, err := dns.Exchange(new(dns.Msg).SetQuestion("www."+origin, dns.TypeCNAME), c.server.Addr())
+		return err == nil && len(r.Answer) == 1 && dns.Field(r.Answer[0], 1) == host
+	})
+}
+
+// Two CDNs are looked up, and probed under the steered name. One is lost in a drill, dies, moves and
+// vanishes from the DNS.
+func TestPoolOfHosts(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	cdn := func(last int) *node {
+		return c.nginx(c.addr(last), nil, fmt.Sprintf("server { listen %s:%d; return 404; } server { listen %[1]s:%[2]d; server_name www.cluster.example; return 200; }", c.addr(last), c.port))
+	}
+	a := cdn(10)
+	cdn(11)
+	cdn(20)
+	at, b := harness.FreePort(t), "b.cdn.example. A "+c.addr(20).String()
+	resolver := c.unbound(at, b, "a.cdn.example. A "+c.addr(9).String(), "a.cdn.example. A "+c.addr(10).String())
+	c.control, c.store, c.config = filepath.Join(c.dir, "control.sock"), "geodns.db", fmt.Sprintf("probe-resolver: %q\n", at)
+	c.zone(`
+www CNAME plain.cdn.example.
+one._site  TXT "v=site1"
+two._site  TXT "v=site1"
+a._node    TXT "v=node2; target=a.cdn.example.; site=one"
+b._node    TXT "v=node2; target=b.cdn.example.; site=two"
+web._check TXT "v=check1; type=http; port=PORT; every=400ms; timeout=400ms; fall=6; rise=1"
+www._steer TXT "v=steer2; policy=failover; order=one,two; pool=a,b; check=web"
+`)
+	c.serve()
+	shows := func(text string, args ...string) {
+		t.Helper()
+		c.eventuallyPrints(fmt.Sprint(args, " shows ", text), func() bool { return strings.Contains(c.geodns(args...), text) })
+	}
+	shows(c.addr(10).String()+": 200 OK", "status")
+	c.cname("a.cdn.example.")
+	shows("one -> two", "drill", "plan", "--lose", "one")
+
+	a.kill()
+	c.cname("b.cdn.example.")
+	shows("check web of a.cdn.example. is down", "explain", "www."+origin, "A", "--client", london)
+	shows("one is down", "status")
+
+	resolver.kill()
+	shows("cannot look up the host", "status")
+	if err := c.server.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	c.config += "start-wait: 0s\n"
+	c.serve()
+	shows("check web of a.cdn.example. is down", "explain", "www."+origin, "A", "--client", london)
+
+	resolver = c.unbound(at, b, "a.cdn.example. A "+c.addr(11).String())
+	c.cname("a.cdn.example.")
+	resolver.kill()
+	c.unbound(at, b)
+	c.cname("b.cdn.example.")
+	shows("the host does not exist", "status")
+}

@@ -1,0 +1,101 @@
+// Package privatezones tests that a private zone stays private, in whatever order commits reach real servers.
+//
+// An outsider asks all the time, and two insiders after each act. None may get a record that no commit has allowed it.
+// Once all servers have pulled, and refused changes are confirmed, each server must follow the last commit.
+package privatezones
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"testing"
+
+	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
+)
+
+var target harness.Target
+
+func TestMain(m *testing.M) {
+	if code, done := harness.Isolate(0); done {
+		os.Exit(code)
+	}
+	_ = flag.Set("test.parallel", "3") // the fleets mostly wait
+	os.Exit(harness.Main(m, &target))
+}
+
+func forEachSize(t *testing.T, test func(t *testing.T, size int)) {
+	for size := 1; size <= 3; size++ {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			test(t, size)
+		})
+	}
+}
+
+func TestRandomCommits(t *testing.T) {
+	forEachSize(t, func(t *testing.T, size int) {
+		r := suite.Rand(t, uint64(size))
+		f := newFleet(t, size)
+		f.start()
+		if history := os.Getenv(envActs); history != "" {
+			f.play(history)
+			return
+		}
+		for _, zone := range zones {
+			f.play(pick(r, "add ", "add ", "add-public ") + zone)
+		}
+		f.play("settle")
+		for range suite.Count(t, 20, 100) {
+			f.play(f.drawAct(r))
+		}
+		f.play("settle")
+	})
+}
+
+// Random histories are short in make test, so these orders do not depend on the seed.
+func TestDangerousOrders(t *testing.T) {
+	for name, history := range map[string]string{
+		"add-and-remove": "add plain; pull primary; settle-unforced; remove plain; pull second; pull primary; restart primary",
+		"refused-file":   "add signed; settle; strip-and-open signed; pull second; pull primary; crash primary",
+		"broken-file":    "add plain; settle; break plain; pull primary; reload-by-restart primary",
+		"refused-list":   "add-public plain; settle; close plain; pull primary; confirm-zone plain; restart primary",
+		"stale-takeover": "add-public dynamic; settle; offline second; offline third; close dynamic; pull primary; confirm primary; " +
+			"takeover; pull primary; restart primary",
+		"revert": "add dynamic; update; open dynamic; settle-unforced; restart second; revert; edit dynamic; settle-unforced",
+		"widen":  "add signed; narrow signed; settle-unforced; takeover; widen signed; settle-unforced; open signed; settle-unforced",
+	} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, name == "add-and-remove")
+			forEachSize(t, func(t *testing.T, size int) {
+				f := newFleet(t, size)
+				f.start()
+				f.play(history + "; settle")
+			})
+		})
+	}
+}
+
+// Release 1.5.0 keeps a zone private only by its own settings, so the secondaries pull a closing commit first.
+func TestPrivateZonesBesidePreviousRelease(t *testing.T) {
+	previous := suite.Previous(t)
+	suite.Extra.Case(t, previous != "") // TestRandomCommits stays
+	for older, name := range []string{"old-primary", "old-secondary"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, 2)
+			f.Members[older].Binary = cmp.Or(previous, target.Binary)
+			f.start()
+			f.play("add plain; add signed; add dynamic; pull second; update; narrow dynamic; narrow signed; pull second; settle")
+			f.play("switchover second; settle; edit plain; update; widen signed; edit signed; settle")
+			f.play("open plain; settle")
+			f.play("switchover second; restart second; open signed; settle")
+			// A primary with 1.5.0 merges the carried list like a dynamic record, so this opening waits for its upgrade.
+			f.play("open dynamic; pull second; pull primary")
+			f.Members[older].Binary = target.Binary
+			f.Members[older].Restart()
+			f.play("settle")
+		})
+	}
+}

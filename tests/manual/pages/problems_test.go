@@ -1,0 +1,52 @@
+package pages
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"geodns/internal/base/problem"
+	"geodns/tests/harness/project"
+	"geodns/tests/harness/suite"
+)
+
+const problemReferenceIntro = `# Problem codes
+
+Read this page if you need to look up a problem that ~geodns status~ reports. Scripts should match a problem's code,
+because its text can change in any release. The [glossary](glossary.md) explains the terms on this page.
+
+This command prints the codes of a server's current problems:
+
+~~~sh
+geodns status -o json | jq -r '.problems[].code'
+~~~
+
+If a problem has ~"unready": true~ in the JSON output, the server's HTTP check ~/readyz~ fails. All other problems are
+warnings.
+
+~geodns status~ prints a remedy with each problem. A problem ends with its cause, and a zone that you have removed raises
+none, apart from a warning about the removal itself. For a problem that geodns remembers, the last column says what ends
+it. The column is empty if the problem only describes the present state.
+`
+
+// TestProblemReference checks that docs/problems.md matches the table of codes.
+func TestProblemReference(t *testing.T) {
+	var want strings.Builder
+	want.WriteString(strings.ReplaceAll(problemReferenceIntro, "~", "`"))
+	var area problem.Area
+	for _, row := range problem.Table() {
+		if row.Area != area {
+			area = row.Area
+			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning | what ends it |\n|---|---|---|\n", area)
+		}
+		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", row.Code, row.Meaning, row.Ends)
+	}
+	const page = "docs/problems.md"
+	if suite.Writes() {
+		must(t, os.WriteFile(project.Path(page), []byte(want.String()), 0o644))
+	}
+	if document(t, page, strings.NewReplacer()) != want.String() {
+		t.Errorf("%s differs from the table in package problem; run make generate", page)
+	}
+}
