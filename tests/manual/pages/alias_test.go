@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/tests/harness/project"
+	"geodns/tests/harness/terminal"
 )
 
 const aliasHead = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 192.0.2.53\nns2 A 198.51.100.53\n" +
@@ -40,10 +41,10 @@ func aliasZone(t *testing.T, zone, expectations string) string {
 
 // Offline commands accept the recipes of docs/alias.md, and name outside hosts instead of addresses.
 func TestAliasRecipes(t *testing.T) {
-	term, recipes := withBinary(t)(), aliasRecipes(t)
+	term, recipes := terminal.WithBinary(t, target)(), aliasRecipes(t)
 	prints := func(command, pattern string) {
 		t.Helper()
-		if got, code := term.start(command, exitMark); code != "0" || !regexp.MustCompile(pattern).MatchString(got) {
+		if got, code := term.Start(command, terminal.ExitMark); code != "0" || !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("$ %s\nexits with %s and prints\n%s\nwant %s", command, code, got, pattern)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"geodns/internal/config"
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
 )
@@ -47,27 +48,27 @@ After these changes, run "systemctl restart geodns" instead of "geodns upgrade":
 // TestKeyReference checks that docs/configuration.md matches the schema.
 func TestKeyReference(t *testing.T) {
 	var root schemaKey
-	must(t, json.Unmarshal([]byte(document(t, "internal/tools/starter/geodns.schema.json", strings.NewReplacer())), &root))
+	must(t, json.Unmarshal([]byte(markdown.Read(t, "internal/tools/starter/geodns.schema.json", strings.NewReplacer())), &root))
 	var contents []string
 	var sections string
 	for _, name := range slices.Sorted(maps.Keys(root.Properties)) {
-		contents = append(contents, fmt.Sprintf("[%s](#%s)", name, slug(name)))
+		contents = append(contents, fmt.Sprintf("[%s](#%s)", name, markdown.Slug(name)))
 		sections += root.Properties[name].sections("##", name)
 	}
 	want := fmt.Sprintf(keyReferenceIntro, strings.Join(contents, ", "), codeList(config.RestartKeys())) + sections
 
 	headings := map[string]string{}
-	for _, m := range heading.FindAllStringSubmatch(want, -1) {
-		if other, taken := headings[slug(m[1])]; taken {
-			t.Errorf("the keys %s and %s share the anchor #%s, want one for each", other, m[1], slug(m[1]))
+	for _, m := range markdown.Heading.FindAllStringSubmatch(want, -1) {
+		if other, taken := headings[markdown.Slug(m[1])]; taken {
+			t.Errorf("the keys %s and %s share the anchor #%s, want one for each", other, m[1], markdown.Slug(m[1]))
 		}
-		headings[slug(m[1])] = m[1]
+		headings[markdown.Slug(m[1])] = m[1]
 	}
 	const page = "docs/configuration.md"
 	if suite.Writes() {
 		must(t, os.WriteFile(project.Path(page), []byte(want), 0o644))
 	}
-	if document(t, page, strings.NewReplacer()) != want {
+	if markdown.Read(t, page, strings.NewReplacer()) != want {
 		t.Errorf("%s differs from the schema; run make generate", page)
 	}
 }
@@ -103,7 +104,7 @@ func (k *schemaKey) sections(level, name string) string {
 	text := fmt.Sprintf("\n%s `%s`\n", level, name)
 	paragraphs := []string{descriptionMarkdown(k.Description), k.facts(name)}
 	if twin := twinKeys.Replace(name); twin != name && !k.explained {
-		paragraphs = []string{fmt.Sprintf("This setting works like [`%s`](#%s).", twin, slug(twin))}
+		paragraphs = []string{fmt.Sprintf("This setting works like [`%s`](#%s).", twin, markdown.Slug(twin))}
 	}
 	for _, paragraph := range paragraphs {
 		if paragraph != "" {
@@ -176,7 +177,7 @@ func (k *schemaKey) facts(name string) string {
 		text += " Needs a restart."
 	}
 	if entryOf := regexp.MustCompile(`^(.*?)(\[\]|\.NAME)`).FindStringSubmatch(name); entryOf != nil && !k.explained {
-		text += fmt.Sprintf(" See [`%s`](#%s).", entryOf[1], slug(entryOf[1]))
+		text += fmt.Sprintf(" See [`%s`](#%s).", entryOf[1], markdown.Slug(entryOf[1]))
 	}
 	return text
 }

@@ -10,18 +10,16 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 )
 
 var (
-	codeBlock = regexp.MustCompile("(?ms)^```.*?^```")
-	heading   = regexp.MustCompile(`(?m)^#+ (.*)`)
-	link      = regexp.MustCompile(`\]\(([^):]+)\)`) // absolute URLs have a colon
+	link = regexp.MustCompile(`\]\(([^):]+)\)`) // absolute URLs have a colon
 	// citation matches a page that a message or comment names, with its section as an anchor or a title.
 	citation   = regexp.MustCompile(`(?:"([A-Z][a-z ]+)" in )?\b(docs/[a-z/-]+\.md(?:#[a-z0-9-]+)?)`)
 	hashLike   = regexp.MustCompile(`(?:^|[\s(` + "`" + `])([0-9a-f]{7,12}|[0-9a-f]{40})\b`)
 	parentPath = regexp.MustCompile(`(?:\.\./)+[\w-]+(?:\.\w+)?`)
-	notInSlug  = regexp.MustCompile(`[^\w -]`)
 )
 
 // TestManual keeps the manual free of history, and its links intact.
@@ -33,11 +31,11 @@ func TestManual(t *testing.T) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	listed := map[string]bool{"README.md": true}
-	for _, m := range link.FindAllStringSubmatch(document(t, "docs/README.md", strings.NewReplacer()), -1) {
+	for _, m := range link.FindAllStringSubmatch(markdown.Read(t, "docs/README.md", strings.NewReplacer()), -1) {
 		listed[m[1]] = true
 	}
 	must(t, fs.WalkDir(os.DirFS(project.Path("docs")), ".", func(file string, _ fs.DirEntry, err error) error {
-		if path.Ext(file) == ".md" && !listed[file] && !isPointer(os.DirFS(project.Path("docs")), file) {
+		if path.Ext(file) == ".md" && !listed[file] && !markdown.IsPointer(os.DirFS(project.Path("docs")), file) {
 			t.Errorf("docs/README.md has no link to %s; add it to the index", file)
 		}
 		return err
@@ -49,8 +47,8 @@ func TestPagesSayWhoNeedsThem(t *testing.T) {
 	opening := regexp.MustCompile(`\A# .*\n\n(?:<.*\n\n)*(Read this page (if|when) |This page is for )`)
 	docs := os.DirFS(project.Path("docs"))
 	must(t, fs.WalkDir(docs, ".", func(file string, _ fs.DirEntry, err error) error {
-		exempt := file == "README.md" || path.Dir(file) == "guide" || isPointer(docs, file)
-		if path.Ext(file) == ".md" && !exempt && !opening.MatchString(document(t, "docs/"+file, strings.NewReplacer())) {
+		exempt := file == "README.md" || path.Dir(file) == "guide" || markdown.IsPointer(docs, file)
+		if path.Ext(file) == ".md" && !exempt && !opening.MatchString(markdown.Read(t, "docs/"+file, strings.NewReplacer())) {
 			t.Errorf(`docs/%s does not say who needs it; begin with "Read this page if", "Read this page when" or "This page is for"`, file)
 		}
 		return err
@@ -61,13 +59,13 @@ func TestPagesSayWhoNeedsThem(t *testing.T) {
 func TestReleasedLinks(t *testing.T) {
 	const list = "tests/manual/pages/testdata/released-links.txt"
 	checked := 0
-	for line := range strings.Lines(document(t, list, strings.NewReplacer())) {
+	for line := range strings.Lines(markdown.Read(t, list, strings.NewReplacer())) {
 		target := strings.TrimSpace(line)
 		if target == "" || strings.HasPrefix(target, "#") {
 			continue
 		}
 		checked++
-		for _, problem := range targetProblems(os.DirFS(project.Root()), target) {
+		for _, problem := range markdown.TargetProblems(os.DirFS(project.Root()), target) {
 			t.Errorf(`a release prints %s; keep a pointer page, or the old anchor as <a id="ANCHOR"></a>`, problem)
 		}
 	}
@@ -142,12 +140,12 @@ func pageProblems(tree fs.FS, file, text string) (problems []string) {
 			problems = append(problems, p+" is outside the tree")
 		}
 	}
-	for _, m := range link.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+	for _, m := range link.FindAllStringSubmatch(markdown.WithoutBlocks(text), -1) {
 		target := path.Join(path.Dir(file), m[1])
 		if strings.HasPrefix(m[1], "#") {
 			target = file + m[1]
 		}
-		problems = append(problems, linkProblems(tree, target)...)
+		problems = append(problems, markdown.LinkProblems(tree, target)...)
 	}
 	return problems
 }
@@ -158,60 +156,9 @@ func citationProblems(tree fs.FS, _, text string) (problems []string) {
 	}
 	for _, m := range citation.FindAllStringSubmatch(text, -1) {
 		if m[1] != "" {
-			m[2] += "#" + slug(m[1])
+			m[2] += "#" + markdown.Slug(m[1])
 		}
-		problems = append(problems, linkProblems(tree, m[2])...)
+		problems = append(problems, markdown.LinkProblems(tree, m[2])...)
 	}
 	return problems
-}
-
-// linkProblems checks a link of today's tree, which must lead to its text directly.
-func linkProblems(tree fs.FS, target string) []string {
-	if file, _, _ := strings.Cut(target, "#"); isPointer(tree, file) {
-		return []string{target + ": the page has moved; link to its new place"}
-	}
-	return targetProblems(tree, target)
-}
-
-// isPointer reports whether a page only says where its text has moved. Such a page stays because a release prints its name.
-func isPointer(tree fs.FS, file string) bool {
-	text, _ := fs.ReadFile(tree, file) // a folder or a missing file is no pointer
-	return strings.Contains(string(text), "\nThis page has moved to [")
-}
-
-// targetProblems checks a path from the root of the tree, with an optional anchor.
-func targetProblems(tree fs.FS, target string) []string {
-	file, anchor, _ := strings.Cut(target, "#")
-	if _, err := fs.Stat(tree, file); err != nil {
-		return []string{target + ": no such file"}
-	}
-	if anchor == "" {
-		return nil
-	}
-	text, _ := fs.ReadFile(tree, file) // an unreadable file has no sections
-	if strings.Contains(string(text), `<a id="`+anchor+`">`) {
-		return nil
-	}
-	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
-		if slug(m[1]) == anchor {
-			return nil
-		}
-	}
-	return []string{target + ": no such section"}
-}
-
-// below returns the text between the heading with a title and the next heading of a section.
-func below(t *testing.T, page, title string) string {
-	t.Helper()
-	_, text, found := strings.Cut(page, "# "+title+"\n")
-	if !found {
-		t.Fatalf("the page has no heading %q", title)
-	}
-	text, _, _ = strings.Cut(text, "\n##")
-	return text
-}
-
-// slug returns the anchor that GitHub gives to a heading.
-func slug(title string) string {
-	return strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
 }

@@ -9,11 +9,13 @@ import (
 
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+
+	"geodns/tests/harness/terminal"
 )
 
 // Some databases name a subdivision without giving its code.
 func TestSubdivisionIsFoundByName(t *testing.T) {
-	term := withBinary(t)()
+	term := terminal.WithBinary(t, target)()
 	w, err := mmdbwriter.New(mmdbwriter.Options{})
 	must(t, err)
 	record := mmdbtype.Map{"country_code": mmdbtype.String("US"), "state1": mmdbtype.String("California")}
@@ -24,6 +26,6 @@ func TestSubdivisionIsFoundByName(t *testing.T) {
 	database := filepath.Join(t.TempDir(), "names.mmdb")
 	must(t, os.WriteFile(database, file.Bytes(), 0o644))
 
-	term.expect("mkdir zones; echo 'geo: {database: "+database+"}' > geodns.yaml", "")
-	term.expect("bin/geodns geo lookup --config geodns.yaml 11.0.0.1 | grep -ow CA", "CA")
+	term.Expect("mkdir zones; echo 'geo: {database: "+database+"}' > geodns.yaml", "")
+	term.Expect("bin/geodns geo lookup --config geodns.yaml 11.0.0.1 | grep -ow CA", "CA")
 }

@@ -4,15 +4,18 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"geodns/tests/harness/markdown"
+	"geodns/tests/harness/terminal"
 )
 
 // TestKeyRotationOverTLS follows two recipes of docs/replication.md: a secondary trusts a private
 // CA, and the key is replaced while the zone keeps changing.
 func TestKeyRotationOverTLS(t *testing.T) {
-	term, ports := withBinary(t)(), freePorts(t)
-	do := func(command, want string) { t.Helper(); term.expect(ports.Replace(command), want) }
-	recipe := below(t, document(t, "docs/replication.md", ports), "A private CA")
-	do("umask 077; mkdir zones empty\n"+blocks(recipe, "sh"), "...")
+	term, ports := terminal.WithBinary(t, target)(), terminal.FreePorts(t)
+	do := func(command, want string) { t.Helper(); term.Expect(ports.Replace(command), want) }
+	recipe := markdown.Below(t, markdown.Read(t, "docs/replication.md", ports), "A private CA")
+	do("umask 077; mkdir zones empty\n"+markdown.Blocks(recipe, "sh"), "...")
 	do(`printf '@ 60 SOA ns1 hostmaster 1 3600 600 604800 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n' > zones/example.org.zone`, "")
 
 	configure := func(name, keys, key string) {

@@ -13,3 +13,10 @@ import (
 var target harness.Target
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m, &target)) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -3,21 +3,24 @@ package pages
 import (
 	"strings"
 	"testing"
+
+	"geodns/tests/harness/markdown"
+	"geodns/tests/harness/terminal"
 )
 
 // TestTransfersWithoutFleet follows "Two servers" of docs/replication.md with geodns on both sides, and no fleet.
 func TestTransfersWithoutFleet(t *testing.T) {
-	term, ports := withBinary(t)(), freePorts(t)
-	do := func(command, want string) { t.Helper(); term.expect(ports.Replace(command), want) }
-	recipe := below(t, document(t, "docs/replication.md", strings.NewReplacer("example.net", "example.org")), "Two servers")
-	examples := blocks(recipe, "yaml")
+	term, ports := terminal.WithBinary(t, target)(), terminal.FreePorts(t)
+	do := func(command, want string) { t.Helper(); term.Expect(ports.Replace(command), want) }
+	recipe := markdown.Below(t, markdown.Read(t, "docs/replication.md", strings.NewReplacer("example.net", "example.org")), "Two servers")
+	examples := markdown.Blocks(recipe, "yaml")
 	second := strings.LastIndex(examples, "keys:")
 	configure := func(name, own, other, example string) {
 		do("mkdir "+name+"; cp -p xfer.key "+name+"; cat > "+name+"/geodns.yaml <<'END'\n"+
 			strings.ReplaceAll(example, "203.0.113.80", other)+
 			"\nlisten: ['"+own+"']\nhttp: ''\nstore: geodns.db\ncontrol: control.sock\nEND", "")
 	}
-	do("PATH=$PWD/bin:$PATH\n"+blocks(recipe, "sh"), "...")
+	do("PATH=$PWD/bin:$PATH\n"+markdown.Blocks(recipe, "sh"), "...")
 	do("bin/geodns seal xfer.key 2>&1 | grep -o 'Without a fleet'", "Without a fleet")
 	configure("ns1", "127.0.0.1:5301", "127.0.0.2:5301", examples[:second])
 	configure("ns2", "127.0.0.2:5301", "127.0.0.1:5301", examples[second:])

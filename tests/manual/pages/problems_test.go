@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
 )
@@ -46,7 +47,7 @@ func TestProblemReference(t *testing.T) {
 	if suite.Writes() {
 		must(t, os.WriteFile(project.Path(page), []byte(want.String()), 0o644))
 	}
-	if document(t, page, strings.NewReplacer()) != want.String() {
+	if markdown.Read(t, page, strings.NewReplacer()) != want.String() {
 		t.Errorf("%s differs from the table in package problem; run make generate", page)
 	}
 }

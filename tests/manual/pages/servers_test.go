@@ -6,58 +6,59 @@ import (
 	"testing"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/terminal"
 )
 
 func TestInitServers(t *testing.T) {
-	term := withBinary(t)()
+	term := terminal.WithBinary(t, target)()
 	const initA = "bin/geodns init --dir a --server ns1=192.0.2.53@fra "
 	for _, server := range []string{
 		"ns2", "ns2=192.0.2.54", "ns2=host.example@dub", "'n s=192.0.2.54@dub'", "ns2=0.0.0.0@dub", "ns2=192.0.2.53@dub", "ns2=2001:db8::1@dub",
 		"NS1.example.org=192.0.2.54@dub", "www=192.0.2.54@dub", "ns2=192.0.2.54@dub --listen 127.0.0.1:53",
 		"ns2=192.0.2.54,192.0.2.55@dub", "ns2=192.0.2.54,@dub", "ns2=2001:db8::2,192.0.2.53@dub",
 	} {
-		term.refuses(initA+"--server "+server, "valid")
+		term.Refuses(initA+"--server "+server, "valid")
 	}
-	term.refuses("mkdir a; echo mine > a/fleet.key; "+initA, "fleet.key already exists")
-	term.expect("grep -r '' a && rm -r a", "a/fleet.key:mine")
+	term.Refuses("mkdir a; echo mine > a/fleet.key; "+initA, "fleet.key already exists")
+	term.Expect("grep -r '' a && rm -r a", "a/fleet.key:mine")
 	const check = " > /dev/null && bin/geodns check --strict --config a/geodns.yaml > /dev/null && "
-	term.expect(initA+"--server ns2.example.org=198.51.100.53@dub --server ns.example.net=203.0.113.53:5353@iad --dnssec"+check+
+	term.Expect(initA+"--server ns2.example.org=198.51.100.53@dub --server ns.example.net=203.0.113.53:5353@iad --dnssec"+check+
 		"test $(wc -l < a/geodns.yaml) -le 15 && stat -c %a a/fleet.key && grep ' NS \\|^ns' a/zones/* && rm -r a",
 		"600\n@ NS ns1\n@ NS ns2\n@ NS ns.example.net.\nns1 A 192.0.2.53\nns2 A 198.51.100.53")
-	term.expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
-	term.expect("bin/geodns init --dir a --server a=192.0.2.53,2001:db8::1@x --server b=2001:db8::2@y"+check+"grep '^[ab] ' a/zones/* && rm -r a",
+	term.Expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
+	term.Expect("bin/geodns init --dir a --server a=192.0.2.53,2001:db8::1@x --server b=2001:db8::2@y"+check+"grep '^[ab] ' a/zones/* && rm -r a",
 		"a A 192.0.2.53\na AAAA 2001:db8::1\nb AAAA 2001:db8::2")
-	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem etcd.pem cert.pem && rm -rf a",
+	term.Expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem etcd.pem cert.pem && rm -rf a",
 		"fleet.key\nxfer.key\nxfer.secret\nkey.pem\netcd.pem")
-	term.expect(initA+"> /dev/null && ls -A a/zones | LC_ALL=C sort && rm -r a", ".gitkeep\nexample.org.zone")
+	term.Expect(initA+"> /dev/null && ls -A a/zones | LC_ALL=C sort && rm -r a", ".gitkeep\nexample.org.zone")
 	for _, command := range []string{initA, "bin/geodns init --dir a "} {
-		term.expect(`mkdir a; printf '*.secret\n!public.key' > a/.gitignore; `+command+"> /dev/null && xargs < a/.gitignore && rm -r a",
+		term.Expect(`mkdir a; printf '*.secret\n!public.key' > a/.gitignore; `+command+"> /dev/null && xargs < a/.gitignore && rm -r a",
 			"*.key *.private key.pem etcd.pem /state/ /control.sock *.secret !public.key")
 	}
-	term.expect("mkdir a; echo mine > a/list; ln -s list a/.gitignore; "+initA+"> /dev/null && cat a/list && rm -r a",
+	term.Expect("mkdir a; echo mine > a/list; ln -s list a/.gitignore; "+initA+"> /dev/null && cat a/list && rm -r a",
 		"warning: cannot update a/.gitignore: not a regular file; keep these out of git yourself: "+
 			"*.key *.private *.secret key.pem etcd.pem /state/ /control.sock\nmine")
-	term.expect("bin/geodns init --dir a --dnssec > /dev/null && bin/geodns check --config a/geodns.yaml | grep -o ', signed,'", ", signed,")
+	term.Expect("bin/geodns init --dir a --dnssec > /dev/null && bin/geodns check --config a/geodns.yaml | grep -o ', signed,'", ", signed,")
 }
 
 // TestServers goes from geodns init to three signed, voting servers, and then loses the primary.
 func TestServers(t *testing.T) {
-	term, ports := withBinary(t)(), freePorts(t)
-	run := func(command, want string) { t.Helper(); term.expect(ports.Replace(command), want) }
+	term, ports := terminal.WithBinary(t, target)(), terminal.FreePorts(t)
+	run := func(command, want string) { t.Helper(); term.Expect(ports.Replace(command), want) }
 	run(`PATH=$PWD/bin:$PATH; geodns init --dir ns1 --dnssec --server ns1=127.0.0.1:5301@fra --server ns2=127.0.0.2:5301@dub `+
 		`--server ns3=127.0.0.3:5301@iad && echo 'dnssec: {resolver: off}' >> ns1/geodns.yaml`, "...")
 	run(`echo 'a._node TXT "v=node2; addr=127.0.0.1"' >> ns1/zones/example.org.zone; cp -a ns1 ns2; cp -a ns1 ns3`, "")
 	var members []*harness.Machine
 	for i := 1; i <= 3; i++ {
 		m := harness.NewMachine(t, fmt.Sprint("ns", i), target.Binary)
-		dir, _ := term.start("pwd", exitMark)
+		dir, _ := term.Start("pwd", terminal.ExitMark)
 		m.Dir = strings.TrimSpace(dir)
 		m.Config = m.Name + "/geodns.yaml"
 		m.Launcher = []string{"sh", "-c", `exec geodns "$@"`} // the status repeats the program's name
 		m.Start("--name", m.Name, "--http", ports.Replace(fmt.Sprintf("127.0.0.%d:8001", i)))
 		members = append(members, m)
 	}
-	term.patient = true
+	term.Patient = true
 	const ns1, ns2 = " --socket ns1/control.sock", " --socket ns2/control.sock"
 	run("geodns status"+ns1+" | grep -o '3 of 3 servers heard, 3 sites'", "3 of 3 servers heard, 3 sites")
 	run("geodns status"+ns1+" | grep -v '^ \\|^!' | grep 'primary\\|catalog\\|degraded\\.'",
@@ -74,9 +75,9 @@ func TestServers(t *testing.T) {
 	run("geodns dnssec status"+ns2, "example.org.: signed by the primary; for its keys and DS, run this command on ns1\n...")
 	run("geodns drain a --force --for 1h"+ns1, "...")
 	run("geodns status"+ns2+" | grep -o 'a is drained' | uniq", "a is drained")
-	term.refuses("geodns undrain a"+ns2, `on the primary \(ns1\)`)
-	term.refuses("geodns zone rollback example.org 1"+ns2, `on the primary \(ns1\)`)
-	term.refuses("geodns zone reload example.org"+ns2, "on ns1")
+	term.Refuses("geodns undrain a"+ns2, `on the primary \(ns1\)`)
+	term.Refuses("geodns zone rollback example.org 1"+ns2, `on the primary \(ns1\)`)
+	term.Refuses("geodns zone reload example.org"+ns2, "on ns1")
 	run("geodns drain a --force --for 1h --dry-run"+ns2+" | grep -o 'on the primary (ns1)'", "on the primary (ns1)")
 
 	// The keys travel apart from the zone, and may arrive later.

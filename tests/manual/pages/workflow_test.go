@@ -8,12 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 )
 
 // workflowCheck runs the check step of docs/review.yml in a directory.
 func workflowCheck(t *testing.T, dir string) (string, error) {
-	step := regexp.MustCompile(`run: geodns (check .*)`).FindStringSubmatch(document(t, "docs/review.yml", strings.NewReplacer()))
+	step := regexp.MustCompile(`run: geodns (check .*)`).FindStringSubmatch(markdown.Read(t, "docs/review.yml", strings.NewReplacer()))
 	cmd := exec.Command(target.Binary, strings.Fields(step[1])...)
 	cmd.Dir = dir
 	out, err := cmd.Output()
@@ -48,7 +49,7 @@ transfer: {allow: [192.0.2.54], notify: ["192.0.2.54:53"]}
 	}
 	tried := 0
 	for _, page := range []string{"docs/steering.md", "docs/maps.md"} {
-		_, section, _ := strings.Cut(document(t, page, strings.NewReplacer()), "\n## Recipes\n")
+		_, section, _ := strings.Cut(markdown.Read(t, page, strings.NewReplacer()), "\n## Recipes\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		for part := range strings.SplitSeq(section, "\n### ") {
 			recipe := regexp.MustCompile("(?s)```zone\n(.*?)```").FindStringSubmatch(part)

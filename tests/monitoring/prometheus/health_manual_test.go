@@ -1,17 +1,19 @@
-package pages
+package prometheus
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/tests/harness/markdown"
 )
 
 // The manual's Prometheus rule finds a failing node as soon as the page promises, and spares a node with few errors.
 func TestManualRuleFiresAtUsualScrapeIntervals(t *testing.T) {
 	t.Parallel()
-	section := below(t, document(t, "docs/health.md", strings.NewReplacer()), "Errors that only users see")
-	rule, _, _ := strings.Cut(blocks(section, "yaml"), "\nchecks:")
+	section := markdown.Below(t, markdown.Read(t, "docs/health.md", strings.NewReplacer()), "Errors that only users see")
+	rule, _, _ := strings.Cut(markdown.Blocks(section, "yaml"), "\nchecks:")
 	// As in a real server, the rule is not evaluated at the instant of a scrape.
 	const evaluation = 15*time.Second + time.Millisecond
 	const faultBegins = 5 * time.Minute

@@ -1,4 +1,4 @@
-package pages
+package prometheus
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
 )
@@ -68,7 +69,7 @@ func TestAlertsNameWhatIs(t *testing.T) {
 			if r.Annotations["runbook"] == "" {
 				t.Errorf("%s has no runbook", r.Alert)
 			}
-			for _, problem := range linkProblems(os.DirFS(project.Root()), "docs/"+r.Annotations["runbook"]) {
+			for _, problem := range markdown.LinkProblems(os.DirFS(project.Root()), "docs/"+r.Annotations["runbook"]) {
 				t.Errorf("the runbook link of %s is broken: %s", r.Alert, problem)
 			}
 		}

@@ -1,4 +1,4 @@
-package pages
+package commands
 
 import (
 	"crypto/sha256"
@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"geodns/internal/base/fleetkey"
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/terminal"
 )
 
 const (
@@ -20,10 +22,10 @@ const (
 )
 
 // inClone returns a terminal in a clone of the empty repository ../origin.
-func inClone(t *testing.T) *terminal {
+func inClone(t *testing.T) *terminal.Terminal {
 	needs.Programs(t, "git")
-	term := withBinary(t)()
-	term.expect(`unset ${!GIT_@}; export PATH=$PWD/bin:$PATH GIT_CONFIG_GLOBAL=$PWD/gitconfig
+	term := terminal.WithBinary(t, target)()
+	term.Expect(`unset ${!GIT_@}; export PATH=$PWD/bin:$PATH GIT_CONFIG_GLOBAL=$PWD/gitconfig
 		git config --global user.name test; git config --global user.email test@example.org
 		git init -q --bare -b main origin && git clone -q origin dns 2> /dev/null && cd dns`, "")
 	return term
@@ -31,41 +33,41 @@ func inClone(t *testing.T) *terminal {
 
 func TestInitClone(t *testing.T) {
 	term := inClone(t)
-	term.expect("echo '*.secret*' > ../global; git config core.excludesFile ../global; git remote set-url origin git@git.example:dns.git", "")
-	term.expect(initClone+thirdSite+"--dnssec > ../steps; "+passesReview, "")
-	term.expect("grep -o 'ssh root.*' ../steps | head -1", "ssh root@192.0.2.53 geodns join git@git.example:dns.git < fleet.key")
-	term.expect("grep -o 'apt-get.*' ../steps", "apt-get update && apt-get install -y git ./geodns_*.deb")
-	term.expect("touch chat.secret{,.age} deploy.key{,.age}; git add .; git ls-files | xargs; stat -c %a fleet.key",
+	term.Expect("echo '*.secret*' > ../global; git config core.excludesFile ../global; git remote set-url origin git@git.example:dns.git", "")
+	term.Expect(initClone+thirdSite+"--dnssec > ../steps; "+passesReview, "")
+	term.Expect("grep -o 'ssh root.*' ../steps | head -1", "ssh root@192.0.2.53 geodns join git@git.example:dns.git < fleet.key")
+	term.Expect("grep -o 'apt-get.*' ../steps", "apt-get update && apt-get install -y git ./geodns_*.deb")
+	term.Expect("touch chat.secret{,.age} deploy.key{,.age}; git add .; git ls-files | xargs; stat -c %a fleet.key",
 		".gitignore chat.secret.age deploy.key.age fleet.recipients geodns.schema.json geodns.yaml "+
 			"zones/.gitkeep zones/example.org.expect zones/example.org.zone\n600")
-	term.expect("grep -c 'built-in: true\\|relay-commands: true\\|risky-changes: strict' geodns.yaml", "3")
-	term.expect("grep -c ^store: geodns.yaml", "0") // without root, geodns check would refuse a path in /var/lib
+	term.Expect("grep -c 'built-in: true\\|relay-commands: true\\|risky-changes: strict' geodns.yaml", "3")
+	term.Expect("grep -c ^store: geodns.yaml", "0") // without root, geodns check would refuse a path in /var/lib
 
-	text, _ := term.start("cat fleet.key", exitMark)
+	text, _ := term.Start("cat fleet.key", terminal.ExitMark)
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
 	must(t, err)
-	term.expect("grep -o 'ssh-ed25519.*' ../steps; tail -1 fleet.recipients", fleetkey.DeployLine(key)+"\n"+fleetkey.Recipient(key))
+	term.Expect("grep -o 'ssh-ed25519.*' ../steps; tail -1 fleet.recipients", fleetkey.DeployLine(key)+"\n"+fleetkey.Recipient(key))
 
-	term.expect(`rm chat.secret* deploy.key*; echo https://chat.example/hook > chat.secret
+	term.Expect(`rm chat.secret* deploy.key*; echo https://chat.example/hook > chat.secret
 		{ geodns tsig keygen deploy deploy.key && geodns seal chat.secret deploy.key; } > ../log 2>&1 || cat ../log`, "")
 	for _, line := range []string{"notifications", "keys", "  example.org"} {
-		term.expect("sed -i 's/^#\\("+line+"\\)/\\1/' geodns.yaml; "+
+		term.Expect("sed -i 's/^#\\("+line+"\\)/\\1/' geodns.yaml; "+
 			"geodns check --strict --no-secrets --config geodns.yaml 2> /dev/null | grep -o ', signed,\\|warning\\|error'", ", signed,")
 	}
-	term.expect("sed -i s/192.0.2.10/192.0.2.11/ zones/*.zone; geodns test --no-secrets > /dev/null 2>&1", "")
-	term.refuses("sed -i /^www/d zones/*.zone; geodns test --no-secrets", "NXDOMAIN")
-	term.refuses(initClone, "geodns.yaml already exists")
+	term.Expect("sed -i s/192.0.2.10/192.0.2.11/ zones/*.zone; geodns test --no-secrets > /dev/null 2>&1", "")
+	term.Refuses("sed -i /^www/d zones/*.zone; geodns test --no-secrets", "NXDOMAIN")
+	term.Refuses(initClone, "geodns.yaml already exists")
 }
 
 func TestInitCloneRefuses(t *testing.T) {
 	term := inClone(t)
-	term.refuses("geodns init example.org --git", "needs a --server")
-	term.refuses(initClone+"--dir ../origin", "git work tree")
-	term.refuses(initClone+"--dir ../missing", "git work tree")
-	term.refuses("mkdir below; "+initClone+"--dir below", "top directory")
+	term.Refuses("geodns init example.org --git", "needs a --server")
+	term.Refuses(initClone+"--dir ../origin", "git work tree")
+	term.Refuses(initClone+"--dir ../missing", "git work tree")
+	term.Refuses("mkdir below; "+initClone+"--dir below", "top directory")
 	for pattern, message := range map[string]string{"!fleet.key": "would not ignore fleet.key", "*.age": "would ignore chat.secret.age"} {
-		term.refuses("echo '"+pattern+"' > .gitignore; "+initClone, message)
-		term.expect("ls -A | LC_ALL=C sort | xargs; cat .gitignore", ".git .gitignore below\n"+pattern)
+		term.Refuses("echo '"+pattern+"' > .gitignore; "+initClone, message)
+		term.Expect("ls -A | LC_ALL=C sort | xargs; cat .gitignore", ".git .gitignore below\n"+pattern)
 	}
 }
 
@@ -77,41 +79,41 @@ func TestInitCloneHidesCredentials(t *testing.T) {
 		"https://me:12/secret@git.example/dns.git":  "URL",
 		"git@git.example:dns;reboot":                "URL",
 	} {
-		term.expect("git clean -qfdx; git remote set-url origin '"+remote+"'; "+initClone+"| grep -o 'join .*' | uniq", "join "+want+" < fleet.key")
+		term.Expect("git clean -qfdx; git remote set-url origin '"+remote+"'; "+initClone+"| grep -o 'join .*' | uniq", "join "+want+" < fleet.key")
 	}
 }
 
 func TestInitDomain(t *testing.T) {
 	term := inClone(t)
 	const records = "grep -h ' NS \\|ALIAS\\| A ' "
-	term.expect(initClone+thirdSite+"> /dev/null; sed -i /^ns3/d';/NS  ns3/d' zones/*.zone; echo '@ A 192.0.2.10' >> zones/example.org.zone", "")
-	term.expect("geodns init a.example 203.0.113.10 > /dev/null && "+records+"zones/a.example.zone",
+	term.Expect(initClone+thirdSite+"> /dev/null; sed -i /^ns3/d';/NS  ns3/d' zones/*.zone; echo '@ A 192.0.2.10' >> zones/example.org.zone", "")
+	term.Expect("geodns init a.example 203.0.113.10 > /dev/null && "+records+"zones/a.example.zone",
 		"@ NS ns1.example.org.\n@ NS ns2.example.org.\nwww 30 A 203.0.113.10")
-	term.expect("geodns init shop.example --dnssec > /dev/null && "+records+"zones/shop.example.zone",
+	term.Expect("geodns init shop.example --dnssec > /dev/null && "+records+"zones/shop.example.zone",
 		"@ NS ns1.example.org.\n@ NS ns2.example.org.\n@ 30 ALIAS example.org.\nwww 30 ALIAS www.example.org.")
 	const signed = "geodns check --config geodns.yaml 2> /dev/null | grep ', signed,' | cut -d: -f1"
-	term.expect(passesReview+"; "+signed, "zones/shop.example.zone")
-	term.expect("geodns init eu.shop.example --dnssec > ../steps; grep -c registrar ../steps; grep -A3 ^delegate ../steps", `0
+	term.Expect(passesReview+"; "+signed, "zones/shop.example.zone")
+	term.Expect("geodns init eu.shop.example --dnssec > ../steps; grep -c registrar ../steps; grep -A3 ^delegate ../steps", `0
 		delegate it: add these lines to zones/shop.example.zone, before you serve it
 		eu.shop.example. NS ns1.example.org.
 		eu.shop.example. NS ns2.example.org.
 		serve it: git add . && git commit -m 'Serve eu.shop.example' && git push`)
-	term.expect("grep ' NS ' ../steps | sed 's/^ *//' >> zones/shop.example.zone; "+passesReview+"; grep DS ../steps",
+	term.Expect("grep ' NS ' ../steps | sed 's/^ *//' >> zones/shop.example.zone; "+passesReview+"; grep DS ../steps",
 		"for the DS record: nothing to do, because geodns adds it to shop.example")
-	term.refuses("geodns init shop.example", "already exists")
-	term.refuses("echo 'nonsense: 1' >> geodns.yaml; geodns init b.example", "nonsense")
+	term.Refuses("geodns init shop.example", "already exists")
+	term.Refuses("echo 'nonsense: 1' >> geodns.yaml; geodns init b.example", "nonsense")
 
 	// Without --git, the configuration has braces, and names each signed zone.
-	term.expect("git clean -qfdx; geodns init --dir . --dnssec --server ns.shop.example=192.0.2.53@fra --server ns2=192.0.2.54@dub > /dev/null", "")
-	term.expect("sed -i 's/$/\\r/' geodns.yaml; geodns init shop.example > /dev/null && "+records+"zones/shop.example.zone | sort; "+signed,
+	term.Expect("git clean -qfdx; geodns init --dir . --dnssec --server ns.shop.example=192.0.2.53@fra --server ns2=192.0.2.54@dub > /dev/null", "")
+	term.Expect("sed -i 's/$/\\r/' geodns.yaml; geodns init shop.example > /dev/null && "+records+"zones/shop.example.zone | sort; "+signed,
 		"@ NS ns\n@ NS ns2.example.org.\nns A 192.0.2.53\nwww 30 ALIAS www.example.org.\nzones/example.org.zone\nzones/shop.example.zone")
 }
 
 // TestDomains follows docs/guide/domains.md on two servers, with a signed and an unsigned domain.
 func TestDomains(t *testing.T) {
 	needs.Programs(t, "dig")
-	term, ports := inClone(t), freePorts(t)
-	run := func(command, want string) { t.Helper(); term.expect(ports.Replace(command), want) }
+	term, ports := inClone(t), terminal.FreePorts(t)
+	run := func(command, want string) { t.Helper(); term.Expect(ports.Replace(command), want) }
 	run(`geodns init example.org 192.0.2.10 --git --server ns1=127.0.0.1:5301@fra --server ns2=127.0.0.2:5301@dub > /dev/null
 		sed -i '/^http:/s/.*/http: ""/' geodns.yaml
 		printf '%s\n' 'store: geodns.db' 'control: control.sock' 'dnssec: {resolver: off}' >> geodns.yaml
@@ -130,7 +132,7 @@ func TestDomains(t *testing.T) {
 	run("geodns pull --strict"+ns2+note+"; geodns pull --strict -o json"+ns2+note+"; geodns pull --strict"+ns1+note, "1\n1\n0")
 
 	var steps []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(document(t, "docs/guide/domains.md", ports), -1) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(markdown.Read(t, "docs/guide/domains.md", ports), -1) {
 		steps = append(steps, m[1])
 	}
 	if len(steps) != 3 {
@@ -158,8 +160,8 @@ func TestDomains(t *testing.T) {
 // A changed conffile would make dpkg ask during each upgrade, or change the settings of a running server.
 func TestConffileNeverChanges(t *testing.T) {
 	const released = "aecd0c4bb28642bebda4341d05650a039e38a5d7132c191a7f6899bf7d49c287"
-	sum := fmt.Sprintf("%x", sha256.Sum256([]byte(document(t, "packaging/conffile.yaml", strings.NewReplacer()))))
-	if sum != released || !strings.Contains(document(t, "packaging/setup", strings.NewReplacer()), released) {
+	sum := fmt.Sprintf("%x", sha256.Sum256([]byte(markdown.Read(t, "packaging/conffile.yaml", strings.NewReplacer()))))
+	if sum != released || !strings.Contains(markdown.Read(t, "packaging/setup", strings.NewReplacer()), released) {
 		t.Errorf("packaging/conffile.yaml has the sum %s, want %s there and in packaging/setup; edit packaging/geodns.yaml instead", sum, released)
 	}
 }

@@ -1,19 +1,19 @@
-package pages
+package commands
 
 import "testing"
 
 // A zones directory is judged with the built-in data, as in earlier releases. Only a limit fails on that.
 func TestDirectoryBesideItsConfiguration(t *testing.T) {
 	term := reviewRepository(t)
-	term.expect(`geodns diff zones zones 2>&1 | grep -c 'built-in data'; geodns diff zones zones >/dev/null 2>&1; echo $?`, "2\n0")
-	term.expect(`geodns diff zones zones --max-move 1% >/dev/null 2>&1; echo $?`, "1")
-	term.expect(`rm zones/*.expect; geodns test zones --record >/dev/null 2>&1 && geodns test zones >/dev/null 2>&1; echo $?`, "0")
+	term.Expect(`geodns diff zones zones 2>&1 | grep -c 'built-in data'; geodns diff zones zones >/dev/null 2>&1; echo $?`, "2\n0")
+	term.Expect(`geodns diff zones zones --max-move 1% >/dev/null 2>&1; echo $?`, "1")
+	term.Expect(`rm zones/*.expect; geodns test zones --record >/dev/null 2>&1 && geodns test zones >/dev/null 2>&1; echo $?`, "0")
 }
 
 // A hook sends its output to the pusher, so it must not quote files outside the revision.
 func TestRevisionStaysInside(t *testing.T) {
 	term := reviewRepository(t)
-	term.expect(`mkdir ../private; echo 'hunter2 hunter2 hunter2: hunter2' | tee ../private/x.zone > ../private/file; private=$(cd ../private; pwd)
+	term.Expect(`mkdir ../private; echo 'hunter2 hunter2 hunter2: hunter2' | tee ../private/x.zone > ../private/file; private=$(cd ../private; pwd)
 git add . && git commit -qm first && git tag first
 try() { git add . && git commit -qm change; { geodns test HEAD; geodns diff first HEAD; } >../out 2>&1; git reset -q --hard first; grep -c hunter2 ../out; grep -c -m1 "$1" ../out; }`, "")
 	for change, message := range map[string]string{
@@ -29,9 +29,9 @@ try() { git add . && git commit -qm change; { geodns test HEAD; geodns diff firs
 		`sed -i "s|^keys.*|keys: [{file: $private/file}]|" geodns.yaml`:               "2 passed",
 		`mv zones real; ln -s real zones; ln -s $private unrelated; ln -s gone stale`: "2 passed",
 	} {
-		term.expect(change+"; try '"+message+"'", "0\n1")
+		term.Expect(change+"; try '"+message+"'", "0\n1")
 	}
 	// Files that are not committed come from the working tree, also from beside it.
-	term.expect(`mv geo.mmdb ..; sed -i 's|geo.mmdb|../geo.mmdb|' geodns.yaml; git commit -qam beside; geodns diff HEAD HEAD`, "No differences.")
-	term.expect(`geodns diff --no-secrets --config geodns.yaml first:geo.mmdb ../geo.mmdb 2>/dev/null`, "No differences.")
+	term.Expect(`mv geo.mmdb ..; sed -i 's|geo.mmdb|../geo.mmdb|' geodns.yaml; git commit -qam beside; geodns diff HEAD HEAD`, "No differences.")
+	term.Expect(`geodns diff --no-secrets --config geodns.yaml first:geo.mmdb ../geo.mmdb 2>/dev/null`, "No differences.")
 }

@@ -1,4 +1,4 @@
-package pages
+package prometheus
 
 import (
 	"os"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
 )
 
@@ -26,7 +27,7 @@ func TestPagingAlertsHaveSections(t *testing.T) {
 			}
 			owners[target] = r.Alert
 			file, anchor, _ := strings.Cut(target, "#")
-			if !strings.Contains(section(document(t, "docs/"+file, strings.NewReplacer()), anchor), "`"+r.Alert+"`") {
+			if !strings.Contains(section(markdown.Read(t, "docs/"+file, strings.NewReplacer()), anchor), "`"+r.Alert+"`") {
 				t.Errorf("the alert %s links to %s, want a section that names the alert", r.Alert, target)
 			}
 		}
@@ -38,10 +39,10 @@ func TestPagingAlertsHaveSections(t *testing.T) {
 
 // section returns the text between the heading with an anchor and the next heading, or "".
 func section(page, anchor string) string {
-	page = codeBlock.ReplaceAllString(page, "")
-	bodies := heading.Split(page, -1)[1:]
-	for i, m := range heading.FindAllStringSubmatch(page, -1) {
-		if slug(m[1]) == anchor {
+	page = markdown.WithoutBlocks(page)
+	bodies := markdown.Heading.Split(page, -1)[1:]
+	for i, m := range markdown.Heading.FindAllStringSubmatch(page, -1) {
+		if markdown.Slug(m[1]) == anchor {
 			return bodies[i]
 		}
 	}
@@ -51,7 +52,7 @@ func section(page, anchor string) string {
 // TestOnCallPage keeps the page short, and the headlines that it quotes true.
 func TestOnCallPage(t *testing.T) {
 	const limit = 5000
-	page := document(t, "docs/on-call.md", strings.NewReplacer())
+	page := markdown.Read(t, "docs/on-call.md", strings.NewReplacer())
 	if len(page) >= limit {
 		t.Errorf("docs/on-call.md has %d bytes, want under %d", len(page), limit)
 	}

@@ -1,12 +1,14 @@
-package pages
+package commands
 
 import (
 	"regexp"
 	"strings"
 	"testing"
 
+	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/terminal"
 )
 
 // These tests bring a checkout into a state in which a pull fails, do what its message says, and require that
@@ -18,14 +20,14 @@ const nextCommit = `push 'echo "h$(wc -l < $zone) A 192.0.2.9" >> $zone'`
 // obeys runs a command, after which a pull must fail. It then runs the remedy, in which $1 stands for what
 // the pattern has found in the message.
 func (term pullTerminal) obeys(command, pattern, remedy string) {
-	term.t.Helper()
-	term.expect(command, "...")
-	message, code := term.start("pull", exitMark)
+	term.T.Helper()
+	term.Expect(command, "...")
+	message, code := term.Start("pull", terminal.ExitMark)
 	match := regexp.MustCompile(pattern).FindStringSubmatch(message)
 	if code == "0" || match == nil {
-		term.t.Fatalf("after %s, the pull exits with %s and prints\n%s\nbut should fail with %q", command, code, message, pattern)
+		term.T.Fatalf("after %s, the pull exits with %s and prints\n%s\nbut should fail with %q", command, code, message, pattern)
 	}
-	term.expect(strings.ReplaceAll(remedy, "$1", match[len(match)-1]), "...")
+	term.Expect(strings.ReplaceAll(remedy, "$1", match[len(match)-1]), "...")
 }
 
 func TestPullAfterAPowerCut(t *testing.T) {
@@ -40,8 +42,8 @@ func TestPullAfterAPowerCutDamagesGit(t *testing.T) {
 	term.obeys(nextCommit+"; : > .git/refs/remotes/origin/main", `cannot fetch.*delete (\S+)\n`, "rm $1")
 	term.obeys("touch .git/index.lock", `cannot check out.*delete (\S+)\n`, "rm $1")
 
-	page := document(t, "docs/by-hand.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
-	repair := "REPO=~/remote\n" + blocks(below(t, page, "Repair a damaged checkout"), "sh")
+	page := markdown.Read(t, "docs/by-hand.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
+	repair := "REPO=~/remote\n" + markdown.Blocks(markdown.Below(t, page, "Repair a damaged checkout"), "sh")
 	term.obeys(": > .git/index", "is damaged; follow docs/git.md#repair-a-damaged-checkout", repair)
 	term.accepts(nextCommit)
 }
@@ -89,10 +91,10 @@ func TestPullPastRarerLineEndings(t *testing.T) {
 func TestPullHidesCredentialsOfEveryCommand(t *testing.T) {
 	term := newPullTerminal(t)
 	// Like Git LFS, this filter contacts the remote while the commit is copied.
-	term.refuses(`git config lfs.url https://oauth2:TOKEN123@forge.example/lfs; git config filter.lfs.required true
+	term.Refuses(`git config lfs.url https://oauth2:TOKEN123@forge.example/lfs; git config filter.lfs.required true
 		git config filter.lfs.smudge 'echo "$(git config lfs.url) refuses TOKEN123" >&2; false'
 		push 'echo "*.mmdb filter=lfs" > .gitattributes; echo data > city.mmdb'; pull`, `cannot copy commit.*\(remote\) refuses \(secret\)`)
-	term.expect("! grep TOKEN123 .git/geodns-pull.json", "")
+	term.Expect("! grep TOKEN123 .git/geodns-pull.json", "")
 }
 
 const (
@@ -104,16 +106,16 @@ const (
 func TestPullTimesOutInEveryStep(t *testing.T) {
 	needs.Programs(t, "flock")
 	term := newPullTerminal(t)
-	term.refuses("flock -o .git/geodns-pull.lock geodns pull --config $config --timeout 100ms", "another geodns pull timed out after 100ms")
-	term.refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
+	term.Refuses("flock -o .git/geodns-pull.lock geodns pull --config $config --timeout 100ms", "another geodns pull timed out after 100ms")
+	term.Refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
 }
 
 func TestPullTimesOutOnAFrozenServer(t *testing.T) {
 	suite.Slips.Only(t)
 	term := newPullTerminal(t)
-	term.refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
+	term.Refuses("git config filter.slow.smudge 'sleep 600'; push 'echo \"*.zone filter=slow\" > .gitattributes'; "+hastyPull, pullTimedOut)
 	term.accepts("git config --unset filter.slow.smudge")
 	term.serve()
-	term.refuses("kill -STOP $!; "+hastyPull, pullTimedOut)
+	term.Refuses("kill -STOP $!; "+hastyPull, pullTimedOut)
 	term.accepts("kill -CONT $!")
 }

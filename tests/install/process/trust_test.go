@@ -1,4 +1,4 @@
-package pages
+package process
 
 import (
 	"crypto/tls"
@@ -14,11 +14,12 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/terminal"
 )
 
 // Regression: Go reads the system's CAs only once, so a CA that was installed later needed a restart.
 func TestReloadReadsSystemCAs(t *testing.T) {
-	term := withBinary(t)()
+	term := terminal.WithBinary(t, target)()
 	company := harness.SelfSigned(t, "localhost", time.Now().AddDate(0, 1, 0))
 	pair, err := tls.X509KeyPair([]byte(company), []byte(company))
 	must(t, err)
@@ -29,7 +30,7 @@ func TestReloadReadsSystemCAs(t *testing.T) {
 	defer chat.Close()
 	port := chat.Listener.Addr().(*net.TCPAddr).Port
 
-	dir := newHome(t)
+	dir := terminal.NewHome(t)
 	must(t, os.CopyFS(dir, fstest.MapFS{
 		"public.pem":  {Data: []byte(harness.SelfSigned(t, "public.example", time.Now()))},
 		"company.pem": {Data: []byte(company)},
@@ -52,8 +53,8 @@ probe-allow: [127.0.0.1/32]
 notifications: {receivers: [{name: chat, url-file: chat.secret}]}
 %s`, harness.FreePort(t), harness.TinyGeography(t))},
 	}))
-	term.expect("PATH=$PWD/bin:$PATH; cd "+dir+"; chmod 600 chat.secret; cp public.pem system.pem", "")
-	term.expect("SSL_CERT_FILE=system.pem SSL_CERT_DIR=none geodns serve --config geodns.yaml 2> log &", "")
+	term.Expect("PATH=$PWD/bin:$PATH; cd "+dir+"; chmod 600 chat.secret; cp public.pem system.pem", "")
+	term.Expect("SSL_CERT_FILE=system.pem SSL_CERT_DIR=none geodns serve --config geodns.yaml 2> log &", "")
 	const (
 		socket  = " --socket control.sock"
 		notify  = "geodns notifications test" + socket
@@ -62,19 +63,19 @@ notifications: {receivers: [{name: chat, url-file: chat.secret}]}
 	)
 	probeReports := func(text string) {
 		t.Helper()
-		term.expect(fmt.Sprintf("geodns status%s 2>&1 | grep -q '^127.0.0.1 .*%s'", socket, text), "")
+		term.Expect(fmt.Sprintf("geodns status%s 2>&1 | grep -q '^127.0.0.1 .*%s'", socket, text), "")
 	}
 
 	probeReports(unknown)
-	term.refuses(notify, unknown)
+	term.Refuses(notify, unknown)
 
-	term.expect("cat company.pem >> system.pem; "+reload, "...")
-	term.expect(notify, "...")
+	term.Expect("cat company.pem >> system.pem; "+reload, "...")
+	term.Expect(notify, "...")
 	probeReports("200 OK")
 
-	term.expect("rm system.pem; "+reload+` 2>&1 | grep -c 'keeping the previous certificates: open system.pem'`, "1")
-	term.expect(notify, "...")
+	term.Expect("rm system.pem; "+reload+` 2>&1 | grep -c 'keeping the previous certificates: open system.pem'`, "1")
+	term.Expect(notify, "...")
 
-	term.expect("cp public.pem system.pem; "+reload, "...")
-	term.refuses(notify, unknown)
+	term.Expect("cp public.pem system.pem; "+reload, "...")
+	term.Refuses(notify, unknown)
 }

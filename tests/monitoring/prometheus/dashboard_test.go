@@ -1,4 +1,4 @@
-package pages
+package prometheus
 
 import (
 	"encoding/json"
@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/markdown"
+	"geodns/tests/harness/terminal"
 )
 
 // dashboardQueries returns the PromQL of the dashboard's panels and variables, as Grafana would send it.
@@ -28,7 +30,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 		}
 	}
 	variables := strings.NewReplacer("$job", "geodns", "$instance", ".+", "$__rate_interval", "1m", "$__range", "1h")
-	must(t, json.Unmarshal([]byte(document(t, "docs/grafana.json", variables)), &dashboard))
+	must(t, json.Unmarshal([]byte(markdown.Read(t, "docs/grafana.json", variables)), &dashboard))
 	for _, v := range dashboard.Templating.List {
 		if v.Type == "query" {
 			// label_values(SERIES, LABEL) needs a series that has the label.
@@ -52,18 +54,18 @@ func dashboardQueries(t *testing.T) (queries []string) {
 // TestDashboard requires data for each query of the dashboard, and for those in the manual, from a
 // Prometheus that scrapes the demo.
 func TestDashboard(t *testing.T) {
-	open, ports := withBinary(t), freePorts(t)
-	open().start(ports.Replace("bin/geodns demo --port 5353"), endOfTour)
+	open, ports := terminal.WithBinary(t, target), terminal.FreePorts(t)
+	open().Start(ports.Replace("bin/geodns demo --port 5353"), terminal.EndOfTour)
 
-	manual, dir, web := document(t, "docs/metrics.md", ports), t.TempDir(), harness.FreePort(t)
+	manual, dir, web := markdown.Read(t, "docs/metrics.md", ports), t.TempDir(), harness.FreePort(t)
 	if !regexp.MustCompile(`job_name: geodns\n +scrape_interval: 15s`).MatchString(manual) {
 		t.Error("docs/metrics.md lacks scrape_interval: 15s for the job geodns; Grafana needs four samples a minute for its rates")
 	}
-	config := "global: {scrape_interval: 1s}\n" + regexp.MustCompile(`(?m)^ *(scrape_interval|rule_files):.*\n`).ReplaceAllString(blocks(manual, "yaml"), "")
+	config := "global: {scrape_interval: 1s}\n" + regexp.MustCompile(`(?m)^ *(scrape_interval|rule_files):.*\n`).ReplaceAllString(markdown.Blocks(manual, "yaml"), "")
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o644))
-	open().start(fmt.Sprintf("cd %q; prometheus --config.file prometheus.yml --web.listen-address %s", dir, web), "Server is ready")
+	open().Start(fmt.Sprintf("cd %q; prometheus --config.file prometheus.yml --web.listen-address %s", dir, web), "Server is ready")
 
-	queries := append(dashboardQueries(t), strings.Split(strings.TrimSpace(blocks(manual, "promql")), "\n")...)
+	queries := append(dashboardQueries(t), strings.Split(strings.TrimSpace(markdown.Blocks(manual, "promql")), "\n")...)
 	if !harness.Within(2*time.Minute, time.Second, func() bool {
 		queries = slices.DeleteFunc(queries, func(query string) bool { return hasData(t, "http://"+web.String(), query) })
 		return len(queries) == 0

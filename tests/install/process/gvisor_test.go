@@ -1,4 +1,4 @@
-package pages
+package process
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/terminal"
 )
 
 const gvisorZone = `$TTL 60
@@ -42,38 +43,38 @@ func TestGVisor(t *testing.T) {
 	if target.Kind != harness.Geodns {
 		t.Skip("needs geodns")
 	}
-	dir := newHome(t)
+	dir := terminal.NewHome(t)
 	must(t, os.CopyFS(dir, fstest.MapFS{
 		"zones/example.org.zone": {Data: []byte(gvisorZone)},
 		"geodns.yaml":            {Data: []byte(gvisorConfig)},
 	}))
 	must(t, os.Symlink(target.Binary, dir+"/geodns"))
-	state := newHome(t)
-	term := openTerminal(t, dir)
+	state := terminal.NewHome(t)
+	term := terminal.Open(t, dir)
 	// The sandbox has its own process group, so the terminal would not end it.
 	t.Cleanup(func() {
 		harness.MustRun(t, "sh", "-c", `for id in $(runsc --root $0 list --quiet); do runsc --root $0 delete --force $id; done`, state)
 	})
-	fmt.Fprintf(term.in, "exec unshare -n runsc --root %s --ignore-cgroups --network=none do bash\n", state)
-	term.expect("dmesg | grep -c 'Starting gVisor'", "1")
+	fmt.Fprintf(term.In, "exec unshare -n runsc --root %s --ignore-cgroups --network=none do bash\n", state)
+	term.Expect("dmesg | grep -c 'Starting gVisor'", "1")
 	answers := func(name, want string) {
 		t.Helper()
 		for _, server := range []string{"@127.0.0.1 -p 53", "@::1 -p 53", "@127.0.0.1 -p 54", "@::1 -p 54"} {
-			term.expect("dig +short +notcp "+server+" "+name, want)
-			term.expect("dig +short +tcp "+server+" "+name, want)
+			term.Expect("dig +short +notcp "+server+" "+name, want)
+			term.Expect("dig +short +tcp "+server+" "+name, want)
 		}
 	}
 
-	term.expect("./geodns serve --config geodns.yaml 2> log &", "")
+	term.Expect("./geodns serve --config geodns.yaml 2> log &", "")
 	answers("ns1.example.org", "192.0.2.53")
-	term.expect("curl 127.0.0.1:8053/readyz", "ok")
-	term.expect("curl 127.0.0.1:8053/metrics | grep -c '^geodns_target_up.* 1$'", "3")
-	term.expect("echo 'new A 192.0.2.1' >> zones/example.org.zone; ./geodns reload --config geodns.yaml", "...")
+	term.Expect("curl 127.0.0.1:8053/readyz", "ok")
+	term.Expect("curl 127.0.0.1:8053/metrics | grep -c '^geodns_target_up.* 1$'", "3")
+	term.Expect("echo 'new A 192.0.2.1' >> zones/example.org.zone; ./geodns reload --config geodns.yaml", "...")
 	answers("new.example.org", "192.0.2.1")
 
-	term.expect("./geodns upgrade --config geodns.yaml && wait $!", "...")
+	term.Expect("./geodns upgrade --config geodns.yaml && wait $!", "...")
 	answers("new.example.org", "192.0.2.1")
-	term.expect("./geodns zone history example.org --config geodns.yaml | grep -c example.org.zone", "2")
-	term.expect(`pid=$(sed -n 's/.*upgrade-finished.*"pid":\([0-9]*\).*/\1/p' log); kill $pid`, "")
-	term.expect("timeout 60 tail --pid $pid -f /dev/null; tail -1 log | grep -c server-stopped", "1")
+	term.Expect("./geodns zone history example.org --config geodns.yaml | grep -c example.org.zone", "2")
+	term.Expect(`pid=$(sed -n 's/.*upgrade-finished.*"pid":\([0-9]*\).*/\1/p' log); kill $pid`, "")
+	term.Expect("timeout 60 tail --pid $pid -f /dev/null; tail -1 log | grep -c server-stopped", "1")
 }

@@ -1,4 +1,4 @@
-package pages
+package commands
 
 import (
 	"net/http"
@@ -9,6 +9,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/terminal"
 )
 
 // pullSetup leaves the shell in ns1, a server's checkout. The author's clone is beside it.
@@ -25,68 +26,68 @@ printf '$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns\nns A 192.0.2
 printf 'listen: ["127.0.0.1:5301"]\nhttp: ""\nstore: ""\ncontrol: control.sock\n%s\n' "$geography" > author/geodns.yaml
 push 'echo "*.secret" > .gitignore' && git clone -q remote ns1 && cd ns1`
 
-type pullTerminal struct{ *terminal }
+type pullTerminal struct{ *terminal.Terminal }
 
 func newPullTerminal(t *testing.T) pullTerminal {
-	term := pullTerminal{withBinary(t)()}
+	term := pullTerminal{terminal.WithBinary(t, target)()}
 	// Each pull would otherwise load the built-in geography. TestPullAsRoot needs a copy that others can read.
 	database := filepath.Join(t.TempDir(), "geo.mmdb")
 	harness.WriteTinyDatabase(t, database)
-	term.expect(`install -m 644 `+database+` .; geography="geo: {database: $PWD/geo.mmdb}"`, "")
-	term.expect(freePorts(t).Replace(pullSetup), "")
+	term.Expect(`install -m 644 `+database+` .; geography="geo: {database: $PWD/geo.mmdb}"`, "")
+	term.Expect(terminal.FreePorts(t).Replace(pullSetup), "")
 	return term
 }
 
 func (term pullTerminal) serve() {
-	term.t.Helper()
-	term.expect("geodns serve --config $config 2> ~/log &", "")
-	term.expect("geodns status --config $config", "...")
+	term.T.Helper()
+	term.Expect("geodns serve --config $config 2> ~/log &", "")
+	term.Expect("geodns status --config $config", "...")
 }
 
 // accepts runs a command, after which a pull must reach the author's commit and leave no warning.
 func (term pullTerminal) accepts(command string) {
-	term.t.Helper()
-	term.expect(command+" && pull && current && ! warning", "...")
+	term.T.Helper()
+	term.Expect(command+" && pull && current && ! warning", "...")
 }
 
 // rejects runs a command, after which a pull must fail, and change neither the commit nor a file.
 func (term pullTerminal) rejects(command, pattern string) {
-	term.t.Helper()
+	term.T.Helper()
 	const state = `"$(git rev-parse HEAD; grep -r --exclude-dir=.git '' . | sort)"`
-	term.expect(command+" && before="+state, "...")
-	term.refuses("pull", pattern)
-	term.expect(`diff <(echo "$before") <(echo `+state+")", "")
+	term.Expect(command+" && before="+state, "...")
+	term.Refuses("pull", pattern)
+	term.Expect(`diff <(echo "$before") <(echo `+state+")", "")
 }
 
 func (term pullTerminal) warns(pattern string) {
-	term.t.Helper()
-	term.refuses("! warning", pattern)
+	term.T.Helper()
+	term.Refuses("! warning", pattern)
 }
 
 func TestPullChecksFirst(t *testing.T) {
 	term := newPullTerminal(t)
 	term.serve()
 	term.accepts(`umask 077; push 'sed -i s/2.1$/2.2/ $zone'`)
-	term.expect("ask www; stat -c %a $zone; pull", "192.0.2.2\n644")
+	term.Expect("ask www; stat -c %a $zone; pull", "192.0.2.2\n644")
 
 	const invalid = `is rejected.*/ns1/zones/example.org.zone:6:.*nonsense`
 	term.rejects(`push 'sed -i s/2.2$/2.3/ $zone; echo "bad A nonsense" >> $zone'`, invalid)
 	term.warns(invalid)
-	term.expect(`ask www; sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' .git/geodns-pull.json`, "192.0.2.2")
+	term.Expect(`ask www; sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' .git/geodns-pull.json`, "192.0.2.2")
 	term.rejects(`push 'sed -i /^bad/d $zone; echo "GB www A gets 192.0.2.2" > zones/example.org.expect'`, "example.org.expect:1: failed")
 	term.warns("since 2020-01-02 03:04:05 UTC.*example.org.expect:1")
 	term.accepts(`push 'sed -i s/2.2$/2.3/ zones/*.expect'`)
-	term.expect("ask www", "192.0.2.3")
+	term.Expect("ask www", "192.0.2.3")
 
 	term.rejects(`push 'echo "nonsense: 1" >> geodns.yaml'`, "ns1/geodns.yaml:6:.*nonsense")
-	term.expect("git pull -q && ! warning", "")
-	term.refuses("pull", "nonsense")
+	term.Expect("git pull -q && ! warning", "")
+	term.Refuses("pull", "nonsense")
 	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'`)
 	term.rejects(`push 'git rm -qr zones'`, "directory not found in this commit")
 	term.rejects(`push 'git revert -n HEAD; git -c protocol.file.allow=always submodule -q add -b main ~/remote shared'`,
 		"submodules are not supported; remove shared with git rm")
 	term.accepts(`push 'git rm -q shared'`)
-	term.expect("ls $TMPDIR", "")
+	term.Expect("ls $TMPDIR", "")
 }
 
 // Only the built-in geography has a network in Germany.
@@ -100,8 +101,8 @@ func TestPullRemovesTheLastZone(t *testing.T) {
 	term.serve()
 	term.rejects(`push 'git rm -q $zone'`, `commit an empty file zones/\.gitkeep`)
 	term.accepts(`push 'mkdir zones; touch zones/.gitkeep'`)
-	term.expect("geodns reload --force --config $config", "...")
-	term.expect("dig @127.0.0.1 -p $port www.example.org | grep -o REFUSED", "REFUSED")
+	term.Expect("geodns reload --force --config $config", "...")
+	term.Expect("dig @127.0.0.1 -p $port www.example.org | grep -o REFUSED", "REFUSED")
 }
 
 func TestPullFindsTheServersFiles(t *testing.T) {
@@ -125,26 +126,26 @@ func TestPullFindsTheServersFiles(t *testing.T) {
 		term.rejects(`push 'echo "bad A nonsense" >> $zone'`, "nonsense")
 		term.accepts(`push 'sed -i /^bad/d $zone'`)
 	}
-	term.refuses("pull --config absent.yaml", "no such file.*--config")
-	term.refuses("rm -rf .git; pull", "not in a git checkout")
+	term.Refuses("pull --config absent.yaml", "no such file.*--config")
+	term.Refuses("rm -rf .git; pull", "not in a git checkout")
 }
 
 func TestPullAfterAnExport(t *testing.T) {
 	term := newPullTerminal(t)
 	// Here the repository holds only the zones.
-	term.expect(`push 'git rm -q geodns.yaml; git mv $zone .'; rm -rf .git zones; git clone -q ~/remote zones
+	term.Expect(`push 'git rm -q geodns.yaml; git mv $zone .'; rm -rf .git zones; git clone -q ~/remote zones
 		secret=$(head -c 32 /dev/urandom | base64 | tee a.secret); sed -i 's/^store.*/store: geodns.db/' $config; cd zones
 		echo 'keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]' >> $config
 		echo 'zone: {example.org: {updates: [{key: a.}]}}' >> $config`, "")
 	term.serve()
-	term.expect(`printf "server 127.0.0.1 $port\nzone example.org\nadd a.example.org 60 A 192.0.2.7\nsend\n" |
+	term.Expect(`printf "server 127.0.0.1 $port\nzone example.org\nadd a.example.org 60 A 192.0.2.7\nsend\n" |
 		nsupdate -v -y hmac-sha256:a.:$secret`, "")
 	term.rejects("geodns zone export --write --config $config example.org", "local edits in example.org.zone")
 	term.warns("local edits")
 	term.accepts(`push 'cp ~/ns1/$zone .'`)
 	term.rejects(`push 'echo "b A nonsense" >> example.org.zone'`, "nonsense")
 	term.accepts(`push 'sed -i s/nonsense/192.0.2.8/ example.org.zone'`)
-	term.expect("ask a; ask b", "192.0.2.7\n192.0.2.8")
+	term.Expect("ask a; ask b", "192.0.2.7\n192.0.2.8")
 }
 
 func TestPullKeepsLocalWork(t *testing.T) {
@@ -163,7 +164,7 @@ func TestPullKeepsLocalWork(t *testing.T) {
 	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'; $(pull 2>&1 | grep -o 'git reset --keep [0-9a-f]*')`)
 	term.rejects("git switch -q --detach", "follows no remote branch")
 	term.accepts("git switch -q main")
-	term.expect(`push 'touch more'; for i in 1 2 3 4; do pull 2>&1 & done | grep -v '^not reloaded' | cut -c1-11`, "checked out")
+	term.Expect(`push 'touch more'; for i in 1 2 3 4; do pull 2>&1 & done | grep -v '^not reloaded' | cut -c1-11`, "checked out")
 	term.rejects("git -C ~/remote branch -m main other", "follows no remote branch")
 }
 
@@ -172,13 +173,13 @@ func TestPullRepeatsAReload(t *testing.T) {
 	term.serve()
 	term.accepts(`push 'echo "shrink-limit: 40%" >> geodns.yaml'`)
 	// The log may lag, and only a query is retried.
-	term.expect("geodns status --config $config > /dev/null; grep config-changed ~/log | grep -o shrink-limit", "shrink-limit")
+	term.Expect("geodns status --config $config > /dev/null; grep config-changed ~/log | grep -o shrink-limit", "shrink-limit")
 	const restart = "restart required for: workers"
-	term.refuses(`push 'echo "workers: 3" >> geodns.yaml'; pull`, restart)
-	term.refuses("pull", restart)
-	term.refuses(`push 'sed -i s/2.1$/2.2/ $zone'; pull`, restart)
+	term.Refuses(`push 'echo "workers: 3" >> geodns.yaml'; pull`, restart)
+	term.Refuses("pull", restart)
+	term.Refuses(`push 'sed -i s/2.1$/2.2/ $zone'; pull`, restart)
 	term.warns(restart)
-	term.expect("ask www; kill $!; wait", "192.0.2.2")
+	term.Expect("ask www; kill $!; wait", "192.0.2.2")
 	term.serve()
 	term.accepts("true")
 }
@@ -195,16 +196,16 @@ func TestPullFromAFailingRemote(t *testing.T) {
 	term, host := newPullTerminal(t), remote.Listener.Addr().String()
 	for _, url := range []string{"user:SECRET@" + host, "SECRET@" + host, host + "/?token=SECRET"} {
 		term.rejects("git remote set-url origin 'http://"+url+"'", "cannot fetch")
-		term.expect("! pull 2>&1 | grep SECRET - .git/geodns-pull.json", "")
+		term.Expect("! pull 2>&1 | grep SECRET - .git/geodns-pull.json", "")
 	}
-	term.refuses("git remote set-url origin "+remote.URL+"/hang; pull --timeout 500ms", "timed out after 500ms")
+	term.Refuses("git remote set-url origin "+remote.URL+"/hang; pull --timeout 500ms", "timed out after 500ms")
 	term.accepts("git remote set-url origin ~/remote")
 }
 
 func TestPullAsRoot(t *testing.T) {
 	needs.Root(t)
 	term := newPullTerminal(t)
-	term.expect(`chmod 755 ~ $TMPDIR; pull() { geodns pull --config $config --user nobody; }`, "")
+	term.Expect(`chmod 755 ~ $TMPDIR; pull() { geodns pull --config $config --user nobody; }`, "")
 	term.rejects(`head -c 32 /dev/urandom | base64 > a.secret; chmod 640 a.secret
 		push 'echo "keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]" >> geodns.yaml'`, "permission denied")
 	term.accepts("chgrp $(id -g nobody) a.secret")
@@ -220,41 +221,41 @@ func TestPullAppliesAReplacedSecret(t *testing.T) {
 		push 'echo "keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]" >> geodns.yaml'`)
 	term.serve()
 	term.accepts("true")
-	term.expect("signed $old", "status: NOERROR")
-	term.expect(`before=$(reloads) && pull && test "$before" = "$(reloads)"`, "")
+	term.Expect("signed $old", "status: NOERROR")
+	term.Expect(`before=$(reloads) && pull && test "$before" = "$(reloads)"`, "")
 
 	term.accepts("new > a.secret")
-	term.expect("signed $old", "status: NOTAUTH")
-	term.expect("signed $(cat a.secret)", "status: NOERROR")
+	term.Expect("signed $old", "status: NOTAUTH")
+	term.Expect("signed $(cat a.secret)", "status: NOERROR")
 	// A secret that has leaked must also end while the remote is down.
-	term.refuses("old=$(cat a.secret); new > a.secret; mv ~/remote ~/away; pull", "cannot fetch")
-	term.expect("mv ~/away ~/remote; signed $old", "status: NOTAUTH")
-	term.refuses("echo '?' > a.secret; pull", "the reload failed.*a.secret")
+	term.Refuses("old=$(cat a.secret); new > a.secret; mv ~/remote ~/away; pull", "cannot fetch")
+	term.Expect("mv ~/away ~/remote; signed $old", "status: NOTAUTH")
+	term.Refuses("echo '?' > a.secret; pull", "the reload failed.*a.secret")
 }
 
 // A pull compares a commit with the one that it replaces, as the server does.
 func TestPullJudgesTheChange(t *testing.T) {
 	term := newPullTerminal(t)
 	const warned = ` && pull 2>&1 | grep -c `
-	term.expect(`push 'printf "\$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n@ MX 1 www.example.org.\n" > zones/brand.zone
+	term.Expect(`push 'printf "\$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n@ MX 1 www.example.org.\n" > zones/brand.zone
 		seq -f "h%g A 192.0.2.9" 20 >> $zone' && pull && current`, "...")
-	term.expect(`push 'sed -i s/^www/web/ $zone'`+warned+`'warning about commit.*/ns1/zones/brand.zone:4:.*www.example.org.' && current`, "1")
-	term.expect(`push 'sed -i /^h/d $zone'`+warned+`'/ns1/zones/example.org.zone loses 20 of 24 records' && current`, "1")
+	term.Expect(`push 'sed -i s/^www/web/ $zone'`+warned+`'warning about commit.*/ns1/zones/brand.zone:4:.*www.example.org.' && current`, "1")
+	term.Expect(`push 'sed -i /^h/d $zone'`+warned+`'/ns1/zones/example.org.zone loses 20 of 24 records' && current`, "1")
 
 	term.rejects(`push 'echo "@ MX 1 gone" >> $zone'`, "is rejected.*gone.example.org. does not exist")
-	term.expect(`git pull -q && push 'sed -i "2a new A 192.0.2.7" $zone' && pull && current`, "...")
+	term.Expect(`git pull -q && push 'sed -i "2a new A 192.0.2.7" $zone' && pull && current`, "...")
 	term.rejects(`push 'echo "new MX 1 gone" >> $zone'`, "is rejected.*example.org.zone:8:")
 }
 
 func TestPullStrictAndJSON(t *testing.T) {
 	term := newPullTerminal(t)
-	term.refuses("pull --strict", "no server is running that could accept it")
+	term.Refuses("pull --strict", "no server is running that could accept it")
 	term.serve()
-	term.expect(`push 'sed -i s/2.1$/2.2/ $zone'; pull --strict -o json`, `"changed": true,`+"\n"+`"broken-all": 0,`+"\n...")
-	term.expect("pull -o json", `"changed": false,`+"\n"+`"reloaded": false,`+"\n...")
+	term.Expect(`push 'sed -i s/2.1$/2.2/ $zone'; pull --strict -o json`, `"changed": true,`+"\n"+`"broken-all": 0,`+"\n...")
+	term.Expect("pull -o json", `"changed": false,`+"\n"+`"reloaded": false,`+"\n...")
 	// The refusal counts even if an earlier pull has brought the commit.
 	term.accepts(`push 'git rm -q $zone; mkdir zones; touch zones/.gitkeep'`)
-	term.refuses("pull --strict", "refuses the change or removal of .*example.org.zone")
-	term.expect("pull -o json", `"broken-all": 1,`+"\n...")
-	term.expect("geodns reload --force --config $config && pull --strict", "...")
+	term.Refuses("pull --strict", "refuses the change or removal of .*example.org.zone")
+	term.Expect("pull -o json", `"broken-all": 1,`+"\n...")
+	term.Expect("geodns reload --force --config $config && pull --strict", "...")
 }

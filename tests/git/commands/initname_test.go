@@ -1,4 +1,4 @@
-package pages
+package commands
 
 import (
 	"strings"
@@ -13,7 +13,7 @@ const (
 
 func TestInitWWW(t *testing.T) {
 	term := inClone(t)
-	term.expect("geodns init www.example.org 192.0.2.10 --git --server ns1=192.0.2.53,2001:db8::53@fra "+
+	term.Expect("geodns init www.example.org 192.0.2.10 --git --server ns1=192.0.2.53,2001:db8::53@fra "+
 		"--server ns2.example.org=198.51.100.53@dub --server ns.example.net=203.0.113.53@iad"+printedRecords, `ns1.www.example.org. A 192.0.2.53
 		ns1.www.example.org. AAAA 2001:db8::53
 		ns2.example.org. A 198.51.100.53
@@ -21,7 +21,7 @@ func TestInitWWW(t *testing.T) {
 		www.example.org. NS ns2.example.org.
 		www.example.org. NS ns.example.net.`)
 	const steeredApex = "@ 30 A 192.0.2.10\n" + `_steer TXT "v=steer2; policy=all; check=web"`
-	term.expect(passesReview+"; git add .; "+webRecords+"zones/*.zone", steeredApex)
+	term.Expect(passesReview+"; git add .; "+webRecords+"zones/*.zone", steeredApex)
 
 	const bothAliases = "@ 30 ALIAS www.example.org.\nwww 30 ALIAS www.example.org."
 	for arguments, want := range map[string]string{
@@ -32,18 +32,18 @@ func TestInitWWW(t *testing.T) {
 		"example.org 192.0.2.10": steeredApex,
 	} {
 		file := "zones/" + strings.Fields(arguments)[0] + ".zone"
-		term.expect("git clean -qf; geodns init "+arguments+" > ../steps; "+passesReview+"; "+webRecords+file, want)
+		term.Expect("git clean -qf; geodns init "+arguments+" > ../steps; "+passesReview+"; "+webRecords+file, want)
 	}
-	term.refuses("git clean -qf; sed -i '/ 30 \\|_steer/d' zones/*.zone; geodns test", "NODATA")
+	term.Refuses("git clean -qf; sed -i '/ 30 \\|_steer/d' zones/*.zone; geodns test", "NODATA")
 }
 
 func TestInitAfterWholeDomainHasMoved(t *testing.T) {
 	term := inClone(t)
-	term.expect(strings.Replace(initClone, "example.org", "www.zoo.example", 1)+thirdSite+"> ../steps", "")
+	term.Expect(strings.Replace(initClone, "example.org", "www.zoo.example", 1)+thirdSite+"> ../steps", "")
 	for _, zone := range []string{"zoo.example", "shop.example"} {
-		term.expect("geodns init "+zone+" | grep registrar; "+passesReview, "for the registrar: ns1.zoo.example, ns2.zoo.example, ns3.zoo.example")
+		term.Expect("geodns init "+zone+" | grep registrar; "+passesReview, "for the registrar: ns1.zoo.example, ns2.zoo.example, ns3.zoo.example")
 	}
-	term.expect(webRecords+"zones/shop.example.zone", "@ 30 ALIAS zoo.example.\nwww 30 ALIAS www.zoo.example.")
+	term.Expect(webRecords+"zones/shop.example.zone", "@ 30 ALIAS zoo.example.\nwww 30 ALIAS www.zoo.example.")
 }
 
 func TestInitHost(t *testing.T) {
@@ -55,21 +55,21 @@ func TestInitHost(t *testing.T) {
 		"example.org":          "host=example.org.",
 		"www.gslb.example.org": "host=www.gslb.example.org.",
 	} {
-		term.expect(single+"gslb.example.org --host "+host+printedRecords+"; grep -o 'host=[^;]*' zones/*", delegation+want)
+		term.Expect(single+"gslb.example.org --host "+host+printedRecords+"; grep -o 'host=[^;]*' zones/*", delegation+want)
 	}
 	for zone, mentions := range map[string]string{"gslb.example.org": "1", "example.org": "0", "example.co.uk": "0"} {
-		term.expect(single+zone+" | grep -c -e --host", mentions)
+		term.Expect(single+zone+" | grep -c -e --host", mentions)
 	}
 	for _, host := range []string{"www", ".", "https://www.example.org", "192.0.2.10", "'a.example; path=/'"} {
-		term.refuses(single+"--host "+host, "expected a full host name")
+		term.Refuses(single+"--host "+host, "expected a full host name")
 	}
-	term.expect(initClone+"> ../steps", "")
-	term.refuses("geodns init gslb.example.net --host www.example.net", "--host has no effect")
-	term.refuses("geodns init www.example.org", "found no web servers")
+	term.Expect(initClone+"> ../steps", "")
+	term.Refuses("geodns init gslb.example.net --host www.example.net", "--host has no effect")
+	term.Refuses("geodns init www.example.org", "found no web servers")
 }
 
 func TestInitInternationalName(t *testing.T) {
 	term := inClone(t)
-	term.expect("geodns init --dir . gslb.Bücher.example --host www.bücher.example | grep ' CNAME '",
+	term.Expect("geodns init --dir . gslb.Bücher.example --host www.bücher.example | grep ' CNAME '",
 		"www.xn--bcher-kva.example. CNAME www.gslb.xn--bcher-kva.example.")
 }
